@@ -166,6 +166,10 @@ class Replica:
         if self.reconnect.connected:
             self._hang_up("reconnect was asked for", skip=True)
 
+    def reset_cluster_state(self) -> None:
+        """Accept servers with older data than this copy has seen, as those of a cluster that was made anew."""
+        self._known_index = 0
+
     def set_remotes(self, remotes: Sequence[str]) -> None:
         """Replace the remotes; does nothing if they are the same."""
         if list(remotes) != list(self.reconnect.remotes):
