@@ -42,20 +42,21 @@ class ServerState:
         self.sessions: dict[int, Session] = {}
         self.views: WeakValueDictionary[bytes, View] = WeakValueDictionary()
         self.convert: Callable[[Database, Any], None] | None = None
-        self._busy: set[Session] = set()
+        self._busy: dict[Session, None] = {}
+        """Sessions that may have output, in a deterministic order."""
         self._agenda = Agenda()
         self._now = 0.0
 
     def send(self, session: Session, message: Message | bytes) -> None:
         """Queue a message, encoded or not."""
         session.out.append(message if isinstance(message, bytes) else encode(message))
-        self._busy.add(session)
+        self._busy[session] = None
 
     def flush(self, session: Session) -> None:
         """Queue all updates that the session has not been sent."""
         if session.watches:
             flush_watches(session, {name: served.history for name, served in self.databases.items()})
-        self._busy.add(session)
+        self._busy[session] = None
 
     def plan(self, session: Session) -> None:
         """Note that the session may be due earlier."""

@@ -118,7 +118,7 @@ class Server(ServerState):
             self._end(session)
         elif isinstance(data, Slow):
             session.slow = data.slow
-            self._busy.add(session)
+            self._busy[session] = None
         else:
             assert isinstance(data, bytes)
             self._arrived(session, data, now)
@@ -132,7 +132,7 @@ class Server(ServerState):
         for port in self._agenda.take_ripe(now):
             session = self.sessions[port]
             if session.due() <= now:
-                self._busy.add(session)
+                self._busy[session] = None
                 self._retry(session, None)
                 self._probe(session, now)
             self.plan(session)
@@ -148,16 +148,21 @@ class Server(ServerState):
         self._settle()
         effects: list[tuple[int, bytes | Close | Reading]] = [*self._reading]
         self._reading.clear()
-        for session in self._busy:
-            if session.port not in self.sessions:
-                continue
-            out, session.out = session.out, []
-            effects += [(session.port, data) for data in out]
-            if session.closing is not None:
-                log.log(logging.INFO if session.orderly else logging.WARNING, "%s: connection dropped (%s)", session.peer, session.closing)
-                effects.append((session.port, Close(session.closing)))
-                self._end(session)
-        self._busy.clear()
+        # Ending a session passes on its locks, which gives other sessions output.
+        while self._busy:
+            busy, self._busy = self._busy, {}
+            for session in busy:
+                if session.port in self.sessions:
+                    effects += self._output(session)
+        return effects
+
+    def _output(self, session: Session) -> list[tuple[int, bytes | Close | Reading]]:
+        effects: list[tuple[int, bytes | Close | Reading]] = [(session.port, data) for data in session.out]
+        session.out.clear()
+        if session.closing is not None:
+            log.log(logging.INFO if session.orderly else logging.WARNING, "%s: connection dropped (%s)", session.peer, session.closing)
+            effects.append((session.port, Close(session.closing)))
+            self._end(session)
         return effects
 
     # Internals
@@ -200,7 +205,7 @@ class Server(ServerState):
 
     def _arrived(self, session: Session, data: bytes, now: float) -> None:
         session.heard, session.probed = now, False
-        self._busy.add(session)
+        self._busy[session] = None
         try:
             session.frames.extend(session.framer.take(data))
         except ProtocolError as error:
@@ -210,7 +215,7 @@ class Server(ServerState):
 
     def _work(self, session: Session) -> None:
         """Answer one turn's requests of a session; while more wait, nothing is read from its connection."""
-        self._busy.add(session)
+        self._busy[session] = None
         try:
             for _ in range(REQUESTS_A_TURN):
                 if not session.frames or session.closing is not None or sum(map(len, session.out)) > ENOUGH:
@@ -290,12 +295,12 @@ class Server(ServerState):
                 self.send(session, Reply(parked.ident, None, "canceled"))
         else:
             self._cut_off(session, f"database {name} was removed or converted")
-        self._busy.add(session)
+        self._busy[session] = None
 
     def _cut_off(self, session: Session, reason: str) -> None:
         """Disconnect a client that does not support notifications about databases; it will reconnect and look again."""
         session.closing, session.orderly = reason, True
-        self._busy.add(session)
+        self._busy[session] = None
 
     def _end(self, session: Session) -> None:
         """Remove a session; its locks go to the next in their queues."""

@@ -49,10 +49,10 @@ class Offer:
 class DatabaseServer:
     """A task that serves the configured databases and compacts their files."""
 
-    def __init__(self, network: Network, classes: FindClasses = tables_for, *, remembers: bool = False) -> None:
+    def __init__(self, network: Network, classes: FindClasses = tables_for, *, remembers: bool = False, world: World | None = None) -> None:
         """`classes` returns the row classes for a schema; a compiler in this process needs the declared ones. `remembers` as in
-        `Server`."""
-        self.world: World = disk_world(classes)
+        `Server`. `world` replaces this machine's disk, clock and uuids, and `classes`."""
+        self.world = world or disk_world(classes)
         own = Database(schema_of(server_schema), tables_of(server_schema), self.world.new_uuid)
         self.server = Server(own, self.world.new_uuid, remembers=remembers)
         self.server.convert = self._convert

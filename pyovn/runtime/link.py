@@ -14,7 +14,7 @@ from pyovn.machine import Close, Closed, Machine, Open, Opened, Reading, Slow
 from pyovn.runtime.loop import Loop
 from pyovn.runtime.paths import in_folder
 from pyovn.runtime.remote import OVSDB_PORT, Remote, RemoteError, parse_remote
-from pyovn.runtime.stream import Listener, Stream, listen, open_stream
+from pyovn.runtime.stream import Listener, Stream, StreamUser, listen, open_stream
 from pyovn.runtime.tls import Tls
 
 
@@ -26,6 +26,14 @@ class Network:
     rundir: str
     tls: Tls = field(default_factory=Tls)
     default_port: int = OVSDB_PORT
+
+    def open_stream(self, remote: Remote, name: str, user: StreamUser) -> Stream:
+        """Connect by a socket; a simulated network overrides this."""
+        return open_stream(self.loop, remote, name, user, tls=self.tls)
+
+    def listen(self, remote: Remote, accept: Callable[[Stream], object]) -> Listener:
+        """Listen on a socket; a simulated network overrides this."""
+        return listen(self.loop, remote, accept, tls=self.tls)
 
 
 class Link:
@@ -198,7 +206,7 @@ class Service:
         self._news = False
         if self.machine.due() <= now:
             self.machine.tick(now)
-        touched = set()
+        touched: dict[int, None] = {}
         for number, effect in self.machine.take():
             if isinstance(effect, Close):
                 self._close(number)
@@ -210,7 +218,7 @@ class Service:
                 self._choose_reading(number, stream)
             else:
                 stream.send(effect)
-                touched.add(number)
+                touched[number] = None
         for number in touched:
             if (stream := self._streams.get(number)) is not None:
                 # Watch before flushing: flushing may find that the peer has gone, and the stream is then forgotten.
@@ -271,13 +279,13 @@ def dial(network: Network, remote: str, user: Link | Service) -> Stream:
     parsed = _locate(network, parse_remote(remote, default_port=network.default_port))
     if parsed.passive:
         raise RemoteError("Operation not supported")
-    return open_stream(network.loop, parsed, remote, user, tls=network.tls)
+    return network.open_stream(parsed, remote, user)
 
 
 def listen_on(network: Network, remote: str, accept: Callable[[Stream], object]) -> Listener:
     """Listen on a passive `remote`; `RemoteError` if that fails."""
     parsed = _locate(network, parse_remote(remote, default_port=network.default_port))
-    return listen(network.loop, parsed, accept, tls=network.tls)
+    return network.listen(parsed, accept)
 
 
 def _locate(network: Network, remote: Remote) -> Remote:

@@ -1,0 +1,132 @@
+"""Seeded histories: steps drawn from a seed, played, and shrunk to a few if they fail.
+
+A step is a list of JSON values. Every list of steps must be playable, so that a failure shrinks by leaving steps out: a step that does not
+apply, such as a crash of what is not running, does nothing. A history depends on its seed and its steps only.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import logging
+import os
+import traceback
+from collections.abc import Callable
+from contextlib import contextmanager
+from dataclasses import dataclass
+from random import Random
+
+from pyovn.failure import forget_told
+
+VARIABLE = "PYOVN_HISTORIES"
+
+
+def seeds(default):
+    """The seeds of a test: `default` many, or as the variable says, `COUNT` or `FIRST:END`."""
+    return _range(os.environ.get(VARIABLE, str(default)))
+
+
+def _range(text):
+    return range(*map(int, text.split(":")))
+
+
+@dataclass(frozen=True)
+class Histories:
+    """`draw(random)` returns steps. `play(seed, steps)` raises if something is wrong. `module` is run by `python -m` to call `main`."""
+
+    module: str
+    draw: Callable[[Random], list[list]]
+    play: Callable[[int, list[list]], object]
+
+    def failure(self, seed, steps):
+        """The exception that these steps end in, or None. An exception that a daemon caught and logged counts, too."""
+        try:
+            with _no_logged_exceptions():
+                self.play(seed, steps)
+        except Exception as error:
+            return error
+        return None
+
+    def check(self, seed):
+        """Play a seed's steps; `AssertionError` with the command that replays a failure in few steps."""
+        steps = self.draw(Random(seed))
+        error = self.failure(seed, steps)
+        if error is not None:
+            steps = shrunk(steps, lambda fewer: _kind(self.failure(seed, fewer)) == _kind(error))
+            raise AssertionError(f"python -m {self.module} {seed} --replay '{json.dumps(steps)}'") from self.failure(seed, steps)
+
+    def main(self):
+        """The command line; returns the exit status."""
+        parser = argparse.ArgumentParser(f"python -m {self.module}")
+        parser.add_argument("seeds", help="COUNT or FIRST:END; with --replay, the seed")
+        parser.add_argument("--replay", metavar="STEPS", type=json.loads, help="play these steps, with the daemons' logs")
+        parser.add_argument("--no-shrink", action="store_true", help="only name the seeds that fail")
+        options = parser.parse_args()
+        if options.replay is not None:
+            logging.basicConfig(level=logging.INFO, format="%(name)s: %(message)s")
+            with _no_logged_exceptions():
+                self.play(int(options.seeds), options.replay)
+            return 0
+        failed = [seed for seed in _range(options.seeds) if self._reported(seed, shrink=not options.no_shrink)]
+        print(f"{len(failed)} of {len(_range(options.seeds))} seeds failed")
+        return int(bool(failed))
+
+    def _reported(self, seed, *, shrink):
+        if not shrink:
+            error = self.failure(seed, self.draw(Random(seed)))
+            if error is not None:
+                print(f"seed {seed}: {error!r:.300}", flush=True)
+            return error is not None
+        try:
+            self.check(seed)
+        except AssertionError as error:
+            print(f"{error}\n    {error.__cause__!r:.300}", flush=True)
+            return True
+        return False
+
+
+def shrunk(steps, fails):
+    """Fewer steps that still fail, none of which can be left out."""
+    size = max(len(steps) // 2, 1)
+    while True:
+        before = len(steps)
+        for end in range(before, 0, -size):
+            fewer = steps[: max(end - size, 0)] + steps[end:]
+            if fails(fewer):
+                steps = fewer
+        if size == 1 and len(steps) == before:
+            return steps
+        size = max(size // 2, 1)
+
+
+def _kind(error):
+    """What must stay the same while a failure shrinks: the exception's class and the line that raised it."""
+    return error and (type(error), [(frame.filename, frame.lineno) for frame in traceback.extract_tb(error.__traceback__)[-1:]])
+
+
+class _Ear(logging.Handler):
+    def __init__(self):
+        super().__init__(logging.ERROR)
+        self.errors = []
+
+    def emit(self, record):
+        if record.exc_info:
+            self.errors.append(record.exc_info[1])
+        elif record.name == "failure":
+            self.errors.append(AssertionError(record.getMessage()))
+
+
+@contextmanager
+def _no_logged_exceptions():
+    """Raise the first exception that was logged; the handler that ends a test at once is taken off, so that the failure can shrink."""
+    ear, left_out = _Ear(), logging.getLogger("failure")
+    handlers, left_out.handlers = left_out.handlers, []
+    forget_told()
+    logging.root.addHandler(ear)
+    try:
+        yield
+    finally:
+        logging.root.removeHandler(ear)
+        left_out.handlers = handlers
+        if ear.errors:
+            raise ear.errors[0]

@@ -1,0 +1,125 @@
+"""Processes in simulated time. A `Process` stands in for `pyovn.runtime.loop.Loop`, so it runs the tasks that a daemon runs."""
+
+from __future__ import annotations
+
+import uuid
+from random import Random
+
+from pyovn.machine import NEVER
+
+TURN_S = 0.001
+"""How long an iteration of a loop takes, so that work in many steps overlaps with other events."""
+
+MAX_BUSY_TURNS = 5000
+
+
+class Simulation:
+    """The clock, the source of all randomness, and the processes."""
+
+    def __init__(self, seed):
+        self.now = 0.0
+        self.random = Random(seed)
+        self.processes = []
+
+    def new_uuid(self):
+        """A random uuid."""
+        return str(uuid.UUID(int=self.random.getrandbits(128), version=4))
+
+    def run(self, seconds, until=None):
+        """Let time pass, at most until `until()` holds; returns whether it did. Exceptions of processes pass through."""
+        end = self.now + seconds
+        # The caller may have given any machine something to do.
+        for process in self.processes:
+            process.wake(self.now)
+        while until is None or not until():
+            first = min((each for each in self.processes if not each.frozen), key=lambda each: each.wake_at, default=None)
+            if first is None or first.wake_at > end:
+                self.now = end
+                return False
+            self.now = max(self.now, first.wake_at)
+            first.iterate()
+        return True
+
+
+class Process:
+    """A process on `host`. While `frozen`, as by SIGSTOP, it does nothing, but its sockets still take data."""
+
+    recorder = player = None
+
+    def __init__(self, simulation, host):
+        self.simulation = simulation
+        self.host = host
+        self.frozen = False
+        self.sockets = {}
+        """Its open sockets and listeners, as an ordered set. A socket is its own descriptor."""
+        self.wake_at = simulation.now
+        self._idle_at = simulation.now
+        self._busy_turns = 0
+        self._tasks, self._posted, self._readers, self._writers = [], [], {}, {}
+        simulation.processes.append(self)
+
+    @property
+    def alive(self):
+        """Whether it has not been killed."""
+        return self in self.simulation.processes
+
+    def kill(self, *, silently=False):
+        """End it as SIGKILL does; `silently` as a power cut does, of which its peers hear nothing."""
+        self.simulation.processes.remove(self)
+        for socket in tuple(self.sockets):
+            socket.close(silently=silently)
+
+    def wake(self, when):
+        """Have an iteration at `when` at the latest."""
+        self.wake_at = min(self.wake_at, max(when, self._idle_at))
+
+    def iterate(self):
+        """One iteration of the loop: ready sockets, then a turn for each task."""
+        now = self.now()
+        self._idle_at, self.wake_at = now + TURN_S, NEVER
+        posted, self._posted = self._posted, []
+        for call in posted:
+            call()
+        for socket in tuple(self.sockets):
+            if socket in self._readers and socket.readable_at() <= now:
+                self._readers[socket]()
+            if socket in self._writers and socket.is_writable():
+                self._writers[socket]()
+        is_busy = any([task.turn(now) for task in tuple(self._tasks)])  # noqa: C419
+        due = now if is_busy else min((task.due() for task in self._tasks), default=NEVER)
+        self._busy_turns = self._busy_turns + 1 if due <= now else 0
+        assert self._busy_turns < MAX_BUSY_TURNS, f"a process on {self.host} never sleeps"
+        self.wake(min([due, *(each.readable_at() for each in self._readers), *(now for each in self._writers if each.is_writable())]))
+
+    # What tasks and streams use of a `Loop`
+
+    def now(self):
+        return self.simulation.now
+
+    def add(self, task):
+        self._tasks.append(task)
+
+    def remove(self, task):
+        if task in self._tasks:
+            self._tasks.remove(task)
+
+    def post(self, call):
+        self._posted.append(call)
+        self.wake(self.now())
+
+    def watch_read(self, socket, call):
+        _put(self._readers, socket, call)
+
+    def watch_write(self, socket, call):
+        _put(self._writers, socket, call)
+
+    def forget(self, socket):
+        self.watch_read(socket, None)
+        self.watch_write(socket, None)
+
+
+def _put(watchers, socket, call):
+    if call is None:
+        watchers.pop(socket, None)
+    else:
+        watchers[socket] = call

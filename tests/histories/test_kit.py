@@ -1,0 +1,102 @@
+"""The parts that seeded histories are made of."""
+
+from __future__ import annotations
+
+import logging
+
+import pytest
+
+from pyovn import schemas
+from pyovn.ovsdb.database_file import create_file
+from pyovn.ovsdb.operation import Insert
+from pyovn.ovsdb.replica import Replica
+from pyovn.ovsdb.row import schema_of
+from pyovn.runtime.dbserver import DatabaseServer
+from pyovn.schemas import nb
+from tests.histories.disk import Disk
+from tests.histories.network import Wires
+from tests.histories.seeds import Histories, shrunk
+from tests.histories.simulation import Process, Simulation
+
+
+class Site:
+    """A server on the host `central`."""
+
+    def __init__(self):
+        self.simulation = Simulation(1)
+        self.wires = Wires(self.simulation)
+        self.world = Disk().world(self.simulation, schemas.classes_for)
+        create_file(self.world, "nb.db", schema_of(nb))
+        self.start()
+
+    def start(self):
+        self.process = Process(self.simulation, "central")
+        server = DatabaseServer(self.wires.network_of(self.process), world=self.world)
+        server.add_file("nb.db")
+        server.add_remote("ptcp:6641")
+
+    def client(self, host, **how):
+        process = Process(self.simulation, host)
+        replica = self.wires.link(process, Replica(nb, ["tcp:central:6641"], **how))
+        assert self.simulation.run(5, until=lambda: replica.connected)
+        return process, replica
+
+
+def names(replica):
+    return sorted(row.name for row in replica.rows(nb.LogicalSwitch).values())
+
+
+def test_what_is_sent_during_a_stall_arrives_after_it():
+    site = Site()
+    _, replica = site.client("a")
+    site.wires.path("a", "central").stalled = True
+    pending = replica.transact([Insert(nb.LogicalSwitch, {"name": "x" * 200_000})])
+    assert not site.simulation.run(2, until=lambda: pending.done)
+    site.wires.path("a", "central").stalled = False
+    assert site.simulation.run(2, until=lambda: pending.done)
+    assert names(replica) == ["x" * 200_000]
+
+
+def test_a_cut_loses_what_is_under_way():
+    site = Site()
+    _, replica = site.client("a")
+    pending = replica.transact([Insert(nb.LogicalSwitch, {"name": "lost"})])
+    site.wires.cut("a", "central")
+    site.simulation.run(5)
+    assert (pending.error.tag, replica.epoch, replica.connected, names(replica)) == ("disconnected", 2, True, [])
+
+
+@pytest.mark.parametrize("silently", [False, True])
+def test_a_server_that_is_started_again_has_its_rows(silently):
+    site = Site()
+    _, replica = site.client("a")
+    replica.transact([Insert(nb.LogicalSwitch, {"name": "kept"})])
+    site.simulation.run(1)
+    site.process.kill(silently=silently)
+    site.simulation.run(1)
+    assert replica.connected is silently
+    site.start()
+    site.simulation.run(20)
+    assert (replica.epoch, replica.connected, names(replica)) == (2, True, ["kept"])
+
+
+def test_the_lock_of_a_frozen_client_passes_on():
+    site = Site()
+    process, first = site.client("a", lock="the_lock")
+    _, second = site.client("b", lock="the_lock")
+    assert first.has_lock and not second.has_lock
+    process.frozen = True
+    assert site.simulation.run(11, until=lambda: second.has_lock)
+
+
+def test_steps_shrink_to_those_that_matter():
+    assert shrunk(list(range(40)), lambda steps: {3, 17, 18} <= set(steps)) == [3, 17, 18]
+
+
+def test_a_logged_exception_fails_a_history_and_is_shrunk():
+    def play(seed, steps):
+        if [5] in steps:
+            logging.getLogger("any").error("caught", exc_info=ValueError("a bug"))
+
+    with pytest.raises(AssertionError, match=r"python -m some 7 --replay '\[\[5\]\]'"):
+        Histories("some", lambda random: [[number] for number in range(9)], play).check(7)
