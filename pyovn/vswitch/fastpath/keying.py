@@ -57,8 +57,14 @@ def tunnel_key(code: Assembler, envelope: Envelope) -> None:
 
 
 def _linear_headers(code: Assembler, size: int) -> None:
-    """Make the headers (74 bytes for IPv6 and TCP) readable."""
+    """Pull `size` bytes into the buffer's linear part, unless it is a GSO buffer.
+
+    That has its headers there already, and a pull would move payload. The kernel segments some GSO buffers along their fragment list
+    (SCTP, `rx-gro-list`), and panics if the list has shifted.
+    """
     frame_bounds(code)
+    code.load(R2, 4, R6, SKB["gso_size"])
+    code.jump("linear", R2, "!=", 0)
     code.do(R2, "=", R8)
     code.do(R2, "-=", R7)
     code.jump("linear", R2, ">=", size)

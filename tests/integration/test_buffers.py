@@ -1,0 +1,51 @@
+"""The switch's kernel programs move no payload within a GSO buffer: the kernel panics if an SCTP buffer's fragment list has shifted.
+
+UDP stands in for SCTP here, because a shifted buffer of UDP does no harm.
+"""
+
+from __future__ import annotations
+
+import socket
+import struct
+
+import pytest
+
+from tests.integration import traffic
+from tests.integration.test_system_ports import veths as veths
+from tests.integration.two_switches import connect, need_fast_path
+
+pytestmark = [pytest.mark.integration, pytest.mark.slow]
+
+ETH_P_IP, SOL_PACKET, PACKET_VNET_HDR, UDP_SEGMENT = 0x0800, 263, 15, 103
+HEADERS = 14 + 20 + 8
+
+
+def linear_length(veths, sender: str, receiver: str, address: str) -> int | None:
+    """The length of the linear part of a GSO buffer when it reaches the receiver's IP stack; None if it came in segments."""
+    with traffic.datagrams(f"{veths.name}-{sender}", f"{veths.name}-{receiver}", address) as (near, far):
+        with traffic.inside(f"{veths.name}-{receiver}"):
+            listener = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ETH_P_IP))
+        with listener:
+            listener.setsockopt(SOL_PACKET, PACKET_VNET_HDR, 1)
+            listener.settimeout(10)
+            for _ in range(20):
+                assert traffic.answered(near, far)
+            near.sendmsg([b"x" * 4000], [(socket.IPPROTO_UDP, UDP_SEGMENT, struct.pack("H", 1000))])
+            while not (heard := listener.recv(8000)).endswith(b"x" * 1000):
+                pass
+    linear, segment = struct.unpack_from("=2xHH", heard)
+    return linear if segment else None
+
+
+def test_buffers_of_machines_and_of_the_host_keep_their_layout(veths):
+    need_fast_path(veths)
+    connect(veths)
+    veths.guest("a", "g3", "10.0.0.3")
+    if linear_length(veths, "b", "a", "192.0.2.1") is None:
+        pytest.skip("veth pairs do not pass GSO buffers of UDP")
+    assert linear_length(veths, "g1", "g3", "10.0.0.3") == HEADERS
+    # A connection through the tunnel puts a program on the host's own device.
+    with traffic.datagrams(f"{veths.name}-g1", f"{veths.name}-g2", "10.0.0.2") as ends:
+        for _ in range(20):
+            assert traffic.answered(*ends)
+    assert linear_length(veths, "b", "a", "192.0.2.1") == HEADERS
