@@ -10,6 +10,7 @@ from hypothesis import settings
 
 from pyovn.failure import forget_told
 from pyovn.runtime.logging import VlogFormatter
+from tests import leftovers
 
 settings.register_profile("any machine", deadline=None)
 settings.load_profile("any machine")
@@ -48,6 +49,13 @@ def own_log():
         if handler not in before and isinstance(handler.formatter, VlogFormatter):
             logging.root.removeHandler(handler)
             logging.root.setLevel(level)
+
+
+@pytest.fixture(autouse=True, scope="module")
+def nothing_stays(tmp_path_factory):
+    """However the tests of a file end, their processes and network namespaces go."""
+    yield
+    leftovers.remove(tmp_path_factory.getbasetemp())
 
 
 @pytest.fixture

@@ -59,13 +59,13 @@ def test_while_paused_another_compiler_works(place: Place) -> None:
     assert place.appctl("pause", target="ovn-central") == ""
     assert place.appctl("status", target="ovn-central") == "Status: paused\n"
     assert place.start("ovn-northd").returncode == 0
-    assert place.run("ovn-nbctl", "--timeout=10", "--wait=sb", "ls-add", "sw0").returncode == 0
+    assert place.run("ovn-nbctl", "--timeout=120", "--wait=sb", "ls-add", "sw0").returncode == 0
     assert place.appctl("status", target="ovn-northd") == "Status: active\n"
     assert place.appctl("resume", target="ovn-central") == ""
     assert place.appctl("status", target="ovn-central") == "Status: standby\n"
     assert place.appctl("exit", target="ovn-northd") == ""
     place.started.remove("ovn-northd")
-    assert place.run("ovn-nbctl", "--timeout=10", "--wait=sb", "ls-add", "sw1").returncode == 0
+    assert place.run("ovn-nbctl", "--timeout=120", "--wait=sb", "ls-add", "sw1").returncode == 0
 
 
 def test_an_older_file_is_converted_and_a_newer_one_refused(place: Place) -> None:

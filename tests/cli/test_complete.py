@@ -160,5 +160,5 @@ printf '%s\\n' "${{COMPREPLY[@]}}"
 def test_bash_asks(place: Place, line: str, printed: list[str]) -> None:
     env = place.env | {"PATH": f"{place.folder}/bin:{os.environ['PATH']}"}
     words = ["bash", "-c", SCRIPT.format(root=ROOT), "bash", line]
-    done = subprocess.run(words, env=env, cwd=place.folder, capture_output=True, text=True, timeout=30, check=False)
+    done = subprocess.run(words, env=env, cwd=place.folder, capture_output=True, text=True, timeout=120, check=False)
     assert (done.stdout.splitlines(), done.stderr) == (printed, "")

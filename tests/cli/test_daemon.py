@@ -61,7 +61,7 @@ def test_a_daemon_answers_and_ends(tmp_path: Path) -> None:
     pidfile = tmp_path / "pid"
 
     def nbctl(*words: str) -> subprocess.CompletedProcess[str]:
-        return subprocess.run([*NBCTL, *words], env=environment, cwd=ROOT, capture_output=True, text=True, timeout=30, check=False)
+        return subprocess.run([*NBCTL, *words], env=environment, cwd=ROOT, capture_output=True, text=True, timeout=120, check=False)
 
     started = nbctl("--detach", f"--pidfile={pidfile}")
     try:

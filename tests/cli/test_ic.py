@@ -47,7 +47,7 @@ def tell(place: Place, name: str, *words: str) -> str:
 
 def add_switch(place: Place, name: str) -> None:
     """Ask for a transit switch, and wait until every zone has it."""
-    done = place.run("ovn-ic-nbctl", f"--db={SOCKET}", "--wait=sb", "--timeout=20", "ts-add", name)
+    done = place.run("ovn-ic-nbctl", f"--db={SOCKET}", "--wait=sb", "--timeout=120", "ts-add", name)
     assert (done.returncode, done.stderr) == (0, "")
 
 
@@ -85,6 +85,6 @@ def test_databases_are_where_the_environment_says(place: Place) -> None:
     (place.folder / "ovnnb_db.sock").symlink_to("db.sock")
     (place.folder / "ovnsb_db.sock").symlink_to("db.sock")
     start(place, "first", "--no-self-confinement")
-    assert place.run("ovn-ic-nbctl", "--wait=sb", "--timeout=20", "ts-add", "a").returncode == 0
+    assert place.run("ovn-ic-nbctl", "--wait=sb", "--timeout=120", "ts-add", "a").returncode == 0
     assert place.run("ovn-ic-sbctl", "show").stdout == "availability-zone az1\n"
     assert switches(place) == ["a"]

@@ -50,7 +50,7 @@ def add_switch(client: BlockingClient, name: str) -> None:
     read = {"op": "select", "table": "NB_Global", "where": [], "columns": ["nb_cfg"]}
     wanted = rows_of(client.call("transact", ["OVN_Northbound", insert, count, read]))[0]["nb_cfg"]
     rows = {"columns": ["sb_cfg"], "until": "==", "rows": [{"sb_cfg": wanted}]}
-    until = {"op": "wait", "table": "NB_Global", "where": [], "timeout": 10000, **rows}
+    until = {"op": "wait", "table": "NB_Global", "where": [], "timeout": 120_000, **rows}
     assert client.call("transact", ["OVN_Northbound", until]) == [{}]
 
 

@@ -6,7 +6,9 @@ import json
 import re
 import subprocess
 from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
+from typing import IO
 
 import pytest
 
@@ -14,6 +16,7 @@ from pyovn.ovsdb.row import schema_of
 from pyovn.schemas import nb
 from tests.ovsdb.reference import program
 from tests.runtime.processes import Place, command
+from tests.waiting import PATIENCE_S
 
 NB = "OVN_Northbound"
 
@@ -118,22 +121,31 @@ def test_tables_and_columns_are_listed(place: Place) -> None:
     assert columns[0].split() == ["Column", "Type"] and len(columns) == 2 + 2 + len(schema_of(nb).tables["Meter_Band"].columns)
 
 
+@contextmanager
+def running(place: Place, *words: str) -> Iterator[IO[str]]:
+    """The output of a client that runs as long as the block."""
+    line = [*command("ovsdb-client"), "-t", str(PATIENCE_S), *words]
+    with subprocess.Popen(line, env=place.env, stdout=subprocess.PIPE, text=True) as client:
+        try:
+            yield client.stdout
+        finally:
+            client.terminate()
+
+
 def test_what_is_watched_is_shown_at_once(place: Place) -> None:
-    done = place.run("ovsdb-client", "-t", "1", "monitor", "Logical_Switch", "name,ports", "external_ids")
-    header, _, row = done.stdout.splitlines()
+    with running(place, "monitor", "Logical_Switch", "name,ports", "external_ids") as output:
+        header, _, row = (output.readline().rstrip("\n") for _ in range(3))
     assert header.split() == ["row", "action", "name", "ports", "external_ids"]
     assert re.fullmatch(r'[0-9a-f-]{36} initial a    \[[0-9a-f-]{36}\] \{k="v, w"\}', row)
 
 
 def test_who_loses_a_lock_is_told_which(place: Place) -> None:
     server = f"unix:{place.folder}/db.sock"
-    words = [*command("ovsdb-client"), "-t", "20", "lock", server, "l"]
-    with subprocess.Popen(words, env=place.env, stdout=subprocess.PIPE, text=True) as holder:
-        assert holder.stdout is not None
-        assert holder.stdout.readline() == '{"locked":true}\n'
-        assert place.run("ovsdb-client", "-t", "1", "steal", server, "l").stdout.startswith('{"locked":true}')
-        assert [holder.stdout.readline() for _ in range(2)] == ["stolen\n", '["l"]\n']
-        holder.terminate()
+    with running(place, "lock", server, "l") as holder:
+        assert holder.readline() == '{"locked":true}\n'
+        with running(place, "steal", server, "l") as thief:
+            assert thief.readline() == '{"locked":true}\n'
+            assert [holder.readline() for _ in range(2)] == ["stolen\n", '["l"]\n']
 
 
 def test_a_backup_can_be_served_and_restored(place: Place, tmp_path: Path) -> None:
@@ -150,9 +162,10 @@ def test_a_backup_can_be_served_and_restored(place: Place, tmp_path: Path) -> No
 
 def test_a_client_is_played_what_it_heard(place: Place, tmp_path: Path) -> None:
     words = ["monitor", f"unix:{place.folder}/db.sock", NB, "Logical_Switch", "name"]
-    recorded = place.run("ovsdb-client", "-t", "1", f"--record={tmp_path}", *words)
-    played = place.run("ovsdb-client", "-t", "9", f"--replay={tmp_path}", *words)
-    assert recorded.stdout and played.stdout == recorded.stdout
+    with running(place, f"--record={tmp_path}", *words) as output:
+        recorded = "".join(output.readline() for _ in range(3))
+    played = place.run("ovsdb-client", f"--replay={tmp_path}", *words)
+    assert "initial" in recorded and played.stdout == recorded
     assert (played.returncode, played.stderr) == (1, "ovsdb-client: receive failed (End of file)\n")
     for words in (["--record", "--replay"], [f"--replay={tmp_path}/none"], [f"--record={tmp_path}/none"]):
         assert place.run("ovsdb-client", *words, "list-dbs").returncode == 1

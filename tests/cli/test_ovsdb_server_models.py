@@ -21,7 +21,7 @@ NB = "OVN_Northbound"
 INSERT = json.dumps([NB, {"op": "insert", "table": "Logical_Switch", "row": {"name": "a"}}])
 WAIT = json.dumps([
     NB,
-    {"op": "wait", "table": "Logical_Switch", "where": [], "columns": ["name"], "until": "==", "rows": [{"name": "a"}], "timeout": 9000},
+    {"op": "wait", "table": "Logical_Switch", "where": [], "columns": ["name"], "until": "==", "rows": [{"name": "a"}], "timeout": 120_000},
 ])  # fmt: skip
 DONE = "[{}]\n"
 
@@ -54,7 +54,7 @@ def rows(place: Place) -> list[str]:
 def test_a_relay_shows_what_its_source_has_and_passes_changes_on(places: list[Place]) -> None:
     source, relay = places
     assert relay.start("ovsdb-server", "--remote=punix:sock", f"relay:{NB}:unix:{source.folder}/sock").returncode == 0
-    assert relay.run("ovsdb-client", "-t", "9", "wait", "unix:sock", NB, "connected").returncode == 0
+    assert relay.run("ovsdb-client", "-t", "120", "wait", "unix:sock", NB, "connected").returncode == 0
     assert re.fullmatch(r'\[{"uuid":\["uuid","[0-9a-f-]+"\]}\]\n', transact(relay, INSERT))
     assert transact(source, WAIT) == transact(relay, WAIT) == DONE
     assert relay.appctl("ovsdb-server/list-dbs") == f"{NB}\n_Server\n"

@@ -7,7 +7,6 @@ import os
 import re
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import pytest
@@ -16,6 +15,7 @@ from pyovn.cli.trace import default_remote, parse, run
 from pyovn.programs.trace_service import serve
 from pyovn.runtime.blocking import CallError, connect
 from tests.trace.recorded import Recorded
+from tests.waiting import eventually
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -63,21 +63,16 @@ def test_a_daemon_traces_and_ends(tmp_path: Path) -> None:
     socket, pidfile = tmp_path / "trace.ctl", tmp_path / "pid"
     daemon = [sys.executable, "-m", "pyovn.programs.ovn_trace", "--detach", f"--unixctl={socket}", f"--pidfile={pidfile}"]
     environment = os.environ | {"OVN_RUNDIR": str(tmp_path), "OVN_LOGDIR": str(tmp_path)}
-    assert subprocess.run([*daemon, f"--db=unix:{tmp_path}/none"], env=environment, cwd=ROOT, timeout=30, check=False).returncode == 0
-    try:
-        for words, message in (
-            ([PACKET], f"unix:{tmp_path}/none: database connection failed (No such file or directory)"),
-            (["--ct=new", PACKET], "unknown option"),
-            (["a", "b", "c"], "one or two non-option arguments are required"),
-        ):
-            with pytest.raises(CallError, match=re.escape(message)):
-                connect(f"unix:{socket}").call("trace", words)
-        assert connect(f"unix:{socket}").call("exit", []) == ""
-    finally:
-        deadline = time.monotonic() + 10
-        while pidfile.exists() and time.monotonic() < deadline:
-            os.sched_yield()
-    assert not pidfile.exists()
+    assert subprocess.run([*daemon, f"--db=unix:{tmp_path}/none"], env=environment, cwd=ROOT, timeout=120, check=False).returncode == 0
+    for words, message in (
+        ([PACKET], f"unix:{tmp_path}/none: database connection failed (No such file or directory)"),
+        (["--ct=new", PACKET], "unknown option"),
+        (["a", "b", "c"], "one or two non-option arguments are required"),
+    ):
+        with pytest.raises(CallError, match=re.escape(message)):
+            connect(f"unix:{socket}").call("trace", words)
+    assert connect(f"unix:{socket}").call("exit", []) == ""
+    eventually(lambda: not pidfile.exists())
 
 
 def test_a_daemon_takes_no_packet(capsys) -> None:

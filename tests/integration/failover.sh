@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # A distributed router with two gateways, hv1 before hv2, and a third host that uses them. hv1's cable to the others is
-# pulled and put back, while a machine outside pings one inside. Sourced by two_hosts.sh on its network.
+# pulled and put back, and each time a machine outside pings one inside. Sourced by two_hosts.sh on its network.
 #
 #   THIRD=PROGRAM           the switch of the third host (default that of the others); a path means Open vSwitch's own
 say failover
@@ -39,35 +39,28 @@ nb lsp-add sw0 sw0-vm5 -- lsp-set-addresses sw0-vm5 "02:00:00:00:00:05 10.1.0.5"
 nb lr-nat-add lr0 dnat_and_snat 172.168.0.205 10.1.0.5
 nb lrp-set-gateway-chassis lr0-public hv1 20 -- lrp-set-gateway-chassis lr0-public hv2 10
 vm hv3 vm5 sw0-vm5 02:00:00:00:00:05 10.1.0.5 10.1.0.1
-nb --wait=hv --timeout=30 sync
+nb --wait=hv --timeout=120 sync
 
 leader() { # whose port the gateway's is
     on central ovn-sbctl --bare --columns=chassis find Port_Binding logical_port=cr-lr0-public \
         | while read -r uuid; do [ -z "$uuid" ] || on central ovn-sbctl --bare --columns=name list Chassis "$uuid"; done
 }
-await_leader() { # NAME
-    for _ in $(seq 100); do
-        [ "$(leader)" = "$1" ] && echo "leader: $1" && return
-        sleep 0.2
-    done
-    echo "leader: $(leader), not $1"
-    exit 1
+leads() { [ "$(leader)" = "$1" ]; }
+served_by() { # GATEWAY: it has the port, and the machine outside reaches the one inside
+    eventually leads "$1"
+    reaches out 172.168.0.205
+    pings out 3 -i 0.2 172.168.0.205
+    echo "leader: $(leader)"
 }
-await_leader hv1
-ip netns exec "$ID-out" ping -c 1 -W 5 172.168.0.205 || true
-ip netns exec "$ID-out" ping -c 2 -i 0.3 -W 2 172.168.0.205
+sessions_up() { [ "$(on hv3 ovs-vsctl --bare --columns=bfd_status find Interface type=geneve | grep -c ' state=up')" = 2 ]; }
 
+eventually sessions_up
+served_by hv1
 say pulled
-ip netns exec "$ID-out" ping -D -n -i 0.1 -c 120 -W 1 172.168.0.205 >"$DIR/failover.ping" &
-pinging=$!
-sleep 2
 ip -n "$ID-net" link set to-hv1 down
-await_leader hv2
-sleep 3
+served_by hv2
+say put back
 ip -n "$ID-net" link set to-hv1 up
-await_leader hv1
-wait $pinging || true
-tail -n 3 "$DIR/failover.ping"
-awk -F'[][]' '/bytes from/ { if (last && $2 - last > most) most = $2 - last; last = $2 } END { printf "longest silence: %.1f s\n", most }' "$DIR/failover.ping"
-on hv3 ovs-vsctl --bare --columns=bfd_status find Interface type=geneve
+eventually sessions_up
+served_by hv1
 ip netns del "$ID-out"

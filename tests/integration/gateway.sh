@@ -28,7 +28,7 @@ ip -n "$ID-out" addr add 192.168.223.161/24 dev ens9
 ip -n "$ID-out" link set ens9 up
 ip -n "$ID-out" link set lo up
 ip netns exec "$ID-out" ethtool -K ens9 tx off >/dev/null 2>&1 || true
-nb --wait=hv --timeout=30 sync
+nb --wait=hv --timeout=120 sync
 # Those that had leases lost their own addresses.
 for machine in "vm1 172.18.100.10 172.18.100.1" "vm4 172.18.200.20 172.18.200.1"; do
     # shellcheck disable=SC2086  # three words
@@ -36,41 +36,42 @@ for machine in "vm1 172.18.100.10 172.18.100.1" "vm4 172.18.200.20 172.18.200.1"
     ip netns exec "$ID-$1" ip addr replace "$2/24" dev "$1"
     ip netns exec "$ID-$1" ip route replace default via "$3"
 done
-sleep 1
 
 say to-the-gateway
-ip netns exec "$ID-vm1" ping -c 1 -W 3 172.19.255.1 || true
-ip netns exec "$ID-vm1" ping -c 2 -i 0.3 -W 2 172.19.255.1
-ip netns exec "$ID-vm1" ping -c 2 -i 0.3 -W 2 192.168.223.120
-ip netns exec "$ID-out" ping -c 2 -i 0.3 -W 2 192.168.223.120
+reaches vm1 172.19.255.1
+pings vm1 2 -i 0.3 172.19.255.1
+pings vm1 2 -i 0.3 192.168.223.120
+pings out 2 -i 0.3 192.168.223.120
 
 say from-outside
 ip netns exec "$ID-out" ip route replace 172.18.0.0/16 via 192.168.223.120
-ip netns exec "$ID-out" ping -c 1 -W 3 172.18.100.10 || true
-ip netns exec "$ID-out" ping -c 2 -i 0.3 -W 2 172.18.100.10
+reaches out 172.18.100.10
+pings out 2 -i 0.3 172.18.100.10
 
 say translated
 ip netns exec "$ID-out" ip route del 172.18.0.0/16
-nb --wait=hv --timeout=30 lr-nat-add gw1 snat 192.168.223.120 172.18.0.0/16
-ip netns exec "$ID-vm1" ping -c 1 -W 3 192.168.223.161 || true
-ip netns exec "$ID-vm1" ping -c 2 -i 0.3 -W 2 192.168.223.161
+nb --wait=hv --timeout=120 lr-nat-add gw1 snat 192.168.223.120 172.18.0.0/16
+reaches vm1 192.168.223.161
+pings vm1 2 -i 0.3 192.168.223.161
 
 say balanced
 nb lb-add lb1 192.168.223.55:8000 172.18.100.10:8000,172.18.200.10:8000 -- lr-lb-add gw1 lb1
-nb --wait=hv --timeout=30 lb-add lb2 192.168.2.2:8000 172.18.100.10:8000,172.18.200.10:8000 -- ls-lb-add ls2 lb2 -- ls-lb-add ls1 lb2
+nb --wait=hv --timeout=120 lb-add lb2 192.168.2.2:8000 172.18.100.10:8000,172.18.200.10:8000 -- ls-lb-add ls2 lb2 -- ls-lb-add ls1 lb2
 web() { # VM
     mkdir -p "$DIR/www-$1"
     echo "i am $1" >"$DIR/www-$1/index.html"
     ip netns exec "$ID-$1" python3 -m http.server -d "$DIR/www-$1" 8000 >/dev/null 2>&1 &
     mkdir -p "$DIR/web"
     echo $! >"$DIR/web/$1.pid"
+    eventually sh -c "ip netns exec $ID-$1 ss -Hltn sport = 8000 | grep ."
 }
 web vm1
 web vm3
-sleep 1
-get() { # FROM ADDRESS: so often that both machines are chosen in all but one of a thousand runs
-    for _ in 1 2 3 4 5 6 7 8 9 10 11; do
-        echo "$1 heard: $(ip netns exec "$ID-$1" curl -s --max-time 4 "http://$2:8000/" || echo nothing)"
+get() { # FROM ADDRESS: at least ten times, and until two answers differ; that 60 are the same by chance does not happen
+    : >"$DIR/heard"
+    for number in $(seq 60); do
+        echo "$1 heard: $(ip netns exec "$ID-$1" curl -s --max-time 60 "http://$2:8000/" || echo nothing)" | tee -a "$DIR/heard"
+        if grep -q nothing "$DIR/heard" || { [ "$number" -ge 10 ] && [ "$(sort -u "$DIR/heard" | wc -l)" -gt 1 ]; }; then break; fi
     done
 }
 get out 192.168.223.55

@@ -3,6 +3,7 @@
 # network; written for any implementation of the programs: those found first in PATH are run.
 #
 #   ID                      makes the names of the namespaces
+#   HERE                    is the folder of this file
 #   DIR                     holds databases, sockets and logs, in a folder for each node
 #   SCHEMAS                 holds the schema files
 #   VSWITCHD=PROGRAM        the switch (default ovs-vswitchd of PATH)
@@ -22,12 +23,30 @@ mkdir -p "$DIR"
 
 say() { echo "== $*"; }
 
+eventually() { # COMMAND…: repeat it until it succeeds
+    for _ in $(seq 1200); do
+        "$@" >/dev/null 2>&1 && return
+        sleep 0.1
+    done
+    echo "never succeeded: $*"
+    return 1
+}
+
+pings() { # NAMESPACE COUNT PING-ARGUMENT…: each of them must be answered
+    pings_from=$1; shift
+    ip netns exec "$ID-$pings_from" sh "$HERE/pings.sh" "$@"
+}
+
+reaches() { # NAMESPACE ADDRESS: wait for a first answer, which may cost packets while a router learns who has the address
+    eventually ip netns exec "$ID-$1" ping -c 1 -W 2 "$2"
+}
+
 stop() {
     status=$? pids=
     for pidfile in "$DIR"/*/*.pid; do
         [ -f "$pidfile" ] && pid=$(cat "$pidfile") && kill "$pid" 2>/dev/null && pids="$pids $pid" || true
     done
-    for _ in $(seq 100); do # those that write still need the folder
+    for _ in $(seq 1200); do # those that write still need the folder
         # shellcheck disable=SC2086  # a list of numbers
         [ -n "$pids" ] && kill -0 $pids 2>/dev/null || break
         sleep 0.05

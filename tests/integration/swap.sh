@@ -3,7 +3,7 @@
 # again. Prints in how many rules each has changed the bridge. Sourced by two_hosts.sh on its network.
 ip netns exec "$ID-vm1" ip addr add 172.18.100.10/24 dev vm1 2>/dev/null || true
 ip netns exec "$ID-vm1" ip route replace default via 172.18.100.1
-ip netns exec "$ID-vm1" ping -c 3 -i 0.2 -W 2 172.18.200.10
+pings vm1 3 -i 0.2 172.18.200.10
 
 rules() { # HOST FILE: numbers of conjunctions are their agent's own choice
     on "$1" ovs-ofctl --no-stats dump-flows br-int | sed 's/^ //; s/conj_id=[0-9]*/conj_id=N/; s/conjunction([0-9]*/conjunction(N/g' | sort > "$2"
@@ -11,15 +11,15 @@ rules() { # HOST FILE: numbers of conjunctions are their agent's own choice
 
 relieve() { # HOST AGENT: its agent leaves and this one comes
     on "$1" ovn-appctl -t ovn-controller exit --restart
-    while [ -f "$DIR/$1/ovn-controller.pid" ]; do sleep 0.1; done
+    eventually test ! -f "$DIR/$1/ovn-controller.pid"
     on "$1" "$2" --detach --no-chdir --pidfile="$DIR/$1/ovn-controller.pid" --log-file="$DIR/$1/ovn-controller.log" unix:"$DIR/$1/db.sock"
-    on central ovn-nbctl --wait=hv --timeout=60 sync
+    on central ovn-nbctl --wait=hv --timeout=120 sync
 }
 
-on central ovn-nbctl --wait=hv --timeout=60 sync
+on central ovn-nbctl --wait=hv --timeout=120 sync
 say restarts
-ip netns exec "$ID-vm1" ping -q -i 0.005 -c 4000 -W 5 172.18.200.10 > "$DIR/pings" &
-pings=$!
+pings vm1 4000 -i 0.005 172.18.200.10 > "$DIR/pings" &
+pinging=$!
 for host in hv1 hv2; do
     rules $host "$DIR/rules"
     for agent in "$OTHER/ovn-controller" ovn-controller; do
@@ -29,5 +29,5 @@ for host in hv1 hv2; do
         echo "$host: $(wc -l < "$DIR/rules") rules, $(grep -c '^[<>]' "$DIR/changed" || true) changed"
     done
 done
-wait $pings
+wait $pinging || true
 cat "$DIR/pings"

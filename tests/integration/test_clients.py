@@ -15,13 +15,13 @@ import pytest
 from pyovn.ovsdb.row import schema_of
 from pyovn.schemas import nb, sb
 from tests.runtime.processes import Place
+from tests.waiting import PATIENCE_S, eventually
 
 pytestmark = pytest.mark.integration
 
 NBCTL = "/usr/bin/ovn-nbctl"
 CLIENT = "/usr/bin/ovsdb-client"
 SERVER = "/usr/sbin/ovsdb-server"
-TIME_LIMIT_S = 20
 
 
 def need(program: str, package: str) -> None:
@@ -50,8 +50,7 @@ def theirs(tmp_path: Path) -> Iterator[Place]:
     remotes = [f"--remote=punix:{tmp_path}/ovn{name}_db.sock" for name in ("nb", "sb")]
     # Not detached, or its pipes would stay open.
     server = subprocess.Popen([SERVER, *remotes, f"--unixctl={tmp_path}/ctl", "-vconsole:off", "nb.db", "sb.db"], cwd=tmp_path)
-    while not (tmp_path / "ovnsb_db.sock").exists() and server.poll() is None:
-        os.sched_yield()
+    eventually(lambda: place.run("ovn-sbctl", "show").returncode == 0 or server.poll() is not None)
     yield place
     place.end()
     server.terminate()
@@ -80,7 +79,7 @@ def test_ovsdbapp_writes_and_is_told(central: Place) -> None:
     handler = event.RowEventHandler()
     idl.notify = handler.notify
     handler.watch_event(SwitchComes((event.RowEvent.ROW_CREATE,), "Logical_Switch", (("name", "=", "told"),)))
-    link = connection.Connection(idl, timeout=TIME_LIMIT_S)
+    link = connection.Connection(idl, timeout=PATIENCE_S)
     try:
         api = impl_idl.OvnNbApiIdlImpl(link)
         with api.transaction(check_error=True) as transaction:
@@ -88,7 +87,7 @@ def test_ovsdbapp_writes_and_is_told(central: Place) -> None:
             transaction.add(api.lsp_add("sw0", "p0"))
             transaction.add(api.lsp_set_addresses("p0", ["00:00:00:00:00:01 10.0.0.1"]))
         done(central.run("ovn-nbctl", "--wait=sb", "ls-add", "told"))
-        assert heard.wait(TIME_LIMIT_S)
+        assert heard.wait(PATIENCE_S)
         assert [switch.name for switch in api.ls_list().execute(check_error=True)] == ["sw0", "told"]
         assert done(central.run("ovn-nbctl", "lsp-get-addresses", "p0")) == "00:00:00:00:00:01 10.0.0.1\n"
     finally:
@@ -148,7 +147,7 @@ def test_debians_commands(central: Place) -> None:
 
 def test_ours_on_debians_server(theirs: Place) -> None:
     assert theirs.start("ovn-northd").returncode == 0
-    done(theirs.run("ovn-nbctl", "--wait=sb", "--timeout=20", "ls-add", "sw0", "--", "lsp-add", "sw0", "p0"))
+    done(theirs.run("ovn-nbctl", "--wait=sb", "--timeout=120", "ls-add", "sw0", "--", "lsp-add", "sw0", "p0"))
     assert done(theirs.run("ovn-sbctl", "--bare", "--columns=logical_port", "list", "Port_Binding")) == "p0\n"
     remote = f"unix:{theirs.folder}/ovnnb_db.sock"
     assert sorted(done(theirs.run("ovsdb-client", "list-dbs", remote)).split()) == ["OVN_Northbound", "OVN_Southbound", "_Server"]

@@ -20,6 +20,7 @@ from pyovn.runtime.link import Link, Network
 from pyovn.runtime.loop import Loop
 from pyovn.schemas import nb
 from tests.runtime.processes import Place, command
+from tests.waiting import PATIENCE_S
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
@@ -28,7 +29,6 @@ SERVER = "/usr/sbin/ovsdb-server"
 TOOL = "/usr/bin/ovsdb-tool"
 NUMBERS = (1, 2, 3)
 OURS = ("ovsdb-client", "ovn-northd", "ovn-nbctl", "ovn-sbctl")
-ENOUGH_S = 60.0
 
 
 @pytest.fixture
@@ -67,7 +67,7 @@ def follow_the_page(place: Place) -> str:
     script = "\n".join(re.findall(r"^```sh\n(.*?)^```", PAGE.read_text(), re.M | re.S))
     env = {**place.env, "PATH": f"{place.folder}/bin:{os.environ['PATH']}", "REAL_SERVER": SERVER, "REAL_TOOL": TOOL}
     done = subprocess.run(
-        ["sh", "-e", "-c", script], env=env, cwd=place.folder, capture_output=True, text=True, timeout=ENOUGH_S, check=False
+        ["sh", "-e", "-c", script], env=env, cwd=place.folder, capture_output=True, text=True, timeout=PATIENCE_S, check=False
     )
     assert done.returncode == 0, done.stderr
     return done.stdout
@@ -87,7 +87,7 @@ class Writer:
     def write(self, count: int) -> None:
         """Go on until so many more were acknowledged."""
         wanted = len(self.acknowledged) + count
-        assert self.loop.run(until=lambda: self._goes_on(wanted), timeout_s=ENOUGH_S), "the cluster takes no transactions"
+        assert self.loop.run(until=lambda: self._goes_on(wanted), timeout_s=PATIENCE_S), "the cluster takes no transactions"
 
     def _goes_on(self, wanted: int) -> bool:
         for name, pending in list(self.under_way.items()):
@@ -123,14 +123,14 @@ def test_the_page_and_the_death_of_a_leader(place: Place) -> None:
     compiled(place, writer.names())
     # Another copy, made from nothing, says the same.
     other = Writer(place.folder)
-    assert other.loop.run(until=lambda: other.replica.synced, timeout_s=ENOUGH_S)
+    assert other.loop.run(until=lambda: other.replica.synced, timeout_s=PATIENCE_S)
     assert writer.acknowledged <= other.names()
 
 
 def compiled(place: Place, switches: set[str]) -> None:
     """The compiler, which lost its leader too, has gone on."""
     servers = ",".join(f"unix:{place.folder}/{n}.sock" for n in NUMBERS)
-    done = place.run("ovn-nbctl", f"--db={servers}", "--wait=sb", "--timeout=30", "sync")
+    done = place.run("ovn-nbctl", f"--db={servers}", "--wait=sb", "--timeout=120", "sync")
     assert done.returncode == 0, done.stderr
     done = place.run("ovn-sbctl", f"--db={servers}", "--bare", "--columns=external_ids", "list", "Datapath_Binding")
     assert switches <= set(re.findall(r"\bname=(\S+)", done.stdout)), done.stderr

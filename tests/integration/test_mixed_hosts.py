@@ -25,7 +25,7 @@ NETWORK = (
     "port vm2 02:00:00:00:00:02 10.0.0.2 hv2; port vm4 02:00:00:00:00:04 10.0.0.4 hv2",
     "VSWITCHD=ovs-vswitchd DATAPATH=",
     "port vm1 02:00:00:00:00:01 10.0.0.11 hv1; port vm3 02:00:00:00:00:03 10.0.0.3 hv1",
-    "nb --wait=hv --timeout=60 sync; for name in vm1 vm2 vm3 vm4; do nb --timeout=30 wait-until Logical_Switch_Port $name up=true; done",
+    "nb --wait=hv --timeout=120 sync; for name in vm1 vm2 vm3 vm4; do nb --timeout=30 wait-until Logical_Switch_Port $name up=true; done",
 )
 WAYS = [("vm1", "vm2", "10.0.0.2"), ("vm4", "vm3", "10.0.0.3")]
 
@@ -39,7 +39,7 @@ def carried(near, far, data):
 
     sending = threading.Thread(target=send, daemon=True)
     sending.start()
-    far.settimeout(30)
+    far.settimeout(120)
     heard = b"".join(iter(lambda: far.recv(1 << 16), b""))
     sending.join()
     return heard
@@ -51,9 +51,9 @@ def test_both_switches_understand_each_other(tmp_path):
     with network(tmp_path) as net:
         net.run(*NETWORK)
         for source, target, address in WAYS:
-            assert "5 received" in net.run(f"ip netns exec $ID-{source} ping -c 5 -i 0.2 -W 2 {address}")
+            assert "5 received" in net.run(f"pings {source} 5 -i 0.2 {address}")
             # A datagram that goes in fragments.
-            assert "3 received" in net.run(f"ip netns exec $ID-{source} ping -c 3 -i 0.2 -W 2 -s 4000 {address}")
+            assert "3 received" in net.run(f"pings {source} 3 -i 0.2 -s 4000 {address}")
             with connections(net.namespace(source), net.namespace(target), address) as ((near, far),):
                 assert carried(near, far, data) == data
                 assert carried(far, near, data) == data

@@ -10,6 +10,7 @@ import pytest
 from tests.integration.needs import need
 from tests.integration.test_system_ports import veths as veths
 from tests.vswitch.test_daemon import our
+from tests.waiting import PATIENCE_S
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
@@ -34,12 +35,12 @@ def test_packets_of_a_port_are_shown_also_after_a_run_was_killed(veths):
         assert "g1 already has the mirror m_g1" in refusal
     with dumping(veths, "-i", "g1", "--filter", "icmp") as (program, first):
         assert first.startswith("listening on mig1")
-        veths.run("ping", "-c1", "10.0.0.2", host="g1")
+        veths.run("ping", "-c1", "-W120", "10.0.0.2", host="g1")
         assert "10.0.0.1 > 10.0.0.2: ICMP echo request" in program.stdout.readline()
         assert "10.0.0.2 > 10.0.0.1: ICMP echo reply" in program.stdout.readline()
         program.terminate()
-        assert program.wait(30) == 0
+        assert program.wait(PATIENCE_S) == 0
     with dumping(veths, "-i", "g9") as (program, refusal):
-        assert (program.wait(30), refusal) == (1, "ovs-tcpdump: no port named g9\n")
+        assert (program.wait(PATIENCE_S), refusal) == (1, "ovs-tcpdump: no port named g9\n")
     assert veths.vsctl("a", "list", "Mirror", "--", "list-ports", "br0").split() == ["g1", "g2"]
     assert "mig1" not in veths.run("ip", "link", host="a")

@@ -49,7 +49,7 @@ def run_in(net: Network, machine: str, code: str, *words: str) -> subprocess.Pop
     return subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
 
 
-def heard(net: Network, sender: str, to: str, protocol: int, data: str, *, patience_s: float = 10.0) -> str:
+def heard(net: Network, sender: str, to: str, protocol: int, data: str, *, patience_s: float = 120.0) -> str:
     """What the other machine hears of a packet."""
     (listener,) = ADDRESSES.keys() - {sender}
     with run_in(net, listener, LISTEN, str(protocol), str(patience_s)) as ears:
@@ -78,8 +78,8 @@ def guarded(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Network]:
         net.run(
             "nb acl-add net0 from-lport 1000 'inport == \"p1\" && ip4' allow-related",
             "nb acl-add net0 from-lport 900 'inport == \"p2\" && ip4' drop",
-            "nb --wait=hv --timeout=30 sync",
-            f"ip netns exec {net.namespace('vm1')} ping -c 3 -i 0.3 -W 3 {ADDRESSES['vm2']}",
+            "nb --wait=hv --timeout=120 sync",
+            f"pings vm1 3 -i 0.3 {ADDRESSES['vm2']}",
         )
         yield net
 
@@ -96,5 +96,5 @@ def test_a_router_is_elected(guarded: Network) -> None:
 
 
 def test_a_datagram_in_many_fragments_arrives(guarded: Network) -> None:
-    printed = guarded.run(f"ip netns exec {guarded.namespace('vm1')} ping -c 3 -i 0.3 -W 3 -s 20000 {ADDRESSES['vm2']} || true")
+    printed = guarded.run(f"pings vm1 3 -i 0.3 -s 20000 {ADDRESSES['vm2']}")
     assert "3 received" in printed, printed

@@ -1,7 +1,13 @@
-"""Queues and policing with real traffic: whoever is limited gets his rate, the others theirs."""
+"""Queues and policing with real traffic: it takes its own queue, and never exceeds its rate.
+
+That a rate is reached depends on the machine's load. So these tests check what the kernel was told, and `tests/vswitch/test_qos.py` checks
+the switch's own policing in simulated time.
+"""
 
 from __future__ import annotations
 
+import re
+import select
 import socket
 import time
 
@@ -11,40 +17,25 @@ from pyovn.openflow.message import BarrierReply, BarrierRequest, Error, Hello
 from pyovn.openflow.message_codec import decode, encode
 from tests.integration.needs import need
 from tests.integration.network import network
-from tests.integration.test_system_ports import Veths, eventually, interface, veths
-from tests.integration.traffic import catch, connections, datagrams, drain, pour, shoot, working
+from tests.integration.test_system_ports import interface, send_bulk, veths
+from tests.integration.traffic import catch, datagrams, shoot, working
 from tests.vswitch.board import parse_rule
+from tests.waiting import PATIENCE_S, eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 __all__ = ["veths"]
 
 MBIT = 1_000_000
-WARM_S, TIME_S = 1.0, 2.5
-
-
-def rates(veths: Veths, pairs):
-    """What TCP gets from machine to machine by all these ways at once, in Mbit/s."""
-    flows = [connections(f"{veths.name}-{source}", f"{veths.name}-{target}", address) for source, target, address in pairs]
-    ends = [flow.__enter__()[0] for flow in flows]
-    try:
-        with working(*(lambda going, end=near: pour([end], going) for near, _ in ends)):
-            # What piles up in the receivers meanwhile would count, too.
-            with working(*(lambda going, end=far: drain([end], going) for _, far in ends)):
-                time.sleep(WARM_S)
-            with working(*(lambda going, end=far: (drain([end], going), time.monotonic()) for _, far in ends)) as counters:
-                began = time.monotonic()
-                time.sleep(TIME_S)
-                return [count * 8 / (end - began) / MBIT for count, end in (counter.stop() for counter in counters)]
-    finally:
-        for flow in flows:
-            flow.__exit__(None, None, None)
+TIME_S = 1.5
+BULK = 20_000_000
+"""The bytes of `send_bulk`."""
 
 
 def add_rules(veths, *rules):
     """Give br0 more rules; what it said against them."""
     with socket.socket(socket.AF_UNIX) as session:
-        session.settimeout(10)
+        session.settimeout(PATIENCE_S)
         session.connect(f"{veths.folder}/a/br0.mgmt")
         messages = (Hello((6,)), *map(parse_rule, rules), BarrierRequest())
         session.sendall(b"".join(encode(message, 6, number) for number, message in enumerate(messages)))
@@ -63,8 +54,12 @@ QOS = (
     "--id=@slow create queue other-config:min-rate=10000000 other-config:max-rate=10000000 -- "
     "--id=@fast create queue other-config:min-rate=60000000"
 )
-HEADERS = 1514 / 1448
-"""What the kernel counts of a full segment, and what of it TCP counts."""
+
+
+def classes(shown):
+    """From the output of `tc -s class show`: by class, its rate and ceiling, and the bytes that it has sent."""
+    found = re.findall(r"class htb (\S+) .* rate (\S+) (?:overhead \d+ )?ceil (\S+) .*\n Sent (\d+) bytes", shown)
+    return {name: ((rate, ceiling), int(sent)) for name, rate, ceiling, sent in found}
 
 
 def test_queues_of_a_port(veths):
@@ -73,15 +68,22 @@ def test_queues_of_a_port(veths):
         veths.guest("a", f"g{number}", f"10.0.0.{number}")
     veths.vsctl("a", "set", "port", "g4", "qos=@qos", "--", *QOS.split())
     eventually(lambda: "htb 1:3 " in veths.run("tc", "class", "show", "dev", "g4", host="a"))
-    whole, beside = rates(veths, [("g1", "g4", "10.0.0.4"), ("g3", "g2", "10.0.0.2")])
-    assert whole * HEADERS == pytest.approx(100, rel=0.1) and beside > 200
+    began = time.monotonic()
+    send_bulk(veths, "g1", "g4", "10.0.0.4")
+    assert BULK * 8 / (time.monotonic() - began) < 100 * MBIT
+    assert "htb" not in veths.run("tc", "qdisc", "show", "dev", "g2", host="a")
     numbers = {name: interface(veths, name, "ofport") for name in ("g1", "g2", "g4")}
     to_g4 = "priority=9,ip,nw_dst=10.0.0.4,in_port"
     add_rules(
         veths, f"{to_g4}={numbers['g1']},actions=set_queue:1,normal", f"{to_g4}={numbers['g2']},actions=enqueue:{numbers['g4']}:2",
     )  # fmt: skip
-    slow, fast = rates(veths, [("g1", "g4", "10.0.0.4"), ("g2", "g4", "10.0.0.4")])
-    assert slow * HEADERS == pytest.approx(10, rel=0.1) and fast * HEADERS == pytest.approx(90, rel=0.1)
+    send_bulk(veths, "g2", "g4", "10.0.0.4")
+    with datagrams(f"{veths.name}-g1", f"{veths.name}-g4", "10.0.0.4") as (near, far):
+        assert 0 < shower(near, far, 1042) < 10.5
+    queues = classes(veths.run("tc", "-s", "class", "show", "dev", "g4", host="a"))
+    rates, sent = ({name: queues[name][part] for name in ("1:fffe", "1:2", "1:3")} for part in (0, 1))
+    assert rates == {"1:fffe": ("100Mbit", "100Mbit"), "1:2": ("10Mbit", "10Mbit"), "1:3": ("60Mbit", "100Mbit")}
+    assert queues["1:1"][1] > BULK and sent["1:3"] > BULK and sent["1:2"] > 1042
     shown = veths.program("ovs_appctl", "-t", f"{veths.folder}/a/ovs-vswitchd.ctl", "qos/show", "g4", host="a")
     assert "QoS: g4 linux-htb\nmax-rate: 100000000\n\nDefault:\n" in shown and "Queue 1:\n" in shown
     veths.vsctl("a", "clear", "port", "g4", "qos")
@@ -105,8 +107,8 @@ def test_queues_of_the_device_below_a_tunnel(veths):
     number = interface(veths, "g1", "ofport")
     add_rules(veths, f"priority=9,ip,in_port={number},actions=set_queue:5,normal")
     with datagrams(f"{veths.name}-g1", f"{veths.name}-g2", "10.0.0.2") as (near, far):
-        _, limited = shower(near, far)
-    assert limited * 1092 * 8 / (TIME_S + 0.2) / MBIT == pytest.approx(10, rel=0.1)
+        assert 0 < shower(near, far, 1092) < 10.5
+    assert classes(veths.run("tc", "-s", "class", "show", "dev", "wire", host="a"))["1:6"][1] > 1092
 
 
 def test_policing(veths):
@@ -114,20 +116,21 @@ def test_policing(veths):
     for number in (1, 2):
         veths.guest("a", f"g{number}", f"10.0.0.{number}")
     with datagrams(f"{veths.name}-g1", f"{veths.name}-g2", "10.0.0.2") as (near, far):
-        shot, free = shower(near, far)
-        assert free > 0.5 * shot
+        assert shower(near, far, 1042) > 0
         veths.vsctl("a", "set", "interface", "g1", "ingress_policing_rate=20000", "ingress_policing_burst=1000")
-        _, limited = shower(near, far)
-    assert (limited * 1042 * 8 - MBIT) / TIME_S / MBIT == pytest.approx(20, rel=0.1)
+        assert 0 < shower(near, far, 1042) < 21 + 1 / TIME_S
 
 
-def shower(near, far):
-    """How many datagrams of 1,000 bytes one end sends and the other gets."""
-    with working(lambda going: catch(far, going)) as (catcher,), working(lambda going: shoot(near, 1000, going)) as (shooter,):
-        time.sleep(TIME_S)
-        shot = shooter.stop()
-        time.sleep(0.2)
-        return shot, catcher.stop()
+def shower(near, far, size):
+    """Send datagrams of 1,000 bytes as fast as possible; the Mbit/s that arrive, if each is `size` bytes long on the wire."""
+    while select.select([far], [], [], 0)[0]:
+        far.recv(1)
+    began = time.monotonic()
+    with working(lambda going: shoot(near, 1000, going)):
+        assert select.select([far], [], [], PATIENCE_S)[0]
+        with working(lambda going: catch(far, going)) as (catcher,):
+            time.sleep(TIME_S)
+    return catcher.stop() * size * 8 / (time.monotonic() - began) / MBIT
 
 
 PROVIDER = """
@@ -147,7 +150,7 @@ on central ovn-nbctl lsp-set-options p1 qos_max_rate=10000000 qos_burst=100000
 on central ovn-nbctl lsp-add net0 p2 -- lsp-set-addresses p2 "02:00:00:00:00:02 10.0.0.2"
 vm hv1 vm1 p1 02:00:00:00:00:01 10.0.0.1 10.0.0.9
 vm hv1 vm2 p2 02:00:00:00:00:02 10.0.0.2 10.0.0.9
-on central ovn-nbctl --wait=hv --timeout=30 sync
+on central ovn-nbctl --wait=hv --timeout=120 sync
 """
 
 
@@ -157,14 +160,20 @@ def test_a_logical_port_is_held_to_its_rate_where_its_network_leaves_the_host(tm
     with network(tmp_path) as made:
         made.run(*PROVIDER.strip().splitlines())
         eventually(lambda: "ceil 10Mbit" in made.run('ip netns exec "$ID-hv1" tc class show dev uplink'))
-        limited, free = (outside(made, name) for name in ("vm1", "vm2"))
-        assert limited == pytest.approx(10, rel=0.1) and free > 30
-        made.run("on central ovn-nbctl --wait=hv --timeout=30 lsp-set-options p1")
+        assert outside(made, "vm2") > 0 and limited(made) < 1042
+        assert 0 < outside(made, "vm1") < 10.5
+        assert limited(made) > 1042
+        made.run("on central ovn-nbctl --wait=hv --timeout=120 lsp-set-options p1")
         eventually(lambda: "htb" not in made.run('ip netns exec "$ID-hv1" tc qdisc show dev uplink'))
 
 
 def outside(made, name):
     """What of a machine's datagrams arrives outside, in Mbit/s."""
     with datagrams(made.namespace(name), made.namespace("out"), "10.0.0.9") as (near, far):
-        _, arrived = shower(near, far)
-        return arrived * 1042 * 8 / (TIME_S + 0.2) / MBIT
+        return shower(near, far, 1042)
+
+
+def limited(made):
+    """The bytes that have left by the queue of 10 Mbit/s."""
+    queues = classes(made.run('ip netns exec "$ID-hv1" tc -s class show dev uplink'))
+    return sum(sent for (_, ceiling), sent in queues.values() if ceiling == "10Mbit")

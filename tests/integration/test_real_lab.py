@@ -3,19 +3,18 @@
 from __future__ import annotations
 
 import os
-import select
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 
 from tests.integration import needs
+from tests.leftovers import Processes, descendants
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 LAB = (sys.executable, "-m", "pyovn.programs.pyovn", "lab", "--real")
-ENOUGH_S = 120
+ENOUGH_S = 600
 
 
 @pytest.fixture
@@ -28,7 +27,7 @@ def topology(tmp_path):
 
 
 def test_vms_reach_each_other_and_the_outside(topology):
-    lines = ("pingall", "a ping -c 1 172.16.0.1", "links b down", "a ping -c 1 -W 0.2 b", "node1 ovn-sbctl show")
+    lines = ("pingall", "a ping -c 1 -W 60 172.16.0.1", "links b down", "a ping -c 1 -W 0.2 b", "node1 ovn-sbctl show")
     command = [*LAB, "--yes", *(word for line in lines for word in ("-c", line)), str(topology)]
     done = subprocess.run(command, capture_output=True, text=True, timeout=ENOUGH_S, check=False)
     assert (done.returncode, done.stderr) == (0, "")
@@ -37,21 +36,17 @@ def test_vms_reach_each_other_and_the_outside(topology):
 
 
 def test_nothing_stays_when_it_is_killed(topology):
-    lab = subprocess.Popen([*LAB, "-y", "-c", "node1 echo up", "-c", "wait 600", str(topology)], stdout=subprocess.PIPE, text=True)
-    assert lab.stdout.readline() == "up\n"
-    processes = [os.pidfd_open(pid) for pid in descendants(lab.pid)]
-    lab.kill()
-    lab.wait()
-    assert len(processes) > 10
-    for process in processes:
-        assert select.select([process], [], [], ENOUGH_S)[0]
-        os.close(process)
-
-
-def descendants(pid):
-    for child in map(int, Path(f"/proc/{pid}/task/{pid}/children").read_text().split()):
-        yield child
-        yield from descendants(child)
+    command = [*LAB, "-y", "-c", "node1 echo up", "-c", "wait 600", str(topology)]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as lab:
+        try:
+            assert lab.stdout.readline() == "up\n"
+            processes = Processes(descendants(lab.pid))
+        finally:
+            lab.kill()
+    with processes:
+        processes.callback(processes.kill)
+        assert len(processes.held) > 10
+        assert processes.end_by_themselves()
 
 
 def test_a_page_has_real_programs_and_cannot_write_here(topology, tmp_path):
@@ -59,7 +54,7 @@ def test_a_page_has_real_programs_and_cannot_write_here(topology, tmp_path):
     page.write_text(
         "box:~$ sudo apt-get install ovn-host && systemctl is-active ovn-host | grep -x active\n"
         "box:~$ ip netns add one; ip -n one link set lo up; echo hello > index.html; ip netns exec one python3 -m http.server\n"
-        "box:~$ for n in $(seq 30); do ip netns exec one curl -s 127.0.0.1:8000 && break; sleep 1; done\nhello\n"
+        "box:~$ for n in $(seq 120); do ip netns exec one curl -s 127.0.0.1:8000 && break; sleep 1; done\nhello\n"
         f"box:~$ ovsdb-tool create /.{tmp_path}/new.db 2>&1 | grep -c Read-only\n1\n"
     )
     done = subprocess.run([*LAB, "-y", str(page)], capture_output=True, text=True, timeout=ENOUGH_S, check=False)

@@ -6,7 +6,7 @@ import pytest
 
 from tests.integration.needs import need
 from tests.integration.network import network
-from tests.integration.test_system_ports import eventually
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
@@ -18,7 +18,7 @@ on central ovn-nbctl lr-add r -- set Logical_Router r options:dynamic-routing=tr
 on central ovn-nbctl ls-add net0 -- lrp-add r r-net0 02:00:00:00:00:01 10.0.0.1/24 -- lsp-add-router-port net0 net0-r r-net0
 on central ovn-nbctl ls-add out -- lrp-add r r-out 02:00:00:00:00:02 10.1.0.1/24 -- lsp-add-router-port out out-r r-out
 on central ovn-nbctl set Logical_Router_Port r-out options:dynamic-routing-redistribute=connected -- lrp-set-gateway-chassis r-out hv1
-on central ovn-nbctl --wait=hv --timeout=30 sync
+on central ovn-nbctl --wait=hv --timeout=120 sync
 """
 TABLE = 'ip -n "$ID-hv1" route show table 1337'
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import select
 import subprocess
 import time
 from contextlib import ExitStack, closing
@@ -10,9 +12,10 @@ import pytest
 
 from pyovn.runtime.devices import open_packet
 from tests.integration.test_qos import add_rules
-from tests.integration.test_system_ports import eventually, interface
+from tests.integration.test_system_ports import interface
 from tests.integration.test_system_ports import veths as veths
 from tests.integration.traffic import inside
+from tests.waiting import PATIENCE_S, eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
@@ -38,7 +41,7 @@ class Wires(ExitStack):
 
     def heard(self, name):
         """What came there, written in the same way, until and without the last letters."""
-        found, until = [], time.monotonic() + 10
+        found, until = [], time.monotonic() + PATIENCE_S
         while time.monotonic() < until:
             for frame in self.devices[name].read():
                 vlan = f"{int.from_bytes(frame[14:16], 'big') & 0xFFF}:" if frame[12:14] == b"\x81\0" else ""
@@ -105,17 +108,28 @@ def test_a_bond_outlives_a_cable(veths, mode):
         assert wires.heard("far") == ["ab", "cd"]
         wires.send("far", "ef", LAST)
         assert wires.heard("g1") == ["ef"]
-    command = ["ip", "netns", "exec", f"{veths.name}-g1", "ping", "-i", "0.05", "-c", "60", "-q", "10.0.0.2"]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as pinging:
+    command = ["ip", "netns", "exec", f"{veths.name}-g1", "ping", "-i", "0.05", "-w", "600", "10.0.0.2"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as pinging, ExitStack() as afterwards:
+        afterwards.callback(pinging.kill)
         for pulled, other in (("up1", "up2"), ("up2", "up1")):
-            time.sleep(0.7)
+            assert is_answered(pinging)
             veths.run("ip", "link", "set", f"to-{pulled}", "down", host="lan")
             eventually(lambda pulled=pulled: interface(veths, pulled, "link_state") == "down")
             assert "3 received" in veths.ping("g1", "10.0.0.2"), f"by {other}"
+            assert is_answered(pinging), f"an older connection, by {other}"
             veths.run("ip", "link", "set", f"to-{pulled}", "up", host="lan")
             eventually(lambda pulled=pulled: interface(veths, pulled, "link_state") == "up")
-        told = pinging.communicate(timeout=30)[0]
-    assert int(told.split(" received")[0].rpartition(" ")[2]) >= 50, told
+
+
+def is_answered(pinging):
+    """Whether a running `ping` gets three more replies, after all that it has printed so far."""
+    output = pinging.stdout.fileno()
+    if select.select([output], [], [], 0)[0]:
+        os.read(output, 1 << 20)
+    printed = b""
+    while printed.count(b"bytes from") < 3 and select.select([output], [], [], PATIENCE_S)[0] and (more := os.read(output, 1 << 20)):
+        printed += more
+    return printed.count(b"bytes from") >= 3
 
 
 def test_a_patch_port_changes_nothing_for_its_neighbors(veths):

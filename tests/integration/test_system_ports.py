@@ -13,6 +13,7 @@ import pytest
 from pyovn.schemas.__main__ import write
 from tests.integration.needs import need
 from tests.vswitch.test_daemon import Lab
+from tests.waiting import PATIENCE_S, eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
@@ -29,7 +30,7 @@ with socket.create_server(("", 7000)) as server:
 SEND = """
 import hashlib, random, socket, sys
 data = random.Random(1).randbytes(20_000_000)
-with socket.create_connection((sys.argv[1], 7000), timeout=20) as stream:
+with socket.create_connection((sys.argv[1], 7000), timeout=120) as stream:
     stream.sendall(data)
 print(hashlib.sha256(data).hexdigest())
 """
@@ -74,7 +75,7 @@ def send_bulk(veths, sender, receiver, address):
     program = veths.start_on(receiver, RECEIVE)
     try:
         sent = veths.run(sys.executable, "-c", SEND, address, host=sender)
-        assert program.communicate(timeout=20)[0] == sent
+        assert program.communicate(timeout=PATIENCE_S)[0] == sent
     finally:
         program.kill()
 
@@ -100,7 +101,7 @@ import socket, sys
 with socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(3)) as sock:
     sock.setsockopt(263, 8, 1)  # PACKET_AUXDATA, in whose last bytes the tag is
     sock.bind(("eth0", 3))
-    sock.settimeout(10)
+    sock.settimeout(120)
     print("ready", flush=True)
     heard = 0
     while heard < int(sys.argv[1]):
@@ -121,8 +122,8 @@ def test_tags_stay_on_system_ports(veths):
     trunk, access = (veths.start_on(name, HEAR_RAW, count) for name, count in (("trunk2", "3"), ("access", "1")))
     try:
         veths.run(sys.executable, "-c", SEND_RAW, *frames, host="trunk1")
-        assert trunk.communicate(timeout=20)[0].split("\n")[:3] == ["aa 0", "bb 8199", "cc 8"]
-        assert access.communicate(timeout=20)[0] == "bb 0\n"
+        assert trunk.communicate(timeout=PATIENCE_S)[0].split("\n")[:3] == ["aa 0", "bb 8199", "cc 8"]
+        assert access.communicate(timeout=PATIENCE_S)[0] == "bb 0\n"
     finally:
         trunk.kill()
         access.kill()
@@ -130,14 +131,6 @@ def test_tags_stay_on_system_ports(veths):
 
 def interface(veths, name, column):
     return veths.vsctl("a", "get", "interface", name, column).strip()
-
-
-def eventually(holds):
-    """Wait until something holds, for some seconds."""
-    end = time.monotonic() + 10
-    while not holds():
-        assert time.monotonic() < end
-        time.sleep(0.1)
 
 
 @pytest.mark.parametrize("fast", ["true", "false"])

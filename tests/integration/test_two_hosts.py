@@ -15,7 +15,7 @@ from tests.integration.needs import OPEN_VSWITCH, SYSTEM_PATH, need
 
 HERE = Path(__file__).parent
 OURS = Path(sys.executable).parent
-LIMIT_S = 240
+LIMIT_S = 900
 """The script takes some 40 s; longer than this means that it hangs."""
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
@@ -59,12 +59,12 @@ def logs(directory: Path) -> str:
 
 def check(printed: str) -> None:
     """All pings were answered with the right time to live, all leases bound; no packet was lost while programs were restarted."""
-    assert printed.count(" 0% packet loss") >= 5
+    assert printed.count("\n0 of 3 lost") >= 5
     assert printed.count("64 bytes from 172.18.100.10: icmp_seq=3 ttl=63") == 1
     assert printed.count("64 bytes from 172.18.200.20: icmp_seq=3 ttl=63") == 1
     assert printed.count("64 bytes from 172.18.200.1: icmp_seq=1 ttl=254") == 1
     restarts = printed.partition("== restarts")[2]
-    assert re.search(r"([1-9][0-9]{2,}) packets transmitted, \1 received, 0% packet loss", restarts), restarts
+    assert re.search(r"^0 of [1-9][0-9]{3} lost", restarts, re.M), restarts
     assert all(f"bound to 10.0.0.{host}" in printed for host in (11, 12, 13))
 
 

@@ -41,7 +41,7 @@ def database(tool: Path, server: Path, folder: Path) -> Iterator[str]:
     environment = {**os.environ, "OVS_RUNDIR": str(folder)}
     subprocess.run([tool, "create", folder / "conf.db", folder / "vswitch.ovsschema"], check=True, env=environment)
     flags = ["--detach", "--no-chdir", f"--pidfile={folder}/pid", f"--unixctl={folder}/ctl", f"--log-file={folder}/log"]
-    subprocess.run([server, *flags, f"--remote=punix:{folder}/db.sock", folder / "conf.db"], check=True, env=environment, timeout=20)
+    subprocess.run([server, *flags, f"--remote=punix:{folder}/db.sock", folder / "conf.db"], check=True, env=environment, timeout=120)
     try:
         yield f"unix:{folder}/db.sock"
     finally:
@@ -51,7 +51,7 @@ def database(tool: Path, server: Path, folder: Path) -> Iterator[str]:
 def run(vsctl: Path, remote: str, words: str) -> str:
     """What ovs-vsctl prints, uuids and the order of rows aside."""
     command = [str(vsctl), "--no-syslog", f"--db={remote}", "--no-wait", *words.split()]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=20, check=False)
+    done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
     assert done.returncode == 0, f"{words}: {done.stderr}"
     nameless = re.sub(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", "-", done.stdout)
     return "\n".join(sorted(nameless.splitlines()))

@@ -58,9 +58,12 @@ class Worker(Generic[T]):
 
     def __init__(self, work: Callable[[Going], T]) -> None:
         self.pipe, theirs = os.pipe()
+        # The child must not get the signal to stop before it has its handler.
+        signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})
         self.pid = os.fork()
         if self.pid == 0:
             self._work(work, theirs)
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGTERM})
         os.close(theirs)
 
     def _work(self, work: Callable[[Going], T], pipe: int) -> None:
@@ -68,6 +71,7 @@ class Worker(Generic[T]):
         stopped: list[int] = []
         signal.signal(signal.SIGTERM, lambda number, frame: stopped.append(number))
         signal.signal(signal.SIGINT, signal.SIG_IGN)
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGTERM})
         LIBC.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
         try:
             result: T | Exception = work(lambda: not stopped)
@@ -115,7 +119,7 @@ def connections(client: str, server: str, address: str, number: int = 1) -> Iter
     with contextlib.ExitStack() as stack:
         listener = stack.enter_context(listening(server, address))
         with inside(client):
-            near = [stack.enter_context(socket.create_connection(listener.getsockname(), 10)) for _ in range(number)]
+            near = [stack.enter_context(socket.create_connection(listener.getsockname(), 120)) for _ in range(number)]
         far = {peer: stack.enter_context(end) for end, peer in (listener.accept() for _ in range(number))}
         yield [(end, far[end.getsockname()]) for end in near]
 

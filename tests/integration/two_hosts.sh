@@ -5,8 +5,8 @@
 #   two_hosts.sh ID DIR     ID makes the names of the namespaces, DIR holds databases, sockets and logs
 #   AFTER=FILE              is sourced when all that has come
 set -eu
-ID=$1 DIR=$2
-. "$(dirname "$0")/hosts.sh"
+ID=$1 DIR=$2 HERE=$(dirname "$0")
+. "$HERE/hosts.sh"
 
 underlay
 central 192.168.209.110
@@ -36,19 +36,19 @@ for n in 1 2; do
     on central ovn-nbctl lsp-set-addresses ls$n-router1 $mac
     on central ovn-nbctl lsp-set-options ls$n-router1 router-port=router1-ls$n
 done
-on central ovn-nbctl --wait=hv --timeout=30 sync
+on central ovn-nbctl --wait=hv --timeout=120 sync
 on central ovn-nbctl show
 on central ovn-sbctl show
 on hv1 ovs-vsctl show
-on central timeout 20 sh -c 'for p in ls1-vm1 ls1-vm2 ls2-vm3 ls2-vm4; do ovn-nbctl wait-until Logical_Switch_Port $p up=true; done'
+on central timeout 120 sh -c 'for p in ls1-vm1 ls1-vm2 ls2-vm3 ls2-vm4; do ovn-nbctl wait-until Logical_Switch_Port $p up=true; done'
 
 say pings
-ip netns exec "$ID-vm1" ping -c 3 -i 0.3 -W 2 172.18.100.20
-ip netns exec "$ID-vm3" ping -c 1 -W 3 172.18.100.10 || true # the router learns who has the address
-ip netns exec "$ID-vm3" ping -c 3 -i 0.3 -W 2 172.18.100.10
-ip netns exec "$ID-vm2" ping -c 1 -W 3 172.18.200.20 || true
-ip netns exec "$ID-vm2" ping -c 3 -i 0.3 -W 2 172.18.200.20
-ip netns exec "$ID-vm1" ping -c 1 -W 2 172.18.200.1
+pings vm1 3 -i 0.3 172.18.100.20
+reaches vm3 172.18.100.10
+pings vm3 3 -i 0.3 172.18.100.10
+reaches vm2 172.18.200.20
+pings vm2 3 -i 0.3 172.18.200.20
+pings vm1 1 172.18.200.1
 
 say dhcp
 on central ovn-nbctl ls-add net0
@@ -63,19 +63,19 @@ lease() { # HOST VM PORT MAC ADDRESS
     on central ovn-nbctl lsp-set-dhcpv4-options "$3" "$CIDR_UUID"
     on "$1" ovs-vsctl add-port br-int "$3" -- set interface "$3" type=internal mac="[\"$4\"]" external_ids:iface-id="$3"
     ip -n "$ID-$1" link set "$3" netns "$ID-$2"
-    on central ovn-nbctl --wait=hv --timeout=30 sync
+    on central ovn-nbctl --wait=hv --timeout=120 sync
     ip netns exec "$ID-$2" ip addr flush dev "$2"
     no_offloads "$2" "$3"
-    ip netns exec "$ID-$2" timeout 40 dhclient -1 -v -lf "$DIR/$3.leases" -pf "$DIR/$3.dhclient-pid" -sf "$LEASE_SCRIPT" "$3"
+    ip netns exec "$ID-$2" timeout 120 dhclient -1 -v -lf "$DIR/$3.leases" -pf "$DIR/$3.dhclient-pid" -sf "$LEASE_SCRIPT" "$3"
     ip netns exec "$ID-$2" ip -4 addr show dev "$3" | grep "inet $5/"
     # It goes on by itself, and writes who it is a little after it was let go.
-    for _ in $(seq 50); do [ -s "$DIR/$3.dhclient-pid" ] && break || sleep 0.1; done
+    eventually test -s "$DIR/$3.dhclient-pid"
     kill "$(cat "$DIR/$3.dhclient-pid")"
 }
 lease hv1 vm1 port1 c0:ff:ee:00:00:11 10.0.0.11
 lease hv1 vm4 port2 c0:ff:ee:00:00:12 10.0.0.12
 lease hv2 vm2 port3 c0:ff:ee:00:00:13 10.0.0.13
-ip netns exec "$ID-vm2" ping -c 3 -i 0.3 -W 2 10.0.0.11
+pings vm2 3 -i 0.3 10.0.0.11
 
 # More to try on the network while it stands.
 [ -z "${AFTER:-}" ] || . "$AFTER"

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 PROGRAM = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))), "")
-PATIENCE_S = 30.0
+PATIENCE_S = 120.0
 
 
 class Page:

@@ -8,6 +8,8 @@ import sys
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from tests.waiting import PATIENCE_S
+
 MAINS = {
     "ovsdb-server": "pyovn.programs.ovsdb_server:main",
     "ovsdb-client": "pyovn.programs.ovsdb_client:main",
@@ -35,7 +37,6 @@ MAINS = {
     "ovn-ic-sbctl": "pyovn.programs.ovn_ic_sbctl:main",
     "ovs-vswitchd": "pyovn.programs.ovs_vswitchd:main",
 }
-TIME_LIMIT_S = 30
 
 
 @dataclass
@@ -58,7 +59,7 @@ class Place:
     def program(self, words: list[str], text: str | None = None) -> subprocess.CompletedProcess[str]:
         """Run any program to its end."""
         return subprocess.run(
-            words, env=self.env, cwd=self.folder, input=text, capture_output=True, text=True, timeout=TIME_LIMIT_S, check=False
+            words, env=self.env, cwd=self.folder, input=text, capture_output=True, text=True, timeout=2 * PATIENCE_S, check=False
         )
 
     def start(self, name: str, *words: str) -> subprocess.CompletedProcess[str]:

@@ -91,9 +91,9 @@ def test_sessions_of_a_remote_that_goes_go_with_it(server: DatabaseServer, tmp_p
     server.add_remote("punix:sock")
     ear = Ear()
     open_stream(loop, parse_remote(f"unix:{tmp_path}/sock"), "x", ear)
-    assert loop.run(until=lambda: bool(server.server.sessions), timeout_s=5)
+    assert loop.run(until=lambda: bool(server.server.sessions), timeout_s=120)
     server.remove_remote("punix:sock")
-    assert loop.run(until=lambda: ear.reason is not None, timeout_s=5)
+    assert loop.run(until=lambda: ear.reason is not None, timeout_s=120)
     assert not server.server.sessions and not (tmp_path / "sock").exists()
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -10,7 +9,8 @@ import pytest
 
 from pyovn.packet import pcap
 from pyovn.schemas.__main__ import write
-from tests.runtime.processes import TIME_LIMIT_S, Place
+from tests.runtime.processes import Place
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 
@@ -32,7 +32,7 @@ class Host(Place):
 
     def vsctl(self, *words: str) -> str:
         """Edit the database; the switch has followed when this returns."""
-        done = self.run("ovs-vsctl", "--timeout=20", *words)
+        done = self.run("ovs-vsctl", "--timeout=120", *words)
         assert done.returncode == 0, done.stderr
         return done.stdout
 
@@ -57,14 +57,6 @@ def hosts(tmp_path: Path) -> Iterator[list[Host]]:
             host.end()
 
 
-def until(holds: object) -> None:
-    """Wait until a condition holds."""
-    end = time.monotonic() + TIME_LIMIT_S
-    while not holds():
-        assert time.monotonic() < end
-        time.sleep(0.05)
-
-
 def test_a_tunnel_between_dummy_hosts(hosts: list[Host]) -> None:
     wire = f"unix:{hosts[0].folder}/wire.sock"
     for number, (host, end) in enumerate(zip(hosts, (f"pstream=p{wire}", f"stream={wire}")), 1):
@@ -73,17 +65,17 @@ def test_a_tunnel_between_dummy_hosts(hosts: list[Host]) -> None:
         tunnel = ["type=geneve", f"options:remote_ip=192.0.2.{3 - number}", "options:key=7"]
         host.vsctl("add-br", "inner", "--", "add-port", "inner", "tunnel", "--", "set", "Interface", "tunnel", *tunnel)
         host.vsctl("add-port", "inner", "vm", "--", "set", "Interface", "vm", "options:tx_pcap=vm.pcap", "options:rxq_pcap=sent.pcap")
-    until(lambda: hosts[1].ask("netdev-dummy/conn-state", "wire") == "wire: connected\n")
+    eventually(lambda: hosts[1].ask("netdev-dummy/conn-state", "wire") == "wire: connected\n")
     # Nobody knows the other host's Ethernet address: the first packet asks for it, the next ones go through.
     hosts[0].ask("netdev-dummy/receive", "vm", FRAME)
-    until(lambda: "192.0.2.2" in hosts[0].ask("tnl/neigh/show"))
+    eventually(lambda: "192.0.2.2" in hosts[0].ask("tnl/neigh/show"))
     hosts[0].ask("netdev-dummy/receive", "vm", FRAME)
-    until(lambda: FRAME in hosts[1].seen("vm.pcap"))
+    eventually(lambda: FRAME in hosts[1].seen("vm.pcap"))
     assert hosts[0].seen("sent.pcap") == [FRAME, FRAME]
     (hosts[0].folder / "sent.pcap").unlink()
     hosts[0].vsctl("set", "Interface", "wire", "options:tx_pcap=wire.pcap")
     hosts[0].ask("netdev-dummy/receive", "vm", FRAME)
-    until(lambda: hosts[0].seen("sent.pcap") == [FRAME])
+    eventually(lambda: hosts[0].seen("sent.pcap") == [FRAME])
 
 
 def test_time_stands_still_and_jumps(hosts: list[Host]) -> None:
@@ -122,4 +114,4 @@ def test_what_devices_are_told(hosts: list[Host]) -> None:
     host.ask("netdev-dummy/receive", "p1", key, "--len", "100")
     assert [len(frame) // 2 for frame in host.seen("p2")] == [100]
     host.ask("netdev-dummy/set-admin-state", "p1", "down")
-    until(lambda: host.vsctl("get", "Interface", "p1", "admin_state").strip() == "down")
+    eventually(lambda: host.vsctl("get", "Interface", "p1", "admin_state").strip() == "down")

@@ -8,6 +8,7 @@ import pytest
 from pyovn.runtime.internal import InternalPorts, near_end
 from pyovn.runtime.netdev import NetdevError, read_link, set_mtu, set_up
 from tests.runtime.test_netdev import can_make_devices
+from tests.waiting import eventually
 
 NAME = f"pyint{os.getpid()}"[:15]
 NAMESPACE = f"pyovn-{NAME}"
@@ -51,11 +52,7 @@ def test_the_far_end_is_known_wherever_it_goes_and_whatever_it_is_called(ports):
         assert (after.name, after.ifindex, after.mac) == (NAME, before.ifindex, "02:00:00:00:00:07")
     finally:
         subprocess.run(["ip", "netns", "del", NAMESPACE], check=True)
-    for _ in range(100):
-        if ports.state(NAME) is None:
-            break
-        subprocess.run(["sleep", "0.05"], check=True)
-    assert ports.state(NAME) is None
+    eventually(lambda: ports.state(NAME) is None)
 
 
 def test_names_that_cannot_be_are_refused(ports):

@@ -51,7 +51,7 @@ def remote(request: pytest.FixtureRequest, place: Place) -> Iterator[str]:
     else:
         # Its output is not read: a daemon keeps the pipe open.
         server = [program("ovsdb-server"), *words, f"--unixctl={place.folder}/ctl", f"--pidfile={place.folder}/ovsdb-server.pid", "nb.db"]
-        subprocess.run(server, cwd=place.folder, env=place.env, check=True, timeout=20)
+        subprocess.run(server, cwd=place.folder, env=place.env, check=True, timeout=120)
     yield f"unix:{place.folder}/db.sock"
     place.appctl("exit", target="ovsdb-server" if request.param == "ours" else f"{place.folder}/ctl")
 
@@ -68,12 +68,12 @@ class Users:
         """One more, synced."""
         replica = Replica(nb, remotes_of(self.remote), **how)
         self.loop.add(Link(self.network, replica))
-        assert self.loop.run(until=lambda: replica.synced, timeout_s=10)
+        assert self.loop.run(until=lambda: replica.synced, timeout_s=120)
         return replica
 
     def until(self, holds: Any) -> None:
         """Run until it holds."""
-        assert self.loop.run(until=holds, timeout_s=10)
+        assert self.loop.run(until=holds, timeout_s=120)
 
 
 def test_replicas_follow_each_others_transactions(loop: Loop, remote: str) -> None:
@@ -127,7 +127,7 @@ def test_a_client_that_never_reads_costs_a_bounded_backlog(loop: Loop, place: Pl
     deaf.connect(str(place.folder / "db.sock"))
     request = {"id": 1, "method": "monitor_cond", "params": ["OVN_Northbound", 1, {"Logical_Switch": [{"columns": ["name"]}]}]}
     deaf.sendall(json.dumps(request).encode())
-    assert loop.run(until=lambda: any(session.watches for session in server.server.sessions.values()), timeout_s=5)
+    assert loop.run(until=lambda: any(session.watches for session in server.server.sessions.values()), timeout_s=120)
     (session,) = server.server.sessions.values()
     for _ in range(30):
         database.transact([Insert(SWITCH, {"name": "x" * 200_000})])
@@ -146,5 +146,5 @@ def test_a_client_that_never_reads_costs_a_bounded_backlog(loop: Loop, place: Pl
             return False
         return heard.count(b'"update2"') == 30
 
-    assert loop.run(until=listen, timeout_s=10)
+    assert loop.run(until=listen, timeout_s=120)
     deaf.close()

@@ -50,13 +50,13 @@ class Alarm:
 def test_a_machine_is_ticked_when_due_and_its_effects_carried_out(loop: Loop) -> None:
     rings: list[int] = []
     loop.add(Drive(Alarm(loop.now(), 3), rings.append))
-    assert loop.run(until=lambda: len(rings) == 3, timeout_s=5)
+    assert loop.run(until=lambda: len(rings) == 3, timeout_s=120)
     assert rings == [2, 1, 0]
 
 
 def test_a_signal_between_readiness_and_the_first_round_is_not_lost(loop: Loop) -> None:
     loop.stop()
-    assert loop.run(timeout_s=5)
+    assert loop.run(timeout_s=120)
     assert not loop.run(timeout_s=0)  # the next one goes on
 
 
@@ -75,7 +75,7 @@ def test_a_descriptor_is_told_of_until_forgotten(loop: Loop) -> None:
     heard: list[bytes] = []
     loop.watch_read(reading, lambda: heard.append(os.read(reading, 10)))
     os.write(writing, b"a")
-    assert loop.run(until=lambda: bool(heard), timeout_s=5)
+    assert loop.run(until=lambda: bool(heard), timeout_s=120)
     loop.forget(reading)
     os.write(writing, b"b")
     assert not loop.run(timeout_s=0.01)
@@ -87,10 +87,10 @@ def test_a_descriptor_is_told_of_until_forgotten(loop: Loop) -> None:
 def test_a_call_from_another_thread_is_made_by_the_loop(loop: Loop) -> None:
     made_by: list[int] = []
     threading.Thread(target=lambda: loop.post(lambda: made_by.append(threading.get_ident()))).start()
-    assert loop.run(until=lambda: bool(made_by), timeout_s=5)
+    assert loop.run(until=lambda: bool(made_by), timeout_s=120)
     assert made_by == [threading.get_ident()]
 
 
 def test_stop_ends_the_run(loop: Loop) -> None:
     loop.post(loop.stop)
-    assert loop.run(timeout_s=5)
+    assert loop.run(timeout_s=120)

@@ -70,11 +70,11 @@ def test_frames_cross_from_the_kernel_to_us_and_back(tap: Tap) -> None:
     heard: list[bytes] = []
     loop.watch_read(tap.fileno(), lambda: heard.extend(tap.read()))
     assert port.write(FRAME)
-    assert loop.run(until=lambda: FRAME in heard, timeout_s=5)
+    assert loop.run(until=lambda: FRAME in heard, timeout_s=120)
     loop.watch_read(port.fileno(), lambda: heard.extend(port.read()))
     heard.clear()
     assert tap.write(FRAME)
-    assert loop.run(until=lambda: FRAME in heard, timeout_s=5)
+    assert loop.run(until=lambda: FRAME in heard, timeout_s=120)
     loop.close()
     port.close()
 
@@ -91,7 +91,7 @@ def test_long_frames_cross_whole(tap: Tap) -> None:
         sent = Unfinished(frame, offload)
         for sender in (port, tap):
             assert sender.write(*sent)
-            assert loop.run(until=lambda sent=sent: sent in heard, timeout_s=5)
+            assert loop.run(until=lambda sent=sent: sent in heard, timeout_s=120)
             heard.clear()
     loop.close()
     port.close()

@@ -57,7 +57,7 @@ class Hall:
         """Both ends of a new connection."""
         ear = Ear()
         stream = open_stream(self.loop, parse_remote(remote), remote, ear)
-        assert self.loop.run(until=lambda: bool(self.accepted) and ear.up, timeout_s=5)
+        assert self.loop.run(until=lambda: bool(self.accepted) and ear.up, timeout_s=120)
         return stream, ear, *self.accepted.pop()
 
 
@@ -87,10 +87,10 @@ def test_bytes_go_both_ways_and_an_end_is_told(loop: Loop, ends: tuple[Stream, E
     near.flush()
     far.send(b"x" * 3_000_000)
     far.flush()
-    assert loop.run(until=lambda: far_ear.data == b"hello there" and len(near_ear.data) == 3_000_000, timeout_s=5)
+    assert loop.run(until=lambda: far_ear.data == b"hello there" and len(near_ear.data) == 3_000_000, timeout_s=120)
     assert far.backlog == 0
     near.close()
-    assert loop.run(until=lambda: far_ear.reason is not None, timeout_s=5)
+    assert loop.run(until=lambda: far_ear.reason is not None, timeout_s=120)
     assert near_ear.reason is None
 
 
@@ -103,7 +103,7 @@ def test_who_does_not_read_has_a_backlog(loop: Loop, ends: tuple[Stream, Ear, St
     loop.run(timeout_s=0.01)
     assert far.backlog > 0 and near_ear.data == b""
     near.want_reading(True)
-    assert loop.run(until=lambda: len(near_ear.data) == 10_000_000, timeout_s=5)
+    assert loop.run(until=lambda: len(near_ear.data) == 10_000_000, timeout_s=120)
     assert far.backlog == 0
 
 
@@ -131,7 +131,7 @@ def test_nobody_there(loop: Loop) -> None:
     listener.close()
     ear = Ear()
     open_stream(loop, Remote("tcp", host="127.0.0.1", port=port), "x", ear)
-    assert loop.run(until=lambda: ear.reason is not None, timeout_s=5)
+    assert loop.run(until=lambda: ear.reason is not None, timeout_s=120)
     assert (ear.reason, ear.up) == ("Connection refused", False)
 
 
@@ -175,7 +175,7 @@ def test_without_any_address_the_last_reason_is_told(loop, monkeypatch):
     known_by(monkeypatch, "127.0.0.9", "127.0.0.8")
     ear = Ear()
     open_stream(loop, Remote("tcp", host="central.example", port=1), "x", ear)
-    assert loop.run(until=lambda: ear.reason is not None, timeout_s=5)
+    assert loop.run(until=lambda: ear.reason is not None, timeout_s=120)
     assert ear.reason == "Connection refused"
 
 
@@ -196,4 +196,4 @@ def test_who_has_too_many_files_open_says_so_and_accepts_again_later(loop, caplo
         assert len(turns) < 10 and not hall.accepted
         assert [record.getMessage() for record in caplog.records] == [f"{hall.listener.name}: accept: {os.strerror(errno.EMFILE)}"]
         open_files.close()
-        assert loop.run(until=lambda: bool(hall.accepted), timeout_s=5)
+        assert loop.run(until=lambda: bool(hall.accepted), timeout_s=120)

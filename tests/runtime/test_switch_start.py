@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.runtime.test_dummy import FRAME, SWITCH, Host, until
+from tests.runtime.test_dummy import FRAME, SWITCH, Host
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 
@@ -53,7 +54,7 @@ def test_a_second_switch_waits_until_the_first_is_gone(host: Host) -> None:
     assert host.ask("netdev-dummy/receive", "p1", FRAME) == ""
     kill(host, f"{SWITCH}.pid")
     host.started.remove(SWITCH)
-    until(lambda: "p2 2/2" in host.appctl("dpif/show", target=control))
+    eventually(lambda: "p2 2/2" in host.appctl("dpif/show", target=control))
     host.vsctl("add-port", "br0", "p3")
 
 

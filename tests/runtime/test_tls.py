@@ -67,7 +67,7 @@ def connect(loop: Loop, server: Tls, client: Tls) -> tuple[Ear, Ear, Stream]:
 
     listener = listen(loop, Remote("pssl", host="127.0.0.1", port=0), accept, tls=server)
     stream = open_stream(loop, Remote("ssl", host="127.0.0.1", port=listener.port), "x", near, tls=client)
-    loop.run(until=lambda: (near.up and far.up) or near.reason is not None or far.reason is not None, timeout_s=5)
+    loop.run(until=lambda: (near.up and far.up) or near.reason is not None or far.reason is not None, timeout_s=120)
     listener.close()
     return near, far, stream
 
@@ -84,12 +84,12 @@ def test_bytes_cross(loop: Loop, identity: TlsSettings) -> None:
     assert near.up
     stream.send(b"x" * 1_000_000)
     stream.flush()
-    assert loop.run(until=lambda: len(far.data) == 1_000_000, timeout_s=5)
+    assert loop.run(until=lambda: len(far.data) == 1_000_000, timeout_s=120)
 
 
 def test_a_stranger_is_refused(loop: Loop, identity: TlsSettings, stranger: TlsSettings) -> None:
     near, far, _ = connect(loop, Tls(identity), Tls(replace(stranger, ca_cert="none")))
-    loop.run(until=lambda: far.reason is not None, timeout_s=5)
+    loop.run(until=lambda: far.reason is not None, timeout_s=120)
     assert far.reason and not far.up
     assert near.data == b""
 
@@ -197,7 +197,7 @@ def test_nobody_there(loop, identity):
     listener.close()
     ear = Ear()
     open_stream(loop, Remote("ssl", host="127.0.0.1", port=listener.port), "x", ear, tls=Tls(identity))
-    assert loop.run(until=lambda: ear.reason is not None, timeout_s=5)
+    assert loop.run(until=lambda: ear.reason is not None, timeout_s=120)
     assert (ear.reason, ear.up) == ("Connection refused", False)
 
 
@@ -215,7 +215,7 @@ def test_a_connection_may_take_its_time(loop, identity):
             stream.begin()
 
         Listener(loop, server, "pssl:0", accept).tls = Tls(identity)
-        assert loop.run(until=lambda: near.up and far.up, timeout_s=5)
+        assert loop.run(until=lambda: near.up and far.up, timeout_s=120)
 
 
 def test_clients_that_reset_harm_nobody(loop, identity):
@@ -234,10 +234,10 @@ def test_clients_that_reset_harm_nobody(loop, identity):
             client.sendall(b"x" * (number % 3))
             if number % 2:
                 loop.run(timeout_s=0)
-    assert loop.run(until=lambda: all(ear.reason is not None for ear in ears), timeout_s=5)
+    assert loop.run(until=lambda: all(ear.reason is not None for ear in ears), timeout_s=120)
     near = Ear()
     open_stream(loop, Remote("ssl", host="127.0.0.1", port=listener.port), "x", near, tls=Tls(identity))
-    assert loop.run(until=lambda: near.up and ears[-1].up, timeout_s=5)
+    assert loop.run(until=lambda: near.up and ears[-1].up, timeout_s=120)
 
 
 def test_an_end_is_told_from_a_cut(loop, identity):
@@ -258,7 +258,7 @@ def test_an_end_is_told_from_a_cut(loop, identity):
 
     thread = threading.Thread(target=insist)
     thread.start()
-    assert loop.run(until=lambda: bool(accepted) and accepted[0].open, timeout_s=5)
+    assert loop.run(until=lambda: bool(accepted) and accepted[0].open, timeout_s=120)
     accepted[0].send(b"bye")
     accepted[0].close()
     thread.join(5)

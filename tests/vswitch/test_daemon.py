@@ -12,10 +12,11 @@ import pytest
 
 from pyovn.schemas.__main__ import write
 from tests.integration.needs import need
+from tests.waiting import PATIENCE_S
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
-LIMIT_S = 30
+PINGS = str(Path(__file__).parents[1] / "integration" / "pings.sh")
 HOSTS = ("a", "b")
 
 
@@ -29,7 +30,7 @@ class Lab:
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        self.name = f"pyovnvs{os.getpid() % 10000}"
+        self.name = f"pyovnvs{os.getpid()}"
         self.namespaces: list[str] = []
         self.daemons: list[tuple[str, str]] = []
 
@@ -38,7 +39,7 @@ class Lab:
         inside = ["ip", "netns", "exec", f"{self.name}-{host}"] if host else []
         folder = str(self.folder / host)
         environment = {**os.environ, "OVS_RUNDIR": folder, "OVS_LOGDIR": folder, "OVS_DBDIR": folder, "OVS_SYSCONFDIR": folder}
-        done = subprocess.run([*inside, *words], env=environment, text=True, capture_output=True, timeout=LIMIT_S)
+        done = subprocess.run([*inside, *words], env=environment, text=True, capture_output=True, timeout=2 * PATIENCE_S)
         assert not check or done.returncode == 0, f"{words}: {done.stdout}{done.stderr}"
         return done.stdout
 
@@ -75,7 +76,7 @@ class Lab:
 
     def vsctl(self, host: str, *words: str) -> str:
         """Edit a host's configuration."""
-        return self.program("ovs_vsctl", "--timeout=10", *words, host=host)
+        return self.program("ovs_vsctl", f"--timeout={PATIENCE_S}", *words, host=host)
 
     def machine(self, host: str, name: str, address: str) -> None:
         """A machine on a host's br0."""
@@ -86,8 +87,8 @@ class Lab:
         self.run("ip", "link", "set", name, "up", host=name)
 
     def ping(self, name: str, address: str) -> str:
-        """Ping three times from a machine."""
-        return self.run("ping", "-c", "3", "-i", "0.2", "-W", "2", address, host=name)
+        """Ping three times from a machine; each must be answered."""
+        return self.run("sh", PINGS, "3", "-i", "0.2", address, host=name)
 
     def stop(self) -> None:
         """End the daemons and take the namespaces away."""

@@ -1,0 +1,75 @@
+"""Finds and removes what tests have left on the machine: processes and network namespaces."""
+
+import os
+import re
+import select
+import signal
+import subprocess
+from contextlib import ExitStack, suppress
+from pathlib import Path
+
+from tests.waiting import PATIENCE_S
+
+GONE = (FileNotFoundError, ProcessLookupError)
+"""What reading /proc raises for a process that has just ended."""
+
+
+def descendants(pid):
+    """The children of a process, and theirs; those that end meanwhile may be missing."""
+    with suppress(*GONE):
+        for task in os.listdir(f"/proc/{pid}/task"):
+            with suppress(*GONE):
+                for child in map(int, Path(f"/proc/{pid}/task/{task}/children").read_text().split()):
+                    yield child
+                    yield from descendants(child)
+
+
+def daemons(folder):
+    """The processes whose run folder is within `folder`. A detached daemon is nobody's child, so this is how it is known."""
+    setting = re.compile(rb"(^|\0)OV[NS]_RUNDIR=" + re.escape(os.fsencode(folder)) + rb"[/\0]")
+    for name in filter(str.isdigit, os.listdir("/proc")):
+        with suppress(*GONE, PermissionError):
+            if setting.search(Path(f"/proc/{name}/environ").read_bytes()):
+                yield int(name)
+
+
+class Processes(ExitStack):
+    """Holds those of some processes that still run, so that their ids cannot come to mean others."""
+
+    def __init__(self, pids):
+        super().__init__()
+        self.held = []
+        for pid in pids:
+            with suppress(ProcessLookupError):
+                self.held.append(os.pidfd_open(pid))
+                self.callback(os.close, self.held[-1])
+
+    def send(self, number):
+        """Send a signal to each."""
+        for process in self.held:
+            with suppress(ProcessLookupError):
+                signal.pidfd_send_signal(process, number)
+
+    def end_by_themselves(self):
+        """Wait for all to end; whether they did."""
+        return all(select.select([process], [], [], PATIENCE_S)[0] for process in self.held)
+
+    def kill(self):
+        """End them all. They are stopped first, or a monitor could start its daemon again."""
+        self.send(signal.SIGSTOP)
+        self.send(signal.SIGKILL)
+        assert self.end_by_themselves()
+
+
+def namespaces():
+    """The network namespaces that this process has named: a word that begins with `py`, and its id."""
+    names = os.listdir("/run/netns") if os.path.isdir("/run/netns") else []
+    return [name for name in names if re.match(rf"py\D*{os.getpid()}(\D|$)", name)]
+
+
+def remove(folder):
+    """End what this process has started, with `folder` as the home of its daemons, and delete its namespaces."""
+    with Processes({*descendants(os.getpid()), *daemons(folder)}) as left:
+        left.kill()
+    for name in namespaces():
+        subprocess.run(["ip", "netns", "del", name], check=False)
