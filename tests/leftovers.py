@@ -16,12 +16,17 @@ GONE = (FileNotFoundError, ProcessLookupError)
 
 def descendants(pid):
     """The children of a process, and theirs; those that end meanwhile may be missing."""
+    for child in children(pid):
+        yield child
+        yield from descendants(child)
+
+
+def children(pid):
+    """The children of all threads of a process."""
     with suppress(*GONE):
         for task in os.listdir(f"/proc/{pid}/task"):
             with suppress(*GONE):
-                for child in map(int, Path(f"/proc/{pid}/task/{task}/children").read_text().split()):
-                    yield child
-                    yield from descendants(child)
+                yield from map(int, Path(f"/proc/{pid}/task/{task}/children").read_text().split())
 
 
 def daemons(folder):
