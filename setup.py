@@ -8,6 +8,8 @@ import sys
 from pathlib import Path
 
 from setuptools import Extension, setup
+from setuptools.command.build_py import build_py
+from setuptools.command.sdist import sdist
 from setuptools.dist import Distribution
 
 from distutils.command.build_scripts import build_scripts  # isort: skip  (setuptools provides it)
@@ -62,6 +64,35 @@ COMPLETIONS = ("share/bash-completion/completions", [f"launchers/completions/{pr
 
 SCRIPTS = {"share/ovn/scripts": "ovn-ctl", "share/openvswitch/scripts": "ovs-ctl"}
 """Programs that installers and units call in the folders where the reference has them."""
+
+
+def record_commit(folder: str) -> None:
+    """Write the commit, for `pyovn --version`, into a copy of the package."""
+    sys.path.insert(0, str(ROOT))
+    from pyovn.runtime.commit import RECORD, commit
+
+    record = Path(folder, "pyovn", RECORD)
+    record.unlink(missing_ok=True)  # It may be a link to the source.
+    record.write_text(f"{commit()}\n")
+
+
+class BuildPackage(build_py):
+    """Copies the package, with its commit."""
+
+    def run(self) -> None:
+        """An editable installation has no copy, and asks git."""
+        super().run()
+        if not self.editable_mode:
+            record_commit(self.build_lib)
+
+
+class BuildSources(sdist):
+    """Makes the source distribution, with its commit."""
+
+    def make_release_tree(self, base_dir: str, files: list[str]) -> None:
+        """Copy the files."""
+        super().make_release_tree(base_dir, files)
+        record_commit(base_dir)
 
 
 class InstallManual(install_data):
@@ -124,5 +155,5 @@ setup(
     setup_requires=[COMPILER] if WANTED and "egg_info" in sys.argv else [],
     scripts=[TEMPLATE],
     data_files=[COMPLETIONS],
-    cmdclass={"build_scripts": BuildLaunchers, "install_data": InstallManual},
+    cmdclass={"build_py": BuildPackage, "build_scripts": BuildLaunchers, "install_data": InstallManual, "sdist": BuildSources},
 )

@@ -1,3 +1,38 @@
-"""Open Virtual Network in Python: databases, compiler, host agent, switch and tools."""
+"""Open Virtual Network in Python: databases, compiler, host agent, switch and tools.
 
-__version__ = "26.3.0"
+docs/api.md says what programs may rely on. This module keeps earlier import paths working, and loads nothing until one is used.
+"""
+
+import sys
+
+__version__ = "26.3.1"
+
+
+def forward(module: str, **names: str) -> None:
+    """Give a module names that have moved, each as `name="module:name"`. If `python -m` runs the module, call its `main`."""
+
+    def find(name: str) -> object:
+        if name not in names:
+            raise AttributeError(f"module {module!r} has no attribute {name!r}")
+        from pkgutil import resolve_name
+
+        return resolve_name(names[name])
+
+    vars(sys.modules[module])["__getattr__"] = find
+    if module == "__main__" and "main" in names:
+        sys.exit(sys.modules[module].main())
+
+
+class _MovedModules:
+    """The last of Python's finders: it is asked only for modules that have no file."""
+
+    @staticmethod
+    def find_spec(name: str, path: object = None, target: object = None) -> object:
+        if not name.startswith("pyovn.") or name.startswith("pyovn.forwards"):
+            return None
+        from importlib import import_module
+
+        return import_module("pyovn.forwards.modules").find_spec(name)
+
+
+sys.meta_path.append(_MovedModules)  # type: ignore[arg-type]

@@ -137,7 +137,7 @@ class EnumKind(type):
         return cls.__members__[name]
 
     def __iter__(cls) -> Iterator[Any]:
-        return iter(cls.__members__.values())
+        return iter(cls.by_value.values())
 
 
 class Enum(metaclass=EnumKind):

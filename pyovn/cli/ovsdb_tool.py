@@ -10,6 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, TextIO
 
+from pyovn import forward
 from pyovn.cli.options import LOGGING, Option
 from pyovn.cli.ovsdb_log import log_lines
 from pyovn.ovsdb.atom import IDENTIFIER, UUID, syntax_error
@@ -408,3 +409,6 @@ OPTIONS = (
     Option("more", short="m"), *(Option(name, "required") for name in ("rbac-role", "cid", "election-timer")), *LOGGING[:1],
     Option("help", short="h"), Option("option", short="o"), Option("version", short="V"),
 )  # fmt: skip
+
+
+forward(__name__, main="pyovn.programs.ovsdb_tool:main")

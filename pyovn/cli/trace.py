@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pyovn import forward
 from pyovn.cli.client import CommandError, ServerError, Target, TimedOut, Unreachable
 from pyovn.cli.ctl.grammar import TLS, next_option
 
@@ -247,3 +248,6 @@ def run(
     except TimedOut:
         return 142
     return 1
+
+
+forward(__name__, main="pyovn.forwards.commands:trace")

@@ -22,6 +22,7 @@ from pyovn.lab.mistake import Mistake
 from pyovn.lab.underlay import JUMBO, UPLINK, Underlay
 from pyovn.number import whole_number
 from pyovn.ovsdb.operation import Insert
+from pyovn.ovsdb.store import Store
 from pyovn.packet.ethernet import mac_text
 from pyovn.schemas import ic_nb, ic_sb, nb, sb, vswitch
 from pyovn.vswitch.effects import Datagram
@@ -83,6 +84,19 @@ class Node(Machine):
     def taps(self) -> list[Callable[[str, bytes], None]]:
         """Functions that see every frame the switch sends to a device."""
         return self.vswitchd.taps
+
+    @property
+    def sb(self) -> Store:
+        """The agent's view of the southbound database."""
+        return self.ovn_controller.sb
+
+    def agent_bell(self) -> None:
+        """Wake the agent after a change from outside."""
+        self.ovn_controller.ring()
+
+    def switch_bell(self) -> None:
+        """Wake the switch after a change from outside."""
+        self.vswitchd.ring()
 
     # Stopping and starting
 

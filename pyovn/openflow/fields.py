@@ -6,6 +6,7 @@ All spellings of a field (`eth_src`, `dl_src`) find the same `Field` in `FIELDS`
 
 from __future__ import annotations
 
+from pyovn import forward
 from pyovn.openflow.versions import OF10, OF12, OF13, OF15
 from pyovn.packet import slot
 from pyovn.value import Enum, Value
@@ -382,3 +383,6 @@ def parse_short_subfield(text: str, context: str) -> Subfield:
     if header is None or header.experimenter:
         raise ValueError(f"{context}: experimenter OXM field '{text}' not supported")
     return found
+
+
+forward(__name__, Layout="pyovn.forwards.openflow:Layout")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pyovn import forward
 from pyovn.openflow.match_text import DEFAULT_PRIORITY
 from pyovn.openflow.message_registry import Message
 from pyovn.openflow.messages.bundles import BundleAdd, BundleControl, BundleFlag, BundleKind
@@ -140,3 +141,6 @@ __all__ = [
     "TableReason", "TableStats", "TableStatsReply", "TableStatsRequest", "TableStatus", "TlvCommand", "TlvMapping", "TlvTableMod",
     "TlvTableReply", "TlvTableRequest",
 ]  # fmt: skip
+
+
+forward(__name__, Experimenter="pyovn.forwards.framing:Experimenter", Port=f"{__name__}:PortDesc")

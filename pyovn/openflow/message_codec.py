@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+from pyovn import forward
 from pyovn.openflow import action_codec, message
 from pyovn.openflow.message_registry import decode, encode
 from pyovn.openflow.versions import VERSIONS
 
 __all__ = ["VERSIONS", "action_codec", "decode", "encode", "message"]
+
+
+forward(__name__, FAMILIES="pyovn.forwards.framing:FAMILIES")

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from struct import Struct, error
 
+from pyovn import forward
 from pyovn.openflow.error import NICIRA, ONF, Fault, OpenFlowError
 from pyovn.openflow.layout import WireLayout
 from pyovn.openflow.versions import OF10, OF15, version_range
@@ -203,3 +204,9 @@ def decode(data: bytes) -> tuple[int, int, Message]:
         raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"a message of {size} bytes in {len(data)}")
     form, start = find_form(data)
     return version, xid, form.read(data, start)
+
+
+_MOVED = (
+    "decodes", "decodes_part", "decodes_vendor", "encodes", "frame", "part_frame", "unsupported", "vendor_frame", "vendor_part_frame",
+)  # fmt: skip
+forward(__name__, **{name: f"pyovn.forwards.framing:{name}" for name in _MOVED})

@@ -287,15 +287,16 @@ def _check_prerequisites(match: Match, needs: list[str]) -> None:
     _satisfied.add(key)
 
 
-def read_entries(data: bytes) -> Iterator[tuple[Field, int, int]]:
-    """The entries: field, value, mask."""
+def read_entries(data: bytes, *, loose: bool = False) -> Iterator[tuple[Field, int, int]]:
+    """The entries: field, value, mask. Those of unknown fields are skipped if `loose`."""
     at = 0
     while at < len(data):
         entry = read_entry(data, at)
-        if entry.field is None:
+        if entry.field is not None:
+            yield entry.field, entry.value, entry.mask
+        elif not loose:
             raise OpenFlowError(Fault.OFPBMC_BAD_FIELD, "unknown field")
         at = entry.end
-        yield entry.field, entry.value, entry.mask
 
 
 class ReadEntry(Value, frozen=True):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from struct import Struct
 
+from pyovn import forward
 from pyovn.openflow.error import Fault, OpenFlowError
 
 TYPE_CHECKING = False
@@ -35,3 +36,6 @@ def read_properties(data: bytes) -> Iterator[tuple[int, bytes]]:
             raise OpenFlowError(Fault.OFPBPC_BAD_LEN, f"property of {size} bytes in {len(data) - at}")
         yield kind, data[at + 4 : at + size]
         at += size + -size % 8
+
+
+forward(__name__, encode_aligned="pyovn.forwards.openflow:encode_aligned")

@@ -60,7 +60,7 @@ class WatchedTable:
     matches: Match | None
     told: Mapping[str, Row2]
     """How a new row is sent, by event."""
-    conditions: Sequence[Condition]
+    conditions: Sequence[Condition] = ()
 
 
 @dataclass(slots=True, eq=False, weakref_slot=True)

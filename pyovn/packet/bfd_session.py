@@ -69,6 +69,7 @@ class Session:
     is_polling: bool = False
     _sent: int = 0
     _packets: list[Bfd] = field(default_factory=list)
+    sent_flags: int = 0
 
     def receive(self, packet: Bfd, now: float) -> None:
         """Receive a control packet (6.8.6); packets of other sessions are ignored."""
@@ -160,7 +161,7 @@ class Session:
             flags=flags, diagnostic=self.diagnostic,
         )  # fmt: skip
         self._packets.append(packet)
-        self.sent_at, self._sent = now, self._sent + 1
+        self.sent_at, self.sent_flags, self._sent = now, flags, self._sent + 1
         self.next_at = now + self.interval_s * self._jitter()
 
     def _jitter(self) -> float:

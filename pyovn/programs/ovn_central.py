@@ -83,3 +83,7 @@ PROGRAM = Program("ovn-central", "the northbound and southbound databases and th
 def main(argv: Sequence[str] | None = None) -> int:
     """Run the daemon; its exit status."""
     return run_program(PROGRAM, argv)
+
+
+if __name__ == "__main__":
+    raise SystemExit(main())

@@ -203,3 +203,7 @@ PROGRAM = Program("ovn-controller", "the local agent of Open Virtual Network", s
 def main(argv: Sequence[str] | None = None) -> int:
     """Run the daemon; its exit status."""
     return run_program(PROGRAM, argv)
+
+
+if __name__ == "__main__":
+    raise SystemExit(main())

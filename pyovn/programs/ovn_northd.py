@@ -169,3 +169,7 @@ PROGRAM = Program("ovn-northd", "compiles the northbound database into the south
 def main(argv: Sequence[str] | None = None) -> int:
     """Run the daemon; its exit status."""
     return run_program(PROGRAM, argv)
+
+
+if __name__ == "__main__":
+    raise SystemExit(main())

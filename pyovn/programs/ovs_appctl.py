@@ -96,3 +96,7 @@ def _limit_time(given: str, env: Mapping[str, str]) -> None:
     from pyovn.runtime.blocking import end_after
 
     end_after(int(seconds))
+
+
+if __name__ == "__main__":
+    main()

@@ -132,3 +132,7 @@ def _refuse(text: str) -> int:
     sys.stdout.flush()
     sys.stderr.write(f"{NAME}: {text}\n")
     return 1
+
+
+if __name__ == "__main__":
+    main()

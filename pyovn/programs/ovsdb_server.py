@@ -97,3 +97,7 @@ def _with_remotes(configuration: Configuration, remotes: tuple[str, ...]) -> Con
 
 
 PROGRAM = Program("ovsdb-server", "Open vSwitch database server", lambda process: None, OPTIONS, "[DATABASE...]", MANY)
+
+
+if __name__ == "__main__":
+    main()

@@ -36,8 +36,9 @@ def run(words: Sequence[str]) -> int:
         return 0
     if words[0] in ("-V", "--version"):
         from pyovn.cli.version import version_text
+        from pyovn.runtime.commit import commit
 
-        sys.stdout.write(version_text(NAME))
+        sys.stdout.write(version_text(NAME) + (f"commit {known}\n" if (known := commit()) else ""))
         return 0
     if words[0] not in COMMANDS:
         from difflib import get_close_matches

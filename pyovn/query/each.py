@@ -10,6 +10,7 @@ from collections.abc import Callable, Hashable, Iterable
 from itertools import count
 from typing import Any, TypeVar
 
+from pyovn import forward
 from pyovn.query.declared import Cross, Each, Index, Some, Source
 from pyovn.query.engine import Engine
 
@@ -45,3 +46,6 @@ def bag(*parts: tuple[Source, Callable[[Engine, Any], Iterable[I]]]) -> Each[I]:
 def index(*parts: tuple[Source, Callable[[Engine, Any], Iterable[tuple[K, V]]]]) -> Index[K, V]:
     """Declare the index of all (key, value) pairs that `query` yields for every item of `source`, for each (source, query) given."""
     return Index(parts, next(_orders))
+
+
+forward(__name__, Difference="pyovn.query.declared:Difference")

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import importlib
 
+from pyovn import forward
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -71,3 +73,10 @@ def schema_of_file(path: str) -> DatabaseSchema | None:
 
     module = FILES.get(path.rpartition("/")[2])
     return None if module is None else schema_of(importlib.import_module(f"{__name__}.{module}"))
+
+
+forward(
+    __name__,
+    **{name: f"pyovn.ovsdb.row:{name}" for name in ("Table", "schema_of", "tables_for", "tables_of")},
+    **{name: f"pyovn.ovsdb.schema:{name}" for name in ("DatabaseSchema", "canonical")},
+)

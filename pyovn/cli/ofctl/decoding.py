@@ -72,7 +72,7 @@ def encode_hello(call: OfctlCall) -> None:
 
 
 def _fault(name: str) -> Fault:
-    require(name in Fault.__members__, f'unknown error "{name}"')
+    require(any(fault.name == name for fault in Fault), f'unknown error "{name}"')
     return Fault[name]
 
 

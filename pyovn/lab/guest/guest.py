@@ -6,11 +6,11 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple, TypeVar
 
 from pyovn.lab.guest.connections import answering
-from pyovn.lab.guest.device import Device
 from pyovn.lab.guest.dhcp4 import Dhcp4Client, State
 from pyovn.lab.guest.dhcp6 import Dhcp6Client
 from pyovn.lab.guest.echo import LINGER_S, Ping
 from pyovn.lab.guest.packets import Address, address
+from pyovn.lab.guest.released import Dhcp, ReleasedGuest
 from pyovn.lab.guest.resolver import ADDRESSES, Lookup
 from pyovn.lab.guest.routing import Interface
 from pyovn.lab.guest.tcp import TcpSocket
@@ -47,7 +47,7 @@ class Hop(NamedTuple):
     """The time to live of the answer."""
 
 
-class Guest(Device):
+class Guest(ReleasedGuest):
     """A VM or container behind a network device; a host's own device is one, too."""
 
     name_servers: tuple[Address, ...] = ()
@@ -132,19 +132,20 @@ class Guest(Device):
 
     # Addresses and names
 
-    def dhcp(self) -> Interface | None:
-        """Ask for an IPv4 address by DHCP; the address, or None if there was no answer for a minute."""
-        return self.run_dhcp(self.start_dhcp()).address
+    @property
+    def dhcp(self) -> Dhcp:
+        """`dhcp()` asks for an IPv4 address by DHCP; it returns the address, or None if there was no answer for a minute."""
+        return Dhcp(lambda: self.run_dhcp(self.start_dhcp()).address, self.stack.leases.v4)
 
     def dhcp6(self) -> Interface | None:
         """Ask for an IPv6 address by DHCPv6."""
         return self.run_dhcp(self.start_dhcp6()).address
 
-    def start_dhcp(self) -> Dhcp4Client:
-        """Set the device up, and begin to ask for an IPv4 address."""
+    def start_dhcp(self, now: float | None = None) -> Dhcp4Client:
+        """Set the device up, and begin to ask for an IPv4 address, at the time `now` or at once."""
         self.up = True
         xid = int.from_bytes(self.name.encode()[-4:], "big")
-        client = self.stack.leases.v4 = Dhcp4Client(self.stack.mac, xid, self.world.now)
+        client = self.stack.leases.v4 = Dhcp4Client(self.stack.mac, xid, self.world.now if now is None else now)
         self.wake()
         return client
 

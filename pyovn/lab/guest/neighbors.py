@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from ipaddress import IPv4Address
 from typing import NamedTuple
 
 from pyovn.lab.guest.packets import Address, Packet
@@ -65,6 +66,10 @@ class Neighbors:
         elif entry.due == NEVER and not entry.permanent and now >= entry.confirmed + REACHABLE_S:
             entry.due = now + DELAY_S
         return entry.mac
+
+    def mac(self, address: int) -> int | None:
+        """The MAC address of an IPv4 neighbor, if it is known."""
+        return self.known.get(IPv4Address(address), Neighbor()).mac
 
     def probe(self, address: Address, now: float) -> None:
         """Ask for an address at once."""

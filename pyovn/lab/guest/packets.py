@@ -52,10 +52,10 @@ class TooLong(Exception):
         self.mtu = mtu
 
 
-def parse(kind: int, data: bytes) -> Packet:
-    """Parse the payload of an Ethernet frame; `Malformed` for invalid headers and wrong checksums."""
+def parse(kind: int, data: bytes, *, checked: bool = True) -> Packet:
+    """Parse the payload of an Ethernet frame; `Malformed` for invalid headers and, if `checked`, wrong checksums."""
     packet = _parse4(data) if kind == ethernet.TYPE_IPV4 else _parse6(data)
-    if packet.part is None:
+    if checked and packet.part is None:
         verify(packet)
     return packet
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from types import MappingProxyType
 
+from pyovn import forward
 from pyovn.logical.actions.options import DHCPV4_OPTIONS, DHCPV6_OPTIONS, Option
 from pyovn.logical.annotate import field_needs
 from pyovn.logical.constants import Constant, Format
@@ -169,3 +170,6 @@ def ref_to(name: str) -> FieldRef:
 
 INPORT = whole("reg14")
 OUTPORT = whole("reg15")
+
+
+forward(__name__, Place=f"{__name__}:ActionContext")

@@ -23,10 +23,11 @@ from pyovn.openflow.layout import (
     raw,
     rows,
 )
+from pyovn.openflow.match import Match
 from pyovn.openflow.message_registry import Message, WireForm, declare
 from pyovn.openflow.message_text import format_duration
 from pyovn.openflow.messages.flow_parts import ALL_GROUPS, ANY_GROUP
-from pyovn.openflow.oxm import read_entries
+from pyovn.openflow.oxm import encode_fields, read_entries
 from pyovn.openflow.ports import format_port
 from pyovn.openflow.subfield_wire import oxm_header
 from pyovn.openflow.value_text import format_value, hexadecimal
@@ -193,7 +194,10 @@ class _SelectionMethod(WirePart):
         return len(data)
 
     def write(self, members: Members, version: int) -> bytes:
-        fields = b"".join(oxm_header(field).exact + bits.to_bytes(field.size) for field, bits in members["selection_fields"])
+        chosen = members["selection_fields"]
+        if isinstance(chosen, Match):  # As the first release took them.
+            chosen = [(field, value) for field, value, _ in read_entries(encode_fields(chosen))]
+        fields = b"".join(oxm_header(field).exact + bits.to_bytes(field.size) for field, bits in chosen)
         return _NETRONOME_SELECTION + self._head.write(members, version) + fields
 
 

@@ -1,0 +1,23 @@
+"""The entry points of command lines that take their arguments as a list: `pyovn.cli.nbctl:main` and the like."""
+
+from __future__ import annotations
+
+import sys
+from functools import partial
+from importlib import import_module
+
+
+def _run(program: str, argv: list[str] | None = None) -> None:
+    """Become the program; it ends the process."""
+    if argv is not None:
+        sys.argv[1:] = argv
+    import_module(f"pyovn.programs.{program}").main()
+
+
+icnbctl = partial(_run, "ovn_ic_nbctl")
+icsbctl = partial(_run, "ovn_ic_sbctl")
+nbctl = partial(_run, "ovn_nbctl")
+sbctl = partial(_run, "ovn_sbctl")
+trace = partial(_run, "ovn_trace")
+vsctl = partial(_run, "ovs_vsctl")
+vtepctl = partial(_run, "vtep_ctl")

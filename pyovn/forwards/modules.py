@@ -1,0 +1,47 @@
+"""Modules of earlier releases that have no file. Each is the import statements in this table."""
+
+from __future__ import annotations
+
+from importlib.abc import InspectLoader
+from importlib.machinery import ModuleSpec
+
+_RUN = "\nif __name__ == '__main__': raise SystemExit(main())"
+_DAEMONS = {
+    "central": "ovn_central", "controller": "ovn_controller", "ic": "ovn_ic", "northd": "ovn_northd", "ovsdb_server": "ovsdb_server",
+    "vswitchd": "ovs_vswitchd",
+}  # fmt: skip
+_PACKAGES = ("icnbctl", "icsbctl", "nbctl", "ovsdb_client", "sbctl", "vsctl", "vtepctl")
+_MESSAGES = "from pyovn.openflow.message import *"
+_CODEC = f"{_MESSAGES}; from pyovn.forwards.openflow import"
+
+MODULES = {
+    **{f"pyovn.cli.{name}": f"from pyovn.programs.{program} import main{_RUN}" for name, program in _DAEMONS.items()},
+    **{f"pyovn.cli.{name}.__main__": f"from pyovn.cli.{name} import main{_RUN}" for name in _PACKAGES},
+    "pyovn.cli.appctl": f"from pyovn.programs.ovs_appctl import main; from pyovn.programs.ovn_appctl import main as main_ovn{_RUN}",
+    "pyovn.lab.tutorial": "from pyovn.forwards.tutorial import Played, Step, matches, parse, play",
+    "pyovn.logical.actions.neighbours": "from pyovn.logical.actions.neighbors import *",
+    "pyovn.openflow.action_parse": f"from pyovn.openflow.action_text import parse_actions; {_CODEC} parse_action, split_list",
+    "pyovn.openflow.commands": _MESSAGES,
+    "pyovn.openflow.flow_codec": f"{_CODEC} counters_size, decode_counters, encode_counters, encode_flow_mod, encode_stats",
+    "pyovn.openflow.flow_text": (
+        "from pyovn.openflow.message_text import format_duration;"
+        "from pyovn.openflow.messages.flow_stats import format_flow_stats, format_rule"
+    ),
+    "pyovn.openflow.group_codec": f"{_CODEC} sized_entries",
+    "pyovn.openflow.match10": f"{_CODEC} can_encode, decode_match10 as decode, encode_match10 as encode; SIZE = 40",
+    "pyovn.openflow.packet_codec": f"{_CODEC} decode_packet_in2, encode_packet_in, encode_packet_in2",
+    "pyovn.openflow.port_codec": f"from pyovn.openflow.layout import narrow; {_CODEC} decode_ports, encode_port, encode_ports, wide",
+    "pyovn.openflow.session": f"{_MESSAGES}; from pyovn.openflow.message import Experimenter, Port",
+    "pyovn.openflow.statistics": _MESSAGES,
+    "pyovn.ovsdb.declare": "from pyovn.ovsdb.row import *",
+}
+
+
+class _Loader(InspectLoader):
+    def get_source(self, fullname: str) -> str:
+        return MODULES[fullname]
+
+
+def find_spec(name: str) -> ModuleSpec | None:
+    """How Python loads a module of the table; None for others."""
+    return ModuleSpec(name, _Loader()) if name in MODULES else None

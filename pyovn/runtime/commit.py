@@ -1,0 +1,24 @@
+"""The commit that this copy of the package was made from."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+
+PACKAGE = Path(__file__).resolve().parents[1]
+RECORD = "commit.txt"
+"""Written by `git archive` and by setup.py; a checkout has a placeholder there."""
+
+
+def commit(package: Path = PACKAGE) -> str:
+    """The abbreviated commit, with `-dirty` if files of a checkout have changed; the empty string if it is not known."""
+    try:
+        recorded = (package / RECORD).read_text().strip()
+        if not recorded.startswith("$"):
+            return recorded
+        if not (package.parent / ".git").exists():
+            return ""
+        describe = ["git", "-C", str(package.parent), "describe", "--always", "--dirty", "--exclude=*"]
+        return subprocess.run(describe, capture_output=True, text=True).stdout.strip()
+    except OSError:
+        return ""

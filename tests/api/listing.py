@@ -1,0 +1,154 @@
+"""The promised names of the package with their parameters, as lines such as `pyovn.packet.arp:parse(data)`.
+
+`python -m tests.api.listing` adds what is new to the stored listing. It never removes a line.
+"""
+
+from __future__ import annotations
+
+import ast
+import dis
+import importlib
+import inspect
+import pkgutil
+from inspect import Parameter
+from itertools import pairwise
+from pathlib import Path
+
+from msgspec import NODEFAULT, Struct
+
+STORED = Path(__file__).with_name("promised.txt")
+PACKAGES = ("ovsdb", "schemas", "query", "openflow", "packet", "logical")
+"""All their public functions and classes are promised."""
+LAB = (
+    "pyovn.lab.node:Node", "pyovn.lab.machine:Machine", "pyovn.lab.guest:Guest", "pyovn.lab.shell:Outcome",
+    "pyovn.lab.frames:CapturedFrames", "pyovn.lab.ping:Options", "pyovn.runtime.lab_sockets:Sockets",
+)  # fmt: skip
+"""What the calls of `pyovn.lab` and the fixtures return."""
+POSITIONAL = (Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD)
+VARIADIC = (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)
+
+
+def is_ours(thing):
+    return str(getattr(thing, "__module__", "")).startswith("pyovn.")
+
+
+def modules():
+    for package in PACKAGES:
+        top = importlib.import_module(f"pyovn.{package}")
+        names = [found.name for found in pkgutil.walk_packages(top.__path__, f"{top.__name__}.")]
+        yield from (importlib.import_module(name) for name in [top.__name__, *names] if "._" not in name)
+
+
+def promised():
+    """The functions and classes by `module:name`."""
+    found = {name: pkgutil.resolve_name(name) for name in LAB}
+    lab = importlib.import_module("pyovn.lab")
+    found |= {f"pyovn.lab:{name}": getattr(lab, name) for name in lab.__all__}
+    for module in modules():
+        for name, thing in vars(module).items():
+            is_defined_here = callable(thing) and vars(module).get("__name__") == getattr(thing, "__module__", "")
+            is_definition = is_defined_here and (inspect.isclass(thing) or inspect.isroutine(thing))
+            if not name.startswith("_") and (is_definition or name in getattr(module, "__all__", ())):
+                found[f"{module.__name__}:{name}"] = thing
+    return found
+
+
+def members(cls):
+    """The public methods, fields and attributes that a class has from this package."""
+    names = set()
+    for base in filter(is_ours, cls.__mro__):
+        names |= {*vars(base), *vars(base).get("__annotations__", ())}
+        if inspect.isfunction(init := vars(base).get("__init__")):
+            steps = list(dis.get_instructions(init))
+            names |= {step.argval for load, step in pairwise(steps) if step.opname == "STORE_ATTR" and "self" in str(load.argval)}
+    return {name for name in names if not name.startswith("_")}
+
+
+def fields(struct):
+    """A `Struct`'s fields as parameters. Its own signature evaluates annotations, which may name what only the type checker imports."""
+    names, defaults = struct.__struct_fields__, struct.__struct_defaults__
+    for name, default in zip(names, (NODEFAULT,) * (len(names) - len(defaults)) + defaults):
+        kind = Parameter.POSITIONAL_OR_KEYWORD if name in struct.__match_args__ else Parameter.KEYWORD_ONLY
+        yield Parameter(name, kind, default=Parameter.empty if default is NODEFAULT else ...)
+
+
+def parameters(thing):
+    """The parameters without annotations and defaults' values; None for what is not called, or whose call is not this package's."""
+    if inspect.isclass(thing) and (not is_ours(thing) or hasattr(thing, "__members__") or getattr(thing, "_is_protocol", False)):
+        return None
+    if isinstance(thing, type) and issubclass(thing, Struct):
+        return list(fields(thing))
+    try:
+        found = inspect.signature(thing).parameters.values() if inspect.isclass(thing) or inspect.isroutine(thing) else None
+    except (TypeError, ValueError):
+        return None
+    return None if found is None else [Parameter(p.name, p.kind, default=p.empty if p.default is p.empty else ...) for p in found]
+
+
+def written(name, thing):
+    found = parameters(thing)
+    return name if found is None else name + str(inspect.Signature(found)).replace("Ellipsis", "...")
+
+
+def lines():
+    """A line for each function, class and member."""
+    for name, thing in promised().items():
+        yield written(name, thing)
+        if inspect.isclass(thing):
+            yield from (written(f"{name}.{member}", getattr(thing, member, None)) for member in members(thing))
+
+
+def calls(text):
+    """The fullest and the barest calls that parameters such as `(a, b=..., *, c)` permit, each as (positional, keywords)."""
+    given = ast.parse(f"def f{text}: pass").body[0].args
+    only, either = [p.arg for p in given.posonlyargs], [p.arg for p in given.args]
+    named = [p.arg for p in given.kwonlyargs]
+    needed = [p.arg for p, default in zip(given.kwonlyargs, given.kw_defaults) if default is None]
+    positional = only + either
+    more, others = ["*"] * 9 * bool(given.vararg), ["any_other"] * bool(given.kwarg)
+    return [(positional + more, named + others), (only, either + named), (positional[: len(positional) - len(given.defaults)], needed)]
+
+
+def broken(line):
+    """How a line of the listing has stopped being true; the empty string if it holds."""
+    name, bracket, rest = line.partition("(")
+    module, _, path = name.partition(":")
+    top, _, member = path.partition(".")
+    try:
+        thing = pkgutil.resolve_name(f"{module}:{top}")
+    except (ImportError, AttributeError):
+        return "is gone"
+    if member and not hasattr(thing, member) and member not in members(thing):
+        return "is gone"
+    thing = getattr(thing, member, None) if member else thing
+    if isinstance(thing, property) and bracket:
+        return ""  # It may return something that is called; test_forwards.py tries those.
+    return changed(bracket + rest, thing) if bracket else ""
+
+
+def changed(text, thing):
+    """Why a call with the listed parameters fails or means something else; the empty string if none does."""
+    if not callable(thing):
+        return "cannot be called"
+    found = parameters(thing)
+    if found is None:
+        return ""
+    for positional, keywords in calls(text):
+        try:
+            bound = inspect.Signature(found).bind(*positional, **{keyword: keyword for keyword in keywords})
+        except TypeError as error:
+            return f"is {written('', thing)}: {error}"
+        # A parameter that is also taken by name stands for either of two earlier ones.
+        kept = [p.name for p in found if p.kind is p.KEYWORD_ONLY]
+        moved = [p.name for p in found if p.kind is p.POSITIONAL_OR_KEYWORD and bound.arguments.get(p.name, p.name) not in (p.name, *kept)]
+        if moved and "/" not in text:
+            return f"is {written('', thing)}: {moved[0]} has the place of {bound.arguments[moved[0]]}"
+    return ""
+
+
+def stored():
+    return STORED.read_text().splitlines()
+
+
+if __name__ == "__main__":
+    STORED.write_text("".join(f"{line}\n" for line in sorted({*stored(), *lines()})))
