@@ -24,12 +24,30 @@ ROOMS = (
     ("packet",), ("ovsdb",), ("schemas",), ("query",), ("edits",),
     ("openflow",), ("logical",),
     ("northd", "controller", "vswitch", "trace", "interconnect", "vtep"), ("reach",), ("why", "picture"), ("map",),
-    ("cli",), ("lab",), ("runtime",), ("programs",), ("manual", "pytest_plugin"),
+    ("cli",), ("lab",), ("runtime",), ("programs",), ("forwards", "manual", "pytest_plugin"),
 )  # fmt: skip
-"""From the ground up; a room imports those of earlier rows and itself. Programs of one row never meet."""
+"""From the ground up; a room imports those of earlier rows and itself. Programs of one row never meet.
+The one exception: `pyovn.forward` and `forwards/modules.py` name earlier import paths' targets in any row, and import them when used."""
 
 LEVEL = {room: level for level, row in enumerate(ROOMS) for room in row}
-OUTSIDE_WORLD = {"socket", "asyncio", "select", "selectors", "time", "random", "subprocess", "secrets", "signal", "fcntl"}
+RUNTIME_ONLY = {"socket", "_socket", "ssl", "asyncio", "select", "selectors", "time", "random", "subprocess", "secrets", "signal", "fcntl"}
+"""Modules that only `runtime` imports."""
+SYSTEM = re.compile(
+    r"(os|posix|shutil|tempfile|glob|mmap|ctypes|resource|platform|getpass|multiprocessing|urllib\.request|http\.client)(\..*)?"
+    r"|pathlib(\.Path)?|(io\.)?open|input|sys\.std(in|out|err)|inspect\.getsource|(.*\.)?(uuid[14]|datetime\.(utc)?now|date(time)?\.today)"
+)
+"""The other ways to files, clocks, random numbers and processes. `logging` is not one: a program decides where it writes."""
+AROUND_THE_MACHINES = ("runtime", "programs", "manual", "pytest_plugin")
+"""The rooms that may use `SYSTEM`; so may a package's `__main__`, and these modules:"""
+USES_OF_THE_SYSTEM = {
+    "pyovn/cli/ctl/session.py": "the time of day, for log lines and the times that `--wait` measures",
+    "pyovn/cli/ctl/vlog.py": "the host's name and the process id, for log lines",
+    "pyovn/lab/network.py": "the path of the package's tutorials",
+    "pyovn/lab/topology_file.py": "reads the file that `load` is given",
+    "pyovn/map/files.py": "reads the package's own page",
+    "pyovn/ovsdb/manual.py": "reads the package's own docstrings",
+    "pyovn/picture/style.py": "reads the package's own style sheet",
+}
 VAGUE_NAMES = {"utils", "util", "helpers", "helper", "common", "base", "manager", "misc"}
 _SCHEMAS = ("nb", "sb", "vswitch", "vtep", "nb_settings", "sb_settings", "vswitch_settings")
 TABLES_OF_DATA = {f"pyovn/schemas/{name}.py" for name in _SCHEMAS} | {"pyovn/openflow/fields.py"}
@@ -97,12 +115,40 @@ def check_imports(path: Path, tree: ast.Module) -> Iterator[str]:
     if name_of(path) == "pyovn/lab/__main__.py":
         here = "programs"  # `python -m pyovn.lab` is a command, and nothing imports it.
     for module in imports(tree):
-        if module.split(".")[0] in OUTSIDE_WORLD and here != "runtime":
-            yield f"imports {module}; only runtime touches the world"
+        if module.split(".")[0] in RUNTIME_ONLY and here != "runtime":
+            yield f"imports {module}, which only runtime does"
         there = room(module)
         if there and there in LEVEL and here in LEVEL and there != here:
             if LEVEL[there] >= LEVEL[here]:
                 yield f"imports {module}, which is not below it"
+
+
+def uses_of_the_system(tree: ast.Module) -> set[str]:
+    """The names of `SYSTEM` that a module imports, calls or reads."""
+    names = set()
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Import):
+            names |= {alias.name for alias in node.names}
+        elif isinstance(node, ast.ImportFrom):
+            names |= {f"{node.module}.{alias.name}" for alias in node.names}
+        elif isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id in ("open", "input"):
+            names.add(node.func.id)
+        elif isinstance(node, ast.Attribute) and isinstance(node.value, ast.Name | ast.Attribute):
+            names.add(ast.unparse(node))
+    return set(filter(SYSTEM.fullmatch, names))
+
+
+@pytest.mark.parametrize(
+    "line", ["import os", "from os import urandom", "from pathlib import Path", "open('x')", "datetime.now(UTC)", "from uuid import uuid4"]
+)
+def test_a_use_of_the_system_is_seen(line: str) -> None:
+    assert uses_of_the_system(ast.parse(line))
+
+
+def test_only_the_listed_modules_use_the_system() -> None:
+    inner = (path for path in SOURCES if path.relative_to(ROOT).parts[1].removesuffix(".py") not in AROUND_THE_MACHINES)
+    found = {name_of(path): uses for path in inner if path.stem != "__main__" and (uses := uses_of_the_system(ast.parse(path.read_text())))}
+    assert found.keys() == USES_OF_THE_SYSTEM.keys(), found
 
 
 def check_words(tree: ast.Module) -> Iterator[str]:
