@@ -18,6 +18,7 @@ from pyovn.vswitch.bridge import mac_of
 from pyovn.vswitch.cache import Cache
 from pyovn.vswitch.changes import holds, touch
 from pyovn.vswitch.conntrack import table as conntrack
+from pyovn.vswitch.conntrack.entry import CommitError
 from pyovn.vswitch.conntrack.key import key_of
 from pyovn.vswitch.counters import count
 from pyovn.vswitch.datapath import Datapath, Inlet, port_entrance
@@ -195,6 +196,8 @@ def _long_way(datapath: Datapath, inlet: Inlet, packet: Packet, came: Came, now:
     if not trail.sent or datapath.packet_ins or before != (datapath.misses, len(datapath.conntrack.by_key)):
         datapath.costly += 1
     carry.sweep(datapath)
+    if trail.is_refused:
+        return
     if came.key and trail.sent:
         carry.offer(datapath, came, trail, now)
     course.learn(datapath.shortcuts, datapath.changes, inlet.courses, came, trail)
@@ -277,15 +280,19 @@ def teach(datapath: Datapath, packet: Packet, ops: Sequence[Op], now: float) -> 
 
 
 def carry_out(datapath: Datapath, packet: Packet, ops: Sequence[Op], now: float, rounds: int = 0) -> None:
-    """Carry out the operations of a megaflow."""
+    """Carry out the operations of a megaflow, up to a commit that fails."""
     if datapath.trail is not None:
         datapath.trail.ops += ops
-    if packet.flow[slot.NW_FRAG]:
-        _carry_out_fragment(datapath, packet, ops, now, rounds)
-        return
-    for op in ops:
-        if not _CARRY_OUT[type(op)](datapath, packet, op, now, rounds):
+    try:
+        if packet.flow[slot.NW_FRAG]:
+            _carry_out_fragment(datapath, packet, ops, now, rounds)
             return
+        for op in ops:
+            if not _CARRY_OUT[type(op)](datapath, packet, op, now, rounds):
+                return
+    except CommitError:
+        if datapath.trail is not None:
+            datapath.trail.is_refused = True
 
 
 def _carry_out_fragment(datapath: Datapath, packet: Packet, ops: Sequence[Op], now: float, rounds: int) -> None:

@@ -9,7 +9,7 @@ from pyovn.packet import offload as offloads
 from pyovn.packet.flow import UDP
 from pyovn.packet.offload import Offload, completed, whole_frames
 from pyovn.vswitch import tunnels
-from pyovn.vswitch.conntrack.entry import Conntrack, catch_up, move
+from pyovn.vswitch.conntrack.entry import CommitError, Conntrack, catch_up, move
 from pyovn.vswitch.conntrack.tcp import ACK, SYN, advance
 from pyovn.vswitch.datapath import Datapath, Inlet
 from pyovn.vswitch.effects import Unfinished, make_transmit
@@ -91,7 +91,10 @@ def by_course(datapath: Datapath, inlet: Inlet, key: bytes, frame: bytes, offloa
     # The offloads of a frame that is dropped do not matter.
     if not (_fits(lane, frame, offload) if lane is not None else not 0 < chain.longest < len(frame)):
         return False
-    begun = course.through_tracker(datapath.conntrack, plan, packet, now)
+    try:
+        begun = course.through_tracker(datapath.conntrack, plan, packet, now)
+    except CommitError:
+        begun, lane = {}, None
     carry.sweep(datapath)
     shortcuts = len(inlet.shortcuts)
     if lane is None:

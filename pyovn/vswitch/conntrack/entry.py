@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
+from itertools import islice
 from typing import TypeAlias
 
+from pyovn.coverage import counter
 from pyovn.machine import NEVER
 from pyovn.packet.flow import ICMP, ICMPV6, TCP
 from pyovn.vswitch.conntrack import fragments, nat, tcp
@@ -27,7 +29,17 @@ MOST_CONNECTIONS = 3_000_000
 UNSHARED = memoryview(b"")
 """In place of shared memory, without the kernel fast path."""
 
+SHORT_SEARCH, SHORT_SEARCH_S = 128, 1.0
+"""After NAT has searched a whole range in vain, it tries only so many tuples for each packet for so long: a flood must not take the
+daemon's time."""
+
+FULL, ZONE_FULL, NAT_EXHAUSTED = counter("conntrack_full"), counter("conntrack_zone_full"), counter("conntrack_nat_exhausted")
+
 State: TypeAlias = tuple[bool, int, int]
+
+
+class CommitError(Exception):
+    """A connection cannot be created. Its packet must be dropped, because it is neither translated nor can its replies be recognized."""
 
 
 @dataclass(slots=True, eq=False)
@@ -105,6 +117,8 @@ class Conntrack:
     """Idle time-outs by zone, for zones with a timeout policy."""
     checks_sequence: bool = False
     """Whether TCP segments with invalid sequence numbers are invalid. Then the tracker has to see all packets."""
+    short_search_until: float = 0.0
+    """See `SHORT_SEARCH`."""
     sweep_s: float = SWEEP_S
     sweep_at: float = NEVER
     fragments: Fragments = field(default_factory=Fragments)
@@ -121,19 +135,34 @@ class Conntrack:
     the tracker the second."""
 
 
-def begin(tracker: Conntrack, key: Key, flags: int, want: Translation | None, *, now: float) -> CtEntry | None:
-    """Create a connection for a packet, with these flags if it is TCP; None if there is no room or no free address."""
+def begin(tracker: Conntrack, key: Key, flags: int, want: Translation | None, *, now: float) -> CtEntry:
+    """Create a connection for a packet, with these flags if it is TCP; `CommitError` if there is no room or no free tuple."""
     zone = key.zone
     limit = tracker.limits.get(zone, tracker.default_limit)
-    if (limit and tracker.zone_counts.get(zone, 0) >= limit) or len(tracker.by_key) >= 2 * tracker.most:
-        return None
-    wire = key if want is None or not want.kind else nat.choose(key, want, lambda taken: find(tracker, taken, now) is not None)
-    if wire is None:
-        return None
+    if limit and tracker.zone_counts.get(zone, 0) >= limit:
+        ZONE_FULL.count += 1
+        raise CommitError
+    if len(tracker.by_key) >= 2 * tracker.most:
+        FULL.count += 1
+        raise CommitError
+    wire = key if want is None or not want.kind else _free_tuple(tracker, key, want, now)
     progress = tcp.begin(flags) if key.protocol == TCP else None
     connection = CtEntry(key, reversed_key(wire), wire is not key and wire != key, progress, tracker.policies.get(zone, SILENCE_S))
     add(tracker, connection, now)
     return connection
+
+
+def _free_tuple(tracker: Conntrack, key: Key, want: Translation, now: float) -> Key:
+    """The translated key of a new connection, whose replies are unambiguous."""
+    is_short, tries = now < tracker.short_search_until, 0
+    for wire in islice(nat.candidates(key, want), SHORT_SEARCH if is_short else None):
+        if find(tracker, reversed_key(wire), now) is None:
+            return wire
+        tries += 1
+    if tries > SHORT_SEARCH:
+        tracker.short_search_until = now + SHORT_SEARCH_S
+    NAT_EXHAUSTED.count += 1
+    raise CommitError
 
 
 def add(tracker: Conntrack, connection: CtEntry, now: float) -> None:

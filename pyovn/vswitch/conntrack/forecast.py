@@ -68,7 +68,8 @@ def happen(tracker: Conntrack, forecast: Forecast, now: float) -> None:
 
 
 def commit(tracker: Conntrack, key: Key, flags: int, how: Track, now: float) -> CtEntry | None:
-    """Commit the packet's connection, without NAT, in a zone whose forecast has happened. Returns the connection if it is new."""
+    """Commit the packet's connection, without NAT, in a zone whose forecast has happened. Returns the connection if it is new;
+    `CommitError` if there is no room for it."""
     connection, new = tracker.by_key.get(key), None
     if connection is None:
         connection = new = begin(tracker, key, flags, None, now=now) if key[2] != TCP or tcp.may_begin(flags) else None

@@ -2,85 +2,71 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
+from itertools import count
+from math import gcd
 from zlib import crc32
 
 from pyovn.packet import slot
 from pyovn.packet.checksum import adjust, checksum
 from pyovn.packet.flow import ETH_IPV4, ICMP, ICMPV6, TCP, UDP, Flow, Layers
-from pyovn.vswitch.conntrack.key import WITH_PORTS, Inner, Key, reversed_key
+from pyovn.vswitch.conntrack.key import WITH_PORTS, Inner, Key, make_key
 from pyovn.vswitch.ops import Translation
-
-MOST_TRIES = 128
-"""Maximum number of ports to try."""
 
 _EPHEMERAL = ((512, 1, 511), (1024, 600, 1023), (65536, 1024, 65535))
 """Source ports below the first number are replaced by ones from the second to the third, so that privileged ports stay privileged."""
 
 
-def choose(key: Key, want: Translation, taken: Callable[[Key], bool]) -> Key | None:
-    """The translated key of a new connection, whose replies are unambiguous; None if all are in use."""
-    address = _address(key, want)
-    for port in _ports(key, want):
-        candidate = _translated(key, want, address, port)
-        if not taken(reversed_key(candidate)):
-            return candidate
-    if want.kind == "dst" and not want.first_port and key.protocol in WITH_PORTS:
-        # The server's port must stay, so the client's changes.
-        moved = _translated(key, want, address, key.dport)
-        for port in _around(key.sport, key):
-            candidate = moved._replace(sport=port)
-            if not taken(reversed_key(candidate)):
-                return candidate
-    return None
+def candidates(key: Key, want: Translation) -> Iterator[Key]:
+    """Every translated key that a new connection may get, best first. As in Linux, the source port changes with the destination if
+    nothing else makes the key unique."""
+    zone, family, protocol, src, dst, _, dport = key
+    has_range = want.first_port and protocol in WITH_PORTS
+    for address in _addresses(key, want):
+        if want.kind == "src":
+            for sport in _ports(key, key.sport, want) if has_range else _source_ports(key):
+                yield make_key((zone, family, protocol, address, dst, sport, dport))
+            continue
+        for sport in _source_ports(key):
+            for port in _ports(key, dport, want) if has_range else (dport,):
+                yield make_key((zone, family, protocol, src, address, sport, port))
 
 
-def _address(key: Key, want: Translation) -> int:
-    """An address of the range, the same for the same two hosts; 0.0.0.0 and :: keep the address."""
-    if not want.first and not want.last:
-        return key.src if want.kind == "src" else key.dst
-    last = want.last or want.first
-    if last == want.first:
-        return want.first
-    hosts = key.src.to_bytes(16, "big") + key.dst.to_bytes(16, "big")
-    return want.first + crc32(hosts) % (last - want.first + 1)
-
-
-def _ports(key: Key, want: Translation) -> Iterator[int]:
-    """The ports to try, best first; for a ping, the identifiers."""
-    if key.protocol in (ICMP, ICMPV6) and want.kind == "src":
-        start = crc32(repr(key).encode())
-        yield key.sport
-        yield from ((start + step) % 0xFFFF + 1 for step in range(MOST_TRIES))
-        return
-    if key.protocol not in WITH_PORTS:
-        yield key.sport if want.kind == "src" else key.dport
-        return
-    if want.first_port:
-        count = (want.last_port or want.first_port) - want.first_port + 1
-        own = key.sport if want.kind == "src" else key.dport
-        if want.first_port <= own < want.first_port + count and not want.random:
-            yield own
-        start = crc32(repr(key).encode()) % count if want.random or want.hashed else 0
-        yield from (want.first_port + (start + step) % count for step in range(min(count, MOST_TRIES)))
-    elif want.kind == "dst":
-        yield key.dport
+def _addresses(key: Key, want: Translation) -> Iterator[int]:
+    """The addresses of the range; the first is the same for the same two hosts. 0.0.0.0 and :: keep the address."""
+    if want.last <= want.first:
+        yield want.first or (key.src if want.kind == "src" else key.dst)
     else:
-        yield key.sport
-        yield from _around(key.sport, key)
+        yield from _scattered(want.first, want.last, key.src.to_bytes(16, "big") + key.dst.to_bytes(16, "big"))
 
 
-def _around(port: int, key: Key) -> Iterator[int]:
-    low, high = next((low, high) for limit, low, high in _EPHEMERAL if port < limit)
-    count = high - low + 1
-    start = crc32(repr(key).encode()) % count
-    yield from (low + (start + step) % count for step in range(min(count, MOST_TRIES)))
+def _ports(key: Key, own: int, want: Translation) -> Iterator[int]:
+    """The ports of the range."""
+    first, last = want.first_port, max(want.first_port, want.last_port)
+    if first < last and not want.random:
+        if first <= own <= last:
+            yield own
+        elif not want.hashed:
+            yield first
+    yield from _scattered(first, last, repr(key).encode())
 
 
-def _translated(key: Key, want: Translation, address: int, port: int) -> Key:
-    if want.kind == "src":
-        return key._replace(src=address, sport=port)
-    return key._replace(dst=address, dport=port)
+def _source_ports(key: Key) -> Iterator[int]:
+    """The source ports without a range; for a ping, the identifiers."""
+    yield key.sport
+    if key.protocol in WITH_PORTS:
+        first, last = next((first, last) for limit, first, last in _EPHEMERAL if key.sport < limit)
+        yield from _scattered(first, last, repr(key).encode())
+    elif key.protocol in (ICMP, ICMPV6):
+        yield from _scattered(1, 0xFFFF, repr(key).encode())
+
+
+def _scattered(first: int, last: int, seed: bytes) -> Iterator[int]:
+    """All numbers of a range, with a start and a step that depend on the seed, so that those in use form no long runs (double hashing)."""
+    size, hashed = last - first + 1, crc32(seed)
+    step = next(step for step in count(hashed >> 16) if gcd(step, size) == 1)
+    for number in range(size):
+        yield first + (hashed + number * step) % size
 
 
 def rewrite_flow(flow: Flow, old: Key, new: Key) -> None:

@@ -21,7 +21,7 @@ NEW, ESTABLISHED, RELATED, REPLY, INVALID, TRACKED, SNAT, DNAT = (1 << bit for b
 def track_fragment(tracker: Conntrack, packet: Packet, how: Track, rest: tuple[Op, ...], now: float) -> list[Part]:
     """Keep a fragment, with the `rest` of its actions, until its datagram is complete.
 
-    Returns all fragments if it is: they share the first one's ct_state and translation.
+    Returns all fragments if it is: they share the first one's ct_state and translation, and its `CommitError`.
     """
     parts = fragments.gather(tracker.fragments, fragments.part_of(packet, how, rest), now)
     if not parts:
@@ -40,7 +40,7 @@ _TOLD = (slot.NW_SRC, slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST, *range(slot.CT_
 
 def track(tracker: Conntrack, packet: Packet, how: Track, now: float) -> CtEntry | None:
     """Track a packet: set its ct fields, translate its addresses, and commit its connection if asked. Returns the connection that its own
-    headers belong to."""
+    headers belong to; `CommitError` if the packet must be dropped."""
     return _stays_translated(tracker, packet, how, now) or _track(tracker, packet, how, now)
 
 
@@ -65,8 +65,7 @@ def _track(tracker: Conntrack, packet: Packet, how: Track, now: float) -> CtEntr
         state = INVALID
     if connection is None and state == NEW and how.commit:
         connection = begin(tracker, key, flow[slot.TCP_FLAGS], how.nat, now=now)
-        state = NEW if connection is not None else INVALID
-        if connection is not None and tracker.checks_sequence and key.protocol == TCP:
+        if tracker.checks_sequence and key.protocol == TCP:
             connection.windows = window.begin(window.read(frame, layers))
     flow[slot.CT_STATE] = state | TRACKED
     _describe(flow, key, connection)
@@ -198,8 +197,8 @@ def _translate(packet: Packet, key: Key, connection: CtEntry) -> None:
 def _nat_bits(connection: CtEntry, *, reply: bool) -> int:
     """The ct_state bits for translated source or destination addresses."""
     key, wire = connection.key, reversed_key(connection.answer)
-    source = (key.src, key.sport) != (wire.src, wire.sport)
-    return SNAT if source != reply else DNAT
+    source, destination = (key.src, key.sport) != (wire.src, wire.sport), (key.dst, key.dport) != (wire.dst, wire.dport)
+    return DNAT * source | SNAT * destination if reply else SNAT * source | DNAT * destination
 
 
 def forget(flow: Flow) -> None:

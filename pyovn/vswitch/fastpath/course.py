@@ -109,7 +109,7 @@ def find(tracker: Conntrack, courses: Courses, packet: Plain, now: float) -> Pla
 
 
 def through_tracker(tracker: Conntrack, plan: Plan, packet: Plain, now: float) -> dict[int, CtEntry]:
-    """Update the connections, and commit new ones; returns these by zone."""
+    """Update the connections, and commit new ones; returns these by zone. `CommitError` if the packet must be dropped."""
     course, forecasts = plan
     for forecast in forecasts:
         if forecast[1] is not None:

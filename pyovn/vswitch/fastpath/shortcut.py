@@ -64,6 +64,8 @@ class Trail:
     """The keys of the passes that found no valid connection."""
     is_longer: bool = False
     """Whether the packet exceeded a port's MTU."""
+    is_refused: bool = False
+    """Whether a commit failed, which says nothing about the next packet."""
     sent: bytes = b""
     """The last frame sent."""
     is_open: bool = False

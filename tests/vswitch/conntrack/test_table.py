@@ -10,7 +10,7 @@ from pyovn.packet import slot
 from pyovn.packet.packet import Packet
 from pyovn.vswitch.conntrack import entry
 from pyovn.vswitch.conntrack import table as ct
-from pyovn.vswitch.conntrack.entry import Conntrack
+from pyovn.vswitch.conntrack.entry import CommitError, Conntrack
 from pyovn.vswitch.conntrack.table import DNAT, ESTABLISHED, INVALID, NEW, RELATED, REPLY, SNAT, TRACKED
 from pyovn.vswitch.ops import Track, Translation
 from tests.vswitch.board import address, icmp, ipv4, tcp, udp
@@ -139,8 +139,12 @@ def test_a_protocol_without_ports_has_its_addresses_translated_and_nothing_else(
     assert out == ipv4(*there, 47, bytes(12))
     assert pass_through(tracker, ipv4(*there[::-1], 47, bytes(4)), Translation("")).frame == TUNNEL_BACK
     # Nobody else can have the same translation: their answers could not be told apart.
-    other = pass_through(tracker, ipv4("10.0.0.7", B, 47, bytes(12)), want)
-    assert names(other.flow[slot.CT_STATE]) == ("inv" if want.kind == "src" else "new dnat")
+    other = ipv4("10.0.0.7", B, 47, bytes(12))
+    if want.kind == "src":
+        with pytest.raises(CommitError):
+            pass_through(tracker, other, want)
+    else:
+        assert names(pass_through(tracker, other, want).flow[slot.CT_STATE]) == "new dnat"
     error = icmp("10.9.9.9", there[0], 3, 4, bytes(4) + out[14:42])
     assert names(pass_through(tracker, error, None, commit=False).flow[slot.CT_STATE]) == "rel rpl"
 
@@ -152,13 +156,6 @@ def test_two_clients_behind_one_address_get_two_ports() -> None:
     assert first == (C, 1000, B, 53)
     assert second[0] == C and second[1] != 1000
     assert ends(pass_through(tracker, udp(B, C, 53, second[1]), Translation(""))) == (B, 53, "10.0.0.7", 1000)
-
-
-def test_when_all_ports_are_taken_the_packet_is_invalid() -> None:
-    tracker = Conntrack()
-    for host, state in (("10.0.0.3", "new snat"), ("10.0.0.4", "new snat"), ("10.0.0.5", "inv")):
-        packet = pass_through(tracker, udp(host, B, 1000, 53), Translation("src", number(C), 0, 7000, 7001))
-        assert names(packet.flow[slot.CT_STATE]) == state
 
 
 def test_an_error_belongs_to_the_connection_that_it_is_about() -> None:
@@ -202,12 +199,10 @@ def test_force_turns_a_connection_round() -> None:
 
 def test_a_zone_takes_no_more_than_its_limit() -> None:
     tracker = Conntrack(limits={5: 2})
-    states = []
-    for port in (1, 2, 3):
-        packet = Packet(udp(A, B, port, 53))
-        ct.track(tracker, packet, Track(5, True), 0.0)
-        states.append(names(packet.flow[slot.CT_STATE]))
-    assert states == ["new", "new", "inv"]
+    for port in (1, 2):
+        ct.track(tracker, Packet(udp(A, B, port, 53)), Track(5, True), 0.0)
+    with pytest.raises(CommitError):
+        ct.track(tracker, Packet(udp(A, B, 3, 53)), Track(5, True), 0.0)
     assert entry.flush(tracker, lambda connection: connection.key.sport == 1) == 1
     assert tracker.zone_counts == {5: 1}
 
