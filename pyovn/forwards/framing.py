@@ -8,7 +8,7 @@ from typing import Any, TypeVar
 
 from pyovn.openflow import message_codec
 from pyovn.openflow.error import NICIRA, Fault, OpenFlowError
-from pyovn.openflow.message_registry import FORMS, HEAD, MAX_SIZE, Message, WireForm, _by_header, _encoders
+from pyovn.openflow.message_registry import HEAD, MAX_SIZE, Message, WireForm, _by_header, _encoders
 from pyovn.openflow.versions import OF10, VERSIONS
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -51,9 +51,7 @@ def encodes(*kinds: type) -> Callable[[F], F]:
     """Register `encoder(message, version, xid)` for classes of messages."""
 
     def register(encoder: F) -> F:
-        for kind in kinds:
-            FORMS[kind] = (WireForm(f"OFPT_{kind.__name__}", "1.0+", 0, quick=encoder),)
-            _encoders.update({(kind, version): encoder for version in VERSIONS})
+        _encoders.update({(kind, version): encoder for kind in kinds for version in VERSIONS})
         return encoder
 
     return register

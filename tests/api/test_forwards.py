@@ -73,8 +73,7 @@ def test_a_message_of_a_programs_own(monkeypatch):
     class Note(bytes):
         pass
 
-    for table, key in (("FORMS", Note), ("_by_header", ("", 0xABCDEF, 1))):
-        monkeypatch.setitem(getattr(message_registry, table), key, [])
+    monkeypatch.setitem(message_registry._by_header, ("", 0xABCDEF, 1), [])
     message_registry.encodes(Note)(lambda note, version, xid: message_registry.vendor_frame(1, version, xid, note, 0xABCDEF))
     message_registry.decodes_vendor(1, 0xABCDEF)(lambda body, version: Note(body))
     assert decode(encode(Note(b"hello"), 4, 7)) == (4, 7, b"hello")
