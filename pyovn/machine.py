@@ -73,3 +73,8 @@ class Slow:
     """An event for `receive`: the peer has fallen behind in reading (`slow`), or has caught up."""
 
     slow: bool
+
+
+@dataclass(frozen=True, slots=True)
+class Progress:
+    """An event for `receive`: the peer has taken bytes that had to wait for it, so it is alive."""

@@ -10,7 +10,7 @@ from typing import Any
 
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.members import check_members, refused
-from pyovn.ovsdb.remotes import PLAIN, RemoteOptions
+from pyovn.ovsdb.remotes import PLAIN, RemoteOptions, integer_or_none
 
 STANDALONE, CLUSTERED, RELAY, ACTIVE_BACKUP = MODELS = ("standalone", "clustered", "relay", "active-backup")
 
@@ -135,7 +135,8 @@ def _options(said: Any, members: Mapping[str, str], warn: Warn) -> RemoteOptions
         warn(str(error))
     if type(said) is not dict:
         return PLAIN
-    return RemoteOptions(said.get("inactivity-probe"), said.get("max-backoff"), said.get("read-only") is True, str(said.get("role", "")))
+    probe, backoff = integer_or_none(said.get("inactivity-probe")), integer_or_none(said.get("max-backoff"))
+    return RemoteOptions(probe, backoff, said.get("read-only") is True, str(said.get("role", "")))
 
 
 def _said(options: RemoteOptions) -> dict[str, Any]:

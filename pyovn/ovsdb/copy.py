@@ -4,7 +4,7 @@ not have, hold their defaults."""
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from dataclasses import replace as with_fields
 from typing import Any, Protocol
@@ -49,7 +49,8 @@ Updates = Mapping[str, Mapping[str, Any]]
 
 
 class Copying(Protocol):
-    """The target of a replica: a client's `Copy`, or a database that is served in turn (`Followed`)."""
+    """The target of a replica: a client's `Copy`, or a database that is served in turn (`Followed`). An update that fails changes
+    nothing."""
 
     name: str
     interests: dict[str, Interest]
@@ -113,17 +114,29 @@ class Copy:
 
     def replace_all(self, updates: Updates | msgspec.Raw, *, form: str, transaction_id: str = "") -> list[Change]:
         """Make the copy equal to a complete set of initial rows. Only real differences are reported as changes."""
+        return self._all_or_none(self._replacing(_of_tables(updates) if isinstance(updates, msgspec.Raw) else updates, form))
+
+    def _all_or_none(self, made: Iterator[Change]) -> list[Change]:
+        """The changes that an iterator makes as it goes; if it fails, they are undone."""
         changes: list[Change] = []
-        tables = _of_tables(updates) if isinstance(updates, msgspec.Raw) else updates
+        try:
+            for change in made:
+                changes.append(change)
+        except Exception:
+            for change in reversed(changes):
+                self.tables[change.table.__table__].put(change.uuid, change.old)
+            raise
+        return changes
+
+    def _replacing(self, tables: Mapping[str, Any], form: str) -> Iterator[Change]:
         for name, data in self.tables.items():
             told, rows = self._told(name, tables.get(name, {}), "new" if form == "update" else "initial")
             for uuid in [uuid for uuid in data.rows if uuid not in told]:
-                changes.append(_put(data, uuid, None))
+                yield _put(data, uuid, None)
             for uuid, row in rows:
                 known = data.rows.get(uuid)
                 if known is None or columns_of(known) != columns_of(row):
-                    changes.append(_put(data, uuid, row))
-        return changes
+                    yield _put(data, uuid, row)
 
     def _told(self, name: str, told: Any, event: str) -> tuple[Mapping[str, Any], Iterable[tuple[str, Table]]]:
         """A table's updates by uuid and the rows they make. The fast reader is used where the JSON has the usual form."""
@@ -143,13 +156,14 @@ class Copy:
 
     def apply(self, updates: Updates, *, form: str, transaction_id: str = "") -> list[Change]:
         """Apply an `update` or `update2`. Where it contradicts the copy, the server is right."""
+        return self._all_or_none(self._applying(updates, form))
+
+    def _applying(self, updates: Updates, form: str) -> Iterator[Change]:
         one = self._old_form if form == "update" else self._new_form
-        changes: list[Change] = []
         for name, rows in updates.items():
             if name in self.tables:
                 for uuid, update in rows.items():
-                    changes.extend(one(name, uuid, update))
-        return changes
+                    yield from one(name, uuid, update)
 
     def _old_form(self, name: str, uuid: str, update: Mapping[str, Any]) -> Iterable[Change]:
         data = self.tables[name]

@@ -36,6 +36,8 @@ class Followed:
         self._accept = accept
         self._exclude = exclude
         self._copied: tuple[str, ...] = ()
+        self._is_whole = True
+        """Whether all tables are copied, so that a transaction's id stands for the same rows as at the source."""
 
     @property
     def tables(self) -> Mapping[str, TableData]:
@@ -47,6 +49,7 @@ class Followed:
         self.database = self._accept(schema)
         ours = self.database.tables
         self._copied = tuple(name for name in schema.tables if name in ours and name not in self._exclude)
+        self._is_whole = len(self._copied) == len(ours)
         return {
             name: [{"columns": [column for column in schema.tables[name].columns if column in ours[name].schema.columns]}]
             for name in self._copied
@@ -72,7 +75,7 @@ class Followed:
     def _commit(self, puts: list[Put], transaction_id: str) -> list[Change]:
         """Commit the rows and notify the listeners."""
         assert self.database is not None
-        known = "" if transaction_id == NO_TRANSACTION else transaction_id
+        known = transaction_id if self._is_whole and transaction_id != NO_TRANSACTION else ""
         if puts:
             self.database.apply(puts, known)
         elif known:
@@ -107,12 +110,12 @@ def _same(one: Table, other: Table) -> bool:
 
 def check_replicable(database: str, ours: DatabaseSchema, theirs: DatabaseSchema) -> None:
     """Raise unless this schema has every table and column of the other server's, with the same types."""
-    if ours.version == theirs.version and ours.tables.keys() == theirs.tables.keys():
-        return
-    log.info("Schema version mismatch, checking if %s can still be replicated or not.", database)
+    if ours.version != theirs.version:
+        log.info("Schema version mismatch, checking if %s can still be replicated or not.", database)
     for table, said in theirs.tables.items():
         known = {} if table not in ours.tables else ours.tables[table].columns
         if not known or any(name not in known or known[name].type != column.type for name, column in said.columns.items()):
             log.warning("%s cannot be replicated", database)
             raise OvsdbError("ovsdb error", f"table {table} of the active server does not fit")
-    log.info("%s can be replicated", database)
+    if ours.version != theirs.version:
+        log.info("%s can be replicated", database)

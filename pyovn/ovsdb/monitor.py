@@ -70,7 +70,7 @@ class View:
     database: Database
     form: Form
     tables: Mapping[str, WatchedTable]
-    updates: dict[str, bytes] = field(default_factory=dict)
+    updates: dict[tuple[str, int], bytes] = field(default_factory=dict)
 
     def initial(self) -> bytes:
         """The initial rows as JSON."""
@@ -82,13 +82,14 @@ class View:
         tables = ((table, (Change(table.data.table, row.uuid, None, row) for row in _rows(table))) for table in self.tables.values())
         return encode_json(self._compose(((table, change) for table, rows in tables for change in rows), initial=True))
 
-    def update(self, transaction_id: str, changes: Iterable[Change]) -> bytes:
-        """A commit's changes as JSON, b"" if none is visible; cached for all clients that share the view."""
-        known = self.updates.get(transaction_id)
+    def update(self, transaction_id: str, changes: Iterable[Change], position: int = 0) -> bytes:
+        """A commit's changes as JSON, b"" if none is visible; cached for all clients that share the view. Its `position` in the history
+        tells it from another with the same id, which a copy has after it has changed to a source that lags."""
+        known = self.updates.get((transaction_id, position))
         if known is None:
             if len(self.updates) >= CACHED_UPDATES:
                 del self.updates[next(iter(self.updates))]
-            known = self.updates[transaction_id] = self.compose(changes)
+            known = self.updates[transaction_id, position] = self.compose(changes)
         return known
 
     def compose(self, changes: Iterable[Change]) -> bytes:

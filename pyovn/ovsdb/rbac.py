@@ -24,13 +24,18 @@ WORDS: dict[type, str] = {
 }
 """The verb for each operation in an error."""
 
+OPERATIONS: dict[str, type] = {"insert": Insert, "delete": Delete, "update": Update, "mutate": Mutate}
+"""The operations that change rows, by their names in JSON."""
+
 
 @dataclass(frozen=True, slots=True)
 class Actor:
-    """The client: the name on its certificate ("" without one) and the role of its connection ("": everything is allowed)."""
+    """The client: the name on its certificate ("" without one) and the role of its connection ("": everything is allowed).
+    `database` is the one whose row gave the role, if a row did."""
 
     name: str = ""
     role: str = ""
+    database: str = ""
 
 
 ANYBODY = Actor()
@@ -41,15 +46,19 @@ NOBODY = "(null)"
 
 def check_allowed(tables: Mapping[str, TableData], operation: Operation, actor: Actor) -> None:
     """Raise `permission error` unless the client may run the operation on the rows as they are now."""
-    word = WORDS.get(type(operation))
-    if not actor.role or word is None or ROLES not in tables or not _changes(operation):
+    if not actor.role or type(operation) not in WORDS or ROLES not in tables or not _changes(operation):
         return
     assert isinstance(operation, Insert | Delete | Update | Mutate)
     data = tables[operation.table.__table__]
-    permission = _permission(tables, actor.role, data.schema.name)
+    permission = permission_of(tables, actor.role, data.schema.name)
     if permission is None or not actor.name or not _may(permission, operation) or not _owns_all(permission, data, operation, actor.name):
-        what = f'RBAC rules for client "{actor.name or NOBODY}" role "{actor.role}" prohibit {word} table "{data.schema.name}".'
-        raise OvsdbError("permission error", what)
+        raise denial(actor, type(operation), data.schema.name)
+
+
+def denial(actor: Actor, kind: type, table: str) -> OvsdbError:
+    """The error for an operation of this class that the client may not run."""
+    what = f'RBAC rules for client "{actor.name or NOBODY}" role "{actor.role}" prohibit {WORDS[kind]} table "{table}".'
+    return OvsdbError("permission error", what)
 
 
 def _changes(operation: Operation) -> bool:
@@ -57,7 +66,7 @@ def _changes(operation: Operation) -> bool:
     return not isinstance(operation, Mutate) or bool(operation.mutations)
 
 
-def _permission(tables: Mapping[str, TableData], role: str, table: str) -> Any:
+def permission_of(tables: Mapping[str, TableData], role: str, table: str) -> Any:
     """The role's permission for a table; None if it may not change the table."""
     for row in tables[ROLES].rows.values():
         columns: Any = row

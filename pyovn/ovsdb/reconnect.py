@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum
+from hashlib import blake2b
 
 from pyovn.coverage import counter
 from pyovn.machine import NEVER
@@ -18,8 +19,15 @@ MIN_BACKOFF_S = 1.0
 MAX_BACKOFF_S = 8.0
 PROBE_INTERVAL_S = 5.0
 SHORTEST_PROBE_S = 1.0
+LATE_S = 1.0
+"""A process that comes to a probe's deadline later than this has stood still itself, and may not have read the answer: it probes again."""
 
 ATTEMPTS = counter("reconnect_attempt")
+
+
+def shuffled(remotes: Sequence[str], salt: str) -> list[str]:
+    """The remotes in an order that depends on the salt alone, so that clients with random salts spread evenly over the servers."""
+    return sorted(remotes, key=lambda remote: blake2b(f"{salt} {remote}".encode(errors="replace")).digest())
 
 
 class State(Enum):
@@ -53,6 +61,7 @@ class Reconnect:
     heard: float = 0.0
     failures: int = 0
     index: int = -1
+    probed_again: bool = False
 
     @property
     def remote(self) -> str:
@@ -94,7 +103,9 @@ class Reconnect:
             self._become(State.CONNECTING, now)
             ATTEMPTS.count += 1
             return Action.CONNECT
-        if self.state is State.ACTIVE:
+        is_late = self.state is State.PROBED and not self.probed_again and now > self.due() + LATE_S
+        if self.state is State.ACTIVE or is_late:
+            self.probed_again = is_late
             self._become(State.PROBED, now)
             return Action.PROBE
         self.closed(now)
@@ -106,7 +117,7 @@ class Reconnect:
         self._become(State.ACTIVE, now)
 
     def activity(self, now: float) -> None:
-        """Data arrived."""
+        """Data arrived, or the peer took some."""
         self.heard = now
         if self.state is State.PROBED:
             self.state = State.ACTIVE

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
 from pyovn.ovsdb.database import Database
 from pyovn.ovsdb.operation import Update, by_uuid
+from pyovn.ovsdb.reconnect import MIN_BACKOFF_S, SHORTEST_PROBE_S
 from pyovn.ovsdb.schema import Column
 from pyovn.ovsdb.tabledata import TableData, elements
 
@@ -18,12 +19,23 @@ class RemoteSpecError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class RemoteOptions:
-    """A connection's options from its row; None where the row does not set one."""
+    """A connection's options from its row; None where the row does not set one. `database` has the row that gives the `role`."""
 
     probe_interval_ms: int | None = None
     max_backoff_ms: int | None = None
     read_only: bool = False
     role: str = ""
+    database: str = ""
+
+    def probe_interval_s(self, default: float) -> float:
+        """The inactivity probe's interval: at least a second, or 0 for none."""
+        if self.probe_interval_ms is None:
+            return default
+        return max(self.probe_interval_ms / 1000, SHORTEST_PROBE_S) if self.probe_interval_ms else 0.0
+
+    def max_backoff_s(self, default: float) -> float:
+        """The longest pause between attempts to connect: at least a second."""
+        return max(self.max_backoff_ms / 1000, MIN_BACKOFF_S) if self.max_backoff_ms else default
 
 
 PLAIN = RemoteOptions()
@@ -42,13 +54,13 @@ def wanted_remotes(specs: Mapping[str, RemoteOptions], databases: Mapping[str, D
             continue
         for row in data.rows.values():
             for atom in elements(getattr(row, column.name)):
-                wanted.update(_from_row(target.rows.get(atom)) if target is not None else {atom: PLAIN})
+                wanted.update(_from_row(target.rows.get(atom), _database_of(spec)) if target is not None else {atom: PLAIN})
     return {method: options for method, options in wanted.items() if method}
 
 
-def check_spec(spec: str, databases: Mapping[str, Database]) -> None:
-    """Raise `RemoteSpecError` for a `db:` that does not match the databases."""
-    if spec.startswith("db:"):
+def check_spec(spec: str, databases: Mapping[str, Database], awaited: Container[str] = ()) -> None:
+    """Raise `RemoteSpecError` for a `db:` that does not match the databases. Nothing is known yet of those that a relay has `awaited`."""
+    if spec.startswith("db:") and not (spec.count(",") == 2 and _database_of(spec) in awaited):
         _resolve(spec, databases)
 
 
@@ -71,7 +83,7 @@ def status_updates(
             said = {"is_connected": is_connected, "status": dict(sorted(status.items()))}
             said = {name: said[name] for name in said_of}
             if any(getattr(row, name) != value for name, value in said.items()):
-                yield databases[spec[3:].split(",")[0]], Update(target.table, by_uuid(row.uuid), said)
+                yield databases[_database_of(spec)], Update(target.table, by_uuid(row.uuid), said)
 
 
 def first_text(spec: str, databases: Mapping[str, Database]) -> str:
@@ -83,7 +95,11 @@ def first_text(spec: str, databases: Mapping[str, Database]) -> str:
 
 def databases_of(specs: Iterable[str]) -> set[str]:
     """The databases that `db:` specs name."""
-    return {spec[3:].split(",")[0] for spec in specs if spec.startswith("db:")}
+    return {_database_of(spec) for spec in specs if spec.startswith("db:")}
+
+
+def _database_of(spec: str) -> str:
+    return spec[3:].split(",")[0]
 
 
 def _resolve(spec: str, databases: Mapping[str, Database]) -> tuple[TableData, Column, TableData | None]:
@@ -106,13 +122,15 @@ def _resolve(spec: str, databases: Mapping[str, Database]) -> tuple[TableData, C
     return data, column, None if key.ref_table is None else databases[name].tables[key.ref_table]
 
 
-def _from_row(row: Any) -> dict[str, RemoteOptions]:
+def integer_or_none(value: object) -> int | None:
+    """An option's value, unless it has another type."""
+    return value if type(value) is int else None
+
+
+def _from_row(row: Any, database: str) -> dict[str, RemoteOptions]:
     target = getattr(row, "target", "")
     if not isinstance(target, str) or not target:
         return {}
-    return {
-        target: RemoteOptions(
-            getattr(row, "inactivity_probe", None), getattr(row, "max_backoff", None), getattr(row, "read_only", False) is True,
-            str(getattr(row, "role", "")),
-        )
-    }
+    probe, backoff = (integer_or_none(getattr(row, column, None)) for column in ("inactivity_probe", "max_backoff"))
+    role = str(getattr(row, "role", None) or "")
+    return {target: RemoteOptions(probe, backoff, getattr(row, "read_only", False) is True, role, database if role else "")}

@@ -13,7 +13,7 @@ from dataclasses import replace as with_fields
 from types import ModuleType
 from typing import Any, TypeVar, cast
 
-from pyovn.machine import Close, Closed, Open, Opened
+from pyovn.machine import Close, Closed, Open, Opened, Progress
 from pyovn.ovsdb.bulk import LARGE, collector_at_rest
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.copy import EVERYTHING, Copy, Copying, Interest
@@ -23,7 +23,7 @@ from pyovn.ovsdb.jsonrpc import Framer, Message, Notify, ProtocolError, Reply, R
 from pyovn.ovsdb.operation import Assert, Condition, Operation
 from pyovn.ovsdb.reconnect import PROBE_INTERVAL_S, Action, Reconnect
 from pyovn.ovsdb.row import Ref, Table, tables_of
-from pyovn.ovsdb.schema import DatabaseSchema
+from pyovn.ovsdb.schema import DatabaseSchema, canonical
 from pyovn.ovsdb.schema_json import schema_from_json
 from pyovn.ovsdb.store import Pending
 from pyovn.ovsdb.traffic import received, sent
@@ -92,7 +92,7 @@ class Replica:
 
     @property
     def connected(self) -> bool:
-        """Whether the server is connected and monitored."""
+        """Whether the copy is in step with a server: its rows have come, and every update since has been applied."""
         return self._watching
 
     @property
@@ -137,10 +137,17 @@ class Replica:
         self._request("transact", [self.name, *operations_to_json(guarded)])
         return pending
 
-    def forward(self, method: str, params: list[Any], then: Then) -> None:
-        """Forward another client's request; `then` gets the reply, or the error "canceled" if the connection ends first."""
-        self._forwarded[self._next_id] = then
+    def forward(self, method: str, params: list[Any], then: Then) -> int:
+        """Forward another client's request and return its id; `then` gets the reply, or the error "canceled" if the connection ends."""
+        ident = self._next_id
+        self._forwarded[ident] = then
         self._request(method, params)
+        return ident
+
+    def cancel(self, ident: int) -> None:
+        """Ask the server to give up a forwarded transaction that is still waiting."""
+        if ident in self._forwarded:
+            self._send(Notify("cancel", [ident]))
 
     def set_conditions(self, table: type[Table], where: Sequence[Condition] | None) -> None:
         """Restrict the copy to rows of `table` that meet any of these conditions (None: all rows, empty: none)."""
@@ -173,16 +180,16 @@ class Replica:
     def set_remotes(self, remotes: Sequence[str]) -> None:
         """Replace the remotes; does nothing if they are the same."""
         if list(remotes) != list(self.reconnect.remotes):
-            had_remotes = bool(self.reconnect.remotes)
-            self.reconnect = Reconnect(list(remotes), self.reconnect.probe_interval_s)
-            if had_remotes:
+            old = self.reconnect
+            if old.remotes:
                 self._lose("other remotes")
                 self._effects.append(Close("other remotes"))
+            self.reconnect = Reconnect(list(remotes), old.probe_interval_s, old.min_backoff_s, old.max_backoff_s)
 
     # The machine
 
     def receive(self, port: object, data: object, now: float) -> None:
-        """See `Machine`; `data` is `Opened`, bytes or `Closed`."""
+        """See `Machine`; `data` is `Opened`, bytes, `Progress` or `Closed`."""
         self._now = now
         if isinstance(data, Opened):
             connection_log.info("%s: connected", self.reconnect.remote)
@@ -191,12 +198,23 @@ class Replica:
         elif isinstance(data, Closed):
             self._lose(data.reason)
             self.reconnect.closed(now)
+        elif isinstance(data, Progress):
+            self.reconnect.activity(now)
         elif isinstance(data, bytes) and self.reconnect.connected:
             self.reconnect.activity(now)
             try:
                 self._arrived(data)
-            except (ProtocolError, OvsdbError, KeyError, TypeError, IndexError) as error:
-                self._hang_up(f"protocol error: {error!r}")
+            except Exception as error:
+                self._fail(error)
+
+    def _fail(self, error: Exception) -> None:
+        """A message could not be handled. The copy is as it was before, but may be what the update did not fit: ask for all rows."""
+        is_foreseen = isinstance(error, (ProtocolError, OvsdbError))
+        log.warning("%s: cannot follow %s: %s", self.reconnect.remote, self.name, error, exc_info=not is_foreseen)
+        is_disk = isinstance(error, OvsdbError) and error.tag == "I/O error"
+        if not is_disk:
+            self._last_transaction = NO_TRANSACTION
+        self._hang_up(str(error) if is_disk else f"protocol error: {error!r}")
 
     def tick(self, now: float) -> None:
         """See `Machine`."""
@@ -236,16 +254,12 @@ class Replica:
             self.refusal = "Self replicating is not allowed"
             self._hang_up(self.refusal)
 
-    def _ask_schema(self) -> None:
-        self._ask("set_db_change_aware", [True], lambda reply: None)
-        self._ask("get_schema", [self.name], self._on_schema)
-
     def _on_server(self, reply: Reply) -> None:
         """Follow `_Server`; older servers have none, and no clusters either."""
         if reply.error is None:
             self._hear_of_servers(reply.result)
         if self.reconnect.connected:
-            self._ask_schema()
+            self._ask("get_schema", [self.name], self._on_schema)
 
     def _hear_of_servers(self, updates: Mapping[str, Mapping[str, Any]]) -> None:
         """Go on to the next remote if this server is not suitable, or no longer is."""
@@ -277,11 +291,17 @@ class Replica:
         if reply.error is not None:
             self._hang_up(f"no {self.name} database there: {error_of(reply.error)}", skip=True)
             return
-        self._schema = schema_from_json(reply.result)
+        schema = schema_from_json(reply.result)
+        if self._schema is not None and canonical(schema) != canonical(self._schema):
+            self._last_transaction = NO_TRANSACTION
+        self._schema = schema
         self._method = 0
         # Request the lock before monitoring, so that a client that sees rows already knows whether it holds the lock.
         self._agree_on_lock()
         self._ask_monitor()
+        # Not earlier: a conversion between the schema and the monitor must end the connection, or the schema would be out of date.
+        if self.reconnect.connected:
+            self._ask("set_db_change_aware", [True], lambda reply: None)
 
     def _ask_monitor(self) -> None:
         assert self._schema is not None
@@ -307,18 +327,24 @@ class Replica:
             self._hang_up(f"monitor refused: {error_of(reply.error)}")
             return
         form = FORM[METHODS[self._method]]
-        self._changes += self._first_changes(reply.result, form)
+        self._take_first(reply.result, form)
+        self.refusal = ""
         self._watching = self.synced = True
         self._send_conditions()
 
-    def _first_changes(self, result: Any, form: str) -> list[Change]:
+    def _take_first(self, result: Any, form: str) -> None:
         """Apply the reply to a monitor request: a complete copy, or the changes that were missed."""
-        found, updates = False, result
+        found, transaction_id, updates = False, NO_TRANSACTION, result
         if form == "update3":
-            found, self._last_transaction = result[0], result[1]
+            found, transaction_id = result[0], result[1]
             updates = result.part(2) if isinstance(result, Undecoded) and not found else result[2]
-        take_over = self._copy.apply if found else self._copy.replace_all
-        return take_over(updates, form=form, transaction_id=self._last_transaction)
+        self._apply(updates, form, transaction_id, is_complete=not found)
+
+    def _apply(self, updates: Any, form: str, transaction_id: str, *, is_complete: bool = False) -> None:
+        """Change the copy, wholly or not at all, and only then note how far it has come."""
+        apply = self._copy.replace_all if is_complete else self._copy.apply
+        self._changes += apply(updates, form=form, transaction_id=transaction_id)
+        self._last_transaction = transaction_id
 
     def _agree_on_lock(self) -> None:
         """Request or release locks if the server's state differs from what is wanted."""
@@ -397,10 +423,12 @@ class Replica:
         if then is not None:
             then(reply)
         elif reply.id in self._forwarded:
-            self._forwarded.pop(reply.id)(reply)
+            self._forwarded[reply.id](reply)
+            del self._forwarded[reply.id]
         elif reply.id in self._under_way:
-            pending, operations, skipped = self._under_way.pop(reply.id)
+            pending, operations, skipped = self._under_way[reply.id]
             _settle(pending, operations, reply, skipped=skipped)
+            del self._under_way[reply.id]
 
     def _hear(self, message: Notify) -> None:
         params = message.params
@@ -408,9 +436,7 @@ class Replica:
             if params[0] == SERVER_MONITOR:
                 self._hear_of_servers(params[-1])
             elif params[0] == self._monitor:
-                if message.method == "update3":
-                    self._last_transaction = params[1]
-                self._changes += self._copy.apply(params[-1], form=message.method, transaction_id=self._last_transaction)
+                self._apply(params[-1], message.method, params[1] if message.method == "update3" else NO_TRANSACTION)
         elif message.method in ("locked", "stolen") and params == [self.lock]:
             self._owns_lock = message.method == "locked"
         elif message.method == "monitor_canceled" and params == [self._monitor]:

@@ -2,30 +2,31 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from hashlib import blake2b
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pyovn.coverage import counter
 from pyovn.machine import NEVER
 from pyovn.ovsdb.atom import IDENTIFIER, UUID, syntax_error
+from pyovn.ovsdb.database import Outcome
 from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.guards import Guarded
 from pyovn.ovsdb.history import NO_TRANSACTION, merged
 from pyovn.ovsdb.jsonrpc import Reply, Request, encode_json
 from pyovn.ovsdb.monitor import Form, View, changes_between, sorted_json, view_of, view_with_conditions
-from pyovn.ovsdb.rbac import check_allowed
+from pyovn.ovsdb.operation import Comment, Operation, Wait
+from pyovn.ovsdb.rbac import OPERATIONS
+from pyovn.ovsdb.rights import DENIALS, check_operation, is_restricted, may_convert, may_lock, sees
 from pyovn.ovsdb.served import Served, ServerState
-from pyovn.ovsdb.session import Parked, Session, Watch, notification
+from pyovn.ovsdb.session import Forwarded, Parked, Session, Watch, notification
+from pyovn.ovsdb.transaction import Transaction
 from pyovn.ovsdb.wire import operation_from_json, outcome_to_json
-
-if TYPE_CHECKING:
-    from pyovn.ovsdb.operation import Operation
-    from pyovn.ovsdb.transaction import Transaction
 
 REQUESTS, TRANSACTIONS = counter("jsonrpc_request"), counter("ovsdb_transaction")
 RESUMED, COPIED = counter("ovsdb_monitor_resumed"), counter("ovsdb_monitor_copied")
 
-MODIFYING = {"insert", "update", "mutate", "delete"}
+MODIFYING = set(OPERATIONS)
 LOCK_WORD = {False: "lock", True: "steal"}
 
 
@@ -64,27 +65,49 @@ def cancel(server: ServerState, session: Session, params: Any) -> None:
     for parked in [each for each in session.parked if [each.ident] == params]:
         session.parked.remove(parked)
         server.send(session, Reply(parked.ident, None, "canceled"))
+    for forwarded in [each for each in session.forwarded if [each.ident] == params]:
+        if forwarded.cancel is not None:
+            forwarded.cancel()
 
 
 def run_transaction(server: ServerState, session: Session, asked: Parked) -> Any:
     """Run a transaction; returns its result, or None if it has to wait (again)."""
     TRANSACTIONS.count += 1
     served = server.databases[asked.database]
-    total = len(asked.operations)
     elapsed_ms = (server.now() - asked.since) * 1000
-
-    def parse(transaction: Transaction, given: Any, position: int) -> Operation:
-        operation = operation_from_json(transaction.tables, given, transaction.resolve, (position + 1, total))
-        if given["op"] in MODIFYING and (served.read_only or session.read_only):
-            raise OvsdbError("not allowed", f"{given['op']} operation not allowed when database server is in read only mode")
-        check_allowed(transaction.tables, operation, session.actor)
-        return operation
-
-    outcome = served.database.transact(asked.operations, parse=parse, elapsed_ms=elapsed_ms, holds_lock=server.holds(session))
+    outcome = _run(server, session, served, asked.operations, elapsed_ms)
+    if outcome is None and is_restricted(served, session):
+        failure = _failure_of_trial(server, session, served, asked.operations)
+        # Another error may be gone when the wait is over.
+        if failure is not None and failure.error is not None and failure.error.tag in DENIALS:
+            outcome = failure
     if outcome is not None:
         return outcome_to_json(served.database, asked.operations, outcome)
     session.parked.append(Parked(asked.ident, asked.database, asked.operations, asked.since, _next_timeout(asked, elapsed_ms)))
     return None
+
+
+def _run(
+    server: ServerState, session: Session, served: Served, operations: Sequence[Any], elapsed_ms: float, *, is_trial: bool = False
+) -> Outcome | None:
+    """Run operations with the session's rights. A trial passes over what would wait, and is rolled back by one more operation."""
+    total, restricted = len(operations), is_restricted(served, session)
+
+    def parse(transaction: Transaction, given: Any, position: int) -> Operation:
+        operation = operation_from_json(transaction.tables, given, transaction.resolve, (position + 1, total))
+        if restricted:
+            check_operation(served, session, transaction.tables, given["op"], operation)
+        return Comment("") if is_trial and isinstance(operation, Wait) and operation.timeout_ms != 0 else operation
+
+    run = [*operations, {"op": "abort"}] if is_trial else operations
+    return served.database.transact(run, parse=parse, elapsed_ms=elapsed_ms, holds_lock=server.holds(session))
+
+
+def _failure_of_trial(server: ServerState, session: Session, served: Served, operations: Sequence[Any]) -> Outcome | None:
+    """How a transaction would fail if it did not have to wait; None if every operation is valid and allowed."""
+    outcome = _run(server, session, served, operations, 0.0, is_trial=True)
+    assert outcome is not None
+    return outcome if len(outcome.results) < len(operations) else None
 
 
 def _next_timeout(asked: Parked, elapsed_ms: float) -> float:
@@ -95,11 +118,11 @@ def _next_timeout(asked: Parked, elapsed_ms: float) -> float:
 
 
 def _list_dbs(server: ServerState, session: Session, request: Request) -> Any:
-    return sorted({*server.databases, *server.awaited})
+    return sorted(name for name in {*server.databases, *server.awaited} if sees(server, session, name))
 
 
 def _get_schema(server: ServerState, session: Session, request: Request) -> Any:
-    return _served(server, request).database.schema.to_json()
+    return _served(server, session, request).database.schema.to_json()
 
 
 def _get_server_id(server: ServerState, session: Session, request: Request) -> Any:
@@ -118,7 +141,7 @@ def _set_db_change_aware(server: ServerState, session: Session, request: Request
 
 
 def _transact(server: ServerState, session: Session, request: Request) -> Any:
-    served = _served(server, request)
+    served = _served(server, session, request)
     if served.forward is not None and any(type(each) is dict and each.get("op") in MODIFYING for each in request.params[1:]):
         return _pass_on(server, session, request, served)
     result = run_transaction(server, session, Parked(request.id, served.name, request.params[1:], server.now(), NEVER))
@@ -128,30 +151,32 @@ def _transact(server: ServerState, session: Session, request: Request) -> Any:
 
 
 def _pass_on(server: ServerState, session: Session, request: Request, served: Served) -> Any:
-    """Forward the transaction to the server that the database is relayed from, unless it is invalid."""
+    """Forward the transaction to the server that the database is relayed from, if the session has the rights for all of it."""
     operations = request.params[1:]
-    if session.read_only or session.actor.role:
-        attempt = Parked(request.id, served.name, [*operations, {"op": "abort"}], server.now(), NEVER)
-        tried = run_transaction(server, session, attempt)
-        if tried is not None and tried[-1] != {"error": "aborted", "details": "aborted by request"}:
-            return tried[: len(operations)]
+    failure = _failure_of_trial(server, session, served, operations) if is_restricted(served, session) else None
+    if failure is not None:
+        server.flush(session)
+        return outcome_to_json(served.database, operations, failure)
+    guarded = Guarded(served.database.tables, operations, session.actor) if session.actor.role else None
+    forwarded = Forwarded(request.id)
 
     def answered(reply: Reply) -> None:
-        if server.sessions.get(session.port) is session:
-            # Monitors, this session's included, are told of the commit before the reply is sent.
-            server.flush(session)
-            server.send(session, Reply(request.id, reply.result, reply.error))
+        if forwarded in session.forwarded:
+            result = reply.result if guarded is None or reply.error is not None else guarded.results(reply.result)
+            session.forwarded.remove(forwarded)
+            server.send_after_updates(session, Reply(request.id, result, reply.error))
 
     assert served.forward is not None
-    served.forward(request.params, answered)
+    session.forwarded.append(forwarded)
+    forwarded.cancel = served.forward(request.params if guarded is None else [served.name, *guarded.operations], answered)
     return None
 
 
 def _convert(server: ServerState, session: Session, request: Request) -> Any:
-    served = _served(server, request)
+    served = _served(server, session, request)
     if len(request.params) != 2:
         raise syntax_error(request.params, "array expected")
-    if server.convert is None or served.read_only or session.read_only or session.actor.role:
+    if server.convert is None or not may_convert(served, session):
         raise OvsdbError("not allowed", f"database {served.name} cannot be converted while it is served")
     server.convert(served.database, request.params[1])
     return {}
@@ -191,7 +216,7 @@ def _monitor_cond_since(server: ServerState, session: Session, request: Request)
 
 def _watch(server: ServerState, session: Session, request: Request, form: Form) -> Watch:
     """A new monitor that has not been sent anything."""
-    served = _served(server, request)
+    served = _served(server, session, request)
     _, ident, requests = request.params[:3]
     key = sorted_json(ident)
     if key in session.watches:
@@ -261,6 +286,8 @@ def _steal(server: ServerState, session: Session, request: Request) -> Any:
 
 def _request_lock(server: ServerState, session: Session, request: Request, *, steal: bool) -> Any:
     name = _lock_name(request)
+    if not may_lock(server, session):
+        raise OvsdbError("permission error", f'role "{session.actor.role}" has no locks on a server of other databases')
     if name in session.locks:
         raise syntax_error(request.params, f'must issue "unlock" before new "{LOCK_WORD[steal]}"')
     session.locks.add(name)
@@ -285,13 +312,14 @@ def _lock_name(request: Request) -> str:
     return str(params[0])
 
 
-def _served(server: ServerState, request: Request) -> Served:
+def _served(server: ServerState, session: Session, request: Request) -> Served:
     """The database that the first parameter names."""
     params, method = request.params, request.method
     if not params or type(params[0]) is not str:
         raise syntax_error(params, f"{method} request params must begin with <db-name>")
-    served = server.databases.get(params[0])
-    if params[0] in server.awaited:
+    is_seen = sees(server, session, params[0])
+    served = server.databases.get(params[0]) if is_seen else None
+    if is_seen and params[0] in server.awaited:
         cause = f"{params[0]} which is not yet available because it has not completed joining its cluster"
         raise OvsdbError("database not available", f"{method} request specifies database {cause}")
     if served is None:

@@ -15,8 +15,8 @@ from pyovn.ovsdb.lock import Locks
 from pyovn.ovsdb.monitor import View
 from pyovn.ovsdb.session import Session, flush_watches
 
-Forward = Callable[[list[Any], Callable[[Reply], None]], None]
-"""Forwards the parameters of a `transact` to another server and calls back with its reply."""
+Forward = Callable[[list[Any], Callable[[Reply], None]], Callable[[], None] | None]
+"""Forwards the parameters of a `transact` to another server and calls back with its reply; may return a function that cancels it."""
 
 
 @dataclass(slots=True, eq=False)
@@ -44,6 +44,8 @@ class ServerState:
         self.convert: Callable[[Database, Any], None] | None = None
         self._busy: dict[Session, None] = {}
         """Sessions that may have output, in a deterministic order."""
+        self._stirred = False
+        """Whether there is output, or a commit, that no input has caused, so that the caller does not know of it."""
         self._agenda = Agenda()
         self._now = 0.0
 
@@ -51,6 +53,12 @@ class ServerState:
         """Queue a message, encoded or not."""
         session.out.append(message if isinstance(message, bytes) else encode(message))
         self._busy[session] = None
+
+    def send_after_updates(self, session: Session, reply: Reply) -> None:
+        """Queue a reply that comes from elsewhere; the session is first told of the commits so far."""
+        session.replies.append(reply)
+        self._busy[session] = None
+        self._stirred = True
 
     def flush(self, session: Session) -> None:
         """Queue all updates that the session has not been sent."""

@@ -1,8 +1,8 @@
 """A database server as a machine: JSON-RPC sessions on one side, databases on the other (RFC 7047 4, ovsdb-server(7)).
 
-A port is a session's number. `receive` takes `Opened`, bytes, `Slow` and `Closed`; `take` returns `(port, effect)` with bytes, `Close`
-or `Reading`. A client is sent the updates of its monitors before the reply to its own transaction. Slow or busy clients do not delay
-others.
+A port is a session's number. `receive` takes `Opened`, bytes, `Slow`, `Progress` and `Closed`; `take` returns `(port, effect)` with
+bytes, `Close` or `Reading`. A client is sent the updates of its monitors before the reply to its own transaction. Slow or busy clients do
+not delay others. All work for a client goes through `_attend`, so an exception ends that session only.
 """
 
 from __future__ import annotations
@@ -10,16 +10,19 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable
 from dataclasses import dataclass
+from typing import Any
 
 from pyovn.coverage import counter
-from pyovn.machine import Close, Closed, Opened, Reading, Slow
+from pyovn.machine import Close, Closed, Opened, Progress, Reading, Slow
 from pyovn.ovsdb.bulk import LARGE, collector_at_rest
 from pyovn.ovsdb.database import Committed, Database
 from pyovn.ovsdb.history import History
 from pyovn.ovsdb.jsonrpc import Message, Notify, ProtocolError, Reply, Request, decode
 from pyovn.ovsdb.lock import Locks
 from pyovn.ovsdb.rbac import Actor
+from pyovn.ovsdb.reconnect import LATE_S
 from pyovn.ovsdb.request import answer, cancel, run_transaction
+from pyovn.ovsdb.rights import may_lock
 from pyovn.ovsdb.served import Forward, Served, ServerState
 from pyovn.ovsdb.serverdb import forget, record, set_connected
 from pyovn.ovsdb.session import Session
@@ -38,12 +41,17 @@ ENOUGH = 1024 * 1024
 """While more bytes than this wait to be sent to a session, its next requests are not answered."""
 
 
+def default_probe_interval_s(peer: str) -> float:
+    """Clients on this machine are not probed: the kernel tells when they are gone."""
+    return 0.0 if peer.startswith("unix") else PROBE_INTERVAL_S
+
+
 class Server(ServerState):
     """Serves databases to any number of sessions.
 
     `own` is an empty `_Server` database, `new_uuid` generates uuids, `locks` may be shared with `Local` stores. `convert` handles schema
     conversion and `admit` sets up new sessions; the program that has the files and remotes provides them. `awaited` are relayed
-    databases whose schema is not known yet. Without `conditional`, only RFC 7047's monitors are supported. Clients of relayed databases
+    databases whose rows have not come yet. Without `conditional`, only RFC 7047's monitors are supported. Clients of relayed databases
     can always resume after a reconnect; with `remembers`, clients of all databases can.
     """
 
@@ -54,12 +62,13 @@ class Server(ServerState):
         self.had_bulk = False
         """Whether the last work left much free memory; the program that returns it to the system resets this."""
         self._news: set[str] = set()
+        self._told: set[str] = set()
+        """Databases whose history may have commits that no session needs."""
         self._listening: dict[Session, None] = {}
         """Sessions with monitors or waiting transactions; a commit concerns only these."""
         self._held: dict[Session, None] = {}
         """Sessions with more waiting requests than one turn answers, in a deterministic order."""
         self._reading: list[tuple[int, Reading]] = []
-        self._stirred = False
         self._own = own
         self._serve(own, read_only=True)
 
@@ -71,7 +80,7 @@ class Server(ServerState):
         self._serve(database, read_only=False, forward=forward)
 
     def await_database(self, name: str) -> None:
-        """Announce a relayed database that is served as soon as its source has sent its schema."""
+        """Announce a relayed database that is served as soon as its source has sent its rows."""
         self.awaited.add(name)
         record(self._own, name, None, model="relay", connected=False)
 
@@ -89,7 +98,7 @@ class Server(ServerState):
         self._serve(database, read_only=served.read_only, forward=served.forward)
 
     def set_connected(self, name: str, connected: bool) -> None:
-        """Set whether the source of a relayed database is connected."""
+        """Set whether a copy of another server's database is fit for clients."""
         set_connected(self._own, name, connected)
 
     def _withdraw(self, name: str) -> Served:
@@ -99,13 +108,20 @@ class Server(ServerState):
             self._lose_database(session, name)
         return served
 
+    def disconnect(self, session: Session, reason: str) -> None:
+        """End a session without an error. What it has been answered is still sent, and nothing more is done for it."""
+        if session.closing is None:
+            session.closing, session.orderly = reason, True
+        self._busy[session] = None
+        self._stirred = True
+
     # The `Machine` interface
 
     def receive(self, port: int, data: object, now: float) -> None:
         """See the module."""
         self._now = max(self._now, now)
         if isinstance(data, Opened):
-            probe = 0.0 if data.peer.startswith("unix") else PROBE_INTERVAL_S
+            probe = default_probe_interval_s(data.peer)
             new = self.sessions[port] = Session(port, data.peer, now, probe, actor=Actor(data.client))
             if self.admit is not None:
                 self.admit(new)
@@ -119,26 +135,26 @@ class Server(ServerState):
         elif isinstance(data, Slow):
             session.slow = data.slow
             self._busy[session] = None
+        elif isinstance(data, Progress):
+            session.hear(now)
         else:
-            assert isinstance(data, bytes)
-            self._arrived(session, data, now)
+            self._attend(session, self._arrived, data)
 
     def tick(self, now: float) -> None:
-        """Expire waits, probe silent clients, and disconnect those that do not answer."""
+        """Answer waiting requests, expire waits, probe silent clients, and disconnect those that do not answer."""
         self._now = max(self._now, now)
-        self._stirred = False
-        for session in [session for session in self._held if not session.slow]:
-            self._work(session)
+        held = [session for session in self._held if not session.slow]
+        for session in held:
+            self._attend(session, self._arrived, b"")
+        self._stirred = bool(held and self._news)
         for port in self._agenda.take_ripe(now):
             session = self.sessions[port]
             if session.due() <= now:
-                self._busy[session] = None
-                self._retry(session, None)
-                self._probe(session, now)
+                self._attend(session, self._expire, now)
             self.plan(session)
 
     def due(self) -> float:
-        """The earliest deadline of a session; now if requests wait, or if a waiting transaction was committed and monitors must be told."""
+        """The earliest deadline of a session; now if requests wait, or if something has happened that others have yet to see."""
         if self._stirred or (self._held and any(not session.slow for session in self._held)):
             return self._now
         return self._agenda.earliest()
@@ -154,9 +170,13 @@ class Server(ServerState):
             for session in busy:
                 if session.port in self.sessions:
                     effects += self._output(session)
+        self._forget_told()
         return effects
 
     def _output(self, session: Session) -> list[tuple[int, bytes | Close | Reading]]:
+        if session.replies or (session.watches and not session.slow):
+            self._attend(session, self._catch_up, None)
+            self._busy.pop(session, None)
         effects: list[tuple[int, bytes | Close | Reading]] = [(session.port, data) for data in session.out]
         session.out.clear()
         if session.closing is not None:
@@ -168,12 +188,12 @@ class Server(ServerState):
     # Internals
 
     def _serve(self, database: Database, *, read_only: bool, forward: Forward | None = None) -> None:
-        for session in self.sessions.values():
-            if not session.change_aware:
-                self._cut_off(session, f"database {database.schema.name} was added or converted")
         history = History(kept=self._remembers or forward is not None)
         served = Served(database.schema.name, database, history, read_only, forward)
         self.databases[served.name] = served
+        for session in self.sessions.values():
+            if not session.change_aware or (session.locks and not may_lock(self, session)):
+                self.disconnect(session, f"database {served.name} was added or converted")
         database.listeners.append(_Listener(self, served))
         record(self._own, served.name, database.schema, model="standalone" if forward is None else "relay")
 
@@ -183,54 +203,64 @@ class Server(ServerState):
         served.history.append(committed)
         self._news.add(served.name)
 
-    def _settle(self) -> None:
-        """Send updates and retry waiting transactions until nothing new is committed."""
-        told: set[str] = set()
-        while self._news:
-            news, self._news = self._news, set()
-            told |= news
-            for session in tuple(self._listening):
-                if session.parked:
-                    self._retry(session, news)
-                if session.watches and not session.slow and any(watch.database in news for watch in session.watches.values()):
-                    self.flush(session)
-                if not session.watches and not session.parked:
-                    del self._listening[session]
-        for session in self._busy:
-            if session.watches and not session.slow:
-                self.flush(session)
-        if told and not any(session.slow for session in self._listening):
-            for name in told & self.databases.keys():
-                self.databases[name].history.forget()
-
-    def _arrived(self, session: Session, data: bytes, now: float) -> None:
-        session.heard, session.probed = now, False
-        self._busy[session] = None
+    def _attend(self, session: Session, work: Callable[[Session, Any], None], argument: Any) -> None:
+        """Do some work for a session, unless it is being closed. If that fails, the session ends and nothing else does."""
+        if session.closing is not None:
+            return
         try:
-            session.frames.extend(session.framer.take(data))
+            work(session, argument)
+            return
         except ProtocolError as error:
-            self._refuse(session, error)
-        else:
-            self._work(session)
-
-    def _work(self, session: Session) -> None:
-        """Answer one turn's requests of a session; while more wait, nothing is read from its connection."""
-        self._busy[session] = None
-        try:
-            for _ in range(REQUESTS_A_TURN):
-                if not session.frames or session.closing is not None or sum(map(len, session.out)) > ENOUGH:
-                    break
-                frame = session.frames.popleft()
-                if len(frame) <= LARGE:
-                    self._handle(session, decode(frame))
-                else:
-                    self._handle_large(session, frame)
-        except ProtocolError as error:
-            self._refuse(session, error)
+            log.warning("%s: received bad JSON-RPC message: %s", session.peer, error)
+            session.closing = "Protocol error"
         except Exception:
-            # A bug that one client's request triggers must not end other sessions.
             log.exception("%s: internal error", session.peer)
             session.closing = "internal error"
+        self._busy[session] = None
+
+    def _settle(self) -> None:
+        """Send updates and retry waiting transactions until nothing new is committed."""
+        tell = self._tell
+        while self._news:
+            news, self._news = self._news, set()
+            self._told |= news
+            for session in tuple(self._listening):
+                self._attend(session, tell, news)
+
+    def _tell(self, session: Session, news: set[str]) -> None:
+        if session.parked:
+            self._retry(session, news)
+        if session.watches and not session.slow and any(watch.database in news for watch in session.watches.values()):
+            self._busy[session] = None
+        if not session.watches and not session.parked:
+            del self._listening[session]
+
+    def _catch_up(self, session: Session, _: None) -> None:
+        self.flush(session)
+        for reply in session.replies:
+            self.send(session, reply)
+        session.replies.clear()
+
+    def _forget_told(self) -> None:
+        if self._told and not any(session.slow for session in self._listening):
+            for name in self._told & self.databases.keys():
+                self.databases[name].history.forget()
+            self._told.clear()
+
+    def _arrived(self, session: Session, data: bytes) -> None:
+        """Answer one turn's requests. While more wait, nothing is read from the connection, so the client cannot be expected to speak."""
+        session.hear(self._now)
+        self._busy[session] = None
+        if data:
+            session.frames.extend(session.framer.take(data))
+        for _ in range(REQUESTS_A_TURN):
+            if not session.frames or session.closing is not None or sum(map(len, session.out)) > ENOUGH:
+                break
+            frame = session.frames.popleft()
+            if len(frame) <= LARGE:
+                self._handle(session, decode(frame))
+            else:
+                self._handle_large(session, frame)
         self._hold(session, bool(session.frames))
         if session.watches or session.parked:
             self._listening[session] = None
@@ -243,10 +273,6 @@ class Server(ServerState):
             else:
                 del self._held[session]
             self._reading.append((session.port, Reading(not hold)))
-
-    def _refuse(self, session: Session, error: ProtocolError) -> None:
-        log.warning("%s: received bad JSON-RPC message: %s", session.peer, error)
-        session.closing = "Protocol error"
 
     def _handle_large(self, session: Session, frame: bytes) -> None:
         with collector_at_rest():
@@ -265,7 +291,7 @@ class Server(ServerState):
         """Retry waiting transactions of databases with new commits, or all."""
         parked, session.parked = session.parked, []
         for each in parked:
-            if news is None or each.database in news:
+            if session.closing is None and (news is None or each.database in news):
                 result = run_transaction(self, session, each)
                 if result is not None:
                     self._stirred = True
@@ -274,14 +300,16 @@ class Server(ServerState):
             else:
                 session.parked.append(each)
 
-    def _probe(self, session: Session, now: float) -> None:
-        if not session.probe_interval_s:
+    def _expire(self, session: Session, now: float) -> None:
+        self._busy[session] = None
+        self._retry(session, None)
+        due = session.probe_due()
+        if now < due:
             return
-        # The sums of `Session.due`: a difference may be rounded down, and the session would stay due.
-        if session.probed and now >= session.heard + 2 * session.probe_interval_s:
+        if session.probed and (session.probed_again or now <= due + LATE_S):
             session.closing = f"no response to inactivity probe after {session.probe_interval_s:g} seconds"
-        elif not session.probed and now >= session.heard + session.probe_interval_s:
-            session.probed = True
+        else:
+            session.probed, session.probed_at, session.probed_again = True, now, session.probed
             self.send(session, Request("echo", [], "echo"))
 
     def _lose_database(self, session: Session, name: str) -> None:
@@ -294,16 +322,16 @@ class Server(ServerState):
                 session.parked.remove(parked)
                 self.send(session, Reply(parked.ident, None, "canceled"))
         else:
-            self._cut_off(session, f"database {name} was removed or converted")
-        self._busy[session] = None
-
-    def _cut_off(self, session: Session, reason: str) -> None:
-        """Disconnect a client that does not support notifications about databases; it will reconnect and look again."""
-        session.closing, session.orderly = reason, True
+            # It does not support notifications about databases; it will reconnect and look again.
+            self.disconnect(session, f"database {name} was removed or converted")
         self._busy[session] = None
 
     def _end(self, session: Session) -> None:
-        """Remove a session; its locks go to the next in their queues."""
+        """Remove a session; its locks go to the next in their queues, and what waits at a relay's source is canceled."""
+        abandoned, session.forwarded = session.forwarded, []
+        for forwarded in abandoned:
+            if forwarded.cancel is not None:
+                forwarded.cancel()
         self.sessions.pop(session.port, None)
         self._agenda.forget(session.port)
         self._listening.pop(session, None)

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from pyovn.coverage import counter
 from pyovn.machine import NEVER
 from pyovn.ovsdb.history import History
-from pyovn.ovsdb.jsonrpc import Framer
+from pyovn.ovsdb.jsonrpc import Framer, Reply
 from pyovn.ovsdb.monitor import View
 from pyovn.ovsdb.rbac import ANYBODY, Actor
 
@@ -42,6 +42,14 @@ class Parked(NamedTuple):
 
 
 @dataclass(slots=True, eq=False)
+class Forwarded:
+    """A transaction that a relay has passed to its source, and the function that cancels it there, if any."""
+
+    ident: Any
+    cancel: Callable[[], None] | None = None
+
+
+@dataclass(slots=True, eq=False)
 class Session:
     """The state of one connection. `probe_interval_s` 0: no inactivity probes. `orderly`: it is being closed without an error. `frames`:
     requests that wait for their turn, still encoded."""
@@ -63,10 +71,23 @@ class Session:
     out: list[bytes] = field(default_factory=list)
     closing: str | None = None
     orderly: bool = False
+    probed_at: float = 0.0
+    probed_again: bool = False
+    forwarded: list[Forwarded] = field(default_factory=list)
+    replies: list[Reply] = field(default_factory=list)
+    """The source's replies to forwarded transactions, which follow the updates that came before them."""
+
+    def hear(self, now: float) -> None:
+        """Note a sign of life."""
+        self.heard, self.probed = now, False
+
+    def probe_due(self) -> float:
+        """When a probe is to be sent, or its answer must have come."""
+        return (self.probed_at if self.probed else self.heard) + self.probe_interval_s if self.probe_interval_s else NEVER
 
     def due(self) -> float:
         """When the session needs attention without new input."""
-        probe = self.heard + self.probe_interval_s * (2 if self.probed else 1) if self.probe_interval_s else NEVER
+        probe = self.probe_due()
         return min([probe, *[parked.due for parked in self.parked]]) if self.parked else probe
 
 
@@ -79,8 +100,8 @@ def flush_watches(session: Session, histories: dict[str, History]) -> None:
         if watch.position < history.start:
             session.closing = "too slow: changes it has not been told of are no longer remembered"
             return
-        for committed in history.since(watch.position):
-            update = watch.view.update(committed.transaction_id, committed.changes)
+        for position, committed in enumerate(history.since(watch.position), watch.position):
+            update = watch.view.update(committed.transaction_id, committed.changes, position)
             if update:
                 UPDATES.count += 1
                 session.out.append(notification(watch, history.told(committed.transaction_id), update))

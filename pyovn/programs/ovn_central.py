@@ -34,7 +34,7 @@ REMOTES = (
     "db:OVN_Northbound,NB_Global,connections",
     "db:OVN_Southbound,SB_Global,connections",
 )
-"""Where clients look for the databases; each remote serves both."""
+"""Where clients look for the databases; each remote serves both, unless it has a role."""
 
 
 def setup(process: Process) -> None:

@@ -10,20 +10,19 @@ from dataclasses import replace as with_fields
 
 from pyovn.machine import NEVER
 from pyovn.ovsdb.bulk import LARGE
-from pyovn.ovsdb.configuration import ACTIVE_BACKUP, CLUSTERED, RELAY, Configuration, DatabaseConfig
+from pyovn.ovsdb.configuration import CLUSTERED, RELAY, Configuration, DatabaseConfig
 from pyovn.ovsdb.database import Database
 from pyovn.ovsdb.database_file import DatabaseFile, FindClasses, World, create_file, open_file
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.followed import Followed, check_replicable
 from pyovn.ovsdb.remotes import PLAIN, RemoteOptions, RemoteSpecError, check_spec, first_text
 from pyovn.ovsdb.row import schema_of, tables_for, tables_of
 from pyovn.ovsdb.schema import DatabaseSchema, canonical
 from pyovn.ovsdb.schema_json import schema_from_json
 from pyovn.ovsdb.server import Server
+from pyovn.ovsdb.source import Backup, Relay, Source
 from pyovn.runtime.collector import trim
 from pyovn.runtime.endpoints import Endpoints
-from pyovn.runtime.link import Network
-from pyovn.runtime.sources import Source
+from pyovn.runtime.link import Link, Network, remotes_of
 from pyovn.runtime.storage import disk_world
 from pyovn.schemas import server as server_schema
 
@@ -43,7 +42,20 @@ class Offer:
     config: DatabaseConfig
     file: DatabaseFile | None = None
     source: Source | None = None
-    connected: bool = False
+    link: Link | None = None
+    """The task that runs the source."""
+
+    @property
+    def connected(self) -> bool:
+        """Whether it is in step with its source."""
+        return self.source is not None and self.source.replica.connected
+
+    def leave_source(self) -> None:
+        """Stop copying."""
+        if self.source is not None and self.link is not None:
+            self.source.close()
+            self.link.close()
+        self.source = self.link = None
 
 
 class DatabaseServer:
@@ -108,7 +120,7 @@ class DatabaseServer:
         problems = []
         for spec in (*self.endpoints.remotes, *_texts(self._tls)):
             try:
-                check_spec(spec, self.databases())
+                check_spec(spec, self.databases(), self.server.awaited)
             except RemoteSpecError as error:
                 problems.append(str(error))
         return problems
@@ -118,7 +130,6 @@ class DatabaseServer:
         if config.model == RELAY:
             if key in self.offers or key in self.server.databases:
                 raise OvsdbError("ovsdb error", f"{key}: duplicate database name")
-            self.server.await_database(key)
             self.offers[key] = offer = Offer(key, key, DatabaseConfig())
         else:
             offer = self._add_file(key, config)
@@ -167,8 +178,7 @@ class DatabaseServer:
     def remove(self, name: str) -> None:
         """Stop serving a database and close its file."""
         offer = self.offers.pop(name)
-        if offer.source is not None:
-            offer.source.close()
+        offer.leave_source()
         self.server.remove_database(name)
         if offer.file is not None:
             offer.file.close()
@@ -176,7 +186,7 @@ class DatabaseServer:
 
     def add_remote(self, spec: str, options: RemoteOptions = PLAIN) -> None:
         """Add a remote, or those in `db:DB,TABLE,COLUMN`; `RemoteSpecError` if it is invalid."""
-        check_spec(spec, self.databases())
+        check_spec(spec, self.databases(), self.server.awaited)
         self.endpoints.remotes[spec] = options
         self.endpoints.update()
 
@@ -191,8 +201,7 @@ class DatabaseServer:
         """Stop listening and close the files."""
         self.endpoints.close()
         for offer in self.offers.values():
-            if offer.source is not None:
-                offer.source.close()
+            offer.leave_source()
             if offer.file is not None:
                 offer.file.close()
 
@@ -200,54 +209,23 @@ class DatabaseServer:
 
     def _follow(self, offer: Offer, config: DatabaseConfig) -> None:
         """Start or stop replication from another server."""
-        if config == offer.config:
-            return
+        old, offer.config = offer.config, config
+        if with_fields(old, source_options=config.source_options) != config:
+            offer.leave_source()
+            offer.source = self._new_source(offer.name, config)
+            if offer.source is not None:
+                offer.link = Link(self._network, offer.source)
+                self._network.loop.add(offer.link)
         if offer.source is not None:
-            offer.source.close()
-            offer.source = None
-        was_read_only, offer.config = offer.config.backup, config
-        if config.model == RELAY:
-            followed = Followed(offer.name, lambda schema: self._relayed(offer, schema))
-            offer.source = Source(self._network, followed, config)
-            return
-        if config.backup:
-            followed = Followed(offer.name, lambda schema: self._backed_up(offer, schema), config.exclude)
-            offer.source = Source(self._network, followed, config, not_server=self.server.server_id)
-        self.server.databases[offer.name].read_only = config.backup
-        if config.backup != was_read_only:
+            offer.source.set_options(config.source_options)
+        if config.backup != old.backup:
             self.endpoints.reconnect()
 
-    def _relayed(self, offer: Offer, schema: DatabaseSchema) -> Database:
-        """The database for a source: the existing one, unless the schema differs."""
-        served = self.server.databases.get(offer.name)
-        if served is not None and canonical(served.database.schema) == canonical(schema):
-            return served.database
-        database = Database(schema, self.world.classes(schema), self.world.new_uuid)
-        if served is not None:
-            self.server.replace_database(database)
-        else:
-            self.server.add_database(database, forward=lambda params, then: self._pass_on(offer, params, then))
-        return database
-
-    def _backed_up(self, offer: Offer, schema: DatabaseSchema) -> Database:
-        database = self.server.databases[offer.name].database
-        check_replicable(offer.name, database.schema, schema)
-        return database
-
-    @staticmethod
-    def _pass_on(offer: Offer, params: list[object], then: Callable[..., None]) -> None:
-        assert offer.source is not None
-        offer.source.forward(params, then)
-
-    def _watch_source(self, offer: Offer, source: Source) -> None:
-        """Record whether a relay's source is connected; an unsuitable source is given up."""
-        if source.replica.connected != offer.connected:
-            offer.connected = source.replica.connected
-            if offer.config.model == RELAY:
-                self.server.set_connected(offer.name, offer.connected)
-        if source.replica.refusal and offer.config.model == ACTIVE_BACKUP:
-            log.error("%s: %s", offer.name, source.replica.refusal)
-            self._follow(offer, with_fields(offer.config, backup=False))
+    def _new_source(self, name: str, config: DatabaseConfig) -> Source | None:
+        world, remotes = self.world, remotes_of(config.source, self.server.server_id)
+        if config.model == RELAY:
+            return Relay(self.server, name, remotes, lambda schema: Database(schema, world.classes(schema), world.new_uuid))
+        return Backup(self.server, name, remotes, config.exclude) if config.backup else None
 
     # TLS
 
@@ -278,8 +256,14 @@ class DatabaseServer:
             raise OvsdbError("invalid parameters", f"the schema is of {wanted.name}, the database of {name}")
         while self._compactions:
             self._compact_some()
-        self.server.replace_database(self.files[name].convert(wanted))
-        self.endpoints.update()
+        file = self.files[name]
+        try:
+            file.convert(wanted)
+        finally:
+            # The new file may be in place though it could not be synced; commits to the old database would not be stored.
+            if file.database is not database:
+                self.server.replace_database(file.database)
+                self.endpoints.update()
 
     def _compact_some(self) -> bool:
         """One step of the first compaction in progress; True if it was the last step."""
@@ -308,8 +292,9 @@ class DatabaseServer:
     def turn(self, now: float) -> bool:
         """See `Task`."""
         for offer in self.offers.values():
-            if offer.source is not None:
-                self._watch_source(offer, offer.source)
+            if isinstance(offer.source, Backup) and offer.source.replica.refusal:
+                log.error("%s: %s", offer.name, offer.source.replica.refusal)
+                self._follow(offer, with_fields(offer.config, backup=False))
         if self._has_named_identity:
             self._read_identity()
         if self.server.had_bulk:

@@ -10,9 +10,9 @@ from dataclasses import replace as with_fields
 
 from pyovn.machine import NEVER
 from pyovn.ovsdb.database import Database
-from pyovn.ovsdb.reconnect import Action, Reconnect, State
+from pyovn.ovsdb.reconnect import MAX_BACKOFF_S, Action, Reconnect, State
 from pyovn.ovsdb.remotes import RemoteOptions, databases_of, status_updates, wanted_remotes
-from pyovn.ovsdb.server import Server
+from pyovn.ovsdb.server import Server, default_probe_interval_s
 from pyovn.ovsdb.session import Session
 from pyovn.runtime.link import Network, Service, listen_on
 from pyovn.runtime.remote import RemoteError, is_passive
@@ -55,7 +55,8 @@ class Endpoints:
         self._network = network
         self._server = server
         self._databases = databases
-        self._read: dict[str, str] = {}
+        self._read: dict[str, str | None] = {}
+        """The last transactions of the databases that name remotes, when these were read."""
         self._unreported = True
         """Whether connections have changed since rows were last updated."""
         self._next_report = NEVER
@@ -63,22 +64,35 @@ class Endpoints:
     def update(self) -> None:
         """Open and close remotes so that they match the wanted ones."""
         databases = self._databases()
-        self._read = {name: databases[name].last_transaction_id for name in databases_of(self.remotes) if name in databases}
+        self._read = {name: _position(databases, name) for name in databases_of(self.remotes)}
         wanted = wanted_remotes(self.remotes, databases)
-        for remote in [remote for remote, endpoint in self.open.items() if wanted.get(remote) != endpoint.options]:
+        for remote in [remote for remote in self.open if remote not in wanted]:
             self._close(self.open.pop(remote))
         for remote, options in wanted.items():
             if remote not in self.open:
                 self.open[remote] = self._open(remote, options)
+            elif self.open[remote].options != options:
+                self._change(self.open[remote], options)
+
+    def _change(self, endpoint: Endpoint, options: RemoteOptions) -> None:
+        """Sessions take other timers as they are; for other rights, they must connect again."""
+        if with_fields(endpoint.options, probe_interval_ms=options.probe_interval_ms, max_backoff_ms=options.max_backoff_ms) != options:
+            self._end_sessions(endpoint, "the remote's rights have changed")
+        endpoint.options = options
+        endpoint.life.max_backoff_s = options.max_backoff_s(MAX_BACKOFF_S)
+        for number in endpoint.since:
+            self._apply_options(endpoint, number)
 
     def reconnect(self) -> None:
         """Disconnect all sessions."""
         for endpoint in self.open.values():
-            self._end_sessions(endpoint)
+            self._end_sessions(endpoint, "all clients are to reconnect")
 
     def close(self) -> None:
         """Close all remotes."""
         for endpoint in self.open.values():
+            for number in endpoint.sessions:
+                self.service.drop(number)
             self._close(endpoint)
         self.open.clear()
 
@@ -95,7 +109,7 @@ class Endpoints:
 
     def _has_changed(self) -> bool:
         databases = self._databases()
-        return any(name not in databases or databases[name].last_transaction_id != seen for name, seen in self._read.items())
+        return any(_position(databases, name) != seen for name, seen in self._read.items())
 
     def due(self) -> float:
         """See `Task`."""
@@ -106,10 +120,11 @@ class Endpoints:
         return earliest
 
     def _report(self, now: float) -> None:
-        """Update the rows of remotes with their status."""
+        """Update the rows of remotes with their status, except in copies, whose rows are their source's."""
         self._unreported = False
         connected = {remote: _status(endpoint, self._server, now) for remote, endpoint in self.open.items()}
-        for database, update in list(status_updates(self.remotes, self._databases(), connected)):
+        own = {name: served.database for name, served in self._server.databases.items() if not served.read_only and not served.forward}
+        for database, update in list(status_updates(self.remotes, own, connected)):
             database.transact([update])
         self._next_report = now + STATUS_INTERVAL_S if databases_of(self.remotes) and any(self._sessions()) else NEVER
 
@@ -118,7 +133,7 @@ class Endpoints:
 
     def _open(self, remote: str, options: RemoteOptions) -> Endpoint:
         # Once connected, the session's own probes monitor the connection.
-        life = Reconnect([remote], 0.0, max_backoff_s=max((options.max_backoff_ms or 8000) / 1000, 1.0))
+        life = Reconnect([remote], 0.0, max_backoff_s=options.max_backoff_s(MAX_BACKOFF_S))
         endpoint = Endpoint(remote, options, life)
         self._unreported = True
         self._establish(endpoint, self._network.loop.now())
@@ -147,6 +162,9 @@ class Endpoints:
     def _adopt(self, endpoint: Endpoint, number: int) -> None:
         endpoint.since[number] = self._network.loop.now()
         self._unreported = True
+        self._apply_options(endpoint, number)
+
+    def _apply_options(self, endpoint: Endpoint, number: int) -> None:
         session = self._server.sessions.get(number)
         if session is not None:
             _settle(session, endpoint.options)
@@ -170,15 +188,23 @@ class Endpoints:
     def _close(self, endpoint: Endpoint) -> None:
         if endpoint.listener is not None:
             endpoint.listener.close()
-        self._end_sessions(endpoint)
+        self._end_sessions(endpoint, "the remote was removed")
 
-    def _end_sessions(self, endpoint: Endpoint) -> None:
+    def _end_sessions(self, endpoint: Endpoint, reason: str) -> None:
         for number in endpoint.sessions:
-            self.service.drop(number)
+            if (session := self._server.sessions.get(number)) is not None:
+                # The transaction that has changed the remote may be this session's, and its reply is still to be sent.
+                self._server.disconnect(session, reason)
+            else:
+                self.service.drop(number)
             if endpoint.listener is None:
                 endpoint.life.closed(self._network.loop.now())
         endpoint.since.clear()
         self._unreported = True
+
+
+def _position(databases: Mapping[str, Database], name: str) -> str | None:
+    return databases[name].last_transaction_id if name in databases else None
 
 
 def _status(endpoint: Endpoint, server: Server, now: float) -> tuple[bool, dict[str, str]]:
@@ -205,6 +231,5 @@ def _status(endpoint: Endpoint, server: Server, now: float) -> tuple[bool, dict[
 def _settle(session: Session, options: RemoteOptions) -> None:
     """Apply the remote's options to a session."""
     session.read_only = options.read_only
-    session.actor = with_fields(session.actor, role=options.role)
-    if options.probe_interval_ms is not None:
-        session.probe_interval_s = options.probe_interval_ms / 1000
+    session.actor = with_fields(session.actor, role=options.role, database=options.database)
+    session.probe_interval_s = options.probe_interval_s(default_probe_interval_s(session.peer))

@@ -8,12 +8,15 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
+from functools import cache
 from typing import Any, Protocol
 
-from pyovn.machine import Close, Closed, Machine, Open, Opened, Reading, Slow
+from pyovn.machine import Close, Closed, Machine, Open, Opened, Progress, Reading, Slow
+from pyovn.ovsdb.reconnect import shuffled
 from pyovn.runtime.loop import Loop
 from pyovn.runtime.paths import in_folder
 from pyovn.runtime.remote import OVSDB_PORT, Remote, RemoteError, parse_remote
+from pyovn.runtime.storage import new_uuid
 from pyovn.runtime.stream import Listener, Stream, StreamUser, listen, open_stream
 from pyovn.runtime.tls import Tls
 
@@ -64,7 +67,8 @@ class Link:
         """See `Task`. Input since the last turn needs no further iteration, because other tasks run in this one, too."""
         self._news = False
         if self.machine.due() <= now:
-            self.machine.tick(now)
+            # Tasks before this one may have taken long, and a probe's time runs from when it is sent.
+            self.machine.tick(max(now, self._network.loop.now()))
         self._watch_backlog(now)
         effects = self.machine.take()
         for effect in effects:
@@ -79,6 +83,7 @@ class Link:
 
     def opened(self, stream: Stream) -> None:
         """See `StreamUser`."""
+        stream.on_progress = lambda: self._tell(Progress())
         self._tell(Opened(stream.name, stream.certified_name))
 
     def arrived(self, stream: Stream, data: bytes) -> None:
@@ -205,7 +210,8 @@ class Service:
         """See `Task`, and `Link.turn` for the result."""
         self._news = False
         if self.machine.due() <= now:
-            self.machine.tick(now)
+            # Tasks before this one may have taken long, and a probe's time runs from when it is sent.
+            self.machine.tick(max(now, self._network.loop.now()))
         touched: dict[int, None] = {}
         for number, effect in self.machine.take():
             if isinstance(effect, Close):
@@ -234,6 +240,7 @@ class Service:
 
     def opened(self, stream: Stream) -> None:
         """See `StreamUser`."""
+        stream.on_progress = lambda: self._tell(stream, Progress())
         self._tell(stream, Opened(stream.name, stream.certified_name))
 
     def arrived(self, stream: Stream, data: bytes) -> None:
@@ -292,6 +299,13 @@ def _locate(network: Network, remote: Remote) -> Remote:
     return Remote(remote.scheme, file=in_folder(network.rundir, remote.file)) if remote.file else remote
 
 
-def remotes_of(text: str) -> Sequence[str]:
-    """The remotes in a comma-separated list."""
-    return tuple(part for part in text.split(",") if part)
+def remotes_of(text: str, salt: str = "") -> Sequence[str]:
+    """The remotes in a comma-separated list, shuffled by `salt`, or else in the same way whenever this process asks."""
+    remotes = [part for part in text.split(",") if part]
+    return tuple(shuffled(remotes, salt or _salt()) if len(remotes) > 1 else remotes)
+
+
+@cache
+def _salt() -> str:
+    """A uuid, because a replay draws the same ones."""
+    return new_uuid()

@@ -75,6 +75,8 @@ class Stream:
         """The current address of a host given by name."""
         self.on_handshake: Callable[[ssl.SSLSocket], str] | None = None
         """Called after the TLS handshake; any result but "" ends the connection."""
+        self.on_progress: Callable[[], None] | None = None
+        """Called when the peer has taken bytes that the kernel had no room for."""
         self.certified_name = ""
         """The common name on the peer's verified certificate, "" without one."""
         self._recorder = loop.recorder
@@ -107,7 +109,18 @@ class Stream:
             return
         if self._writing != bool(self._queue):
             self._writing = bool(self._queue)
-            self._loop.watch_write(self._sock.fileno(), self.flush if self._writing else None)
+            self._loop.watch_write(self._sock.fileno(), self._write_more if self._writing else None)
+
+    def _write_more(self) -> None:
+        self.progress()
+        self.flush()
+
+    def progress(self) -> None:
+        """The kernel has room again: notify the user."""
+        if self.user is not None and self.on_progress is not None:
+            if self._recorder is not None:
+                self._recorder.write("progress", self._number, self._recorder.now)
+            self.on_progress()
 
     def is_slow(self, *, was_slow: bool) -> bool:
         """Whether the peer is slow: from the limit on, until the buffer is empty."""
@@ -291,7 +304,7 @@ class Stream:
             # A close_notify alert distinguishes an end from a truncation (RFC 8446 6.1); the peer's own is not awaited.
             with contextlib.suppress(OSError, ValueError):
                 self._sock.unwrap()
-        self.open = False
+        self.open, self.on_progress = False, None
         self._queue.clear()
         self.backlog = 0
         if self._sock is not None:

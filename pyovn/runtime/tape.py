@@ -40,6 +40,9 @@ class Heard(Protocol):
     def hear(self, data: bytes) -> None:
         """Data arrived."""
 
+    def progress(self) -> None:
+        """The peer took bytes that were waiting."""
+
     def fail(self, reason: str) -> None:
         """The connection ended."""
 
@@ -167,6 +170,8 @@ class Player:
             self._streams[number].now_open(words[1])
         elif kind == "data":
             self._streams[number].hear(data)
+        elif kind == "progress":
+            self._streams[number].progress()
         elif kind == "closed":
             self._streams[number].fail(words[1])
         else:

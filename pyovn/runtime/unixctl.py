@@ -8,7 +8,7 @@ import os
 from collections.abc import Sequence
 
 from pyovn.coverage import counter
-from pyovn.machine import NEVER, Close, Opened
+from pyovn.machine import NEVER, Close, Closed, Opened
 from pyovn.management import CommandError, Commands, Later, Structured
 from pyovn.ovsdb.jsonrpc import Framer, Message, ProtocolError, Reply, Request, encode, messages
 from pyovn.runtime.link import Network, Service, listen_on
@@ -36,7 +36,7 @@ class ControlServer:
             self._framers[port] = Framer()
         elif isinstance(data, bytes):
             self._arrived(port, data)
-        else:
+        elif isinstance(data, Closed):
             self._framers.pop(port, None)
             self._in_json.discard(port)
 
@@ -75,6 +75,10 @@ class ControlServer:
             said = self._run(port, message.method, message.params)
         except CommandError as error:
             self._reply(port, message.id, "", str(error) or "error")
+            return
+        except Exception as error:
+            log.exception("%s: internal error", message.method)
+            self._reply(port, message.id, "", f"internal error: {error!r}")
             return
         if isinstance(said, Later):
             self._awaited.append((port, message.id, said))

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from pyovn.machine import Close, Closed, Reading, Slow
+from pyovn.machine import Close, Closed, Progress, Reading, Slow
 from pyovn.ovsdb.history import MOST_COMMITS
 from pyovn.ovsdb.jsonrpc import Reply, Request, encode, messages
 from pyovn.ovsdb.server import ENOUGH, REQUESTS_A_TURN
@@ -272,6 +272,56 @@ def test_an_answer_to_a_probe_is_a_sign_of_life() -> None:
                 session.server.receive(1, encode(Reply(message.id, [])), float(now))
         session.heard.clear()
     assert session.closed is None
+
+
+def test_a_client_that_takes_what_is_sent_is_alive():
+    session = client(peer="tcp:127.0.0.1:9")
+    for now in range(1, 40):
+        session.server.receive(1, Progress(), float(now))
+        session.server.tick(now)
+    deliver(session.server, session)
+    assert (session.closed, session.heard) == (None, [])
+
+
+@pytest.mark.parametrize("ticks", [(30, 34.9), (5, 30, 34.9)], ids=["before the probe", "after the probe"])
+def test_a_server_that_has_stood_still_gives_its_clients_their_time(ticks):
+    session = client(peer="tcp:127.0.0.1:9")
+    for now in ticks:
+        session.server.tick(now)
+        deliver(session.server, session)
+    assert session.closed is None
+    session.server.tick(35)
+    deliver(session.server, session)
+    assert session.closed == "no response to inactivity probe after 5 seconds"
+
+
+def test_a_plain_client_that_monitors_a_database_that_goes_is_cut_off_alone():
+    server = new_server(empty_database())
+    plain, aware = Client(server, 1), Client(server, 2)
+    aware.call("set_db_change_aware", True)
+    plain.call("monitor", NB, "m", NAMES)
+    plain.send(Request("transact", [NB, {"op": "wait", "table": "ACL", "where": [], "until": "!=", "rows": [], "timeout": 1}], 5))
+    server.remove_database(NB)
+    server.tick(1.0)
+    deliver(server, plain, aware)
+    assert plain.closed is not None and aware.call("list_dbs") == ["_Server"]
+
+
+@pytest.mark.parametrize("broken", ["update", "retry"])
+def test_an_exception_in_work_that_another_client_has_caused_ends_only_its_own_session(broken, monkeypatch, caplog):
+    server = new_server(empty_database())
+    writer, victim = Client(server, 1), Client(server, 2)
+    if broken == "update":
+        victim.call("monitor", NB, "m", NAMES)
+        monkeypatch.setattr("pyovn.ovsdb.monitor.View.compose", lambda *_: 1 / 0)
+    else:
+        victim.send(Request("transact", [NB, {"op": "wait", "table": "ACL", "where": [], "until": "!=", "rows": []}], 5))
+        (parked,) = server.sessions[2].parked
+        server.sessions[2].parked[0] = parked._replace(operations=None)
+    writer.send(Request("transact", [NB, INSERT], 1))
+    deliver(server, writer, victim)
+    assert (victim.closed, writer.closed, len(writer.heard)) == ("internal error", None, 1)
+    assert "unix#1: internal error" in caplog.text
 
 
 def test_a_probe_is_sent_when_it_is_due_however_times_are_rounded() -> None:

@@ -50,7 +50,7 @@ def test_a_socket_that_cannot_be_had_is_tried_again(server: DatabaseServer, tmp_
     assert endpoint.listener is not None and (tmp_path / "folder" / "sock").exists()
 
 
-def test_another_row_or_other_options_make_another_endpoint(server: DatabaseServer) -> None:
+def test_an_endpoint_follows_its_row(server: DatabaseServer) -> None:
     server.add_remote("db:OVN_Northbound,NB_Global,connections")
     database = server.databases()["OVN_Northbound"]
     database.transact([
@@ -63,7 +63,7 @@ def test_another_row_or_other_options_make_another_endpoint(server: DatabaseServ
     database.transact([Update(nb.Connection, EVERY, {"inactivity_probe": 7000})])
     server.endpoints.turn(0)
     second = server.endpoints.open["ptcp:0:127.0.0.1"]
-    assert second is not first and second.options.probe_interval_ms == 7000
+    assert second is first and second.options.probe_interval_ms == 7000
     database.transact([Update(nb.NBGlobal, EVERY, {"connections": ()})])
     server.endpoints.turn(0)
     assert not server.endpoints.open

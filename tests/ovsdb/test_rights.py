@@ -1,0 +1,116 @@
+"""Restricted sessions: other databases, locks, transactions that wait, and transactions that a relay forwards."""
+
+from __future__ import annotations
+
+import pytest
+
+from pyovn.ovsdb.jsonrpc import Reply, Request
+from pyovn.ovsdb.rbac import Actor
+from tests.ovsdb.sample import run
+from tests.ovsdb.test_rbac import BOTH, BY_KEY, CASES, MINE, OWN, colours, delete, insert, update
+from tests.ovsdb.wires import Client, deliver, empty_database, new_server
+
+NB = "OVN_Northbound"
+PAINTERS = [Actor("alice", "painter"), Actor("alice", "painter", "colours")]
+UNTIL_CAROL = {"op": "wait", "table": "Colour", "where": [["creator", "==", "carol"]], "columns": ["creator"], "until": "!=", "rows": []}
+
+
+def session_of(server, actor=PAINTERS[0], *, read_only=False):
+    client = Client(server, 1)
+    server.sessions[1].actor, server.sessions[1].read_only = actor, read_only
+    return client
+
+
+@pytest.mark.parametrize("actor", PAINTERS)
+@pytest.mark.parametrize(
+    "call",
+    [
+        ("get_schema", NB), ("transact", NB, {"op": "select", "table": "ACL", "where": []}), ("transact", NB, delete([], "ACL")),
+        ("monitor", NB, 1, {}), ("monitor_cond", NB, 1, {}), ("convert", NB, {}),
+        ("monitor_cond_since", NB, 1, {}, "00000000-0000-0000-0000-000000000000"),
+    ],
+)  # fmt: skip
+def test_for_a_role_no_other_database_exists(actor, call):
+    client = session_of(new_server(colours(**OWN), empty_database()), actor)
+    assert client.call(*call)["error"] == "unknown database"
+    assert client.call("list_dbs") == ["_Server", "colours"]
+    assert client.call("monitor", "_Server", 2, {}) == {}
+    assert client.call("transact", "colours", update(MINE, value=1)) == [{"count": 1}]
+
+
+def test_a_role_from_a_file_does_not_open_a_database_without_roles():
+    assert session_of(new_server(empty_database())).call("list_dbs") == ["_Server"]
+
+
+@pytest.mark.parametrize("method", ["lock", "steal"])
+def test_a_role_has_locks_only_while_its_database_is_alone(method):
+    server = new_server(colours(**OWN))
+    client = session_of(server)
+    client.call("set_db_change_aware", True)
+    assert client.call(method, "x") == {"locked": True}
+    server.add_database(empty_database())
+    deliver(server, client)
+    assert client.closed is not None and server.locks.owner("x") is None
+    assert session_of(server).call(method, "x")["error"] == "permission error"
+
+
+class Relayed:
+    """A relay with a copy that never changes; what it forwards runs at `source` when the test says."""
+
+    def __init__(self, **permission):
+        self.source, self.server, self.forwarded = colours(**permission), new_server(), []
+        self.server.add_database(colours(**permission), forward=lambda params, then: self.forwarded.append((params, then)))
+
+    def finish(self, client):
+        for params, then in self.forwarded:
+            then(Reply(0, run(self.source, *params[1:])))
+        deliver(self.server, client)
+        return client.heard[-1].result
+
+
+@pytest.mark.parametrize("is_relay", [False, True])
+@pytest.mark.parametrize(("actor", "read_only", "error"), [(Actor(), True, "not allowed"), (PAINTERS[0], False, "permission error")])
+def test_what_is_not_allowed_does_not_wait(is_relay, actor, read_only, error):
+    relay = Relayed(**OWN)
+    client = session_of(relay.server if is_relay else new_server(colours(**OWN)), actor, read_only=read_only)
+    waited, refused, not_run = client.call("transact", "colours", UNTIL_CAROL, delete(BOTH), delete(MINE))
+    assert (waited, refused["error"], not_run, relay.forwarded) == ({}, error, None, [])
+
+
+@pytest.mark.parametrize(("permission", "operation", "refused"), CASES)
+def test_a_relay_answers_a_role_as_its_source_would(permission, operation, refused):
+    relay = Relayed(**permission)
+    client = session_of(relay.server)
+    client.send(Request("transact", ["colours", operation], 1))
+    (result,) = relay.finish(client)
+    (direct,) = session_of(new_server(colours(**permission))).call("transact", "colours", operation)
+    assert result == direct or result.keys() == direct.keys() == {"uuid"}
+
+
+MEANWHILE = [
+    [],
+    [{"op": "update", "table": "RBAC_Permission", "where": [], "row": {"insert_delete": False}}],
+    [{"op": "delete", "table": "RBAC_Role", "where": []}],
+    [update([["creator", "==", "bob"]], value=7)],
+]
+
+
+@pytest.mark.parametrize("permission", [OWN, BY_KEY])
+@pytest.mark.parametrize("meanwhile", MEANWHILE, ids=["nothing", "permission changed", "role deleted", "another's row matches"])
+def test_a_role_needs_its_rights_when_the_source_runs_the_transaction(permission, meanwhile):
+    relay = Relayed(**permission)
+    client = session_of(relay.server)
+    client.send(Request("transact", ["colours", UNTIL_CAROL, delete([["value", "==", 7]])], 1))
+    run(relay.source, insert("carol"), update(MINE, value=7), *meanwhile)
+    waited, deleted = relay.finish(client)
+    left = {row.creator for row in relay.source.tables["Colour"].rows.values()}
+    if meanwhile:
+        assert (waited, deleted["error"], left) == ({}, "permission error", {"alice", "bob", "carol"})
+    else:
+        assert (waited, deleted, left) == ({}, {"count": 1}, {"bob", "carol"})
+
+
+def test_a_relay_is_not_converted():
+    relay = Relayed(**OWN)
+    relay.server.convert = lambda database, schema: pytest.fail("converted")
+    assert Client(relay.server, 1).call("convert", "colours", {})["error"] == "not allowed"
