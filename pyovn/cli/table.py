@@ -120,8 +120,8 @@ def as_list(headings: list[str], rows: list[list[str]], style: Style) -> str:
 
 def as_table(headings: list[str], rows: list[list[str]], style: Style) -> str:
     """Columns below headings and dashes."""
-    limit = style.max_column_width
-    shown = [[cell[:limit] if limit else cell for cell in row] for row in rows]
+    limits = [max(style.max_column_width, len(heading) * style.headings) if style.max_column_width else None for heading in headings]
+    shown = [[cell[:limit] for cell, limit in zip(row, limits)] for row in rows]
     widths = [max((len(row[i]) for row in ([headings, *shown] if style.headings else shown)), default=0) for i in range(len(headings))]
     lines = [headings, ["-" * width for width in widths]] if style.headings else []
     return "".join(" ".join(f"{cell:<{width}}" for cell, width in zip(line, widths)).rstrip() + "\n" for line in [*lines, *shown])

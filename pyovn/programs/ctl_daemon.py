@@ -33,7 +33,10 @@ def run(program: Program, argv: list[str], env: Mapping[str, str], *, out: Write
 
             warn(session, "ovn_dbctl", f"not using {program.name} daemon because of {refused} option")
             return None
-        grammar.limit_by_environment(session.options, env)
+        if not session.options.timeout_s:
+            grammar.limit_by_environment(session.options, env)
+            # The daemon must give up when this process does, or it would carry out the command later.
+            words = [f"--timeout={session.options.timeout_s}", *words] if session.options.timeout_s else words
         out.write(ask(program, socket, words, session.options.timeout_s))
     except CommandError as error:
         err.write(f"{program.name}: {error}\n")

@@ -15,7 +15,7 @@ from pyovn.cli.ctl.grammar import global_options
 from pyovn.cli.ctl.session import run, target_of
 from pyovn.cli.options import COMMON, DAEMON, LOGGING, TLS, Option
 from pyovn.management import MANY, Later
-from pyovn.runtime.ctl_client import Hurried, connect_to
+from pyovn.runtime.ctl_client import Hurried
 from pyovn.runtime.program import Process, run_program
 from pyovn.runtime.program import Program as Service
 from pyovn.runtime.unixctl import socket_file
@@ -31,6 +31,8 @@ if TYPE_CHECKING:
 def serve(session: Session, words: list[str]) -> int:
     """Become the daemon that these words ask for; its exit status."""
     target = target_of(session)
+    # A command waits for a database that is away.
+    target.retry = True
     known = {option.name for option in (*COMMON, *DAEMON, *LOGGING, *TLS)}
     arguments: dict[bool | None, Any] = {True: "required", False: "no", None: "optional"}
     own = [Option(name, arguments[takes]) for name, takes in global_options(session.program).items() if name not in known]
@@ -48,8 +50,7 @@ def begin(process: Process, program: Program, target: Target, words: list[str]) 
     later = Later()
 
     def connect(wanted: Target) -> Client:
-        client = connect_to(Target(target.remotes, target.database, leader_only=target.leader_only, tls=target.tls))
-        return Hurried(client, wanted.timeout_s) if wanted.timeout_s else client
+        return Hurried(target, wanted.timeout_s)
 
     def work() -> None:
         out, err = StringIO(), StringIO()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import time
 
 from pyovn.cli.client import ServerError, Target, TimedOut, Unreachable
@@ -11,11 +12,11 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
 
-    from pyovn.cli.client import Client
     from pyovn.runtime.blocking import Secure
 
 RETRY_S = 1
 FOREVER_S = 3600.0
+NEVER = float("inf")
 NOT_THE_LEADER = "not the leader"
 
 
@@ -50,11 +51,11 @@ class CtlClient:
 
 
 class Hurried:
-    """A client whose waits end at the command's time limit."""
+    """A client that waits for its server and for changes until the command's time limit, for a process that runs several commands."""
 
-    def __init__(self, client: Client, timeout_s: int) -> None:
-        self._client = client
-        self._end = time.monotonic() + timeout_s
+    def __init__(self, target: Target, timeout_s: int) -> None:
+        self._end = time.monotonic() + timeout_s if timeout_s else NEVER
+        self._client = client = reach(target, self._end)
         self.call = client.call
         self.close = client.close
 
@@ -63,13 +64,19 @@ class Hurried:
         left = self._end - time.monotonic()
         if left <= 0:
             raise TimedOut
-        return self._client.wait(left if seconds is None else min(seconds, left))
+        return self._client.wait(min(left, FOREVER_S if seconds is None else seconds))
 
 
 def connect_to(target: Target) -> CtlClient:
-    """Connect to the first server in `target` that has its database (and is the leader, if required); retries as `target` says."""
+    """Connect as `target` says; its time limit holds for this process."""
     if target.timeout_s:
         limit(target.timeout_s)
+    return reach(target)
+
+
+def reach(target: Target, until: float = NEVER) -> CtlClient:
+    """Connect to a server in `target` that has its database (and is the leader, if required). Retries as `target` says, and raises
+    `TimedOut` at the time `until`."""
     secure = None
     if "ssl:" in target.remotes:
         from pyovn.runtime.ctl_tls import secure_with
@@ -79,6 +86,8 @@ def connect_to(target: Target) -> CtlClient:
         except ConnectError as error:
             raise Unreachable(target.remotes, str(error), error.log) from None
     remotes = target.remotes.split(",")
+    if target.shuffle:
+        remotes.sort(key=lambda _: os.urandom(4))
     reason = ConnectError("")
     while True:
         for remote in remotes:
@@ -89,6 +98,8 @@ def connect_to(target: Target) -> CtlClient:
         if not target.retry and (str(reason) != NOT_THE_LEADER or len(remotes) == 1):
             raise Unreachable(target.remotes, str(reason), reason.log)
         time.sleep(RETRY_S)
+        if time.monotonic() >= until:
+            raise TimedOut
 
 
 def first_contact(target: Target, remote: str, secure: Secure | None, *, alone: bool) -> CtlClient:

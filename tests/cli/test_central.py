@@ -81,3 +81,13 @@ def test_an_older_file_is_converted_and_a_newer_one_refused(place: Place) -> Non
     assert place.run("ovsdb-tool", "convert", "ovnnb_db.db", "new.schema").returncode == 0
     refused = place.start("ovn-central")
     assert refused.returncode == 1 and "is not OVN_Northbound" in refused.stderr
+
+
+def test_a_counter_at_its_end_begins_anew(tmp_path: Path) -> None:
+    place = Place(tmp_path)
+    assert place.start("ovn-central").returncode == 0
+    place.run("ovn-nbctl", "set", "NB_Global", ".", f"nb_cfg={2**63 - 1}", "--", "ls-add", "a")
+    assert place.run("ovn-nbctl", "wait-until", "NB_Global", ".", f"sb_cfg={2**63 - 1}").returncode == 0
+    assert place.run("ovn-nbctl", "--wait=sb", "ls-add", "b").returncode == 0
+    assert place.run("ovn-nbctl", "get", "NB_Global", ".", "nb_cfg", "sb_cfg").stdout == "1\n1\n"
+    place.end()

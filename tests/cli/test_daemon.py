@@ -15,6 +15,7 @@ from pyovn.cli.nbctl import PROGRAM
 from pyovn.cli.vsctl import PROGRAM as VSCTL
 from pyovn.programs.ctl import concerns
 from pyovn.programs.ctl_daemon import run, without_socket
+from tests.runtime.processes import Place
 
 ROOT = Path(__file__).resolve().parents[2]
 NBCTL = [sys.executable, "-c", "from pyovn.programs.ovn_nbctl import main; main()"]
@@ -56,7 +57,7 @@ def test_what_is_refused(words: list[str], message: str) -> None:
     assert err.getvalue() == f"ovn-nbctl: {message}\n"
 
 
-def test_a_daemon_answers_and_ends(tmp_path: Path) -> None:
+def test_a_daemon_waits_for_its_database_answers_and_ends(tmp_path: Path) -> None:
     environment = os.environ | {"OVN_RUNDIR": str(tmp_path), "OVN_NB_DB": f"unix:{tmp_path}/nosuch"}
     pidfile = tmp_path / "pid"
 
@@ -67,8 +68,12 @@ def test_a_daemon_answers_and_ends(tmp_path: Path) -> None:
     try:
         socket = started.stdout.strip()
         assert started.returncode == 0 and Path(socket).is_socket()
-        asked = nbctl("-u", socket, "ls-list")
-        assert asked.returncode == 1
-        assert "database connection failed" in asked.stderr
+        assert nbctl("-u", socket, "--timeout=1", "ls-add", "too-late").returncode != 0
+        with subprocess.Popen([*NBCTL, "-u", socket, "--timeout=120", "ls-add", "patient"], env=environment, cwd=ROOT) as waiting:
+            place = Place(tmp_path)
+            place.run("ovsdb-tool", "create", "nb.db", "ovn-nb.ovsschema")
+            assert place.start("ovsdb-server", "--remote=punix:nosuch", "nb.db").returncode == 0
+        assert waiting.returncode == 0
+        assert "(patient)" in nbctl("-u", socket, "ls-list").stdout
     finally:
         os.kill(int(pidfile.read_text()), signal.SIGTERM)

@@ -131,3 +131,24 @@ def test_an_interface_that_cannot_be_opened_is_reported() -> None:
     result = bench.run("ovs-vsctl", "add-port", "br0", "eth9")
     assert result.status == 65
     assert result.err.splitlines()[0] == "ovs-vsctl: Error detected while setting up 'eth9': no device.  See ovs-vswitchd log for details."
+
+
+def test_an_own_route_stands_beside_a_learned_one() -> None:
+    learned = "--id=@r create logical_router_static_route ip_prefix=10.5.0.0/16 nexthop=169.254.0.1 external_ids:ic-learned-route=x"
+    for option in ((), ("--may-exist",)):
+        bench = Bench()
+        bench.run("ovn-nbctl", *f"lr-add r -- {learned} -- add logical_router r static_routes @r".split())
+        assert bench.run("ovn-nbctl", *option, "lr-route-add", "r", "10.5.0.0/16", "10.2.0.9").status == 0
+        routes = [line.split()[1:4] for line in bench.run("ovn-nbctl", "lr-route-list", "r").out.splitlines()[2:]]
+        assert routes == [["10.2.0.9", "dst-ip", "ecmp"], ["169.254.0.1", "dst-ip", "(learned)"]]
+        assert "duplicate prefix" in bench.run("ovn-nbctl", "lr-route-add", "r", "10.5.0.0/16", "10.2.0.8").err
+
+
+def test_of_equal_keys_the_first_counts() -> None:
+    line = "ls-add a -- lsp-add a p -- lsp-set-options p k=1 j=3 k=2 -- lsp-get-options p"
+    assert Bench().run("ovn-nbctl", *line.split()).out == "j=3\nk=1\n"
+
+
+def test_a_column_is_never_narrower_than_its_heading() -> None:
+    line = "-f table --max-column-width=2 ls-add abcdefg -- --columns=name list logical_switch"
+    assert Bench().run("ovn-nbctl", *line.split()).out == "name\n----\nabcd\n"

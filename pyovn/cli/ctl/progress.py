@@ -16,6 +16,8 @@ TIMES = (
 )
 """The time stamps in NB_Global and their names in the output of --print-wait-time."""
 
+MAX_COUNTER = 2**63 - 1
+
 
 class Progress:
     """The counter, and the columns that reach its value when the others are done."""
@@ -34,6 +36,11 @@ class Progress:
             {"op": "mutate", "table": self.table, "where": [], "mutations": [[self.counter, "+=", 1]]},
             {"op": "select", "table": self.table, "where": [], "columns": [self.counter]},
         ]
+
+    def wrap_around(self) -> Any:
+        """The operation that begins to count anew if the counter has its largest value."""
+        where = [[self.counter, "==", MAX_COUNTER]]
+        return {"op": "update", "table": self.table, "where": where, "row": dict.fromkeys((self.counter, *self.done), 0)}
 
     def follow(self, client: Client, goal: int) -> None:
         """Wait until the others have reached the counter's value."""

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from pyovn.cli.client import Client, Connect, OpenSwitch, Writer
     from pyovn.cli.ctl.grammar import Call, Options
     from pyovn.cli.ctl.program import Program
+    from pyovn.cli.ctl.progress import Progress
 
 SIGALRM_STATUS = 142
 """The exit status of a process ended by SIGALRM, as shells show it."""
@@ -213,13 +214,23 @@ def commit(session: Session, operations: list[Any]) -> tuple[dict[str, str], int
     progress = progress_of(session.program.database, session.options.wait)
     full = [*operations, *(progress.increment() if progress else [])]
     results = session.client.call("transact", [session.program.database, *full])
-    for result in results:
+    for at, result in enumerate(results):
         if result and "error" in result:
+            if progress and at == len(operations) and result["error"] == "range error":
+                wrap_around(session, progress)
+                return None
             if result["error"] == "timed out":
                 return None
             raise ServerError(result)
     goal = results[-1]["rows"][0][progress.counter] if progress else 0
     return {name: results[at]["uuid"][1] for name, at in zip(inserted, where)}, goal
+
+
+def wrap_around(session: Session, progress: Progress) -> None:
+    """Let a counter that cannot be incremented begin anew."""
+    for result in session.client.call("transact", [session.program.database, progress.wrap_around()]):
+        if "error" in result:
+            raise ServerError(result)
 
 
 def watch(session: Session, tables: dict[str, Any]) -> None:

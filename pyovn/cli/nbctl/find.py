@@ -77,9 +77,9 @@ def owner(nb: Rows, table: str, column: str, row: Row) -> Row | None:
 
 
 def pairs(arguments: tuple[str, ...]) -> dict[str, str]:
-    """KEY=VALUE arguments, of which either part may be empty; words without `=` are ignored."""
-    split = (argument.partition("=") for argument in arguments)
-    return dict(sorted((key, value) for key, equals, value in split if equals))
+    """KEY=VALUE arguments, of which either part may be empty; words without `=` are ignored, and of equal keys the first counts."""
+    split = (argument.partition("=") for argument in reversed(arguments))
+    return dict(sorted({key: value for key, equals, value in split if equals}.items()))
 
 
 def listed(rows: list[Row], column: str = "name") -> str:

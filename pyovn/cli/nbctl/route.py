@@ -20,6 +20,7 @@ family = Family("Route commands")
 TABLE = "Logical_Router_Static_Route"
 COLUMNS = ("ip_prefix", "nexthop", "policy", "output_port", "route_table", "options", "external_ids", "bfd")
 DISCARD = "discard"
+LEARNED = "ic-learned-route"
 
 
 def prefix_of(text: str) -> str:
@@ -114,6 +115,8 @@ def settle(existing: list[Row], columns: dict[str, Any], way: str, *, several: b
         if not may_exist:
             raise CommandError("duplicate nexthop for the same ECMP route")
         return True
+    # A learned route belongs to ovn-ic; the router's own one takes precedence over it.
+    existing = [route for route in existing if LEARNED not in route["external_ids"]]
     if not existing:
         return False
     if not may_exist:
@@ -206,7 +209,7 @@ def route_line(route: Row, is_ecmp: bool) -> str:
     words = [route["policy"] or "dst-ip"]
     if route["output_port"]:
         words.append(route["output_port"])
-    if "ic-learned-route" in route["external_ids"]:
+    if LEARNED in route["external_ids"]:
         words.append("(learned)")
     if is_ecmp:
         words.append("ecmp")
