@@ -49,7 +49,7 @@ DAEMON = (
     Option("overwrite-pidfile", help="start although the pid file is there and in use"),
     Option("monitor", help="start the program again when it has crashed"),
     Option("user", "required", help="run as USER[:GROUP]"),
-    Option("no-self-confinement", help="allow sockets and pid files outside of the usual folders"),
+    Option("no-self-confinement", help="has no effect: sockets and pid files may be in any folder"),
     Option("unixctl", "required", help="name of the control socket, for ovs-appctl and ovn-appctl"),
 )
 LOGGING = (

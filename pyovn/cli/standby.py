@@ -1,4 +1,4 @@
-"""The commands of daemons that run as active and standby instances: pause, resume, status."""
+"""The commands about a daemon's databases, and of daemons that run as active and standby instances: pause, resume, status."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from functools import partial
 from typing import Protocol
 
 from pyovn.management import Commands
+from pyovn.ovsdb.replica import Replica
 from pyovn.ovsdb.store import Store
 
 
@@ -37,6 +38,20 @@ def offer_standby(
     commands.register("status", lambda _: f"Status: {'paused' if machine.paused else 'active' if machine.is_active else 'standby'}\n")
     for name, store in stores.items():
         commands.register(f"{name}-connection-status", partial(connection, store))
+    offer_cluster_reset(commands, stores)
+
+
+def offer_cluster_reset(commands: Commands, stores: Mapping[str, object]) -> None:
+    """Register `NAME-cluster-state-reset` for each database, after which the daemon accepts a cluster that was made anew."""
+    for name, store in stores.items():
+        commands.register(f"{name}-cluster-state-reset", partial(_reset, store))
+
+
+def _reset(store: object, _words: Sequence[str]) -> str:
+    # Only a connection to a server has seen a cluster.
+    if isinstance(store, Replica):
+        store.reset_cluster_state()
+    return ""
 
 
 def connection(store: Store, _words: Sequence[str]) -> str:

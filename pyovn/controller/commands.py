@@ -5,7 +5,6 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from typing import Protocol
 
 from pyovn.controller import dumps
 from pyovn.controller.controller import Controller
@@ -13,6 +12,7 @@ from pyovn.controller.desired import every_flow
 from pyovn.controller.evpn import dumps as evpn_dumps
 from pyovn.controller.host import is_on
 from pyovn.logical.actions.groups import group_text
+from pyovn.management import CommandError, Commands
 from pyovn.number import whole_number
 from pyovn.query import Engine
 from pyovn.schemas.vswitch_settings import HostIds
@@ -34,14 +34,7 @@ DUMPS: dict[str, Callable[[Engine], str]] = {
 }
 
 
-class Offer(Protocol):
-    """Registers commands; see `pyovn.runtime.unixctl`."""
-
-    def register(self, name: str, handler: Callable[[list[str]], str], *, usage: str = "", least: int = 0, most: int = 0) -> None:
-        """Register a command."""
-
-
-def register(commands: Offer, machine: Controller, is_connected: Callable[[], bool], stop: Callable[[], None]) -> None:
+def register(commands: Commands, machine: Controller, is_connected: Callable[[], bool], stop: Callable[[], None]) -> None:
     """Register all commands; `stop` ends the program."""
     offer = commands.register
     offer("exit", lambda words: _exit(machine, stop, words), usage="[--restart]", most=1)
@@ -58,10 +51,7 @@ def register(commands: Offer, machine: Controller, is_connected: Callable[[], bo
     for name, dump in DUMPS.items():
         offer(name, partial(_dump, machine, dump))
     offer("debug/dump-lflow-conj-ids", lambda _: dumps.conjunctions(machine.db, every_flow(machine.switch.desired)))
-    for name in ("lflow-cache/flush", "flush-lflow-cache"):
-        offer(name, lambda _: "")
-    offer("lflow-cache/show-stats", lambda _: f"Enabled: true\ntotal           : {len(machine.switch.desired.rules)}\n")
-    offer("sb-cluster-state-reset", lambda _: "")
+    offer("lflow-cache/show-stats", lambda _: "Enabled: false\n")
     offer("debug/packets", lambda _: _packets(machine))
 
 
@@ -97,7 +87,7 @@ def _pause(machine: Controller, paused: bool) -> str:
 def _delay(machine: Controller, words: Sequence[str]) -> str:
     seconds = whole_number(words[0], -1)
     if seconds < 0:
-        return "unsigned integer required\n"
+        raise CommandError("unsigned integer required")
     machine.progress.delay_s = float(seconds)
     return f"delay nb_cfg report for {seconds} seconds.\n" if seconds else "no delay for nb_cfg report.\n"
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from pyovn.manual import databases, groff, html, language, programs
+from pyovn.manual import compatibility, databases, groff, html, language, programs
 from pyovn.manual.page import Page
 
 
 def pages() -> list[Page]:
     """All pages."""
-    return [*programs.pages(), *databases.pages(), language.page()]
+    return [*programs.pages(), *databases.pages(), language.page(), compatibility.page()]
 
 
 def write(folder: Path) -> list[Path]:

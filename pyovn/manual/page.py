@@ -49,5 +49,5 @@ class Page(NamedTuple):
 
 
 CODE = re.compile(r"`([^`]*)`")
-REFERENCE = re.compile(r"\b(ov[ns][\w.-]*|vtep(?:-ctl)?)\(([1-8])\)")
+REFERENCE = re.compile(r"\b(ov[ns][\w.-]*|vtep(?:-ctl)?|pyovn-\w+)\(([1-8])\)")
 """A reference to another page."""

@@ -10,7 +10,7 @@ from pyovn.cli.ctl.grammar import SHORT, global_options
 from pyovn.cli.ctl.program import Program as CtlProgram
 from pyovn.cli.ctl.usage import GLOBAL_HELP, option_words
 from pyovn.cli.ofctl import program as ofctl
-from pyovn.cli.options import COMMON, DAEMON, LOGGING, TLS, Option
+from pyovn.cli.options import Option
 from pyovn.cli.ovsdb_client.commands import HELP as CLIENT_COMMANDS
 from pyovn.cli.why import ask, check
 from pyovn.manual.page import Entry, Example, Heading, Page, Paragraph, Part
@@ -31,7 +31,7 @@ from pyovn.programs import (
     ovsdb_server,
     pyovn,
 )
-from pyovn.runtime.program import Program, shown
+from pyovn.runtime.program import Program, shared_options, shown
 
 DAEMONS: Mapping[Program, str] = {
     ovn_northd.PROGRAM: """
@@ -112,10 +112,11 @@ def _sentence(text: str) -> str:
 
 def _daemon(program: Program, text: str) -> Page:
     parts = [*_opening(f"{program.name} [OPTIONS] {program.operands}".rstrip(), text), Heading("OPTIONS"), *_entries(program.options)]
-    for title, group in {"Daemon options": DAEMON, "Logging options": LOGGING, "TLS options": TLS, "Other options": COMMON}.items():
-        parts += [Heading(title, 2), *_entries(group)]
+    for title, group in shared_options(program).items():
+        parts += [Heading(title, 2), *_entries(group)] if group else []
     target = f"`{'ovn' if program.name.startswith('ovn') else 'ovs'}-appctl -t {program.name} list-commands`"
-    parts += [Heading("CONTROL"), Paragraph(f"While it runs, {target} lists what it can be asked and told. See ovs-appctl(8).")]
+    control = f"While it runs, {target} lists what it can be asked and told. See ovs-appctl(8) and pyovn-compatibility(7)."
+    parts += [Heading("CONTROL"), Paragraph(control)]
     return Page(program.name, 1 if program.name == "ovsdb-server" else 8, program.summary, tuple(parts))
 
 

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from dataclasses import replace as with_fields
 
 from pyovn.cli.options import Option
+from pyovn.cli.standby import offer_cluster_reset
 from pyovn.controller import routing
 from pyovn.controller.commands import register
 from pyovn.controller.controller import Controller
@@ -40,7 +41,6 @@ from pyovn.schemas.vswitch_settings import HostIds
 
 OPTIONS = (
     Option("chassis", "required", "n", help="the chassis' name, instead of the file system-id-override or external_ids:system-id"),
-    Option("enable-dummy-vif-plug", help="taken for compatibility: a way to test plugging of VIFs"),
 )
 SWITCH_BACKOFF_S = 1.0
 LOOK_AGAIN_S = 5.0
@@ -162,6 +162,7 @@ def setup(process: Process) -> None:
         process.loop.add(task)
         process.at_exit.append(task.close)
     register(process.commands, machine, lambda: southbound.connected, process.exit)
+    offer_cluster_reset(process.commands, {"sb": southbound})
     process.loop.add(Collector())
     process.commands.register("inject-pkt", lambda words: _inject(machine, words[0]), least=1, most=1, usage="MICROFLOW")
 

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from functools import partial
 
 from pyovn.cli.options import Option
-from pyovn.cli.standby import connection
+from pyovn.cli.standby import connection, offer_cluster_reset
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.ovsdb.copy import EVERYTHING
 from pyovn.ovsdb.replica import Replica
@@ -74,6 +74,7 @@ def setup(process: Process) -> None:
     process.commands.register("exit", leave)
     for name, schema in (("sb", sb), ("vtep", vtep)):
         process.commands.register(f"{name}-connection-status", partial(connection, found[schema]))
+    offer_cluster_reset(process.commands, {"sb": found[sb]})
 
 
 PROGRAM = Program("ovn-controller-vtep", "connects a hardware VTEP to the network", setup, OPTIONS)

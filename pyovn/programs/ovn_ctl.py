@@ -41,6 +41,9 @@ Options:
   --db-nb-sync-from-addr=IP           be a backup of the server there; also --db-sb-...
   --db-nb-cluster-local-addr=IP       be a member of a cluster, run by Open vSwitch's own ovsdb-server
   --db-nb-cluster-remote-addr=IP      a member that is already there; also --db-sb-...
+  --cluster-server=FILE               Open vSwitch's ovsdb-server (default: /usr/sbin/ovsdb-server)
+  --no-db-cluster-schema-upgrade      a member leaves its cluster's schema as it is
+  --db-sb-relay-remote=REMOTES        the servers that a relay follows
   --ovn-manage-ovsdb=no               start_northd and stop_northd leave the databases alone
   --ovn-northd-nb-db=REMOTES          where the compiler finds its databases; also --ovn-northd-sb-db
   --ovn-controller-ssl-key=FILE       also -ssl-cert, -ssl-ca-cert; for the others --ovn-northd-..., --ovn-nb-db-...
@@ -130,8 +133,7 @@ class Control:
         """Print whether daemons run."""
         if what in ROLES:
             daemon = ovn.server(ROLES[what], self.settings)
-            running = service.pid_of(daemon)
-            say(f"running/{service.ask(daemon, 'ovsdb-server/sync-status').split()[1]}" if running else "not-running")
+            say(f"running/{role_of(daemon)}" if service.pid_of(daemon) else "not-running")
             return 0
         found = [service.status(daemon) for daemon in self.daemons(what)]
         for _, text in found:
@@ -189,6 +191,11 @@ class Control:
         service.run(*database, f"--timeout={PATIENCE_S}", "wait-until", "bridge", bridge)
         say(f"VMs can be added to {bridge}.")
         return 0
+
+
+def role_of(server: Daemon) -> str:
+    """Whether a running server is `active` or a `backup`."""
+    return "backup" if "state: backup" in service.ask(server, "ovsdb-server/sync-status").splitlines() else "active"
 
 
 def enable(unit: str, options: Sequence[str]) -> None:

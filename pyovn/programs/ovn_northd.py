@@ -28,14 +28,10 @@ OPTIONS = (
     Option("ovnnb-db", "required", help="remotes of the northbound database, separated by commas"),
     Option("ovnsb-db", "required", help="remotes of the southbound database"),
     Option("dry-run", help="start paused, and write nothing until told to resume"),
-    Option("n-threads", "required", help="taken for compatibility: one thread compiles"),
-    Option("dummy-numa", "required", help="taken for compatibility"),
 )
 
 LOOP = "ovn-northd-loop"
 """The name of the stopwatch for one iteration."""
-
-MOST_THREADS = 256
 
 log = logging.getLogger("ovn_northd")
 
@@ -126,14 +122,11 @@ def register(process: Process, machine: Northd, want_lock: Callable[[str | None]
     machine.on_round = statistics.close_round
     offer = process.commands.register
     offer_standby(process.commands, machine, LOCK, want_lock, {"nb": machine.nb, "sb": machine.sb})
-    offer("nb-cluster-state-reset", lambda _: "")
-    offer("sb-cluster-state-reset", lambda _: "")
     offer("inc-engine/show-stats", lambda words: _show(statistics, words), most=2, usage="[NODE [COUNTER]]")
     offer("inc-engine/clear-stats", lambda _: statistics.clear())
     offer("inc-engine/recompute", lambda _: _recompute(machine))
-    offer("inc-engine/compute-log-timeout", lambda _: "", least=1, most=1, usage="MSECS")
     offer("debug/chassis-features-list", lambda _: chassis_features.shown(machine.db))
-    offer_threads(process)
+    offer("parallel-build/get-n-threads", lambda _: "1\n")
     offer("debug/problems", lambda _: "".join(f"{item.text}\n" for item in machine.problems))
 
 
@@ -147,20 +140,6 @@ def _show(statistics: Statistics, words: Sequence[str]) -> str:
         return statistics.show(words)
     except ValueError as error:
         raise CommandError(str(error)) from None
-
-
-def offer_threads(process: Process) -> None:
-    """Store the requested number of threads, as scripts expect. The compiler is incremental and uses one thread."""
-    threads = [process.options.last("n-threads", "1")]
-
-    def set_threads(words: Sequence[str]) -> str:
-        if not words[0].isdecimal() or not 1 <= int(words[0]) <= MOST_THREADS:
-            raise CommandError("invalid n_threads: " + words[0])
-        threads[:] = words
-        return ""
-
-    process.commands.register("parallel-build/get-n-threads", lambda _: f"{threads[0]}\n")
-    process.commands.register("parallel-build/set-n-threads", set_threads, least=1, most=1, usage="N_THREADS")
 
 
 PROGRAM = Program("ovn-northd", "compiles the northbound database into the southbound database", setup, OPTIONS)

@@ -36,15 +36,7 @@ def program() -> Program:
     from pyovn.cli.options import Option
     from pyovn.runtime.program import Program
 
-    options = (
-        Option("enable-dummy", "optional", help="devices are made up, so that no right is needed: for tests"),
-        Option("dummy-numa", "required", help="taken for compatibility"),
-        Option("mlockall", help="taken for compatibility"),
-        Option("disable-system", help="taken for compatibility"),
-        Option("disable-system-route", help="taken for compatibility"),
-        Option("hw-rawio-access", help="taken for compatibility"),
-        Option("dpdk", "optional", help="taken for compatibility: there are no DPDK devices"),
-    )
+    options = (Option("enable-dummy", "optional", help="devices are made up, so that no right is needed: for tests"),)
     return Program("ovs-vswitchd", "the switch", _set_up, options, "[DATABASE]", 1, ready_after_setup=False)
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Mapping, Sequence
 
+from pyovn.cli import without_effect
 from pyovn.cli.services.settings import Folders, Settings, parse
 from pyovn.cli.version import version_text
 from pyovn.runtime.paths import ovn_paths, ovs_paths
@@ -35,7 +36,11 @@ def run_command(
     if {"-V", "--version"} & set(arguments):
         sys.stdout.write(version_text(name))
         return 0
-    settings = parse(arguments, defaults)
+    idle = without_effect.options(name)
+    settings = parse(arguments, {**defaults, **{option.name: "no" if option.argument == "no" else "" for option in idle}})
+    for option in idle:
+        if option.name in settings.given:
+            sys.stderr.write(f"{name}: --{option.name} {option.help}\n")
     for word in settings.unknown:
         sys.stderr.write(f'{name}: unknown option "{word}" (use --help for help)\n')
     try:

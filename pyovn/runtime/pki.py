@@ -18,9 +18,6 @@ REQUEST = """\
 prompt = no
 distinguished_name = name
 [name]
-C = US
-ST = CA
-L = Palo Alto
 O = Open vSwitch
 OU = {unit}
 CN = {name}
@@ -34,6 +31,7 @@ subjectAltName = DNS:{dns}
 subjectKeyIdentifier = hash
 authorityKeyIdentifier = keyid
 """
+"""The configuration of `openssl req`. Authorities that Open vSwitch has made sign only requests with their own organization."""
 """The configuration of openssl."""
 
 

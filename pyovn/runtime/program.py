@@ -14,9 +14,11 @@ import sys
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import chain
 from types import ModuleType
 from typing import Any
 
+from pyovn.cli import without_effect
 from pyovn.cli.options import COMMON, DAEMON, LOGGING, TLS, Option, OptionError, Options, parse_options
 from pyovn.cli.version import version_text
 from pyovn.machine import Machine
@@ -41,6 +43,8 @@ MANY = 1000
 """Any number of operands or arguments."""
 
 COUNTS = {0: "zero non-option arguments", 1: "one non-option argument", MANY: f"{MANY} non-option arguments"}
+
+WITHOUT_EFFECT = "Options without effect"
 
 
 class ProgramError(Exception):
@@ -129,7 +133,7 @@ class Process:
 def run_program(program: Program, arguments: Sequence[str] | None = None, env: Mapping[str, str] | None = None) -> int:
     """Run `program` until it is told to stop; returns the exit status."""
     env = os.environ if env is None else env
-    known = (*COMMON, *DAEMON, *LOGGING, *TLS, *program.options)
+    known = (*chain(*shared_options(program).values()), *program.options)
     try:
         options = parse_options(sys.argv[1:] if arguments is None else arguments, known)
     except OptionError as error:
@@ -162,11 +166,18 @@ def run_until_child_ends(process: Process, command: str) -> None:
     threading.Thread(target=wait, daemon=True).start()
 
 
+def shared_options(program: Program) -> dict[str, tuple[Option, ...]]:
+    """The options that a program has without declaring them, by their headings."""
+    groups = {"Daemon options": DAEMON, "Logging options": LOGGING, "TLS options": TLS, "Other options": COMMON}
+    # A command line that runs as a daemon has a log, so its logging options work.
+    declared = {option.name for option in chain(program.options, *groups.values())}
+    return {**groups, WITHOUT_EFFECT: tuple(option for option in without_effect.options(program.name) if option.name not in declared)}
+
+
 def help_text(program: Program, env: Mapping[str, str]) -> str:
     """What `--help` prints."""
     lines = [f"{program.name}: {program.summary}", f"usage: {program.name} [OPTIONS] {program.operands}".rstrip(), ""]
-    groups = {"Options": program.options, "Daemon options": DAEMON, "Logging options": LOGGING, "TLS options": TLS, "Other options": COMMON}
-    for title, group in groups.items():
+    for title, group in {"Options": program.options, **shared_options(program)}.items():
         if group:
             lines += [f"{title}:", *(_line(option) for option in group), ""]
     paths = paths_of(program.name, env)
@@ -191,6 +202,8 @@ def _run(program: Program, options: Options, env: Mapping[str, str]) -> int:
     try:
         _serve_commands(process)
         program.setup(process)
+        # Only once the loop runs: console output during start-up is taken for an error.
+        loop.post(lambda: _tell_without_effect(program, options))
         if program.ready_after_setup:
             process.ready()
         gc.freeze()
@@ -256,7 +269,8 @@ def _serve_commands(process: Process) -> None:
     register("exit", process.leave)
     register("set-options", lambda _: "", most=2, usage="[--format text|json]")
     offer_log_commands(process.commands, process.log)
-    register("memory/show", lambda _: "")
+    register("memory/show", lambda _: _memory())
+    without_effect.offer_without_effect(process.commands, process.name)
     offer_coverage(process.commands, process.loop)
     file = socket_file(process.paths.rundir, process.name, process.options.last("unixctl", ""))
     if file:
@@ -266,6 +280,19 @@ def _serve_commands(process: Process) -> None:
             raise ProgramError(f"{file}: could not initialize control socket ({error})") from None
         process.loop.add(service)
         process.at_exit.append(listener.close)
+
+
+def _tell_without_effect(program: Program, options: Options) -> None:
+    for option in shared_options(program)[WITHOUT_EFFECT]:
+        if option.name in options:
+            logging.getLogger("main").info("--%s %s", option.name, option.help)
+
+
+def _memory() -> str:
+    """The output of `memory/show`, unless the daemon has its own: what this process has in memory, now and at most."""
+    with open("/proc/self/status", encoding="utf-8", errors="replace") as file:
+        status = dict(line.partition(":")[::2] for line in file)
+    return f"resident-KB:{status['VmRSS'].split()[0]} peak-resident-KB:{status['VmHWM'].split()[0]}"
 
 
 HELP_AT = 30

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
+import select
 import shutil
 import signal
 import socket
@@ -11,6 +13,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
+from itertools import chain, count
 
 from pyovn.cli.services.daemon import Daemon, File
 from pyovn.runtime.blocking import CallError, ConnectError, connect
@@ -21,7 +24,7 @@ STEP_S = 0.05
 EXIT_S, TERM_S, KILL_S = 5.0, 8.0, 10.0
 """How long a daemon may take to end after its exit command, SIGTERM and SIGKILL."""
 LISTEN_S = 30.0
-REMOTE_ERRORS = "ovsdb-server/remote-errors"
+REMOTE_ERRORS, LEFT_OUT = "ovsdb-server/remote-errors", "debug/left-out"
 TAIL = 1 << 16
 
 
@@ -44,10 +47,10 @@ def program(name: str) -> str:
     return f"{folder}/{name}" if is_ours and "/" not in name else shutil.which(name) or name
 
 
-def run(*command: str) -> str:
+def run(*command: str, umask: int = -1) -> str:
     """Run a command; returns its output. `ServiceError` has the last line that it wrote if it fails."""
     try:
-        done = subprocess.run([program(command[0]), *command[1:]], capture_output=True, text=True, check=False)
+        done = subprocess.run([program(command[0]), *command[1:]], capture_output=True, text=True, check=False, umask=umask)
     except OSError as error:
         raise ServiceError(f"{command[0]}: {error.strerror}") from None
     if done.returncode:
@@ -77,7 +80,24 @@ def start(daemon: Daemon, say: Callable[[str], object]) -> None:
         _prepare(daemon, say)
         say(f"Starting {daemon.name}.")
         with _priority(daemon.priority):
-            run(*daemon.command)
+            run(*daemon.command, umask=_umask(daemon.umask))
+    if daemon.oom_score:
+        with open(f"/proc/{pid_of(daemon)}/oom_score_adj", "w", encoding="ascii") as file:
+            file.write(daemon.oom_score)
+    _complete(daemon, say)
+
+
+def _umask(text: str) -> int:
+    """The value of an option for a umask; -1 for none."""
+    if text and not re.fullmatch("0?[0-7]{1,3}", text):
+        raise ServiceError(f"{text} is not a umask such as 0027")
+    return int(text or "-1", 8)
+
+
+def _complete(daemon: Daemon, say: Callable[[str], object]) -> None:
+    """What is left to do once a daemon runs."""
+    if daemon.file and daemon.file.upgrade_at:
+        _upgrade_cluster(daemon.file, say)
     if daemon.init:
         run(*daemon.init)
 
@@ -99,12 +119,14 @@ def become(daemon: Daemon, say: Callable[[str], object]) -> None:
         raise ServiceError(f"{daemon.name} is already running with pid {pid}")
     with _failure_logged(daemon):
         _prepare(daemon, say)
-    if daemon.init and os.fork() == 0:
+    if daemon.file and os.fork() == 0:
         ends = time.monotonic() + LISTEN_S
         while not pid_of(daemon) and time.monotonic() < ends:
             time.sleep(STEP_S)
-        with contextlib.suppress(ServiceError):
-            run(*daemon.init)
+        try:
+            _complete(daemon, say)
+        except ServiceError as error:
+            say(str(error))
         os._exit(0)
     os.execv(program(daemon.command[0]), daemon.command)
 
@@ -121,19 +143,69 @@ def _prepare(daemon: Daemon, say: Callable[[str], object]) -> None:
             run("ovsdb-tool", *(file.cluster or ("create", file.path, file.schema)))
         elif not file.cluster:
             _convert(file, say)
+        elif _is_standalone(file.path):
+            _make_clustered(file, say)
+
+
+def _is_standalone(path: str) -> bool:
+    return subprocess.run([program("ovsdb-tool"), "db-is-standalone", path], capture_output=True, check=False).returncode == 0
 
 
 def _convert(file: File, say: Callable[[str], object]) -> None:
     if run("ovsdb-tool", "needs-conversion", file.path, file.schema).strip() != "yes":
         return
     old, new = run("ovsdb-tool", "db-version", file.path).strip(), run("ovsdb-tool", "schema-version", file.schema).strip()
-    if [int(part) for part in old.split(".")] > [int(part) for part in new.split(".")]:
+    if _numbers(old) > _numbers(new):
         say(f"{file.path} has schema {old}, which is later than {new}; it stays as it is.")
         return
-    backup = f"{file.path}.backup{old}"
+    backup = _unused(f"{file.path}.backup{old}")
     say(f"Converting {file.path} from schema {old} to {new}; {backup} keeps the old file.")
     shutil.copy2(file.path, backup)
     run("ovsdb-tool", "convert", file.path, file.schema)
+
+
+def _numbers(version: str) -> list[int]:
+    return [int(part) for part in version.split(".")]
+
+
+def _unused(path: str) -> str:
+    """This name, or the first with a number after it that no file has: a backup never replaces another."""
+    return next(name for name in chain([path], (f"{path}.{number}" for number in count(1))) if not os.path.exists(name))
+
+
+def _make_clustered(file: File, say: Callable[[str], object]) -> None:
+    """Replace a standalone file: the first member of a cluster begins with its rows, and one that joins gets the cluster's."""
+    backup, made = _unused(f"{file.path}.standalone"), _unused(f"{file.path}.clustered")
+    names = {file.path: made, file.schema: file.path}
+    rows = "its rows" if file.schema in file.cluster else "the cluster's rows"
+    say(f"Making {file.path} the file of a cluster, with {rows}; {backup} keeps the old file.")
+    run("ovsdb-tool", *(names.get(word, word) for word in file.cluster))
+    os.link(file.path, backup)
+    os.replace(made, file.path)
+
+
+def _upgrade_cluster(file: File, say: Callable[[str], object]) -> None:
+    """Convert a cluster's database to the current schema, if it has an earlier one."""
+    name, new = (run("ovsdb-tool", f"schema-{what}", file.schema).strip() for what in ("name", "version"))
+
+    def client(command: str, *words: str) -> str:
+        return run("ovsdb-client", f"--timeout={LISTEN_S:.0f}", command, file.upgrade_at, *words).strip()
+
+    def is_earlier() -> bool:
+        return _numbers(client("get-schema-version", name)) < _numbers(new)
+
+    # A member that knows the schema to be current need not wait for the others.
+    with contextlib.suppress(ServiceError):
+        if not is_earlier():
+            return
+    try:
+        client("wait", name, "connected")
+    except ServiceError:
+        say(f"This server has not reached its cluster in {LISTEN_S:.0f} s. It keeps trying; the schema of {name} was not upgraded.")
+        return
+    if is_earlier():
+        say(f"Converting the cluster's {name} to schema {new}.")
+        client("convert", file.schema)
 
 
 @contextlib.contextmanager
@@ -169,14 +241,15 @@ def stop(daemon: Daemon, say: Callable[[str], object], *words: str) -> None:
 
 
 def _ends(pid: int, patience_s: float) -> bool:
-    ends = time.monotonic() + patience_s
-    while time.monotonic() < ends:
-        try:
-            os.kill(pid, 0)
-        except ProcessLookupError:
-            return True
-        time.sleep(STEP_S)
-    return False
+    """Wait for a process to end. It need not be reaped: in a container, nobody may do that."""
+    try:
+        process = os.pidfd_open(pid)
+    except ProcessLookupError:
+        return True
+    try:
+        return bool(select.select([process], [], [], patience_s)[0])
+    finally:
+        os.close(process)
 
 
 def status(daemon: Daemon) -> tuple[bool, str]:
@@ -189,12 +262,14 @@ def status(daemon: Daemon) -> tuple[bool, str]:
 
 
 def _troubles(daemon: Daemon) -> Iterator[str]:
-    """The addresses that a running daemon cannot listen on, and the databases that it cannot reach."""
+    """The addresses that a running daemon cannot listen on, the rows that it cannot write, and the databases that it cannot reach."""
     try:
         # The reference's daemons do not have every command.
         known = ask(daemon, "list-commands").split()
         if REMOTE_ERRORS in known:
             yield from (f"{line}; it keeps trying" for line in ask(daemon, REMOTE_ERRORS).splitlines())
+        if LEFT_OUT in known:
+            yield from ask(daemon, LEFT_OUT).splitlines()
         for database, command in daemon.peers:
             if command in known and ask(daemon, command).strip() != "connected":
                 yield f"it has no connection to the {database} database, and keeps trying; {daemon.log} tells more"

@@ -112,7 +112,8 @@ def test_a_configuration_number_may_be_held_back() -> None:
     (private,) = host.sb.rows(sb.ChassisPrivate).values()
     assert private.nb_cfg == 3
     assert commands.call("debug/delay-nb-cfg-report", ["0"]) == "no delay for nb_cfg report.\n"
-    assert commands.call("debug/delay-nb-cfg-report", ["soon"]) == "unsigned integer required\n"
+    with pytest.raises(CommandError, match="unsigned integer required"):
+        commands.call("debug/delay-nb-cfg-report", ["soon"])
 
 
 def test_an_exit_need_not_be_a_farewell(caplog: pytest.LogCaptureFixture) -> None:

@@ -34,8 +34,8 @@ def test_connections_are_shown(board: Board) -> None:
     ends = "orig=(src=10.0.0.1,dst=10.0.0.2,sport=1000,dport=80),reply=(src=10.0.0.2,dst=10.0.0.1,sport=80,dport=1000)"
     assert f"tcp,{ends},zone=5,mark=7,protoinfo=(state=SYN_SENT)" in ask(board, "dpctl/dump-conntrack")
     board.now += 4.5
-    states = "protoinfo=(state_orig=SYN_SENT,state_reply=CLOSED,flags_orig=0,flags_reply=0)"
-    assert f"tcp,{ends},id=0,zone=5,status=0,timeout=25,mark=7,{states}" in ask(board, "dpctl/dump-conntrack", "-m", "-s")
+    states = "protoinfo=(state_orig=SYN_SENT,state_reply=CLOSED)"
+    assert f"tcp,{ends},zone=5,timeout=25,mark=7,{states}" in ask(board, "dpctl/dump-conntrack", "-m", "-s")
     assert ask(board, "dpctl/ct-stats-show") == ["Connections Stats:", "    Total: 3", "  TCP: 2", "  UDP: 1"]
 
 

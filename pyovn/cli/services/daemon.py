@@ -13,6 +13,8 @@ class File:
     schema: str
     cluster: tuple[str, ...] = ()
     """For a member of a cluster: the command of ovsdb-tool that makes its file."""
+    upgrade_at: str = ""
+    """For a member that is to upgrade its cluster's schema: where it listens."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,6 +28,8 @@ class Daemon:
     control: str = ""
     """Its control socket, if that is not named after the program and its process id."""
     priority: str = ""
+    umask: str = ""
+    oom_score: str = ""
     file: File | None = None
     init: tuple[str, ...] = ()
     """A command to run once it listens."""

@@ -34,7 +34,8 @@ def server(name: str, settings: Settings) -> Daemon:
     """The server of a database."""
     database, table, client = SCHEMAS[name]
     get = {key.removeprefix(f"db-{name}-"): value for key, value in settings.options.items() if key.startswith(f"db-{name}-")}
-    is_cluster, is_relay = bool(get["cluster-local-addr"]), name == "sb-relay"
+    is_relay = name == "sb-relay"
+    is_cluster, is_backup = (bool(get[option]) and not is_relay for option in ("cluster-local-addr", "sync-from-addr"))
     command = [settings["cluster-server"] if is_cluster else "ovsdb-server", *settings[f"ovn-{name}-log"].split()]
     command += [f"--log-file={settings[f'ovn-{name}-logfile']}", f"--pidfile={get['pidfile']}", f"--unixctl={get['ctrl-sock']}"]
     command += [f"--config-file={get['config-file']}"] if get["config-file"] else [f"--remote=punix:{get['sock']}"]
@@ -51,16 +52,17 @@ def server(name: str, settings: Settings) -> Daemon:
         del columns["ssl-ciphersuites"]
     command += settings.tls(f"ovn-{name}-db", columns)
     command += [f"--remote=ptcp:{get['port']}:{get['addr']}"] if get["create-insecure-remote"] == "yes" else []
-    if get["sync-from-addr"]:
+    if is_backup:
         command.append(f"--sync-from={_address(get, 'sync-from')}")
     command += settings.extra
     if not get["config-file"]:
         command.append(f"relay:{database}:{settings['db-sb-relay-remote']}" if is_relay else get["file"])
     joins = is_cluster and bool(get["cluster-remote-addr"])
+    upgrade_at = f"unix:{get['sock']}" if is_cluster and settings.is_on("db-cluster-schema-upgrade") else ""
     return Daemon(
         f"ovsdb-server-{name}", tuple(command), get["pidfile"], settings[f"ovn-{name}-logfile"], get["ctrl-sock"],
-        file=None if is_relay else File(get["file"], get["schema"], tuple(_cluster(get, database)) if is_cluster else ()),
-        init=() if is_relay or joins or get["sync-from-addr"] else (client, "--no-leader-only", f"--db=unix:{get['sock']}", "init"),
+        file=None if is_relay else File(get["file"], get["schema"], tuple(_cluster(get, database)) if is_cluster else (), upgrade_at),
+        init=() if is_relay or joins or is_backup else (client, "--no-leader-only", f"--db=unix:{get['sock']}", "init"),
     )  # fmt: skip
 
 

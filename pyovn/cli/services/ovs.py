@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from pyovn.cli.services.daemon import Daemon, File
 from pyovn.cli.services.settings import Folders, Settings
 
@@ -10,10 +12,10 @@ def _daemon(name: str, settings: Settings, folders: Folders, *arguments: str) ->
     log, pidfile = f"{folders.logs}/{name}.log", f"{folders.run}/{name}.pid"
     command = [name, *arguments, "-vconsole:emer", "-vsyslog:err", "-vfile:info", *settings.rotation()]
     command += [f"--user={settings['ovs-user']}"] if settings["ovs-user"] else []
-    command += [] if settings.is_on("self-confinement") else ["--no-self-confinement"]
     command += [*settings[f"{name}-options"].split(), "--no-chdir", f"--log-file={log}", f"--pidfile={pidfile}", "--detach"]
     command += ["--monitor"] if settings.is_on("monitor") else []
-    return Daemon(name, tuple(command), pidfile, log, priority=settings[f"{name}-priority"])
+    priority, umask = settings[f"{name}-priority"], settings[f"{name}-umask"]
+    return Daemon(name, tuple(command), pidfile, log, priority=priority, umask=umask, oom_score=settings["oom-score"])
 
 
 def server(settings: Settings, folders: Folders) -> Daemon:
@@ -24,13 +26,9 @@ def server(settings: Settings, folders: Folders) -> Daemon:
     tls = (*(f"--{source}" for source in sources), "--bootstrap-ca-cert=db:Open_vSwitch,SSL,ca_cert")
     found = _daemon("ovsdb-server", settings, folders, settings["db-file"], *extra, *remotes, *tls)
     init = ("ovs-vsctl", "--no-wait", f"--db=unix:{settings['db-sock']}", "init")
-    return Daemon(
-        found.name, found.command, found.pidfile, found.log, priority=found.priority, file=File(settings["db-file"], settings["db-schema"]),
-        init=init,
-    )  # fmt: skip
+    return replace(found, file=File(settings["db-file"], settings["db-schema"]), init=init)
 
 
 def switch(settings: Settings, folders: Folders) -> Daemon:
     """The switch."""
-    locked = ["--mlockall"] if settings.is_on("mlockall") else []
-    return _daemon("ovs-vswitchd", settings, folders, f"unix:{settings['db-sock']}", *locked)
+    return _daemon("ovs-vswitchd", settings, folders, f"unix:{settings['db-sock']}")

@@ -84,8 +84,8 @@ def ovn_defaults(ovn: Folders, ovs: Folders, share: str = "/usr/share/ovn") -> d
     """The options of ovn-ctl."""
     found = {
         "ovn-manage-ovsdb": "yes", "monitor": "yes", "ovn-user": "", "db-cluster-schema-upgrade": "yes", "db-sb-relay-remote": "",
-        "db-sock": f"{ovs.run}/db.sock", "ovn-controller-system-id": "", "ovn-northd-n-threads": "1", "rotate": "no",
-        "ovsdb-disable-file-column-diff": "no", "ovsdb-nb-wrapper": "", "ovsdb-sb-wrapper": "", "cluster-server": "/usr/sbin/ovsdb-server",
+        "db-sock": f"{ovs.run}/db.sock", "ovn-controller-system-id": "", "rotate": "no",
+        "ovsdb-disable-file-column-diff": "no", "cluster-server": "/usr/sbin/ovsdb-server",
     }  # fmt: skip
     for name, (file, port, between) in _SERVERS.items():
         found |= {
@@ -102,7 +102,7 @@ def ovn_defaults(ovn: Folders, ovs: Folders, share: str = "/usr/share/ovn") -> d
         }  # fmt: skip
         found |= {f"ovn-{name}-db-ssl-{ending}": "" for ending in TLS}
     for daemon in ("northd", "ic", "controller"):
-        found |= {f"ovn-{daemon}-{name}": "" for name in ("logfile", "wrapper", *(f"ssl-{ending}" for ending in TLS))}
+        found |= {f"ovn-{daemon}-{name}": "" for name in ("logfile", *(f"ssl-{ending}" for ending in TLS))}
         found |= {f"ovn-{daemon}-priority": "-10", f"ovn-{daemon}-log": "-vconsole:emer -vsyslog:err -vfile:info"}
     found |= {f"ovn-northd-{name}-db": f"unix:{found[f'db-{name}-sock']}" for name in ("nb", "sb")}
     found |= {f"ovn-ic-{name}-db": f"unix:{found[f'db-ic-{name}-sock']}" for name in ("nb", "sb")}
@@ -112,11 +112,11 @@ def ovn_defaults(ovn: Folders, ovs: Folders, share: str = "/usr/share/ovn") -> d
 def ovs_defaults(ovs: Folders, share: str = "/usr/share/openvswitch") -> dict[str, str]:
     """The options of ovs-ctl."""
     found = dict.fromkeys(
-        ("system-id", "system-type", "system-version", "external-id", "ovs-user", "ovsdb-server-wrapper", "ovs-vswitchd-wrapper",
-         "ovsdb-server-options", "ovs-vswitchd-options", "ovsdb-server-umask", "ovs-vswitchd-umask", "oom-score", "extra-dbs"), "",
+        ("system-id", "system-type", "system-version", "external-id", "ovs-user", "ovsdb-server-options", "ovs-vswitchd-options",
+         "ovsdb-server-umask", "ovs-vswitchd-umask", "oom-score", "extra-dbs"), "",
     )  # fmt: skip
-    found |= dict.fromkeys(("full-hostname", "record-hostname", "mlockall", "self-confinement", "monitor"), "yes")
+    found |= dict.fromkeys(("full-hostname", "record-hostname", "monitor"), "yes")
     found |= {"ovsdb-server": "yes", "ovs-vswitchd": "yes", "rotate": "no"}
-    found |= {"force-corefiles": "yes", "dump-hugepages": "no", "delete-bridges": "no", "delete-transient-ports": "no"}
-    found |= {"ovsdb-server-priority": "-10", "ovs-vswitchd-priority": "-10", "daemon-cwd": "/", "ulimit-core": "67108864"}
+    found |= {"delete-bridges": "no", "delete-transient-ports": "no"}
+    found |= {"ovsdb-server-priority": "-10", "ovs-vswitchd-priority": "-10"}
     return found | {"db-file": f"{ovs.databases}/conf.db", "db-sock": f"{ovs.run}/db.sock", "db-schema": f"{share}/vswitch.ovsschema"}

@@ -8,8 +8,9 @@ from functools import partial
 from posixpath import basename
 
 from pyovn.cli.options import COMMON, Option, parse_options
-from pyovn.cli.standby import connection, offer_standby
+from pyovn.cli.standby import connection, offer_cluster_reset, offer_standby
 from pyovn.cli.version import version_text
+from pyovn.cli.without_effect import offer_without_effect
 from pyovn.controller.commands import register
 from pyovn.controller.injection import injected
 from pyovn.lab.daemons.ovn_controller import OvnController
@@ -68,6 +69,7 @@ def _commands(node: Node, target: str) -> Commands:
     if server is not None:
         commands.register("ovsdb-server/list-dbs", lambda _: "\n".join(sorted(server.server.databases)))
     elif daemon is not None and daemon.running:
+        offer_without_effect(commands, target)
         _offer(commands, daemon)
         commands.register("exit", partial(_exit, node, target), most=1)
     else:
@@ -86,6 +88,7 @@ def _offer(commands: Commands, daemon: Daemon) -> None:
             commands.register(command.name, partial(_answer, daemon, command), usage=command.usage, least=command.least, most=command.most)
     elif isinstance(daemon, OvnController):
         register(commands, daemon.machine, lambda: daemon.sb.connected, daemon.stop)
+        offer_cluster_reset(commands, {"sb": daemon.sb})
         commands.register("inject-pkt", partial(_inject, daemon), usage="MICROFLOW", least=1, most=1)
     elif isinstance(daemon.machine, Gateway):
         for name, store in daemon.stores.items():

@@ -50,9 +50,7 @@ def _zone(words: Sequence[str]) -> int | None:
 def _connection(connection: CtEntry, now: float | None, *, more: bool) -> str:
     key = connection.key
     parts = [_PROTOCOLS.get(key.protocol, str(key.protocol)), f"orig=({_tuple(key)})", f"reply=({_tuple(connection.answer)})"]
-    parts += ["id=0"] if more else []
     parts += [f"zone={key.zone}"] if key.zone else []
-    parts += ["status=0"] if more else []
     parts += [f"timeout={max(0, int(connection.expires - now))}"] if now is not None else []
     parts += [f"mark={connection.mark}"] if connection.mark else []
     parts += [f"labels={connection.label:#x}"] if connection.label else []
@@ -62,7 +60,7 @@ def _connection(connection: CtEntry, now: float | None, *, more: bool) -> str:
 
 def _phases(progress: Progress, *, more: bool) -> str:
     if more:
-        return f"state_orig={_PHASES[progress.first]},state_reply={_PHASES[progress.second]},flags_orig=0,flags_reply=0"
+        return f"state_orig={_PHASES[progress.first]},state_reply={_PHASES[progress.second]}"
     return f"state={_PHASES[max(progress.first, progress.second)]}"
 
 

@@ -30,7 +30,7 @@ def show(switch: Switch, words: list[str], now: float) -> str:
     for name, version in VERSIONS.items():
         lines.append(f"min {name} frag size: {fragments.least[version]}")
         lines += [f"{name} frags {kind}: {fragments.seen[version, kind]}" for kind in KINDS]
-    return "".join(f"\t{line}\n" for line in lines) + "\n" + ("\tFragment Lists:\n\n" if "-m" in words or "--more" in words else "")
+    return "".join(f"\t{line}\n" for line in lines) + "\n"
 
 
 def enable(switch: Switch, words: list[str], now: float) -> str:

@@ -7,7 +7,7 @@ from functools import partial
 from pyovn.vswitch.commands.command import Command, CommandRefused
 from pyovn.vswitch.switch import Switch
 
-_SENTENCES = {
+SENTENCES = {
     "LACP is not supported": "lacp/show lacp/show-stats dpif-netdev/bond-show",
     "STP is not supported": "stp/show stp/tcn",
     "RSTP is not supported": "rstp/show rstp/tcn",
@@ -33,5 +33,5 @@ def _refuse(sentence: str, switch: Switch, words: list[str], now: float) -> str:
 
 
 COMMANDS = tuple(
-    Command(name, "(not supported)", 0, 99, partial(_refuse, sentence)) for sentence, names in _SENTENCES.items() for name in names.split()
+    Command(name, "(not supported)", 0, 99, partial(_refuse, sentence)) for sentence, names in SENTENCES.items() for name in names.split()
 )

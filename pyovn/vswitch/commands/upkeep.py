@@ -1,24 +1,16 @@
-"""The commands `upcall/…`, `revalidator/…`, `memory/show` and `bridge/reconnect`.
-
-A megaflow is checked whenever a packet uses it, so there is no revalidator to pause.
-"""
+"""The commands `upcall/…`, `revalidator/…`, `memory/show` and `bridge/reconnect`."""
 
 from __future__ import annotations
 
+from collections import Counter
 from functools import partial
 
-from pyovn.vswitch.cache import MOST_VERDICTS
 from pyovn.vswitch.commands.command import Command, bridge_of
-from pyovn.vswitch.commands.datapaths import datapaths
+from pyovn.vswitch.commands.datapaths import datapath_of, datapaths
 from pyovn.vswitch.commands.flows import purge
 from pyovn.vswitch.effects import Connect, Disconnect
 from pyovn.vswitch.megaflows import in_effect
 from pyovn.vswitch.switch import Switch
-
-
-def nothing(switch: Switch, words: list[str], now: float) -> str:
-    """`revalidator/pause` and `resume`: no effect."""
-    return ""
 
 
 def revalidate(switch: Switch, words: list[str], now: float) -> str:
@@ -28,13 +20,9 @@ def revalidate(switch: Switch, words: list[str], now: float) -> str:
 
 
 def show_upcalls(switch: Switch, words: list[str], now: float) -> str:
-    """`upcall/show`."""
-    held = len(in_effect(switch.datapath, now))
-    lines = []
-    for name in datapaths(switch):
-        lines += [f"{name}:", f"  flows         : (current {held}) (avg {held}) (max {held}) (limit {MOST_VERDICTS})"]
-        lines += ["  dump duration : 0ms", "  ufid enabled : true", ""]
-    return "".join(f"{line}\n" for line in lines)
+    """`upcall/show`. Without a revalidator's rounds, there is no average, maximum or duration to print."""
+    held = Counter(datapath_of(switch.datapath.bridges[each.entrance.state.bridge]) for each in in_effect(switch.datapath, now))
+    return "".join(f"{name}:\n  flows         : (current {held[name]})\n  ufid enabled : true\n\n" for name in datapaths(switch))
 
 
 def show_memory(switch: Switch, words: list[str], now: float) -> str:
@@ -61,7 +49,6 @@ def reconnect(switch: Switch, words: list[str], now: float) -> str:
 
 
 COMMANDS = (
-    *(Command(f"revalidator/{name}", "", 0, 0, nothing) for name in ("pause", "resume")),
     Command("revalidator/wait", "", 0, 0, revalidate),
     Command("memory/show", "", 0, 0, show_memory),
     Command("upcall/show", "", 0, 0, show_upcalls),

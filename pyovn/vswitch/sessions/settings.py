@@ -91,7 +91,7 @@ HANDLERS: Handlers = {
     **dict.fromkeys((of.Hello, of.EchoReply, of.Error, of.SetPacketInFormat, of.SetFlowFormat, of.FlowModTableId, of.FlowAge), _noted),
     of.EchoRequest: lambda call, message: of.EchoReply(message.data),
     of.BarrierRequest: lambda call, message: of.BarrierReply(),
-    of.DescRequest: lambda call, message: of.DescReply("Nicira, Inc.", "Open vSwitch", VERSION, "None", "None"),
+    of.DescRequest: lambda call, message: of.DescReply("pyovn", "Open vSwitch", VERSION, "None", "None"),
     of.FeaturesRequest: _features,
     of.GetConfigRequest: _get_config,
     of.SetConfig: _set_config,

@@ -1,0 +1,123 @@
+"""The options and management commands that are accepted because scripts for OVN and Open vSwitch use them, and that have no effect here.
+
+This is the only list of them. Daemons take theirs from it, and say in `--help`, in `list-commands` and in their log that they have no
+effect; ovn-ctl and ovs-ctl say so when they are given one; the manual prints it. Whatever else a program accepts has to work.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterator
+from functools import partial
+from typing import NamedTuple
+
+from pyovn.cli.options import Option
+from pyovn.management import Commands
+
+log = logging.getLogger("main")
+
+
+class NoEffect(NamedTuple):
+    """Options (`--name`, `--name=ARG`, `--name[=ARG]`) and commands (`name`, `name ARG`) of some programs, with the reason."""
+
+    programs: tuple[str, ...]
+    usages: tuple[str, ...]
+    reason: str
+
+
+COMPILERS = ("ovn-northd", "ovn-central")
+SERVERS = ("ovsdb-server", "ovn-central")
+AGENT, SWITCH = ("ovn-controller",), ("ovs-vswitchd",)
+DAEMONS = (*COMPILERS, *AGENT, *SWITCH, "ovn-ic", "ovn-controller-vtep", "ovsdb-server")
+CTL = ("ovn-nbctl", "ovn-sbctl", "ovn-ic-nbctl", "ovn-ic-sbctl", "ovs-vsctl", "vtep-ctl")
+APPCTL = ("ovs-appctl", "ovn-appctl")
+
+LOG_DESTINATIONS = ("--log-file[=ARG]", "--syslog-method=ARG", "--syslog-target=ARG")
+OF_A_FILE = (
+    *("file", "schema", "election-timer", "probe-interval-to-active"),
+    *(f"{server}-{part}" for server in ("cluster-local", "cluster-remote", "sync-from") for part in ("proto", "addr", "port")),
+)
+ONE_THREAD = "the compiler is incremental and has one thread"
+NO_DPDK = "there are no DPDK devices"
+NO_WRAPPER = "valgrind, strace and glibc's checks are for programs in C"
+NO_MLOCK = "the switch does not lock its memory"
+NO_CONFINEMENT = "sockets and pid files may be in any folder"
+
+TABLE = (
+    NoEffect((*DAEMONS, "ovn-nbctl", "ovn-sbctl", "ovs-ofctl", "ovsdb-client"), ("--no-self-confinement",), NO_CONFINEMENT),
+    NoEffect(("ovn-northd",), ("--n-threads=ARG", "--dummy-numa=ARG"), ONE_THREAD),
+    NoEffect(COMPILERS, ("parallel-build/set-n-threads N_THREADS",), ONE_THREAD),
+    NoEffect(COMPILERS, ("inc-engine/compute-log-timeout MSECS",), "slow computations are not logged; see `stopwatch/show`"),
+    NoEffect(AGENT, ("lflow-cache/flush", "flush-lflow-cache"), "there is no such cache: only logical flows that change are compiled"),
+    NoEffect(AGENT, ("--enable-dummy-vif-plug",), "the agent plugs no VIFs"),
+    NoEffect(SWITCH, ("--dpdk[=ARG]", "--dummy-numa=ARG", "--hw-rawio-access"), NO_DPDK),
+    NoEffect(SWITCH, ("--mlockall",), NO_MLOCK),
+    NoEffect(
+        SWITCH,
+        ("--disable-system", "--disable-system-route"),
+        "`--enable-dummy` alone decides whether the switch uses the host's devices and routes",
+    ),
+    NoEffect(SWITCH, ("revalidator/pause", "revalidator/resume"), "there is no revalidator: a change invalidates its megaflows at once"),
+    NoEffect(SWITCH, ("bridge/dump-flows --offload-stats", "dpctl/dump-flows pmd=ARG"), "there is no hardware offload, and no PMD thread"),
+    NoEffect(SWITCH, ("dpctl/ipf-get-status --more",), "waiting fragments are counted, but not listed"),
+    NoEffect(("ovsdb-server",), ("--disable-file-column-diff",), "files always have differences, which Open vSwitch reads since 2.15"),
+    NoEffect(("ovsdb-server",), ("--disable-file-no-data-conversion",), "it concerns the files of clusters only"),
+    NoEffect(
+        ("ovn-ctl",),
+        tuple(f"--{name}-wrapper=ARG" for name in ("ovsdb-nb", "ovsdb-sb", "ovn-northd", "ovn-ic", "ovn-controller")),
+        NO_WRAPPER,
+    ),
+    NoEffect(("ovn-ctl",), ("--ovn-northd-n-threads=ARG",), ONE_THREAD),
+    NoEffect(("ovn-ctl",), tuple(f"--db-sb-relay-{name}=ARG" for name in OF_A_FILE), "a relay has no file, cluster or active server"),
+    NoEffect(("ovs-ctl",), ("--ovsdb-server-wrapper=ARG", "--ovs-vswitchd-wrapper=ARG"), NO_WRAPPER),
+    NoEffect(("ovs-ctl",), ("--mlockall",), NO_MLOCK),
+    NoEffect(("ovs-ctl",), ("--self-confinement",), NO_CONFINEMENT),
+    NoEffect(
+        ("ovs-ctl",),
+        ("--force-corefiles", "--ulimit-core=ARG", "--dump-hugepages", "--daemon-cwd=ARG"),
+        "no core dumps are set up; the log has the stack trace of a crash",
+    ),
+    NoEffect(("ovs-ctl",), ("load-kmod",), "the switch needs no kernel module"),
+    NoEffect(
+        CTL,
+        (*LOG_DESTINATIONS, "--no-syslog"),
+        "a command logs on its standard error, unless it is a daemon; `ovsdb-tool show-log` has the command lines that changed a database",
+    ),
+    NoEffect(("ovn-trace",), ("--verbose[=ARG]", *LOG_DESTINATIONS), "it has no log, unless it is a daemon"),
+    NoEffect(APPCTL, ("--verbose[=ARG]", *LOG_DESTINATIONS, "--rotate[=ARG]"), "it has no log"),
+    NoEffect(APPCTL, ("--execute",), "the command is always executed"),
+    NoEffect(("ovs-vsctl", "vtep-ctl"), ("--peer-ca-cert=ARG",), "only servers send the certificate of their authority"),
+    NoEffect(("ovs-pki",), ("--log=ARG",), "errors are printed, and nothing else is logged"),
+    NoEffect(("ovn-nbctl",), ("fwd-group-del --if-exists",), "a group that does not exist is never an error, as in OVN"),
+    NoEffect(("ovn-nbctl",), ("lrp-set-gateway-chassis --may-exist",), "a chassis that the port has is never an error, as in OVN"),
+    NoEffect(("ovn-nbctl",), ("nfg-list NETWORK-FUNCTION-GROUP",), "all groups are listed, as in OVN"),
+)
+
+
+def usages(program: str) -> Iterator[tuple[str, str]]:
+    """A program's options and commands in the table, each with its reason."""
+    return ((usage, row.reason) for row in TABLE if program in row.programs for usage in row.usages)
+
+
+def options(program: str) -> tuple[Option, ...]:
+    """A program's options in the table; the description of each says so."""
+    return tuple(_option(usage, reason) for usage, reason in usages(program) if usage.startswith("--"))
+
+
+def _option(usage: str, reason: str) -> Option:
+    name = usage.removeprefix("--").partition("=")[0].removesuffix("[")
+    return Option(name, "optional" if "[=" in usage else "required" if "=" in usage else "no", help=f"has no effect: {reason}")
+
+
+def offer_without_effect(commands: Commands, program: str) -> None:
+    """Register a daemon's commands in the table. One that the daemon registers itself, because only an argument is listed, replaces it."""
+    for usage, reason in usages(program):
+        name, *arguments = usage.split()
+        if not name.startswith("--"):
+            count = len(arguments)
+            commands.register(name, partial(_nothing, name, reason), usage=" ".join((*arguments, "(no effect)")), least=count, most=count)
+
+
+def _nothing(name: str, reason: str, _words: list[str]) -> str:
+    log.info("%s has no effect: %s", name, reason)
+    return ""

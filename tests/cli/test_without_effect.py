@@ -1,0 +1,107 @@
+"""An option or command works, or it is in the table of those without effect."""
+
+import re
+from functools import cache
+from pathlib import Path
+
+import pytest
+
+import pyovn
+from pyovn.cli import without_effect
+from pyovn.cli.services import ovn, ovs
+from pyovn.cli.services.settings import Folders, ovn_defaults, ovs_defaults, parse
+from pyovn.manual import compatibility
+from pyovn.manual.programs import DAEMONS
+from pyovn.runtime.program import help_text, shared_options
+from tests.runtime.processes import Place
+
+PLACE = Folders("/run/x", "/var/x", "/log/x", "/etc/x")
+
+
+def idle(program):
+    return {option.name for option in without_effect.options(program)}
+
+
+@cache
+def source():
+    """All code, without the declarations of options."""
+    return re.sub(r'Option\(\s*"[\w-]+"', "", "".join(file.read_text() for file in Path(pyovn.__file__).parent.rglob("*.py")))
+
+
+@pytest.mark.parametrize("program", DAEMONS, ids=lambda program: program.name)
+def test_a_daemon_reads_each_of_its_options(program):
+    accepted = {option.name for group in (program.options, *shared_options(program).values()) for option in group}
+    assert idle(program.name) <= accepted
+    assert not [name for name in accepted - idle(program.name) if f'"{name}"' not in source()]
+    for name in idle(program.name):
+        assert re.search(rf"--{name}\S*\s+has no effect", help_text(program, {}))
+
+
+def ovn_daemons(settings):
+    programs = (ovn.northd, ovn.interconnect, ovn.controller, ovn.controller_vtep)
+    return [*(ovn.server(name, settings) for name in ovn.SCHEMAS), *(program(settings, PLACE) for program in programs)]
+
+
+def ovs_daemons(settings):
+    return [ovs.server(settings, PLACE), ovs.switch(settings, PLACE)]
+
+
+def modes(*options):
+    """The options that make all of ovn-ctl's servers such servers."""
+    return [f"--db-{name}-{option}" for name in ovn.SCHEMAS for option in options]
+
+
+OVN_MODES = [
+    modes("create-insecure-remote=yes", "sync-from-addr=a"),
+    modes("cluster-local-addr=a"),
+    modes("cluster-local-addr=a", "cluster-remote-addr=b"),
+]
+OVN_OWN = {"ovn-manage-ovsdb", *(f"db-{name}-probe-interval-to-active" for name in ("nb", "sb", "ic-nb", "ic-sb"))}
+OVS_OWN = {
+    *("system-id", "system-type", "system-version", "external-id", "full-hostname", "record-hostname"),
+    *("ovsdb-server", "ovs-vswitchd", "delete-bridges", "delete-transient-ports"),
+}
+"""Options that say what the script itself does, and not how a daemon is started."""
+
+
+@pytest.mark.parametrize(
+    ("program", "defaults", "daemons", "bases", "own"),
+    [
+        ("ovn-ctl", ovn_defaults(PLACE, PLACE), ovn_daemons, OVN_MODES, OVN_OWN),
+        ("ovs-ctl", ovs_defaults(PLACE), ovs_daemons, [[]], OVS_OWN),
+    ],
+    ids=["ovn-ctl", "ovs-ctl"],
+)
+def test_each_option_of_a_script_changes_how_a_daemon_is_started(program, defaults, daemons, bases, own):
+    def matters(name):
+        tries = ((base, f"--{name}={value}") for base in bases for value in ("yes", "no"))
+        return any(daemons(parse([*base, word], defaults)) != daemons(parse(base, defaults)) for base, word in tries)
+
+    assert {name for name in defaults if not matters(name)} == own | (idle(program) & defaults.keys())
+
+
+def test_a_script_says_so(tmp_path):
+    done = Place(tmp_path).run("ovs-ctl", "--no-mlockall", "--ulimit-core=5", "version")
+    assert done.returncode == 0
+    assert re.findall(r"ovs-ctl: (\S+) has no effect: \w", done.stderr) == ["--mlockall", "--ulimit-core"]
+
+
+def test_a_daemon_says_so_and_prints_no_number_that_it_was_told(tmp_path):
+    place = Place(tmp_path)
+    assert place.start("ovn-northd", "--n-threads=4").returncode == 0
+    assert place.appctl("parallel-build/set-n-threads", "4", target="ovn-northd") == ""
+    assert place.appctl("parallel-build/get-n-threads", target="ovn-northd") == "1\n"
+    assert re.search(r"set-n-threads +N_THREADS \(no effect\)", place.appctl("list-commands", target="ovn-northd"))
+    now, most = map(
+        int, re.fullmatch(r"resident-KB:(\d+) peak-resident-KB:(\d+)\n", place.appctl("memory/show", target="ovn-northd")).groups()
+    )
+    assert 0 < now <= most
+    place.end()
+    log = (tmp_path / "ovn-northd.log").read_text()
+    assert "|--n-threads has no effect: the compiler" in log and "|parallel-build/set-n-threads has no effect: the compiler" in log
+
+
+def test_the_manual_prints_the_table():
+    entries = [part for part in compatibility.page().parts if hasattr(part, "note")]
+    for row in without_effect.TABLE:
+        assert any(row.usages[0] in entry.name and row.reason in entry.text and row.programs[0] in entry.note for entry in entries)
