@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from datetime import UTC, datetime
 from typing import Any
 
@@ -34,6 +34,44 @@ def log_lines(records: Iterable[Mapping[str, Any]], more: int = 0) -> Iterator[s
         if more:
             yield from _tables(schema, record, names, more)
             yield ""
+
+
+def cluster_log_lines(records: Iterable[Mapping[str, Any]], more: int = 0) -> Iterator[str]:
+    """The lines for the records of a clustered database's file; `more` as in `log_lines`."""
+    schema: DatabaseSchema | None = None
+    names: Names = {}
+    for number, record in enumerate(records):
+        yield f"record {number}:"
+        yield from (f" {label}: {show(record[member])}" for member, (label, show) in RAFT_MEMBERS.items() if member in record)
+        new_schema, transaction = record.get("prev_data") or record.get("data") or (None, None)
+        if new_schema is not None:
+            schema, names = schema_from_json(new_schema), names if transaction is None else {}
+            yield f' {"schema" if number else "prev_schema"}: "{schema.name}", version="{schema.version}", cksum="{schema.cksum}"'
+        if transaction:
+            yield f"{_date(transaction)}{_comment(transaction)}"
+            yield from _tables(schema, transaction, names, more) if more and schema is not None else ()
+        yield ""
+
+
+def _short(uuid: str) -> str:
+    return uuid[:4]
+
+
+def _servers(servers: Mapping[str, Any]) -> str:
+    return ", ".join(f"{_short(server)}({json.dumps(address)})" for server, address in sorted(servers.items()))
+
+
+RAFT_MEMBERS: dict[str, tuple[str, Callable[[Any], str]]] = {
+    "name": ("name", json.dumps),
+    "local_address": ("local address", json.dumps),
+    **{member: (member, _short) for member in ("server_id", "cluster_id")},
+    "remote_addresses": ("remote_addresses", lambda addresses: " ".join(map(str, addresses))),
+    **{member: (member, str) for member in ("prev_index", "prev_term", "term", "index", "commit_index", "note")},
+    **{member: (member, _servers) for member in ("prev_servers", "servers")},
+    **{member: (member, str) for member in ("prev_election_timer", "election_timer")},
+    **{member: (member, _short) for member in ("prev_eid", "eid", "vote", "leader")},
+}
+"""The members of a clustered file's records in the order in which they are shown, with their labels and formats."""
 
 
 def _date(record: Mapping[str, Any]) -> str:

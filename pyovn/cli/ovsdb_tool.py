@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import logging
 import operator
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
@@ -12,12 +13,24 @@ from typing import Any, TextIO
 
 from pyovn import forward
 from pyovn.cli.options import LOGGING, Option
-from pyovn.cli.ovsdb_log import log_lines
+from pyovn.cli.ovsdb_log import cluster_log_lines, log_lines
 from pyovn.ovsdb.atom import IDENTIFIER, UUID, syntax_error
 from pyovn.ovsdb.atom import compact as compact_json
-from pyovn.ovsdb.cluster_file import check_address, create_cluster, join_cluster, read_header, standalone_file
+from pyovn.ovsdb.cluster_file import check_address, create_cluster, database_in, join_cluster, read_header, standalone_file
+from pyovn.ovsdb.cluster_log import ClusterLog, cluster_records, contradictions
 from pyovn.ovsdb.database import Database
-from pyovn.ovsdb.database_file import World, converted, create_file, io_error, load, lock_file, open_file, read_file, write_new, write_over
+from pyovn.ovsdb.database_file import (
+    World,
+    converted,
+    create_file,
+    io_error,
+    load,
+    lock_file,
+    open_file,
+    read_schema,
+    write_new,
+    write_over,
+)
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.log import CLUSTER_MAGIC, MAGIC, decode, records
 from pyovn.ovsdb.operation import Operation
@@ -27,6 +40,8 @@ from pyovn.ovsdb.schema import DatabaseSchema, canonical
 from pyovn.ovsdb.schema_json import VERSION, schema_from_json
 from pyovn.ovsdb.transaction import Transaction
 from pyovn.ovsdb.wire import operation_from_json, outcome_to_json
+
+log = logging.getLogger("ovsdb_tool")
 
 LEAST_ELECTION_MS, MOST_ELECTION_MS = 100, 600_000
 
@@ -120,7 +135,19 @@ def _schema_at(invocation: Invocation, operands: Sequence[str], position: int) -
 
 def _schema_of(invocation: Invocation, path: str) -> DatabaseSchema:
     """The schema of a database file."""
-    return schema_from_json(read_file(invocation.world.storage, path).records[0])
+    return read_schema(invocation.world.storage, path)
+
+
+def _loaded(invocation: Invocation, path: str) -> Database:
+    database, contents = load(invocation.world, path)
+    _warn(contents.warning)
+    return database
+
+
+def _warn(warning: str | None) -> None:
+    """Say that the end of a file, which no server can have acknowledged, is left out."""
+    if warning:
+        log.warning("%s", warning)
 
 
 def _print(invocation: Invocation, line: str) -> int:
@@ -152,6 +179,7 @@ def _rewrite(invocation: Invocation, path: str, target: Sequence[str], change: C
     with contextlib.ExitStack() as stack:
         file = open_file(world, path)
         stack.callback(file.close)
+        _warn(file.warning)
         database, done = change(file.database)
         data = snapshot(database, world.now_ms(), f"{done} by {PROGRAM} {RELEASE}")
         other = world.storage.real_path(target[0]) if target else file.path
@@ -246,8 +274,7 @@ def _schema_and_rows(invocation: Invocation, path: str) -> tuple[dict[str, Any],
         holds_database = False
     if not holds_database:
         return _read_schema(invocation, path).to_json(), {}
-    database, _ = load(world, path)
-    schema, rows = decode(snapshot(database, world.now_ms(), f"created from {path}"), path).records
+    schema, rows = decode(snapshot(_loaded(invocation, path), world.now_ms(), f"created from {path}"), path).records
     return schema, {**rows, "_is_diff": True}
 
 
@@ -269,21 +296,35 @@ def join(invocation: Invocation, operands: Sequence[str]) -> int:
 def to_standalone(invocation: Invocation, operands: Sequence[str]) -> int:
     """Convert a clustered database to a standalone one."""
     path, clustered = operands
-    data = _first_bytes(invocation, clustered)
-    if not data.startswith(CLUSTER_MAGIC):
-        raise OvsdbError("ovsdb error", f"{clustered}: not a clustered database")
-    write_new(invocation.world.storage, path, standalone_file(invocation.world, data, clustered))
+    data = standalone_file(invocation.world, _clustered(invocation, clustered), clustered)
+    database_in(invocation.world, data, clustered)
+    write_new(invocation.world.storage, path, data)
     return 0
 
 
-def _refuse_cluster(invocation: Invocation, path: str) -> None:
-    if _first_bytes(invocation, path).startswith(CLUSTER_MAGIC):
-        raise OvsdbError("not supported", f"{path}: clustered databases are served by the reference's ovsdb-server and tools")
+def _clustered(invocation: Invocation, path: str) -> bytes:
+    data = _first_bytes(invocation, path)
+    if not data.startswith(CLUSTER_MAGIC):
+        raise OvsdbError("ovsdb error", f"{path}: not a clustered database")
+    return data
 
 
-def no_clusters(invocation: Invocation, operands: Sequence[str]) -> int:
-    """The error for commands on clustered databases where these are not supported."""
-    raise OvsdbError("not supported", "clustered databases are served by the reference's ovsdb-server and made by its ovsdb-tool")
+def check_cluster(invocation: Invocation, operands: Sequence[str]) -> int:
+    """Check the files of a cluster's servers, each in itself and against the others."""
+    joined = []
+    for path in operands:
+        data = _clustered(invocation, path)
+        found = ClusterLog(data, path)
+        if found.entries:
+            database_in(invocation.world, standalone_file(invocation.world, data, path), path)
+            joined.append(found)
+        else:
+            _print(invocation, f"{path} has not joined the cluster, omitting")
+    if not joined:
+        raise UsageError("all logs are empty")
+    for problem in contradictions(joined):
+        raise UsageError(problem)
+    return 0
 
 
 OPERATORS: dict[str, Callable[[Any, Any], bool]] = {
@@ -306,7 +347,7 @@ def compare_versions(invocation: Invocation, operands: Sequence[str]) -> int:
 def query(invocation: Invocation, operands: Sequence[str]) -> int:
     """Run a transaction and print its results without changing the file."""
     request = _request(operands[-1])
-    database, _ = load(invocation.world, _db(invocation, operands[:-1]))
+    database = _loaded(invocation, _db(invocation, operands[:-1]))
     return _print(invocation, _answer(database, request, invocation.role))
 
 
@@ -315,6 +356,7 @@ def transact(invocation: Invocation, operands: Sequence[str]) -> int:
     request = _request(operands[-1])
     file = open_file(invocation.world, _db(invocation, operands[:-1]))
     try:
+        _warn(file.warning)
         answer = _answer(file.database, request, invocation.role)
         file.log.sync()
     finally:
@@ -351,9 +393,12 @@ def _answer(database: Database, request: Any, role: str) -> str:
 def show_log(invocation: Invocation, operands: Sequence[str]) -> int:
     """Print the records of a file."""
     path = _db(invocation, operands)
-    _refuse_cluster(invocation, path)
-    found = (record for record, _ in records(invocation.world.storage.read(path), path))
-    for line in log_lines(found, invocation.more):
+    data = _first_bytes(invocation, path)
+    if data.startswith(CLUSTER_MAGIC):
+        lines = cluster_log_lines(cluster_records(data, path), invocation.more)
+    else:
+        lines = log_lines((record for record, _ in records(data, path)), invocation.more)
+    for line in lines:
         invocation.out.write(f"{line}\n")
     return 0
 
@@ -398,7 +443,7 @@ COMMANDS: Mapping[str, Command] = {
     "query": Command(query, "[db] trns", 1, 2, "carry out a transaction given as JSON on a file, and forget what it changed"),
     "transact": Command(transact, "[db] trns", 1, 2, "the same, and keep it"),
     "show-log": Command(show_log, "[db]", 0, 1, "what the file has written, transaction by transaction"),
-    "check-cluster": Command(no_clusters, "db...", 1, 1000, "not here: clusters are the real ovsdb-server's"),
+    "check-cluster": Command(check_cluster, "db...", 1, 1000, "check that the files of a cluster's servers are consistent"),
     "compare-versions": Command(compare_versions, "a op b", 3, 3, "exit with 0 if version A is OP (such as <=) B, else with 2"),
     "help": Command(usage, "", 0, 1000, "show this"),
     "list-commands": Command(list_commands, "", 0, 1000, "the commands and what they take"),

@@ -7,14 +7,15 @@ The first record holds the server's identity and a snapshot; each later record w
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
 from typing import Any
 
 import msgspec
 
+from pyovn.ovsdb.cluster_log import ClusterLog
+from pyovn.ovsdb.database import Database
 from pyovn.ovsdb.database_file import World, converted, database_of, write_new
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.log import CLUSTER_MAGIC, Contents, decode, encode, records
+from pyovn.ovsdb.log import CLUSTER_MAGIC, decode, encode, records
 from pyovn.ovsdb.record import snapshot
 from pyovn.ovsdb.schema_json import schema_from_json
 
@@ -29,22 +30,22 @@ def create_cluster(world: World, path: str, data: tuple[dict[str, Any], dict[str
     header = {
         "server_id": server, "local_address": address, "name": schema["name"], "cluster_id": world.new_uuid(),
         "prev_term": 1, "prev_index": 1, "prev_eid": world.new_uuid(), "prev_servers": {server: address},
-        "prev_data": [_lasting(schema), transaction],
+        "prev_data": [without_ephemeral(schema), transaction],
     }  # fmt: skip
     timer = encode({"term": 1, "index": 2, "election_timer": election_ms}, CLUSTER_MAGIC) if election_ms else b""
     write_new(world.storage, path, encode(header, CLUSTER_MAGIC) + timer)
 
 
-def _lasting(schema: dict[str, Any]) -> dict[str, Any]:
+def without_ephemeral(schema: dict[str, Any]) -> dict[str, Any]:
     """The schema without ephemeral columns: in a cluster, a new leader must know everything the old one knew."""
     tables = {
-        name: {**table, "columns": {each: _without_ephemeral(column) for each, column in table["columns"].items()}}
+        name: {**table, "columns": {each: _persistent(column) for each, column in table["columns"].items()}}
         for name, table in schema["tables"].items()
     }
     return {**schema, "tables": tables}
 
 
-def _without_ephemeral(column: dict[str, Any]) -> dict[str, Any]:
+def _persistent(column: dict[str, Any]) -> dict[str, Any]:
     return {name: said for name, said in column.items() if name != "ephemeral"}
 
 
@@ -73,40 +74,22 @@ def read_header(data: bytes, name: str) -> dict[str, Any]:
 
 def standalone_file(world: World, data: bytes, name: str) -> bytes:
     """The contents of a clustered database as a standalone file."""
-    made = b""
-    for schema, transaction in _entries(data, name):
-        if schema is not None:
-            made = encode(schema) if not made else _converted(world, made, schema, name)
+    parts: list[bytes] = []
+    for entry in ClusterLog(data, name).entries.values():
+        schema, transaction = entry.get("data", (None, None))
+        if schema is not None and transaction is None and parts:
+            database = converted(database_in(world, b"".join(parts), name), schema_from_json(schema), world)
+            parts = [snapshot(database, world.now_ms(), "converted")]
+        elif schema is not None:
+            # A snapshot, or a conversion that comes with all rows.
+            parts = [encode(schema)]
         if transaction:
-            made += encode(transaction)
-    if not made:
+            parts.append(encode(transaction))
+    if not parts:
         raise OvsdbError("ovsdb error", f"{name}: the server has not joined its cluster: there is no data")
-    return made
+    return b"".join(parts)
 
 
-def _converted(world: World, made: bytes, schema: dict[str, Any], name: str) -> bytes:
-    contents: Contents = decode(made, name, members=msgspec.Raw)
-    database = converted(database_of(world, contents, name), schema_from_json(schema), world)
-    return snapshot(database, world.now_ms(), "converted")
-
-
-def _entries(data: bytes, name: str) -> Iterator[Entry]:
-    """The entries of the log that are in force: an entry with an index already seen replaces it and all later ones."""
-    kept: dict[int, Entry] = {}
-    for record, _ in records(data, name, magic=CLUSTER_MAGIC):
-        if "prev_data" in record:
-            kept = {record["prev_index"]: _entry(record["prev_data"])}
-        elif "data" in record and "index" in record:
-            index = record["index"]
-            kept = {known: entry for known, entry in kept.items() if known < index} if index in kept else kept
-            kept[index] = _entry(record["data"])
-    return iter(_in_order(kept.items()))
-
-
-def _in_order(items: Iterable[tuple[int, Entry]]) -> list[Entry]:
-    return [entry for _, entry in sorted(items, key=lambda item: item[0])]
-
-
-def _entry(data: Any) -> Entry:
-    schema, transaction = data if isinstance(data, list) and len(data) == 2 else (None, None)
-    return schema, transaction
+def database_in(world: World, standalone: bytes, name: str) -> Database:
+    """The database in the bytes of a standalone file; `OvsdbError` if its records do not add up to one."""
+    return database_of(world, decode(standalone, name, members=msgspec.Raw), name)

@@ -109,7 +109,7 @@ class Database:
             table, rows = self.tables[name].table, self.tables[name].rows
             changes += [Change(table, uuid, old, rows.get(uuid)) for uuid, old in before.items()]
         committed = Committed(changes, transaction.version, "\n".join(transaction.comments), transaction.durable)
-        if self.journal is not None and (changes or committed.comment):
+        if self.journal is not None and (changes or committed.comment or committed.durable):
             self.journal(committed)
         transaction.before.clear()
         if changes:

@@ -3,7 +3,8 @@ Open vSwitch's; changed sets and maps are written as differences (`_is_diff`), a
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+import contextlib
+from collections.abc import Callable, Generator, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -13,7 +14,7 @@ from pyovn.ovsdb.atom import UUID
 from pyovn.ovsdb.bulk import collector_at_rest
 from pyovn.ovsdb.database import Committed, Database
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.log import Contents, File, Log, Storage, Total, decode, encode
+from pyovn.ovsdb.log import Contents, File, Log, Storage, Total, decode, encode, records
 from pyovn.ovsdb.record import pieces_of_file, record_of, row_from_json, snapshot, snapshot_pieces
 from pyovn.ovsdb.row import Table, make, tables_for
 from pyovn.ovsdb.schema import DatabaseSchema
@@ -56,7 +57,10 @@ class DatabaseFile:
         if contents.warning:
             self.log.cut()
         self.compacted_size = contents.end
-        self._late: list[bytes] | None = None
+        self._late: list[bytes] = []
+        """The records that were committed during the compaction in progress."""
+        self._compaction: Generator[None, None, None] | None = None
+        self._is_closed = False
         self.database.journal = self._append
 
     def _append(self, committed: Committed) -> None:
@@ -65,8 +69,11 @@ class DatabaseFile:
             # Scripts remove the time stamps from records with text tools, which expect them before the tables.
             stamped = {"_date": self._world.now_ms(), "_is_diff": True, **record}
             written = self.log.append(stamped, durable=committed.durable)
-            if self._late is not None:
+            if self._compaction is not None:
                 self._late.append(written)
+        elif committed.durable:
+            # It found what it wanted to write, and relies on that.
+            self.log.sync()
 
     def compact(self, comment: str) -> None:
         """Replace the file by the schema and one record with all rows, in one go; see `compaction`."""
@@ -77,26 +84,25 @@ class DatabaseFile:
         """Compact in short steps, one for each `next`. Transactions may run in between: they are written to the old file and, at the end,
         appended to the new one. The old file is in use until the last step. If compaction fails with `OvsdbError`, the old file stays in
         use."""
-        if self._late is not None:
-            raise OvsdbError("ovsdb error", f"{self.path}: is being compacted")
-        late: list[bytes] = []
-        self._late = late
+        self._check_idle()
+        self._compaction = steps = self._compact(self._world.storage, comment, self._late)
         try:
-            yield from self._compact(self._world.storage, comment, late)
+            yield from steps
         finally:
-            self._late = None
+            self._compaction, self._late = None, []
+        self._check_idle()
 
-    def _compact(self, storage: Storage, comment: str, late: list[bytes]) -> Iterator[None]:
+    def _check_idle(self) -> None:
+        if self._is_closed or self._compaction is not None:
+            raise OvsdbError("ovsdb error", f"{self.path}: {'was closed' if self._is_closed else 'is being compacted'}")
+
+    def _compact(self, storage: Storage, comment: str, late: list[bytes]) -> Generator[None, None, None]:
         pieces, total = [], Total()
         for piece in snapshot_pieces(self.database, self._world.now_ms(), comment):
             pieces.append(piece)
             total.add(piece)
             yield
-        temporary = f"{self.path}.tmp"
-        file = None
-        try:
-            storage.remove(temporary)
-            file = storage.create(temporary)
+        with _replacement(storage, self.path) as file:
             end = 0
             for data in pieces_of_file(self.database, pieces, total):
                 end += _write(file, data)
@@ -106,26 +112,16 @@ class DatabaseFile:
                 del late[:LATE_RECORDS]
                 yield
             end += _write(file, b"".join(late))
-            storage.replace(self.path, temporary)
-        except BaseException as error:
-            if file is not None:
-                file.close()
-            if not isinstance(error, OSError):
-                raise
-            raise io_error(temporary, "write failed", error) from None
         self._use(file, end)
 
     def convert(self, schema: DatabaseSchema) -> Database:
         """Convert the database to another schema: a new database with the same rows replaces this one. If they do not fit, `OvsdbError` is
         raised and nothing has changed."""
-        storage, temporary = self._world.storage, f"{self.path}.tmp"
+        self._check_idle()
         database = converted(self.database, schema, self._world)
         data = snapshot(database, self._world.now_ms(), "converted")
-        try:
-            file = _written_file(storage, temporary, data)
-            storage.replace(self.path, temporary)
-        except OSError as error:
-            raise io_error(temporary, "write failed", error) from None
+        with _replacement(self._world.storage, self.path) as file:
+            _write(file, data)
         self.database.journal, self.database = None, database
         database.journal = self._append
         self._use(file, len(data))
@@ -143,7 +139,10 @@ class DatabaseFile:
             raise io_error(self.path, "fsync of its folder failed", error) from None
 
     def close(self) -> None:
-        """Close and unlock the file; later commits are not stored."""
+        """Close and unlock the file; later commits are not stored, and a compaction in progress fails."""
+        self._is_closed = True
+        if self._compaction is not None:
+            self._compaction.close()
         self.database.journal = None
         self.log.close()
         self._unlock()
@@ -168,7 +167,7 @@ def load(world: World, path: str) -> tuple[Database, Contents]:
     """The database in a file, for reading only: no lock, no writes."""
     with collector_at_rest():
         contents = read_file(world.storage, path, members=msgspec.Raw)
-        database = _empty(world, contents, path)
+        database = _empty(contents, path, world.classes, world.new_uuid)
         contents = _possible(contents, database, path)
         return _filled(database, contents, path), contents
 
@@ -186,14 +185,24 @@ def _possible(contents: Contents, database: Database, path: str) -> Contents:
 
 def read_file(storage: Storage, path: str, *, members: type = object) -> Contents:
     """The records of a file, which has at least a schema; `members` as in `log.decode`."""
-    try:
-        data = storage.read(path)
-    except OSError as error:
-        raise io_error(path, "open failed", error) from None
-    contents = decode(data, path, members=members)
+    contents = decode(_read(storage, path), path, members=members)
     if not contents.records:
         raise OvsdbError("ovsdb error", f"{path}: the file holds no schema")
     return contents
+
+
+def read_schema(storage: Storage, path: str) -> DatabaseSchema:
+    """The schema of a file, whatever state its other records are in."""
+    for record, _ in records(_read(storage, path), path):
+        return schema_from_json(record)
+    raise OvsdbError("ovsdb error", f"{path}: the file holds no schema")
+
+
+def _read(storage: Storage, path: str) -> bytes:
+    try:
+        return storage.read(path)
+    except OSError as error:
+        raise io_error(path, "open failed", error) from None
 
 
 def lock_file(storage: Storage, path: str) -> Callable[[], None]:
@@ -208,11 +217,9 @@ def write_new(storage: Storage, path: str, data: bytes) -> None:
     """Create a file, which must not exist, with this content, synced to disk."""
     unlock = lock_file(storage, path)
     try:
-        file = storage.create(path)
-        try:
+        with _new_file(storage, path) as file:
             _write(file, data)
-        finally:
-            file.close()
+        file.close()
         storage.sync_folder(path)
     except OSError as error:
         raise io_error(path, "create failed", error) from None
@@ -222,25 +229,40 @@ def write_new(storage: Storage, path: str, data: bytes) -> None:
 
 def write_over(storage: Storage, path: str, data: bytes) -> None:
     """Replace `path` by a new file with this content, atomically even if the machine crashes."""
+    with _replacement(storage, path) as file:
+        _write(file, data)
+    try:
+        file.close()
+        storage.sync_folder(path)
+    except OSError as error:
+        raise io_error(path, "write failed", error) from None
+
+
+@contextlib.contextmanager
+def _replacement(storage: Storage, path: str) -> Iterator[File]:
+    """A new file that takes this name when the block ends, and stays open. `OvsdbError` if it cannot be written."""
     temporary = f"{path}.tmp"
     try:
-        _written_file(storage, temporary, data).close()
-        storage.replace(path, temporary)
-        storage.sync_folder(path)
+        storage.remove(temporary)
+        with _new_file(storage, temporary) as file:
+            yield file
+            storage.replace(path, temporary)
     except OSError as error:
         raise io_error(temporary, "write failed", error) from None
 
 
-def _written_file(storage: Storage, path: str, data: bytes) -> File:
-    """A new file with this content, synced to disk and open for appending; replaces any old one."""
-    storage.remove(path)
+@contextlib.contextmanager
+def _new_file(storage: Storage, path: str) -> Iterator[File]:
+    """A new file that is deleted unless the block ends normally: a part of it would only fill the disk, or be taken for all of it."""
     file = storage.create(path)
     try:
-        _write(file, data)
-    except OSError:
-        file.close()
+        yield file
+    except (Exception, GeneratorExit):
+        with contextlib.suppress(OSError):
+            file.close()
+        with contextlib.suppress(OSError):
+            storage.remove(path)
         raise
-    return file
 
 
 def _write(file: File, data: bytes) -> int:
@@ -266,11 +288,11 @@ def _decoded(record: dict[str, msgspec.Raw], path: str) -> dict[str, Any]:
         raise OvsdbError("syntax error", f"{path}: the schema: {error}") from None
 
 
-def _replayed(database: Database, records: list[dict[str, msgspec.Raw]], path: str) -> dict[str, dict[str, Table]]:
+def _replayed(database: Database, found: list[dict[str, msgspec.Raw]], path: str) -> dict[str, dict[str, Table]]:
     """The rows after replaying all records; members are decoded row by row."""
     rows: dict[str, dict[str, Table]] = {name: {} for name in database.tables}
     version = database.new_uuid()
-    for number, record in enumerate(records, 1):
+    for number, record in enumerate(found, 1):
         try:
             _replay(database, rows, record, version)
         except (OvsdbError, msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
@@ -309,12 +331,17 @@ def _replay_row(data: TableData, table: dict[str, Table], uuid: str, columns: An
 
 def database_of(world: World, contents: Contents, path: str) -> Database:
     """The database after replaying records whose members are still encoded."""
-    return _filled(_empty(world, contents, path), contents, path)
+    return database_of_records(contents, path, world.new_uuid, world.classes)
 
 
-def _empty(world: World, contents: Contents, path: str) -> Database:
+def database_of_records(contents: Contents, path: str, new_uuid: Callable[[], str], classes: FindClasses = tables_for) -> Database:
+    """`database_of` for a program that has no files."""
+    return _filled(_empty(contents, path, classes, new_uuid), contents, path)
+
+
+def _empty(contents: Contents, path: str, classes: FindClasses, new_uuid: Callable[[], str]) -> Database:
     schema = schema_from_json(_decoded(contents.records[0], path))
-    return Database(schema, world.classes(schema), world.new_uuid)
+    return Database(schema, classes(schema), new_uuid)
 
 
 def _filled(database: Database, contents: Contents, path: str) -> Database:
@@ -326,8 +353,12 @@ def _filled(database: Database, contents: Contents, path: str) -> Database:
 def converted(database: Database, schema: DatabaseSchema, world: World) -> Database:
     """The rows under another schema: columns it lacks are dropped, new ones hold their defaults. `OvsdbError` if a value does not fit its
     column's new type."""
-    target = Database(schema, world.classes(schema), world.new_uuid)
-    version = world.new_uuid()
+    return copy_rows(database, Database(schema, world.classes(schema), world.new_uuid))
+
+
+def copy_rows(database: Database, target: Database) -> Database:
+    """Fill an empty database of another schema, and return it; see `converted`."""
+    version = target.new_uuid()
     rows = []
     for name, data in target.tables.items():
         source = database.tables.get(name)

@@ -12,6 +12,8 @@ import msgspec
 LARGEST_MESSAGE = 512 * 1024 * 1024
 """Maximum size of a message; a southbound database with a few hundred thousand flows is one message of about 100 MB."""
 
+TOO_DEEP = "syntax error: input exceeds maximum nesting depth"
+
 
 class ProtocolError(Exception):
     """The stream is not JSON-RPC and cannot be used further."""
@@ -54,6 +56,10 @@ USUALLY_WHOLE = 65536
 WORTH_A_GLANCE = 4096
 USUAL_DEPTH = 6
 
+FIRST_CHECK = 65536
+CHECK_FACTOR = 8
+"""An incomplete message is checked for its depth at a length of `FIRST_CHECK`, and each time that it has grown by this factor."""
+
 
 def _is_escaped(buffer: bytearray, position: int) -> bool:
     """Whether an odd number of backslashes precedes a position."""
@@ -82,6 +88,7 @@ class Framer:
         self._depth = 0
         self._in_string = False
         self._largest = largest
+        self._check_at = FIRST_CHECK
 
     @property
     def pending(self) -> int:
@@ -108,6 +115,10 @@ class Framer:
         if start:
             del self._buffer[:start]
             self._scanned -= start
+            self._check_at = FIRST_CHECK
+        if len(self._buffer) >= self._check_at:
+            self._check_at = CHECK_FACTOR * len(self._buffer)
+            _check_depth(self._buffer)
         if len(self._buffer) > self._largest:
             raise ProtocolError(f"message exceeds {self._largest} bytes")
         return whole
@@ -185,6 +196,14 @@ class Framer:
         return True
 
 
+def _check_depth(beginning: bytearray) -> None:
+    """Raise if the beginning of a message shows that it is nested too deeply to be decoded."""
+    try:
+        _skip_json(beginning)
+    except RecursionError:
+        raise ProtocolError(TOO_DEEP) from None
+    except msgspec.DecodeError:
+        pass
 
 
 def _plain(value: object) -> Any:
@@ -197,6 +216,7 @@ def _plain(value: object) -> Any:
 
 
 _decode_json = msgspec.json.Decoder().decode
+_skip_json = msgspec.json.Decoder(msgspec.Raw).decode
 _decode_lines = msgspec.json.Decoder().decode_lines
 encode_json = msgspec.json.Encoder(enc_hook=_plain).encode
 """A JSON value as bytes."""
@@ -234,7 +254,7 @@ def decode(frame: bytes | dict[str, Any]) -> Message:
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise ProtocolError(str(error)) from None
     except RecursionError:
-        raise ProtocolError("syntax error: input exceeds maximum nesting depth") from None
+        raise ProtocolError(TOO_DEEP) from None
     return _classify(value)
 
 

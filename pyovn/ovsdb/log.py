@@ -1,7 +1,8 @@
 """The file format of a standalone database: records of `OVSDB JSON <length> <sha1>` and a line of JSON (ovsdb(5)).
 
-The first record is the schema, each further one a transaction. A truncated last record is dropped with a warning. Any other damage is an
-error that names the offset, and the file is left as it is.
+The first record is the schema, each further one a transaction. What a crash leaves of an unfinished write, a beginning with or without
+zeros for what did not reach the disk, is dropped with a warning. Any other damage is an error that names the offset, and the file is left
+as it is.
 """
 
 from __future__ import annotations
@@ -26,7 +27,12 @@ HEADER = re.compile(rb"OVSDB (?:JSON|CLUSTER) ([0-9]{1,19}) ([0-9a-f]{40})\n")
 SMALLEST_RECORD = len(MAGIC) + len("3 ") + 40 + len("\n{}\n")
 """Minimum length of a record: fewer bytes at the end of a file cannot be a whole one."""
 
-CUT_HEADER = re.compile(rb"OVSDB JSON [0-9]{0,19}( [0-9a-f]{0,40})?\Z")
+CUT_HEADER = re.compile(rb"OVSDB (?:JSON|CLUSTER) [0-9]{0,19}( [0-9a-f]{0,40})?\Z")
+ZEROS = re.compile(rb"\0+")
+SECTOR = 512
+
+SNAPSHOT = re.compile(HEADER.pattern + rb'\{"_date":[0-9]+,"_comment":"(?:compacting |compacted |converted|created from |produced by )')
+"""How a record with all rows begins. It is never appended to a file in use, so no crash cuts it short, and without it nothing is left."""
 
 
 class File(Protocol):
@@ -124,6 +130,8 @@ def decode(data: bytes, name: str, *, members: type = object) -> Contents:
         if offset == 0 or len(data) - offset >= SMALLEST_RECORD:
             raise
         refusal = error
+    if len(found) == 1 and SNAPSHOT.match(data, offset):
+        raise OvsdbError("ovsdb error", f"{name}: the file is cut off: the record with all rows, at offset {offset}, is not whole")
     if offset < len(data):
         what = str(refusal or f"{name}: the last record, at offset {offset}, was cut short")
         warning = f"{what}; dropping its {len(data) - offset} bytes"
@@ -147,27 +155,48 @@ def check_kind(data: bytes, name: str) -> None:
 
 
 def _bodies(data: bytes, name: str) -> Iterator[tuple[bytes, int]]:
-    """The JSON of each whole record and its end; stops at a truncated record."""
+    """The JSON of each whole record and its end; stops at a torn tail."""
     offset = 0
     while offset < len(data):
-        header = HEADER.match(data, offset)
-        if header is None:
-            if data.find(b"\n", offset) < 0 and _begins_header(data[offset:]):
+        try:
+            body, offset = _body_at(data, offset, name)
+        except OvsdbError:
+            if _is_torn(data, offset):
                 return
-            line = data[offset:].split(b"\n", 1)[0][:100].decode("utf-8", "replace")
-            raise OvsdbError("syntax error", f'{name}: parse error at offset {offset} in header line "{line}"')
-        start, length = header.end(), int(header[1])
-        body = data[start : start + length]
-        if len(body) < length and not _is_whole(body, header[2]):
-            return
-        _check_body(body, length, header[2].decode(), f"{name}: {length} bytes starting at offset {start}")
-        offset = start + length
+            raise
         yield body, offset
 
 
-def _begins_header(tail: bytes) -> bool:
-    """Whether the bytes at the end of a file could be the beginning of a record's header."""
-    return MAGIC.startswith(tail) or CUT_HEADER.match(tail) is not None
+def _body_at(data: bytes, offset: int, name: str) -> tuple[bytes, int]:
+    header = HEADER.match(data, offset)
+    if header is None:
+        line = data[offset : offset + 100].split(b"\n", 1)[0].replace(b"\0", b"\\0").decode("utf-8", "replace")
+        raise OvsdbError("syntax error", f'{name}: parse error at offset {offset} in header line "{line}"')
+    start, length = header.end(), int(header[1])
+    body = data[start : start + length]
+    _check_body(body, length, header[2].decode(), f"{name}: {length} bytes starting at offset {start}")
+    return body, start + length
+
+
+def _is_torn(data: bytes, offset: int) -> bool:
+    """Whether a crash can have left what is from here on: the beginning of a record; then perhaps zeros up to the end of the file or of a
+    sector; and no whole record after them."""
+    hole = ZEROS.search(data, offset)
+    if hole is None:
+        return _is_cut(data[offset:])
+    if not _is_cut(data[offset : hole.start()]) or (hole.end() < len(data) and hole.end() % SECTOR):
+        return False
+    later = HEADER.finditer(data, hole.end())
+    return not any(hashlib.sha1(data[each.end() : each.end() + int(each[1])]).hexdigest().encode() == each[2] for each in later)
+
+
+def _is_cut(tail: bytes) -> bool:
+    """Whether these bytes could be the beginning of a record."""
+    header = HEADER.match(tail)
+    if header is None:
+        return MAGIC.startswith(tail) or CLUSTER_MAGIC.startswith(tail) or CUT_HEADER.match(tail) is not None
+    body = tail[header.end() :]
+    return len(body) < int(header[1]) and not _is_whole(body, header[2])
 
 
 def _is_whole(body: bytes, sha1: bytes) -> bool:
@@ -210,8 +239,7 @@ class Log:
 
     def append(self, record: dict[str, Any], *, durable: bool) -> bytes:
         """Append a record, synced to disk before this returns if `durable`; returns its length. `OvsdbError` on failure."""
-        if self._broken is not None:
-            raise _io_error(f"{self.name}: an earlier write may be lost; restart the server", self._broken)
+        self._check_trusted()
         data = encode(record)
         try:
             if self._cut_first:
@@ -230,6 +258,7 @@ class Log:
 
     def sync(self) -> None:
         """Sync all records to disk."""
+        self._check_trusted()
         SYNCS.count += 1
         try:
             self._file.sync()
@@ -237,6 +266,10 @@ class Log:
             # The system may have dropped the unwritten pages, so later syncs could succeed without them.
             self._broken = error
             raise _io_error(f"{self.name}: fsync failed", error) from None
+
+    def _check_trusted(self) -> None:
+        if self._broken is not None:
+            raise _io_error(f"{self.name}: an earlier write may be lost; restart the server", self._broken)
 
     def _clear_tail(self) -> None:
         """Remove what a failed write left at the end."""

@@ -59,6 +59,8 @@ class Server(ServerState):
         super().__init__(new_uuid(), locks or Locks())
         self._remembers = remembers
         self.admit: Callable[[Session], None] | None = None
+        self.on_commit: Callable[[str, Committed], None] | None = None
+        """Is told of each commit with its database's name, also after a conversion."""
         self.had_bulk = False
         """Whether the last work left much free memory; the program that returns it to the system resets this."""
         self._news: set[str] = set()
@@ -202,6 +204,8 @@ class Server(ServerState):
         COMMITS.count += 1
         served.history.append(committed)
         self._news.add(served.name)
+        if self.on_commit is not None:
+            self.on_commit(served.name, committed)
 
     def _attend(self, session: Session, work: Callable[[Session, Any], None], argument: Any) -> None:
         """Do some work for a session, unless it is being closed. If that fails, the session ends and nothing else does."""

@@ -245,7 +245,8 @@ def _wait(transaction: Transaction, operation: Wait) -> Result:
     found = [picked(row, columns) for row in _matching(transaction, data, operation.where)]
     wanted = [{**data.defaults, **_settled(transaction, data, _plain(row))} for row in operation.rows]
     wanted = [{name: _uuid_or(row, given, name) for name in columns} for row, given in zip(wanted, operation.rows)]
-    equal = len(found) == len(wanted) and all(row in wanted for row in found) and all(row in found for row in wanted)
+    # As in a select, rows that are equal in these columns count once.
+    equal = all(row in wanted for row in found) and all(row in found for row in wanted)
     if equal == (operation.until == "=="):
         return NOTHING
     if operation.timeout_ms is not None and transaction.elapsed_ms >= operation.timeout_ms:

@@ -4,14 +4,17 @@ and control commands are the same as with two `ovsdb-server` and one `ovn-northd
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 from pyovn import schemas
 from pyovn.cli.options import Option
+from pyovn.machine import NEVER
 from pyovn.northd.northd import LOCK, Northd
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.local import Local
 from pyovn.ovsdb.remotes import RemoteSpecError
 from pyovn.ovsdb.row import schema_of
+from pyovn.ovsdb.server import Server
 from pyovn.programs import ovn_northd, ovsdb_server_commands
 from pyovn.runtime import tape
 from pyovn.runtime.dbserver import DatabaseServer
@@ -37,6 +40,24 @@ REMOTES = (
 """Where clients look for the databases; each remote serves both, unless it has a role."""
 
 
+@dataclass(frozen=True, slots=True)
+class _Writable:
+    """A task that disconnects the compiler from a database while that is a backup of another server's."""
+
+    server: Server
+    stores: Sequence[Local]
+
+    def turn(self, now: float) -> bool:
+        """See `Task`."""
+        for store in self.stores:
+            store.connected = not self.server.databases[store.database.schema.name].read_only
+        return False
+
+    def due(self) -> float:
+        """See `Task`."""
+        return NEVER
+
+
 def setup(process: Process) -> None:
     """Open both files, serve them, and start compiling."""
     # Clients that reconnect then need not receive hundreds of thousands of flows again.
@@ -56,7 +77,9 @@ def setup(process: Process) -> None:
         raise ProgramError(str(error)) from None
     locks = databases.server.locks
     sb_store = Local(southbound, locks, LOCK)
-    machine = Northd(Local(northbound, locks), sb_store, wall_s() - process.loop.now())
+    nb_store = Local(northbound, locks)
+    process.loop.add(_Writable(databases.server, (nb_store, sb_store)))
+    machine = Northd(nb_store, sb_store, wall_s() - process.loop.now())
     machine.paused = "dry-run" in process.options
 
     def want_lock(lock: str | None) -> None:
@@ -67,7 +90,7 @@ def setup(process: Process) -> None:
 
     ovn_northd.drive(process, machine, want_lock)
     ovn_northd.offer_why(process, machine, [remote.format(rundir=rundir).removeprefix("p") for remote in REMOTES[:2]])
-    ovsdb_server_commands.register(process.commands, ovsdb_server_commands.Desk(databases, Memory()))
+    ovsdb_server_commands.register(process.commands, ovsdb_server_commands.Desk(databases, Memory(), reserved=(nb.SCHEMA, sb.SCHEMA)))
 
 
 def _must_listen(databases: DatabaseServer, remote: str) -> None:

@@ -7,12 +7,12 @@ import logging
 import os
 import sys
 from collections.abc import Mapping, Sequence
-from typing import NoReturn
+from typing import TYPE_CHECKING, NoReturn
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.options import TLS, OptionError, Options, parse_options
 from pyovn.cli.ovsdb_client.job import Asked, ClientConsole, Heard
-from pyovn.cli.ovsdb_client.program import NAME, carry_out, command_of, refusal, usage
+from pyovn.cli.ovsdb_client.program import NAME, carry_out, command_of, refusal, unsuitable, usage
 from pyovn.cli.ovsdb_client.program import OPTIONS as OWN_OPTIONS
 from pyovn.cli.version import version_text
 from pyovn.programs.ctl import end
@@ -20,13 +20,24 @@ from pyovn.runtime import logging as vlog
 from pyovn.runtime import tape
 from pyovn.runtime.blocking import BlockingClient, CallError, ConnectError, connect, end_after
 from pyovn.runtime.daemon import Daemon, complete, finish, start
-from pyovn.runtime.follow import Killed, die_of, follow
+from pyovn.runtime.follow import Killed, die_of, follow, pause
+from pyovn.runtime.link import remotes_of
 from pyovn.runtime.loop import wall_s
 from pyovn.runtime.paths import default_ovs_db, paths_of
 from pyovn.runtime.pidfile import DaemonError
 from pyovn.runtime.program import ProgramError, configure_log, daemon_of
+from pyovn.runtime.remote import WORD_OF_UNKNOWN
+
+if TYPE_CHECKING:
+    from pyovn.runtime.blocking import Secure
 
 OPTIONS = (*OWN_OPTIONS, *tape.OPTIONS)
+
+RETRY_S = 0.5
+
+
+class _Unreachable(CommandError):
+    """No server answers at a remote, though one might later."""
 
 
 def main() -> NoReturn:
@@ -67,6 +78,17 @@ def _run(arguments: Sequence[str], env: Mapping[str, str], daemon: Daemon) -> No
         end_after(int(timeout))
     name, remote, _ = command_of(options, default_ovs_db(env))
     _become(daemon, options, env)
+    while name == "wait" and "replay" not in options and "record" not in options:
+        # The server may not be running yet, or may restart.
+        with contextlib.suppress(_Unreachable, ConnectError):
+            _carry_out(name, remote, options, daemon)
+            return
+        complete(daemon)
+        pause(RETRY_S)
+    _carry_out(name, remote, options, daemon)
+
+
+def _carry_out(name: str, remote: str, options: Options, daemon: Daemon) -> None:
     client = _connect(remote, options)
 
     def stay(heard: Heard, asked: Asked) -> None:
@@ -86,8 +108,12 @@ def _run(arguments: Sequence[str], env: Mapping[str, str], daemon: Daemon) -> No
 
 def _write(text: str) -> None:
     """Print in UTF-8 whatever the locale is: a backup has checksums of its bytes."""
-    sys.stdout.buffer.write(text.encode(errors="surrogateescape"))
-    sys.stdout.buffer.flush()
+    data = memoryview(text.encode(errors="surrogateescape"))
+    try:
+        while data:
+            data = data[os.write(sys.stdout.fileno(), data) :]
+    except OSError as error:
+        raise CommandError(f"write to stdout failed ({error.strerror})") from None
 
 
 def _read(name: str) -> bytes:
@@ -118,14 +144,33 @@ def _connect(remote: str, options: Options) -> BlockingClient:
     try:
         taped = tape.tape_of(options)
         if taped is None:
-            return connect(remote, secure=secure)
+            return _first_suitable(remote, options, secure)
         from pyovn.runtime.taped_socket import connect_taped
 
         return connect_taped(taped, remote, secure)
     except ConnectError as error:
         for module, level, text in error.log:
             logging.getLogger(module).log(vlog.LEVELS[level.lower()], "%s", text)
-        raise CommandError(f'failed to connect to "{remote}" ({error})') from None
+        kind = CommandError if error.log or str(error) == WORD_OF_UNKNOWN else _Unreachable
+        raise kind(f'failed to connect to "{remote}" ({error})') from None
+
+
+def _first_suitable(remote: str, options: Options, secure: Secure | None) -> BlockingClient:
+    """A connection to the only server, or to any of several that suits the command."""
+    remotes = remotes_of(remote)
+    if len(remotes) < 2:
+        return connect(remote, secure=secure)
+    for each in remotes:
+        try:
+            client = connect(each, secure=secure)
+            problem = ConnectError(unsuitable(options, client))
+        except ConnectError as error:
+            problem = error
+            continue
+        if not str(problem):
+            return client
+        client.close()
+    raise problem
 
 
 def _refuse(text: str) -> int:

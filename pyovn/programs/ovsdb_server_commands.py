@@ -65,6 +65,8 @@ class Desk:
     file: str = ""
     sync: Sync = field(default_factory=Sync)
     logged: set[tuple[str, str]] = field(default_factory=set)
+    reserved: tuple[str, ...] = ()
+    """Databases that the program cannot do without."""
 
     def reload(self) -> str:
         """Apply the configuration file; returns "" or the errors."""
@@ -132,7 +134,7 @@ class Desk:
 
     def remove_db(self, words: list[str]) -> str:
         """Stop serving a database."""
-        if words[0].startswith("_"):
+        if words[0].startswith("_") or words[0] in self.reserved:
             raise CommandError("Cannot remove reserved database.")
         if words[0] not in self.databases.offers:
             raise CommandError("Failed to find the database.")
@@ -307,11 +309,16 @@ class Desk:
             raise CommandError("no such database" if database is None else "no such table")
         if words[1] not in ("on", "off"):
             raise CommandError("invalid command argument")
-        hears = any(isinstance(listener, _Logger) for listener in database.listeners)
         (self.logged.add if words[1] == "on" else self.logged.discard)((name, table))
-        if self.logged and not hears:
-            database.listeners.append(_Logger(name, self.logged))
+        self.databases.server.on_commit = self._log_changes if self.logged else None
         return ""
+
+    def _log_changes(self, name: str, committed: Committed) -> None:
+        for change in committed.changes:
+            table = change.table.__table__
+            if (name, table) in self.logged:
+                word = "insert" if change.old is None else "delete" if change.new is None else "modify"
+                log.info("%s: %s %s %s: %r", name, table, word, change.uuid, change.new or change.old)
 
     def list_logged(self, words: list[str]) -> str:
         """Every table, and whether its changes are logged."""
@@ -320,21 +327,6 @@ class Desk:
             lines.append(f"{name:<16} ")
             lines += [f"{'':<16}{table:<28}{'ON' if (name, table) in self.logged else 'OFF'}" for table in sorted(database.tables)]
         return "\n".join(lines) + "\n"
-
-
-@dataclass(frozen=True, slots=True)
-class _Logger:
-    """Logs commits that change selected tables."""
-
-    database: str
-    logged: set[tuple[str, str]]
-
-    def __call__(self, committed: Committed) -> None:
-        for change in committed.changes:
-            table = change.table.__table__
-            if (self.database, table) in self.logged:
-                word = "insert" if change.old is None else "delete" if change.new is None else "modify"
-                log.info("%s: %s %s %s: %r", self.database, table, word, change.uuid, change.new or change.old)
 
 
 def register(commands: Commands, desk: Desk) -> None:

@@ -55,7 +55,7 @@ class BlockingClient:
     def __init__(self, sock: SocketLike) -> None:
         self.notifications: list[tuple[str, object]] = []
         self._sock = sock
-        self._text = b""
+        self._text = bytearray()
         self._next_id = 0
 
     def call(self, method: str, params: object, timeout_s: float | None = None) -> object:
@@ -126,13 +126,24 @@ class BlockingClient:
             self._sock.settimeout(None)
             self._sock.sendall(text_of(message).encode(errors="surrogateescape"))
         except OSError as error:
-            raise ConnectError(os.strerror(error.errno or 0)) from None
+            raise self._last_words() or _lost(error) from None
+
+    def _last_words(self) -> ConnectError | None:
+        """The TLS alert with which the peer has closed the connection, if there is one."""
+        try:
+            self._sock.settimeout(QUIET_S)
+            self._sock.recv(CHUNK)
+        except OSError as error:
+            return _lost(error) if getattr(error, "reason", None) else None
+        return None
 
     def _receive(self) -> dict[str, object]:
         """The next message. Parsing starts over each time, so a long message is only parsed when its size has doubled or no data comes."""
         tried = 0
         while True:
-            if self._text.endswith(_ENDS) and (len(self._text) >= 2 * tried or self._is_quiet()):
+            if self._text.endswith(_ENDS):
+                if len(self._text) < 2 * tried and not self._is_quiet():
+                    continue
                 message = self._parse()
                 if message is not None:
                     return message
@@ -145,7 +156,8 @@ class BlockingClient:
         self._sock.settimeout(QUIET_S)
         try:
             self._text += self._recv()
-        except TimeoutError:
+        except (TimeoutError, ConnectError):
+            # What came before the end may be a whole message.
             return True
         finally:
             self._sock.settimeout(timeout)
@@ -159,7 +171,7 @@ class BlockingClient:
             message, end = value_at(text)
         except ValueError:
             return None
-        self._text = text[end:].lstrip().encode()
+        self._text = bytearray(text[end:].lstrip().encode())
         if not isinstance(message, dict):
             raise ConnectError("Protocol error")
         return message
@@ -170,10 +182,16 @@ class BlockingClient:
         except TimeoutError:
             raise
         except OSError as error:
-            raise ConnectError(os.strerror(error.errno or 0)) from None
+            raise _lost(error) from None
         if not data:
             raise ConnectError("End of file")
         return data
+
+
+def _lost(error: OSError) -> ConnectError:
+    """Why a connection has ended. A TLS error has a `reason`, such as that a certificate has expired, and no number of the system's."""
+    reason = getattr(error, "reason", None)
+    return ConnectError(f"Protocol error: {reason.lower().replace('_', ' ')}" if reason else os.strerror(error.errno or 0))
 
 
 def end_after(seconds: int) -> None:

@@ -1,7 +1,7 @@
 """TLS settings of a process (`--private-key`, `--certificate`, `--ca-cert` and others) as SSL contexts.
 
-Files are read again when they change, so a renewed certificate needs no restart. If a file cannot be read, the previous contexts stay in
-use. If it is deleted, TLS connections stop.
+Files are read again when they change, so a renewed certificate needs no restart. While a file is missing or cannot be read, as in the
+middle of a renewal, the previous contexts stay in use.
 """
 
 from __future__ import annotations
@@ -117,7 +117,6 @@ class Tls:
                 self._contexts = _contexts(self.settings, self.bootstrapping)
             except (OSError, ValueError) as error:
                 log.error("SSL_use_certificate_file: %s: %s", ", ".join(self.settings.files), error)
-                self._contexts = (None, None) if isinstance(error, FileNotFoundError) else before
             self._version += self._contexts is not before
         return self._contexts
 

@@ -160,6 +160,42 @@ def test_a_backup_can_be_served_and_restored(place: Place, tmp_path: Path) -> No
     assert after != before and plain(place, after) == plain(place, before)
 
 
+def test_a_file_in_use_can_be_restored(place):
+    assert shown(place, "restore", text=place.run("ovsdb-client", "backup").stdout) == ""
+    file, before = (place.folder / "nb.db").read_text(), shown(place, "dump")
+    place.run("ovsdb-client", "transact", DELETE)
+    assert (shown(place, "restore", text=file), shown(place, "dump")) == ("", before)
+
+
+def test_what_is_not_a_whole_backup_of_this_database_changes_nothing(place):
+    backup, before = place.run("ovsdb-client", "backup").stdout, place.run("ovsdb-client", "dump").stdout
+    schema = backup[: backup.rindex("OVSDB JSON")]
+    other = place.run("ovsdb-client", "backup", "_Server").stdout
+    for text, words in ((backup[:-20], ["--force"]), (schema + "OVSDB", ["--force"]), (schema, []), ("", []), (other, ["--force"])):
+        done = place.run("ovsdb-client", *words, "restore", text=text)
+        assert (done.returncode, done.stderr.count("\n")) == (1, 1), done.stderr
+    assert place.run("ovsdb-client", "dump").stdout == before
+
+
+def test_a_backup_that_cannot_be_written_fails_in_one_line(place):
+    done = place.program(["sh", "-c", '"$@" >/dev/full', "sh", *command("ovsdb-client"), "backup"])
+    assert (done.returncode, done.stderr) == (1, "ovsdb-client: write to stdout failed (No space left on device)\n")
+
+
+def test_a_schema_that_is_not_installed_is_built_in(place):
+    assert shown(place, "needs-conversion", "none/ovn-nb.ovsschema") == "no\n"
+
+
+def test_wait_waits_for_the_server_too(place):
+    waiting = subprocess.Popen([*command("ovsdb-client"), "wait", "unix:later.sock", NB, "connected"], env=place.env, cwd=place.folder)
+    try:
+        assert place.run("ovsdb-client", "list-dbs", "unix:later.sock").returncode == 1
+        assert place.appctl("ovsdb-server/add-remote", "punix:later.sock") == ""
+        assert waiting.wait(PATIENCE_S) == 0
+    finally:
+        waiting.kill()
+
+
 def test_a_client_is_played_what_it_heard(place: Place, tmp_path: Path) -> None:
     words = ["monitor", f"unix:{place.folder}/db.sock", NB, "Logical_Switch", "name"]
     with running(place, f"--record={tmp_path}", *words) as output:

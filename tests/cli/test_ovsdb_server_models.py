@@ -51,6 +51,23 @@ def rows(place: Place) -> list[str]:
     return re.findall(r'"name":"(\w+)"', place.run("ovsdb-tool", "query", "nb.db", select).stdout)
 
 
+def test_a_relay_takes_its_remotes_from_the_database_that_it_awaits(places):
+    source, relay = places
+    assert source.run("ovn-nbctl", "--db=unix:sock", "set-connection", "punix:named").returncode == 0
+    named = (f"--remote=db:{NB},NB_Global,connections", f"--private-key=db:{NB},SSL,private_key")
+    assert relay.start("ovsdb-server", *named, f"relay:{NB}:unix:{source.folder}/sock").returncode == 0
+    assert relay.run("ovsdb-client", "-t", "120", "wait", "unix:named", NB, "connected").returncode == 0
+
+
+def test_a_backup_without_a_copy_is_passed_over(places):
+    source, backup = places
+    transact(source, INSERT)
+    assert backup.start("ovsdb-server", "--remote=punix:sock", "--sync-from=unix:nowhere", "nb.db").returncode == 0
+    assert "has not been copied" in backup.run("ovsdb-client", "backup", "unix:sock").stderr
+    assert '"name":"a"' in backup.run("ovsdb-client", "backup", f"unix:sock,unix:{source.folder}/sock").stdout
+    assert "is not connected" in backup.run("ovsdb-client", "dump", "unix:sock,unix:./sock").stderr
+
+
 def test_a_relay_shows_what_its_source_has_and_passes_changes_on(places: list[Place]) -> None:
     source, relay = places
     assert relay.start("ovsdb-server", "--remote=punix:sock", f"relay:{NB}:unix:{source.folder}/sock").returncode == 0

@@ -15,6 +15,7 @@ from pyovn.ovsdb.log import encode
 from pyovn.programs.ovsdb_tool import main
 from tests.ovsdb.memory_storage import MemoryStorage
 from tests.ovsdb.sample import counting_uuids
+from tests.ovsdb.test_cluster_log import entry, file_of
 
 ORDINALS = {
     "name": "ordinals",
@@ -187,3 +188,58 @@ def test_help_and_list_name_every_command() -> None:
     for words in (["help"], ["list-commands"]):
         assert run(words, invocation, io.StringIO()) == 0
     assert all(out.getvalue().count(f"  {name} ") >= 1 for name in COMMANDS)
+
+
+def test_the_schema_of_a_file_is_known_whatever_follows_it():
+    invocation, storage, out = new_invocation()
+    storage.files["db"] += encode({"_date": 1}).replace(b"1}", b"2}")
+    assert run(["db-version", "db"], invocation, out) == 0 and out.getvalue() == "5.1.3\n"
+
+
+ROW = "12345678-0000-4000-8000-000000000000"
+ADDED = {**entry(2, 2), "data": [None, {"_date": 1, "_comment": "add", "T": {ROW: {"name": "a"}}}]}
+CLUSTER = {
+    "a": file_of("aaaa", {"term": 2, "leader": "aaaa"}, ADDED),
+    "b": file_of("bbbb", ADDED),
+    "other": file_of("bbbb", entry(2, 2)),
+    "unreadable": file_of("bbbb", {**entry(2, 2), "data": [None, {"T": {ROW: None}}]}),
+    "joining": encode({"server_id": "dddd", "name": "db"}, b"OVSDB CLUSTER "),
+}
+NOT_THERE = f"ovsdb-tool: syntax error: unreadable: record 1: syntax error: row {ROW} of table T is deleted but was not there\n"
+SHOWN = """record 0:
+ name: "db"
+ server_id: aaaa
+ cluster_id: cccc
+ prev_index: 1
+ prev_term: 1
+ prev_schema: "db", version="", cksum=""
+
+record 1:
+ term: 2
+ leader: aaaa
+
+record 2:
+ term: 2
+ index: 2
+ eid: e
+ 1970-01-01 00:00:01.000 "add"
+  table T insert row "a" (12345678):
+
+"""
+
+
+@pytest.mark.parametrize(
+    ("words", "status", "output"),
+    [
+        (["check-cluster", "a", "b", "joining"], 0, "joining has not joined the cluster, omitting\n"),
+        (["check-cluster", "joining"], 1, "joining has not joined the cluster, omitting\novsdb-tool: all logs are empty\n"),
+        (["check-cluster", "a", "other"], 1, "ovsdb-tool: a and other differ in entry 2\n"),
+        (["check-cluster", "unreadable"], 1, NOT_THERE),
+        (["cluster-to-standalone", "new", "unreadable"], 1, NOT_THERE),
+        (["show-log", "a"], 0, SHOWN),
+    ],
+)
+def test_files_of_a_cluster(words, status, output):
+    invocation, storage, out = new_invocation()
+    storage.files |= {name: bytearray(data) for name, data in CLUSTER.items()}
+    assert (run(words, replace(invocation, more=1), out), out.getvalue(), "new" in storage.files) == (status, output, False)

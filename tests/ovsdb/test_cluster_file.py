@@ -80,7 +80,9 @@ LOGS: list[tuple[list[bytes], list[str]]] = [
     ([entry(2, "b"), entry(3, "c")], ["a", "b", "c"]),
     ([entry(2, "b"), entry(3, "c"), entry(2, "d")], ["a", "d"]),
     ([encode({"term": 2, "vote": ROW}, CLUSTER_MAGIC), entry(2, "b")], ["a", "b"]),
-    ([entry(2, "b"), entry(3, "c", CHANGED)], ["b", "c"]),
+    ([entry(2, "b"), entry(3, "c", CHANGED)], ["c"]),
+    ([entry(2, "b"), encode({"term": 2, "index": 2}, CLUSTER_MAGIC)], ["a"]),
+    ([entry(2, "b"), entry(3, "c")[:20] + bytes(900)], ["a", "b"]),
     ([entry(2, "b"), entry(3, "c")[:-5]], ["a", "b"]),
 ]  # fmt: skip
 
@@ -90,7 +92,7 @@ def test_a_standalone_file_has_what_the_log_comes_to(more: list[bytes], expected
     made, storage = world()
     data = standalone_file(made, first(storage, made, switch("a")) + b"".join(more), "c")
     assert names(data) == expected
-    assert decode(data, "x").records[0]["version"] == (CHANGED if "c" in expected and len(expected) == 2 else SCHEMA)["version"]
+    assert decode(data, "x").records[0]["version"] == (CHANGED if expected == ["c"] else SCHEMA)["version"]
 
 
 def test_damage_is_refused() -> None:

@@ -229,3 +229,48 @@ def test_a_full_disk_refuses_the_transaction_and_loses_nothing() -> None:
     storage.fail_append = None
     assert run(file.database, {"op": "update", "table": "House", "where": [], "row": {"name": "hut"}}) == [{"count": 1}]
     assert kept(load(world, "db")[0]) == kept(file.database)
+
+
+def test_a_compacted_file_that_is_cut_off_is_not_an_empty_database():
+    world, storage = new_world()
+    file = open_file(world, "db")
+    run(file.database, HOUSE)
+    file.compact("compacting database online")
+    del storage.files["db"][-20:]
+    with pytest.raises(OvsdbError, match="the file is cut off"):
+        load(world, "db")
+
+
+@pytest.mark.parametrize("work", ["compact", "convert", "create"])
+def test_a_file_that_cannot_be_written_does_not_stay(work):
+    world, storage = new_world()
+    file = open_file(world, "db")
+    storage.fail_append = (10, OSError(errno.ENOSPC, "No space left on device"))
+    works = {"compact": lambda: file.compact(""), "convert": lambda: file.convert(sample_schema())}
+    with pytest.raises(OvsdbError, match="No space"):
+        works.get(work, lambda: create_file(world, "new", sample_schema()))()
+    assert list(storage.files) == ["db"]
+
+
+@pytest.mark.parametrize("steps", range(7))
+def test_a_compaction_ends_with_its_file(steps):
+    world, storage = new_world()
+    file = open_file(world, "db")
+    run(file.database, HOUSE)
+    compaction = file.compaction("")
+    for _ in range(steps):
+        next(compaction)
+    file.close()
+    assert list(storage.files) == ["db"]
+    run(open_file(world, "db").database, {"op": "delete", "table": "House", "where": []})
+    with pytest.raises(OvsdbError, match="was closed"):
+        next(compaction)
+    assert not load(world, "db")[0].tables["House"].rows
+
+
+def test_a_durable_transaction_that_changes_nothing_makes_what_it_found_durable():
+    world, storage = new_world()
+    file = open_file(world, "db")
+    run(file.database, HOUSE)
+    run(file.database, {"op": "update", "table": "House", "where": [], "row": {"name": "mill"}}, {"op": "commit", "durable": True})
+    assert storage.synced["db"] == len(storage.files["db"])

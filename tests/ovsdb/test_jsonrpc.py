@@ -69,9 +69,15 @@ def check_linear(piece: bytes, count: int) -> None:
         assert framer.feed(piece) == []
 
 
-@pytest.mark.parametrize("piece", [b'"' + b"x" * 4096, b"[" * 4096, b'{"":' * 1024, b"\\" * 4095, b'"",' * 1000])
+@pytest.mark.parametrize("piece", [b'"' + b"x" * 4096, b"[]," * 1365, b'{"":0},' * 585, b"\\" * 4095, b'"",' * 1000])
 def test_framing_is_linear(piece: bytes) -> None:
     check_linear(piece, 2000)
+
+
+@pytest.mark.parametrize("piece", [b"[" * 4096, b'{"":' * 1024, b"[1," * 1365])
+def test_what_is_nested_too_deeply_is_refused_before_its_end(piece):
+    with pytest.raises(ProtocolError, match="nesting depth"):
+        check_linear(piece, 20)
 
 
 ROUND_TRIPS = [

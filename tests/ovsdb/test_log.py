@@ -32,6 +32,29 @@ def test_a_torn_last_record_is_dropped_wherever_it_is_cut() -> None:
         assert contents.warning == f"f: the last record, at offset {LAST}, was cut short; dropping its {cut - LAST} bytes"
 
 
+@pytest.mark.parametrize("zeros", [1, 60, 5000])
+def test_a_tail_that_ends_in_zeros_is_dropped_wherever_they_begin(zeros):
+    for cut in range(LAST, len(DATA)):
+        contents = decode(DATA[:cut] + bytes(zeros), "f")
+        assert (contents.records, contents.end) == (RECORDS[:-1], LAST) and contents.warning, cut
+
+
+LONG = DATA + encode({"_date": 3, "c": "x" * 2000})
+
+
+@pytest.mark.parametrize(("start", "end"), [(len(DATA), 512), (512, 1024), (1024, 2048)])
+def test_sectors_that_were_not_written_are_a_torn_tail_unless_a_whole_record_follows(start, end):
+    torn = LONG[:start] + bytes(end - start) + LONG[end:]
+    assert decode(torn, "f").records == decode(torn + DATA[LAST:-9], "f").records == RECORDS
+    with pytest.raises(OvsdbError):
+        decode(torn + DATA[LAST:], "f")
+
+
+def test_zeros_do_not_excuse_damage_before_them():
+    with pytest.raises(OvsdbError, match="SHA-1"):
+        decode(DATA.replace(b'"y"', b'"z"') + bytes(300), "f")
+
+
 def test_a_flipped_bit_anywhere_is_refused_or_harmless() -> None:
     for position in range(len(DATA)):
         for bit in range(8):

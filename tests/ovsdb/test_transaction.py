@@ -79,6 +79,11 @@ def test_wait(columns: list[str] | None, until: str, rows: list[Any], answer: An
     assert run(sample_database(), MILL, BARN, wait)[2] == answer
 
 
+def test_a_wait_counts_equal_rows_once():
+    wait = {**WAIT, "where": [], "columns": ["seen"], "until": "==", "rows": [{"seen": 0}]}
+    assert run(sample_database(), MILL, BARN, wait)[2] == {}
+
+
 def test_a_selection_may_be_sorted() -> None:
     database = sample_database()
     for name, height, colour in (("b", 1.0, "red"), ("a", 2.0, "red"), ("c", 0.5, None)):

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 import socket
+import ssl
+from unittest.mock import Mock
 
 import pytest
 
@@ -42,6 +44,20 @@ def test_a_long_answer_comes_in_pieces() -> None:
     sent = peer.send(data)
     assert sent == len(data)
     assert client.call("x", []) == ["x" * 100] * 1000
+
+
+@pytest.mark.parametrize("then", [TimeoutError, b""], ids=["silence", "the end"])
+def test_an_answer_whose_pieces_each_look_whole_is_not_waited_for(then):
+    pieces = [b'{"id":0,"error":null,"result":[{"a":{}', b"}", b"]}", then]
+    assert BlockingClient(Mock(**{"recv.side_effect": pieces})).call("x", []) == [{"a": {}}]
+
+
+@pytest.mark.parametrize("sending", [None, BrokenPipeError(32, "Broken pipe")])
+def test_a_tls_alert_is_the_reason(sending):
+    alert = ssl.SSLError(1, "")
+    alert.reason = "SSLV3_ALERT_CERTIFICATE_EXPIRED"
+    with pytest.raises(ConnectError, match="Protocol error: sslv3 alert certificate expired"):
+        BlockingClient(Mock(**{"recv.side_effect": alert, "sendall.side_effect": sending})).call("x", [])
 
 
 def test_errors_and_ends() -> None:

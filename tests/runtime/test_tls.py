@@ -132,8 +132,8 @@ def test_files_that_change_are_read_again(loop: Loop, tmp_path: Path, identity: 
     assert meets(loop, server, Tls(stranger)), "what cannot be read leaves what was there"
     assert server.version == version
     (tmp_path / "certificate").unlink()
-    assert server.version > version
-    assert not meets(loop, server, Tls(stranger)), "what is gone was withdrawn"
+    assert meets(loop, server, Tls(stranger)), "a renewal may delete before it writes"
+    assert server.version == version
 
 
 def test_the_first_server_met_is_trusted_from_then_on(loop: Loop, tmp_path: Path, identity: TlsSettings, stranger: TlsSettings) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from functools import partial
 from typing import Any
 
@@ -97,16 +97,14 @@ def _dump(job: Job) -> None:
     if job.words and job.words[0] not in tables:
         raise CommandError(f'No table "{job.words[0]}" found.')
     chosen = job.words[:1] or sorted(tables)
-    for name in chosen:
-        types = {"_uuid": {"type": "uuid"}, **tables[name]["columns"]}
-        for column in job.words[1:]:
-            if column not in types and column != "_version":
-                raise CommandError(f'Table "{name}" has no column {column}.')
-        columns = sorted(job.words[1:] or types)
-        answer = job.client.call("transact", [job.database, {"op": "select", "table": name, "where": [], "columns": columns}])
-        assert isinstance(answer, list)
-        known = {column: Column(column, types.get(column, {"type": "uuid"})) for column in columns}
-        rows = [[cell(known[column], row[column]) for column in columns] for row in answer[0]["rows"]]
+    for column in job.words[1:]:
+        if column not in tables[chosen[0]]["columns"] and column not in ("_uuid", "_version"):
+            raise CommandError(f'Table "{chosen[0]}" has no column {column}.')
+    wanted = {name: sorted(job.words[1:] or ["_uuid", *tables[name]["columns"]]) for name in chosen}
+    for name, found in job.select(wanted).items():
+        columns = wanted[name]
+        known = {column: Column(column, tables[name]["columns"].get(column, {"type": "uuid"})) for column in columns}
+        rows = [[cell(known[column], row[column]) for column in columns] for row in found]
         # The columns are printed before the row's uuid.
         order = sorted(range(len(columns)), key=lambda place: columns[place].startswith("_"))
         rows.sort(key=lambda row: [row[place].string for place in order])
@@ -114,58 +112,15 @@ def _dump(job: Job) -> None:
 
 
 def _backup(job: Job) -> None:
-    """The schema and one record with all rows, as in a file (ovsdb(5)); ephemeral columns are left out."""
-    from pyovn.ovsdb.log import encode
+    from pyovn.cli.ovsdb_client.backup import backup
 
-    schema = job.schema()
-    record: dict[str, Any] = {"_date": int(job.console.wall_s() * 1000), "_comment": "produced by \"ovsdb-client backup\""}
-    for name, table in sorted(schema["tables"].items()):
-        columns = [column for column, said in table["columns"].items() if not said.get("ephemeral")]
-        answer = job.client.call("transact", [job.database, {"op": "select", "table": name, "where": [], "columns": ["_uuid", *columns]}])
-        assert isinstance(answer, list)
-        rows = {row.pop("_uuid")[1]: row for row in answer[0]["rows"]}
-        if rows:
-            record[name] = rows
-    job.console.write((encode(schema) + encode(record)).decode())
+    backup(job)
 
 
 def _restore(job: Job) -> None:
-    """Replace all rows in one transaction. Rows get new uuids, and references between them are translated."""
-    from pyovn.ovsdb.errors import OvsdbError
-    from pyovn.ovsdb.log import decode
+    from pyovn.cli.ovsdb_client.backup import restore
 
-    try:
-        schema, *records = decode(job.console.read("-"), "stdin").records
-    except (OvsdbError, ValueError) as error:
-        raise CommandError(str(error)) from None
-    if schema != job.schema() and "force" not in job.options:
-        raise CommandError("backup schema and database schema differ; use --force to restore anyway")
-    if len(records) > 1:
-        raise CommandError("the backup is a database in use, not a snapshot; compact it first")
-    operations: list[Any] = [{"op": "delete", "table": table, "where": []} for table in schema["tables"]]
-    rows = [(table, uuid, row) for record in records for table, rows in _tables_of(record) for uuid, row in rows.items()]
-    names = {uuid: "row" + uuid.replace("-", "_") for _, uuid, _ in rows}
-    operations += [{"op": "insert", "table": table, "uuid-name": names[uuid], "row": _named(row, names)} for table, uuid, row in rows]
-    answer = job.client.call("transact", [job.database, *operations])
-    assert isinstance(answer, list)
-    failed = [each for each in answer if each is not None and "error" in each]
-    if failed:
-        raise CommandError(f"restore failed: {json_text(failed[0])}")
-
-
-def _tables_of(record: dict[str, Any]) -> list[tuple[str, dict[str, Any]]]:
-    return [(name, rows) for name, rows in record.items() if not name.startswith("_")]
-
-
-def _named(value: Any, names: Mapping[str, str]) -> Any:
-    """A JSON value with names in place of the uuids of inserted rows."""
-    if isinstance(value, dict):
-        return {key: _named(each, names) for key, each in value.items()}
-    if not isinstance(value, list):
-        return value
-    if len(value) == 2 and value[0] == "uuid" and value[1] in names:
-        return ["named-uuid", names[value[1]]]
-    return [_named(each, names) for each in value]
+    restore(job)
 
 
 def _needs_conversion(job: Job) -> None:
@@ -181,15 +136,23 @@ def _convert(job: Job) -> None:
 
 
 def _schema_file(job: Job) -> dict[str, Any]:
+    """The schema in a file as the server can have it; if the file does not exist, the built-in schema with that file name."""
+    from pyovn.ovsdb.cluster_file import without_ephemeral
     from pyovn.ovsdb.errors import OvsdbError
     from pyovn.ovsdb.schema_json import schema_from_json
+    from pyovn.schemas import schema_of_file
 
+    path = job.words[0]
     try:
-        return schema_from_json(json.loads(job.console.read(job.words[0]))).to_json()
+        schema = schema_from_json(json.loads(job.console.read(path)))
     except OSError as error:
-        raise CommandError(f"{job.words[0]}: {error.strerror}") from None
-    except (ValueError, OvsdbError) as error:
-        raise CommandError(f"{job.words[0]}: {error}") from None
+        built_in = schema_of_file(path) if isinstance(error, FileNotFoundError) else None
+        if built_in is None:
+            raise CommandError(f"{path}: {error.strerror}") from None
+        schema = built_in
+    except (ValueError, RecursionError, OvsdbError) as error:
+        raise CommandError(f"{path}: {error}") from None
+    return without_ephemeral(schema.to_json()) if job.state_of(schema.name).get("model") == "clustered" else schema.to_json()
 
 
 def _wait(job: Job) -> None:

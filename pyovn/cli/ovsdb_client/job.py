@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Protocol
 
+from pyovn.cli.client import CommandError
 from pyovn.cli.options import Options
 from pyovn.cli.table import Grid, Style, escaped, json_text, render
 
@@ -32,6 +33,17 @@ class RpcClient(Protocol):
 
     def wait(self, seconds: float, /) -> object:
         """Return when a notification has arrived, or after `seconds`."""
+
+
+def database_states(client: RpcClient) -> dict[str, dict[str, Any]]:
+    """What `_Server` says of each database: its `model`, and whether it is `connected` and the `leader`. Old servers say nothing."""
+    names = client.call("list_dbs", [])
+    if not isinstance(names, list) or "_Server" not in names:
+        return {}
+    select = {"op": "select", "table": "Database", "where": [], "columns": ["name", "model", "connected", "leader"]}
+    results = client.call("transact", ["_Server", select])
+    assert isinstance(results, list)
+    return {row["name"]: row for row in results[0]["rows"]}
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,3 +94,17 @@ class Job:
         answer = self.client.call("get_schema", [self.database])
         assert isinstance(answer, dict)
         return answer
+
+    def state_of(self, database: str) -> dict[str, Any]:
+        """See `database_states`."""
+        return database_states(self.client).get(database, {})
+
+    def select(self, columns: Mapping[str, Sequence[str]]) -> dict[str, list[dict[str, Any]]]:
+        """These columns of all rows of these tables, from one transaction, so that they are one state of the database."""
+        selects = [{"op": "select", "table": table, "where": [], "columns": list(wanted)} for table, wanted in columns.items()]
+        results = self.client.call("transact", [self.database, *selects])
+        assert isinstance(results, list)
+        for result in results:
+            if "error" in result:
+                raise CommandError(f"transaction returned error: {json_text(result)}")
+        return {table: result["rows"] for table, result in zip(columns, results)}

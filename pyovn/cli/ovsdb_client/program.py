@@ -8,7 +8,7 @@ from typing import Any
 from pyovn.cli.client import CommandError
 from pyovn.cli.options import COMMON, DAEMON, LOGGING, TLS, Option, Options
 from pyovn.cli.ovsdb_client.commands import COMMANDS, HELP, database_names
-from pyovn.cli.ovsdb_client.job import ClientConsole, Job, RpcClient
+from pyovn.cli.ovsdb_client.job import ClientConsole, Job, RpcClient, database_states
 from pyovn.cli.table import Style, json_text
 
 NAME = "ovsdb-client"
@@ -19,8 +19,9 @@ OPTIONS = (
     Option("no-headings", help="tables without their first row"), Option("pretty", help="JSON over several lines"),
     Option("bare", help="bare values in lists without headings"), Option("timestamp", help="monitor: say when each change came"),
     Option("timeout", "required", short="t", help="give up after so many seconds"),
-    Option("force", help="restore: ignore columns that the schema lacks"),
-    Option("leader-only", help="of a cluster talk to the leader alone"), Option("no-leader-only", help="any member of a cluster will do"),
+    Option("force", help="restore: take a backup of another schema version, or one without data"),
+    Option("leader-only", help="of several servers of a cluster, use the leader (default)"),
+    Option("no-leader-only", help="any member of a cluster will do"),
     Option("db-change-aware", help="monitor: tell the server to keep the session when databases come and go"),
     Option("no-db-change-aware", help="monitor: do not"),
 )  # fmt: skip
@@ -46,6 +47,18 @@ def carry_out(options: Options, remote: str, client: RpcClient, console: ClientC
     if not least <= len(words) <= most:
         raise CommandError(f"invalid syntax for '{name}' (use --help for help)")
     call(Job(client, remote, database, words, _style(options), options, console))
+
+
+def unsuitable(options: Options, client: RpcClient) -> str:
+    """Why the command should go to another of several servers; "" if this one will do."""
+    states = database_states(client)
+    named = [name for name in states if any(word == name or f'"{name}"' in word for word in options.operands)]
+    for name in named or states:
+        if not states[name]["connected"]:
+            return f"{name} is not connected to its cluster or source"
+        if states[name]["model"] == "clustered" and not states[name]["leader"] and "no-leader-only" not in options:
+            return f"not the leader of {name}"
+    return ""
 
 
 def refusal(name: str, error: Any) -> CommandError:
