@@ -14,7 +14,7 @@ from pyovn.controller.facts import Ready
 from pyovn.controller.ha import leads
 from pyovn.controller.host import TUNNEL_TYPES, chassis_name
 from pyovn.controller.interfaces import interface_of
-from pyovn.ovsdb.operation import Operation, Update, by_uuid
+from pyovn.ovsdb.operation import Condition, Operation, Update, by_uuid
 from pyovn.query import Engine, each, query
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import EncapOptions, PortOptions
@@ -182,12 +182,15 @@ UNBOUND = each((sb.PortBinding, _unbound))
 """Port_Bindings with wrong values."""
 
 
-def binding_operation(binding: Binding) -> Operation:
+def binding_operation(db: Engine, binding: Binding) -> Operation:
     """The update of a Port_Binding. Releasing a virtual port clears its parent, until its address is seen again."""
     columns: dict[str, object] = {"chassis": binding.chassis, "encap": binding.encap, "up": binding.up}
-    if binding.chassis is None:
-        columns["virtual_parent"] = None
-    return Update(sb.PortBinding, by_uuid(binding.port), columns)
+    row = db.get(sb.PortBinding, binding.port)
+    if binding.chassis is not None or row is None:
+        return Update(sb.PortBinding, by_uuid(binding.port), columns)
+    # A port that migrates may be claimed by its new host before this arrives.
+    unchanged = Condition("chassis", "==", row.chassis)
+    return Update(sb.PortBinding, [*by_uuid(binding.port), unchanged], {**columns, "virtual_parent": None})
 
 
 class Marked(NamedTuple):

@@ -39,7 +39,7 @@ from pyovn.controller.routing import route_operations
 from pyovn.controller.rules import take_rules
 from pyovn.controller.services.desk import Desk
 from pyovn.controller.unbound import DEAD_ENDS, leads_nowhere
-from pyovn.controller.writer import Unit, Writer
+from pyovn.edits.writer import OPERATIONS, Unit, Writer
 from pyovn.failure import LeftOut
 from pyovn.machine import NEVER
 from pyovn.openflow.connection import Channel
@@ -70,7 +70,7 @@ class Controller:
 
     def __init__(self, sb_store: Store, ovs_store: Store, switch: Channel, process: Process, wall_ms: Callable[[], int]) -> None:
         self.db = Engine()
-        self.sb, self.ovs = Writer("OVNSB", sb_store), Writer("OVS", ovs_store)
+        self.sb, self.ovs = Writer("OVNSB", sb_store, OPERATIONS, log), Writer("OVS", ovs_store, OPERATIONS, log)
         self.wall_ms = wall_ms
         self.allocators = Allocators()
         self.switch = Switch(switch, partial(group_mod, self.allocators), partial(meter_mod, self.db, self.allocators))
@@ -298,8 +298,8 @@ class Controller:
             self.switch.send(message)
 
     def _write_network(self, now: float) -> None:
-        """Write this host's rows in the southbound database."""
-        if not self.sb.ready(now):
+        """Write this host's rows in the southbound database, unless a copy is behind: a port may have left the host meanwhile."""
+        if not (self.sb.ready(now) and self.sb.store.connected and self.ovs.store.connected):
             return
         units: list[Unit] = [self._unit(chassis_operations)]
         if chassis_ref(self.db):
@@ -316,7 +316,7 @@ class Controller:
         for binding in sorted(self.db.items(UNBOUND), key=lambda binding: binding.port):
             if self._claims.allow(binding, now):
                 self._tell(binding)
-                operations.append(binding_operation(binding))
+                operations.append(binding_operation(self.db, binding))
         return [*operations, *companion_operations(self.db)]
 
     def _tell(self, binding: Binding) -> None:

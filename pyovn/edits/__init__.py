@@ -1,1 +1,1 @@
-"""Database edits as values that queries yield, and the machine that writes them."""
+"""Database edits as values that queries yield, the machine that writes them, and the writer that finds refused rows."""

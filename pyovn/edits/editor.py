@@ -1,24 +1,23 @@
 """A machine that reads the changes of several databases, and writes the edits that queries derive from them.
 
-It keeps no state besides the databases: started in the place of another, it finds nothing to do.
+It keeps no state besides the databases: started in the place of another, it finds nothing to do. It writes only while it is connected to
+all of them and holds their locks. An edit that a database refuses is left out, and holds up no other (`writer.py`).
 """
 
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Mapping
 from typing import Any, NamedTuple
 
-from pyovn.edits.values import Edit, operations
+from pyovn.edits.values import Edit, New, Remove, operations
+from pyovn.edits.writer import Key, Units, Writer, subject
 from pyovn.machine import NEVER
-from pyovn.ovsdb.store import Pending, Store
+from pyovn.ovsdb.store import Store
 from pyovn.query import Each, Engine
 
-RETRY_S = 1.0
-"""How long after a refused transaction the next is tried if nothing has happened meanwhile."""
-
-MAX_ROUNDS = 16
-"""How often a tick starts over because its own writes changed something."""
+MAX_ROUNDS = 64
+"""How often a tick starts over because its own transactions were answered at once."""
 
 
 class Fed(NamedTuple):
@@ -28,6 +27,12 @@ class Fed(NamedTuple):
     uuid: str
     old: Any
     new: Any
+
+
+def key_of(edit: Edit) -> Key:
+    """An edit is known by its value; its own operation comes after those of the rows that it refers to."""
+    *_, own = operations([edit if isinstance(edit, New) else Remove(edit.table, edit.row)])
+    return Key(subject([own]), edit)
 
 
 class Editor:
@@ -40,18 +45,15 @@ class Editor:
     ) -> None:  # fmt: skip
         self.stores = stores
         self.paused = False
-        self.transactions = 0
-        """The number of transactions sent."""
         self.db = Engine()
         self._tables = tables
         self._edits = (edits, *later)
-        self._log = log
-        self._pending: list[Pending] = []
-        self._retry_at = NEVER
+        units = Units[Edit](operations, key_of, lambda edit: edit in self._wanted)
+        self._writers = {module: Writer(module.rpartition(".")[2].upper(), store, units, log) for module, store in stores.items()}
+        self._wanted: dict[Edit, None] = {}
         self._news = True
-        """Something has happened since the last round."""
-        self._refused = ""
-        """The results of the last transaction."""
+        """Something has happened since the edits were read."""
+        self._now = 0.0
 
     # The `Machine` interface
 
@@ -59,8 +61,8 @@ class Editor:
         """Nothing is received: the stores change by themselves."""
 
     def due(self) -> float:
-        """Without a change only a transaction that failed is tried again."""
-        return self._retry_at
+        """Without a change only an edit that failed is tried again."""
+        return min(writer.due(self._now) for writer in self._writers.values()) if self._may_write else NEVER
 
     def take(self) -> list[Any]:
         """No effects: transactions go through the stores."""
@@ -68,67 +70,57 @@ class Editor:
 
     def tick(self, now: float) -> None:
         """Reads changes and writes missing edits; harmless without any."""
-        self._news = self._hear() > 0 or self._news or now >= self._retry_at
-        if not self._news or self.paused or not self.is_active or not self._is_settled(now):
-            return
-        if not all(store.connected for store in self.stores.values()):
-            return
-        self._news, self._retry_at = False, NEVER
+        self._now = now
         for _ in range(MAX_ROUNDS):
-            if not self._write():
-                return
-            self._news = self._hear() > 0 or self._news
-            if not self._is_settled(now):
+            self._hear()
+            before = self.transactions
+            if self._may_write:
+                self._write(now)
+            if self.transactions == before:
                 return
 
     @property
+    def transactions(self) -> int:
+        """The number of transactions sent."""
+        return sum(writer.count for writer in self._writers.values())
+
+    @property
     def is_active(self) -> bool:
-        """All databases are known, and their locks, if any, are held."""
-        return all(store.synced and store.has_lock for store in self.stores.values())
+        """All databases are connected, and their locks, if any, are held."""
+        return all(store.connected and store.has_lock for store in self.stores.values())
 
-    # Reading changes
+    @property
+    def left_out(self) -> list[str]:
+        """A line for each edit that a database refuses."""
+        return [line for writer in self._writers.values() for line in writer.left_out] if self._may_write else []
 
-    def _hear(self) -> int:
-        """Reads changes of all databases; returns the number of changed rows."""
-        heard = 0
+    @property
+    def _may_write(self) -> bool:
+        return self.is_active and not self.paused
+
+    def _hear(self) -> None:
+        """Reads changes of all databases."""
         for module, store in self.stores.items():
             changes = store.take_changes() if store.synced else []
-            heard += len(changes)
+            self._news = self._news or bool(changes)
             self.db.feed(change for change in changes if change.table in self._tables[module])
-        return heard
-
-    def _is_settled(self, now: float) -> bool:
-        """No transaction is in flight, and no failed one is waiting for a change or a retry."""
-        if not all(pending.done for pending in self._pending):
-            self._news = True
-            return False
-        refused = "; ".join(str(pending.error) for pending in self._pending if pending.error is not None)
-        self._pending = []
-        if not refused:
-            return True
-        # Two daemons may do the same at the same time: the second one sees the first one's transaction and has nothing left to do.
-        level = logging.WARNING if refused == self._refused else logging.INFO
-        self._log.log(level, "transaction failed, to be tried again: %s", refused)
-        self._refused, self._retry_at = refused, now + RETRY_S
-        self._news = self._hear() > 0
-        return self._news
 
     # Writing
 
     def remember(self) -> None:
         """A hook called before edits are read, in which a subclass can feed its own state to the engine as rows."""
 
-    def missing(self) -> Iterable[Edit]:
+    def missing(self) -> Collection[Edit]:
         """The edits to write."""
         return next((found for found in map(self.db.items, self._edits) if found), ())
 
-    def _write(self) -> bool:
-        """Writes missing edits; true if there were any."""
-        self.remember()
-        by_module: dict[str, list[Edit]] = {}
-        for edit in self.missing():
-            by_module.setdefault(edit.table.__module__, []).append(edit)
-        for module, wanted in by_module.items():
-            self.transactions += 1
-            self._pending.append(self.stores[module].transact(list(operations(wanted))))
-        return bool(by_module)
+    def _write(self, now: float) -> None:
+        """Writes missing edits, once all databases have answered: an edit of one may follow from that of another."""
+        if any(writer.is_waiting for writer in self._writers.values()):
+            return
+        if self._news:
+            self.remember()
+            self._news, self._wanted = False, dict.fromkeys(self.missing())
+        for module, writer in self._writers.items():
+            if writer.ready(now):
+                writer.send((edit for edit in self._wanted if edit.table.__module__ == module), now)

@@ -72,6 +72,7 @@ def setup(process: Process) -> None:
         return ""
 
     process.commands.register("exit", leave)
+    process.commands.register("debug/left-out", lambda _: "".join(f"{line}\n" for line in machine.left_out))
     for name, schema in (("sb", sb), ("vtep", vtep)):
         process.commands.register(f"{name}-connection-status", partial(connection, found[schema]))
     offer_cluster_reset(process.commands, {"sb": found[sb]})

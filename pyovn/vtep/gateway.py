@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterator
 
 from pyovn.edits.editor import Editor, Fed
 from pyovn.edits.values import Edit, Put, Remove
@@ -83,7 +83,7 @@ class Gateway(Editor):
                     log.warning("Chassis for VTEP physical switch (%s) disappears, maybe deleted by ovn-sbctl, adding it back", name)
                 self.db.feed([Fed(Seen, name, Seen(name), None)])
 
-    def missing(self) -> Iterable[Edit]:
+    def missing(self) -> Collection[Edit]:
         """The edits to write: none while the versions differ."""
         if not self.is_leaving:
             return () if self._mismatch() else super().missing()

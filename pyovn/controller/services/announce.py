@@ -139,6 +139,8 @@ class Announcer:
     def __init__(self, db: Engine) -> None:
         self._db = db
         self._turns = Turns(db, ANNOUNCED)
+        self._told: tuple[Neighbor, ...] = ()
+        self._again: tuple[Neighbor, ...] = ()
 
     def tick(self, now: float) -> Iterator[PacketOut]:
         """The announcements that are due."""
@@ -151,7 +153,14 @@ class Announcer:
 
     def learned(self) -> tuple[Neighbor, ...]:
         """What routers learn from new announcements."""
-        return self._db.take(LEARNED).gained
+        # An address may have moved elsewhere since a write failed.
+        again = [each for each in self._again if each in self._db.items(LEARNED)]
+        self._told, self._again = (*again, *self._db.take(LEARNED).gained), ()
+        return self._told
+
+    def repeat(self) -> None:
+        """Let `learned` return again what it returned last, as far as that still holds."""
+        self._again = self._told
 
     def due(self) -> float:
         """When the next one is due."""

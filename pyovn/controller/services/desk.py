@@ -160,8 +160,8 @@ class Desk:
 
     def operations(self, wall_ms: int) -> list[Operation]:
         """The operations for everything learned since the last call."""
-        self._written, self._learned = self._learned | dict.fromkeys(self._announcer.learned()), {}
-        found = list(learning_operations(self._db, self._written, wall_ms))
+        self._written, self._learned = self._learned, {}
+        found = list(learning_operations(self._db, self._written | dict.fromkeys(self._announcer.learned()), wall_ms))
         for talker in (self._sessions, self._prober, self._snooper, self._events, self._activations, self._delegations):
             with _talk_left_out(talker):
                 found += talker.operations()
@@ -172,7 +172,7 @@ class Desk:
     def repeat(self) -> None:
         """Let the next operations include those of the last call, which may not have been written."""
         self._learned = self._written | self._learned
-        for talker in (self._sessions, self._snooper, self._events):
+        for talker in (self._announcer, self._sessions, self._snooper, self._events):
             talker.repeat()
 
     def _send(self, request: Request, frame: bytes | None) -> bool:

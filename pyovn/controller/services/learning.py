@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from ipaddress import IPv4Address, IPv6Address
 from typing import NamedTuple
 
-from pyovn.controller.chassis import chassis_ref
+from pyovn.controller.chassis import chassis_ref, set_keys
 from pyovn.controller.services.request import INPORT, METADATA, Request
 from pyovn.number import whole_number
 from pyovn.openflow.fields import FIELDS
@@ -173,12 +173,14 @@ def _virtual_row(db: Engine, learned: Moved, wall_ms: int) -> Iterator[Operation
     backoff = _number(row.options, PortOptions.vport_backoff)
     if wall_ms >= _number(row.options, PortOptions.vport_last_claim) + backoff:
         log.info("Claiming virtual lport %s for this chassis with the virtual parent %s", row.logical_port, parent.logical_port)
-        options = {**row.options, PortOptions.vport_last_claim: str(wall_ms), PortOptions.vport_backoff: str(BACKOFF_MS)}
-        yield Update(sb.PortBinding, by_uuid(row.uuid), {"chassis": ours, "virtual_parent": parent.logical_port, "options": options})
+        yield Update(sb.PortBinding, by_uuid(row.uuid), {"chassis": ours, "virtual_parent": parent.logical_port})
+        options: dict[str, str] = {PortOptions.vport_last_claim: str(wall_ms), PortOptions.vport_backoff: str(BACKOFF_MS)}
     else:
         longer = min(backoff + BACKOFF_MS, LONGEST_BACKOFF_MS)
         log.info("Postponing virtual lport %s claim by %d ms", row.logical_port, longer)
-        yield Update(sb.PortBinding, by_uuid(row.uuid), {"options": {**row.options, PortOptions.vport_backoff: str(longer)}})
+        options = {PortOptions.vport_backoff: str(longer)}
+    # The other keys are the compiler's.
+    yield set_keys(sb.PortBinding, row.uuid, "options", row.options, options)
 
 
 def _number(options: Mapping[str, str], key: str) -> int:

@@ -4,22 +4,41 @@ retried alone, less and less often, and do not delay others."""
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import dataclass
-from typing import NamedTuple
+from itertools import chain
+from typing import Generic, NamedTuple, TypeVar
 
 from pyovn.machine import NEVER
 from pyovn.ovsdb.operation import Delete, Insert, Mutate, Operation, Update
 from pyovn.ovsdb.store import Pending, Store
 
-log = logging.getLogger("main")
-
 RETRY_S, RETRY_MAX_S = 1.0, 8.0
 UNREACHABLE = ("not connected", "disconnected")
 """Errors that are not caused by the transaction."""
 
+U = TypeVar("U")
+"""A unit: what is written whole or not at all."""
+
 Unit = Sequence[Operation]
 """Operations that only make sense together."""
+
+
+class Key(NamedTuple):
+    """Identifies a unit; several units may concern the same row."""
+
+    row: str
+    part: Hashable
+
+
+class Units(NamedTuple, Generic[U]):
+    """What a writer has to know of its units."""
+
+    operations: Callable[[Sequence[U]], Iterable[Operation]]
+    """The operations of a transaction with these units."""
+    key: Callable[[U], Key]
+    is_wanted: Callable[[U], bool] = lambda unit: True
+    """Whether a unit of a refused transaction still follows from the databases."""
 
 
 @dataclass(slots=True)
@@ -31,16 +50,17 @@ class Refusal:
     retry_s: float = RETRY_S
 
 
-class Writer:
+class Writer(Generic[U]):
     """Writes to one database."""
 
-    def __init__(self, name: str, store: Store) -> None:
+    def __init__(self, name: str, store: Store, units: Units[U], log: logging.Logger) -> None:
         self.name, self.store = name, store
+        self._units, self._log = units, log
         self.count = 0
         """The number of transactions sent."""
         self._pending: Pending | None = None
-        self._sent: Sequence[Unit] = ()
-        self._parts: list[Sequence[Unit]] = []
+        self._sent: Sequence[U] = ()
+        self._parts: list[Sequence[U]] = []
         """Halves of refused transactions, which are sent first."""
         self._refused: dict[Key, Refusal] = {}
         self._again_at, self._retry_s = 0.0, RETRY_S
@@ -56,12 +76,22 @@ class Writer:
     @property
     def idle(self) -> bool:
         """Whether no transaction is in progress."""
-        return not self._parts and (self._pending is None or self._pending.done)
+        return not self._parts and not self.is_waiting
+
+    @property
+    def is_waiting(self) -> bool:
+        """Whether a transaction has yet to be answered."""
+        return self._pending is not None and not self._pending.done
+
+    @property
+    def left_out(self) -> list[str]:
+        """A line for each unit that the database refuses."""
+        return [f"{self.name} refuses {key.row}: {refusal.reason}" for key, refusal in self._refused.items()]
 
     def ready(self, now: float) -> bool:
         """Whether the next transaction can be sent."""
         if self._reached and not self.store.connected:
-            log.info("%s commit failed: not connected, what changes is written when the server is back", self.name)
+            self._log.info("%s commit failed: not connected, what changes is written when the server is back", self.name)
         self._reached = self.store.connected
         if self._pending is not None:
             if not self._pending.done:
@@ -73,9 +103,10 @@ class Writer:
                 self._wait(now)
             else:
                 self._divide(str(error), now)
-        if self._parts:
-            self._transact(self._parts.pop())
-            return False
+        while self._parts:
+            if wanted := list(filter(self._units.is_wanted, self._parts.pop())):
+                self._transact(wanted)
+                return False
         return now >= self._again_at
 
     def take_loss(self) -> bool:
@@ -84,11 +115,11 @@ class Writer:
         is_lost, self._is_lost = self._is_lost, False
         return is_lost
 
-    def send(self, units: Iterable[Unit], now: float) -> bool:
+    def send(self, units: Iterable[U], now: float) -> bool:
         """Send the units as one transaction, if there are any; units that were refused are sent alone when they are due."""
         wanted = [unit for unit in units if unit]
         if self._refused:
-            named = {key_of(unit): unit for unit in wanted}
+            named = {self._units.key(unit): unit for unit in wanted}
             self._refused = {name: refusal for name, refusal in self._refused.items() if name in named}
             self._parts += [[named[name]] for name, refusal in self._refused.items() if refusal.again_at <= now]
             wanted = [unit for name, unit in named.items() if name not in self._refused] or [*(self._parts.pop() if self._parts else ())]
@@ -103,16 +134,16 @@ class Writer:
         times = (self._again_at, *(refusal.again_at for refusal in self._refused.values()))
         return min((at for at in times if at > now), default=NEVER)
 
-    def _transact(self, units: Sequence[Unit]) -> None:
+    def _transact(self, units: Sequence[U]) -> None:
         self._sent = units
-        self._pending = self.store.transact([operation for unit in units for operation in unit])
+        self._pending = self.store.transact(list(self._units.operations(units)))
         self.count += 1
 
     def _accept(self) -> None:
         self._again_at, self._retry_s = 0.0, RETRY_S
         if self._refused:
             for unit in self._sent:
-                self._refused.pop(key_of(unit), None)
+                self._refused.pop(self._units.key(unit), None)
 
     def _wait(self, now: float) -> None:
         """The server was not reachable: the operations are computed again when it is."""
@@ -125,20 +156,13 @@ class Writer:
             middle = len(self._sent) // 2
             self._parts += [self._sent[middle:], self._sent[:middle]]
             return
-        key = key_of(self._sent[0])
+        key = self._units.key(self._sent[0])
         before = self._refused.get(key)
         self._is_lost |= before is None
         if before is None or before.reason != reason:
-            log.warning("%s commit failed, %s: %s", self.name, key.row, reason)
+            self._log.warning("%s commit failed, %s: %s", self.name, key.row, reason)
         retry_s = min(2 * before.retry_s, RETRY_MAX_S) if before else RETRY_S
         self._refused[key] = Refusal(reason, now + retry_s, retry_s)
-
-
-class Key(NamedTuple):
-    """Identifies a unit; several units may concern the same row."""
-
-    row: str
-    columns: tuple[str, ...]
 
 
 def key_of(unit: Unit) -> Key:
@@ -158,3 +182,7 @@ def subject(unit: Unit) -> str:
     if isinstance(first, (Update, Mutate, Delete)):
         return f"{first.table.__table__} {' '.join(str(condition.value) for condition in first.where)}"
     return type(first).__name__
+
+
+OPERATIONS = Units[Unit](chain.from_iterable, key_of)
+"""Units that are lists of operations."""

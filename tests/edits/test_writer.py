@@ -1,14 +1,20 @@
 """Transactions: what one row is refused for holds up no other."""
 
+import logging
+
 import pytest
 
-from pyovn.controller.writer import Writer
+from pyovn.edits.writer import OPERATIONS, Writer
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.local import Local
 from pyovn.ovsdb.operation import Insert, Named, Update, by_uuid
 from pyovn.ovsdb.store import Pending
 from pyovn.schemas import sb
 from tests.controller.host import database
+
+
+def writer_of(store):
+    return Writer("OVNSB", store, OPERATIONS, logging.getLogger("main"))
 
 
 def meter(name):
@@ -46,7 +52,7 @@ def names_of(store):
 
 
 def test_all_but_the_refused_row_is_written_and_that_is_said_once(store, caplog):
-    writer = Writer("OVNSB", store)
+    writer = writer_of(store)
     run(writer, store, 0.0, *"abcdefgh")
     assert names_of(store) == {"taken", "gone", *"abcdefgh"}
     assert [text.partition(":")[0] for text in caplog.messages] == [f"OVNSB commit failed, Meter {uuid_of(store, 'gone')}"]
@@ -62,7 +68,7 @@ def test_all_but_the_refused_row_is_written_and_that_is_said_once(store, caplog)
 
 
 def test_a_row_that_is_refused_for_another_reason_is_said_again(store, caplog):
-    writer = Writer("OVNSB", store)
+    writer = writer_of(store)
     wrong = uuid_of(store, "gone")
     for now, column, value in ((0.0, "name", "taken"), (10.0, "name", "taken"), (20.0, "unit", "bananas")):
         assert writer.ready(now)
@@ -72,7 +78,7 @@ def test_a_row_that_is_refused_for_another_reason_is_said_again(store, caplog):
 
 
 def test_a_row_that_has_become_right_is_written_with_the_others(store):
-    writer = Writer("OVNSB", store)
+    writer = writer_of(store)
     run(writer, store, 0.0)
     store.transact([Update(sb.Meter, by_uuid(uuid_of(store, "taken")), {"name": "moved"})])
     run(writer, store, 1.0)
@@ -90,7 +96,7 @@ class Deaf:
 
 
 def test_nobody_is_blamed_for_a_database_that_is_away():
-    writer = Writer("OVNSB", Deaf())
+    writer = writer_of(Deaf())
     assert writer.send([meter("a"), meter("b")], 0.0)
     assert not writer.ready(0.0)
     assert writer.due(0.0) == 1.0
@@ -104,7 +110,7 @@ def test_a_database_that_goes_away_is_told_of_once(store, caplog):
 
     caplog.set_level("INFO")
     away = Reachable()
-    writer = Writer("OVNSB", away)
+    writer = writer_of(away)
     assert writer.ready(0.0)
     away.connected = False
     assert writer.ready(1.0)
@@ -114,7 +120,7 @@ def test_a_database_that_goes_away_is_told_of_once(store, caplog):
 
 
 def test_what_is_refused_of_a_row_holds_up_nothing_else_of_it(store):
-    writer = Writer("OVNSB", store)
+    writer = writer_of(store)
     row = by_uuid(uuid_of(store, "gone"))
     for now, unit in ((0.0, "pktps"), (0.5, "kbps")):
         for _ in range(9):
