@@ -88,15 +88,16 @@ def reach(target: Target, until: float = NEVER) -> CtlClient:
     remotes = target.remotes.split(",")
     if target.shuffle:
         remotes.sort(key=lambda _: os.urandom(4))
-    reason = ConnectError("")
     while True:
+        errors = []
         for remote in remotes:
             try:
                 return first_contact(target, remote, secure, alone=len(remotes) == 1)
             except ConnectError as error:
-                reason = error
-        if not target.retry and (str(reason) != NOT_THE_LEADER or len(remotes) == 1):
-            raise Unreachable(target.remotes, str(reason), reason.log)
+                errors.append(error)
+        # A cluster that answers has a leader again soon.
+        if not target.retry and NOT_THE_LEADER not in map(str, errors):
+            raise Unreachable(target.remotes, str(errors[-1]), errors[-1].log)
         time.sleep(RETRY_S)
         if time.monotonic() >= until:
             raise TimedOut
@@ -105,20 +106,22 @@ def reach(target: Target, until: float = NEVER) -> CtlClient:
 def first_contact(target: Target, remote: str, secure: Secure | None, *, alone: bool) -> CtlClient:
     """A client at this remote; `ConnectError` if it is not suitable."""
     client = CtlClient(target.remotes, connect(remote, secure=secure))
-    if alone or not target.leader_only or leads(client, target.database):
+    if alone or not (problem := unsuitable(client, target)):
         return client
     client.close()
-    raise ConnectError(NOT_THE_LEADER)
+    raise ConnectError(problem)
 
 
-def leads(client: CtlClient, database: str) -> bool:
-    """Whether a server is its cluster's leader for this database; standalone servers always are."""
-    select = {"op": "select", "table": "Database", "where": [["name", "==", database]], "columns": ["leader", "connected"]}
+def unsuitable(client: CtlClient, target: Target) -> str:
+    """Why another server of the list should be used: this one has no current copy, or is not the leader. Standalone servers are both."""
+    select = {"op": "select", "table": "Database", "where": [["name", "==", target.database]], "columns": ["leader", "connected"]}
     try:
         rows = client.call("transact", ["_Server", select])[0]["rows"]
     except ServerError:
-        return True
-    return all(row["leader"] for row in rows)
+        return ""
+    if target.leader_only and not all(row["leader"] for row in rows):
+        return NOT_THE_LEADER
+    return "" if rows and all(row["connected"] for row in rows) else "the database is not available there"
 
 
 def limit(seconds: int) -> None:

@@ -165,3 +165,11 @@ def test_every_command_is_answered(places: list[Place]) -> None:
     assert re.search(r"^atoms:\d+ cells:\d+ monitors:0 n-weak-refs:\d+$", place.appctl("memory/show"))
     unknown = place.run("ovsdb-client", "monitor-cond", "unix:sock", NB, "[true]", "ACL")
     assert "unknown method" in unknown.stderr
+
+
+def test_a_command_line_passes_over_servers_without_the_database(places: list[Place]) -> None:
+    source, relay = places
+    assert relay.start("ovsdb-server", "--remote=punix:sock", f"relay:{NB}:unix:nobody").returncode == 0
+    servers = f"--db=unix:{relay.folder}/sock,unix:{source.folder}/sock"
+    assert source.run("ovn-nbctl", servers, "--no-leader-only", "--no-shuffle-remotes", "ls-add", "a").returncode == 0
+    assert rows(source) == ["a"]
