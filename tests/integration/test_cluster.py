@@ -1,4 +1,4 @@
-"""A RAFT cluster of Open vSwitch's servers under our programs, as docs/clusters.md sets it up; its leader is killed in mid write."""
+"""A RAFT cluster of Open vSwitch's servers under our programs; its leader is killed in mid write."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from tests.waiting import PATIENCE_S
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
-PAGE = Path(__file__).parents[2] / "docs" / "clusters.md"
+SCRIPT = Path(__file__).with_name("cluster.sh")
 SERVER = "/usr/sbin/ovsdb-server"
 TOOL = "/usr/bin/ovsdb-tool"
 NUMBERS = (1, 2, 3)
@@ -33,7 +33,7 @@ OURS = ("ovsdb-client", "ovn-northd", "ovn-nbctl", "ovn-sbctl")
 
 @pytest.fixture
 def place(tmp_path: Path) -> Iterator[Place]:
-    """The cluster of the page, with our compiler on it."""
+    """A folder for the cluster, with our programs in `bin`."""
     if not (os.access(SERVER, os.X_OK) and os.access(TOOL, os.X_OK)):
         pytest.skip(f"needs Open vSwitch's {SERVER} and {TOOL} (Debian: openvswitch-switch)")
     made = Place(tmp_path)
@@ -62,12 +62,11 @@ def end(pid_file: Path, how: signal.Signals = signal.SIGKILL) -> None:
         os.kill(int(pid_file.read_text()), how)
 
 
-def follow_the_page(place: Place) -> str:
-    """Run the page's commands; what they print."""
-    script = "\n".join(re.findall(r"^```sh\n(.*?)^```", PAGE.read_text(), re.M | re.S))
+def make_cluster(place: Place) -> str:
+    """Start the servers and the compiler; what that prints."""
     env = {**place.env, "PATH": f"{place.folder}/bin:{os.environ['PATH']}", "REAL_SERVER": SERVER, "REAL_TOOL": TOOL}
     done = subprocess.run(
-        ["sh", "-e", "-c", script], env=env, cwd=place.folder, capture_output=True, text=True, timeout=PATIENCE_S, check=False
+        ["sh", "-e", SCRIPT], env=env, cwd=place.folder, capture_output=True, text=True, timeout=PATIENCE_S, check=False
     )
     assert done.returncode == 0, done.stderr
     return done.stdout
@@ -110,8 +109,8 @@ class Writer:
         return {row.name for row in self.replica.rows(nb.LogicalSwitch).values()}
 
 
-def test_the_page_and_the_death_of_a_leader(place: Place) -> None:
-    assert "vm1" in follow_the_page(place)
+def test_the_death_of_a_leader(place: Place) -> None:
+    assert "vm1" in make_cluster(place)
     writer = Writer(place.folder)
     writer.write(50)
     dead = writer.leader()

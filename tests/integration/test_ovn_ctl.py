@@ -2,12 +2,14 @@
 
 import json
 import socket
+from pathlib import Path
 
 import pytest
 
 from pyovn.ovsdb.row import schema_of
 from pyovn.schemas import nb
 from tests.runtime.processes import Place
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.integration
 
@@ -60,7 +62,7 @@ def test_a_port_that_is_taken_is_named_and_tried_again(place):
         port = taken.getsockname()[1]
         place.run("ovn-ctl", "start_nb_ovsdb", "--db-nb-create-insecure-remote", "--db-nb-addr=127.0.0.1", f"--db-nb-port={port}")
         assert f"ptcp:{port}:127.0.0.1: Address already in use; it keeps trying" in place.run("ovn-ctl", "status_nb_ovsdb").stdout
-    assert any("in use" not in place.run("ovn-ctl", "status_nb_ovsdb").stdout for _ in range(300))
+    eventually(lambda: "in use" not in place.run("ovn-ctl", "status_nb_ovsdb").stdout)
     assert place.run("ovn-nbctl", f"--db=tcp:127.0.0.1:{port}", "show").returncode == 0
 
 
@@ -82,3 +84,66 @@ def test_a_log_is_rotated_without_losing_a_line(place):
     assert [log.suffix for log in logs] == [".2", ".1", ".log"]
     numbers = [int(line.split("|")[1]) for log in logs for line in log.read_text().splitlines()]
     assert numbers == list(range(numbers[0], numbers[-1] + 1))
+
+
+def test_a_backup_says_what_it_is(place):
+    place.run("ovn-ctl", "start_nb_ovsdb", "--db-nb-sync-from-proto=unix", "--db-nb-sync-from-addr=nobody")
+    assert place.run("ovn-ctl", "status_ovnnb").stdout == "running/backup\n"
+    place.run("ovn-ctl", "promote_ovnnb")
+    assert place.run("ovn-ctl", "status_ovnnb").stdout == "running/active\n"
+
+
+def test_a_daemon_gets_its_umask_and_oom_score(place):
+    words = ("--no-ovs-vswitchd", "--system-id=h1", "--ovsdb-server-umask=0077", "--oom-score=123")
+    assert "is not a umask" in place.run("ovs-ctl", "start", "--ovsdb-server-umask=9").stderr
+    assert place.run("ovs-ctl", "start", *words).returncode == 0
+    process = Path("/proc", (place.folder / "ovsdb-server.pid").read_text().strip())
+    assert (process / "oom_score_adj").read_text() == "123\n" and "Umask:\t0077\n" in (process / "status").read_text()
+    assert place.run("ovs-ctl", "stop").returncode == 0
+
+
+def member(name):
+    """The options for a member of a cluster on unix sockets."""
+    if not Path("/usr/sbin/ovsdb-server").exists():
+        pytest.skip("needs Open vSwitch's /usr/sbin/ovsdb-server (Debian: openvswitch-switch)")
+    return [f"--db-{name}-cluster-local-proto=unix", f"--db-{name}-cluster-local-addr=raft"]
+
+
+def test_a_cluster_begins_with_the_rows_of_a_standalone_file_and_the_current_schema(place):
+    old = schema_of(nb).to_json()
+    del old["tables"]["NB_Global"]["columns"]["options"]
+    (place.folder / "old.ovsschema").write_text(json.dumps({**old, "version": "7.0.0"}))
+    place.run("ovsdb-tool", "create", "ovnnb_db.db", "old.ovsschema")
+    place.run(
+        "ovsdb-tool", "transact", "ovnnb_db.db", '["OVN_Northbound", {"op": "insert", "table": "Logical_Switch", "row": {"name": "a"}}]'
+    )
+    before = (place.folder / "ovnnb_db.db").read_bytes()
+    started = place.run("ovn-ctl", "start_nb_ovsdb", *member("nb"))
+    assert started.returncode == 0, started.stderr
+    assert place.run("ovsdb-tool", "db-is-clustered", "ovnnb_db.db").returncode == 0
+    assert "(a)" in place.run("ovn-nbctl", "ls-list").stdout
+    assert place.run("ovsdb-client", "get-schema-version", "unix:ovnnb_db.sock").stdout == f"{nb.VERSION}\n"
+    assert (place.folder / "ovnnb_db.db.standalone").read_bytes() == before
+
+
+def test_daemons_accept_a_cluster_that_was_made_anew_when_told_to(place):
+    place.run("ovn-ctl", "start_northd", *member("sb"))
+    place.run("ovs-ctl", "start", "--no-ovs-vswitchd", "--system-id=h1", f"--external-id=ovn-remote=unix:{place.folder}/ovnsb_db.sock")
+    place.run("ovn-ctl", "start_controller")
+    asks = {"ovn-northd": "sb-connection-status", "ovn-controller": "connection-status"}
+
+    def all_are(state):
+        return all(place.appctl(command, target=daemon) == f"{state}\n" for daemon, command in asks.items())
+
+    for number in range(10):
+        assert place.run("ovn-nbctl", "--wait=sb", "ls-add", f"s{number}").returncode == 0
+    eventually(lambda: all_are("connected"))
+    place.run("ovn-ctl", "stop_sb_ovsdb")
+    (place.folder / "ovnsb_db.db").unlink()
+    place.run("ovn-ctl", "start_sb_ovsdb", *member("sb"))
+    eventually(lambda: all("behind another server" in (place.folder / f"{daemon}.log").read_text() for daemon in asks))
+    assert all_are("not connected")
+    for daemon in asks:
+        assert place.appctl("sb-cluster-state-reset", target=daemon) == ""
+    eventually(lambda: all_are("connected"))
+    eventually(lambda: "s9" in place.run("ovn-sbctl", "list", "Datapath_Binding").stdout)

@@ -1,0 +1,41 @@
+"""docs/clusters.md works as it is written, on machines in network namespaces."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from tests.integration.needs import need
+from tests.integration.network import network
+from tests.waiting import PATIENCE_S
+
+pytestmark = [pytest.mark.integration, pytest.mark.slow]
+
+PAGE = Path(__file__).parents[2] / "docs" / "clusters.md"
+MACHINES = {"central1": "192.0.2.1", "central2": "192.0.2.2", "central3": "192.0.2.3", "relay": "192.0.2.4"}
+
+
+def follow(net, section):
+    """Run a section's commands, each block on the machines that it names; what they print."""
+    printed = ""
+    for names, commands in re.findall(r"^```sh\n# on (.*?)\n(.*?)^```", section, re.M | re.S):
+        for name in names.split():
+            home = net.folder / "run" / name
+            (home / "block.sh").write_text(f"cd {home}\n" + re.sub("/var/run/ovn|/etc/ovn", str(home), commands))
+            printed += net.run(f"on {name} env ADDRESS={MACHINES[name]} timeout {2 * PATIENCE_S} sh -e {home}/block.sh")
+    return printed
+
+
+def test_the_page(tmp_path):
+    need("/usr/sbin/ovsdb-server")
+    text = PAGE.read_text()
+    assert text.count("```sh") == text.count("```sh\n# on ")
+    with network(tmp_path) as net:
+        net.run("underlay", *(f"node {name} {address}" for name, address in MACHINES.items()))
+        printed = {section.partition("\n")[0]: follow(net, section) for section in text.split("\n## ")}
+    assert "(vm1)" in printed["Backup and restore"]
+    assert "Status: standby" in printed["A standby compiler"]
+    assert re.findall("running/.*", printed["A backup server"]) == ["running/backup", "running/active"]
+    assert {"vm1", "vm2"} <= set(printed["Relays"].split())
+    assert {"vm1", "vm2", "vm3"} <= set(printed["A cluster"].split())
+    assert all(f"at tcp:{MACHINES[name]}:6643)" in printed["A cluster"] for name in ("central1", "central2", "central3"))
