@@ -65,15 +65,17 @@ class RealShell:
             return launched.outcome()
         if not is_server:
             return _interrupted(launched) + Outcome(err=f"{name}: stopped: it did not end within {PATIENCE_S:.0f} s\n", status=1)
-        jobs.add(Job(line, partial(_interrupted, launched), partial(_ends, launched, PATIENCE_S if " -c" in line else 0)))
+        finish = partial(_ends, launched, PATIENCE_S if " -c" in line else 0)
+        jobs.add(Job(line, partial(_interrupted, launched), finish, partial(_ends, launched, 0)))
         return Outcome()
 
     def _command(self, name: str, words: list[str]) -> list[str]:
         """What runs for a command of the page."""
         files = self.shell.files
         if name.startswith("python"):
-            port, folder = server_arguments(words)
-            return [sys.executable, "-I", "-m", "http.server", str(port), "--directory", COPY + files.path(folder)]
+            port, folder, bind = server_arguments(words)
+            options = ["--directory", COPY + files.path(folder), *(["--bind", bind] if bind else [])]
+            return [sys.executable, "-I", "-m", "http.server", str(port), *options]
         if shutil.which(name, path=self._environment["PATH"]) is None:
             raise ToolError("command not found", 127, absent=f"this machine has no {name}")
         if name == "sysctl" and not all(word.startswith("net.") or word in ("-w", "-q", "-n", "-a") for word in words):

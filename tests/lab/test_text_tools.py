@@ -76,7 +76,7 @@ def test_no_pattern_takes_for_ever() -> None:
         ("awk 'BEGIN { system(\"ls\") }'", "awk: system: not a function that the lab's awk knows"),
         ("awk 'BEGIN { print 1 > \"/tmp/x\" }'", "awk: print: the lab's awk writes to its output only"),
         ("awk '{ print $1'", "awk: syntax error: the program ends within an expression"),
-        ("cut -z", "cut: invalid option -- 'z'"),
+        ("cut -z", "cut: invalid option -- 'z'; in the lab it takes -b -c -d -f -s"),
         ("head -n x", "head: invalid number of lines: ‘x’"),
         ("grep a /etc/passwd", "grep: /etc/passwd: No such file or directory"),
     ],

@@ -33,7 +33,7 @@ def run(net: Network, vm: int, line: str) -> tuple[int, str]:
         ("ping -6 -c 1 fd00:2::1", 0, "64 bytes from fd00:2::1: icmp_seq=1 ttl=63 time=… ms"),
         ("ping -6 10.0.2.1", 2, "ping: 10.0.2.1: Address family for hostname not supported"),
         ("ping -4 fd00:2::1", 2, "ping: fd00:2::1: Address family for hostname not supported"),
-        ("ping -Z 10.0.2.1", 2, "ping: invalid option -- 'Z'"),
+        ("ping -Z 10.0.2.1", 2, "ping: invalid option -- 'Z'; in the lab it takes -4 -6 -I -M -W -b -c -f -i -n -q -s -t -w"),
         ("ping", 1, "ping: usage error: Destination address required"),
         ("ping -cx 10.0.2.1", 2, "ping: invalid argument: 'x'"),
         ("ping -c1 -M do -s 1600 10.0.2.1", 1, "ping: local error: message too long, mtu=1500"),

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from pyovn.lab.guest.errors import Failure
-from pyovn.lab.guest.packets import HEADER, Address
+from pyovn.lab.guest.packets import HEADER, Address, is_bound
 from pyovn.lab.guest.tcp import Ends, State, TcpSocket
 from pyovn.machine import NEVER
 from pyovn.packet.tcp import ACK, FIN, RST, SYN, Tcp
@@ -18,6 +18,17 @@ _WRAP = 1 << 32
 
 Server = Callable[[TcpSocket, float], None]
 """Called whenever something has arrived on one of its connections."""
+
+
+@dataclass(frozen=True, slots=True)
+class BoundServer:
+    """A server that accepts connections only at an address."""
+
+    address: Address | None
+    serve: Server
+
+    def __call__(self, connection: TcpSocket, now: float) -> None:
+        self.serve(connection, now)
 
 
 def answering(answer: Callable[[bytes], bytes | None]) -> Server:
@@ -56,7 +67,7 @@ class Connections:
         if connection is None or (connection.over and begins):
             if segment.flags & RST:
                 return None
-            if not begins or ends.local_port not in self.servers:
+            if not begins or ends.local_port not in self.servers or not is_bound(self.address_of(ends.local_port), ends.local):
                 return refusal(segment)
             connection = self.by_ends[ends] = TcpSocket(ends, State.SYN_RECEIVED, segment_size(ends.remote, mtu))
             connection.open(segment)
@@ -67,6 +78,11 @@ class Connections:
         if serve is not None and (connection.state is State.ESTABLISHED or connection.peer_done):
             serve(connection, now)
         return None
+
+    def address_of(self, port: int) -> Address | None:
+        """The address that the server on a port is bound to."""
+        server = self.servers[port]
+        return server.address if isinstance(server, BoundServer) else None
 
     def failed(self, failure: Failure, mtu: int, now: float) -> None:
         """The network reports an error about a segment."""

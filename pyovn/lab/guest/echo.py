@@ -47,6 +47,10 @@ class Ping:
     """The time at which each sequence number was sent."""
     answers: list[Answer] = field(default_factory=list)
     finished: float | None = None
+    source: Address | None = None
+    """The address to send from, if the route is not to decide."""
+    whole: bool = True
+    """IPv4's "don't fragment" bit."""
 
     @property
     def received(self) -> int:
@@ -85,7 +89,7 @@ class Ping:
         self.sent[sequence] = now
         rest, data = ident << 16 | sequence & 0xFFFF, bytes(n & 0xFF for n in range(self.size))
         if source.version == 4:
-            return Packet(source, self.destination, ICMP, icmp4.build(icmp4.Icmp4(REQUEST[4], 0, rest, data)), self.ttl)
+            return Packet(source, self.destination, ICMP, icmp4.build(icmp4.Icmp4(REQUEST[4], 0, rest, data)), self.ttl, whole=self.whole)
         body = icmp6.build(Icmp6(REQUEST[6], 0, rest, data), int(source), int(self.destination))
         return Packet(source, self.destination, ICMP6, body, self.ttl)
 

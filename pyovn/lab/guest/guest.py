@@ -92,10 +92,10 @@ class Guest(ReleasedGuest):
         self.close_tcp(connection)
         return connection
 
-    def open_tcp(self, destination: Address, port: int) -> TcpSocket:
+    def open_tcp(self, destination: Address, port: int, *, source: Address | None = None, source_port: int = 0) -> TcpSocket:
         """Open a connection in the background."""
-        now, ends = self.world.now, (self._source(destination), destination, port)
-        connection = self.stack.tcp.open(ends, self.stack.path_mtu(destination, now), now)
+        now, ends = self.world.now, (source or self._source(destination), destination, port)
+        connection = self.stack.tcp.open(ends, self.stack.path_mtu(destination, now), now, port=source_port)
         self.wake()
         return connection
 

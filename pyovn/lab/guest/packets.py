@@ -52,6 +52,11 @@ class TooLong(Exception):
         self.mtu = mtu
 
 
+def is_bound(bound: Address | None, destination: Address) -> bool:
+    """Whether a socket gets packets for an address: it is bound to none, to that one, or to all of its family."""
+    return bound in (None, destination) or (bound is not None and bound.is_unspecified and bound.version == destination.version)
+
+
 def parse(kind: int, data: bytes, *, checked: bool = True) -> Packet:
     """Parse the payload of an Ethernet frame; `Malformed` for invalid headers and, if `checked`, wrong checksums."""
     packet = _parse4(data) if kind == ethernet.TYPE_IPV4 else _parse6(data)

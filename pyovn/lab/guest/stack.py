@@ -17,7 +17,7 @@ from pyovn.lab.guest.errors import Failure
 from pyovn.lab.guest.fragments import Fragments
 from pyovn.lab.guest.leases import Leases
 from pyovn.lab.guest.neighbors import Neighbors, Question
-from pyovn.lab.guest.packets import HEADER, ICMP, ICMP6, SMALLEST_MTU, Address, Packet, build, parse, verify
+from pyovn.lab.guest.packets import HEADER, ICMP, ICMP6, SMALLEST_MTU, Address, Packet, build, is_bound, parse, verify
 from pyovn.lab.guest.routing import Routing, Way, link_local
 from pyovn.lab.guest.tcp import Ends
 from pyovn.lab.guest.udp import Datagram, Socket, Sockets
@@ -174,7 +174,7 @@ class Stack:
 
     def send_udp(self, socket: Socket, to: tuple[Address, int], payload: bytes, now: float, *, ttl: int = 64) -> None:
         """Send a datagram from a socket; without a route it is dropped."""
-        source = self.source(to[0])
+        source = socket.address if socket.address and not socket.address.is_unspecified else self.source(to[0])
         if source is not None:
             data = udp.build(udp.Udp(socket.port, to[1], payload), int(source), int(to[0]))
             self.send(Packet(source, to[0], udp.PROTOCOL, data, ttl), now)
@@ -281,7 +281,7 @@ class Stack:
         socket = self.udp.bound.get(message.dst)
         if not own and not packet.dst.is_multicast and not self.routing.is_broadcast(packet.dst):
             return
-        if socket is not None:
+        if socket is not None and is_bound(socket.address, packet.dst):
             socket.heard.append(datagram)
             reply = socket.answer(datagram) if socket.answer else None
             if reply is not None:
@@ -302,7 +302,7 @@ class Stack:
         """Send the ping's next request, if it is due."""
         if now < ping.due():
             return
-        source = self.source(ping.destination)
+        source = ping.source or self.source(ping.destination)
         request = ping.tick(ident, source or ping.destination, now)
         if request is None or source is None:
             return

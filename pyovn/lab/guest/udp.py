@@ -33,6 +33,8 @@ class Socket:
     answer: Answer | None = None
     heard: list[Datagram] = field(default_factory=list)
     failures: list[Failure] = field(default_factory=list)
+    address: Address | None = None
+    """The address that it is bound to."""
 
 
 @dataclass(slots=True)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from ipaddress import IPv4Address
 
-from pyovn.lab.guest import discovery
 from pyovn.lab.guest.guest import Guest
 from pyovn.lab.guest.packets import Address
 from pyovn.lab.net_tools.command import Call
@@ -13,25 +12,26 @@ from pyovn.lab.shell.arguments import ToolError, parse
 from pyovn.packet import arp, ethernet
 from pyovn.packet.ethernet import Ethernet, mac_text
 
-USUAL_COUNT = 4
+USUAL_COUNT, MAX_COUNT = 4, 65535
 INTERVAL_S = 1.0
 NOBODY = IPv4Address(0)
 
 
 def arping(call: Call) -> Outcome:
     """Run arping. `-D` is duplicate address detection; `-U` and `-A` send gratuitous ARP."""
-    options = parse(call.words, "fqbDUAhV", "cwIsi")
+    options = parse(call.words, "fqbDUA", "cwIsi")
     if len(options.operands) != 1:
         raise ToolError("usage error: Destination address required", 2)
     asked = call.names.address(options.operands[0], call.namespace, 4)
     guest = _device(call, options.given.get("I", options.given.get("i", "")), asked)
     source = NOBODY if "D" in options else asked if {"U", "A"} & options.given.keys() else guest.stack.source(asked) or NOBODY
+    source = call.own(options.given["s"], 4) if "s" in options else source
     lines = [f"ARPING {asked} from {source} {guest.name}"]
-    count = options.whole("c", USUAL_COUNT)
+    count = min(options.whole("c", options.whole("w", USUAL_COUNT)), options.whole("w", 0) or MAX_COUNT)
     answers, sent, mac = 0, 0, 0
     for _ in range(count):
         began = call.world.now
-        reply = _ask(guest, source, asked, mac)
+        reply = _ask(guest, source, asked, mac, arp.REPLY if "A" in options else arp.REQUEST)
         sent += 1
         if reply:
             answers, mac = answers + 1, 0 if "b" in options else reply
@@ -43,8 +43,8 @@ def arping(call: Call) -> Outcome:
             call.world.run(max(began + INTERVAL_S - call.world.now, 0))
     broadcasts = 1 if answers and "b" not in options else sent
     lines += [f"Sent {sent} probes ({broadcasts} broadcast(s))", f"Received {answers} response(s)"]
-    free = "D" in options
-    return Outcome("\n".join(lines) + "\n", status=int(bool(answers) == free))
+    status = int(bool(answers)) if "D" in options else int(not (answers or "U" in options or "A" in options))
+    return Outcome("" if "q" in options else "\n".join(lines) + "\n", status=status)
 
 
 def _device(call: Call, name: str, asked: object) -> Guest:
@@ -54,8 +54,8 @@ def _device(call: Call, name: str, asked: object) -> Guest:
     return next((guest for guest in found if any(asked in own.network for own in guest.addresses)), found[0])
 
 
-def _ask(guest: Guest, source: Address, asked: Address, mac: int) -> int:
-    """Send a request, and wait for the reply's MAC address; 0 without one."""
+def _ask(guest: Guest, source: Address, asked: Address, mac: int, operation: int) -> int:
+    """Send a request or a gratuitous reply, and wait for the reply's MAC address; 0 without one."""
 
     def answers(frame: bytes) -> bool:
         seen = ethernet.parse(frame)
@@ -65,7 +65,7 @@ def _ask(guest: Guest, source: Address, asked: Address, mac: int) -> int:
         return message.op == arp.REPLY and message.spa == int(asked)
 
     heard = guest.capture(answers, most=1)
-    payload = discovery.arp_request(guest.stack.mac, source, asked)
+    payload = arp.build(arp.Arp(operation, guest.stack.mac, int(source), guest.stack.mac if operation == arp.REPLY else 0, int(asked)))
     guest.send(ethernet.build(Ethernet(mac or ethernet.BROADCAST, guest.stack.mac, ethernet.TYPE_ARP, payload)))
     guest.world.run_until(lambda: bool(len(heard)), guest.world.now + INTERVAL_S)
     heard.stop()

@@ -111,6 +111,13 @@ class Call(NamedTuple):
         """The address that a word stands for, of the family that `-4` or `-6` asks for, and the device that leads there."""
         return self.names.target(name, self.namespace, 4 if "4" in options else 6 if "6" in options else 0)
 
+    def own(self, name: str, version: int = 0) -> Address:
+        """The address that a word stands for, to bind a socket to."""
+        found = self.names.address(name, self.namespace, version)
+        if not (found.is_unspecified or found.is_loopback or any(guest.stack.routing.is_own(found) for guest in self.devices)):
+            raise ToolError(f"bind {name}: Cannot assign requested address", 2)
+        return found
+
 
 Tool = Callable[[Call], Outcome]
 

@@ -3,24 +3,28 @@
 from __future__ import annotations
 
 import re
+from posixpath import basename
 
 from pyovn.lab.guest.tcp import State, TcpSocket
 from pyovn.lab.net_tools import http
 from pyovn.lab.net_tools.command import Call
 from pyovn.lab.shell import Outcome
-from pyovn.lab.shell.arguments import ToolError, parse
+from pyovn.lab.shell.arguments import ToolArguments, ToolError, parse, unsupported
 
 PATIENCE_S = 10.0
+_STATUS = re.compile(rb"HTTP/\S+ \d+\b")
 NO_WEB = "the lab is not connected to the internet"
 LONG = {"max-time": "m", "connect-timeout": "connect-timeout=", "silent": "s", "show-error": "S", "fail": "f", "head": "I", "include": "i",
         "output": "o", "write-out": "w", "ipv4": "4", "ipv6": "6", "location": "L", "verbose": "v", "noproxy": "noproxy=",
-        "retry": "retry="}  # fmt: skip
+        "header": "H", "request": "X", "data": "d"}  # fmt: skip
 
 
 def curl(call: Call) -> Outcome:
     """Run curl."""
     options = parse(call.words, "sSfIiLvkgO46", "mowHAXd", LONG)
-    if not options.operands:
+    if unknown_variable := re.search(r"%\{(?!http_code\}).*?\}", options.given.get("w", "")):
+        raise unsupported(f"{unknown_variable[0]} in -w")
+    if not options.at_most(1):
         raise ToolError("try 'curl --help' for more information", 2)
     try:
         url = http.parse_url(options.operands[0])
@@ -36,28 +40,52 @@ def curl(call: Call) -> Outcome:
         return _said(options.given, Outcome("", f"curl: {text}\n", 6 if unknown else 7, absent))
     limit = options.number("m", 0) or options.number("connect-timeout", 0) or call.names.jobs.limit_s or PATIENCE_S
     connection = guest.open_tcp(destination, url.port)
-    connection.send(http.request(url, "HEAD" if "I" in options else "GET"), started)
+    request = _request(url, options)
+    connection.send(request, started)
     guest.wake()
     call.world.run_until(lambda: connection.over or connection.peer_done, started + limit)
     guest.close_tcp(connection)
-    if "o" in options and connection.received:
-        call.names.files.write_bytes(options.given["o"], bytes(connection.received).partition(http.END)[2])
-    return _said(options.given, outcome(connection, url, call.world.now - started, options.given))
+    given = ({"o": basename(url.path) or "index.html"} if "O" in options else {}) | options.given
+    given = {letter: value for letter, value in given.items() if (letter, value) != ("o", "-")}
+    head, _, body = bytes(connection.received).partition(http.END)
+    result = _said(given, outcome(connection, url, call.world.now - started, given))
+    if "o" in given and not result.status:
+        call.names.files.write_bytes(given["o"], body)
+    code = head.split()[1].decode() if _STATUS.match(head) else "000"
+    if "L" in options and code.startswith("3"):
+        raise unsupported("following a redirection")
+    said = (("> ", request.partition(http.END)[0]), ("< ", head)) if "v" in options and connection.connected else ()
+    verbose = "".join(f"{mark}{line}\n" for mark, text in said for line in text.decode("latin-1").splitlines())
+    written = given.get("w", "").replace("%{http_code}", code).replace("\\n", "\n")
+    return Outcome(result.out + written, verbose + result.err, result.status)
+
+
+def _request(url: http.Url, options: ToolArguments) -> bytes:
+    data = "&".join(options.every.get("d", ()))
+    if data.startswith("@"):
+        raise unsupported("data from a file")
+    headers = {"User-Agent": options.given.get("A", "curl")} | ({"Content-Length": str(len(data.encode()))} if "d" in options else {})
+    headers |= {name.title(): value.strip() for name, _, value in (header.partition(":") for header in options.every.get("H", ()))}
+    method = options.given.get("X") or ("HEAD" if "I" in options else "POST" if "d" in options else "GET")
+    return http.request(url, method, headers) + data.encode()
 
 
 def wget(call: Call) -> Outcome:
     """wget(1), by curl."""
-    options = parse(call.words, "qc46", "OTtP", {"quiet": "q", "timeout": "T", "tries": "t", "no-check-certificate": "q"})
-    if not options.operands:
+    options = parse(call.words, "q46", "OTt", {"quiet": "q", "timeout": "T", "tries": "t", "no-check-certificate": "k"})
+    if options.given.get("t", "1") != "1":
+        raise unsupported("more than one try")
+    if not options.at_most(1):
         raise ToolError("missing URL")
     file = options.given.get("O") or options.operands[0].rpartition("//")[2].partition("/")[2].rpartition("/")[2] or "index.html"
-    return curl(call._replace(words=["-f", "-m", options.given.get("T", "0"), *(["-o", file] * (file != "-")), options.operands[0]]))
+    flags = [flag for letter, flag in (("q", "-s"), ("4", "-4"), ("6", "-6")) if letter in options]
+    return curl(call._replace(words=["-f", *flags, "-m", options.given.get("T", "0"), "-o", file, options.operands[0]]))
 
 
 def outcome(connection: TcpSocket, url: http.Url, seconds: float, given: dict[str, str]) -> Outcome:
     """What curl prints on stdout and stderr, and its exit status."""
     head, found, body = bytes(connection.received).partition(http.END)
-    if head and not re.match(rb"HTTP/\S+ \d+\b", head):
+    if head and not _STATUS.match(head):
         return Outcome(err="curl: (1) Received HTTP/0.9 when not allowed\n", status=1)
     if found:
         status = int(head.split()[1])
@@ -65,7 +93,7 @@ def outcome(connection: TcpSocket, url: http.Url, seconds: float, given: dict[st
             return Outcome(err=f"curl: (22) The requested URL returned error: {status}\n", status=22)
         text = (head + found).decode("latin-1").replace("\r", "") if "I" in given or "i" in given else ""
         text += "" if "I" in given or "o" in given else body.decode(errors="replace")
-        return Outcome(text + given.get("w", "").replace("%{http_code}", str(status)).replace("\\n", "\n"))
+        return Outcome(text)
     if connection.state in (State.REFUSED, State.UNREACHABLE):
         return Outcome(err=f"curl: {_failed(url, seconds, connection.failure or 'Connection refused')}\n", status=7)
     if connection.state is State.RESET:

@@ -12,9 +12,10 @@ from pyovn.lab.shell.arguments import parse
 
 def dhclient(call: Call) -> Outcome:
     """Run dhclient."""
-    # Options of two letters name the client's files, which it does not need here.
-    words = [word for before, word in pairwise(["", *call.words]) if not {before, word} & {"-pf", "-lf", "-cf", "-sf"}]
-    options = parse(words, "146dinNPqrSTvwxI", "Deps", {"no-pid": "n"})
+    # The client keeps no files, and no time passes for others while it runs.
+    words = [word for before, word in pairwise(["", *call.words]) if not {before, word} & {"-pf", "-lf"} and word != "-nw"]
+    options = parse(words, "146diINqrvx", "", {"no-pid": "no-pid"})
+    options.at_most(1)
     guest = next((guest for guest in call.devices if guest.name in options.operands or not options.operands), None)
     if guest is None:
         return Outcome(err=f'Cannot find device "{" ".join(options.operands)}"\n', status=1)
@@ -31,4 +32,4 @@ def dhclient(call: Call) -> Outcome:
         lines = [f"Listening on {device}", f"Sending on   {device}", "Sending on   Socket/fallback", *client.log]
         state = client.state
     text = "\n".join(line.replace("{device}", guest.name) for line in lines)
-    return Outcome(f"{text}\n", status=0 if state is State.BOUND else 2)
+    return Outcome("" if "q" in options else f"{text}\n", status=0 if state is State.BOUND else 2)

@@ -9,43 +9,39 @@ from pyovn.lab.guest.packets import Address, address
 from pyovn.lab.guest.resolver import ATTEMPTS, TYPES, Lookup
 from pyovn.lab.net_tools.command import Call
 from pyovn.lab.shell import Outcome
-from pyovn.lab.shell.arguments import ToolError
+from pyovn.lab.shell.arguments import ToolError, parse, unsupported
 from pyovn.packet import dns
 
 STATUS = {0: "NOERROR", 1: "FORMERR", 2: "SERVFAIL", 3: "NXDOMAIN", 4: "NOTIMP", 5: "REFUSED"}
 FLAGS = {dns.RESPONSE: "qr", dns.AUTHORITATIVE: "aa", 0x200: "tc", dns.RECURSION_DESIRED: "rd", 0x80: "ra"}
+DIG_FLAGS = ("+short", "+noall", "+answer")
 NAMES = {number: name for name, number in TYPES.items()}
 
 
 def dig(call: Call) -> Outcome:
     """`dig [@SERVER] NAME [TYPE] [+short]`, or `dig -x ADDRESS`."""
-    server, name, kind, short = "", "", "A", False
-    rest = list(call.words)
-    while rest:
-        word = rest.pop(0)
+    options = parse(call.words, "", "qtx")
+    server, name, kind, flags = "", options.given.get("q", ""), options.given.get("t", "A").upper(), set()
+    if "x" in options:
+        name, kind = _address(options.given["x"]).reverse_pointer, "PTR"
+    for word in options.operands:
         if word.startswith("@"):
             server = word[1:]
-        elif word.startswith("+"):
-            short = short or word == "+short"
-        elif word == "-x" and rest:
-            name, kind = _address(rest.pop(0)).reverse_pointer, "PTR"
-        elif word in ("-t", "-q", "-p") and rest:
-            value = rest.pop(0)
-            name, kind = (value, kind) if word == "-q" else (name, value.upper() if word == "-t" else kind)
-        elif word in ("-4", "-6") or word.upper() == "IN":
-            continue
-        elif word.startswith("-"):
-            raise ToolError(f"invalid option: {word}")
+        elif word in DIG_FLAGS:
+            flags.add(word)
         elif word.upper() in TYPES:
             kind = word.upper()
-        else:
+        elif word.startswith("+") or (name and word.upper() != "IN"):
+            raise unsupported(f"the argument '{word}'")
+        elif word.upper() != "IN":
             name = word
     if kind not in TYPES:
         raise ToolError(f"the lab knows the types {', '.join(TYPES)}, not {kind}")
     lookup = _ask(call, name or ".", TYPES[kind], server)
-    if short:
-        answers = lookup.reply.answers if lookup.reply else ()
-        return Outcome("".join(f"{_data(record)}\n" for record in answers), status=0 if lookup.reply else 9)
+    if flags - {"+answer"}:
+        answers = lookup.reply.answers if lookup.reply and flags != {"+noall"} else ()
+        text = _data if "+short" in flags else _record
+        return Outcome("".join(f"{text(record)}\n" for record in answers), status=0 if lookup.reply else 9)
     title = f"\n; <<>> DiG 9.18 <<>> {' '.join(call.words)}\n;; global options: +cmd\n"
     if lookup.reply is None:
         tries = [f";; communications error to {asked}#53: timed out\n" for asked in lookup.servers for _ in range(ATTEMPTS)]
@@ -79,13 +75,16 @@ def _column(text: str, column: int) -> str:
 
 def host(call: Call) -> Outcome:
     """`host NAME [SERVER]`: the addresses of a name, or the name of an address."""
-    words = [word for word in call.words if not word.startswith("-")]
+    options = parse(call.words, "", "t")
+    words, wanted = options.at_most(2), options.given.get("t", "").upper()
+    if wanted and wanted not in TYPES:
+        raise unsupported(f"the type {wanted}")
     if not words:
         raise ToolError("usage: host NAME [SERVER]")
     name, server = words[0], words[1] if words[1:] else ""
     pointer = _pointer(name)
     lines: list[str] = []
-    for kind in (dns.PTR,) if pointer else (dns.A, dns.AAAA):
+    for kind in (TYPES[wanted],) if wanted else (dns.PTR,) if pointer else (dns.A, dns.AAAA):
         lookup = _ask(call, pointer or name, kind, server)
         if lookup.reply is None:
             return Outcome(";; connection timed out; no servers could be reached\n", status=1)
@@ -103,7 +102,7 @@ def _sentence(record: dns.Record) -> str:
 
 def nslookup(call: Call) -> Outcome:
     """`nslookup NAME [SERVER]`."""
-    words = [word for word in call.words if not word.startswith("-")]
+    words = parse(call.words, "", "").at_most(2)
     if not words:
         raise ToolError("usage: nslookup NAME [SERVER]")
     name, server = words[0], words[1] if words[1:] else ""

@@ -44,9 +44,10 @@ def parse_url(text: str) -> Url:
     return Url(host, port or 80, (parts.path or "/") + (f"?{parts.query}" if parts.query else ""))
 
 
-def request(url: Url, method: str = "GET") -> bytes:
-    """The client's request."""
-    return f"{method} {url.path} HTTP/1.0\r\nHost: {url.authority}\r\nUser-Agent: curl\r\nAccept: */*\r\n\r\n".encode()
+def request(url: Url, method: str, headers: dict[str, str]) -> bytes:
+    """The client's request up to its body."""
+    lines = (f"{name}: {value}\r\n" for name, value in {"Host": url.authority, "User-Agent": "", "Accept": "*/*", **headers}.items())
+    return f"{method} {url.path} HTTP/1.0\r\n{''.join(lines)}\r\n".encode()
 
 
 def answer(files: Files, folder: str, said: bytes) -> bytes | None:
@@ -60,5 +61,7 @@ def answer(files: Files, folder: str, said: bytes) -> bytes | None:
     if text is None and wanted in files.folders:
         text = "".join([f"<h1>Directory listing for {path}</h1>\n", *(f"<li>{name}</li>\n" for name in files.inside(wanted))])
     status, body = ("200 OK", text) if text is not None else ("404 File not found", "Error response\n")
+    if words[0] not in ("GET", "HEAD"):
+        status, body = "501 Unsupported method", "Error response\n"
     data = body.encode(errors="surrogateescape")
     return f"HTTP/1.0 {status}\r\nContent-Length: {len(data)}\r\n\r\n".encode() + (data if words[0] != "HEAD" else b"")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pyovn.lab.guest.connections import BoundServer, answering
 from pyovn.lab.net_tools import http
 from pyovn.lab.net_tools.command import Call
 from pyovn.lab.shell import Outcome
@@ -12,24 +13,26 @@ PORT = 8000
 ONLY = "the lab's Python runs only `-m http.server [PORT]`"
 
 
-def server_arguments(words: list[str]) -> tuple[int, str]:
-    """The port and the directory of a command line of Python 3 or 2."""
+def server_arguments(words: list[str]) -> tuple[int, str, str]:
+    """The port, the directory and the address of a command line of Python 3 or 2."""
     if words[:2] not in (["-m", "http.server"], ["-m", "SimpleHTTPServer"]):
         raise ToolError(ONLY, 2, absent=ONLY)
     options = parse(words[2:], "", "bd", {"bind": "b", "directory": "d"})
     port = " ".join(options.operands) or str(PORT)
     if not port.isdecimal() or int(port) > 65535:
         raise ToolError(f"invalid port: '{port}'", 2)
-    return int(port), options.given.get("d", ".")
+    return int(port), options.given.get("d", "."), options.given.get("b", "")
 
 
 def python3(call: Call) -> Outcome:
     """Run the server; every device of the namespace serves. It takes the place of one on the same port, as after an interrupt."""
-    port, directory = server_arguments(call.words)
+    port, directory, bind = server_arguments(call.words)
     files, devices = call.names.files, call.devices
     folder = files.path(directory)
+    # Python listens in both families if it is bound to `::`.
+    server = BoundServer(None if bind in ("", "::") else call.own(bind), answering(lambda said: http.answer(files, folder, said)))
     for guest in devices:
-        guest.serve_tcp(port, lambda said: http.answer(files, folder, said))
+        guest.stack.tcp.servers[port] = server
 
     def end() -> Outcome:
         for guest in devices:

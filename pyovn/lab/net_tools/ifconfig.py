@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pyovn.lab.guest.guest import Guest
 from pyovn.lab.net_tools.command import Call
 from pyovn.lab.shell import Outcome
-from pyovn.lab.shell.arguments import ToolError
+from pyovn.lab.shell.arguments import ToolError, unsupported
 
 FLAGS = {"UP": 1, "BROADCAST": 2, "RUNNING": 64, "MULTICAST": 4096}
 
@@ -18,6 +18,8 @@ def ifconfig(call: Call) -> Outcome:
     if not words:
         return Outcome("".join(_text(guest) for guest in call.devices if guest.up or "-a" in call.words))
     if words[0] == "lo":
+        if set(words[1:]) - {"up", "down", "127.0.0.1"}:
+            raise unsupported("settings of lo other than up and down; use ip")
         return call.run(["ip", "link", "set", "lo", "down" if "down" in words else "up"] if words[1:] else ["ip", "address", "show", "lo"])
     guest = call.names.devices.find(words[0], call.namespace)
     if guest is None:

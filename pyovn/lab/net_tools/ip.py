@@ -10,8 +10,9 @@ from pyovn.lab.net_tools.ip_address import address
 from pyovn.lab.net_tools.ip_link import link
 from pyovn.lab.net_tools.ip_neighbor import neighbor
 from pyovn.lab.net_tools.ip_route import route
-from pyovn.lab.net_tools.ip_view import INCOMPLETE, SHOW, IpError, View
+from pyovn.lab.net_tools.ip_view import INCOMPLETE, SHOW, IpError, View, settings
 from pyovn.lab.shell import Outcome
+from pyovn.lab.shell.arguments import ToolError, unsupported
 
 Exec = Callable[[list[str], str, str], Outcome]
 """Runs a command in a namespace, with its standard input."""
@@ -19,16 +20,16 @@ Exec = Callable[[list[str], str, str], Outcome]
 OBJECTS = ("address", "route", "neighbor", "neighbour", "link", "netns", "tuntap")
 """The objects of ip(8). They and their commands may be abbreviated; the first match wins."""
 MISSING = ("rule", "tunnel", "xfrm", "vrf", "maddr", "mroute", "monitor", "nexthop")
-CHANGES = ("add", "append", "change", "del", "delete", "flush", "get", "replace")
+CHANGES = ("add", "append", "change", "del", "delete", "flush", "replace")
 COMMANDS = {
-    "address": (*CHANGES, *SHOW), "route": (*CHANGES, "list", "show"), "neighbor": (*CHANGES, *SHOW),
+    "address": (*CHANGES, *SHOW), "route": (*CHANGES, "get", "list", "show"), "neighbor": (*CHANGES, *SHOW),
     "link": ("add", "set", "delete", *SHOW),
     "netns": ("list", "show", "exec", "add", "delete"), "tuntap": ("add", "delete"),
 }  # fmt: skip
 FLAGS = {
     "-4": "4", "-6": "6", "-j": "json", "-json": "json", "-br": "brief", "-brief": "brief", "-o": "one", "-oneline": "one", "-s": "stats",
-    "-stats": "stats", "-d": "details", "-p": "pretty", "-pretty": "pretty", "-c": "color", "-color": "color",
-    "-details": "details", "-statistics": "stats", "-all": "all", "-a": "all",
+    "-stats": "stats", "-p": "pretty", "-pretty": "pretty", "-c": "color", "-color": "color",
+    "-statistics": "stats", "-all": "all", "-a": "all",
 }  # fmt: skip
 
 
@@ -54,10 +55,12 @@ class Namespaces:
                 elif word in FLAGS:
                     flags.add(FLAGS[word])
                 else:
-                    raise IpError(f'Option "{word}" is unknown, try "ip -help".', 255)
+                    raise IpError(f'Option "{word}" is unknown to the lab.', 255)
             return self._dispatch(View(self.devices, namespace, frozenset(flags)), rest, stdin)
         except IpError as error:
             return Outcome(err=f"{error}\n", status=error.status, absent=error.absent)
+        except ToolError as error:
+            return Outcome(err=f"ip: {error}\n", status=error.status, absent=error.absent)
         except IndexError:
             return Outcome(err=f"{INCOMPLETE}\n", status=255)
 
@@ -73,11 +76,16 @@ class Namespaces:
         if not command:
             raise IpError(f'Command "{typed}" is unknown, try "ip {kind} help".', 255)
         command, rest = "del" if command == "delete" else command, words[2:]
+        if "stats" in view.flags and kind != "link" and command in SHOW:
+            raise unsupported(f"-s for {kind}")
         if kind == "netns" and "all" in view.flags and command not in SHOW:
             return sum((self._netns(command, [name, *rest], stdin) for name in sorted(self.names)), Outcome())
         if kind == "tuntap":
             # No program holds the other side of a TAP device.
-            kind, rest = "link", [*rest, "type", "dummy"]
+            names, values = settings(rest, ("dev", "name", "mode", "user"))
+            if values.get("mode", "tap") != "tap":
+                raise unsupported(f"mode {values['mode']}")
+            kind, rest = "link", [values.get("dev") or values.get("name") or names[0], "type", "dummy"]
         if kind == "netns":
             return self._netns(command, rest, stdin)
         if kind == "address":

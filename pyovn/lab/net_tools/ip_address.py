@@ -10,27 +10,32 @@ from pyovn.lab.guest.guest import Guest
 from pyovn.lab.guest.routing import Interface
 from pyovn.lab.net_tools import ip_link
 from pyovn.lab.net_tools.ip_view import FAMILIES, INCOMPLETE, SHOW, IpError, Record, View, settings
+from pyovn.lab.shell.arguments import unsupported
 from pyovn.machine import NEVER
 
 FOR_EVER = 0xFFFFFFFF
-VALUES = ("dev", "brd", "broadcast", "label", "scope", "valid_lft", "preferred_lft", "peer", "to", "metric")
-FLAGS = ("up", "nodad", "noprefixroute", "dynamic", "permanent")
 
 
 def address(view: View, command: str, words: list[str], loopbacks: dict[str, list[str]]) -> str:
     """Run `ip address COMMAND WORDS…`; `loopbacks` has the addresses of each `lo` that is up, besides the usual ones."""
-    alone, values = settings(words, VALUES, flags=FLAGS)
-    name = values.get("dev", "")
-    if command in SHOW:
-        return _show(view, name or (alone[0] if alone else ""), loopbacks, only_up="up" in values)
-    if command == "flush":
-        for guest in view.guests(name or (alone[0] if alone else "")):
-            for interface in [each for each in guest.addresses if view.family in (0, each.version)]:
+    if command in (*SHOW, "flush"):
+        alone, values = settings(words, ("dev", "scope"), flags=("up",) if command in SHOW else ())
+        name, scope = values.get("dev") or "".join(alone), values.get("scope", "")
+        if command in SHOW:
+            return _show(view, name, loopbacks, scope, only_up="up" in values)
+        for guest in view.guests(name):
+            for interface in [each for each in guest.addresses if view.family in (0, each.version) and scope in ("", _scope(each))]:
                 guest.stack.routing.withdraw(interface)
         return ""
+    # A subnet's last address is always its broadcast address, and there is no detection of duplicates.
+    alone, values = settings(words, ("dev", "brd", "broadcast", "scope"), flags=("nodad",))
+    name = values.get("dev", "")
     if not alone or not name:
         raise IpError('Not enough information: "dev" argument is required.' if alone else INCOMPLETE, 255)
     interface = _interface(alone[0])
+    usual = {"scope": [_scope(interface)], **{key: ["+", str(interface.network.broadcast_address)] for key in ("brd", "broadcast")}}
+    for key in (key for key, fitting in usual.items() if values.get(key, fitting[0]) not in fitting):
+        raise unsupported(f"{key} {values[key]} for {interface}")
     if name == "lo":
         others = [text for text in loopbacks.get(view.namespace, ()) if text != str(interface)]
         loopbacks[view.namespace] = others if command == "del" or interface.ip.is_loopback else [*others, str(interface)]
@@ -39,6 +44,10 @@ def address(view: View, command: str, words: list[str], loopbacks: dict[str, lis
         return ""
     _change(view.device(name), command, interface)
     return ""
+
+
+def _scope(interface: Interface) -> str:
+    return "link" if interface.ip.is_link_local else "global"
 
 
 def _interface(text: str) -> Interface:
@@ -60,7 +69,7 @@ def _change(guest: Guest, command: str, interface: Interface) -> None:
         guest.stack.routing.assign(interface)
 
 
-def _show(view: View, name: str, loopbacks: dict[str, list[str]], *, only_up: bool) -> str:
+def _show(view: View, name: str, loopbacks: dict[str, list[str]], scope: str, *, only_up: bool) -> str:
     records: list[Record] = []
     if name in ("", "lo"):
         records.append({**ip_link.loopback(up=view.namespace in loopbacks), "addr_info": _loopback(view, loopbacks)})
@@ -69,7 +78,8 @@ def _show(view: View, name: str, loopbacks: dict[str, list[str]], *, only_up: bo
             addresses = sorted(guest.addresses, key=lambda interface: interface.version)
             own = [_own(guest, each, view.now) for each in addresses if view.family in (0, each.version)]
             records.append({**ip_link.device(guest), "addr_info": own})
-    return _shown(view, [each for each in records if each["addr_info"] or not view.family])
+    records = [{**each, "addr_info": [own for own in each["addr_info"] if scope in ("", own["scope"])]} for each in records]
+    return _shown(view, [each for each in records if each["addr_info"] or not (view.family or scope)])
 
 
 def _loopback(view: View, loopbacks: dict[str, list[str]]) -> list[Record]:
@@ -82,7 +92,7 @@ def _loopback(view: View, loopbacks: dict[str, list[str]]) -> list[Record]:
 
 
 def _own(guest: Guest, interface: Interface, now: float) -> Record:
-    record = _record(interface, guest.name, "link" if interface.ip.is_link_local else "global")
+    record = _record(interface, guest.name, _scope(interface))
     lifetime = guest.stack.routing.lifetimes.get(interface)
     if lifetime is None:
         return record

@@ -7,18 +7,22 @@ from collections.abc import Iterator
 from pyovn.lab.guest.guest import Guest
 from pyovn.lab.net_tools.ip_link_change import add_link, link_settings, set_link
 from pyovn.lab.net_tools.ip_view import SHOW, Record, View
+from pyovn.lab.shell.arguments import unsupported
 
 
 def link(view: View, command: str, words: list[str], loopbacks: dict[str, list[str]], known: set[str]) -> str:
     """Run `ip link COMMAND WORDS…`; `loopbacks` are the namespaces whose `lo` is up, `known` all namespaces."""
+    if command == "add":
+        add_link(view, words, known)
+        return ""
     name, values = link_settings(words)
+    if (command in SHOW or name == "lo") and (others := values.keys() - {"dev", "up", "down"}):
+        raise unsupported(f"{min(others)} {'as a filter' if command in SHOW else 'for lo'}")
     if command in SHOW:
         records = [loopback(up=view.namespace in loopbacks)] if name in ("", "lo") else []
         records += [device(guest) for guest in (view.guests(name) if name != "lo" else ()) if "up" not in values or guest.up]
         return shown(view, records)
-    if command == "add":
-        add_link(view, words, known)
-    elif command == "del":
+    if command == "del":
         view.devices.remove(view.device(name))
     elif name != "lo":
         set_link(view, view.device(name), values, known)

@@ -8,10 +8,13 @@ from itertools import count
 from pyovn.lab.guest.guest import Guest
 from pyovn.lab.guest.linux_bridge import LinuxBridge
 from pyovn.lab.net_tools.ip_view import IpError, View, settings
+from pyovn.lab.shell.arguments import unsupported
 
 LEAST_MTU, MOST_MTU, MOST_VLAN = 68, 65535, 4094
-VALUES = ("address", "addr", "mtu", "netns", "txqueuelen", "name", "master", "alias", "type", "dev", "link", "id", "mode", "user")
-FLAGS = ("up", "down", "nomaster", "arp", "multicast", "allmulticast", "promisc", "on", "off")
+VALUES = ("address", "addr", "mtu", "netns", "name", "master", "type", "dev", "link", "id", "arp", "multicast", "allmulticast", "promisc")
+FLAGS = ("up", "down", "nomaster")
+ALWAYS_ON = ("arp", "multicast")
+"""A device also shows every frame to captures and bridges, whatever `promisc` and `allmulticast` are."""
 KINDS = ("veth", "vlan", "bridge", "dummy")
 EXISTS = "RTNETLINK answers: File exists"
 
@@ -19,6 +22,8 @@ EXISTS = "RTNETLINK answers: File exists"
 def link_settings(words: list[str]) -> tuple[str, dict[str, str]]:
     """The device that a command line names, and its settings."""
     alone, values = settings(words, VALUES, flags=FLAGS)
+    for flag in (flag for flag in ALWAYS_ON if values.get(flag, "on") != "on"):
+        raise unsupported(f"{flag} {values[flag]}")
     return values.get("dev") or (alone[0] if alone else values.get("name", "")), values
 
 

@@ -13,7 +13,7 @@ from pyovn.packet.ethernet import mac_from_text, mac_text
 
 def neighbor(view: View, command: str, words: list[str]) -> str:
     """Run `ip neighbor COMMAND WORDS…`."""
-    alone, values = settings(words, ("dev", "lladdr", "nud", "to"), flags=("router", "all"))
+    alone, values = settings(words, ("dev",) if command in (*SHOW, "flush") else ("dev", "lladdr", "nud"), flags=("all",))
     guests = view.guests(values.get("dev", ""))
     if command in SHOW:
         records = [record for guest in guests for record in _records(guest, view) if not alone or record["dst"] == alone[0]]
@@ -21,7 +21,8 @@ def neighbor(view: View, command: str, words: list[str]) -> str:
     if command == "flush":
         for guest in guests:
             known = guest.stack.neighbors.known
-            for found in [found for found, entry in known.items() if not entry.permanent and view.family in (0, found.version)]:
+            learned = [found for found, entry in known.items() if not entry.permanent and view.family in (0, found.version)]
+            for found in (found for found in learned if alone in ([], [str(found)])):
                 del known[found]
         return ""
     if not alone or "dev" not in values:

@@ -9,18 +9,23 @@ from pyovn.lab.guest.guest import Guest
 from pyovn.lab.guest.packets import Address, address
 from pyovn.lab.guest.routing import CONNECTED_METRIC, EVERYWHERE, Network, Route
 from pyovn.lab.net_tools.ip_view import INCOMPLETE, SHOW, IpError, Record, View, settings
+from pyovn.lab.shell.arguments import unsupported
 from pyovn.machine import NEVER
 
 ROUTER_METRIC = 1024
 """The metric of IPv6 routes that have none."""
-VALUES = ("via", "dev", "metric", "proto", "protocol", "src", "scope", "table", "mtu", "from", "preference", "to")
+VALUES = {
+    **dict.fromkeys((*SHOW, "flush"), ("dev", "table")), "get": (), "del": ("via", "dev", "metric", "table"),
+    **dict.fromkeys(("add", "append", "change", "replace"), ("via", "dev", "metric", "proto", "src", "scope", "table")),
+}  # fmt: skip
+"""The keywords of each command."""
 UNNAMED = ("boot", "dhcp")
 """Routes of these origins have no `proto`."""
 
 
 def route(view: View, command: str, words: list[str]) -> str:
     """Run `ip route COMMAND WORDS…`."""
-    alone, values = settings(words, VALUES, flags=("onlink",))
+    alone, values = settings(words, VALUES[command], flags=("onlink",))
     if values.get("table", "main") not in ("main", "all"):
         raise IpError("RTNETLINK answers: Operation not supported", 2, absent="the lab's kernel has only the routing table main")
     if command in SHOW:
@@ -28,15 +33,14 @@ def route(view: View, command: str, words: list[str]) -> str:
     if command == "get":
         return _get(view, alone)
     if command == "flush":
-        for guest in view.guests(values.get("dev", "")):
-            guest.stack.routing.added = [each for each in guest.stack.routing.added if view.family not in (0, each.network.version)]
+        _flush(view, "".join(alone), values.get("dev", ""))
         return ""
     via = _address(values["via"]) if "via" in values else None
     if not alone:
         raise IpError(INCOMPLETE, 255)
     network = _network(alone[0], via.version if via else view.family or 4)
     if command == "del":
-        _delete(view, network, via)
+        _delete(view, network, via, values)
     else:
         _add(view, Route(network, via, values.get("proto", "boot"), int(values.get("metric", 0))), values, command)
     return ""
@@ -72,16 +76,30 @@ def _add(view: View, new: Route, values: dict[str, str], command: str) -> None:
         guest = found[0]
     if not guest.up:
         raise IpError("Error: Device for nexthop is not up." if name else "RTNETLINK answers: Network is unreachable", 2)
+    if "src" in values and [values["src"]] != [str(own.ip) for own in guest.addresses if own.version == new.network.version][:1]:
+        raise unsupported("a source other than the device's first address")
+    if values.get("scope") not in (None, "link" if new.via is None else "global"):
+        raise unsupported(f"scope {values['scope']} for this route")
     held = [(each.network, each.metric) for other in view.guests() for each in other.stack.routing.added]
     if command == "add" and (new.network, new.metric) in held:
         raise IpError("RTNETLINK answers: File exists", 2)
     guest.stack.routing.add(new)
 
 
-def _delete(view: View, network: Network, via: Address | None) -> None:
-    for guest in view.guests():
+def _flush(view: View, wanted: str, name: str) -> None:
+    for stack in (guest.stack for guest in view.guests(name)):
+        if wanted == "cache":
+            stack.paths.clear()
+            continue
+        network = _network(wanted, view.family or 4) if wanted not in ("", "all") else None
+        chosen = [each for each in stack.routing.added if view.family in (0, each.network.version) and network in (None, each.network)]
+        stack.routing.added = [each for each in stack.routing.added if each not in chosen]
+
+
+def _delete(view: View, network: Network, via: Address | None, values: dict[str, str]) -> None:
+    for guest in view.guests(values.get("dev", "")):
         for each in guest.stack.routing.added:
-            if each.network == network and via in (None, each.via):
+            if each.network == network and via in (None, each.via) and values.get("metric") in (None, str(each.metric)):
                 guest.stack.routing.added.remove(each)
                 return
     raise IpError("RTNETLINK answers: No such process", 2)

@@ -9,7 +9,7 @@ from typing import Any
 
 from pyovn.lab.devices import Devices
 from pyovn.lab.guest.guest import Guest
-from pyovn.lab.shell.arguments import ToolError
+from pyovn.lab.shell.arguments import ToolError, unsupported
 
 Record = Mapping[str, Any]
 """An object as `-j` prints it; the text output is generated from it, too."""
@@ -59,8 +59,10 @@ class View:
         return json.dumps(list(records), indent=indent, separators=separators) + "\n"
 
 
-def settings(words: Sequence[str], names: Iterable[str], *, flags: Iterable[str] = ()) -> tuple[list[str], dict[str, str]]:
-    """The keywords without a value, and the values of the others."""
+def settings(
+    words: Sequence[str], names: Iterable[str], *, flags: Iterable[str] = (), operands: int = 1
+) -> tuple[list[str], dict[str, str]]:
+    """The words that are no keywords, and the values of the keywords. More such words than `operands` are refused."""
     alone: list[str] = []
     values: dict[str, str] = {}
     rest = list(words)
@@ -75,4 +77,6 @@ def settings(words: Sequence[str], names: Iterable[str], *, flags: Iterable[str]
             values[word] = rest.pop(0)
         else:
             raise IpError(INCOMPLETE, 255)
+    if alone[operands:]:
+        raise unsupported(f"'{' '.join(alone[operands:])}' in this command")
     return alone, values

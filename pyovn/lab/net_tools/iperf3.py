@@ -18,7 +18,7 @@ DATAGRAM = 1448
 PATIENCE_S = 10.0
 LONG = {
     "server": "s", "client": "c", "port": "p", "time": "t", "bytes": "n", "interval": "i", "udp": "u", "bitrate": "b", "bandwidth": "b",
-    "reverse": "R", "daemon": "D", "one-off": "1", "version4": "4", "version6": "6", "length": "l", "format": "f",
+    "reverse": "R", "daemon": "D", "version4": "4", "version6": "6", "length": "l",
 }  # fmt: skip
 RULE = "- - - - - - - - - - - - - - - - - - - - - - - - -"
 TCP_TITLE = "[ ID] Interval           Transfer     Bitrate         Retr"
@@ -28,7 +28,9 @@ UDP_TOTALS = "Jitter    Lost/Total Datagrams"
 
 def iperf3(call: Call) -> Outcome:
     """Run iperf3 as a server or client."""
-    options = parse(call.words, "suRDV146", "cptnibfl", LONG)
+    options = parse(call.words, "suRD46", "cptnibl", LONG)
+    options.at_most(0)
+    options.refuse(*(("uRtnibl46", "for a server") if "s" in options else ("Ri", "with -u") if "u" in options else ("bl", "without -u")))
     if "s" in options:
         return serve(call, options.whole("p", PORT, 65535))
     if "c" not in options:

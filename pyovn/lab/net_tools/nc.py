@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from pyovn.lab.guest.connections import BoundServer
 from pyovn.lab.guest.guest import Guest
 from pyovn.lab.guest.packets import Address
 from pyovn.lab.guest.tcp import State, TcpSocket
-from pyovn.lab.guest.udp import Datagram
+from pyovn.lab.guest.udp import Datagram, Socket
 from pyovn.lab.net_tools.command import Call, Target
 from pyovn.lab.shell import Outcome
-from pyovn.lab.shell.arguments import ToolArguments, ToolError, parse
+from pyovn.lab.shell.arguments import ToolArguments, ToolError, parse, unsupported
 from pyovn.lab.shell.jobs import Job
 
 PATIENCE_S = 10.0
@@ -21,16 +22,21 @@ HINT = "nc: listens in the background; `fg` ends it and shows what has arrived\n
 
 def nc(call: Call) -> Outcome:
     """Run nc."""
-    options = parse(call.words, "46CDdFhklNnrStUuvZz", "IiMmOPpqsTVWwXx")
+    options = parse(call.words, "46dklNnuvz", "pqsw")
+    call = call._replace(stdin="") if "d" in options else call
     if "l" in options:
         return _listen(call, options)
     if len(options.operands) != 2:
         raise ToolError("missing port number" if options.operands else "usage: nc [-46lnuvz] [-p port] [-w seconds] [destination] [port]")
     target = call.target(options.operands[0], options)
-    outcome = Outcome()
-    for port in _ports(options.operands[1]):
-        outcome = outcome + (_datagram if "u" in options else _connect)(call, options, target, port)
-    return outcome
+    outcomes = [(_datagram if "u" in options else _connect)(call, options, target, port) for port in _ports(options.operands[1])]
+    return sum(outcomes, Outcome()) + Outcome(status=min(outcome.status for outcome in outcomes))
+
+
+def _source(call: Call, options: ToolArguments, target: Target) -> tuple[Address | None, int]:
+    """The address and port of `-s` and `-p`."""
+    address = call.own(options.given["s"], target.address.version) if "s" in options else None
+    return None if address is None or address.is_unspecified else address, options.whole("p", 0, 65535)
 
 
 def _ports(text: str) -> Iterable[int]:
@@ -46,7 +52,8 @@ def _limit(options: ToolArguments) -> float:
 
 def _connect(call: Call, options: ToolArguments, target: Target, port: int) -> Outcome:
     guest, address = target
-    connection = guest.open_tcp(address, port)
+    source, source_port = _source(call, options, target)
+    connection = guest.open_tcp(address, port, source=source, source_port=source_port)
     call.world.run_until(lambda: connection.connected or connection.over, call.world.now + _limit(options))
     if not connection.connected:
         why = connection.failure or WHY.get(connection.state, "Connection timed out")
@@ -66,7 +73,7 @@ def _connect(call: Call, options: ToolArguments, target: Target, port: int) -> O
 def _datagram(call: Call, options: ToolArguments, target: Target, port: int) -> Outcome:
     """Send a datagram; without an ICMP error the port counts as open."""
     guest, address = target
-    socket = guest.stack.udp.open()
+    socket = _bind_udp(guest, *_source(call, options, target))
     guest.send_udp(socket, (address, port), call.stdin.encode() or b"X")
     call.world.run_until(lambda: bool(socket.failures or (socket.heard and "w" not in options)), call.world.now + min(_limit(options), 1.0))
     guest.stack.udp.close(socket)
@@ -78,22 +85,29 @@ def _datagram(call: Call, options: ToolArguments, target: Target, port: int) -> 
 
 def _listen(call: Call, options: ToolArguments) -> Outcome:
     """Serve a port in the background: the input is for the first client, what clients send is printed."""
-    port = next(iter(_ports(options.given.get("p") or (options.operands[-1:] or [""])[0])))
-    heard = bytearray()
+    *names, number = [*options.operands, options.given["p"]] if "p" in options else options.operands or [""]
+    if names[1:] or "-" in number:
+        raise unsupported("listening on several addresses or ports")
+    port, heard = next(iter(_ports(number))), bytearray()
+    name = options.given.get("s") or next(iter(names), "::" if "6" in options else "0.0.0.0" if "4" in options else "")
     serve = _serve_udp if "u" in options else _serve_tcp
     for guest in call.devices:
-        serve(guest, port, heard, call.stdin.encode(), keep="k" in options)
+        serve(guest, (call.own(name) if name else None, port), heard, call.stdin.encode(), keep="k" in options)
+
+    def is_done() -> bool:
+        return "u" not in options and any(port not in guest.stack.tcp.servers for guest in call.devices)
 
     def end() -> Outcome:
         for guest in call.devices:
             guest.stack.tcp.servers.pop(port, None) if "u" not in options else guest.stack.udp.bound.pop(port, None)
         return Outcome(heard.decode(errors="replace"))
 
-    call.names.jobs.add(Job(f"nc {' '.join(call.words)}", end))
+    call.names.jobs.add(Job(f"nc {' '.join(call.words)}", end, is_done=is_done))
     return call.names.jobs.hint(HINT)
 
 
-def _serve_tcp(guest: Guest, port: int, heard: bytearray, data: bytes, *, keep: bool) -> None:
+def _serve_tcp(guest: Guest, at: tuple[Address | None, int], heard: bytearray, data: bytes, *, keep: bool) -> None:
+    address, port = at
     if port in guest.stack.tcp.servers:
         raise ToolError("Address already in use")
     greeted: set[int] = set()
@@ -109,10 +123,10 @@ def _serve_tcp(guest: Guest, port: int, heard: bytearray, data: bytes, *, keep: 
             if not keep:
                 guest.stack.tcp.servers.pop(port, None)
 
-    guest.stack.tcp.servers[port] = serve
+    guest.stack.tcp.servers[port] = BoundServer(address, serve)
 
 
-def _serve_udp(guest: Guest, port: int, heard: bytearray, data: bytes, *, keep: bool) -> None:
+def _serve_udp(guest: Guest, at: tuple[Address | None, int], heard: bytearray, data: bytes, *, keep: bool) -> None:
     first: list[Address] = []
 
     def answer(datagram: Datagram) -> bytes | None:
@@ -120,7 +134,13 @@ def _serve_udp(guest: Guest, port: int, heard: bytearray, data: bytes, *, keep: 
         first.append(datagram.source)
         return data if len(first) == 1 and data else None
 
+    _bind_udp(guest, *at).answer = answer
+
+
+def _bind_udp(guest: Guest, address: Address | None, port: int) -> Socket:
     try:
-        guest.serve_udp(port, answer)
+        socket = guest.stack.udp.open(port)
     except OSError as error:
         raise ToolError(str(error)) from None
+    socket.address = address
+    return socket

@@ -16,7 +16,8 @@ NEIGHBOR = "{:24} {:7} {:19} {:21} {}\n"
 
 def route(call: Call) -> Outcome:
     """`route [add|del] [-net|-host] DESTINATION [netmask MASK] [gw ADDRESS] [[dev] DEVICE]`."""
-    alone, values = settings([word for word in call.words if not word.startswith("-")], ("netmask", "gw", "dev", "metric"))
+    operands = parse([word for word in call.words if word not in ("-net", "-host")], "n4", "").operands
+    alone, values = settings(operands, ("netmask", "gw", "dev", "metric"), operands=3)
     if len(alone) > 1:
         destination = f"{alone[1]}/{values.pop('netmask')}" if "netmask" in values else alone[1]
         values |= {"dev": alone[2]} if alone[2:] else {}
@@ -33,11 +34,12 @@ def route(call: Call) -> Outcome:
 
 def arp(call: Call) -> Outcome:
     """`arp [-a]`, `arp -s ADDRESS MAC` and `arp -d ADDRESS`."""
-    options = parse(call.words, "anev", "dsi")
+    options = parse(call.words, "ane", "dsi")
     if address := options.given.get("d") or options.given.get("s"):
         change = ["del", address] if "d" in options else ["replace", address, "lladdr", *options.operands[:1]]
         return call.run(["ip", "neighbor", *change, "dev", options.given.get("i") or call.target(address, options).guest.name])
-    records = json.loads(call.run(["ip", "-j", "-4", "neighbor"]).out)
+    records = json.loads(call.run(["ip", "-j", "-4", "neighbor", "show", *options.at_most(1)]).out)
+    records = [each for each in records if options.given.get("i", each["dev"]) == each["dev"]]
     known = [(each["dst"], each.get("lladdr", "(incomplete)"), each["dev"]) for each in records]
     if "a" in options:
         return Outcome("".join(f"? ({address}) at {mac} [ether] on {device}\n" for address, mac, device in known))

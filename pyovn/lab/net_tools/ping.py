@@ -5,16 +5,18 @@ from __future__ import annotations
 from math import ceil, sqrt
 
 from pyovn.lab.guest.echo import LINGER_S, Answer, Ping
+from pyovn.lab.guest.guest import Guest
+from pyovn.lab.guest.packets import Address
 from pyovn.lab.net_tools.command import Call
 from pyovn.lab.shell import Outcome
-from pyovn.lab.shell.arguments import ToolError, parse
+from pyovn.lab.shell.arguments import ToolArguments, ToolError, parse, unsupported
 from pyovn.lab.shell.jobs import Job
 
 USUAL_COUNT = 4
 """Without `-c`, ping would go on until somebody interrupts it."""
 MOST_COUNT, MOST_SIZE = 65535, 65507
 HEADERS = 28
-FLAGS, VALUED = "46aAbBDfhLnOqrRUv", "cIilmMpQsStwW"
+FLAGS, VALUED = "46bfnq", "cIiMstwW"
 
 
 def ping(call: Call) -> Outcome:
@@ -23,20 +25,16 @@ def ping(call: Call) -> Outcome:
     if len(options.operands) != 1:
         raise ToolError("usage error: Destination address required", 1)
     name = options.operands[0]
-    guest, destination = call.target(name, options)
-    if "I" in options:
-        found = [other for other in call.devices if options.given["I"] in (other.name, str(other.address))]
-        if not found:
-            raise ToolError(f"SO_BINDTODEVICE {options.given['I']}: No such device", 2)
-        guest = found[0]
-        if not guest.reaches(destination):
-            raise ToolError("connect: Network is unreachable", 2)
+    guest, destination, source = _ends(call, options)
+    discovery = options.given.get("M", "want")
+    if discovery not in ("do", "want", "dont"):
+        raise unsupported(f"-M {discovery}")
     jobs, interval = call.names.jobs, max(options.number("i", 0.0 if "f" in options else 1.0), 0.001)
     limit_s = options.number("w", 0) or jobs.limit_s
     usual = min(ceil(limit_s / interval), MOST_COUNT) or (MOST_COUNT if jobs.in_background else USUAL_COUNT)
     run = Ping(
         destination, options.whole("c", usual, MOST_COUNT), interval, options.number("W", LINGER_S), options.whole("t", 64, 255),
-        options.whole("s", 56, MOST_SIZE), fragments=options.given.get("M") != "do",
+        options.whole("s", 56, MOST_SIZE), fragments=discovery != "do", source=source, whole=discovery != "dont",
     )  # fmt: skip
     if run.count < 1:
         raise ToolError("invalid argument: '0': out of range: 1 <= value <= 65535", 1)
@@ -52,16 +50,35 @@ def ping(call: Call) -> Outcome:
         return Outcome(report(run, name, quiet="q" in options), status=0 if run.received else 1)
 
     if jobs.in_background:
-        jobs.add(Job(f"ping {' '.join(call.words)}", end, finish))
+        jobs.add(Job(f"ping {' '.join(call.words)}", end, finish, lambda: run.finished is not None))
         return Outcome()
     finish()
     return end()
 
 
+def _ends(call: Call, options: ToolArguments) -> tuple[Guest, Address, Address | None]:
+    """The device, the destination, and the source address if `-I` names one."""
+    guest, destination = call.target(options.operands[0], options)
+    if "I" not in options:
+        return guest, destination, None
+    name = options.given["I"]
+    found = call.names.devices.find(name, call.namespace)
+    if found is None and not set(name) & set(".:"):
+        raise ToolError(f"SO_BINDTODEVICE {name}: No such device", 2)
+    if found is not None and not found.reaches(destination):
+        raise ToolError("connect: Network is unreachable", 2)
+    if found is not None:
+        return found, destination, None
+    # Replies come back to the device that has the address.
+    source = call.own(name, destination.version)
+    return next((each for each in (guest, *call.devices) if each.stack.routing.is_own(source)), guest), destination, source
+
+
 def report(run: Ping, name: str, *, quiet: bool = False) -> str:
     """The complete output of a finished run."""
     if run.destination.version == 4:
-        title = f"PING {name} ({run.destination}) {run.size}({run.size + HEADERS}) bytes of data."
+        source = f"from {run.source} : " if run.source else ""
+        title = f"PING {name} ({run.destination}) {source}{run.size}({run.size + HEADERS}) bytes of data."
     else:
         title = f"PING {name}({run.destination}) {run.size} data bytes"
     answers = [] if quiet else [_answer(answer) for answer in run.answers]

@@ -26,7 +26,7 @@ class ListedSocket(NamedTuple):
 
 def ss(call: Call) -> Outcome:
     """Run ss."""
-    options = parse(call.words, "tulanpHeo46", "", LONG)
+    options = parse(call.words, "tulanpH46", "", LONG)
     lines = [] if "H" in options else [("Netid", "State", "Recv-Q", "Send-Q", "Local Address:Port", "Peer Address:Port", "Process")]
     for protocol, local, peer, program in _chosen(call, options):
         state = "UNCONN" if protocol == "udp" else "LISTEN" if peer == ANYBODY else "ESTAB"
@@ -38,8 +38,9 @@ def ss(call: Call) -> Outcome:
 
 def netstat(call: Call) -> Outcome:
     """Run netstat."""
-    options = parse(call.words, "tulanpeor46", "", LONG)
+    options = parse(call.words, "tulanpr46", "", LONG)
     if "r" in options:
+        options.refuse("6", "with -r")
         return call.run(["route"])
     which = "servers and established" if "a" in options else "only servers" if "l" in options else "w/o servers"
     lines = [("Proto", "Recv-Q", "Send-Q", "Local Address", "Foreign Address", "State", "PID/Program name")]
@@ -52,7 +53,9 @@ def netstat(call: Call) -> Outcome:
 
 def _chosen(call: Call, options: ToolArguments) -> list[ListedSocket]:
     protocols = [name for name in ("tcp", "udp") if name[0] in options] or ["tcp", "udp"]
-    found = [each for each in dict.fromkeys(_sockets(call)) if each.protocol in protocols]
+    options.at_most(0)
+    families = [letter for letter in "46" if letter in options] or ["4", "6"]
+    found = [each for each in dict.fromkeys(_sockets(call)) if each.protocol in protocols and "46"["[" in each.local] in families]
     return [each for each in found if "a" in options or ("l" in options) == (each.peer == ANYBODY)]
 
 
@@ -60,12 +63,12 @@ def _sockets(call: Call) -> Iterator[ListedSocket]:
     if not call.namespace:
         yield from (ListedSocket("tcp", f"0.0.0.0:{port}", program="ovsdb-server") for port in call.names.listening())
     for stack in (guest.stack for guest in call.devices):
-        yield from (ListedSocket("tcp", f"0.0.0.0:{port}") for port in stack.tcp.servers)
-        yield from (ListedSocket("udp", f"0.0.0.0:{port}") for port in stack.udp.bound)
+        yield from (ListedSocket("tcp", _end(stack.tcp.address_of(port), port)) for port in stack.tcp.servers)
+        yield from (ListedSocket("udp", _end(socket.address, port)) for port, socket in stack.udp.bound.items())
         for ends, socket in stack.tcp.by_ends.items():
             if socket.connected and not socket.over:
                 yield ListedSocket("tcp", _end(ends.local, ends.local_port), _end(ends.remote, ends.remote_port))
 
 
-def _end(address: Address, port: int) -> str:
-    return f"[{address}]:{port}" if address.version == 6 else f"{address}:{port}"
+def _end(address: Address | None, port: int) -> str:
+    return f"[{address}]:{port}" if address and address.version == 6 else f"{address or '0.0.0.0'}:{port}"

@@ -1,18 +1,22 @@
-"""sysctl(8). Of the kernel's settings, those for forwarding have an effect in the lab; others are kept and shown."""
+"""sysctl(8). Of the settings of IPv4 and IPv6 only forwarding can be changed; those of other parts of the kernel are kept and shown."""
 
 from __future__ import annotations
+
+import re
 
 from pyovn.lab.devices import FORWARDING
 from pyovn.lab.net_tools.command import Call
 from pyovn.lab.shell import Outcome
-from pyovn.lab.shell.arguments import ToolError, parse
+from pyovn.lab.shell.arguments import ToolError, parse, unsupported
 
 DEFAULTS = dict.fromkeys((*FORWARDING.values(), "net.ipv4.conf.all.rp_filter", "net.ipv6.conf.all.disable_ipv6"), "0")
+_AS_IT_IS = re.compile(r"net\.ipv[46]\.conf\.[^.]+\.(?:rp_filter|disable_ipv6|proxy_arp|send_redirects|accept_redirects|accept_dad)=0")
+"""Settings that say what the lab's hosts do anyway."""
 
 
 def sysctl(call: Call) -> Outcome:
     """Set and show the settings of a namespace."""
-    options = parse(call.words, "wnapqe", "", {"system": "system", "write": "w", "all": "a", "load": "p"})
+    options = parse(call.words, "wnapq", "", {"system": "system", "write": "w", "all": "a", "load": "p"})
     stored, files, words = call.names.devices.settings, call.names.files, options.operands
     if "p" in options or "system" in options:
         paths = words or [path for path in sorted(files.texts) if path.startswith("/etc/sysctl.")]
@@ -21,6 +25,9 @@ def sysctl(call: Call) -> Outcome:
     for word in words:
         name, equals, value = (part.strip() for part in word.partition("="))
         names.append(name.replace("/", "."))
+        setting = f"{names[-1]}={value}"
+        if equals and setting.startswith("net.ipv") and names[-1] not in FORWARDING.values() and not _AS_IT_IS.fullmatch(setting):
+            raise unsupported(setting)
         if equals:
             stored[call.namespace, names[-1]] = value
     known = DEFAULTS | {name: value for (namespace, name), value in stored.items() if namespace == call.namespace}

@@ -8,7 +8,7 @@ from pyovn.lab.guest.guest import Guest
 from pyovn.lab.link import Link
 from pyovn.lab.net_tools.command import Call
 from pyovn.lab.shell import Outcome
-from pyovn.lab.shell.arguments import ToolError
+from pyovn.lab.shell.arguments import ToolError, leading, unsupported
 
 TIMES = {"": 1e-6, "us": 1e-6, "ms": 1e-3, "s": 1.0}
 RATES = {"": 1.0, "bit": 1.0, "kbit": 1e3, "mbit": 1e6, "gbit": 1e9, "bps": 8.0, "kbps": 8e3, "mbps": 8e6}
@@ -18,7 +18,9 @@ USAGE = "Usage: tc qdisc { add | change | replace | del | show } dev DEVICE root
 
 def tc(call: Call) -> Outcome:
     """`tc qdisc …`."""
-    words = [word for word in call.words if word not in ("-s", "-d")]
+    words = leading(call.words, "").operands
+    if others := {"ingress", "clsact", "parent"}.intersection(words):
+        raise unsupported(f"{min(others)}, only one queue at the root")
     if words[:1] != ["qdisc"]:
         raise ToolError(f'Object "{words[0]}" is unknown here; the lab has qdisc' if words else USAGE)
     command = words[1] if words[1:] else "show"
@@ -40,12 +42,12 @@ def tc(call: Call) -> Outcome:
     kind = next((word for word in words if word in ("netem", "tbf")), "")
     if command not in ("add", "change", "replace") or not kind:
         raise ToolError(USAGE)
-    found[0].queue = _queue(found[0], words[words.index(kind) + 1 :])
+    found[0].queue = _queue(found[0], kind, words[words.index(kind) + 1 :])
     return Outcome()
 
 
-def _queue(guest: Guest, words: list[str]) -> Link:
-    """The queue that the settings describe."""
+def _queue(guest: Guest, kind: str, words: list[str]) -> Link:
+    """The queue that the settings describe. It has no bucket, whose size tbf demands."""
     queue = Link(guest.world, f"{guest.link.name} queue")
     rest = list(words)
     while rest:
@@ -60,7 +62,7 @@ def _queue(guest: Guest, words: list[str]) -> Link:
             queue.loss = _quantity(value.removesuffix("%"), {"": 0.01})
         elif word == "rate":
             queue.rate = _quantity(value, RATES)
-        elif word not in ("burst", "latency", "limit", "buffer"):
+        elif kind != "tbf" or word not in ("burst", "latency", "limit", "buffer"):
             raise ToolError(f'What is "{word}"? The lab knows delay, loss and rate')
     return queue
 

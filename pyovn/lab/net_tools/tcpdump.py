@@ -10,7 +10,7 @@ from pyovn.lab.net_tools.command import Call
 from pyovn.lab.net_tools.tcpdump_filter import FilterError, compile_filter
 from pyovn.lab.net_tools.tcpdump_text import Printer, hex_lines
 from pyovn.lab.shell import Outcome
-from pyovn.lab.shell.arguments import ToolArguments, ToolError, parse
+from pyovn.lab.shell.arguments import ToolArguments, ToolError, parse, unsupported
 from pyovn.lab.shell.jobs import Job
 from pyovn.packet import pcap
 from pyovn.packet.malformed import Malformed
@@ -20,6 +20,7 @@ PATIENCE_S = 10.0
 TUNNEL_DEVICES = {"genev_sys_6081": 6081, "vxlan_sys_4789": 4789}
 """Where Linux shows the frames inside tunnels, with their UDP ports."""
 DAY_S = 86400
+MIN_SNAPSHOT = 65535
 LINK = "link-type EN10MB (Ethernet), snapshot length 262144"
 VERBOSE = "tcpdump: verbose output suppressed, use -v[v]... for full protocol decode\n"
 HINT = "tcpdump: goes on in the background; `fg` ends it and shows what it has seen\n"
@@ -29,7 +30,9 @@ Wanted = Callable[[bytes], bool]
 
 def tcpdump(call: Call) -> Outcome:
     """Run tcpdump. Without `-c` it goes on in the background until somebody ends it."""
-    options = parse(call.words, "neEvtlUqpxXAKNOSD#", "icwrsBZ", {"interface": "i", "immediate-mode": "U", "list-interfaces": "D"})
+    options = parse(call.words, "nevtlUpxXAKNOD", "icwrsBZ", {"interface": "i", "immediate-mode": "U", "list-interfaces": "D"})
+    if 0 < options.whole("s", 0) < MIN_SNAPSHOT or options.count("t") > 2:
+        raise unsupported("-ttt" if options.count("t") > 2 else "cutting frames with -s")
     try:
         wanted = compile_filter(options.operands)
     except FilterError as error:
@@ -51,7 +54,7 @@ def tcpdump(call: Call) -> Outcome:
     jobs = call.names.jobs
     if not (jobs.in_background or jobs.limit_s) and wait():
         return begun + _finish(options, capture)
-    jobs.add(Job(f"tcpdump {' '.join(call.words)}", lambda: _finish(options, capture), wait))
+    jobs.add(Job(f"tcpdump {' '.join(call.words)}", lambda: _finish(options, capture), wait, lambda: not capture.running))
     return begun + jobs.hint(HINT)
 
 
@@ -112,8 +115,11 @@ def _lines(frames: Iterable[tuple[float, bytes]], options: ToolArguments) -> Ite
     printer = Printer(link="e" in options, verbose="v" in options)
     for at, frame in frames:
         yield f"{_time(at, options.count('t'))}{printer.frame(frame)}\n"
-        if {"x", "X", "A"} & options.given.keys():
-            yield "".join(f"{line}\n" for line in hex_lines(frame[14:]))
+        data = frame if max(map(options.count, "xXA")) > 1 else frame[14:]
+        if "x" in options or "X" in options:
+            yield "".join(f"{line}\n" for line in hex_lines(data, characters="X" in options))
+        elif "A" in options:
+            yield "".join(chr(byte) if 32 <= byte < 127 or byte in b"\t\n" else "." for byte in data.replace(b"\r\n", b"\n")) + "\n"
 
 
 def _time(at: float, marks: int) -> str:

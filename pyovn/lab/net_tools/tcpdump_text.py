@@ -143,12 +143,13 @@ class Printer:
         return (segment.seq - own) % _WRAP, (segment.ack - other) % _WRAP
 
 
-def hex_lines(data: bytes) -> Iterator[str]:
-    """Bytes as hexadecimal numbers and as characters."""
+def hex_lines(data: bytes, *, characters: bool = True) -> Iterator[str]:
+    """Bytes as hexadecimal numbers, and perhaps as characters."""
     for at in range(0, len(data), 16):
         row = data[at : at + 16]
         words = " ".join(row[n : n + 2].hex() for n in range(0, len(row), 2))
-        yield f"\t0x{at:04x}:  {words:<39}  {''.join(chr(byte) if 32 <= byte < 127 else '.' for byte in row)}"
+        text = "".join(chr(byte) if 32 <= byte < 127 else "." for byte in row)
+        yield f"\t0x{at:04x}:  {words:<39}  {text}" if characters else f"\t0x{at:04x}:  {words}"
 
 
 def _header(packet: Packet, data: bytes) -> str:

@@ -20,7 +20,7 @@ HOST_WIDTH, SELF_WIDTH = 52, 32
 def traceroute(call: Call) -> Outcome:
     """Run traceroute, with UDP or (`-I`) echo requests."""
     long = {"max-hops": "m", "queries": "q", "wait": "w", "first": "f", "port": "p", "icmp": "I"}
-    options = parse(call.words, "46nUFI", "mqwfpisz", long)
+    options = parse(call.words, "46nUFI", "mqwfp", long)
     if not options.operands:
         raise ToolError('Specify "host" missing argument.', 2)
     name = options.operands[0]
@@ -62,7 +62,7 @@ def _answers(hops: list[Hop], *, numeric: bool) -> Iterator[str]:
 
 def tracepath(call: Call) -> Outcome:
     """Run tracepath: the path and its MTU."""
-    options = parse(call.words, "46bnV", "mlp")
+    options = parse(call.words, "46n", "mlp")
     if len(options.operands) != 1:
         raise ToolError("usage error: Destination address required", 1)
     guest, destination = call.target(options.operands[0], options)

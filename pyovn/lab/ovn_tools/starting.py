@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from ipaddress import IPv4Address
 from typing import Any
@@ -12,7 +13,7 @@ from pyovn.lab.central import Central
 from pyovn.lab.daemons.database_daemon import DatabaseDaemon, UsedDatabase
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.run import NodeRun
-from pyovn.lab.shell.arguments import ToolError
+from pyovn.lab.shell.arguments import ToolError, unsupported
 from pyovn.schemas import ic_nb, ic_sb, nb, sb, vtep
 from pyovn.vtep.gateway import Gateway
 
@@ -30,10 +31,18 @@ REMOTES = {
 """For each database: its schema, its usual socket, and the options that name another remote."""
 SOUTHBOUND = "unix:/var/run/ovn/ovnsb_db.sock"
 JOINING_S = 2.0
+OBEYED = re.compile(r"db-(?:ic-)?[ns]b-(?:create-insecure-remote|port)|system-id|restart|encap-(?:ip|type)|(?:ovn-)?ic-[ns]b-db|vtep-db")
+"""The options that have an effect, besides those that name the compiler's databases."""
+NEEDLESS = re.compile(
+    r"(?:no-)?(?:detach|chdir|monitor|mlockall|self-confinement)|overwrite-pidfile|verbose|enable|(?:ov[ns]-)?user|[\w-]*(?:pidfile|log|"
+    r"log-?file|logdir|priority|ssl-[\w-]+)|private-key|certificate|(?:bootstrap-)?ca-cert|db-(?:ic-)?[ns]b-addr"
+)
+"""Options about processes, logs, users and certificates, which simulated daemons do not have. Servers listen on every address."""
 
 
 def daemon(run: NodeRun) -> int:
     """A daemon by its own name; it goes to the background. The host's database is always there."""
+    _check_options(run)
     if run.name != "ovsdb-server":
         _start(run, run.name.replace("central", "northd"))
     return 0
@@ -41,13 +50,18 @@ def daemon(run: NodeRun) -> int:
 
 def ovn_ctl(run: NodeRun) -> int:
     """ovn-ctl(8). Databases that were started once go on running."""
+    _check_options(run)
     command, *rest = _operands(run)
+    if not command:
+        raise ToolError("missing command name")
     if command == "join":
         return _join(run, rest[0] if rest else SOUTHBOUND)
     action, _, what = command.partition("_")
     if action not in ACTIONS or what not in (*SERVICES, *DATABASES):
         known = f"the lab's ovn-ctl has join, and {', '.join(ACTIONS)} with _{', _'.join(SERVICES)}, _ovsdb or _ic_ovsdb"
         raise ToolError(f'unknown command "{command}"; {known}', absent=f"the lab's ovn-ctl has no {command}")
+    if action == "stop" and what in DATABASES:
+        raise unsupported("stopping databases, except with their host")
     if what in SERVICES:
         status = _act(run, action, SERVICES[what])
     elif action == "status":
@@ -65,6 +79,7 @@ def ovn_ctl(run: NodeRun) -> int:
 
 def ovs_ctl(run: NodeRun) -> int:
     """ovs-ctl(8)."""
+    _check_options(run)
     action, name = _operands(run)[0].replace("force-reload-kmod", "restart"), _options(run).get("system-id", "random")
     if action == "version":
         run.out.write(version_text("ovsdb-server") + version_text("ovs-vswitchd"))
@@ -82,8 +97,21 @@ def _operands(run: NodeRun) -> list[str]:
 
 
 def _options(run: NodeRun) -> dict[str, str]:
-    """Parse the options and accept unknown ones: most concern files, logs and users, which simulated daemons do not have."""
     return {name[2:]: value or "yes" for name, _, value in (word.partition("=") for word in run.words) if name.startswith("--")}
+
+
+def _check_options(run: NodeRun) -> None:
+    """Refuse what a simulated daemon would not obey. The compiler and the agent use the databases of their own host."""
+    is_movable = run.name in ("ovn-ic", "ovn-controller-vtep") or _operands(run)[0].endswith(("_ic", "_vtep"))
+    for name, value in _options(run).items():
+        if any(name in REMOTES[key][2].split() for key in ("nb", "sb")):
+            is_fine = is_movable or value.startswith("unix:") or run.node.server(value) in run.node.servers
+        else:
+            is_fine = bool(OBEYED.fullmatch(name) or NEEDLESS.fullmatch(name)) or (name == "remote" and value.startswith(("punix:", "db:")))
+        if not is_fine:
+            raise unsupported(f"--{name}={value}")
+    for word in (word for word in run.words if re.match("-[^-v]", word)):
+        raise unsupported(word)
 
 
 def _act(run: NodeRun, action: str, name: str) -> int:

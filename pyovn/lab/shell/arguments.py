@@ -18,6 +18,12 @@ class ToolError(ValueError):
         self.absent = absent
 
 
+def unsupported(what: str) -> ToolError:
+    """The error for what the real program does and the lab's does not."""
+    text = f"the lab does not support {what}"
+    return ToolError(text, 2, absent=text)
+
+
 @dataclass(frozen=True, slots=True)
 class ToolArguments:
     """The values of each option, by its letter, and the operands."""
@@ -32,6 +38,18 @@ class ToolArguments:
     def given(self) -> dict[str, str]:
         """The last value of each option."""
         return {name: values[-1] for name, values in self.every.items()}
+
+    def refuse(self, letters: str, when: str) -> None:
+        """Refuse options that have no effect together with others."""
+        for letter in letters:
+            if letter in self:
+                raise unsupported(f"-{letter} {when}")
+
+    def at_most(self, count: int) -> list[str]:
+        """The operands; more than `count` are refused."""
+        if self.operands[count:]:
+            raise unsupported(f"the argument '{self.operands[count]}'")
+        return self.operands
 
     def count(self, letter: str) -> int:
         """How often an option was given."""
@@ -60,17 +78,25 @@ class ToolArguments:
         return int(value)
 
 
-def parse(words: Sequence[str], flags: str, valued: str, long: Mapping[str, str] = {}) -> ToolArguments:
-    """Read options, which may stand between operands: letters of `flags` alone, those of `valued` with a value. `long` has the letter for
-    each long name; if there is none, the name itself, followed by `=` if it takes a value."""
+def parse(words: Sequence[str], flags: str, valued: str, long: Mapping[str, str] = {}, *, first: bool = False) -> ToolArguments:
+    """Read options, which may stand between operands unless they come `first`: letters of `flags` alone, those of `valued` with a value.
+    `long` has the letter for each long name; if there is none, the name itself, followed by `=` if it takes a value.
+
+    A tool declares only the options that it obeys; the others are refused."""
     keys = {**{f"-{letter}": letter for letter in flags + valued}, **long}
     known = [Option(f"-{letter}", "required" if letter in valued else "no", letter) for letter in flags + valued]
     known += (Option(name, "required" if key.endswith("=") or key in set(valued) else "optional") for name, key in long.items())
     try:
-        found = parse_options(words, known)
+        found = parse_options(words, known, stop_at_operand=first)
     except OptionError as error:
-        raise ToolError(str(error), 2) from None
+        letters = " ".join(f"-{letter}" for letter in sorted(flags + valued) if letter.isalnum())
+        raise ToolError(f"{error}; in the lab it takes {letters or 'no options'}", 2) from None
     every: dict[str, list[str]] = {}
     for name, values in found.values.items():
         every.setdefault(keys[name].rstrip("="), []).extend(values)
     return ToolArguments(every, list(found.operands))
+
+
+def leading(words: Sequence[str], flags: str, valued: str = "", long: Mapping[str, str] = {}) -> ToolArguments:
+    """Read the options before the first operand, as builtins and programs that run other programs do."""
+    return parse(words, flags, valued, long, first=True)

@@ -1,70 +1,34 @@
-"""The programs that use or change the shell itself: `cd`, `read`, `export`, and those that run other programs."""
+"""The programs that use or change the shell itself: `cd`, `exit`, `test`, and those that run other programs."""
 
 from __future__ import annotations
 
 import re
+import shlex
+from collections.abc import Callable
 from dataclasses import replace
-from itertools import takewhile
 
 from pyovn.lab.files import FileError
+from pyovn.lab.shell.arguments import ToolArguments, ToolError, leading, unsupported
 from pyovn.lab.shell.arithmetic import calculate
 from pyovn.lab.shell.conditions import holds
 from pyovn.lab.shell.interpreter import Builtin, Interpreter
 from pyovn.lab.shell.job_control import JOB_CONTROL
 from pyovn.lab.shell.parser import parse
+from pyovn.lab.shell.settings import SETTINGS, take_options
 from pyovn.lab.shell.streams import Left, Streams
-
-_ASSIGNMENT = re.compile(r"([A-Za-z_]\w*)(?:=(.*))?", re.DOTALL)
 
 
 def cd(shell: Interpreter, words: list[str], streams: Streams) -> int:
     """cd(1)."""
-    path = shell.files.path(next((word for word in words if not word.startswith("-")), "/root"))
+    (name,) = leading(words, "LP").at_most(1) or ["/root"]
+    path = shell.files.path(shell.variables.get("OLDPWD", ".") if name == "-" else name)
     if path not in shell.files.folders:
         streams.err.append(f"sh: cd: {path}: No such file or directory\n")
         return 1
+    shell.variables.update(OLDPWD=shell.files.here, PWD=path)
     shell.files.here = path
+    streams.out += [f"{path}\n"] * (name == "-")
     return 0
-
-
-def export(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """Set variables, and let programs see them."""
-    for word in words:
-        match = _ASSIGNMENT.fullmatch(word)
-        if match is None and not word.startswith("-"):
-            raise ValueError(f"export: {word}: not a valid identifier")
-        if match:
-            shell.exported.add(match[1])
-            shell.variables[match[1]] = match[2] if match[2] is not None else shell.variables.get(match[1], "")
-    return 0
-
-
-def declare(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """`local`, `declare` and `readonly`: set variables."""
-    for word in words:
-        match = _ASSIGNMENT.fullmatch(word)
-        if match and (match[2] or "").startswith("("):
-            shell.expansion.assign(match[1], match[2])
-        elif match:
-            shell.variables[match[1]] = match[2] or ""
-    return 0
-
-
-def unset(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """Forget variables and functions."""
-    for word in words:
-        shell.variables.pop(word, None)
-        shell.functions.pop(word, None)
-    return 0
-
-
-def read(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """Read a line into variables; the last one gets the rest."""
-    names = [word for word in words if not word.startswith("-")] or ["REPLY"]
-    line = streams.stdin.pop(0).rstrip("\n") if streams.stdin else None
-    values = (line or "").split(None, len(names) - 1)
-    shell.variables.update({name: value.strip() for name, value in zip(names, [*values, *[""] * len(names)])})
-    return int(line is None)
 
 
 def let(shell: Interpreter, words: list[str], streams: Streams) -> int:
@@ -74,15 +38,9 @@ def let(shell: Interpreter, words: list[str], streams: Streams) -> int:
 
 def shift(shell: Interpreter, words: list[str], streams: Streams) -> int:
     """Drop the first arguments."""
-    shell.set_arguments(shell.expansion.arguments[_number(words, "1") :])
-    return 0
-
-
-def set_options(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """`set -- WORD…` sets the arguments; options are accepted and change nothing."""
-    if "--" in words:
-        shell.set_arguments(words[words.index("--") + 1 :])
-    return 0
+    count, arguments = _number(words, "1"), shell.expansion.arguments
+    shell.set_arguments(arguments[count:] if count <= len(arguments) else arguments)
+    return int(count > len(arguments))
 
 
 def leave(command: str) -> Builtin:
@@ -91,7 +49,12 @@ def leave(command: str) -> Builtin:
     def program(shell: Interpreter, words: list[str], streams: Streams) -> int:
         if command == "exit" and shell.entered:
             shell.entered.pop()
-        raise Left(command, _number(words, shell.variables["?"]) & 255 if command in ("exit", "return") else 0)
+        if command in ("exit", "return"):
+            raise Left(command, _number(words, shell.variables["?"]) & 255)
+        if not shell.loops:
+            streams.err.append(f"sh: {command}: only meaningful in a loop\n")
+            return 0
+        raise Left(command, 0, min(max(_number(words, "1"), 1), shell.loops))
 
     return program
 
@@ -109,92 +72,159 @@ def evaluate(shell: Interpreter, words: list[str], streams: Streams) -> int:
 
 
 def source(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """`source FILE`: run a file's commands here."""
+    """`source FILE [ARGUMENT…]`: run a file's commands here."""
+    outer = shell.expansion.arguments
     try:
-        return evaluate(shell, [shell.files.read(words[0])] if words else [], streams)
+        text = shell.files.read(words[0] if words else "")
     except FileError as error:
-        streams.err.append(f"sh: {words[0]}: {error}\n")
+        streams.err.append(f"sh: {' '.join(words[:1])}: {error}\n")
         return 1
+    shell.set_arguments(words[1:] or outer)
+    try:
+        return evaluate(shell, [text], streams)
+    except Left as left:
+        if left.command != "return":
+            raise
+        return left.status
+    finally:
+        shell.set_arguments(outer if words[1:] else shell.expansion.arguments)
 
 
-def test(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """test(1), `[` and `[[`."""
-    words = words[:-1] if words[-1:] in (["]"], ["]]"]) else words
-    return int(not holds(words, shell.files))
-
-
-def open_shell(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """`sh -c SCRIPT`, `sh FILE`, a script as input, or a shell whose commands follow until `exit`."""
-    options = list(takewhile(lambda word: word.startswith("-"), words))
-    rest = words[len(options) :]
-    if any("c" in option for option in options) and rest:
-        return shell.script(rest[0], rest[2:], streams)
-    if rest:
-        return shell.script(shell.files.read(rest[0]), rest[1:], streams)
-    if streams.stdin:
-        text = "".join(streams.stdin)
-        streams.stdin.clear()
-        return shell.script(text, [], streams)
-    shell.entered.append(streams.namespace)
-    return 0
-
-
-def prefix(takes: str = "") -> Builtin:
-    """A program that runs another one, such as `sudo`: after its options, of which those in `takes` have a value."""
+def test(end: str) -> Builtin:
+    """test(1), or `[` or `[[` with the word that ends them."""
 
     def program(shell: Interpreter, words: list[str], streams: Streams) -> int:
-        rest = list(words)
-        while rest and (rest[0].startswith("-") or "=" in rest[0].partition("/")[0]):
-            word = rest.pop(0)
-            if word == "--":
-                break
-            if len(word) == 2 and word[1] in takes and rest:
-                rest.pop(0)
-            if not word.startswith("-"):
-                export(shell, [word], streams)
-        return shell.invoke(rest, streams) if rest else open_shell(shell, [], streams)
+        if end and words[-1:] != [end]:
+            raise ToolError(f"missing '{end}'")
+        return int(not holds(words[:-1] if end else words, shell, patterns=end == "]]"))
 
     return program
 
 
+def open_shell(shell: Interpreter, words: list[str], streams: Streams) -> int:
+    """`sh -c SCRIPT`, `sh FILE`, a script as input, or a shell whose commands follow until `exit`. There are no profiles to read."""
+    options: set[str] = set()
+    rest = take_options([word.replace("--login", "-l") for word in words[:1]] + words[1:], options, "cils")
+    rest = rest[1:] if rest[:1] in (["-"], ["--"]) else rest
+    if "c" in options and rest:
+        return shell.script(rest[0], rest[2:], streams, options)
+    if rest and "s" not in options:
+        return shell.script(shell.files.read(rest[0]), rest[1:], streams, options)
+    if streams.stdin:
+        text = "".join(streams.stdin)
+        streams.stdin.clear()
+        return shell.script(text, rest, streams, options)
+    shell.entered.append(streams.namespace)
+    shell.expansion.options |= options
+    return 0
+
+
+def su(shell: Interpreter, words: list[str], streams: Streams) -> int:
+    """su(1), to root."""
+    options = leading([word for word in words if word not in ("-", "root")], "l", "c")
+    _only_root(*options.operands)
+    return open_shell(shell, ["-c", options.given["c"]] if "c" in options else [], streams)
+
+
+def _only_root(*users: str) -> None:
+    if set(users) - {"root"}:
+        raise unsupported("users other than root")
+
+
+def prefix(flags: str = "", valued: str = "") -> Builtin:
+    """A program that runs another one, and whose options concern priorities, buffers or terminals, which the lab does not have."""
+    return lambda shell, words, streams: shell.invoke(leading(words, flags, valued).operands, streams)
+
+
+def sudo(shell: Interpreter, words: list[str], streams: Streams) -> int:
+    """sudo(8). Everybody is root, and keeps the environment."""
+    options = leading(words, "EHins", "u")
+    _only_root(*options.every.get("u", ()))
+    return env(shell, ["--", *options.operands], streams) if options.operands else open_shell(shell, [], streams)
+
+
+def env(shell: Interpreter, words: list[str], streams: Streams) -> int:
+    """env(1): run a program with other variables, or print them."""
+    options = leading(words, "i", "u")
+    rest = options.operands
+    with shell.subshell():
+        shell.exported = set() if "i" in options else shell.exported - {*options.every.get("u", ())}
+        while rest and re.match(r"\w+=", rest[0]):
+            name, _, value = rest.pop(0).partition("=")
+            shell.variables[name] = value
+            shell.exported.add(name)
+        if rest:
+            return shell.invoke(rest, streams)
+        streams.out += [f"{name}={value}\n" for name, value in shell.environment.items()]
+    return 0
+
+
+def execute(shell: Interpreter, words: list[str], streams: Streams) -> int:
+    """`exec PROGRAM…`: the shell ends with the program."""
+    if not words:
+        raise unsupported("redirections without a program")
+    raise Left("exit", shell.invoke(leading(words, "").operands, streams))
+
+
+def time(shell: Interpreter, words: list[str], streams: Streams) -> int:
+    """Run a program, and say how much time has passed."""
+    began = shell.now()
+    status = shell.invoke(leading(words, "").operands, streams)
+    minutes, seconds = divmod(shell.now() - began, 60)
+    streams.err.append(f"\nreal\t{minutes:.0f}m{seconds:.3f}s\n")
+    return status
+
+
 def xargs(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """xargs(1): run a program with the words of the input."""
-    rest, size, mark = list(words), 0, ""
-    while rest and rest[0].startswith("-"):
-        option = rest.pop(0)
-        if option[:2] in ("-n", "-I", "-P", "-d", "-L"):
-            value = option[2:] or (rest.pop(0) if rest else "")
-            size = _number([value], "") if option[1] in "nL" else size
-            mark = value if option[1] == "I" else mark
-    text = "".join(streams.stdin)
-    given = [line.strip() for line in text.splitlines() if line.strip()] if mark else text.split()
-    size = 1 if mark else size or len(given) or 1
+    """xargs(1): run a program with the words of the input. With `-P`, too, one runs after the other."""
+    options = leading(words, "0r", "dILnP", {"no-run-if-empty": "r", "null": "0"})
+    program, mark = options.operands or ["echo"], options.given.get("I")
     status, inner = 0, replace(streams, stdin=[])
-    for start in range(0, len(given), size):
-        part = given[start : start + size]
-        command = [word.replace(mark, part[0]) for word in rest] if mark else [*(rest or ["echo"]), *part]
+    for part in _portions("".join(streams.stdin), options) or ([] if "r" in options or mark else [[]]):
+        command = [word.replace(mark, " ".join(part)) for word in program] if mark else [*program, *part]
         status = (shell.invoke(command, inner) and 123) or status
     return status
 
 
+def _portions(text: str, options: ToolArguments) -> list[list[str]]:
+    """The words for each run of xargs."""
+    delimiter = "\0" if "0" in options else options.given.get("d", "").replace("\\n", "\n").replace("\\t", "\t")
+    if delimiter:
+        items = [[word] for word in text.removesuffix(delimiter).split(delimiter) if text]
+    elif "I" in options or "L" in options:
+        items = [shlex.split(line) for line in text.splitlines() if line.strip()]
+    else:
+        items = [[word] for word in shlex.split(text)]
+    size = 1 if "I" in options else options.whole("L", 0) or options.whole("n", 0) or len(items) or 1
+    return [[word for item in items[start : start + size] for word in item] for start in range(0, len(items), size)]
+
+
 def watch(shell: Interpreter, words: list[str], streams: Streams) -> int:
     """watch(1): runs the command once, because nobody is there to end it."""
-    while words and words[0].startswith("-"):
-        words = words[2 if words[0] in ("-n", "--interval") else 1 :]
-    return shell.execute(parse(" ".join(words)), streams)
+    return shell.script(" ".join(leading(words, "dt", "n", {"interval": "n"}).operands), [], streams)
 
 
-def which(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """`which PROGRAM…`, `type` and `command -v`."""
-    known = {*shell.programs, *BUILTINS, *shell.functions}
-    wanted = [word for word in words if not word.startswith("-")]
-    streams.out += [f"/usr/bin/{word}\n" for word in wanted if word in known]
-    return int(any(word not in known for word in wanted))
+def finder(form: str) -> Builtin:
+    """`which`, `type` or `hash`, which print this for each program that there is."""
+
+    def program(shell: Interpreter, words: list[str], streams: Streams) -> int:
+        known, wanted = {*shell.programs, *BUILTINS, *shell.functions}, leading(words, "" if form else "r").operands
+        streams.out += [form.format(word) for word in wanted if word in known]
+        return int(any(word not in known for word in wanted))
+
+    return program
 
 
 def command(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """`command -v PROGRAM`, or `command PROGRAM…`."""
-    return which(shell, words, streams) if words[:1] in (["-v"], ["-V"]) else prefix()(shell, words, streams)
+    """`command -v PROGRAM`, or `command PROGRAM…`, which passes over functions."""
+    options = leading(words, "vV")
+    if options.every:
+        return BUILTINS["which" if "v" in options else "type"](shell, options.operands, streams)
+    functions, shell.functions = shell.functions, {}
+    try:
+        return shell.invoke(options.operands, streams)
+    finally:
+        shell.functions = functions
 
 
 def tell(shell: Interpreter, words: list[str], streams: Streams) -> int:
@@ -214,20 +244,30 @@ def nothing(status: int) -> Builtin:
     return lambda shell, words, streams: status
 
 
+def lacking(what: str) -> Builtin:
+    """A builtin of bash that is refused."""
+
+    def program(shell: Interpreter, words: list[str], streams: Streams) -> int:
+        raise unsupported(what)
+
+    return program
+
+
 BUILTINS: dict[str, Builtin] = {
-    ".": source, ":": nothing(0), "[": test, "[[": test, "alias": nothing(0), "bash": open_shell, "break": leave("break"), "cd": cd,
-    "command": command, "continue": leave("continue"), "declare": declare, "env": prefix(), "eval": evaluate, "exec": prefix(),
-    "exit": leave("exit"), "export": export, "false": nothing(1), "hash": nothing(0), "help": tell, "local": declare,
-    "logout": leave("exit"), "nice": prefix("n"), "nohup": prefix(), "read": read, "readonly": declare, "return": leave("return"),
-    "set": set_options, "setsid": prefix(), "sh": open_shell, "shift": shift, "shopt": nothing(0), "source": source,
-    "stdbuf": prefix("ioe"), "sudo": prefix("ugpCh"), "test": test, "time": prefix(), "let": let, "su": open_shell, "trap": nothing(0),
-    "true": nothing(0), "type": which, "ulimit": nothing(0), "umask": nothing(0), "unset": unset, "clear": nothing(0), "watch": watch,
-    "which": which, "xargs": xargs, **JOB_CONTROL,
+    ".": source, ":": nothing(0), "[": test("]"), "[[": test("]]"), "alias": lacking("aliases; write a function"), "bash": open_shell,
+    "break": leave("break"), "cd": cd, "clear": nothing(0), "command": command, "continue": leave("continue"), "env": env,
+    "eval": evaluate, "exec": execute, "exit": leave("exit"), "false": nothing(1), "hash": finder(""), "help": tell, "let": let,
+    "logout": leave("exit"), "nice": prefix("", "n"), "nohup": prefix(), "return": leave("return"), "setsid": prefix("w"),
+    "sh": open_shell, "shift": shift, "shopt": lacking("these options"), "source": source, "stdbuf": prefix("", "ioe"), "su": su,
+    "sudo": sudo, "test": test(""), "time": time, "true": nothing(0), "type": finder("{0} is /usr/bin/{0}\n"),
+    "ulimit": lacking("limits of processes"), "umask": lacking("modes of files"), "watch": watch, "which": finder("/usr/bin/{}\n"),
+    "xargs": xargs, **JOB_CONTROL, **SETTINGS,
 }  # fmt: skip
 
 
 class Shell(Interpreter):
     """A host's shell, with all of these."""
 
-    def __init__(self) -> None:
-        super().__init__(BUILTINS)
+    def __init__(self, now: Callable[[], float] = float) -> None:
+        """`now` counts seconds."""
+        super().__init__(BUILTINS, now)

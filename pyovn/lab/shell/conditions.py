@@ -5,8 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 from fnmatch import translate
+from itertools import accumulate
 
 from pyovn.lab.files import Files
+from pyovn.lab.shell.arguments import unsupported
+from pyovn.lab.shell.interpreter import Interpreter
 
 _NUMBERS: dict[str, Callable[[int, int], bool]] = {
     "-eq": lambda a, b: a == b,
@@ -18,29 +21,30 @@ _NUMBERS: dict[str, Callable[[int, int], bool]] = {
 }
 
 
-def holds(words: list[str], files: Files) -> bool:
-    """Whether a condition holds; ValueError if it is malformed."""
+def holds(words: list[str], shell: Interpreter, *, patterns: bool) -> bool:
+    """Whether a condition holds; ValueError if it is malformed. With `patterns`, the right side of `=` is one."""
+    depths = list(accumulate((word == "(") - (word == ")") for word in words))
     for joining, answer in ((("||", "-o"), any), (("&&", "-a"), all)):
         for position, word in enumerate(words):
-            if word in joining and 0 < position < len(words) - 1:
-                return answer(holds(part, files) for part in (words[:position], words[position + 1 :]))
+            if word in joining and 0 < position < len(words) - 1 and not depths[position]:
+                return answer(holds(part, shell, patterns=patterns) for part in (words[:position], words[position + 1 :]))
     match words:
         case []:
             return False
         case ["!", *rest]:
-            return not holds(rest, files)
+            return not holds(rest, shell, patterns=patterns)
         case ["(", *rest, ")"]:
-            return holds(rest, files)
+            return holds(rest, shell, patterns=patterns)
         case [text]:
             return bool(text)
         case ["-n" | "-z" as operator, text]:
             return bool(text) == (operator == "-n")
-        case ["-v", _]:
-            return True
+        case ["-v", name]:
+            return name in shell.variables
         case [operator, name] if re.fullmatch("-[a-zA-Z]", operator):
-            return _file(operator, files.path(name), files)
+            return _file(operator, shell.files.path(name), shell.files)
         case [a, "=" | "==" | "!=" as operator, b]:
-            return bool(re.match(translate(b), a)) == (operator != "!=")
+            return (bool(re.match(translate(b), a)) if patterns else a == b) == (operator != "!=")
         case [a, "<" | ">" as operator, b]:
             return a < b if operator == "<" else a > b
         case [a, operator, b] if operator in _NUMBERS:
@@ -53,7 +57,9 @@ def _file(operator: str, path: str, files: Files) -> bool:
         return path in files.folders
     if operator == "-s":
         return bool(files.texts.get(path))
-    return path in files.texts or (path in files.folders and operator not in ("-f", "-L", "-h", "-S"))
+    if operator not in ("-e", "-f", "-r", "-w"):
+        raise unsupported(f"the test {operator}")
+    return path in files.texts or (path in files.folders and operator != "-f")
 
 
 def _whole(text: str) -> int:

@@ -8,9 +8,11 @@ from dataclasses import dataclass, field
 from fnmatch import translate
 from itertools import product
 
+from pyovn.lab.shell.arguments import unsupported
 from pyovn.lab.shell.arithmetic import calculate
 from pyovn.lab.shell.outcome import TooMuch
 from pyovn.lab.shell.tokens import skip, tokens
+from pyovn.lab.shell.variables import Variables
 
 QUOTED, TYPED, FOUND = "quoted", "typed", "found"
 """A piece of a word: kept as it is; typed without quotes, may match file names; a value without quotes, is also split at blanks."""
@@ -31,6 +33,9 @@ _INSTEAD = re.compile(r"(:?)([-=+?])(.*)", re.DOTALL)
 _SLICE = re.compile(r":\s*(-?\d+)(?::(\d+))?")
 _REPLACE = re.compile(r"(//?)((?:\\.|[^/\\])+)(?:/(.*))?", re.DOTALL)
 _BRACES = re.compile(r"(?<!\$)\{(?:([^{},\s'\"=]*(?:,[^{},\s'\"=]*)+)|(-?\d{1,9})\.\.(-?\d{1,9}))\}")
+_OTHER_RANGE = re.compile(r"(?<!\$)\{(?:[a-zA-Z]\.\.[a-zA-Z]|-?\d+\.\.-?\d+\.\.-?\d+)\}")
+_OF_BASH = ("BASH_REMATCH", "BASH_SOURCE", "EPOCHSECONDS", "FUNCNAME", "LINENO", "PIPESTATUS", "RANDOM", "SECONDS", "-")
+"""Variables that bash sets by itself."""
 _SPECIAL = re.compile(r"([*?[])")
 _ESCAPES = {"n": "\n", "t": "\t", "r": "\r", "0": "\0", "a": "\a", "b": "\b", "e": "\x1b", "f": "\f", "v": "\v"}
 
@@ -43,9 +48,11 @@ class Expansion:
     """Runs a script and returns what it prints."""
     matching: Callable[[re.Pattern[str]], list[str]]
     """The file names that match."""
-    variables: dict[str, str] = field(default_factory=dict)
+    variables: Variables
     arguments: list[str] = field(default_factory=list)
     """What `$@` stands for."""
+    options: set[str] = field(default_factory=set)
+    """The shell's options, by their names for `set -o`."""
 
     def words(self, typed: tuple[str, ...]) -> list[str]:
         """The words of a command."""
@@ -68,8 +75,11 @@ class Expansion:
 
     def pattern(self, typed: str) -> re.Pattern[str]:
         """A word as a pattern of `case`; quoted characters stand for themselves."""
-        pieces = self._pieces(typed)
-        return re.compile(translate("".join(_SPECIAL.sub(r"[\1]", text) if kind == QUOTED else text for text, kind in pieces)))
+        return re.compile(translate(self.glob(typed)))
+
+    def glob(self, typed: str) -> str:
+        """The same as the text of a pattern."""
+        return "".join(_SPECIAL.sub(r"[\1]", text) if kind == QUOTED else text for text, kind in self._pieces(typed))
 
     def assign(self, target: str, typed: str) -> None:
         """`NAME=WORD`, `NAME+=WORD`, `NAME[KEY]=WORD` or `NAME=(WORD…)`."""
@@ -83,8 +93,7 @@ class Expansion:
                 elements[self.text(keyed[1][1:-1])] = self.text(keyed[2])
             else:
                 elements |= {str(number): value for number, value in enumerate(self.words((word,)), len(elements))}
-        for key in self._elements(name):
-            del self.variables[f"{name}[{key}]"]
+        self.variables.remove(name)
         self.variables.update({f"{name}[{key}]": value for key, value in elements.items()})
 
     # Arrays: each element is a variable `NAME[KEY]`.
@@ -110,27 +119,25 @@ class Expansion:
     def _word(self, typed: str) -> list[str]:
         if typed.startswith('"${') and typed.endswith('[@]}"') and (array := _WHOLE_ARRAY.fullmatch(typed[3:-2])):
             return self._whole(array)
-        return self.arguments if typed in ('"$@"', "$@") else self._fields(typed)
+        return self.arguments if typed in ('"$@"', '"${@}"') else self._fields(typed)
 
     def _fields(self, word: str) -> list[str]:
         fields: list[list[tuple[str, str]]] = []
         going_on = False
         for text, kind in self._pieces(_home(word)):
-            parts = text.split() if kind == FOUND else [text]
-            going_on = going_on and not (kind == FOUND and text[:1].isspace())
-            for part in parts:
-                if not going_on:
-                    fields.append([])
-                fields[-1].append((part, kind))
-                going_on = False
-            if parts:
-                going_on = not (kind == FOUND and text[-1].isspace())
+            parts = self.variables.split(text) if kind == FOUND else [text]
+            for part, delimiter in zip(parts[::2], [*parts[1::2], ""]):
+                if part or kind != FOUND or (delimiter.strip() and not going_on):
+                    fields += [] if going_on else [[]]
+                    fields[-1].append((part, kind))
+                    going_on = True
+                going_on = going_on and not delimiter
         return [name for pieces in fields for name in self._names(pieces)]
 
     def _names(self, pieces: list[tuple[str, str]]) -> list[str]:
         """A word, or the file names that it matches."""
         literal = "".join(text for text, _ in pieces)
-        if any(kind != QUOTED and _SPECIAL.search(text) for text, kind in pieces):
+        if "noglob" not in self.options and any(kind != QUOTED and _SPECIAL.search(text) for text, kind in pieces):
             pattern = "".join(_SPECIAL.sub(r"[\1]", text) if kind == QUOTED else text for text, kind in pieces)
             return self.matching(re.compile(translate(pattern))) or [literal]
         return [literal]
@@ -190,7 +197,17 @@ class Expansion:
             end = skip(text, at)
             return self._braced(text[at + 2 : end - 1]), end
         name = _NAME.match(text, at + 1)
-        return ("$", at + 1) if name is None else (self.variables.get(name[0], ""), name.end())
+        return ("$", at + 1) if name is None else (self._variable_value(name[0]), name.end())
+
+    def _variable_value(self, name: str) -> str:
+        if name in ("*", "@"):
+            return (self.variables.get("IFS", " ")[:1] if name == "*" else " ").join(self.arguments)
+        value = self.variables.get(name, self.variables.get(f"{name}[0]"))
+        if value is None and name.partition("[")[0] in _OF_BASH:
+            raise unsupported(f"${name}")
+        if value is None and "nounset" in self.options:
+            raise ValueError(f"{name}: unbound variable")
+        return value or ""
 
     def _braced(self, inner: str) -> str:
         """`${NAME}` with an operator."""
@@ -201,11 +218,13 @@ class Expansion:
             raise ValueError(f"${{{inner}}}: bad substitution")
         name, rest = self._variable(match["name"]), match["rest"]
         value = self.variables.get(name)
-        if match["size"]:
-            return str(len(value or ""))
         if instead := _INSTEAD.fullmatch(rest):
             return self._instead(name, instead[2], instead[3], given=bool(value) if instead[1] else value is not None)
-        value = value or ""
+        value = self._variable_value(name)
+        if match["size"]:
+            return str(len(value))
+        if rest.startswith(("/#", "/%")) or (rest and name in ("*", "@")):
+            raise unsupported(f"${{{inner}}}")
         if part := _SLICE.fullmatch(rest):
             start = int(part[1])
             return value[start:][: int(part[2]) if part[2] else None]
@@ -265,8 +284,10 @@ def _home(word: str) -> str:
 def braces(word: str) -> list[str]:
     """The words that `{a,b}` and `{1..3}` stand for. A list with `=` is one of a database's maps and stays."""
     parts = [[word[begin:end]] for begin, end in _between(word)]
-    if len(parts) == 1 or "=" in word or any(mark in word for mark in "'\"\\"):
+    if "=" in word or any(mark in word for mark in "'\"\\"):
         return [word]
+    if other := _OTHER_RANGE.search(word):
+        raise unsupported(f"the range {other[0]}")
     choices = [_choices(match) for match in _BRACES.finditer(word)]
     count = 1
     for some in choices:
@@ -292,4 +313,5 @@ def _choices(match: re.Match[str]) -> list[str]:
     first, last = int(match[2]), int(match[3])
     if abs(last - first) > MAX_WORDS:
         raise TooMuch(f"{match[0]} stands for more than {MAX_WORDS} words")
-    return [str(number) for number in range(first, last + (1 if last >= first else -1), 1 if last >= first else -1)]
+    width = max((len(end) for end in (match[2], match[3]) if re.match(r"-?0\d", end)), default=0)
+    return [str(number).zfill(width) for number in range(first, last + (1 if last >= first else -1), 1 if last >= first else -1)]

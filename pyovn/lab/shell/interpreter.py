@@ -3,24 +3,31 @@ bash(1)."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+import re
+import shlex
+from collections.abc import Callable, Iterator, Mapping, Set
+from contextlib import contextmanager
 from dataclasses import replace
 from difflib import get_close_matches
 from functools import partial
 from posixpath import basename
 
 from pyovn.lab.files import FileError, Files
+from pyovn.lab.shell.arguments import ToolError
 from pyovn.lab.shell.expansion import Expansion
 from pyovn.lab.shell.jobs import Jobs
 from pyovn.lab.shell.outcome import Outcome, Program, TooMuch
 from pyovn.lab.shell.parser import parse
 from pyovn.lab.shell.streams import Left, Redirected, Streams
 from pyovn.lab.shell.tree import Background, Case, CommandGroup, For, Function, If, Node, Pipeline, Redirect, Sequence, Simple, While
+from pyovn.lab.shell.variables import Variables
 
 NO_SUCH_PROGRAM = 127
 MAX_COMMANDS = 10_000
 MAX_OUTPUT = 16_000_000
-VARIABLES = {"?": "0", "#": "0", "$": "1000", "0": "sh", "HOME": "/root", "USER": "root", "PATH": "/usr/sbin:/usr/bin"}
+VARIABLES = {"?": "0", "#": "0", "$": "1000", "0": "sh", "HOME": "/root", "USER": "root", "PATH": "/usr/sbin:/usr/bin", "PWD": "/root"}
+DECLARERS = ("declare", "export", "local", "readonly")
+_DECLARED = re.compile(r"([A-Za-z_]\w*)=(.*)", re.DOTALL)
 
 
 Builtin = Callable[["Interpreter", list[str], Streams], int]
@@ -30,7 +37,8 @@ Builtin = Callable[["Interpreter", list[str], Streams], int]
 class Interpreter:
     """The host's programs, files and shell variables."""
 
-    def __init__(self, builtins: Mapping[str, Builtin]) -> None:
+    def __init__(self, builtins: Mapping[str, Builtin], now: Callable[[], float]) -> None:
+        self.now = now
         self.builtins = builtins
         self.jobs = Jobs()
         self.programs: dict[str, Program] = {}
@@ -39,7 +47,15 @@ class Interpreter:
         self.exported: set[str] = set()
         self.entered: list[str] = []
         """The namespaces in which shells were opened, and not left."""
-        self.expansion = Expansion(self._output, self.files.matching, dict(VARIABLES))
+        self.expansion = Expansion(self._output, self.files.matching, Variables(VARIABLES))
+        self.frames: list[dict[str, dict[str, str]]] = []
+        """For each running function, what its local variables hide."""
+        self.at_exit = ""
+        """The commands of `trap … EXIT`."""
+        self.loops = 0
+        """The number of loops around the running command."""
+        self._is_tested = False
+        """Whether the running command is part of a condition, where `set -e` does not apply."""
         self._streams = Streams()
         self._substituted = 0
         """The exit status of the latest `$(…)`."""
@@ -47,7 +63,7 @@ class Interpreter:
         self._absent = ""
 
     @property
-    def variables(self) -> dict[str, str]:
+    def variables(self) -> Variables:
         """The shell's variables."""
         return self.expansion.variables
 
@@ -62,7 +78,15 @@ class Interpreter:
 
     def run_in(self, namespace: str, line: str, stdin: str = "") -> Outcome:
         """Run a script in a namespace."""
-        return self._collect(lambda streams: self.execute(parse(line), streams), namespace, stdin)
+        return self._collect(partial(self._typed, line), namespace, stdin)
+
+    def _typed(self, line: str, streams: Streams) -> int:
+        """Options last until the shell exits; the next line is for a new one, which has the variables and functions of this one."""
+        try:
+            return self.execute(parse(line), streams)
+        except Left as left:
+            self.expansion.options.clear()
+            return self._exit(left.status, streams)
 
     def call(self, words: list[str], namespace: str = "", stdin: str = "") -> Outcome:
         """Run one program in a namespace."""
@@ -85,6 +109,7 @@ class Interpreter:
         except ValueError as error:
             streams.err.append(f"sh: {error}\n")
             status = 2
+            self._absent = self._absent or (error.absent if isinstance(error, ToolError) else "")
         finally:
             self._running -= 1
         self.variables["?"] = str(status)
@@ -93,7 +118,7 @@ class Interpreter:
     def _output(self, script: str) -> str:
         """What `$(SCRIPT)` stands for."""
         inner = replace(self._streams, out=[])
-        self._substituted = self._apart(parse(script), inner)
+        self._substituted = self._apart(parse(script), inner, without={"errexit"})
         return "".join(inner.out)
 
     # Nodes
@@ -122,23 +147,35 @@ class Interpreter:
                 self.functions[name] = body
                 status = 0
         self.variables["?"] = str(status)
+        if status and "errexit" in self.expansion.options and not self._is_tested and _can_fail(node):
+            raise Left("exit", status)
         return status
+
+    def _tested(self, node: Node, streams: Streams) -> int:
+        """Run a command whose failure the script deals with."""
+        outer, self._is_tested = self._is_tested, True
+        try:
+            return self.execute(node, streams)
+        finally:
+            self._is_tested = outer
 
     def _sequence(self, steps: tuple[tuple[str, Node], ...], streams: Streams) -> int:
         status = 0
-        for joined, step in steps:
+        for (joined, step), following in zip(steps, [*(joined for joined, _ in steps[1:]), ";"]):
             if joined == ";" or (joined == "&&") == (status == 0):
-                status = self.execute(step, streams)
+                status = (self.execute if following == ";" else self._tested)(step, streams)
         return status
 
     def _pipeline(self, node: Pipeline, streams: Streams) -> int:
+        if node.negated:
+            return int(not self._tested(Pipeline(node.commands) if node.commands[1:] else node.commands[0], streams))
         status, stdin = 0, streams.stdin
         for command in node.commands:
             last = command is node.commands[-1]
             inner = replace(streams, stdin=stdin, out=streams.out if last else [])
-            status = self._apart(command, inner) if len(node.commands) > 1 else self.execute(command, inner)
+            status = self._apart(command, inner) or (status if "pipefail" in self.expansion.options else 0)
             stdin = "".join(inner.out).splitlines(keepends=True) if not last else []
-        return int(not status) if node.negated else status
+        return status
 
     def _background(self, node: Node, streams: Streams) -> int:
         """Servers, captures and pings become jobs; everything else ends before the next command begins."""
@@ -150,17 +187,40 @@ class Interpreter:
         self.variables["!"] = str(self.jobs.running[-1].pid) if self.jobs.running else ""
         return status
 
-    def _apart(self, node: Node, streams: Streams) -> int:
-        """Run as in a subshell: changes of variables and of the current directory are discarded."""
-        variables, here, outer = dict(self.variables), self.files.here, self._streams
+    @contextmanager
+    def subshell(self) -> Iterator[None]:
+        """Discard what the block changes in the shell: variables, functions, options, traps and the current directory."""
+        expansion, variables = self.expansion, dict(self.variables)
+        sets = set(self.exported), set(self.variables.readonly), set(expansion.options)
+        outer = dict(self.functions), self.files.here, self._streams, self.at_exit, self.frames, expansion.arguments
+        self.at_exit, self.frames = "", [dict(frame) for frame in self.frames]
         try:
-            return self.execute(node, streams)
-        except Left as left:
-            return left.status
+            yield
         finally:
             self.variables.clear()
             self.variables.update(variables)
-            self.files.here, self._streams = here, outer
+            self.exported, self.variables.readonly, expansion.options = sets
+            self.functions, self.files.here, self._streams, self.at_exit, self.frames, expansion.arguments = outer
+
+    def _apart(self, node: Node, streams: Streams, without: Set[str] = frozenset()) -> int:
+        """Run in a subshell, without some of the options."""
+        with self.subshell():
+            self.expansion.options -= without
+            try:
+                status = self.execute(node, streams)
+            except Left as left:
+                status = left.status
+            return self._exit(status, streams)
+
+    def _exit(self, status: int, streams: Streams) -> int:
+        """Run the trap of a shell that ends; returns its exit status."""
+        commands, self.at_exit = self.at_exit, ""
+        self.variables["?"] = str(status)
+        try:
+            self.execute(parse(commands), streams)
+        except Left as left:
+            return left.status
+        return status
 
     def _group(self, node: CommandGroup, streams: Streams) -> int:
         run = self._apart if node.apart else self.execute
@@ -168,7 +228,7 @@ class Interpreter:
 
     def _if(self, node: If, streams: Streams) -> int:
         for condition, body in node.branches:
-            if self.execute(condition, streams) == 0:
+            if self._tested(condition, streams) == 0:
                 return self.execute(body, streams)
         return self.execute(node.otherwise, streams)
 
@@ -189,40 +249,76 @@ class Interpreter:
                 if word is None:
                     return status
                 self.variables[node.name] = word
-            elif (self.execute(node.condition, streams) == 0) == node.until:
+            elif (self._tested(node.condition, streams) == 0) == node.until:
                 return status
+            self.loops += 1
             try:
                 status = self.execute(node.body, streams)
             except Left as left:
-                if left.command not in ("break", "continue"):
+                left.loops, status = left.loops - 1, 0
+                if left.command not in ("break", "continue") or left.loops:
                     raise
                 if left.command == "break":
                     return 0
+            finally:
+                self.loops -= 1
             if isinstance(node, While) and node.step is not None:
-                self.execute(node.step, streams)
+                self._tested(node.step, streams)
 
     # Simple commands
 
     def _simple(self, node: Simple, streams: Streams) -> int:
         self._substituted = 0
-        words = self.expansion.words(node.words)
+        words, arrays = self._expanded(node.words)
         if not words:
             for name, typed in node.assigned:
                 self.expansion.assign(name, typed)
+                self._trace([f"{name}={self.variables.get(name, typed)}"], streams)
             return self._redirected(node.redirects, streams, lambda inner: self._substituted)
         values = {name: self.expansion.text(value) for name, value in node.assigned}
         before = {name: self.variables.get(name) for name in values}
         added = values.keys() - self.exported
         self.variables.update(values)
         self.exported |= added
+        self._trace(words, streams)
         try:
-            return self._redirected(node.redirects, streams, lambda inner: self.invoke(words, inner))
+            status = self._redirected(node.redirects, streams, lambda inner: self.invoke(words, inner))
+            self._assign_arrays(arrays)
+            return status
         finally:
             self.exported -= added
             for name, value in before.items():
                 self.variables.pop(name, None)
                 if value is not None:
                     self.variables[name] = value
+
+    def _expanded(self, typed: tuple[str, ...]) -> tuple[list[str], dict[str, str]]:
+        """The words of a command, and the arrays that it declares. Assignments and the operands of `[[` are not split."""
+        expansion, words, arrays = self.expansion, list[str](), {}
+        if typed[:1] == ("[[",):
+            return [(expansion.glob if last in ("=", "==", "!=") else expansion.text)(word) for last, word in zip(("", *typed), typed)], {}
+        if not typed or typed[0] not in DECLARERS:
+            return expansion.words(typed), {}
+        for word in typed:
+            declared = _DECLARED.fullmatch(word)
+            if declared and declared[2].startswith("("):
+                arrays[declared[1]] = declared[2]
+                words.append(declared[1])
+            else:
+                words += [f"{declared[1]}={expansion.text(declared[2])}"] if declared else expansion.words((word,))
+        return words, arrays
+
+    def _assign_arrays(self, arrays: dict[str, str]) -> None:
+        """Fill arrays that were just declared, also as read-only."""
+        readonly = self.variables.readonly & arrays.keys()
+        self.variables.readonly -= readonly
+        for name, typed in arrays.items():
+            self.expansion.assign(name, typed)
+        self.variables.readonly |= readonly
+
+    def _trace(self, words: list[str], streams: Streams) -> None:
+        if "xtrace" in self.expansion.options:
+            self.take(Outcome(err=f"+ {shlex.join(words)}\n"), streams)
 
     def invoke(self, words: list[str], streams: Streams) -> int:
         """Run a function, a program that is part of the shell, or another program."""
@@ -234,12 +330,20 @@ class Interpreter:
             return self._call_function(self.functions[name], words[1:], streams)
         name = name if name in self.builtins or name in self.programs else basename(name)
         if name in self.builtins:
-            return self.builtins[name](self, words[1:], streams)
+            try:
+                return self.builtins[name](self, words[1:], streams)
+            except ToolError as error:
+                # The script ends here, because what follows relies on the builtin.
+                raise ValueError(self._refused(name, error)) from None
         if name not in self.programs:
             return self._unknown(words, streams)
         outcome = self.programs[name](words[1:], streams.namespace, "".join(streams.stdin))
         self.take(outcome, streams)
         return outcome.status
+
+    def _refused(self, name: str, error: ToolError) -> str:
+        self._absent = self._absent or error.absent
+        return f"{name}: {error}"
 
     def take(self, outcome: Outcome, streams: Streams) -> None:
         """Pass on what a program printed."""
@@ -253,6 +357,7 @@ class Interpreter:
     def _call_function(self, body: Node, arguments: list[str], streams: Streams) -> int:
         outer = self.expansion.arguments
         self.set_arguments(arguments)
+        self.frames.append({})
         try:
             return self.execute(body, streams)
         except Left as left:
@@ -261,6 +366,10 @@ class Interpreter:
             return left.status
         finally:
             self.set_arguments(outer)
+            for name, hidden in self.frames.pop().items():
+                self.variables.readonly.discard(name)
+                self.variables.remove(name)
+                self.variables.update(hidden)
 
     def set_arguments(self, arguments: list[str]) -> None:
         """Set `$1`, `$#` and the others."""
@@ -274,20 +383,29 @@ class Interpreter:
         """Run a script among the files, or say which programs there are."""
         for path in [words[0]] if "/" in words[0] else [f"{folder}/{words[0]}" for folder in ("/usr/local/bin", "/usr/bin")]:
             if self.files.path(path) in self.files.texts:
-                return self.script(self.files.read(path), words[1:], streams)
+                text = self.files.read(path)
+                shebang = re.match(r"#!\S*/(?:env )?(.+)", text)
+                return self.invoke([*shebang[1].split(), path, *words[1:]], streams) if shebang else self.script(text, words[1:], streams)
         near = get_close_matches(words[0], [*self.programs, *self.builtins], 1, 0.75)
         advice = f"did you mean {near[0]}? " if near else ""
         streams.err.append(f"sh: {words[0]}: command not found; {advice}`help` lists the programs of the lab\n")
         self._absent = self._absent or f"the lab has no {words[0]}"
         return NO_SUCH_PROGRAM
 
-    def script(self, text: str, arguments: list[str], streams: Streams) -> int:
-        """Run a script as another process would."""
-        outer, self.entered = self.entered, []
-        try:
-            return self._call_function(CommandGroup(parse(text), True), arguments, streams)
-        finally:
-            self.entered = outer
+    def script(self, text: str, arguments: list[str], streams: Streams, options: Set[str] = frozenset()) -> int:
+        """Run a script as another process would: it gets the exported variables, and nothing else of this shell."""
+        outer = self.entered, self._is_tested, self.loops
+        with self.subshell():
+            inherited = {name: value for name, value in self.variables.items() if name in (*VARIABLES, "HOSTNAME", *self.exported)}
+            self.variables.clear()
+            self.variables.update(inherited)
+            self.set_arguments(arguments)
+            self.functions, self.frames, self.variables.readonly, self.expansion.options = {}, [], set(), set(options)
+            self.entered, self._is_tested, self.loops = [], False, 0
+            try:
+                return self._apart(parse(text), streams)
+            finally:
+                self.entered, self._is_tested, self.loops = outer
 
     def _count(self) -> None:
         self._commands += 1
@@ -315,3 +433,8 @@ class Interpreter:
             for job in self.jobs.running:
                 if job not in before:
                     job.end = partial(connected.write_later, job.end)
+
+
+def _can_fail(node: Node) -> bool:
+    """Whether the failure of a node ends a shell under `set -e`. That of other compound commands comes from a part that was tested."""
+    return isinstance(node, Simple) or (isinstance(node, Pipeline) and not node.negated) or (isinstance(node, CommandGroup) and node.apart)

@@ -20,6 +20,8 @@ class Job:
     """Ends it, and returns what it has printed since it went to the background."""
     finish: Callable[[], object] = lambda: None
     """Lets time pass until it ends by itself, if it ever does."""
+    is_done: Callable[[], bool] = lambda: False
+    """Whether it has ended by itself."""
     number: int = 0
 
     @property

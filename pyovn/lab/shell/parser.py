@@ -222,7 +222,7 @@ class _Parser:
             raise ValueError("syntax error: for ((…)) has three expressions")
         first, condition, step = (_calculation(part.strip() or "1") for part in parts)
         self._accept(";")
-        return Sequence(((";", first), (";", While(condition, self._block("do", "done"), False, step))))
+        return Sequence(((";", first), ("||", Sequence(())), (";", While(condition, self._block("do", "done"), False, step))))
 
     def _while(self) -> While:
         until = self.rest.pop().text == "until"

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
 from pyovn.lab.files import Files
+from pyovn.lab.shell.arguments import unsupported
 from pyovn.lab.shell.expansion import Expansion
 from pyovn.lab.shell.outcome import Outcome
 from pyovn.lab.shell.tree import Redirect
@@ -28,8 +30,10 @@ class Streams:
 class Left(Exception):
     """`exit`, `return`, `break` or `continue`."""
 
-    def __init__(self, command: str, status: int) -> None:
+    def __init__(self, command: str, status: int, loops: int = 1) -> None:
         super().__init__(command)
+        self.loops = loops
+        """How many loops `break` or `continue` has yet to leave."""
         self.command = command
         self.status = status
 
@@ -47,6 +51,8 @@ class Redirected:
     def connect(self, redirect: Redirect) -> None:
         """Do what a redirection says; FileError if the file cannot be read or written."""
         kind, streams = redirect.kind, self.streams
+        if redirect.number not in ((0,) if kind[0] == "<" else (1, 2)) or (kind == ">&" and re.fullmatch(r"-|[03-9]", redirect.target)):
+            raise unsupported("file descriptors other than the standard input, output and error")
         if kind in ("<<", "<<'", "<<<"):
             text = redirect.target if kind == "<<'" else self._expansion.document(redirect.target)
             streams.stdin = (self._expansion.text(redirect.target) + "\n" if kind == "<<<" else text).splitlines(keepends=True)

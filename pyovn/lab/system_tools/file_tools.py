@@ -7,28 +7,25 @@ from posixpath import basename, dirname
 
 from pyovn.lab.files import FileError, Files
 from pyovn.lab.shell import Outcome, Program
+from pyovn.lab.shell.arguments import ToolArguments, ToolError, parse
 
-Work = Callable[[Files, list[str], str], Outcome]
+Work = Callable[[Files, ToolArguments, str], Outcome]
 """What a program does with its options and file names; FileError if a file is not as it must be."""
 
 
 def file_programs(files: Files) -> dict[str, Program]:
     """The programs by name."""
-    return {name: _program(name, work, files) for name, work in WORKS.items()}
+    return {name: _program(name, *declared, files) for name, declared in WORKS.items()}
 
 
-def _program(name: str, work: Work, files: Files) -> Program:
+def _program(name: str, work: Work, flags: str, files: Files) -> Program:
     def program(words: list[str], namespace: str, stdin: str) -> Outcome:
         try:
-            return work(files, words, stdin)
-        except FileError as error:
+            return work(files, parse(words, flags, ""), stdin)
+        except (FileError, ToolError) as error:
             return Outcome(err=f"{name}: {error}\n", status=1)
 
     return program
-
-
-def _names(words: list[str]) -> list[str]:
-    return [word for word in words if not word.startswith("-") or word == "-"]
 
 
 def _read(files: Files, name: str) -> str:
@@ -38,26 +35,26 @@ def _read(files: Files, name: str) -> str:
         raise FileError(f"{name}: {error}") from None
 
 
-def cat(files: Files, words: list[str], stdin: str) -> Outcome:
+def cat(files: Files, options: ToolArguments, stdin: str) -> Outcome:
     """cat(1), less(1), more(1)."""
-    names = _names(words) or ["-"]
+    names = options.operands or ["-"]
     return Outcome("".join(stdin if name == "-" else _read(files, name) for name in names))
 
 
-def tee(files: Files, words: list[str], stdin: str) -> Outcome:
+def tee(files: Files, options: ToolArguments, stdin: str) -> Outcome:
     """tee(1)."""
-    for name in _names(words):
-        files.write(name, stdin, append="-a" in words)
+    for name in options.operands:
+        files.write(name, stdin, append="a" in options)
     return Outcome(stdin)
 
 
-def mkdir(files: Files, words: list[str], stdin: str) -> Outcome:
+def mkdir(files: Files, options: ToolArguments, stdin: str) -> Outcome:
     """mkdir(1)."""
-    for name in _names(words):
+    for name in options.operands:
         path = files.path(name)
-        if "-p" not in words and path in files.folders:
+        if "p" not in options and path in files.folders:
             raise FileError(f"cannot create directory ‘{name}’: File exists")
-        if "-p" not in words and dirname(path) not in files.folders:
+        if "p" not in options and dirname(path) not in files.folders:
             raise FileError(f"cannot create directory ‘{name}’: No such file or directory")
         while path not in files.folders:
             files.folders.add(path)
@@ -65,19 +62,18 @@ def mkdir(files: Files, words: list[str], stdin: str) -> Outcome:
     return Outcome()
 
 
-def touch(files: Files, words: list[str], stdin: str) -> Outcome:
+def touch(files: Files, options: ToolArguments, stdin: str) -> Outcome:
     """touch(1)."""
-    for name in _names(words):
+    for name in options.operands:
         files.write(name, "", append=True)
     return Outcome()
 
 
-def remove(files: Files, words: list[str], stdin: str) -> Outcome:
-    """rm(1) and rmdir(1)."""
-    options = "".join(word for word in words if word.startswith("-"))
-    for name in _names(words):
+def remove(files: Files, options: ToolArguments, stdin: str) -> Outcome:
+    """rm(1)."""
+    for name in options.operands:
         path = files.path(name)
-        if path in files.folders and "r" in options.lower():
+        if path in files.folders and ("r" in options or "R" in options):
             files.folders = {folder for folder in files.folders if not f"{folder}/".startswith(f"{path}/") or folder == "/"}
             files.texts = {file: text for file, text in files.texts.items() if not file.startswith(f"{path}/")}
         elif path in files.folders:
@@ -87,9 +83,19 @@ def remove(files: Files, words: list[str], stdin: str) -> Outcome:
     return Outcome()
 
 
-def copy(files: Files, words: list[str], stdin: str) -> Outcome:
+def rmdir(files: Files, options: ToolArguments, stdin: str) -> Outcome:
+    """rmdir(1)."""
+    for name in options.operands:
+        path = files.path(name)
+        if path not in files.folders or files.inside(path):
+            raise FileError(f"failed to remove '{name}': {'Directory not empty' if path in files.folders else 'No such directory'}")
+        files.folders.remove(path)
+    return Outcome()
+
+
+def copy(files: Files, options: ToolArguments, stdin: str) -> Outcome:
     """cp(1)."""
-    *names, to = _names(words) if len(_names(words)) > 1 else ("", "")
+    *names, to = options.operands if len(options.operands) > 1 else ("", "")
     if not names[0]:
         raise FileError("missing file operand")
     for name in names:
@@ -98,30 +104,35 @@ def copy(files: Files, words: list[str], stdin: str) -> Outcome:
     return Outcome()
 
 
-def move(files: Files, words: list[str], stdin: str) -> Outcome:
+def move(files: Files, options: ToolArguments, stdin: str) -> Outcome:
     """mv(1)."""
-    copy(files, words, stdin)
-    return remove(files, _names(words)[:-1], stdin)
+    copy(files, options, stdin)
+    return remove(files, ToolArguments({}, options.operands[:-1]), stdin)
 
 
-def listing(files: Files, words: list[str], stdin: str) -> Outcome:
+def listing(files: Files, options: ToolArguments, stdin: str) -> Outcome:
     """ls(1): names only."""
     lines: list[str] = []
-    for name in _names(words) or ["."]:
+    for name in options.operands or ["."]:
         path = files.path(name)
         if path not in files.folders:
             _read(files, name)
-        lines += files.inside(path) if path in files.folders else [name]
+        inside = [each for each in files.inside(path) if "A" in options or not each.startswith(".")]
+        lines += inside if path in files.folders and "d" not in options else [name]
     return Outcome("".join(f"{line}\n" for line in lines))
 
 
-def accepted(files: Files, words: list[str], stdin: str) -> Outcome:
-    """A program without effect, such as chmod(1): the lab's files have no such attributes."""
+def accepted(files: Files, options: ToolArguments, stdin: str) -> Outcome:
+    """chmod(1) and chown(1): every file can be read, written and run, and all belong to root."""
+    for name in options.operands[1:]:
+        if files.path(name) not in files.folders:
+            _read(files, name)
     return Outcome()
 
 
-WORKS: dict[str, Work] = {
-    "cat": cat, "less": cat, "more": cat, "tee": tee, "mkdir": mkdir, "touch": touch, "rm": remove, "cp": copy, "mv": move,
-    "rmdir": lambda files, words, stdin: remove(files, ["-r", *words], stdin),
-    "ls": listing, "chmod": accepted, "chown": accepted, "ln": copy, "pwd": lambda files, words, stdin: Outcome(f"{files.here}\n"),
+WORKS: dict[str, tuple[Work, str]] = {
+    "cat": (cat, ""), "less": (cat, ""), "more": (cat, ""), "tee": (tee, "a"), "mkdir": (mkdir, "p"), "touch": (touch, ""),
+    "rm": (remove, "frR"), "rmdir": (rmdir, ""), "cp": (copy, "afp"), "mv": (move, "f"), "ls": (listing, "1Ad"),
+    "chmod": (accepted, "R"), "chown": (accepted, "R"), "pwd": (lambda files, options, stdin: Outcome(f"{files.here}\n"), "LP"),
 }  # fmt: skip
+"""Each program with the letters of its options."""

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from fnmatch import fnmatchcase
 
 from pyovn.cli.version import OVS_VERSION
 from pyovn.lab.databases import uuid_source
 from pyovn.lab.shell import Outcome, Program, Shell
+from pyovn.lab.shell.arguments import ToolArguments, ToolError, parse, unsupported
 from pyovn.lab.system_tools.absent import NO_PROCESSES
 
 PACKAGES = re.compile(
@@ -16,8 +18,10 @@ PACKAGES = re.compile(
 )
 """Packages whose programs the lab has, or that it does not need."""
 INSTALLED = ("openvswitch-common", "openvswitch-switch", "ovn-central", "ovn-common", "ovn-host")
+UP_TO_DATE = ("update", "upgrade", "dist-upgrade", "full-upgrade", "refresh", "makecache", "clean", "autoremove", "config-manager")
+"""Commands of package managers that have nothing to do."""
 NEEDLESS = (
-    "modprobe", "setenforce", "add-apt-repository", "subscription-manager", "update-alternatives", "depmod", "ldconfig", "sync", "ethtool",
+    "modprobe", "setenforce", "add-apt-repository", "subscription-manager", "update-alternatives", "depmod", "ldconfig", "sync",
 )  # fmt: skip
 """Programs for set-up steps that the lab's hosts do not need."""
 KERNEL = "6.12.0-lab"
@@ -30,36 +34,72 @@ def host_information(name: str, shell: Shell, now: Callable[[], float]) -> dict[
     """The programs of one host."""
     new_uuid = uuid_source(f"uuidgen on {name}")
 
-    def says(text: Callable[[list[str]], str]) -> Program:
-        return lambda words, namespace, stdin: Outcome(f"{text(words)}\n")
-
-    def hostname(words: list[str]) -> str:
-        if words[:1] in (["-I"], ["-i"]):
+    def hostname(options: ToolArguments) -> str:
+        if options.operands not in ([], [name], ["status"], ["set-hostname", name], ["hostname", name]):
+            raise unsupported("changing a host's name")
+        if "I" in options or "i" in options:
             return " ".join(re.findall(r"inet6? (\S+)/\d+ .*scope global", shell.call(["ip", "address"]).out))
-        return name
+        return "" if name in options.operands else name
+
+    def uname(options: ToolArguments) -> str:
+        parts = {"s": "Linux", "n": name, "r": KERNEL, "m": "x86_64", "o": "GNU/Linux"}
+        return " ".join(text for letter, text in parts.items() if letter in options or "a" in options) or "Linux"
+
+    def date(options: ToolArguments) -> str:
+        if options.operands not in ([], ["+%s"]):
+            raise unsupported("formats other than +%s")
+        return f"{now():.0f}" + " s since the network began" * (not options.operands)
 
     def nsenter(words: list[str], namespace: str, stdin: str) -> Outcome:
-        if not words or not words[0].startswith("--net="):
+        if len(words) < 2 or not words[0].startswith("--net=") or words[1].startswith("-"):
             return Outcome(err=f"nsenter: {NO_PROCESSES}\n", status=1, absent=NO_PROCESSES)
         return shell.call(["ip", "netns", "exec", words[0].rpartition("/")[2], *words[1:]], namespace, stdin)
 
+    facts: dict[str, tuple[Callable[[ToolArguments], str], str]] = {
+        "hostname": (hostname, "Iifs"),
+        "hostnamectl": (lambda options: hostname(options) and f" Static hostname: {name}", ""),
+        "uuidgen": (lambda options: new_uuid(), "r"),
+        "whoami": (lambda options: "root", ""),
+        "id": (lambda options: "root" if "n" in options else "0" if options.every else "uid=0(root) gid=0(root) groups=0(root)", "gnu"),
+        "uname": (uname, "amnors"),
+        "nproc": (lambda options: "2", ""),
+        "date": (date, ""),
+        "uptime": (lambda options: f"up {now() / 60:.0f} min", ""),
+        "lsmod": (lambda options: "\n".join(["Module                  Size  Used by", *(f"{each:23} 16384  0" for each in MODULES)]), ""),
+    }
     return {
-        "hostname": says(hostname),
-        "uuidgen": says(lambda words: new_uuid()),
-        "whoami": says(lambda words: "root"),
-        "id": says(lambda words: "0" if "-u" in words else "uid=0(root) gid=0(root) groups=0(root)"),
-        "uname": says(lambda words: {"-a": f"Linux {name} {KERNEL} x86_64 GNU/Linux", "-r": KERNEL}.get("".join(words), "Linux")),
-        "nproc": says(lambda words: "2"),
-        "date": says(lambda words: f"{now():.0f}" + " s since the network began" * (words != ["+%s"])),
-        "uptime": says(lambda words: f"up {now() / 60:.0f} min"),
+        **{tool: _says(tool, *declared) for tool, declared in facts.items()},
         "nsenter": nsenter,
-        "lsmod": says(lambda words: "\n".join(["Module                  Size  Used by", *(f"{module:23} 16384  0" for module in MODULES)])),
-        "hostnamectl": says(lambda words: f" Static hostname: {name}" if not words or words == ["status"] else ""),
+        "ethtool": ethtool,
         **{tool: _installer(OVS_VERSION) for tool in ("apt", "apt-get", "aptitude", "dnf", "yum", "zypper", "apk", "pacman")},
         **{tool: _query(OVS_VERSION) for tool in ("dpkg", "rpm", "dpkg-query", "apt-cache")},
         **dict.fromkeys(("iptables", "ip6tables", "nft", "ufw", "firewall-cmd", "iptables-save", "netfilter-persistent"), firewall),
         **dict.fromkeys(NEEDLESS, _accepted),
     }
+
+
+def _says(name: str, text: Callable[[ToolArguments], str], flags: str) -> Program:
+    """A program that prints a line."""
+
+    def program(words: list[str], namespace: str, stdin: str) -> Outcome:
+        try:
+            line = text(parse(words, flags, ""))
+        except ToolError as error:
+            return _refused(name, error)
+        return Outcome(line and f"{line}\n")
+
+    return program
+
+
+def _refused(name: str, error: ToolError) -> Outcome:
+    return Outcome(err=f"{name}: {error}\n", status=error.status, absent=error.absent)
+
+
+def ethtool(words: list[str], namespace: str, stdin: str) -> Outcome:
+    """ethtool(8). The lab's devices offload nothing, so that can be turned off."""
+    if words[:1] in (["-K"], ["--offload"]) and "on" not in words:
+        return Outcome()
+    return _refused("ethtool", unsupported("anything but turning offloads off"))
 
 
 def _accepted(words: list[str], namespace: str, stdin: str) -> Outcome:
@@ -74,8 +114,10 @@ def _installer(release: str) -> Program:
         action, *names = [word for word in words if not word.startswith("-")] or [""]
         if action in ("list", "search", "info", "show"):
             return Outcome("".join(f"{package:40} {release} installed\n" for package in INSTALLED))
-        if action not in ("install", "reinstall", "localinstall", "add"):
+        if action in UP_TO_DATE:
             return Outcome()
+        if action not in ("install", "reinstall", "localinstall", "add"):
+            return _refused(action or "packages", unsupported("changes of packages other than installing them"))
         strange = [name for name in names if not PACKAGES.match(name.rpartition("/")[2])]
         lines = [f"{name} is already the newest version ({release}).\n" for name in names if name not in strange]
         missing = f"the lab has no {', '.join(strange)}" if strange else ""
@@ -86,7 +128,10 @@ def _installer(release: str) -> Program:
 
 def _query(release: str) -> Program:
     def program(words: list[str], namespace: str, stdin: str) -> Outcome:
-        return Outcome("".join(f"ii  {package:24} {release}\n" for package in INSTALLED))
+        if not words or words[0] not in ("-l", "--list", "-q", "-qa", "-W", "policy"):
+            return _refused(" ".join(words[:1]) or "packages", unsupported("anything but listing packages"))
+        listed = [package for package in INSTALLED if any(fnmatchcase(package, pattern) for pattern in words[1:] or ["*"])]
+        return Outcome("".join(f"ii  {package:24} {release}\n" for package in listed), status=int(not listed))
 
     return program
 
@@ -98,7 +143,7 @@ def firewall(words: list[str], namespace: str, stdin: str) -> Outcome:
         table = words[words.index("-t") + 1] if "-t" in words[:-1] else "filter"
         header = "target     prot opt source               destination"
         return Outcome("\n".join(f"Chain {chain} (policy ACCEPT)\n{header}\n" for chain in CHAINS.get(table, ())))
-    if not words or HARMLESS.search(line) or re.search(r"allow|disable|status|reload|--add-|--permanent|list|save", line):
+    if not words or HARMLESS.search(line) or re.search(r"\b(?:allow|disable|status|reload|list|save)\b|--add-(?:port|service)", line):
         return Outcome()
     why = "the lab's hosts have no packet filter"
     return Outcome(err=f"{why}: {line}\n", status=1, absent=why)

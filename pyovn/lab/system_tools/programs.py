@@ -23,10 +23,10 @@ def host_shell(name: str, wait: Callable[[float], None], now: Callable[[], float
             seconds = sum(map(interval_s, words or [""]))
         except ValueError as error:
             return Outcome(err=f"sleep: {error}\n", status=1)
-        wait(seconds)
+        wait(min(seconds, shell.jobs.limit_s or seconds))
         return Outcome()
 
-    shell = Shell()
+    shell = Shell(now)
     shell.variables["HOSTNAME"] = name
     shell.files.texts |= {
         "/etc/hostname": f"{name}\n", "/etc/hosts": "127.0.0.1 localhost\n", "/etc/resolv.conf": "", "/etc/sysctl.conf": "",

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 from functools import partial
 
 from pyovn.lab.shell import Outcome, Program, Shell
+from pyovn.lab.shell.arguments import ToolError, parse
 
 OPTION_FILES = ("/etc/sysconfig/ovn", "/etc/sysconfig/ovn-northd", "/etc/default/ovn-central")
 _SERVICES = {
@@ -20,6 +22,8 @@ UNITS = {unit: line for line, units in _SERVICES.items() for unit in units.split
 """The command line of each service, with a place for `start`, `stop`, `restart` or `status`."""
 UNIT_FOLDERS = ("/etc/systemd/system", "/usr/lib/systemd/system")
 CHANGES = {"start": "start", "stop": "stop", "reload": "start", **dict.fromkeys(("restart", "try-restart", "force-reload"), "restart")}
+STATES = {"enable": "enabled", "disable": "disabled", "mask": "masked", "unmask": "disabled"}
+NOW = {"enable": "start", "disable": "stop", "mask": "stop"}
 
 
 class Systemd:
@@ -29,6 +33,8 @@ class Systemd:
         self._shell = shell
         self._started: set[str] = set()
         """The started services among those with unit files."""
+        self._states: dict[str, str] = {}
+        """What `is-enabled` says of a service, once that has been changed."""
 
     def programs(self) -> dict[str, Program]:
         """The programs by name, with the scripts of /etc/init.d."""
@@ -44,23 +50,36 @@ class Systemd:
         return self._act(words[1], words[0])
 
     def _systemctl(self, words: list[str], namespace: str, stdin: str) -> Outcome:
-        action, *units = [word for word in words if not word.startswith("-")] or ["list-units"]
+        try:
+            options = parse(words, "lq", "", {"now": "now", "no-pager": "no-pager", "full": "l", "quiet": "q"})
+        except ToolError as error:
+            return Outcome(err=f"systemctl: {error}\n", status=error.status)
+        action, *units = options.operands or ["list-units"]
         if action in ("list-units", "list-unit-files"):
             return Outcome("".join(f"  {unit}.service loaded active running\n" for unit in UNITS if not self._run("status", unit).status))
-        if "--now" in words:
-            action = {"enable": "start", "disable": "stop"}.get(action, action)
-        return sum((self._act(action, unit.removesuffix(".service")) for unit in units), Outcome())
+        if not units and action not in ("daemon-reload", "reset-failed"):
+            return Outcome(err=f"systemctl: the lab does not support {action} without a unit\n", status=1)
+        actions = [action, *([NOW[action]] if "now" in options and action in NOW else [])]
+        outcome = sum((self._act(each, unit.removesuffix(".service")) for unit in units for each in actions), Outcome())
+        return replace(outcome, out="") if "q" in options else outcome
 
     def _act(self, action: str, unit: str) -> Outcome:
         if unit not in UNITS and not self._unit_file(unit):
             if action in ("stop", "disable", "mask") or unit.endswith((".target", ".timer")):
                 return Outcome()
             return Outcome(err=f"Unit {unit}.service could not be found.\n", status=5, absent=f"the lab has no service {unit}")
+        if action in CHANGES and action != "stop" and self._states.get(unit) == "masked":
+            return Outcome(err=f"Failed to {action} {unit}.service: Unit {unit}.service is masked.\n", status=1)
         if action in CHANGES:
             outcome = self._run(CHANGES[action], unit)
             return outcome if outcome.status else Outcome()
-        if action in ("enable", "disable", "mask", "unmask", "reset-failed", "is-enabled"):
-            return Outcome("enabled\n" if action == "is-enabled" else "")
+        if action in STATES:
+            self._states[unit] = STATES[action]
+        if action in (*STATES, "reset-failed"):
+            return Outcome()
+        if action == "is-enabled":
+            state = self._states.get(unit, "enabled" if unit in UNITS else "disabled")
+            return Outcome(f"{state}\n", status=int(state != "enabled"))
         if action not in ("status", "is-active"):
             return Outcome(err=f"Unknown command verb {action}.\n", status=1)
         state, status = ("inactive (dead)", 3) if self._run("status", unit).status else ("active (running)", 0)

@@ -20,7 +20,7 @@ def awk(words: list[str], given: Input) -> tuple[str, int]:
     run.variables["FS"] = unescaped(chosen.get("F", " "))
     for word in arguments.every.get("v", ()):
         name, _, value = word.partition("=")
-        run.variables[name] = value
+        run.variables[name] = unescaped(value)
     try:
         return _run(rules, run, given, names)
     except IndexError:

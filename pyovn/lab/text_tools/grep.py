@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 
-from pyovn.lab.shell.arguments import parse
+from pyovn.lab.shell.arguments import parse, unsupported
 from pyovn.lab.text_tools.regex import Match, compile_regex
 from pyovn.lab.text_tools.tool import Input, whole
 
@@ -15,17 +15,19 @@ Search = Callable[[str, int], Match | None]
 _LONG = {
     "count": "c", "invert-match": "v", "ignore-case": "i", "only-matching": "o", "quiet": "q", "line-number": "n", "extended-regexp": "E",
     "fixed-strings": "F", "word-regexp": "w", "after-context": "A", "before-context": "B", "context": "C", "max-count": "m", "color": "!",
-    "colour": "!", "regexp": "e", "perl-regexp": "P", "recursive": "r", "line-buffered": "!",
+    "colour": "!", "regexp": "e", "perl-regexp": "P", "line-buffered": "!",
 }  # fmt: skip
 
 
 def grep(words: list[str], given: Input) -> tuple[str, int]:
     """The lines that match; the status is 1 if there are none."""
-    arguments = parse(words, "cvioqnEFGPwxhHrsRla!", "eABCm", _LONG)
+    arguments = parse(words, "cvioqnEFGPwxhHla!", "eABCm", _LONG)
     chosen, others = arguments.given, arguments.operands
     patterns = ("\n".join(arguments.every["e"]) if "e" in chosen else others.pop(0) if others else "").split("\n")
     if "F" in chosen:
         patterns = [re.sub(r"([\\.\[*^$+?(){}|])", r"\\\1", pattern) for pattern in patterns]
+    if "P" in chosen and any(re.search(r"\(\?|[*+?}]\?|\\K", pattern) for pattern in patterns):
+        raise unsupported("Perl's groups with `(?`, lazy repetition and \\K")
     extended = bool(chosen.keys() & {"E", "P", "F"})
     regexes = [compile_regex(pattern, extended=extended, fold="i" in chosen) for pattern in patterns]
 
@@ -34,13 +36,13 @@ def grep(words: list[str], given: Input) -> tuple[str, int]:
         return min(found, key=lambda one: (one.start(), -one.end()), default=None)
 
     texts = given.texts(others)
-    named = len(texts) > 1 and "h" not in chosen
+    named = ("H" in chosen or len(texts) > 1) and "h" not in chosen
+    texts = [("(standard input)" if name == "-" else name, text) for name, text in texts]
     lines: list[str] = []
     for name, text in texts:
         lines += [f"{name}:{line}" if named else line for line in _selected(text.splitlines(), match, chosen)]
-    if "l" in chosen:
-        lines = [name for name, text in texts if any(match(line, 0) for line in text.splitlines())]
-    found = any(line not in ("0", "--") for line in lines) if "c" in chosen else bool(lines)
+    matching = [name for name, text in texts if any((match(line, 0) is None) == ("v" in chosen) for line in text.splitlines())]
+    lines, found = matching if "l" in chosen else lines, bool(matching)
     return "" if "q" in chosen else "".join(f"{line}\n" for line in lines), int(not found)
 
 
@@ -59,7 +61,7 @@ def _selected(lines: list[str], match: Search, chosen: dict[str, str]) -> list[s
     if "c" in chosen:
         return [str(len(hits))]
     if "o" in chosen:
-        return [text for number in hits for text in _parts(lines[number], match)]
+        return [f"{number + 1}:" * ("n" in chosen) + text for number in hits for text in _parts(lines[number], match)]
     before, after = (whole(chosen.get(letter, chosen.get("C", "0")), "context length argument") for letter in "BA")
     shown = sorted({near for number in hits for near in range(max(number - before, 0), min(number + after + 1, len(lines)))})
     result: list[str] = []

@@ -2,63 +2,91 @@
 
 from __future__ import annotations
 
+import posixpath
 import re
-from itertools import groupby
+from collections.abc import Callable
+from itertools import count, groupby, pairwise
+from typing import Any
 
+from pyovn.lab.shell.arguments import parse, unsupported
 from pyovn.lab.text_tools.regex_syntax import CLASSES
 from pyovn.lab.text_tools.tool import Input, Tool, options, whole
+
+_ESCAPES = dict(zip("abefnrtv", "\a\b\x1b\f\n\r\t\v"))
 
 
 def _joined(lines: list[str]) -> tuple[str, int]:
     return "".join(f"{line}\n" for line in lines), 0
 
 
+def _ends(words: list[str], given: Input, flags: str, part: Callable[[str, int], slice]) -> tuple[str, int]:
+    """head(1) and tail(1); `part` says what a count such as `+3` selects."""
+    words = [re.sub(r"^-(\d+)$", r"-n\1", word) if before not in ("-n", "-c") else word for before, word in pairwise(["", *words])]
+    chosen, names = options(words, "nc", flags, {"lines": "n", "bytes": "c", **({"follow": "f"} if "f" in flags else {})})
+    typed, found = chosen.get("c") or chosen.get("n", "10"), list[str]()
+    wanted = part(typed, whole(typed, f"number of {'bytes' if 'c' in chosen else 'lines'}"))
+    for name, text in given.texts(names):
+        data = text.encode(errors="surrogateescape")
+        kept = data[wanted] if "c" in chosen else b"".join(data.splitlines(keepends=True)[wanted])
+        title = "\n" * bool(found) + f"==> {name} <==\n" if names[1:] and "q" not in chosen else ""
+        found.append(title + kept.decode(errors="surrogateescape"))
+    return "".join(found), 0
+
+
 def head(words: list[str], given: Input) -> tuple[str, int]:
     """head(1)."""
-    words = [re.sub(r"^-(\d+)$", r"-n\1", word) for word in words]
-    chosen, names = options(words, "nc", "q", {"lines": "n", "bytes": "c"})
-    if "c" in chosen:
-        return given.text(names)[: whole(chosen["c"], "number of bytes")], 0
-    return "".join(given.text(names).splitlines(keepends=True)[: whole(chosen.get("n", "10"), "number of lines")]), 0
+    return _ends(words, given, "q", lambda typed, number: slice(number))
 
 
 def tail(words: list[str], given: Input) -> tuple[str, int]:
     """tail(1); `-f` ends, because nothing is written while it runs."""
-    words = [re.sub(r"^-(\d+)$", r"-n\1", word) for word in words]
-    chosen, names = options(words, "nc", "qfF", {"lines": "n", "bytes": "c", "follow": "f"})
-    count = chosen.get("n", "10")
-    lines = given.text(names).splitlines(keepends=True)
-    if count.startswith("+"):
-        return "".join(lines[max(whole(count, "number of lines") - 1, 0) :]), 0
-    last = abs(whole(count, "number of lines"))
-    return "".join(lines[-last:] if last else []), 0
+
+    def part(typed: str, number: int) -> slice:
+        return slice(max(number - 1, 0), None) if typed.startswith("+") else slice(-abs(number), None) if number else slice(0)
+
+    return _ends(words, given, "qfF", part)
 
 
 def sort(words: list[str], given: Input) -> tuple[str, int]:
-    """sort(1)."""
-    chosen, names = options(words, "kt", "nrubfVhs", {"numeric-sort": "n", "reverse": "r", "unique": "u", "version-sort": "V"})
-    field = re.match(r"\d{1,4}", chosen.get("k", ""))
-    flags = {*chosen, *chosen.get("k", "")}
+    """sort(1), in the C locale."""
+    arguments = parse(words, "nrubfVs", "kt", {"numeric-sort": "n", "reverse": "r", "unique": "u", "version-sort": "V"})
+    lines = given.text(arguments.operands).splitlines()
+    if "s" not in arguments and "u" not in arguments:
+        lines.sort(reverse="r" in arguments)
+    keys = [_sort_key(text, arguments.given) for text in arguments.every.get("k", ["1"])]
+    for key, reverse in reversed(keys):
+        lines.sort(key=key, reverse=reverse)
+    if "u" in arguments:
+        lines = [next(same) for _, same in groupby(lines, lambda line: [key(line) for key, _ in keys])]
+    return _joined(lines)
 
-    def key(line: str) -> tuple[object, ...]:
-        if field:
-            parts = line.split(chosen["t"]) if "t" in chosen else line.split()
-            line = " ".join(parts[max(int(field[0]) - 1, 0) :])
+
+def _sort_key(text: str, chosen: dict[str, str]) -> tuple[Callable[[str], Any], bool]:
+    """The function for a key such as `2,2n`, and whether the order is reversed."""
+    fields = re.fullmatch(r"([1-9]\d{0,3})([nrbfV]*)(?:,(\d{1,4})([nrbfV]*))?", text)
+    if fields is None:
+        raise unsupported(f"the key {text}")
+    flags, mark = set(fields[2] + (fields[4] or "") or chosen), chosen.get("t", "")
+
+    def key(line: str) -> object:
+        parts = line.split(mark) if mark else re.findall(r"\s*\S+", line)
+        line = mark.join(parts[int(fields[1]) - 1 : int(fields[3]) if fields[3] else None])
+        line = line.lstrip() if "b" in flags else line
         if "V" in flags:
-            return tuple((not part.isdecimal(), int(part) if part.isdecimal() else part) for part in re.split(r"(\d{1,20})", line))
-        number = re.match(r"\s*-?\d{0,50}(?:\.\d{0,50})?", line) if flags & {"n", "h"} else None
-        return (float(number[0]) if number and re.search(r"\d", number[0]) else 0.0,) if number else (line,)
+            return [int(part) if at % 2 else part for at, part in enumerate(re.split(r"(\d{1,20})", line))]
+        if "n" in flags:
+            return float(number[0]) if (number := re.match(r"\s*-?(?:\d{1,50}(?:\.\d{0,50})?|\.\d{1,50})", line)) else 0.0
+        return line.upper() if "f" in flags else line
 
-    lines = sorted(sorted(given.text(names).splitlines()), key=key, reverse="r" in flags)
-    return _joined(list(dict.fromkeys(lines)) if "u" in chosen else lines)
+    return key, "r" in flags
 
 
 def uniq(words: list[str], given: Input) -> tuple[str, int]:
     """uniq(1)."""
-    chosen, names = options(words, "", "cdui", {"count": "c", "repeated": "d", "unique": "u"})
-    groups = [(line, len(list(same))) for line, same in groupby(given.text(names).splitlines())]
-    groups = [(line, count) for line, count in groups if not ("d" in chosen and count == 1) and not ("u" in chosen and count > 1)]
-    return _joined([f"{count:7} {line}" if "c" in chosen else line for line, count in groups])
+    chosen = parse(words, "cdui", "", {"count": "c", "repeated": "d", "unique": "u"})
+    groups = [list(same) for _, same in groupby(given.text(chosen.at_most(1)).splitlines(), str.lower if "i" in chosen else str)]
+    groups = [same for same in groups if ("u" if same[1:] else "d") not in chosen]
+    return _joined([f"{len(same):7} {same[0]}" if "c" in chosen else same[0] for same in groups])
 
 
 def wc(words: list[str], given: Input) -> tuple[str, int]:
@@ -66,7 +94,7 @@ def wc(words: list[str], given: Input) -> tuple[str, int]:
     chosen, names = options(words, "", "lwcm", {"lines": "l", "words": "w", "bytes": "c", "chars": "m"})
     wanted = [letter for letter in "lwmc" if letter in chosen] or ["l", "w", "c"]
     rows = []
-    for name, text in given.texts(names):
+    for name, text in given.texts(names) + ([("total", given.text(names))] if names[1:] else []):
         counts = {"l": text.count("\n"), "w": len(text.split()), "c": len(text.encode()), "m": len(text)}
         width = 1 if len(wanted) == 1 else 7
         rows.append(" ".join(f"{counts[letter]:{width}}" for letter in wanted) + (f" {name}" if names else ""))
@@ -132,9 +160,11 @@ def _characters(text: str) -> str:
 def column(words: list[str], given: Input) -> tuple[str, int]:
     """`column -t`."""
     chosen, names = options(words, "so", "t", {"table": "t"})
+    if "t" not in chosen:
+        raise unsupported("columns without -t")
     rows = [line.split(chosen.get("s")) for line in given.text(names).splitlines() if line.strip()]
     widths = [max(len(row[place]) for row in rows if place < len(row)) for place in range(max(map(len, rows), default=0))]
-    return _joined(["  ".join(f"{cell:{width}}" for cell, width in zip(row, widths)).rstrip() for row in rows])
+    return _joined([chosen.get("o", "  ").join(f"{cell:{width}}" for cell, width in zip(row, widths)).rstrip() for row in rows])
 
 
 def seq(words: list[str], given: Input) -> tuple[str, int]:
@@ -151,7 +181,9 @@ def seq(words: list[str], given: Input) -> tuple[str, int]:
             raise ValueError("one to three numbers are needed")
     if abs(last - first) // abs(step) > 100_000:
         raise ValueError("more than 100000 numbers")
-    return chosen.get("s", "\n").join(map(str, range(first, last + (1 if step > 0 else -1), step))) + "\n", 0
+    width = max(len(str(first)), len(str(last))) if "w" in chosen else 0
+    text = chosen.get("s", "\n").join(str(number).zfill(width) for number in range(first, last + (1 if step > 0 else -1), step))
+    return text and f"{text}\n", 0
 
 
 def echo(words: list[str], given: Input) -> tuple[str, int]:
@@ -167,17 +199,27 @@ def printf(words: list[str], given: Input) -> tuple[str, int]:
     """printf(1)."""
     if not words:
         raise ValueError("missing operand")
+    words = parse(words, "", "", first=True).operands
     form, values = unescaped(words[0]), words[1:]
+    if other := re.search(r"%(?![-+ 0#]*\d{0,3}(?:\.\d{1,3})?l*[sdiouxXfgecb]).?", form.replace("%%", "")):
+        raise unsupported(f"the format {other[0]}")
+    form = form.replace("%c", "%.1s")
     result = fill(form, values)
-    count = len(re.findall(r"%[^%]", form.replace("%%", "")))
-    while count and (values := values[count:]):
+    used = len(re.findall(r"%[^%]", form.replace("%%", "")))
+    while used and (values := values[used:]):
         result += fill(form, values)
     return result, 0
 
 
 def unescaped(text: str) -> str:
     """A text with `\\n` and alike replaced."""
-    return re.sub(r"\\([ntr\\ae\"])", lambda match: {"n": "\n", "t": "\t", "r": "\r", "a": "\a", "e": "\x1b"}.get(match[1], match[1]), text)
+
+    def character(match: re.Match[str]) -> str:
+        if match[1] or match[2]:
+            return bytes([int(match[1], 16) if match[1] else int(match[2], 8) & 0xFF]).decode(errors="surrogateescape")
+        return _ESCAPES.get(match[3], match[3])
+
+    return re.sub(r'\\(?:x([0-9a-fA-F]{1,2})|(0?[0-7]{1,3})|([abefnrtv\\"]))', character, text)
 
 
 def fill(form: str, values: list[str]) -> str:
@@ -192,9 +234,21 @@ def fill(form: str, values: list[str]) -> str:
             number = re.match(r"\s*[-+]?(?:0x[0-9a-fA-F]{1,16}|\d{1,300}(?:\.\d{0,300})?)", text)
             amount = float(int(number[0], 16)) if number and "x" in number[0] else float(number[0] if number else 0)
             return f"%{match['how']}{match['kind']}" % (amount if match["kind"] in "fge" else int(amount))
-        return f"%{match['how']}s" % text
+        return f"%{match['how']}s" % (unescaped(text) if match["kind"] == "b" else text)
 
     return re.sub(r"%(?P<how>[-+ 0#]*\d{0,3}(?:\.\d{1,3})?)l*(?P<kind>[sdiouxXfgecbq%])", value, form)
+
+
+def nl(words: list[str], given: Input) -> tuple[str, int]:
+    """nl(1): empty lines get no number."""
+    numbers = count(1)
+    return _joined([f"{next(numbers):6}\t{line}" if line else " " * 7 for line in given.text(options(words)[1]).splitlines()])
+
+
+def basename(words: list[str], given: Input) -> tuple[str, int]:
+    """`basename NAME [SUFFIX]`."""
+    name, *suffix = parse(words, "", "", first=True).at_most(2)
+    return _joined([posixpath.basename(name.rstrip("/")).removesuffix("".join(suffix))])
 
 
 LINES: dict[str, Tool] = {
@@ -202,7 +256,6 @@ LINES: dict[str, Tool] = {
     "printf": printf,
     "tac": lambda words, given: _joined(given.text(options(words)[1]).splitlines()[::-1]),
     "rev": lambda words, given: _joined([line[::-1] for line in given.text(options(words)[1]).splitlines()]),
-    "nl": lambda words, given: _joined([f"{number:6}\t{line}" for number, line in enumerate(given.text(words).splitlines(), 1)]),
-    "basename": lambda words, given: _joined([words[0].rstrip("/").rpartition("/")[2].removesuffix(words[1] if words[1:] else "")]),
-    "dirname": lambda words, given: _joined([words[0].rpartition("/")[0] or "."]),
+    "nl": nl, "basename": basename,
+    "dirname": lambda words, given: _joined([posixpath.dirname(name.rstrip("/") or "/") or "." for name in options(words)[1]]),
 }  # fmt: skip

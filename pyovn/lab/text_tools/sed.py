@@ -33,14 +33,16 @@ class Command:
 
 def sed(words: list[str], given: Input) -> tuple[str, int]:
     """Edit lines; `-i` writes the files instead of printing."""
+    backup = next((word[2:] for word in words if word.startswith("-i")), "")
     words = ["-i" if word.startswith("-i") else word for word in words]
-    arguments = parse(words, "nErisuz", "ef", {"quiet": "n", "regexp-extended": "E", "expression": "e", "in-place": "i"})
+    arguments = parse(words, "nEriu", "ef", {"quiet": "n", "regexp-extended": "E", "expression": "e", "in-place": "i"})
     chosen, names = arguments.given, arguments.operands
     scripts = [*arguments.every.get("e", ()), *map(given.read, arguments.every.get("f", ()))] or [names.pop(0) if names else ""]
     reader = _Reader("\n".join(scripts), bool(chosen.keys() & {"E", "r"}))
     commands = reader.commands()
     if "i" in chosen:
         for name, text in given.texts(names):
+            given.write(name + backup, text)
             given.write(name, _edit(commands, text, quiet="n" in chosen))
         return "", 0
     return _edit(commands, given.text(names), quiet="n" in chosen), 0

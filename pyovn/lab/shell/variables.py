@@ -1,0 +1,40 @@
+"""A shell's variables. Each element of an array is a variable `NAME[KEY]`."""
+
+from __future__ import annotations
+
+import re
+
+BLANKS = " \t\n"
+"""The value of IFS if it is not set."""
+
+
+class Variables(dict[str, str]):
+    """The values by name."""
+
+    def __init__(self, values: dict[str, str]) -> None:
+        super().__init__(values)
+        self.readonly: set[str] = set()
+
+    def __setitem__(self, name: str, value: str) -> None:
+        self._check(name.partition("[")[0])
+        super().__setitem__(name, value)
+
+    def _check(self, name: str) -> None:
+        if name in self.readonly:
+            raise ValueError(f"{name}: readonly variable")
+
+    def remove(self, name: str) -> dict[str, str]:
+        """Unset a variable, an element or a whole array; returns what `update` needs to bring it back."""
+        self._check(name)
+        return {key: self.pop(key) for key in list(self) if key == name or key.startswith(f"{name}[")}
+
+    @property
+    def blanks(self) -> str:
+        """The white space in IFS."""
+        return "".join(each for each in self.get("IFS", BLANKS) if each in BLANKS)
+
+    def split(self, text: str, splits: int = 0) -> list[str]:
+        """Fields and the delimiters between them in turns, by IFS (POSIX, 2.6.5); at most so many delimiters, unless that is 0."""
+        others = "".join(each for each in self.get("IFS", BLANKS) if each not in BLANKS)
+        blank, other = (f"[{re.escape(some)}]" if some else "(?:(?!))" for some in (self.blanks, others))
+        return re.split(f"({blank}*+{other}{blank}*+|{blank}++)", text, maxsplit=splits)
