@@ -17,7 +17,7 @@ from tests.integration import traffic
 from tests.integration.network import Network
 from tests.integration.traffic import during, inside, working
 
-WARM_S = 0.2
+WARM_S, SETTLE_S = 0.2, 1.0
 CLIENTS = 4
 """So many at once open connections, so that the time one of them waits is not what is measured."""
 
@@ -105,16 +105,28 @@ def ping(way: Way, seconds: float) -> Found:
     return {"ping": times[len(times) // 2], "ping99": times[len(times) * 99 // 100]}
 
 
-def connect(way: Way, seconds: float) -> Found:
+def connection_rate(client: str, server: str, address: str, seconds: float) -> float:
     """Connections a second that are opened, used for a byte each way, and closed."""
-    client, server, address = way.ends
     with traffic.listening(server, address) as listener, inside(client):
         clients = [partial(traffic.connect, listener.getsockname())] * CLIENTS
         with working(partial(traffic.answer, listener), *clients) as (_, *workers):
             began = time.monotonic()
             time.sleep(seconds)
             took = time.monotonic() - began
-            return {"connect": sum(each.stop() for each in workers) / took}
+            return sum(each.stop() for each in workers) / took
+
+
+def connect(way: Way, seconds: float) -> Found:
+    """New connections a second."""
+    return {"connect": connection_rate(*way.ends, seconds)}
+
+
+def connect_beside(way: Way, seconds: float) -> Found:
+    """New connections a second from another machine, while one stream runs."""
+    _, server, address = way.ends
+    with traffic.connections(*way.ends) as ((near, far),), working(partial(traffic.pour, [near]), partial(traffic.drain, [far])):
+        time.sleep(SETTLE_S)
+        return {"connect-beside": connection_rate(way.network.namespace("vm4"), server, address, seconds)}
 
 
 def restart(way: Way, _: float) -> Found:
@@ -174,6 +186,7 @@ FIGURES: dict[str, Callable[[Way, float], Found]] = {
     "udp": udp,
     "ping": ping,
     "connect": connect,
+    "connect-beside": connect_beside,
     "flood": beside(["172.18.200.20"], "flood"),
     "scan": beside([f"172.18.200.{host}" for host in range(2, 255)], "scan"),
     "restart": restart,

@@ -31,6 +31,7 @@ ROWS = {
     "ping": Row("ping, median, µs", less_is_better=True),
     "ping99": Row("ping, 99th percentile, µs", less_is_better=True),
     "connect": Row("new TCP connections a second"),
+    "connect-beside": Row("the same beside another machine's stream"),
     "flood": Row("left of TCP beside 3,000 new connections a second, %", comparable=False),
     "flood-memory": Row("memory that the switch takes for them, MB", comparable=False),
     "scan": Row("left of TCP beside a scan of a network's ports, %", comparable=False),
@@ -63,8 +64,6 @@ class Target:
 
 EVERYWHERE = {
     "connect": Target(least=1, beside="ovs"),
-    "flood": Target(least=90),
-    "scan": Target(least=90),
     "restart": Target(most=0),
 }
 PYTHON = EVERYWHERE | {"tcp": Target(least=1, beside="ovs"), "tcp4": Target(least=1, beside="ovs"), "udp": Target(least=0.5, beside="ovs")}

@@ -46,6 +46,7 @@ from pyovn.vswitch.effects import (
     ShapeDevice,
     Transmit,
     Udp,
+    Unsent,
     UseFastPath,
 )
 from pyovn.vswitch.qos import Qos
@@ -162,7 +163,8 @@ class SwitchTask:
             log.info("this process forwards every packet itself: %s", datapath.shortcuts.alone)
             return
         self._intake.use_uplink(self._fast)
-        self._process.loop.watch_read(self._fast.routes.fileno(), self._fast.reroute)
+        for descriptor in self._fast.host_filenos():
+            self._process.loop.watch_read(descriptor, self._fast.follow_host)
 
     def _end_fast_path(self) -> None:
         """Remove the eBPF programs or, if another switch has the lock now, leave them and the connections to that switch."""
@@ -172,7 +174,8 @@ class SwitchTask:
             if isinstance(device, PacketPort) and self.switch.leads:
                 self._barrier.close_at(device.name)
         self._intake.use_uplink(None)
-        self._process.loop.forget(self._fast.routes.fileno())
+        for descriptor in self._fast.host_filenos():
+            self._process.loop.forget(descriptor)
         self._fast.close(self._process.loop.now(), is_final=self.switch.leads)
         self._fast = None
         if not self.switch.leads:
@@ -192,11 +195,11 @@ class SwitchTask:
                 datagrams.append(effect)
             else:
                 self._carry(effect)
+        unsent = self._tunnels.send(datagrams) if datagrams else []
         for name, some in frames.items():
-            if name in self._devices:
-                transmit(self._devices[name], some)
-        if datagrams:
-            self._tunnels.send(datagrams)
+            unsent += map(Unsent, transmit(self._devices[name], some) if name in self._devices else some)
+        for each in unsent:
+            self.switch.receive(None, each, self._process.loop.now())
         return bool(effects)
 
     def _carry(self, effect: Effect) -> None:

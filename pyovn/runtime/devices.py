@@ -168,15 +168,17 @@ class PacketPort:
             sock.close()
 
 
-def transmit(device: Device, frames: Sequence[Transmit]) -> None:
-    """Send frames in order, together where that is faster."""
-    at = 0
+def transmit(device: Device, frames: Sequence[Transmit]) -> list[Transmit]:
+    """Send frames in order, together where that is faster; returns those that the kernel refused."""
+    at, refused = 0, []
     while at < len(frames):
         sent = device.write_many(frames[at : at + NUMBER]) if len(frames) - at >= FEW and isinstance(device, PacketPort) else 0
         if not sent:
             _, frame, offload, queue = frames[at]
-            device.write(frame, offload, priority_of(queue))
+            if not device.write(frame, offload, priority_of(queue)):
+                refused.append(frames[at])
         at += sent or 1
+    return refused
 
 
 def parse_arrival(header: bytes, frame: bytes) -> bytes | Unfinished:

@@ -14,6 +14,7 @@ from struct import Struct
 from pyovn.packet.offload import HEADER_SIZE, shortened
 from pyovn.runtime import bpf, netdev
 from pyovn.runtime.devices import PacketPort, open_packet, open_tap, parse_arrival
+from pyovn.runtime.ipsec import IN, OUT, Flow, Policies
 from pyovn.runtime.kernel_entries import KernelEntries
 from pyovn.runtime.netdev import NetdevError
 from pyovn.runtime.programs import FLOWS, INDEX, PORTS, attach, descriptors, items_of, keys_of, maps_at, open_maps, release
@@ -31,8 +32,8 @@ from pyovn.vswitch.ops import Encapsulate
 UPLINK = "ovs-uplink"
 BUDGET = 300
 """The number of frames that a port may send to the uplink per time window."""
-STORE_S, COUNT_S = 0.1, 1.0
-"""Seconds between updates of the connections' records, and of the counters of dropped frames."""
+STORE_S, COUNT_S, PATH_MTU_S = 0.1, 1.0, 10.0
+"""Seconds between updates of the connections' records, of the counters of dropped frames, and of path MTUs that may have expired."""
 
 _OUTER_TAG = b"\x88\xa8"
 _READ_START, _TAG_END = Struct(f"{HEADER_SIZE}s12s4s").unpack_from, HEADER_SIZE + 16
@@ -49,6 +50,7 @@ class FastPath:
         """Take over the programs and maps of a previous process, or create them; `BpfError` or `NetdevError` if that fails."""
         self._datapath = datapath
         with ExitStack() as opened:
+            self._policies = opened.enter_context(closing(Policies()))
             self._uplink = opened.enter_context(closing(open_tap(UPLINK)))
             netdev.silence(UPLINK)
             netdev.set_up(UPLINK)
@@ -63,7 +65,7 @@ class FastPath:
             # A program on the uplink keeps the maps alive for the next process.
             attach(self._program, self._uplink_index)
             self._uplink.persist(True)
-            self.routes = opened.enter_context(closing(Routes()))
+            self._routes = opened.enter_context(closing(Routes()))
             self._opened = opened.pop_all()
         self._ports = maps[PORTS]
         self._underlay: set[int] = set()
@@ -75,12 +77,17 @@ class FastPath:
         self._names: dict[bytes, str] = {}
         self._heard: set[str] = set()
         """The ports that may have exceeded their budget since `_count_dropped`."""
-        self._store_at = self._count_at = now
+        self._store_at = self._count_at = self._paths_at = now
         self.entries = KernelEntries(maps, datapath, self._locate, now)
+        self.follow_host()
 
     def fileno(self) -> int:
         """The descriptor to watch for frames."""
         return self._uplink.fileno()
+
+    def host_filenos(self) -> list[int]:
+        """The descriptors to watch for `follow_host`."""
+        return [*self._routes.filenos(), *self._policies.filenos()]
 
     def open(self, name: str, device: str) -> PacketPort:
         """Attach the program to the device of port `name`."""
@@ -155,7 +162,9 @@ class FastPath:
         if arrival is None:
             return self._indexes.get(lane.source.name), None
         tunnel = arriving(arrival)
-        route = None if tunnel is None else self.routes.find(packed(arrival.remote, arrival.family), packed(arrival.local, arrival.family))
+        if tunnel is None or self._policies.cover(Flow(IN, tunnel.ends, tunnel.port)):
+            return None, None
+        route = self._routes.find(packed(arrival.remote, arrival.family), packed(arrival.local, arrival.family))
         # Tunnel packets that arrive at a port go through the pipeline.
         if route is None or route.device in self._indexes.values():
             return None, None
@@ -176,40 +185,48 @@ class FastPath:
         if not isinstance(op, Encapsulate):
             target = self._indexes.get(op.port.name)
             return None if target is None else Exit(target, longest, priority=priority_of(op.queue))
-        route = self.routes.find(packed(op.remote, op.family), packed(op.local, op.family) if op.local else b"")
+        route = self._routes.find(packed(op.remote, op.family), packed(op.local, op.family) if op.local else b"")
         tunnel = None if route is None or not route.source else leaving(op, lane.after, route.source)
-        if route is None or tunnel is None:
+        if route is None or tunnel is None or self._policies.cover(Flow(OUT, tunnel.ends, tunnel.port)):
             return None
         most = route.mtu + _ETHERNET - tunnel.size
         return Exit(route.device, min(longest or 0xFFFF, most), tunnel=tunnel, priority=priority_of(op.queue))
 
-    def reroute(self) -> None:
-        """If the host's routes have changed, delete the entries of tunnels, whose next packets find the new route."""
-        if self.routes.changed():
-            drop_chains(self._datapath.shortcuts, self._datapath.changes, lambda chain: chain.is_routed)
+    def follow_host(self) -> None:
+        """Delete the entries of tunnels if the host's routes, path MTUs or IPsec policies have changed."""
+        if self._policies.changed() | self._routes.changed():
+            self._drop_tunnels()
+        self.entries.remove_inherited(self.entries.inherited.take_tunnels(self._policies.cover))
+
+    def _drop_tunnels(self) -> None:
+        drop_chains(self._datapath.shortcuts, self._datapath.changes, lambda chain: chain.is_routed)
 
     def due(self) -> float:
         """When `turn` is needed next."""
-        return self._store_at if self._datapath.conntrack.news or self.entries.leftover_devices else self._count_at
+        return self._store_at if self._datapath.conntrack.news or self.entries.inherited.keys else self._count_at
 
     def turn(self, now: float) -> None:
         """Store the switch's connections, count dropped frames, and delete old entries."""
         self._store_at = now + STORE_S
+        if now >= self._paths_at:
+            self._paths_at = now + PATH_MTU_S
+            if self._routes.widened():
+                self._drop_tunnels()
         self.entries.store(now)
-        if self.entries.leftover_devices and self._has_tables():
-            self.entries.forget_leftovers()
+        if self.entries.inherited.keys:
+            self.entries.remove_inherited(self.entries.inherited.take_due(self._empty_bridges(), now))
         if now >= self._count_at:
             self._count_at = now + COUNT_S
             while self._heard:
                 self._count_dropped(self._heard.pop())
 
-    def _has_tables(self) -> bool:
-        """Whether flows are installed again in all bridges that the previous process's entries may pass through."""
-        return all(
-            has_rules(inlet.bridge)
+    def _empty_bridges(self) -> set[str]:
+        """The bridges without flows that the previous process's entries may pass."""
+        return {
+            inlet.bridge.name
             for name, inlet in self._datapath.inlets.items()
-            if not inlet.port.kind.is_device or self._indexes.get(name) in self.entries.leftover_devices
-        )
+            if (not inlet.port.kind.is_device or self._indexes.get(name) in self.entries.inherited.devices) and not has_rules(inlet.bridge)
+        }
 
     def close(self, now: float, *, is_final: bool) -> None:
         """End. Unless `final`, the kernel continues to forward established connections for the next process."""

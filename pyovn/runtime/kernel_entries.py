@@ -5,15 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from pyovn.runtime import bpf
-from pyovn.runtime.programs import FLOWS, INDEX, NUMBER, RECORDS, TCP_STATES, USAGE, items_of
+from pyovn.runtime.inherited import Inherited
+from pyovn.runtime.programs import FLOWS, NUMBER, RECORDS, TCP_STATES, USAGE, items_of
 from pyovn.vswitch.conntrack import record
 from pyovn.vswitch.conntrack.entry import UNSHARED, CtEntry, catch_up, connections
 from pyovn.vswitch.datapath import Datapath
 from pyovn.vswitch.fastpath import carry
 from pyovn.vswitch.fastpath.entries import (
     COUNTERS,
-    ENTRY,
-    KEY,
     MOST_PASSES,
     STATES,
     USAGE_WORDS,
@@ -24,9 +23,6 @@ from pyovn.vswitch.fastpath.entries import (
 )
 from pyovn.vswitch.fastpath.numbers import NumberPool
 from pyovn.vswitch.fastpath.shortcut import Lane, Shortcut, drop_chains
-
-LEFTOVERS = 500
-"""How many entries of a previous process are deleted at a time; the next packet of each goes through the daemon."""
 
 
 class KernelEntries:
@@ -40,13 +36,10 @@ class KernelEntries:
         self._table.has_kernel = self._tracker.is_recorded = True
         self._keys: dict[Shortcut, bytes] = {}
         self._installed: set[bytes] = set()
-        self._leftovers: list[bytes] = []
-        self.leftover_devices: set[int] = set()
-        """The devices between which entries of a previous process forward, as long as there are any."""
+        self.inherited = Inherited(now)
         counters, states = set(), set()
         for key, entry in items_of(self._flows):
-            self._leftovers.append(key)
-            self.leftover_devices.update(INDEX.unpack_from(key, KEY.device), INDEX.unpack_from(entry, ENTRY.device))
+            self.inherited.add(key, entry)
             number, passes = read_numbers(entry)
             counters.add(number)
             states.update(passes)
@@ -152,12 +145,10 @@ class KernelEntries:
         for connection in news:
             self._release(connection)
 
-    def forget_leftovers(self) -> None:
-        """Delete some entries of the previous process."""
-        self._flows.remove_many([key for key in self._leftovers[-LEFTOVERS:] if key not in self._installed])
-        del self._leftovers[-LEFTOVERS:]
-        if not self._leftovers:
-            self.leftover_devices.clear()
+    def remove_inherited(self, keys: list[bytes]) -> None:
+        """Delete entries that were taken from `inherited`, unless this process has replaced them."""
+        self._flows.remove_many([key for key in keys if key not in self._installed])
+        if keys and not self.inherited.keys:
             self._counters.disinherit()
             self._numbers.disinherit()
             # Connections may have ended while the previous process's entries forwarded them.

@@ -12,7 +12,7 @@ from typing import NamedTuple
 REQUEST, ACK, ECHO, REPLACE, EXCLUSIVE, CREATE, DUMP = 0x1, 0x4, 0x8, 0x100, 0x200, 0x400, 0x300
 """Flags of a request."""
 LINKS, NEIGHBORS, IPV4_ADDRESSES, IPV4_ROUTES, IPV4_RULES, IPV6_ADDRESSES, IPV6_ROUTES = 0x1, 0x4, 0x10, 0x40, 0x80, 0x100, 0x400
-IPV6_RULES = 0x40000
+IPV6_RULES, NEXTHOPS = 0x40000, 0x80000000
 """Multicast groups for `Watch`."""
 
 _HEADER, _ATTRIBUTE = struct.Struct("=IHHII"), struct.Struct("=HH")
@@ -100,8 +100,8 @@ class Netlink:
 class Watch:
     """Tells when something in these multicast groups has changed in this network namespace."""
 
-    def __init__(self, groups: int) -> None:
-        self._sock = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_NONBLOCK | socket.SOCK_CLOEXEC, socket.NETLINK_ROUTE)
+    def __init__(self, groups: int, family: int = socket.NETLINK_ROUTE) -> None:
+        self._sock = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_NONBLOCK | socket.SOCK_CLOEXEC, family)
         self._sock.bind((0, groups))
 
     def fileno(self) -> int:

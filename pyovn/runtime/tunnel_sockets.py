@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import errno
 import logging
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from functools import lru_cache, partial
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from itertools import groupby
@@ -11,7 +13,7 @@ from itertools import groupby
 from pyovn.runtime.shaping import priority_of
 from pyovn.runtime.udp import UdpError, UdpPort, Way, open_gre, open_udp
 from pyovn.vswitch.arrivals import PREFIX_SIZE
-from pyovn.vswitch.effects import Datagram, Udp
+from pyovn.vswitch.effects import Datagram, Udp, Unsent
 from pyovn.vswitch.tunnels import MOST_BYTES, MOST_SEGMENTS
 
 log = logging.getLogger("bridge")
@@ -44,14 +46,21 @@ class TunnelSockets:
         for port in self._ports.values():
             port.join_datagrams(is_wanted)
 
-    def send(self, datagrams: Sequence[Udp]) -> None:
-        """Send datagrams in order."""
+    def send(self, datagrams: Sequence[Udp]) -> list[Unsent]:
+        """Send datagrams in order; returns those that the kernel refused."""
+        unsent = []
         for datagram in joined(datagrams) if len(datagrams) > 1 else datagrams:
-            local, remote, family, number, payload, source, tos, ttl, may_fragment, size, queue, _ = datagram
+            local, remote, family, number, payload, source, tos, ttl, may_fragment, size, queue, _, _ = datagram
             port = self._ports.get((number, family))
-            if port is not None:
-                way = _way(local, family, (tos, ttl, may_fragment), queue)
-                port.send(payload, (_text(remote, family), number), way, flow=source, size=size)
+            if port is None:
+                unsent.append(Unsent(datagram))
+                continue
+            to, way = (_text(remote, family), number), _way(local, family, (tos, ttl, may_fragment), queue)
+            try:
+                port.send(payload, to, way, flow=source, size=size)
+            except OSError as error:
+                unsent.append(_too_long(datagram, port, to, way) if error.errno == errno.EMSGSIZE else Unsent(datagram))
+        return unsent
 
     def close_port(self, number: int, forget: Callable[[int], None]) -> None:
         """Close a port; `forget` gets its descriptors first."""
@@ -77,6 +86,13 @@ def joined(datagrams: Sequence[Udp]) -> Iterator[Udp]:
             continue
         for at in range(0, len(alike), most):
             yield alike[0]._replace(payload=b"".join([each.payload for each in alike[at : at + most]]), size=size)
+
+
+def _too_long(datagram: Udp, port: UdpPort, to: tuple[str, int], way: Way) -> Unsent:
+    with suppress(OSError):
+        mtu, source = port.path(to, way)
+        return Unsent(datagram, mtu, _number(source))
+    return Unsent(datagram)
 
 
 def _read(port: UdpPort, number: int, version: int) -> list[Datagram]:

@@ -23,10 +23,10 @@ SENDERS = 32
 """The number of source ports, by which routers distribute tunnel traffic over several paths (RFC 8926, 3.3)."""
 
 _IP, _IPV6, _UDP = socket.IPPROTO_IP, socket.IPPROTO_IPV6, socket.IPPROTO_UDP
-_IP_TOS, _IP_TTL, _IP_PKTINFO, _IP_MTU_DISCOVER, _IP_RECVTTL, _IP_RECVTOS = 1, 2, 8, 10, 12, 13
-_IPV6_MTU_DISCOVER, _IPV6_V6ONLY, _IPV6_RECVPKTINFO, _IPV6_PKTINFO = 23, 26, 49, 50
+_IP_TOS, _IP_TTL, _IP_PKTINFO, _IP_MTU_DISCOVER, _IP_RECVTTL, _IP_RECVTOS, _IP_MTU = 1, 2, 8, 10, 12, 13, 14
+_IPV6_MTU_DISCOVER, _IPV6_MTU, _IPV6_V6ONLY, _IPV6_RECVPKTINFO, _IPV6_PKTINFO = 23, 24, 26, 49, 50
 _IPV6_RECVHOPLIMIT, _IPV6_HOPLIMIT, _IPV6_RECVTCLASS, _IPV6_TCLASS = 51, 52, 66, 67
-_MAY_FRAGMENT, _MAY_NOT = 0, 3
+_MAY_FRAGMENT, _MAY_NOT = 0, 2
 _NO_CHECK6_RX, _SEGMENT, _GRO = 102, 103, 104
 
 Ancillary: TypeAlias = tuple[tuple[int, int, bytes], ...]
@@ -106,9 +106,9 @@ class UdpPort:
             pass
         return datagrams
 
-    def send(self, payload: bytes, to: tuple[str, int], way: Way = ANY_WAY, *, flow: int = 0, size: int = 0) -> bool:
-        """Send a datagram, or with `size` segments of that length; False if the kernel did not accept all of it. Datagrams of one `flow`
-        have the same source port, which keeps their order."""
+    def send(self, payload: bytes, to: tuple[str, int], way: Way = ANY_WAY, *, flow: int = 0, size: int = 0) -> None:
+        """Send a datagram, or with `size` segments of that length; `OSError` if the kernel does not accept all of it. Datagrams of one
+        `flow` have the same source port, which keeps their order."""
         if way.priority:
             sender, beside = self._queue(way), _told(self._version, way.source, None, way.ttl)
         else:
@@ -120,9 +120,16 @@ class UdpPort:
                 sender.sendmsg((payload,), beside, 0, to)
         except OSError as error:
             if not size or size >= len(payload) or error.errno not in _CANNOT_CUT:
-                return False
-            return all(self.send(payload[at : at + size], to, way, flow=flow) for at in range(0, len(payload), size))
-        return True
+                raise
+            for at in range(0, len(payload), size):
+                self.send(payload[at : at + size], to, way, flow=flow)
+
+    def path(self, to: tuple[str, int], way: Way) -> tuple[int, str]:
+        """The path MTU for datagrams, less the headers of the host's IPsec, and their source address; `OSError` without a route."""
+        with socket.socket(self._sock.family, socket.SOCK_DGRAM) as probe:
+            probe.bind((way.source, 0))
+            probe.connect(to)
+            return probe.getsockopt(*_PATH_MTU[self._version]), probe.getsockname()[0]
 
     def close(self) -> None:
         """Close the sockets."""
@@ -159,6 +166,7 @@ class UdpPort:
 
 
 _FRAGMENTS = {4: (_IP, _IP_MTU_DISCOVER), 6: (_IPV6, _IPV6_MTU_DISCOVER)}
+_PATH_MTU = {4: (_IP, _IP_MTU), 6: (_IPV6, _IPV6_MTU)}
 _SERVICE = {4: (_IP, _IP_TOS), 6: (_IPV6, _IPV6_TCLASS)}
 
 

@@ -37,6 +37,8 @@ class Udp(NamedTuple):
     queue: int = 0
     checksum: bool = True
     """Whether a UDP checksum is needed; the kernel's sockets always make one."""
+    interface: str = ""
+    """The tunnel's port."""
 
 
 class OpenDevice(NamedTuple):
@@ -138,6 +140,15 @@ class Outgoing(NamedTuple):
     """A frame of the host's own network, for a tunnel's packet or for neighbor discovery; it creates no megaflow."""
 
     frame: bytes
+
+
+class Unsent(NamedTuple):
+    """The kernel refused a frame or datagram. For a datagram that is too long: the path MTU, and the source address that it would have
+    had."""
+
+    effect: Transmit | Udp
+    mtu: int = 0
+    local: int = 0
 
 
 class DeviceOpened(NamedTuple):

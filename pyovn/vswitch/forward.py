@@ -318,7 +318,6 @@ def send_own(datapath: Datapath, now: float, port: BridgePort, frame: bytes, oam
     elif port.tunnel is not None and port.tunnel.remote:
         config, remote = port.tunnel, port.tunnel.remote
         local, key = config.local or 0, config.out_key or 0
-        count_sent(port, frame)
         op = Encapsulate(port, remote, local, config.family, key, (), oam)
         datapath.effects.extend(tunnels.datagrams(op, [frame]))
 
@@ -353,7 +352,6 @@ def _encapsulate(datapath: Datapath, packet: Packet, op: Encapsulate, now: float
     frame, frames = packet.frame, packet.whole_frames()
     if datapath.trail is not None:
         datapath.trail.sent, datapath.trail.is_open = frame, packet.offload is not None
-    count_sent(op.port, frame[: op.max_len or None])
     datapath.effects.extend(tunnels.datagrams(op, [each[: op.max_len] for each in frames] if op.max_len else frames, now))
     return True
 

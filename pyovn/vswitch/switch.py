@@ -1,6 +1,7 @@
 """The switch as a machine, configured by a database and controlled by OpenFlow sessions.
 
-The ports of `receive` are: an interface's name with a frame (bytes, or `Unfinished`) or news of its device, and None with a datagram.
+The ports of `receive` are: an interface's name with a frame (bytes, or `Unfinished`) or news of its device, and None with a datagram
+or what could not be sent.
 """
 
 from __future__ import annotations
@@ -35,6 +36,7 @@ from pyovn.vswitch.effects import (
     Examined,
     Outgoing,
     Unfinished,
+    Unsent,
     UseFastPath,
 )
 from pyovn.vswitch.fastpath import carry
@@ -44,6 +46,7 @@ from pyovn.vswitch.plant import Plant
 from pyovn.vswitch.report import report
 from pyovn.vswitch.sessions.notices import follow_listeners, tell_packet_ins
 from pyovn.vswitch.sessions.session import Agent, Session
+from pyovn.vswitch.unsent import take_back
 from pyovn.vswitch.wanted import wanted_bridges, wants_fast_path
 
 COUNTERS_INTERVAL_S = 5.0
@@ -88,10 +91,12 @@ class Switch:
                 receive_outgoing(self.datapath, port, data.frame, now)
             elif isinstance(data, Datagram):
                 receive_datagram(self.datapath, data, now)
+            elif isinstance(data, Unsent):
+                take_back(self.datapath, data, now)
             else:
                 self._device_news(port or "", data, now)
         except Exception as error:
-            if not isinstance(data, (bytes, bytearray, Unfinished, Outgoing, Datagram)):
+            if not isinstance(data, (bytes, bytearray, Unfinished, Outgoing, Datagram, Unsent)):
                 raise
             self._lose_packet(port, error)
         if self.datapath.packet_ins:

@@ -113,27 +113,23 @@ def source_port(ends: bytes) -> int:
 
 
 def datagrams(op: Encapsulate, frames: list[bytes], now: float = 0.0) -> list[Udp]:
-    """The datagrams for a packet's frames, all of one length except the last."""
-    config = op.port.tunnel
+    """The datagrams for a packet's frames, all of one length except the last; the port counts them as sent."""
+    port, config = op.port, op.port.tunnel
     assert config is not None
     tos, ttl, ends = _inner(frames[0])
     source, (tos, ttl) = source_port(ends), outer_of(config, tos, ttl)
+    to, fields = (op.local, op.remote, op.family, config.port), (source, tos, ttl, config.may_fragment)
     if not config.port:
-        packets = _numbered(op.port, config.gre, op.key, frames, now)
-        return [Udp(op.local, op.remote, op.family, 0, packet, source, tos, ttl, config.may_fragment, queue=op.queue) for packet in packets]
+        return [Udp(*to, packet, *fields, 0, op.queue, True, port.name) for packet in _numbered(port, config.gre, op.key, frames, now)]
     header, checksum = header_of(op), config.has_checksum(op.family)
+    port.tx_packets += len(frames)
+    port.tx_bytes += sum(map(len, frames))
     if len(frames) == 1:
-        payload = header + frames[0]
-        return [Udp(op.local, op.remote, op.family, config.port, payload, source, tos, ttl, config.may_fragment, 0, op.queue, checksum)]
+        return [Udp(*to, header + frames[0], *fields, 0, op.queue, checksum, port.name)]
     size = len(header) + len(frames[0])
     most = max(1, min(MOST_SEGMENTS, MOST_BYTES // size))
-    return [
-        Udp(
-            op.local, op.remote, op.family, config.port, header + header.join(frames[at : at + most]),
-            source, tos, ttl, config.may_fragment, size if len(frames) > at + 1 and most > 1 else 0, op.queue, checksum,
-        )
-        for at in range(0, len(frames), most)
-    ]  # fmt: skip
+    groups = (frames[at : at + most] for at in range(0, len(frames), most))
+    return [Udp(*to, header + header.join(group), *fields, size * (len(group) > 1), op.queue, checksum, port.name) for group in groups]
 
 
 def header_of(op: Encapsulate) -> bytes:
@@ -149,6 +145,8 @@ def _numbered(port: BridgePort, config: gre.GreConfig, key: int, frames: list[by
             port.tx_dropped += 1
             continue
         port.sequence = port.sequence + 1 & 0xFFFFFFFF
+        port.tx_packets += 1
+        port.tx_bytes += len(frame)
         yield packet
 
 

@@ -60,9 +60,11 @@ def by_one_shortcut(datapath: Datapath, inlet: Inlet, received: Sequence[bytes |
         if own != offload or len(frame) != length or read(frame) != headers:
             break
         frames.append(apply(how, frame, is_open=offload is not None))
-    carry.count(datapath.shortcuts, lane, len(frames), len(frames) * length, now)
+    carry.count_received(datapath.shortcuts, lane.source, lane.chain, len(frames) * length, now, packets=len(frames))
     offload = _moved(how, offload)
     if isinstance(way, Send):
+        way.port.tx_packets += len(frames)
+        way.port.tx_bytes += sum(map(len, frames))
         datapath.effects += [make_transmit((way.port.name, frame, offload, way.queue)) for frame in frames]
     elif frames:
         datapath.effects += tunnels.datagrams(way, frames if offload is None else [completed(frame, offload) for frame in frames], now)
@@ -126,9 +128,10 @@ def _moved(how: Rewriting, offload: Offload | None) -> Offload | None:
 def _leave(datapath: Datapath, lane: Lane, frame: bytes, offload: Offload | None, now: float) -> None:
     """Count a frame, rewrite it and send it."""
     how, way = lane.rewriting, lane.exit
-    carry.count(datapath.shortcuts, lane, 1, len(frame), now)
+    carry.count_received(datapath.shortcuts, lane.source, lane.chain, len(frame), now)
     frame, offload = apply(how, frame, is_open=offload is not None), _moved(how, offload)
     if isinstance(way, Send):
+        count_sent(way.port, frame)
         datapath.effects.append(make_transmit((way.port.name, frame, offload, way.queue)))
         return
     datapath.effects.extend(tunnels.datagrams(way, [frame] if offload is None else whole_frames(frame, offload), now))

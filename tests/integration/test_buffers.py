@@ -12,7 +12,8 @@ import pytest
 
 from tests.integration import traffic
 from tests.integration.test_system_ports import veths as veths
-from tests.integration.two_switches import connect, need_fast_path
+from tests.integration.two_switches import connect, exchange, need_fast_path
+from tests.waiting import PATIENCE_S
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
@@ -27,9 +28,9 @@ def linear_length(veths, sender: str, receiver: str, address: str) -> int | None
             listener = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ETH_P_IP))
         with listener:
             listener.setsockopt(SOL_PACKET, PACKET_VNET_HDR, 1)
-            listener.settimeout(10)
+            listener.settimeout(PATIENCE_S)
             for _ in range(20):
-                assert traffic.answered(near, far)
+                assert traffic.answered(near, far, PATIENCE_S)
             near.sendmsg([b"x" * 4000], [(socket.IPPROTO_UDP, UDP_SEGMENT, struct.pack("H", 1000))])
             while not (heard := listener.recv(8000)).endswith(b"x" * 1000):
                 pass
@@ -45,7 +46,5 @@ def test_buffers_of_machines_and_of_the_host_keep_their_layout(veths):
         pytest.skip("veth pairs do not pass GSO buffers of UDP")
     assert linear_length(veths, "g1", "g3", "10.0.0.3") == HEADERS
     # A connection through the tunnel puts a program on the host's own device.
-    with traffic.datagrams(f"{veths.name}-g1", f"{veths.name}-g2", "10.0.0.2") as ends:
-        for _ in range(20):
-            assert traffic.answered(*ends)
-    assert linear_length(veths, "b", "a", "192.0.2.1") == HEADERS
+    with exchange(veths, "g1", "g2", "10.0.0.2"):
+        assert linear_length(veths, "b", "a", "192.0.2.1") == HEADERS

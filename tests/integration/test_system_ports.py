@@ -19,7 +19,7 @@ pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 RECEIVE = """
 import hashlib, socket
-with socket.create_server(("", 7000)) as server:
+with socket.create_server(("", 7000), family=socket.AF_INET6, dualstack_ipv6=True) as server:
     print("ready", flush=True)
     stream, _ = server.accept()
     seen = hashlib.sha256()

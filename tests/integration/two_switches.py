@@ -2,11 +2,21 @@
 
 from __future__ import annotations
 
+import os
+import re
+import socket
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+
 import pytest
 
+from tests.integration import traffic
 from tests.integration.test_system_ports import Veths
+from tests.waiting import PATIENCE_S, eventually
 
 UNDERLAYS = {4: ("192.0.2.{}", 24), 6: ("fd00::{}", 64)}
+FEW = 100
+"""More than the packets for neighbor discovery and for the beginning of some connections, and less than 20 MB need."""
 
 
 def appctl(veths: Veths, host: str, *words: str) -> str:
@@ -17,6 +27,50 @@ def appctl(veths: Veths, host: str, *words: str) -> str:
 def need_fast_path(veths: Veths) -> None:
     if "fast path: in the kernel" not in appctl(veths, "a", "dpif/show"):
         pytest.skip("the kernel takes no programs")
+
+
+def stop_switch(veths: Veths, host: str, *options: str) -> None:
+    appctl(veths, host, "exit", *options)
+    eventually(lambda: not (veths.folder / host / "ovs-vswitchd.pid").exists())
+
+
+def to_daemon(veths: Veths, host: str) -> int:
+    """The number of packets that the kernel has passed to a host's daemon, from ports and from tunnels."""
+    text = veths.run("cat", "/proc/net/dev", "/proc/net/snmp", "/proc/net/snmp6", host=host)
+    return sum(map(int, re.findall(r"(?:ovs-uplink:(?:\s*\d+\b){9}|Udp:|Udp6InDatagrams)\s+(\d+)", text)))
+
+
+def into_kernel(veths: Veths, near: socket.socket, far: socket.socket) -> None:
+    """Exchange datagrams until they pass no daemon."""
+
+    def upcalls() -> int:
+        return sum(to_daemon(veths, host) for host in "ab" if host in veths.namespaces)
+
+    def bypasses() -> bool:
+        before = upcalls()
+        return all(traffic.answered(near, far, PATIENCE_S) for _ in range(20)) and upcalls() - before < 20
+
+    eventually(bypasses)
+
+
+@contextmanager
+def exchange(veths: Veths, client: str, server: str, address: str) -> Iterator[tuple[socket.socket, socket.socket]]:
+    """Both ends of a UDP connection that the kernel carries."""
+    with traffic.datagrams(f"{veths.name}-{client}", f"{veths.name}-{server}", address) as ends:
+        into_kernel(veths, *ends)
+        yield ends
+
+
+def passes(near: socket.socket, far: socket.socket) -> bool:
+    """Whether a datagram arrives without delay, as it does by the kernel."""
+    mark = os.urandom(8)
+    near.send(mark)
+    far.settimeout(0.2)
+    with suppress(TimeoutError):
+        while far.recv(100) != mark:
+            pass
+        return True
+    return False
 
 
 def ip(veths: Veths, host: str, *lines: str) -> None:

@@ -14,6 +14,6 @@ from pyovn.runtime.udp import Datagram, Way, open_gre
 def test_a_packet_comes_without_its_ip_header(version: int, address: str) -> None:
     gre = open_gre(version=version)
     sent = b"\0\0\x65\x58hello"
-    assert gre.send(sent, (address, 0), Way(address, ttl=9))
+    gre.send(sent, (address, 0), Way(address, ttl=9))
     assert Datagram(sent, address, 0, address, 0, 9) in [one._replace(source_port=0) for one in gre.read()]
     gre.close()

@@ -23,7 +23,7 @@ def ends(request):
 def test_both_ends_and_the_ip_header_are_known(ends):
     one, two, address = ends
     assert two.read() == []
-    assert one.send(b"hello", (address, two.port), Way(tos=0x2A, ttl=7))
+    one.send(b"hello", (address, two.port), Way(tos=0x2A, ttl=7))
     (datagram,) = two.read()
     assert (datagram.payload, datagram.source, datagram.destination, datagram.tos, datagram.ttl) == (b"hello", address, address, 0x2A, 7)
 
@@ -31,7 +31,7 @@ def test_both_ends_and_the_ip_header_are_known(ends):
 def test_datagrams_that_are_alike_travel_in_one_piece(ends):
     one, two, address = ends
     parts = [bytes([number]) * 1000 for number in range(40)] + [b"short"]
-    assert one.send(b"".join(parts), (address, two.port), size=1000)
+    one.send(b"".join(parts), (address, two.port), size=1000)
     (datagram,) = two.read()
     assert (datagram.payload, datagram.size) == (b"".join(parts), 1000)
 
@@ -39,7 +39,7 @@ def test_datagrams_that_are_alike_travel_in_one_piece(ends):
 def test_a_flow_has_a_port_and_others_have_others(ends):
     one, two, address = ends
     for flow in (5, 5, 6, 5 + SENDERS):
-        assert one.send(b"x", (address, two.port), flow=flow)
+        one.send(b"x", (address, two.port), flow=flow)
     first, again, other, same = (datagram.source_port for datagram in two.read())
     assert first == again == same != other
 
@@ -55,9 +55,10 @@ def test_datagrams_over_ipv6_need_no_checksum():
 
 def test_the_source_can_be_chosen():
     one, two = open_udp(0), open_udp(0)
-    assert one.send(b"x", ("127.0.0.1", two.port), Way("127.0.0.2"))
+    one.send(b"x", ("127.0.0.1", two.port), Way("127.0.0.2"))
     assert [datagram.source for datagram in two.read()] == ["127.0.0.2"]
-    assert not one.send(b"x", ("127.0.0.1", two.port), Way("192.0.2.77"))
+    with pytest.raises(OSError):
+        one.send(b"x", ("127.0.0.1", two.port), Way("192.0.2.77"))
     one.close()
     two.close()
 

@@ -51,7 +51,7 @@ def test_tunnels_carry_segments():
     parts = [datagrams.payload[at : at + datagrams.size] for at in range(0, len(datagrams.payload), datagrams.size)]
     assert [decode_geneve(part).frame for part in parts] == SEGMENTS
     (port,) = (port for _, port in board.switch.datapath.tunnels)
-    assert (port.tx_packets, port.tx_bytes) == (1, len(LONG))
+    assert (port.tx_packets, port.tx_bytes) == (len(SEGMENTS), sum(map(len, SEGMENTS)))
 
 
 def test_controllers_get_segments():

@@ -70,8 +70,8 @@ def _steady(tracker: Conntrack, trail: Trail) -> Passes | None:
     return passes
 
 
-def count(table: Shortcuts, lane: Lane, packets: int, length: int, now: float) -> None:
-    """Count forwarded packets that had `length` bytes in total when they were received."""
+def _count(table: Shortcuts, lane: Lane, packets: int, length: int, now: float) -> None:
+    """Count packets that the kernel has forwarded, which had `length` bytes in total when they were received."""
     count_received(table, lane.source, lane.chain, length, now, packets=packets)
     target = lane.exit.port
     target.tx_packets += packets
@@ -105,7 +105,7 @@ def collect(datapath: Datapath, shortcut: Shortcut, now: float) -> int:
             catch_up(datapath.conntrack, connection)
         if used > connection.used:
             connection.used = used
-    count(table, shortcut.lane, packets, length, used)
+    _count(table, shortcut.lane, packets, length, used)
     if packets >= BUSY:
         before = table.busy.get(shortcut.lane.source.name, (0, 0))
         table.busy[shortcut.lane.source.name] = before[0] + packets, before[1] + length

@@ -139,6 +139,14 @@ def read_numbers(entry: bytes) -> tuple[int, list[int]]:
     return number, [each >> 1 for each in passes if each]
 
 
+def read_tunnels(key: bytes, entry: bytes) -> tuple[tuple[bytes, int], tuple[bytes, int]]:
+    """`Tunnel.ends` and `port` of the tunnel by which an entry receives, and of the one by which it sends; the port is 0 without one."""
+    ends, outer = key[KEY.ends : KEY.header], entry[ENTRY.outer : ENTRY.outer_size]
+    arriving = ends if any(ends[8:]) else ends[:8], int.from_bytes(key[KEY.udp_port : KEY.gap])
+    addresses, udp = (26, 34) if int.from_bytes(outer[12:14]) == ETH_IPV4 else (22, 54)
+    return arriving, (outer[addresses:udp], int.from_bytes(outer[udp + 2 : udp + 4]))
+
+
 _OWN = [struct.Struct(f"={3 + passes}I{4 * (MOST_PASSES - passes)}x") for passes in range(MOST_PASSES + 1)]
 """The first fields of `ENTRY`, by the number of passes."""
 

@@ -166,7 +166,7 @@ def test_the_next_daemon_knows_what_was_closed_meanwhile(twins):
     twins.restart()
     twins.send(OPEN, 1003)
     twins.send(CLOSE, 1001)
-    twins.entries.forget_leftovers()
+    twins.entries.remove_inherited(twins.entries.inherited.take_due(set(), 0.0))
     twins.compare_states()
     twins.wait(0.2)
     assert (len(keys_of(twins.kernel.flows)), len(keys_of(twins.kernel.records))) == (2, 4)

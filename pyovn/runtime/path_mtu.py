@@ -1,0 +1,68 @@
+"""Path MTU discovery (RFC 1191, RFC 8201) for the datagrams that the kernel fast path sends.
+
+The kernel learns a path MTU only from ICMP errors about a socket's packets, and these datagrams have no socket. A raw socket for UDP
+stands in: it counts as the sender of every datagram, and a filter keeps it from receiving any.
+"""
+
+from __future__ import annotations
+
+import errno
+import socket
+import struct
+from array import array
+from contextlib import suppress
+
+_SO_ATTACH_FILTER = 26
+_RECEIVE_ERRORS = {socket.AF_INET: (socket.IPPROTO_IP, 11), socket.AF_INET6: (socket.IPPROTO_IPV6, 25)}
+"""IP_RECVERR and IPV6_RECVERR."""
+_ACCEPT_NOTHING = struct.pack("=HBBI", 0x06, 0, 0, 0)
+"""A socket filter of one instruction: return 0."""
+_ERRNO = struct.Struct("=I")
+"""The beginning of struct sock_extended_err."""
+MAX_ERRORS = 64
+"""The number of errors that are read at a time."""
+
+
+class PathMtuWatch:
+    """Makes the kernel learn path MTUs from errors about UDP, and tells for which hosts."""
+
+    def __init__(self) -> None:
+        self._sockets: list[socket.socket] = []
+        for family in _RECEIVE_ERRORS:
+            # The kernel may lack IPv6.
+            with suppress(OSError):
+                self._sockets.append(_error_socket(family))
+
+    def filenos(self) -> list[int]:
+        """The descriptors to watch."""
+        return [sock.fileno() for sock in self._sockets]
+
+    def narrowed(self) -> set[bytes]:
+        """The addresses to which a datagram was too long since the last call."""
+        hosts = set()
+        for sock in self._sockets:
+            with suppress(OSError):
+                for _ in range(MAX_ERRORS):
+                    _, control, _, address = sock.recvmsg(0, 256, socket.MSG_ERRQUEUE)
+                    if any(_ERRNO.unpack_from(data) == (errno.EMSGSIZE,) for _, _, data in control):
+                        hosts.add(socket.inet_pton(sock.family, address[0].partition("%")[0]))
+            # An error that found no room in the queue would keep the descriptor ready.
+            sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
+        return hosts
+
+    def close(self) -> None:
+        """Close the sockets."""
+        for sock in self._sockets:
+            sock.close()
+
+
+def _error_socket(family: socket.AddressFamily) -> socket.socket:
+    sock = socket.socket(family, socket.SOCK_RAW | socket.SOCK_NONBLOCK, socket.IPPROTO_UDP)
+    program = array("B", _ACCEPT_NOTHING)
+    sock.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, struct.pack("HP", 1, program.buffer_info()[0]))
+    # Datagrams may have arrived before the filter.
+    with suppress(BlockingIOError):
+        while sock.recv(1):
+            pass
+    sock.setsockopt(*_RECEIVE_ERRORS[family], 1)
+    return sock
