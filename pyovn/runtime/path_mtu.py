@@ -10,6 +10,7 @@ import errno
 import socket
 import struct
 from array import array
+from collections.abc import Iterator
 from contextlib import suppress
 
 _SO_ATTACH_FILTER = 26
@@ -39,21 +40,22 @@ class PathMtuWatch:
 
     def narrowed(self) -> set[bytes]:
         """The addresses to which a datagram was too long since the last call."""
-        hosts = set()
-        for sock in self._sockets:
-            with suppress(OSError):
-                for _ in range(MAX_ERRORS):
-                    _, control, _, address = sock.recvmsg(0, 256, socket.MSG_ERRQUEUE)
-                    if any(_ERRNO.unpack_from(data) == (errno.EMSGSIZE,) for _, _, data in control):
-                        hosts.add(socket.inet_pton(sock.family, address[0].partition("%")[0]))
-            # An error that found no room in the queue would keep the descriptor ready.
-            sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
-        return hosts
+        return {host for sock in self._sockets for host in _too_long_for(sock)}
 
     def close(self) -> None:
         """Close the sockets."""
         for sock in self._sockets:
             sock.close()
+
+
+def _too_long_for(sock: socket.socket) -> Iterator[bytes]:
+    with suppress(OSError):
+        for _ in range(MAX_ERRORS):
+            _, control, _, address = sock.recvmsg(0, 256, socket.MSG_ERRQUEUE)
+            if any(_ERRNO.unpack_from(data) == (errno.EMSGSIZE,) for _, _, data in control):
+                yield socket.inet_pton(sock.family, address[0].partition("%")[0])
+    # An error that found no room in the queue would keep the descriptor ready.
+    sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
 
 
 def _error_socket(family: socket.AddressFamily) -> socket.socket:
