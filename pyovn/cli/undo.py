@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from pyovn.cli.client import CommandError, Target
 from pyovn.cli.options import TLS, Option, Options
 from pyovn.cli.row_changes import change_lines, change_title, row_title
-from pyovn.northd.writebacks import STATUS_COLUMNS
+from pyovn.northd.corrections import STATUS_COLUMNS
 from pyovn.ovsdb.change import Change, changed_columns
 from pyovn.ovsdb.database import Committed, Database
 from pyovn.ovsdb.log import Contents

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pyovn.northd.allotted import PortKey
 from pyovn.query import Engine, projection, query
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import DatapathIds
@@ -10,11 +11,22 @@ OWNERS = (DatapathIds.logical_switch, DatapathIds.logical_router)
 """Keys of `external_ids` by which datapaths of older releases name their switch or router."""
 
 
+def owner_of(row: sb.DatapathBinding) -> str:
+    """The uuid of a datapath's switch or router; empty if the row names none."""
+    return row.nb_uuid or next((uuid for name, uuid in row.external_ids.items() if name in OWNERS), "")
+
+
 @projection
 def owner(db: Engine, datapath: str) -> str:
-    """The uuid of a datapath's switch or router; empty if there is none."""
+    """The same by the datapath's uuid."""
     row = db.get(sb.DatapathBinding, datapath)
-    return row.nb_uuid or next((uuid for name, uuid in row.external_ids.items() if name in OWNERS), "") if row else ""
+    return owner_of(row) if row else ""
+
+
+def port_key(db: Engine, switch_or_router: str, name: str) -> int | None:
+    """A port's tunnel key; None if all are taken, or a port of another datapath has the name."""
+    allotted = db.get(PortKey, name)
+    return allotted.key if allotted is not None and allotted.scope == switch_or_router else None
 
 
 @projection

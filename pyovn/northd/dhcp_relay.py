@@ -15,7 +15,6 @@ from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import SwitchConfig
 
 REQUEST, RESPONSE = "/* DHCP_RELAY_REQ */", "/* DHCP_RELAY_RESP */"
-FROM_CLIENT = "ip4.src == 0.0.0.0 && ip4.dst == 255.255.255.255"
 CLIENT_PORTS, SERVER_PORTS = "udp.src == 68 && udp.dst == 67", "udp.src == 67 && udp.dst == 67"
 
 
@@ -35,6 +34,12 @@ def relaying_port(db: Engine, switch_ref: str) -> str | None:
     return facts.other_config.get(SwitchConfig.dhcp_relay_port) if facts else None
 
 
+def _from_client(relay: RouterPort) -> str:
+    """A client's broadcast: from no address, or from its leased one while it rebinds (RFC 2131 4.4.5)."""
+    sources = f"{{0.0.0.0, {relay.ipv4[0].cidr}}}" if relay.ipv4 else "0.0.0.0"
+    return f"ip4.src == {sources} && ip4.dst == 255.255.255.255"
+
+
 def from_clients(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     """DHCP requests of clients go to the relaying router."""
     name = relaying_port(db, port.switch) if port.is_vif and port.addresses else None
@@ -43,7 +48,7 @@ def from_clients(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     relay = router_port(db, side.peer) if side and side.peer else None
     if side is None or relay is None or relay.peer != side.uuid or server(db, relay.uuid) is None:
         return
-    match = f"inport == {port.json} && eth.src == {port.addresses[0].mac} && {FROM_CLIENT} && {CLIENT_PORTS}"
+    match = f"inport == {port.json} && eth.src == {port.addresses[0].mac} && {_from_client(relay)} && {CLIENT_PORTS}"
     actions = f"eth.dst = {relay.mac}; outport = {side.json}; {NEXT} {REQUEST}"
     yield Flow(Stage.LS_IN_L2_LKUP, 100, match, actions, hint=port.uuid, port=port.name)
 
@@ -55,7 +60,7 @@ def by_router(db: Engine, port: RouterPort) -> Iterator[Flow]:
     if address is None or side is None or relaying_port(db, side.switch) is None:
         return
     own, hint, meter = port.ipv4[0].address, port.uuid, controller_meter(db, port.router, "dhcpv4-relay")
-    asks = f"inport == {port.json} && {FROM_CLIENT}"
+    asks = f"inport == {port.json} && {_from_client(port)}"
     check = f"{RELAY_REQUEST_GOOD} = dhcp_relay_req_chk({own}, {address});{NEXT} {REQUEST}"
     yield Flow(Stage.LR_IN_IP_INPUT, 110, f"{asks} && ip.frag == 0 && {CLIENT_PORTS}", check, hint=hint, meter=meter)
     asked = f"{asks} && {CLIENT_PORTS} && {RELAY_REQUEST_GOOD}"

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
+from pyovn.northd.bindings import owner
 from pyovn.northd.contents import COLLECTIONS, MEMBERS
 from pyovn.northd.flow import nbctl
 from pyovn.northd.northd import Northd
@@ -41,7 +42,7 @@ class FlowRows:
 
     def behind(self, flow: sb.LogicalFlow, datapath: str | None = None) -> list[Table]:
         """The rows that cause a flow, on one southbound datapath or on any; none if the compiler would not make it."""
-        here = None if datapath is None else str(self._compiler.ledger.key_of(datapath))
+        here = None if datapath is None else owner(self._compiler.db, datapath)
         found = set[str]()
         for collection, placed in self._wanted.get(identity_of_row(flow), ()):
             if here is None or here == placed.where or (isinstance(placed.where, Place) and Member(placed.where, here) in self._members):

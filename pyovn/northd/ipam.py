@@ -1,23 +1,25 @@
 """IP address management: a switch with a `subnet` or `ipv6_prefix` assigns addresses to ports with `dynamic` addresses.
 
-An assigned address is stored in `dynamic_addresses`, so it survives a restart, and it is kept while it fits.
+An assigned address is stored in `dynamic_addresses`, and whatever is there is kept while it is valid: the switch offers it, and no other
+port of the switch has it.
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
-from ipaddress import IPv4Address, IPv4Network
-from itertools import chain
+from functools import lru_cache
+from ipaddress import IPv4Address
 from typing import NamedTuple
 
 from pyovn.northd import topology
-from pyovn.northd.addresses import Addresses, eui64, parse_addresses, parse_mac, parse_network
+from pyovn.northd.addresses import eui64, number_of, parse_addresses, parse_mac, parse_network
 from pyovn.northd.flow import Problem, nbctl
 from pyovn.northd.global_options import global_option
 from pyovn.northd.southbound.global_rows import made_mac
 from pyovn.query import Engine, each, index, query, some
-from pyovn.schemas.nb import LogicalSwitchPort, NBGlobal
+from pyovn.schemas.nb import LogicalRouterPort, LogicalSwitchPort, NBGlobal
 from pyovn.schemas.nb_settings import GlobalOptions, SwitchConfig
 
 PREFIX_BITS = 64
@@ -47,11 +49,8 @@ class Request(NamedTuple):
     ipv6: str
     prefix: str
     """The first three octets of generated MAC addresses; empty as long as there is no NB_Global."""
-
-    @property
-    def wants_ipv4(self) -> bool:
-        """The switch has a subnet."""
-        return bool(self.pool.subnet)
+    held: str
+    """Its `dynamic_addresses`."""
 
 
 @query
@@ -93,7 +92,7 @@ def _request(db: Engine, ref: str) -> Iterator[Request]:
     row, switch = db.get(LogicalSwitchPort, ref), topology.switch_of(db, ref)
     text = next((text for text in row.addresses if "dynamic" in text.split()), None) if row else None
     offered = pool(db, switch) if switch else None
-    if text is None or switch is None or offered is None:
+    if row is None or text is None or switch is None or offered is None:
         return
     words = text.split()
     mac = parse_mac(words[0]) or ""
@@ -102,7 +101,7 @@ def _request(db: Engine, ref: str) -> Iterator[Request]:
     ipv6 = next((network.address for network in networks if network.is_ipv6), "")
     prefix = mac_prefix(db)
     if prefix:
-        yield Request(ref, switch, offered, mac, ipv4, ipv6, prefix)
+        yield Request(ref, switch, offered, mac, ipv4, ipv6, prefix, row.dynamic_addresses or "")
 
 
 REQUESTS = each((some(LogicalSwitchPort, is_dynamic), _request))
@@ -110,20 +109,20 @@ REQUESTS = each((some(LogicalSwitchPort, is_dynamic), _request))
 
 
 def _static(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
-    """A switch port's static IPv4 addresses and those of its router peer, each with the switch."""
-    port, row = topology.switch_port(db, ref), db.get(LogicalSwitchPort, ref)
-    if port is None or row is None:
+    """A switch port's static MAC and IPv4 addresses and those of its router peer, each with the switch."""
+    switch = topology.switch_of(db, ref)
+    row = db.get(LogicalSwitchPort, ref) if switch and pool(db, switch) else None
+    if row is None or switch is None:
         return
-    peer = topology.router_port(db, port.peer) if port.peer else None
-    for network in peer.ipv4 if peer else ():
-        yield port.switch, network.address
-    for found in map(parse_addresses, row.addresses):
-        for network in found.ipv4 if found else ():
-            yield port.switch, network.address
+    port = topology.switch_port(db, ref) if row.type == "router" else None
+    peer = topology.router_port(db, port.peer) if port and port.peer else None
+    for found in (peer, *map(parse_addresses, row.addresses)):
+        if found is not None:
+            yield from ((switch, address) for address in (found.mac, *(network.address for network in found.ipv4)))
 
 
 STATIC = index((LogicalSwitchPort, _static))
-"""Static IPv4 addresses, by the switch's uuid."""
+"""Static addresses, by the switch's uuid."""
 
 
 def _static_mac(db: Engine, ref: str) -> Iterator[str]:
@@ -133,134 +132,189 @@ def _static_mac(db: Engine, ref: str) -> Iterator[str]:
             yield found.mac
 
 
-STATIC_MACS = each((LogicalSwitchPort, _static_mac))
-"""Static MAC addresses."""
+def _router_mac(db: Engine, ref: str) -> Iterator[str]:
+    port = topology.router_port(db, ref)
+    if port is not None:
+        yield port.mac
 
 
-def had_before(db: Engine, port: str) -> Addresses | None:
-    """The addresses that a port was assigned earlier, from its `dynamic_addresses`."""
-    row = db.get(LogicalSwitchPort, port)
-    return parse_addresses(row.dynamic_addresses) if row and row.dynamic_addresses else None
+STATIC_MACS = each((LogicalSwitchPort, _static_mac), (LogicalRouterPort, _router_mac))
+"""Static MAC addresses of all switches, which are avoided for new ports."""
 
 
-@query
-def static_addresses(db: Engine, switch: str) -> frozenset[int]:
-    """Static IPv4 addresses on a switch, as numbers."""
-    return frozenset(int(IPv4Address(address)) for address in STATIC(db, switch))
+@dataclass(slots=True)
+class Lease:
+    """What a port has so far; an address that it has not is empty."""
+
+    request: Request
+    ipv4: str = ""
+    mac: str = ""
+    """A generated one."""
+
+    @property
+    def wish(self) -> str:
+        """The address that the port asks for, if the switch offers it."""
+        return self.request.ipv4 if _is_offered(self.request.pool, self.request.ipv4) else ""
+
+    @property
+    def held(self) -> tuple[str, str]:
+        """The MAC and the IPv4 address in `dynamic_addresses`."""
+        found = parse_addresses(self.request.held)
+        return (found.mac, found.ipv4[0].address if found.ipv4 else "") if found else ("", "")
+
+    @property
+    def text(self) -> str:
+        """The value for `dynamic_addresses`."""
+        request = self.request
+        mac = request.mac or self.mac
+        ipv6 = request.ipv6 or (eui64(request.pool.ipv6_prefix, mac) if request.pool.ipv6_prefix else "")
+        return " ".join(filter(None, (mac, self.ipv4, ipv6)))
 
 
 @dataclass(slots=True)
 class Allotter:
-    """All assigned addresses."""
+    """All assigned addresses. Ports keep theirs first, then ports get the address that they ask for, then the rest get free ones."""
 
-    given: dict[str, tuple[str, int | None, str]] = field(default_factory=dict)
-    """By port: its switch, its IPv4 address as a number, its MAC address."""
-    addresses: dict[str, set[int]] = field(default_factory=dict)
-    """By switch: the IPv4 addresses assigned there."""
-    macs: dict[str, str] = field(default_factory=dict)
-    """The owner of each assigned MAC address."""
-    short: dict[str, Request] = field(default_factory=dict)
-    """Ports without an address because the subnet is full."""
+    leases: dict[str, Lease] = field(default_factory=dict)
+    """By port."""
+    addresses: dict[tuple[str, str], Lease] = field(default_factory=dict)
+    """By switch and IPv4 address."""
+    macs: dict[str, Lease] = field(default_factory=dict)
+    waiting: dict[str, Lease] = field(default_factory=dict)
+    """Ports without an address, or without the one that they ask for."""
     problems: dict[str, Problem] = field(default_factory=dict)
+    static: Collection[tuple[str, str]] | None = None
+    """The pairs of `STATIC`; None until a port asks for an address, as most networks have no such port."""
 
-    def release(self, request: Request) -> None:
-        """A port no longer asks for an address, or asks for another one."""
-        self.problems.pop(request.port, None)
-        self.short.pop(request.port, None)
-        held = self.given.pop(request.port, None)
-        if held is None:
-            return
-        switch, address, mac = held
-        if address is not None:
-            self.addresses[switch].discard(address)
-        if self.macs.get(mac) == request.port:
-            del self.macs[mac]
+    def allot(self, db: Engine) -> dict[str, str | None]:
+        """Follow the changes of requests and static addresses; returns `dynamic_addresses` for the ports concerned, or None."""
+        gained, lost = db.take(REQUESTS)
+        if not gained and self.static is None:
+            return {}
+        static, freed = db.take(STATIC)
+        self.static = db.items(STATIC)
+        for request in lost:
+            self._release(self.leases[request.port])
+        switches = {request.switch for request in lost} | {switch for switch, _ in freed}
+        again = [lease for lease in self.waiting.values() if lease.request.switch in switches] if switches else []
+        displaced = [lease for pair in static for lease in self._holders(*pair)]
+        if displaced:
+            again += self.waiting.values()
+        requests = {lease.request for lease in (*again, *displaced)}
+        for request in requests:
+            self._release(self.leases[request.port])
+        leases = [Lease(request) for request in sorted((*gained, *requests), key=lambda request: (not request.ipv4, request.port))]
+        if leases:
+            self._give_ipv4(leases)
+            self._give_macs(leases, db.items(STATIC_MACS))
+            self.leases.update((lease.request.port, lease) for lease in leases)
+        return {**dict.fromkeys(request.port for request in lost), **{lease.request.port: lease.text for lease in leases}}
 
-    def allot(self, db: Engine, request: Request, static_macs: Collection[str]) -> str:
-        """The port's addresses: the ones it has while they fit and nobody else has them, else new ones. If the subnet is full, the port
-        gets the rest, and `short` remembers it."""
-        had = had_before(db, request.port)
-        address = self._address(db, request, had)
-        if address is None and request.wants_ipv4:
-            self.short[request.port] = request
-            fact = f"no address of {request.pool.subnet} is free"
-            remedy = nbctl("set", "Logical_Switch", request.switch, "other_config:subnet=LARGER_SUBNET")
-            self.problems[request.port] = Problem("Logical_Switch_Port", request.port, fact, remedy)
-        # The port keeps its generated MAC address if that has the current prefix and is not assigned to another port.
-        kept = had.mac if had and had.mac.startswith(f"{request.prefix}:") and had.mac not in self.macs else ""
-        start = int(IPv4Address(request.ipv4 or address or 0))
-        mac = request.mac or kept or self._unused_mac(request.prefix, start, static_macs)
-        return self._give(request, address, mac)
+    def _holders(self, switch: str, address: str) -> Iterator[Lease]:
+        for lease in (self.addresses.get((switch, address)), self.macs.get(address)):
+            if lease is not None and lease.request.switch == switch:
+                yield lease
 
-    def _address(self, db: Engine, request: Request, had: Addresses | None) -> int | None:
-        if not request.wants_ipv4:
-            return None
-        # An address outside the subnet is not assigned.
-        if request.ipv4 and _is_offered(request.pool, int(IPv4Address(request.ipv4))):
-            return int(IPv4Address(request.ipv4))
-        before = [int(IPv4Address(network.address)) for network in had.ipv4] if had else []
-        return next((number for number in chain(before, _candidates(request.pool)) if self._is_free(db, request, number)), None)
+    def _release(self, lease: Lease) -> None:
+        port = lease.request.port
+        del self.leases[port]
+        self.problems.pop(port, None)
+        self.waiting.pop(port, None)
+        self.addresses.pop((lease.request.switch, lease.ipv4), None)
+        self.macs.pop(lease.mac, None)
 
-    def _is_free(self, db: Engine, request: Request, address: int) -> bool:
-        if address in self.addresses.get(request.switch, ()) or address in static_addresses(db, request.switch):
-            return False
-        return _is_offered(request.pool, address)
+    def _is_free(self, lease: Lease, address: str) -> bool:
+        where = lease.request.switch, address
+        return where not in self.addresses and where not in (self.static or ()) and _is_offered(lease.request.pool, address)
 
-    def _unused_mac(self, prefix: str, start: int, static_macs: Collection[str]) -> str:
-        for step in range(MAC_SPACE - 1):
-            suffix = ((start & (MAC_SPACE - 1)) + step) % (MAC_SPACE - 1) + 1
-            mac = f"{prefix}:{suffix >> 16:02x}:{suffix >> 8 & 255:02x}:{suffix & 255:02x}"
-            if mac not in self.macs and mac not in static_macs:
-                return mac
-        return f"{prefix}:00:00:00"
+    def _take(self, lease: Lease, address: str) -> None:
+        if self._is_free(lease, address):
+            lease.ipv4 = address
+            self.addresses[lease.request.switch, address] = lease
 
-    def _give(self, request: Request, address: int | None, mac: str) -> str:
-        self.given[request.port] = request.switch, address, mac
-        self.macs[mac] = request.port
-        words = [mac]
-        if address is not None:
-            self.addresses.setdefault(request.switch, set()).add(address)
-            words.append(str(IPv4Address(address)))
-        if request.ipv6:
-            words.append(request.ipv6)
-        elif request.pool.ipv6_prefix:
-            words.append(eui64(request.pool.ipv6_prefix, mac))
-        return " ".join(words)
+    def _give_ipv4(self, leases: list[Lease]) -> None:
+        self._keep_or_move(leases)
+        free: dict[str, Iterator[str]] = {}
+        for lease in leases:
+            request = lease.request
+            if not lease.ipv4:
+                candidates = free.setdefault(request.switch, _candidates(request.pool))
+                self._take(lease, next((address for address in candidates if self._is_free(lease, address)), ""))
+            if request.pool.subnet and not lease.ipv4:
+                remedy = nbctl("set", "Logical_Switch", request.switch, "other_config:subnet=LARGER_SUBNET")
+                self._wait(lease, f"no address of {request.pool.subnet} is free", remedy)
+            elif lease.wish not in ("", lease.ipv4):
+                remedy = nbctl("lsp-set-addresses", request.port, "dynamic")
+                self._wait(lease, f"addresses: another port has {lease.wish}; {lease.ipv4} is used instead", remedy)
+
+    def _keep_or_move(self, leases: list[Lease]) -> None:
+        """Ports get the address that they ask for unless a port that stays has it, so two can swap. The others keep what they have."""
+        moving: dict[tuple[str, str], Lease] = {}
+        for lease in leases:
+            if lease.wish not in ("", lease.held[1]):
+                moving.setdefault((lease.request.switch, lease.wish), lease)
+        staying = [lease for lease in leases if moving.get((lease.request.switch, lease.wish)) is not lease]
+        while True:
+            for lease in staying:
+                self._take(lease, lease.held[1])
+            staying = [moving.pop(where) for where, lease in tuple(moving.items()) if not self._is_free(lease, lease.wish)]
+            if not staying:
+                break
+        for lease in moving.values():
+            self._take(lease, lease.wish)
+
+    def _wait(self, lease: Lease, fact: str, remedy: str) -> None:
+        self.waiting[lease.request.port] = lease
+        self.problems[lease.request.port] = Problem("Logical_Switch_Port", lease.request.port, fact, remedy)
+
+    def _give_macs(self, leases: list[Lease], static_macs: Collection[str]) -> None:
+        """A port keeps a MAC address that has the current prefix. New ones are derived from the IPv4 address."""
+        leases = [lease for lease in leases if not lease.request.mac]
+        for lease in leases:
+            mac, request = lease.held[0], lease.request
+            if mac.startswith(f"{request.prefix}:") and mac not in self.macs and (request.switch, mac) not in (self.static or ()):
+                lease.mac, self.macs[mac] = mac, lease
+        for lease in leases:
+            if not lease.mac:
+                candidates = _macs(lease.request.prefix, number_of(lease.request.ipv4 or lease.ipv4 or "0.0.0.0"))
+                lease.mac = next(mac for mac in candidates if mac not in self.macs and mac not in static_macs)
+                self.macs[lease.mac] = lease
 
 
-def _subnet(pool: Pool) -> IPv4Network | None:
-    network = parse_network(pool.subnet)
-    return IPv4Network(network.cidr) if network and not network.is_ipv6 else None
+def _macs(prefix: str, start: int) -> Iterator[str]:
+    for step in range(MAC_SPACE - 1):
+        suffix = ((start & (MAC_SPACE - 1)) + step) % (MAC_SPACE - 1) + 1
+        yield f"{prefix}:{suffix >> 16:02x}:{suffix >> 8 & 255:02x}:{suffix & 255:02x}"
 
 
-def _ranges(pool: Pool) -> list[tuple[int, int]]:
-    """Ranges in `exclude_ips`, first and last address, up to the first word that cannot be parsed."""
-    found = []
-    for word in pool.excluded.split():
+def _excluded(text: str) -> Iterator[tuple[int, int]]:
+    """The first and the last address of the ranges in `exclude_ips`, up to a word that cannot be parsed. Blanks or commas separate them."""
+    for word in re.sub(r"\s*\.\.\s*", "..", text).replace(",", " ").split():
         first, _, last = word.partition("..")
-        ends = parse_network(first), parse_network(last or first)
-        if not (ends[0] and ends[1]) or ends[0].is_ipv6 or ends[1].is_ipv6:
-            break
-        found.append((int(IPv4Address(ends[0].address)), int(IPv4Address(ends[1].address))))
-    return sorted(found)
+        low, high = parse_network(first), parse_network(last or first)
+        if not (low and high) or low.is_ipv6 or high.is_ipv6:
+            return
+        yield number_of(low.address), number_of(high.address)
 
 
-def _is_offered(pool: Pool, address: int) -> bool:
-    subnet = _subnet(pool)
-    if subnet is None or not int(subnet.network_address) + 1 < address < int(subnet.broadcast_address):
-        return False
-    return not any(first <= address <= last for first, last in _ranges(pool))
+@lru_cache(maxsize=1024)
+def _offered(pool: Pool) -> tuple[range, ...]:
+    """The addresses that can be assigned, ascending. The first address of the subnet is its router's."""
+    network = parse_network(pool.subnet)
+    if network is None:
+        return ()
+    start, end = number_of(network.network) + 2, number_of(network.broadcast)
+    found = []
+    for first, last in sorted(_excluded(pool.excluded)):
+        if first <= last:
+            found.append(range(start, min(first, end)))
+            start = max(start, last + 1)
+    return (*found, range(start, end))
 
 
-def _candidates(pool: Pool) -> Iterator[int]:
-    """Every address that can be assigned, the lowest first; the first address of the subnet is its router's."""
-    subnet = _subnet(pool)
-    if subnet is None:
-        return
-    excluded = _ranges(pool)
-    address, end = int(subnet.network_address) + 2, int(subnet.broadcast_address)
-    while address < end:
-        blocked = next((last for first, last in excluded if first <= address <= last), None)
-        if blocked is None:
-            yield address
-        address = address + 1 if blocked is None else blocked + 1
+def _is_offered(pool: Pool, address: str) -> bool:
+    return bool(address) and any(number_of(address) in numbers for numbers in _offered(pool))
+
+
+def _candidates(pool: Pool) -> Iterator[str]:
+    return (str(IPv4Address(number)) for numbers in _offered(pool) for number in numbers)

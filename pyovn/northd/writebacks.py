@@ -5,35 +5,32 @@ Each query compares what a row holds with what it should hold.
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator
+from collections.abc import Hashable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from pyovn.northd import bfd, topology
-from pyovn.northd.allotted import DynamicAddresses, Mistakes
+from pyovn.northd.allotted import DynamicAddresses, Report
 from pyovn.northd.backend_health import Probed, status
+from pyovn.northd.corrections import STATUS_COLUMNS, corrections
+from pyovn.northd.faults import Write, by_subject
 from pyovn.northd.function_health import active
 from pyovn.northd.ipam import is_dynamic
 from pyovn.northd.problems.hosts import REPORTED
 from pyovn.northd.router.advertisements import delegated_prefixes
-from pyovn.northd.southbound.global_rows import completed_options
-from pyovn.northd.southbound.port_options import binding_state, is_remote
+from pyovn.northd.southbound.global_rows import completed_options, southbound_cfg
+from pyovn.northd.southbound.port_options import binding_state, chassis_of, is_remote
 from pyovn.northd.southbound.ports import tag_of
 from pyovn.northd.southbound.sessions import northbound_state
 from pyovn.number import whole_number
+from pyovn.ovsdb.operation import EVERY, Insert, Operation, Update
 from pyovn.ovsdb.row import Table
+from pyovn.ovsdb.schema import DatabaseSchema
 from pyovn.query import Engine, each, index, query
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import GlobalIds, RouterPortOptions
 
-STATUS_COLUMNS = {
-    "NB_Global": ("options", "external_ids", "sb_cfg", "hv_cfg", "nb_cfg_timestamp", "sb_cfg_timestamp", "hv_cfg_timestamp"),
-    "Logical_Switch_Port": ("up", "dynamic_addresses", "tag"),
-    "Logical_Switch_Port_Health_Check": ("status",),
-    "Logical_Router_Port": ("ipv6_prefix", "status"),
-    "Network_Function_Group": ("network_function_active",),
-    "BFD": ("status",),
-}
-"""The northbound columns that the compiler writes, by table."""
+MAX_REPORTED = 100
+"""How many rows that are left out are named in NB_Global."""
 
 
 class WriteBack(NamedTuple):
@@ -66,14 +63,6 @@ def switch_port(db: Engine, ref: str) -> Iterator[WriteBack]:
     allotted = db.get(DynamicAddresses, ref) if is_dynamic(row) else None
     up = port.type in ("router", "switch") or is_up(db, port.name)
     yield from _differing(row, up=up, dynamic_addresses=allotted.text if allotted else None, tag=tag_of(db, row))
-
-
-@query
-def chassis_of(db: Engine, name: str) -> str | None:
-    """The name of the chassis that has bound a port."""
-    found = binding_state(db, name).chassis
-    chassis = db.get(sb.Chassis, found) if found else None
-    return chassis.name if chassis else None
 
 
 def router_port(db: Engine, ref: str) -> Iterator[WriteBack]:
@@ -113,15 +102,16 @@ def global_options(db: Engine, ref: str) -> Iterator[WriteBack]:
         yield from _differing(row, options=completed_options(db, ref))
 
 
-@query
-def southbound_cfg(db: Engine) -> int:
-    """`sb_cfg`."""
-    rows = [db.get(sb.SBGlobal, ref) for ref in db.every(sb.SBGlobal)]
-    return next((row.nb_cfg for row in rows if row), 0)
+def _local_chassis(db: Engine, ref: str) -> sb.ChassisPrivate | None:
+    """A Chassis_Private row, unless its chassis belongs to another availability zone and so reports nothing."""
+    row = db.get(sb.ChassisPrivate, ref)
+    if row is None or any(is_remote(db, chassis) for chassis in db.find(sb.Chassis, "name", row.name)):
+        return None
+    return row
 
 
 def _by_progress(db: Engine, ref: str) -> Iterator[tuple[str, int]]:
-    row = db.get(sb.ChassisPrivate, ref)
+    row = _local_chassis(db, ref)
     if row is not None:
         yield ALL, row.nb_cfg
 
@@ -141,7 +131,7 @@ def chassis_cfg(db: Engine) -> int:
 
 def reached_ms(db: Engine) -> int:
     """`hv_cfg_timestamp`: when the last chassis reached `hv_cfg`; 0 without chassis. Not for queries, as it reads all chassis."""
-    rows = [row for ref in db.every(sb.ChassisPrivate) if (row := db.get(sb.ChassisPrivate, ref)) is not None]
+    rows = [row for ref in db.every(sb.ChassisPrivate) if (row := _local_chassis(db, ref)) is not None]
     lowest = min((row.nb_cfg for row in rows), default=0)
     return max((row.nb_cfg_timestamp for row in rows if row.nb_cfg == lowest), default=0)
 
@@ -162,17 +152,25 @@ def _by_problem(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 COUNT = GlobalIds.ovn_problem_count
 """The key in `NB_Global.external_ids` for the number of mistakes in northbound rows; `ovn-nbctl show` points to them."""
 
+LEFT_OUT = GlobalIds.ovn_left_out
+"""The key for the rows that a database has refused."""
+
 _TROUBLES = index((sb.ChassisPrivate, _by_problem))
 """Problems reported by hosts."""
 
 
 def troubles(db: Engine, ref: str) -> Iterator[WriteBack]:
-    """The problems of all hosts, copied to the northbound database, and the number of mistakes there."""
-    row, lines, mistakes = db.get(nb.NBGlobal, ref), _TROUBLES(db, ALL), db.get(Mistakes, ALL)
+    """The problems of all hosts, copied to the northbound database, the number of mistakes there, and the rows that are left out."""
+    row, report = db.get(nb.NBGlobal, ref), db.get(Report, ALL) or Report()
     if row is not None:
-        told = ({REPORTED: "\n".join(sorted(lines))} if lines else {}) | ({COUNT: str(mistakes.number)} if mistakes else {})
-        others = {key: value for key, value in row.external_ids.items() if key not in (REPORTED, COUNT)}
-        yield from _differing(row, external_ids=dict(sorted((others | told).items())))
+        count = report.mistakes + len(report.left_out)
+        told = {
+            REPORTED: "\n".join(_TROUBLES(db, ALL)),
+            COUNT: str(count or ""),
+            LEFT_OUT: "\n".join(report.left_out[:MAX_REPORTED]),
+        }
+        ids = {key: value for key, value in (row.external_ids | told).items() if value or key not in told}
+        yield from _differing(row, external_ids=ids)
 
 
 def session(db: Engine, ref: str) -> Iterator[WriteBack]:
@@ -194,3 +192,27 @@ WRITE_BACKS = each(
     (nb.NBGlobal, troubles),
 )
 """Every update that the northbound database is missing."""
+
+
+def write_backs(db: Engine, schema: DatabaseSchema | None) -> list[Operation]:
+    """What the northbound database is missing. Columns that its server does not have, as one of an older release, are skipped."""
+    if not db.every(nb.NBGlobal):
+        return [Insert(nb.NBGlobal, {})]
+    found: list[Operation] = []
+    for table, uuid, column, value in db.items(WRITE_BACKS):
+        if schema is None or column in schema.tables[table.__table__].columns:
+            before = getattr(db.get(table, uuid), column)
+            wanted = dict(value) if isinstance(before, dict) else value  # type: ignore[call-overload]
+            found += corrections(table, uuid, {column: before}, {column: wanted})
+    return found
+
+
+def stamped(db: Engine, wall_ms: int, kept: list[Operation], left_out: Sequence[Write]) -> list[Operation]:
+    """The transaction for the write-backs that are kept: with the time stamps of progress, or without progress if some are left out."""
+    if left_out:
+        return [operation for subject, operation in by_subject(kept).items() if subject.columns not in (("sb_cfg",), ("hv_cfg",))]
+    columns = {name for each in kept if isinstance(each, Update) and each.table is nb.NBGlobal for name in each.row}
+    stamps = dict.fromkeys(("nb_cfg_timestamp", "sb_cfg_timestamp"), wall_ms) if "sb_cfg" in columns else {}
+    if "hv_cfg" in columns:
+        stamps["hv_cfg_timestamp"] = reached_ms(db) or wall_ms
+    return [*kept, Update(nb.NBGlobal, EVERY, stamps)] if stamps else kept

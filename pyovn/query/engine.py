@@ -187,6 +187,8 @@ class Engine:
                 continue
             for key in set(was).difference(now):
                 del buckets[key][ref]
+                if not buckets[key]:
+                    del buckets[key]
                 self._touch((table, column, key))
             for key in set(now).difference(was):
                 buckets.setdefault(key, {})[ref] = None
@@ -390,10 +392,21 @@ class Engine:
 
     # Collections
 
-    def take(self, declared: Each[I] | Cross[I]) -> Difference[I]:
+    @overload
+    def take(self, declared: Each[I] | Cross[I]) -> Difference[I]: ...
+
+    @overload
+    def take(self, declared: Index[K, V]) -> Difference[tuple[K, V]]: ...
+
+    def take(self, declared: Declared) -> Difference[Any]:
         """What the collection gained and lost since last asked; the first time: everything, as gained."""
         self.settle_with(declared)
         return self._live(declared).take()
+
+    def rewind(self) -> None:
+        """Makes the next `take` of each collection like the first, for a reader that starts afresh."""
+        for live in self._live_of.values():
+            live.rewind()
 
     @overload
     def items(self, declared: Each[I] | Cross[I]) -> Collection[I]: ...

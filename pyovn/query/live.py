@@ -163,6 +163,8 @@ class Live:
                 mine[value] = None
             else:
                 del mine[value]
+                if not mine:
+                    del self.sides[side][key]
             answers = self.gained if came else self.lost
             for other in self.sides[1 - side].get(key, ()):
                 answers += meet(other, value) if side else meet(value, other)
@@ -175,6 +177,12 @@ class Live:
             meet, (left, right) = partial(pair_answers, self.declared.function), self.sides
             return [answer for key in left for one in left[key] for other in right.get(key, ()) for answer in meet(one, other)]
         return [answer for units in self.units for unit in units.values() for answer in unit.value or ()]
+
+    def rewind(self) -> None:
+        """The next `take` reports everything as gained."""
+        self.taken = None
+        if self.counts is None:
+            self.gained, self.lost = list(self.items()), []
 
     def take(self) -> Difference[Any]:
         """What was gained and lost since last asked; the first time: everything, as gained."""

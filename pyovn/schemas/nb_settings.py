@@ -147,7 +147,7 @@ class SwitchConfig(Settings, of="Logical_Switch.other_config"):
     """Ports with the address `dynamic` get an IPv4 address of this subnet."""
 
     exclude_ips = Text("exclude_ips", "IPv4 addresses and ranges")
-    """Addresses, and ranges such as `10.0.0.2..10.0.0.9`, that are excluded from dynamic assignment."""
+    """Addresses, and ranges such as `10.0.0.2..10.0.0.9`, that are excluded from dynamic assignment; blanks or commas separate them."""
 
     ipv6_prefix = Text("ipv6_prefix", "an IPv6 prefix")
     """Ports with the address `dynamic` get an IPv6 address of this prefix, made from their MAC address."""
@@ -655,7 +655,10 @@ class GlobalIds(Settings, of="NB_Global.external_ids"):
     """The problems that chassis report, for `ovn-nbctl problems`."""
 
     ovn_problem_count = Number("ovn-problem-count", 0, _UINT32, readers=(CLIENT,), only_here=True)
-    """How many mistakes ovn-northd has found in this database."""
+    """How many mistakes ovn-northd has found in this database, and how many rows it leaves out."""
+
+    ovn_left_out = Text("ovn-left-out", "lines", readers=(CLIENT,), only_here=True)
+    """The first 100 rows that ovn-northd leaves out because a database refuses them, for `ovn-nbctl problems`."""
 
 
 class SwitchIds(Settings, of="Logical_Switch.external_ids"):

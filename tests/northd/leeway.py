@@ -140,7 +140,7 @@ def used_key(theirs: Row, ours: Row, past: Past) -> bool:
 
 
 def released(row: Row, past: Past) -> Row:
-    """A flow of ours as the reference's release 26.03.2 has it, where that is wrong (it is mended in 26.03.3)."""
+    """A flow of ours as the reference's release 26.03.2 has it, where that is wrong (it is mended in later ones)."""
     stage, (match, actions) = dict(row["external_ids"]).get("stage-name"), (row["match"], row["actions"])
     if stage in ("ls_in_acl_eval", "ls_out_acl_eval") and row["priority"] == 1:
         # A connection that an ACL has ended is allowed in the first tier, before the others are asked.
@@ -148,6 +148,9 @@ def released(row: Row, past: Past) -> Row:
     elif stage == "lr_in_ip_input" and row["priority"] == 31 and match.split('"')[1] in past.gateways():
         # At a gateway port a packet that is too old is answered in the name of whom it was for.
         actions = re.sub(r"ip(.)\.dst = ip.\.src; ip.\.src = \S+ ;", r"ip\1.dst <-> ip\1.src ;", actions)
+    elif "DHCP_RELAY_REQ" in actions:
+        # A client that rebinds is not relayed.
+        match = re.sub(r"ip4\.src == \{0\.0\.0\.0, \S+\}", "ip4.src == 0.0.0.0", match)
     return {**row, "match": match, "actions": actions}
 
 
@@ -155,7 +158,7 @@ def as_released(lines: Iterable[str], past: Past) -> Iterator[str]:
     """Our normal rows, with the faults of the reference's release."""
     others, flows = [], dict[str, set[str]]()
     for line in lines:
-        if not re.match(r"Logical_Flow .*(Time exceeded|\"ip && ct\.est && ct_mark\.blocked == 1)", line):
+        if not re.match(r"Logical_Flow .*(Time exceeded|DHCP_RELAY_REQ|\"ip && ct\.est && ct_mark\.blocked == 1)", line):
             others.append(line)
             continue
         flow = released(json.loads(line.partition(" ")[2]), past)

@@ -65,6 +65,9 @@ def normal(dump: Dump, only: Container[str] | None = None) -> Iterator[str]:
         lines = []
         for row in (row for uuid, row in rows.items() if only is None or uuid in only):
             columns = {name: _sorted(name, value, names) for name, value in row.items() if name not in LEFT_OUT}
+            if table == "BFD":
+                # The reference names the chassis that the port had when the row was made.
+                columns.pop("chassis_name", None)
             if table == "Logical_Flow":
                 columns |= _without_history(columns)
             lines.append(f"{table} {json.dumps(columns, sort_keys=True)}")

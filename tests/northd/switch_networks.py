@@ -426,7 +426,7 @@ ovn-nbctl lsp-add sw c1 vm 0
 ovn-nbctl lsp-add sw c2 vm 5
 ovn-nbctl lsp-add sw c3 vm 0
 ovn-nbctl lsp-add sw c4 missing 0
-ovn-nbctl lsp-add sw c5 vm 1
+ovn-nbctl lsp-add sw c5 vm 3
 ovn-nbctl clear logical_switch_port c3 tag_request
 ovn-nbctl set logical_switch_port c1 parent_name=other
 ovn-nbctl lsp-add sw c6 vm 0

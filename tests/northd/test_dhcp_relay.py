@@ -11,6 +11,8 @@ from tests.northd.compiled import check, check_among, port, router, router_port,
 
 MAC = "00:00:00:00:ff:01"
 CLIENT = "00:00:00:00:00:01"
+BROADCAST = "ip4.src == {0.0.0.0, 10.0.0.0/24} && ip4.dst == 255.255.255.255 && udp.src == 68 && udp.dst == 67"
+"""Of a client without a lease, or of one that rebinds."""
 
 
 def rows(servers: str | None = "172.16.0.1", relaying: str | None = "side") -> list[Table]:
@@ -22,13 +24,13 @@ def rows(servers: str | None = "172.16.0.1", relaying: str | None = "side") -> l
 
 
 def test_a_clients_message_goes_to_the_router() -> None:
-    asks = f'inport == "vm" && eth.src == {CLIENT} && ip4.src == 0.0.0.0 && ip4.dst == 255.255.255.255 && udp.src == 68 && udp.dst == 67'
+    asks = f'inport == "vm" && eth.src == {CLIENT} && {BROADCAST}'
     onwards = f'eth.dst = {MAC}; outport = "side"; next; /* DHCP_RELAY_REQ */'
     check_among(rows(), Stage.LS_IN_L2_LKUP, f"100 {asks} -> {onwards}")
 
 
 def test_the_router_relays_what_it_has_checked() -> None:
-    asks = 'inport == "lrp" && ip4.src == 0.0.0.0 && ip4.dst == 255.255.255.255 && udp.src == 68 && udp.dst == 67 && reg9[7]'
+    asks = f'inport == "lrp" && {BROADCAST} && reg9[7]'
     check(
         rows(),
         Stage.LR_IN_DHCP_RELAY_REQ,

@@ -32,6 +32,7 @@ def problems(nb: Rows) -> str:
     from pyovn.cli.copies import scratch, selected, whole_tables
     from pyovn.northd.northd import Northd
     from pyovn.northd.problems.finder import shown
+    from pyovn.printable import printable
     from pyovn.schemas import nb as northbound
     from pyovn.schemas import sb as southbound
 
@@ -39,13 +40,14 @@ def problems(nb: Rows) -> str:
     copy = scratch(northbound, rows)
     root = next(iter(copy.rows(northbound.NBGlobal).values()), None)
     # A compiler in this process knows of no hosts, and would remove what they reported.
-    told = root.external_ids.get("ovn-problems", "") if root else ""
+    told, left_out = (root.external_ids.get(key, "") if root else "" for key in ("ovn-problems", "ovn-left-out"))
     there = southbound_rows(nb, root.options.get("mac_prefix") if root else None, HOSTS)
     more = shown([*rows, *there])
     compiler = Northd(copy, scratch(southbound))
     compiler.tick(0.0)
     lines = [f"Chassis {fact}\n" for fact in told.splitlines()] if not there else []
-    return "".join((*map(told_of, compiler.problems), *lines, *map(told_of, more)))
+    refused = (f"{printable(line)}\n" for line in left_out.splitlines())
+    return "".join((*refused, *map(told_of, compiler.problems), *lines, *map(told_of, more)))
 
 
 def told_of(problem: Problem) -> str:

@@ -17,7 +17,7 @@ from pyovn.northd.router.announcers import ANNOUNCERS
 from pyovn.northd.router.dynamic_routing import AS_HOST, CONNECTED, LB, NAT, PORTS, ROUTERS, STATIC, announced, is_dynamic, redistributed
 from pyovn.northd.router.nat import Nat, nat
 from pyovn.northd.router.static_routes import route
-from pyovn.northd.southbound.datapaths import datapath
+from pyovn.northd.southbound.datapaths import datapath, is_numbered
 from pyovn.northd.southbound.wanted import Key, Wanted, wanted
 from pyovn.northd.topology import (
     GATEWAY_PORTS,
@@ -214,7 +214,7 @@ def advertised_route(db: Engine, claim: Claim) -> Iterator[Wanted]:
     announcement, tracked = claim
     if not tracked and len(_TRACKED(db, announcement)) > 1:
         return
-    if all(db.get(PortKey, name) for name in (announcement.port, tracked) if name):
+    if is_numbered(db, announcement.router) and all(db.get(PortKey, name) for name in (announcement.port, tracked) if name):
         yield wanted(
             sb.AdvertisedRoute, (*announcement, tracked), datapath=datapath(announcement.router),
             logical_port=Key(sb.PortBinding, announcement.port), ip_prefix=announcement.prefix,

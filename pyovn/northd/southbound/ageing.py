@@ -15,6 +15,7 @@ from pyovn.northd.chassis_features import FDB_STAMPED, MAC_STAMPED, everywhere
 from pyovn.northd.global_options import global_option
 from pyovn.northd.settings import unsigned
 from pyovn.northd.topology import router, switch
+from pyovn.ovsdb.operation import Condition, Delete, by_uuid
 from pyovn.ovsdb.row import Table
 from pyovn.query import Difference, Engine, each, query
 from pyovn.schemas import sb
@@ -33,6 +34,7 @@ class Deadline(NamedTuple):
     at_ms: int
     row: str
     table: type[Table]
+    timestamp: int
 
 
 @query
@@ -58,14 +60,14 @@ def _neighbor(db: Engine, ref: str) -> Iterator[Deadline]:
     row = db.get(sb.MACBinding, ref)
     age_s = threshold_of(_of_neighbors(db, row.datapath), row.ip) if row and everywhere(db, MAC_STAMPED) else 0
     if row is not None and age_s:
-        yield Deadline(row.timestamp + 1000 * age_s, ref, sb.MACBinding)
+        yield Deadline(row.timestamp + 1000 * age_s, ref, sb.MACBinding, row.timestamp)
 
 
 def _mac(db: Engine, ref: str) -> Iterator[Deadline]:
     row = db.get(sb.FDB, ref)
     age_s = _of_macs(db, row.dp_key) if row and everywhere(db, FDB_STAMPED) else 0
     if row is not None and age_s:
-        yield Deadline(row.timestamp + 1000 * age_s, ref, sb.FDB)
+        yield Deadline(row.timestamp + 1000 * age_s, ref, sb.FDB, row.timestamp)
 
 
 DEADLINES = each((sb.MACBinding, _neighbor), (sb.FDB, _mac))
@@ -78,12 +80,16 @@ class Deadlines:
     def __init__(self) -> None:
         self._waiting: set[Deadline] = set()
         self._heap: list[tuple[int, str, Deadline]] = []
+        self._expired: dict[Deadline, None] = {}
+        """Rows that are to be deleted, until they are gone or renewed."""
         self._not_before_ms = 0
         """After a full batch, nothing expires before this."""
 
     def want(self, difference: Difference[Deadline]) -> None:
         """Takes new and withdrawn deadlines."""
         self._waiting.difference_update(difference.lost)
+        for deadline in difference.lost:
+            self._expired.pop(deadline, None)
         self._waiting.update(difference.gained)
         for deadline in difference.gained:
             heappush(self._heap, (deadline.at_ms, deadline.row, deadline))
@@ -97,8 +103,12 @@ class Deadlines:
             heappop(self._heap)
         return max(self._heap[0][0], self._not_before_ms) if self._heap else None
 
-    def expired(self, db: Engine, wall_ms: int) -> Iterator[Deadline]:
-        """Rows that have expired, at most one batch."""
+    def expired(self, db: Engine, wall_ms: int) -> list[Delete]:
+        """The deletions of rows that have expired, at most one more batch. A row that a chassis renews meanwhile stays."""
+        self._expired.update(dict.fromkeys(self._batch(db, wall_ms)))
+        return [Delete(each.table, [*by_uuid(each.row), Condition("timestamp", "==", each.timestamp)]) for each in self._expired]
+
+    def _batch(self, db: Engine, wall_ms: int) -> Iterator[Deadline]:
         gone: dict[type[Table], int] = {}
         while (due := self.due_ms()) is not None and due <= wall_ms:
             deadline = self._heap[0][2]

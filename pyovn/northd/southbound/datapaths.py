@@ -37,6 +37,8 @@ class KeyRequest(NamedTuple):
     """For switch ports, how they are bound; for routers `router`."""
     table: str = "Logical_Switch_Port"
     """The table of an owner that has `requested-tnl-key`."""
+    held: int = 0
+    """The key that the owner's northbound row has, for kinds of keys that are stored there."""
 
 
 def _requested(options: dict[str, str]) -> int:

@@ -8,13 +8,13 @@ from __future__ import annotations
 import hashlib
 from collections import Counter
 from collections.abc import Collection, Container, Iterable, Iterator, Mapping
-from functools import cache
+from functools import lru_cache
 from typing import Any
 
+from pyovn.northd.corrections import corrections
 from pyovn.northd.flow import Flow
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.places import Member, Place, Placed, Somewhere
-from pyovn.northd.southbound.corrections import corrections
 from pyovn.northd.southbound.reconcile import Ledger, made_uuid, uuid_of_text
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.operation import Delete, Insert, InsertRows, Operation, Update, by_uuid
@@ -127,7 +127,8 @@ class FlowTable:
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
         self._entries: dict[Identity, Entry] = {}
-        self._spare: dict[str, None] = {}
+        self._spare: dict[str, LogicalFlow] = {}
+        """Further rows of a flow, by uuid."""
         self._group_of: dict[tuple[str, ...], str] = {}
         """Datapath groups: members (southbound uuids, sorted) → uuid."""
         self._members_of: dict[str, tuple[str, ...]] = {}
@@ -140,6 +141,8 @@ class FlowTable:
         """The flows that are wanted in each place."""
         self._sent: dict[str, Entry] = {}
         """Flows whose new row was sent, by its uuid: when it arrives, nothing has to be compared."""
+        self._expected: dict[str, tuple[str, ...] | None] = {}
+        """Datapath groups whose flows must be compared, unless the group arrives with these members."""
 
     def move(self, difference: Difference[Member]) -> None:
         """Takes new members of places: their flows are compared."""
@@ -182,7 +185,7 @@ class FlowTable:
     def saw(self, changes: Iterable[Change]) -> None:
         """Takes changes of flows and datapath groups from the database."""
         for change in changes:
-            if change.table is LogicalDPGroup and not self._ledger.holder_of(change.uuid):
+            if change.table is LogicalDPGroup and not self._ledger.has(change.uuid):
                 self._saw_group(change.uuid, change.new)
             elif change.table is LogicalFlow:
                 self._saw_flow(change.uuid, change.old, change.new)
@@ -194,6 +197,8 @@ class FlowTable:
         if row is not None:
             self._members_of[uuid] = row.datapaths
             self._group_of.setdefault(row.datapaths, uuid)
+        if row is not None and self._expected.pop(uuid, None) != row.datapaths:
+            self._expected[uuid] = None
 
     def _saw_flow(self, uuid: str, old: Any, row: Any) -> None:
         self._spare.pop(uuid, None)
@@ -220,17 +225,27 @@ class FlowTable:
         if entry.row is None:
             entry.row = row
         else:
-            self._spare[uuid] = None
+            self._spare[uuid] = row
 
-    def unsettle_all(self) -> None:
-        """Compare all flows again, as after a failed transaction."""
-        self._unsettled.update(dict.fromkeys(self._entries.values()))
-        self._sent.clear()
+    def _take_unsettled(self) -> dict[Entry, None]:
+        """The flows that have changed, and those for which something was sent that has not arrived."""
+        for group in self._expected:
+            for row in self._users.get(group, {}).values():
+                self._unsettled_entry(identity_of_row(row))
+        for row in tuple(self._spare.values()):
+            entry = self._unsettled_entry(identity_of_row(row))
+            if entry.row is None:
+                entry.row = self._spare.pop(row.uuid)
+        unsettled = self._unsettled
+        unsettled.update(dict.fromkeys(self._sent.values()))
+        self._unsettled, self._sent, self._expected = {}, {}, {}
+        return unsettled
 
-    def operations(self) -> Iterator[Operation]:
-        """The operations that bring the existing rows in line with the wanted flows."""
-        unsettled, self._unsettled = self._unsettled, {}
-        if not unsettled and not self._spare:
+    def operations(self, taken: Container[str] = ()) -> Iterator[Operation]:
+        """The operations that bring the existing rows, whose uuids are `taken`, in line with the wanted flows. A difference is reported
+        until it is seen to be gone."""
+        unsettled = self._take_unsettled()
+        if not unsettled:
             return
         for uuid in self._spare:
             yield Delete(LogicalFlow, by_uuid(uuid))
@@ -241,6 +256,7 @@ class FlowTable:
             home, row = homes.of(entry), entry.row
             if not home.datapaths:
                 if row is not None:
+                    self._unsettled[entry] = None
                     yield Delete(LogicalFlow, by_uuid(row.uuid))
                 elif not entry.signature:
                     self._entries.pop(entry.identity, None)
@@ -250,13 +266,15 @@ class FlowTable:
                 misplaced.append((entry, home))
         grown = self._grown_groups(homes, misplaced)
         for group, home in grown:
+            self._expected[group] = home.datapaths
             yield from corrections(LogicalDPGroup, group, {"datapaths": self._members_of[group]}, {"datapaths": home.datapaths})
         for entry, home in misplaced:
             row = entry.row
             if row is not None and ((row.logical_dp_group, home) not in grown or not entry.is_hinted(row)):
+                self._unsettled[entry] = None
                 yield from self._move(row, entry, homes, home)
         if new:
-            yield from self._make(new, homes)
+            yield from self._make(new, homes, taken)
 
     def _fits(self, row: LogicalFlow, home: Home, entry: Entry) -> bool:
         group = row.logical_dp_group
@@ -287,21 +305,28 @@ class FlowTable:
             if entry is not None and entry not in moving:
                 yield entry, homes.of(entry)
 
-    def _make(self, new: list[Misplaced], homes: Homes) -> Iterator[Operation]:
+    def _make(self, new: list[Misplaced], homes: Homes, taken: Container[str]) -> Iterator[Operation]:
         """Rows for flows that have none."""
         made = []
         for entry, home in new:
             if homes.must_make_group(home):
-                yield Insert(LogicalDPGroup, {"datapaths": home.datapaths}, uuid=home.group)
+                yield self._new_group(home)
             uuid = _uuid_of(entry.identity)
+            while uuid in taken:
+                # Somebody has changed the row that was made for this flow.
+                uuid = uuid_of_text(uuid)
             self._sent[uuid] = entry
             made.append((uuid, homes.columns(home, entry)))
         yield InsertRows(LogicalFlow, made)
 
+    def _new_group(self, home: Home) -> Insert:
+        self._expected[home.group or ""] = home.datapaths
+        return Insert(LogicalDPGroup, {"datapaths": home.datapaths}, uuid=home.group)
+
     def _move(self, row: LogicalFlow, entry: Entry, homes: Homes, home: Home) -> Iterator[Operation]:
         """Moves a flow's row to these datapaths."""
         if homes.must_make_group(home):
-            yield Insert(LogicalDPGroup, {"datapaths": home.datapaths}, uuid=home.group)
+            yield self._new_group(home)
         columns: dict[str, Any] = {"logical_datapath": home.alone, "logical_dp_group": home.group}
         if not entry.is_hinted(row):
             columns["external_ids"] = homes.external_ids(entry.identity[0].stage_name, entry.new_hint(), entry.source)
@@ -413,6 +438,6 @@ def _uuid_of(identity: Identity) -> str:
     return uuid_of_text(f"Logical_Flow {stage.stage_name} {priority} {match} {actions} {meter} {port} {desc} {tracked}")
 
 
-@cache
+@lru_cache(maxsize=65536)
 def _bits(where: Somewhere) -> int:
     return int.from_bytes(hashlib.blake2b(str(where).encode(), digest_size=16).digest())

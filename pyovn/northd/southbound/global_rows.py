@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.northd.global_options import is_on
 from pyovn.northd.southbound.wanted import Wanted, wanted
+from pyovn.ovsdb.operation import EVERY, Update, by_uuid
 from pyovn.query import Engine, index, projection, query
 from pyovn.schemas import nb, sb, sb_settings
 from pyovn.schemas.nb_settings import GlobalOptions, SwitchConfig
@@ -95,4 +96,21 @@ def sb_global(db: Engine, ref: str) -> Iterator[Wanted]:
         sb_settings.GlobalOptions.arp_ns_explicit_output: "true",
         sb_settings.GlobalOptions.register_consolidation: "true",
     }
-    yield wanted(sb.SBGlobal, "", options=options, ipsec=row.ipsec, nb_cfg=row.nb_cfg)
+    yield wanted(sb.SBGlobal, "", options=options, ipsec=row.ipsec)
+
+
+@query
+def southbound_cfg(db: Engine) -> int:
+    """The `nb_cfg` that the southbound database has reached."""
+    rows = [db.get(sb.SBGlobal, ref) for ref in db.every(sb.SBGlobal)]
+    return next((row.nb_cfg for row in rows if row), 0)
+
+
+def progress(db: Engine) -> Iterator[Update]:
+    """The operation by which a transaction claims to complete the northbound database's `nb_cfg`, if that has changed."""
+    for ref in db.every(nb.NBGlobal):
+        row = db.get(nb.NBGlobal, ref)
+        if row is not None and row.nb_cfg != southbound_cfg(db):
+            # By uuid, so that it misses together with the other updates if the database is restored meanwhile.
+            where = next(map(by_uuid, db.every(sb.SBGlobal)), EVERY)
+            yield Update(sb.SBGlobal, where, {"nb_cfg": row.nb_cfg})

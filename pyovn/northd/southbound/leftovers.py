@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from pyovn.northd.allotted import DatapathKey, PortKey
-from pyovn.northd.bindings import owner
+from pyovn.northd.bindings import owner, port_key
 from pyovn.northd.multicast import heard_on
 from pyovn.northd.router.learned_routes import learner
+from pyovn.ovsdb.operation import Delete, by_uuid
 from pyovn.ovsdb.row import Table
 from pyovn.query import Engine, each, index
 from pyovn.schemas import sb
@@ -40,22 +41,28 @@ def learned_route(db: Engine, ref: str) -> Iterator[Leftover]:
         yield Leftover(sb.LearnedRoute, ref)
 
 
-def _at(db: Engine, ref: str) -> Iterator[tuple[tuple[str, int], bool]]:
+def _at(db: Engine, ref: str) -> Iterator[tuple[tuple[str, int], str]]:
     row = db.get(sb.PortBinding, ref)
     if row is not None:
-        yield (row.datapath, row.tunnel_key), True
+        yield (row.datapath, row.tunnel_key), row.logical_port
 
 
-_HAS_PORT = index((sb.PortBinding, _at))
-"""Whether a datapath has a port with a tunnel key."""
+_PORTS = index((sb.PortBinding, _at))
+"""The names of ports, by datapath and tunnel key."""
 
 
 def fdb(db: Engine, ref: str) -> Iterator[Leftover]:
-    """A MAC address on a switch or port that is gone."""
+    """A MAC address on a switch or port that is gone or gets another tunnel key. The row must not pass to the next holder of the key."""
     row = db.get(sb.FDB, ref)
-    bindings = db.find(sb.DatapathBinding, "tunnel_key", row.dp_key) if row else ()
-    if row is not None and not (bindings and _HAS_PORT(db, (bindings[0], row.port_key))):
+    if row is not None and not any(_keeps_keys(db, each, row) for each in db.find(sb.DatapathBinding, "tunnel_key", row.dp_key)):
         yield Leftover(sb.FDB, ref)
+
+
+def _keeps_keys(db: Engine, datapath: str, row: sb.FDB) -> bool:
+    switch = owner(db, datapath)
+    allotted = db.get(DatapathKey, switch)
+    keys = [port_key(db, switch, name) for name in _PORTS(db, (datapath, row.port_key))]
+    return allotted is not None and allotted.key == row.dp_key and keys == [row.port_key]
 
 
 def igmp_group(db: Engine, ref: str) -> Iterator[Leftover]:
@@ -66,4 +73,12 @@ def igmp_group(db: Engine, ref: str) -> Iterator[Leftover]:
 
 
 LEFTOVERS = each((sb.MACBinding, mac_binding), (sb.FDB, fdb), (sb.IGMPGroup, igmp_group), (sb.LearnedRoute, learned_route))
-"""Every row to delete."""
+"""Every stale row."""
+
+
+def leftovers(db: Engine, duplicates: Iterable[str]) -> Iterator[Delete]:
+    """The deletions of stale rows, and of those that refer to these duplicate rows."""
+    yield from (Delete(row.table, by_uuid(row.row)) for row in db.items(LEFTOVERS))
+    for uuid in duplicates:
+        for table in (sb.MACBinding, sb.LearnedRoute):
+            yield from (Delete(table, by_uuid(ref)) for ref in db.referrers(table, "datapath", uuid))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.northd import topology
-from pyovn.northd.allotted import PortKey
+from pyovn.northd.bindings import port_key
 from pyovn.northd.southbound.datapaths import KeyRequest, datapath
 from pyovn.northd.southbound.wanted import Key, Wanted, wanted
 from pyovn.northd.switch.mirrors import targets
@@ -41,9 +41,8 @@ def exits(db: Engine, ref: str) -> Iterator[Wanted]:
     """The bindings of mirror ports."""
     port = topology.switch_port(db, ref)
     for target in targets(db, port) if port else ():
-        allotted = db.get(PortKey, target.exit)
-        if port is not None and allotted is not None:
+        if port is not None and (key := port_key(db, port.switch, target.exit)):
             yield wanted(
                 sb.PortBinding, target.exit, {"up": False}, logical_port=target.exit, type="mirror", mirror_port=target.sink,
-                datapath=datapath(port.switch), tunnel_key=allotted.key,
+                datapath=datapath(port.switch), tunnel_key=key,
             )  # fmt: skip

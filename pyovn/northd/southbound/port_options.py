@@ -74,6 +74,14 @@ def binding_state(db: Engine, name: str) -> Whereabouts:
     return Whereabouts(None, False)
 
 
+@query
+def chassis_of(db: Engine, name: str) -> str | None:
+    """The name of the chassis that has bound a port."""
+    found = binding_state(db, name).chassis
+    chassis = db.get(sb.Chassis, found) if found else None
+    return chassis.name if chassis else None
+
+
 def is_away(db: Engine, name: str) -> bool:
     """Whether the port is on a chassis of another availability zone."""
     chassis = binding_state(db, name).chassis

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.northd import topology
-from pyovn.northd.allotted import ContainerTag, PortKey
+from pyovn.northd.allotted import ContainerTag
+from pyovn.northd.bindings import port_key
 from pyovn.northd.load_balancers import is_distributing
 from pyovn.northd.router import advertisements, dynamic_routing
 from pyovn.northd.router.gateway import serves_vtep
@@ -20,7 +21,7 @@ from pyovn.northd.southbound.wanted import Key, Wanted, wanted
 from pyovn.northd.southbound.watchers import group_name
 from pyovn.northd.topology import RouterPort, SwitchPort
 from pyovn.number import whole_number
-from pyovn.query import Engine, each, index, some
+from pyovn.query import Engine, each, some
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import RouterPortOptions, SwitchPortIds, SwitchPortOptions
 from pyovn.schemas.sb_settings import PortOptions
@@ -52,25 +53,22 @@ PORT_KEYS = each((nb.LogicalSwitchPort, _switch_port_key), (MIRRORED, exit_key),
 
 def _container(db: Engine, ref: str) -> Iterator[KeyRequest]:
     row = db.get(nb.LogicalSwitchPort, ref)
-    if row is not None and row.parent_name and row.tag_request == 0:
-        yield KeyRequest(row.parent_name, ref, 0)
+    if row is None or not row.parent_name or row.tag_request is None:
+        return
+    if row.tag_request:
+        # The tag is its own owner: it is reserved once, however many ports request it.
+        yield KeyRequest(row.parent_name, f"{row.parent_name} {row.tag_request}", row.tag_request)
+    else:
+        yield KeyRequest(row.parent_name, ref, 0, held=row.tag or 0)
 
 
 CONTAINERS = some(nb.LogicalSwitchPort, lambda row: bool(row.parent_name))
 """Ports of nested containers."""
 
 TAGS = each((CONTAINERS, _container))
-"""Nested containers without a VLAN tag of their own, by the parent port's name."""
+"""The VLAN tags of nested containers, by the parent port's name."""
 
-
-def _chosen(db: Engine, ref: str) -> Iterator[tuple[str, int]]:
-    row = db.get(nb.LogicalSwitchPort, ref)
-    if row is not None and row.parent_name and row.tag_request:
-        yield row.parent_name, row.tag_request
-
-
-CHOSEN_TAGS = index((CONTAINERS, _chosen))
-"""VLAN tags that users have requested, by the parent port's name."""
+MAX_TAG = 4095
 
 
 def _queue(db: Engine, ref: str) -> Iterator[KeyRequest]:
@@ -84,12 +82,6 @@ QUEUES = each((some(nb.LogicalSwitchPort, lambda row: topology.is_shaped(row.opt
 
 MAX_QUEUE = 0xF000
 """The highest queue of a Linux device."""
-
-
-def container_tag(db: Engine, ref: str) -> int | None:
-    """The VLAN tag in a port's northbound `tag` column."""
-    row = db.get(nb.LogicalSwitchPort, ref)
-    return row.tag if row else None
 
 
 def tag_of(db: Engine, row: nb.LogicalSwitchPort) -> int | None:
@@ -110,14 +102,14 @@ TYPES = {
 def switch_port_binding(db: Engine, ref: str) -> Iterator[Wanted]:
     """The binding of a switch port."""
     port, row = topology.switch_port(db, ref), db.get(nb.LogicalSwitchPort, ref)
-    allotted = db.get(PortKey, port.name) if port else None
-    if port is None or row is None or allotted is None:
+    key = port_key(db, port.switch, port.name) if port else None
+    if port is None or row is None or key is None:
         return
     gateway = _gateway_chassis_of_peer(db, port)
     type_ = ("l3gateway" if gateway else "patch") if port.is_router else TYPES.get(port.type, "")
     yield wanted(
         sb.PortBinding, port.name, {"up": False}, logical_port=port.name, type=type_, options=_options(db, port, gateway),
-        datapath=datapath(port.switch), tunnel_key=allotted.key, parent_port=port.parent, tag=tag_of(db, row),
+        datapath=datapath(port.switch), tunnel_key=key, parent_port=port.parent, tag=tag_of(db, row),
         mac=row.addresses, port_security=row.port_security, nat_addresses=announced(db, port), external_ids=_named(row),
         ha_chassis_group=_ha_group(db, port), mirror_rules=mirrors_of_port(db, port), **port_options.whereabouts(db, port),
     )  # fmt: skip
@@ -126,13 +118,13 @@ def switch_port_binding(db: Engine, ref: str) -> Iterator[Wanted]:
 def switch_redirect_binding(db: Engine, ref: str) -> Iterator[Wanted]:
     """The binding of a switch port's chassis-redirect port."""
     port, row, half = topology.switch_port(db, ref), db.get(nb.LogicalSwitchPort, ref), topology.other_half(db, ref)
-    allotted = db.get(PortKey, half) if half else None
+    key = port_key(db, port.switch, half) if port and half else None
     peer = db.get(nb.LogicalRouterPort, port.peer) if port and port.peer else None
-    if port is None or row is None or allotted is None or peer is None:
+    if port is None or row is None or key is None or peer is None:
         return
     yield wanted(
         sb.PortBinding, half, {"up": False}, logical_port=half, type="chassisredirect", options={PortOptions.distributed_port: port.name},
-        datapath=datapath(port.switch), tunnel_key=allotted.key, parent_port=port.parent, tag=tag_of(db, row), mac=row.addresses,
+        datapath=datapath(port.switch), tunnel_key=key, parent_port=port.parent, tag=tag_of(db, row), mac=row.addresses,
         port_security=row.port_security, nat_addresses=(), external_ids=_named(row),
         ha_chassis_group=Key(sb.HAChassisGroup, group_name(db, peer)),
     )  # fmt: skip
@@ -172,8 +164,8 @@ def _gateway_chassis_of_peer(db: Engine, port: SwitchPort) -> str | None:
 def router_port_binding(db: Engine, ref: str) -> Iterator[Wanted]:
     """The binding of a router port."""
     port, row = topology.router_port(db, ref), db.get(nb.LogicalRouterPort, ref)
-    allotted = db.get(PortKey, port.name) if port else None
-    if port is None or row is None or allotted is None:
+    key = port_key(db, port.router, port.name) if port else None
+    if port is None or row is None or key is None:
         return
     gateway, away = topology.gateway_chassis(db, port.router), remote_chassis(db, port)
     options = advertisements.binding_options(db, row, port) | dynamic_routing.binding_options(db, port, is_redirect=False)
@@ -187,7 +179,7 @@ def router_port_binding(db: Engine, ref: str) -> Iterator[Wanted]:
     yield wanted(
         sb.PortBinding, port.name, {"up": False}, logical_port=port.name, options=options,
         type="l3gateway" if gateway else "remote" if away else "patch",
-        datapath=datapath(port.router), tunnel_key=allotted.key, parent_port=None, tag=None,
+        datapath=datapath(port.router), tunnel_key=key, parent_port=None, tag=None,
         mac=(_lives_at(port),), port_security=(), nat_addresses=(), external_ids=row.external_ids,
         requested_chassis=away, **({"chassis": away} if away else {}),
     )  # fmt: skip
@@ -196,8 +188,8 @@ def router_port_binding(db: Engine, ref: str) -> Iterator[Wanted]:
 def redirect_binding(db: Engine, ref: str) -> Iterator[Wanted]:
     """The binding of a distributed gateway port's chassis-redirect port."""
     port, row = topology.router_port(db, ref), db.get(nb.LogicalRouterPort, ref)
-    allotted = db.get(PortKey, port.redirect) if port and port.redirect else None
-    if port is None or row is None or allotted is None:
+    key = port_key(db, port.router, port.redirect) if port and port.redirect else None
+    if port is None or row is None or key is None:
         return
     bridged = row.options.get(RouterPortOptions.redirect_type)
     options: dict[str, str] = {PortOptions.distributed_port: port.name} | ({PortOptions.redirect_type: bridged} if bridged else {})
@@ -208,7 +200,7 @@ def redirect_binding(db: Engine, ref: str) -> Iterator[Wanted]:
     options |= dynamic_routing.binding_options(db, port, is_redirect=True)
     yield wanted(
         sb.PortBinding, port.redirect, {"up": False}, logical_port=port.redirect, type="chassisredirect", options=options,
-        datapath=datapath(port.router), tunnel_key=allotted.key, parent_port=None, tag=None, mac=(_lives_at(port),),
+        datapath=datapath(port.router), tunnel_key=key, parent_port=None, tag=None, mac=(_lives_at(port),),
         port_security=(), nat_addresses=(), external_ids=row.external_ids,
         ha_chassis_group=Key(sb.HAChassisGroup, group_name(db, row)),
     )  # fmt: skip

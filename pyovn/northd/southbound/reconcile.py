@@ -1,4 +1,7 @@
-"""Compares wanted rows with existing ones and makes operations of the differences; rows that fit are kept, whichever compiler made them."""
+"""Compares wanted rows with existing ones and makes operations of the differences; rows that fit are kept, whichever compiler made them.
+
+Existing rows get their keys once, from the whole database, and new rows when they are sent. The order of rows in an update means nothing.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +10,9 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from functools import cache
 from typing import Any, cast
 
-from pyovn.northd.southbound.corrections import corrections
+from pyovn.northd.bindings import owner_of
+from pyovn.northd.corrections import corrections
+from pyovn.northd.southbound.constants import ROLE
 from pyovn.northd.southbound.port_kinds import changes_hands, port_kind
 from pyovn.northd.southbound.wanted import Key, Wanted
 from pyovn.ovsdb.change import Change
@@ -20,7 +25,7 @@ from pyovn.schemas.sb_settings import HAChassisIds
 KeyOf = Callable[["Ledger", Any], Hashable]
 
 KEY_OF: dict[type[Table], KeyOf] = {
-    sb.DatapathBinding: lambda ledger, row: row.nb_uuid or next(iter(row.external_ids.values()), None),
+    sb.DatapathBinding: lambda ledger, row: owner_of(row),
     sb.PortBinding: lambda ledger, row: row.logical_port,
     sb.MulticastGroup: lambda ledger, row: (ledger.key_of(row.datapath), row.name),
     sb.IPMulticast: lambda ledger, row: ledger.key_of(row.datapath),
@@ -28,10 +33,10 @@ KEY_OF: dict[type[Table], KeyOf] = {
     sb.PortGroup: lambda ledger, row: row.name,
     sb.DHCPOptions: lambda ledger, row: row.name,
     sb.DHCPv6Options: lambda ledger, row: row.name,
-    sb.RBACPermission: lambda ledger, row: row.table,
     sb.HAChassisGroup: lambda ledger, row: row.name,
     sb.HAChassis: lambda ledger, row: (ledger.holder_of(row.uuid), HAChassisIds.chassis_name(row.external_ids), row.priority),
     sb.RBACRole: lambda ledger, row: row.name,
+    sb.RBACPermission: lambda ledger, row: row.table,
     sb.Meter: lambda ledger, row: row.name,
     sb.MeterBand: lambda ledger, row: (ledger.holder_of(row.uuid), row.rate, row.burst_size, row.action),
     sb.LoadBalancer: lambda ledger, row: row.uuid,
@@ -64,30 +69,53 @@ AT_PORTS = (sb.ECMPNexthop, sb.AdvertisedRoute, sb.AdvertisedMACBinding)
 
 ORDER = {table: number for number, table in enumerate(KEY_OF)}
 
+CHILDREN = {table for table in KEY_OF if not table_schema(table).is_root}
+"""Tables whose rows exist only while another row refers to them."""
+
 
 class Ledger:
-    """Wanted rows, existing rows, and where the two may differ."""
+    """Wanted rows, existing rows, and where the two may differ; `rows` are those of the database."""
 
-    def __init__(self) -> None:
+    def __init__(self, rows: Iterable[Table] = ()) -> None:
         self._wanted: dict[Key, Wanted] = {}
         self._rivals: dict[Key, frozenset[Wanted]] = {}
         """Contradicting northbound rows: all rows that are wanted under one key."""
         self._there: dict[Key, Table] = {}
         self._keys: dict[str, Key] = {}
         """The key of each row, by uuid."""
-        self._holders: dict[str, str] = {}
-        """The parent's name for rows without a key of their own (see `_members`), by uuid."""
-        self._spare: dict[str, Table] = {}
+        self.spare: dict[str, Table] = {}
         """Duplicates: rows with the key of another row, by uuid."""
         self._datapaths: dict[Hashable, str] = {}
         """Datapaths' uuids, by those of their switches and routers."""
-        self._stands_for: dict[str, Key] = {}
-        """The key of each datapath group, whatever its members are; a group that is not wanted yet is keyed by its members."""
         self._unsettled: dict[Key, None] = {}
         self._sent: dict[str, tuple[Wanted, dict[str, Any]]] = {}
         """Columns of rows that were sent, by uuid: when they arrive, little has to be compared."""
         self._made: dict[Key, str] = {}
         """Uuids of rows that do not exist yet; forgotten at each change."""
+        self._missed: set[Key] = set()
+        """Rows that are not wanted, though sets of references name them."""
+        self.is_replacing = False
+        """The last operations delete bindings whose successors are inserted by the next ones."""
+        self._holders: dict[str, str] = {}
+        """While the rows are read: the parent's name for rows without a key of their own (see `_members`), by uuid."""
+        for row in sorted(rows, key=lambda row: (ORDER[type(row)], row.uuid)):
+            self._read(row)
+        self._holders.clear()
+
+    def _read(self, row: Table) -> None:
+        """Takes a row that was found. Of two with one key, the one in use is kept, else the one with the uuid that this compiler makes."""
+        if isinstance(row, sb.LogicalDPGroup) and not self.holder_of(row.uuid):
+            return
+        key = Key(type(row), KEY_OF[type(row)](self, row))
+        other = self._there.get(key)
+        if other is not None:
+            made = made_uuid(key.table.__table__, key.key)
+            row, other = sorted((other, row), key=lambda each: (each.uuid not in self._holders, each.uuid != made))
+            self._keys.pop(other.uuid, None)
+            self.spare[other.uuid] = other
+        self._holders.update(_members(row))
+        self._learn(key, row)
+        self._unsettled[key] = None
 
     def key_of(self, uuid: str) -> Hashable:
         """The natural key of the row with this uuid; the uuid itself if the row is not ours."""
@@ -98,6 +126,10 @@ class Ledger:
         """The name of the parent of a row that has no key of its own, such as an HA_Chassis or a Meter_Band."""
         return self._holders.get(uuid, "")
 
+    def has(self, uuid: str) -> bool:
+        """Whether a row with this uuid exists and is looked after here."""
+        return uuid in self._keys or uuid in self.spare
+
     def uuid_of(self, key: Key) -> str:
         """The uuid of a key's row, existing or new."""
         row = self._there.get(key)
@@ -107,9 +139,12 @@ class Ledger:
             return str(key.key)
         uuid = self._made.get(key)
         if uuid is None:
-            uuid = self._made[key] = made_uuid(key.table.__table__, key.key)
-        # A datapath group may have another key than the one that its uuid was derived from.
-        return uuid if self._keys.get(uuid, key) == key else made_uuid(key.table.__table__, (uuid, key.key))
+            uuid = made_uuid(key.table.__table__, key.key)
+            # A row may have another key than the one that its uuid was derived from.
+            while self.has(uuid):
+                uuid = made_uuid(key.table.__table__, uuid)
+            self._made[key] = uuid
+        return uuid
 
     def datapath(self, switch_or_router: str) -> str:
         """The uuid of a switch's or router's datapath."""
@@ -137,6 +172,9 @@ class Ledger:
                 self._wanted[key] = row
             if row.table is sb.LogicalDPGroup and key not in self._there:
                 self._adopt(key, row)
+        if self._missed and any(key in self._wanted for key in self._missed):
+            self._missed.clear()
+            self._unsettled.update(dict.fromkeys(self._wanted))
 
     def _adopt(self, key: Key, group: Wanted) -> None:
         """An existing datapath group with these members, made by another compiler, is used."""
@@ -145,8 +183,7 @@ class Ledger:
         alike = Key(sb.LogicalDPGroup, (column, tuple(member.key for member in datapaths)))
         row = self._there.pop(alike, None)
         if row is not None:
-            self._stands_for[row.uuid] = self._keys[row.uuid] = key
-            self._there[key] = row
+            self._learn(key, row)
 
     def _choose(self, key: Key, rivals: frozenset[Wanted]) -> None:
         """Of several rows for one key, always the same one is chosen, whichever came first."""
@@ -155,91 +192,106 @@ class Ledger:
         if len(rivals) == 1:
             del self._rivals[key]
 
-    def saw(self, changes: Iterable[Change]) -> None:
-        """Takes changes of these tables from the database."""
+    def saw(self, changes: Iterable[Change]) -> bool:
+        """Takes changes from the database. False if another client has inserted rows or changed tunnel keys: then the ledger is useless."""
         self._made.clear()
-        mine = [change for change in changes if change.table in ORDER]
-        for change in sorted(mine, key=lambda change: ORDER[change.table]):
-            if change.old is not None and not self._is_same(change):
-                self._forget(change.uuid)
-            if change.new is not None:
-                self._learn(change.new)
+        thinned = set()
+        for table, uuid, old, new in changes:
+            if table not in ORDER:
+                continue
+            if new is None:
+                thinned.add(table)
+                self._forget(uuid)
+            elif not (self._inserted(new) if old is None else self._modified(old, new)):
+                return False
+        # A duplicate may have to take the place of a row that is gone.
+        return not any(type(row) in thinned for row in self.spare.values())
 
-    def _is_same(self, change: Change) -> bool:
-        """Whether the row still has the same key."""
-        return change.new is not None and change.uuid in self._keys and self._keys[change.uuid] == self._key_of(change.new)
-
-    def _key_of(self, row: Table) -> Key:
-        return self._stands_for.get(row.uuid) or Key(type(row), KEY_OF[type(row)](self, row))
-
-    def _learn(self, row: Table) -> None:
-        if isinstance(row, sb.LogicalDPGroup) and not self.holder_of(row.uuid):
-            return
-        key = self._key_of(row)
-        before = self._there.get(key)
-        if before is not None and before.uuid != row.uuid:
-            self._spare[row.uuid] = row
-            return
+    def _inserted(self, row: Table) -> bool:
         sent = self._sent.pop(row.uuid, None)
-        if sent is None and row.uuid != self.uuid_of(key):
-            self.unsettle_all()
-        self._holders.update(_members(row))
+        if sent is None:
+            if isinstance(row, sb.ServiceMonitor) and row.ic_learned:
+                self._read(row)
+                return not self.spare
+            return isinstance(row, sb.LogicalDPGroup)
+        want, columns = sent
+        key = Key(want.table, want.key)
+        self._learn(key, row)
+        if self._wanted.get(key) is not want or any(getattr(row, name) != value for name, value in columns.items()):
+            self._unsettled[key] = None
+        return True
+
+    def _modified(self, old: Table, row: Table) -> bool:
+        key = self._keys.get(row.uuid)
+        if key is None:
+            return True
+        self._there[key] = row
+        self._unsettled[key] = None
+        number = getattr(row, "tunnel_key", 0)
+        if number == getattr(old, "tunnel_key", 0):
+            return True
+        return key in self._wanted and self._wanted[key].columns["tunnel_key"] == number
+
+    def _learn(self, key: Key, row: Table) -> None:
         self._there[key] = row
         self._keys[row.uuid] = key
-        if sent is None or self._wanted.get(key) is not sent[0] or any(getattr(row, name) != value for name, value in sent[1].items()):
-            self._unsettled[key] = None
-        if isinstance(row, sb.DatapathBinding):
+        if key.table is sb.DatapathBinding:
             self._datapaths[key.key] = row.uuid
 
     def _forget(self, uuid: str) -> None:
-        self._spare.pop(uuid, None)
-        self._stands_for.pop(uuid, None)
+        self.spare.pop(uuid, None)
         key = self._keys.pop(uuid, None)
-        if key is None:
-            return
-        del self._there[key]
-        self._unsettled[key] = None
-        if key.table is sb.DatapathBinding:
-            del self._datapaths[key.key]
-        if uuid != self.uuid_of(key):
-            self.unsettle_all()
+        if key is not None:
+            del self._there[key]
+            self._unsettled[key] = None
+            if key.table is sb.DatapathBinding:
+                del self._datapaths[key.key]
 
-    def unsettle_all(self) -> None:
-        """Compare all rows again, because a key has another uuid now or a transaction has failed."""
-        self._unsettled.update(dict.fromkeys((*self._wanted, *self._there)))
-        self._sent.clear()
-
-    def operations(self) -> Iterator[Operation]:
-        """The operations that bring the existing rows in line with the wanted ones; each difference is reported once."""
+    def operations(self) -> list[Operation]:
+        """The operations that bring the existing rows in line with the wanted ones; each is reported until it is seen to be done."""
         unsettled, self._unsettled = self._unsettled, {}
-        yield from self._spare_rows()
+        unsettled.update((Key(want.table, want.key), None) for want, _ in self._sent.values())
+        self._sent.clear()
+        self._made.clear()
+        found: list[Operation] = [Delete(type(row), by_uuid(row.uuid)) for row in self.spare.values() if self._is_surplus(row)]
         leaving = self._leaving(unsettled)
+        self.is_replacing = bool(leaving)
         if leaving:
             # This round deletes the old bindings, so that chassis release them; the next round inserts the new rows.
             self._unsettled |= unsettled | leaving
-        for key in unsettled | leaving:
-            want, have = self._wanted.get(key), self._there.get(key)
-            if key in leaving:
-                if have is not None:
-                    yield Delete(key.table, by_uuid(have.uuid))
-            elif want is None and have is not None and not is_others(have):
-                yield Delete(key.table, by_uuid(have.uuid))
-            elif want is not None and have is None:
-                columns, uuid = dict(want.initial) | self._plain(key.table, want.names, want.values), self.uuid_of(key)
-                self._sent[uuid] = want, columns
-                if key.table is sb.LogicalDPGroup:
-                    self._stands_for[uuid] = key
-                yield Insert(key.table, columns, uuid=uuid)
-            elif want is not None and have is not None:
-                columns = self._plain(key.table, want.names, want.values)
-                differing = {name: value for name, value in columns.items() if getattr(have, name) != value}
-                yield from corrections(key.table, have.uuid, {name: getattr(have, name) for name in differing}, differing)
+            found += (Delete(key.table, by_uuid(self._there[key].uuid)) for key in leaving if key in self._there)
+        for key in unsettled:
+            if key not in leaving:
+                self._compare(key, found)
+        found += [self._insert(key, self._wanted[key]) for key in tuple(self._made) if key.table in CHILDREN and key in self._wanted]
+        return found
 
-    def _spare_rows(self) -> Iterator[Operation]:
-        for row in self._spare.values():
-            if type(row) in SHARED and Key(sb.RBACRole, getattr(row, "name", "")) not in self._wanted:
-                continue
-            yield Delete(type(row), by_uuid(row.uuid))
+    def _compare(self, key: Key, found: list[Operation]) -> None:
+        """Add the operations for one row. Children come and go with the references to them."""
+        want, have, before = self._wanted.get(key), self._there.get(key), len(found)
+        if have is None:
+            if want is not None and key.table not in CHILDREN:
+                found.append(self._insert(key, want))
+            return
+        if want is not None:
+            columns = self._plain(key.table, want.names, want.values)
+            differing = {name: value for name, value in columns.items() if getattr(have, name) != value}
+            found += corrections(key.table, have.uuid, {name: getattr(have, name) for name in differing}, differing) if differing else ()
+        elif key.table not in CHILDREN and not is_others(have):
+            found.append(Delete(key.table, by_uuid(have.uuid)))
+        if len(found) > before:
+            self._unsettled[key] = None
+
+    def _insert(self, key: Key, want: Wanted) -> Insert:
+        columns, uuid = dict(want.initial) | self._plain(key.table, want.names, want.values), self.uuid_of(key)
+        self._sent[uuid] = want, columns
+        return Insert(key.table, columns, uuid=uuid)
+
+    def _is_surplus(self, row: Table) -> bool:
+        """Whether a duplicate is deleted."""
+        if type(row) in SHARED:
+            return Key(sb.RBACRole, getattr(row, "name", "")) in self._wanted
+        return type(row) not in CHILDREN
 
     def _leaving(self, unsettled: Iterable[Key]) -> dict[Key, None]:
         """Bindings that are replaced by those of another port with the same name, and the rows that refer to them."""
@@ -276,8 +328,16 @@ class Ledger:
             return {name: item if type(item) in ATOMS else self._thawed(item, False) for name, item in value}
         if isinstance(value, tuple):
             are_references = bool(value) and isinstance(value[0], Key)
-            return tuple(sorted(set(map(self.uuid_of, value) if are_references else value)))
+            return tuple(sorted(set(self._uuids(value) if are_references else value)))
         return value
+
+    def _uuids(self, keys: tuple[Key, ...]) -> list[str]:
+        """The uuids of those rows that will exist."""
+        there, wanted = self._there, self._wanted
+        found = [row.uuid if (row := there.get(key)) else self.uuid_of(key) for key in keys if key in wanted]
+        if len(found) < len(keys):
+            self._missed.update(key for key in keys if key not in self._wanted)
+        return found
 
 
 ATOMS = {str, int, float, bool, type(None)}
@@ -312,6 +372,8 @@ def _members(row: Table) -> dict[str, str]:
         return dict.fromkeys(row.ha_chassis, row.name)
     if isinstance(row, sb.Meter):
         return dict.fromkeys(row.bands, row.name)
+    if isinstance(row, sb.RBACRole) and row.name == ROLE:
+        return dict.fromkeys(row.permissions.values(), row.name)
     if isinstance(row, sb.LoadBalancer):
         columns = ("datapath_group", "ls_datapath_group", "lr_datapath_group")
         return {group: column for column in columns if (group := getattr(row, column))}

@@ -11,6 +11,7 @@ from pyovn.northd.bfd import Session
 from pyovn.northd.router.policies import hops, router_of_policy, watchers
 from pyovn.northd.router.static_routes import stated
 from pyovn.northd.southbound.datapaths import KeyRequest
+from pyovn.northd.southbound.port_options import chassis_of
 from pyovn.northd.southbound.wanted import Wanted, wanted
 from pyovn.northd.topology import router_port, router_port_named
 from pyovn.query import Engine, each, index
@@ -84,11 +85,13 @@ def session_row(db: Engine, ref: str) -> Iterator[Wanted]:
     # The chassis reports the state, unless the session is off, or was off until now.
     said = northbound_state(db, session)
     state = {"status": said} if said == "admin_down" or bfd.state(db, session) == "admin_down" else {}
-    first = {"disc": discriminator(session), "src_port": FIRST_PORT - 1 + allotted.key, "chassis_name": _chassis_name(db, session)}
+    first = {"disc": discriminator(session), "src_port": FIRST_PORT - 1 + allotted.key}
+    # With RBAC, only the chassis that is named may report.
+    chassis = _chassis_name(db, session)
     yield wanted(
         sb.BFD, tuple(session), first, logical_port=session.logical_port, dst_ip=session.dst_ip,
         min_tx=row.min_tx or DEFAULT_INTERVAL_MS, min_rx=DEFAULT_INTERVAL_MS if row.min_rx is None else row.min_rx,
-        detect_mult=row.detect_mult or DEFAULT_DETECT_MULT, **state,
+        detect_mult=row.detect_mult or DEFAULT_DETECT_MULT, **state, **({"chassis_name": chassis} if chassis else {}),
     )  # fmt: skip
 
 
@@ -97,10 +100,8 @@ def discriminator(session: Session) -> int:
     return 1 + int.from_bytes(hashlib.blake2b(owner(session).encode(), digest_size=4).digest()) % ((1 << 31) - 1)
 
 
-def _chassis_name(db: Engine, session: Session) -> str:
-    for ref in db.find(sb.PortBinding, "logical_port", session.logical_port):
-        row = db.get(sb.PortBinding, ref)
-        chassis = db.get(sb.Chassis, row.chassis) if row and row.chassis else None
-        if chassis is not None:
-            return chassis.name
-    return ""
+def _chassis_name(db: Engine, session: Session) -> str | None:
+    """The chassis that runs a session: that of its port, or of the port's chassis-redirect port."""
+    ref = router_port_named(db, session.logical_port)
+    port = router_port(db, ref) if ref else None
+    return chassis_of(db, port.redirect or port.name) if port else None

@@ -16,8 +16,7 @@ def there(*rows: Table) -> list[Change]:
 
 
 def ledger(want: list[Wanted], have: list[Table]) -> Ledger:
-    made = Ledger()
-    made.saw(there(*have))
+    made = Ledger(have)
     made.want(Difference(tuple(want), ()))
     return made
 

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pyovn.northd.southbound.corrections import LARGE, corrections
+from pyovn.northd.corrections import LARGE, corrections
 from pyovn.ovsdb.database import Database
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Operation, Update, by_uuid
 from pyovn.ovsdb.row import schema_of, tables_of
@@ -46,7 +46,7 @@ def test_sets(before: tuple[str, ...], wanted: tuple[str, ...], whole: object, m
 
 def test_of_several_columns_each_is_said_in_its_way() -> None:
     found = said({"name": "a", "addresses": MANY}, {"name": "b", "addresses": (*MANY, "2.0.0.1")})
-    assert [type(operation) for operation in found] == [Update, Mutate]
+    assert [type(operation) for operation in found] == [Mutate, Update]
 
 
 def test_what_does_not_differ_is_not_said() -> None:

@@ -1,0 +1,171 @@
+"""Assigns numbers and addresses to the rows that ask for them, and feeds them to the engine as rows (`allotted.py`).
+
+What is held here is a cache: an owner keeps what the databases say that it has.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, NamedTuple
+
+from pyovn.northd import allotted, ipam
+from pyovn.northd.allotted import DatapathKey, DynamicAddresses, LeftOut, Numbered
+from pyovn.northd.flow import Problem
+from pyovn.northd.keys import Keys
+from pyovn.northd.router import route_tables, routing_numbers
+from pyovn.northd.southbound.acl_ids import ACL_IDS, MAX_ID
+from pyovn.northd.southbound.datapaths import DATAPATH_KEYS, KeyRequest
+from pyovn.northd.southbound.global_rows import max_port_key, max_tunnel_id
+from pyovn.northd.southbound.multicast import BELOW_GROUPS, GROUP_KEYS, MAX_GROUPS
+from pyovn.northd.southbound.port_kinds import changes_hands, port_kind
+from pyovn.northd.southbound.ports import MAX_QUEUE, MAX_TAG, PORT_KEYS, QUEUES, TAGS
+from pyovn.northd.southbound.reconcile import Ledger
+from pyovn.northd.southbound.sessions import FIRST_PORT, LAST_PORT, SESSION_PORTS, session_of
+from pyovn.number import whole_number
+from pyovn.query import Each, Engine
+from pyovn.schemas import sb
+from pyovn.schemas.nb_settings import SwitchPortOptions
+
+
+class Fed(NamedTuple):
+    """A change of a row that is in no database."""
+
+    table: type[Any]
+    uuid: str
+    old: Any
+    new: Any
+
+
+class Kind(NamedTuple):
+    """One kind of number."""
+
+    row: type[Numbered]
+    requests: Each[KeyRequest]
+    keys: Keys
+    highest: int | Callable[[Engine], int]
+
+
+class Stored:
+    """The number that the southbound database has for the owner of a request, or None."""
+
+    def __init__(self, db: Engine, ledger: Ledger, flows: Iterable[sb.LogicalFlow]) -> None:
+        self._db = db
+        self._ledger = ledger
+        self._flows = flows
+        self._in_flows: dict[object, Mapping[str, int]] = {}
+
+    def datapath_key(self, request: KeyRequest) -> int | None:
+        """From Datapath_Binding."""
+        row = self._ledger.there(sb.DatapathBinding, request.owner)
+        return row.tunnel_key if row else None
+
+    def port_key(self, request: KeyRequest) -> int | None:
+        """From Port_Binding, unless that is of another port with the same name."""
+        row = self._ledger.there(sb.PortBinding, request.owner)
+        if row is None or self._ledger.key_of(row.datapath) != request.scope:
+            return None
+        return None if changes_hands(port_kind(row.type, row.parent_port), request.kind) else row.tunnel_key
+
+    def queue(self, request: KeyRequest) -> int | None:
+        """From the options of Port_Binding."""
+        row = self._ledger.there(sb.PortBinding, request.owner)
+        return whole_number(row.options.get(SwitchPortOptions.qdisc_queue_id, "")) if row else None
+
+    def group_key(self, request: KeyRequest) -> int | None:
+        """From Multicast_Group."""
+        row = self._ledger.there(sb.MulticastGroup, tuple(request.owner.split(" ", 1)))
+        return row.tunnel_key - BELOW_GROUPS if row else None
+
+    def acl_id(self, request: KeyRequest) -> int | None:
+        """From ACL_ID."""
+        row = self._ledger.there(sb.ACLID, request.owner)
+        return row.id if row else None
+
+    def session_port(self, request: KeyRequest) -> int | None:
+        """From BFD."""
+        row = self._ledger.there(sb.BFD, tuple(session_of(request.owner)))
+        return row.src_port - FIRST_PORT + 1 if row else None
+
+    def route_table(self, request: KeyRequest) -> int | None:
+        """From logical flows."""
+        return self._read(route_tables.numbers_in_use).get(request.owner)
+
+    def routing_number(self, request: KeyRequest) -> int | None:
+        """From logical flows."""
+        return self._read(routing_numbers.numbers_in_use).get(request.owner)
+
+    def _read(self, numbers_in_use: Callable[[Engine, Iterable[sb.LogicalFlow]], Mapping[str, int]]) -> Mapping[str, int]:
+        if numbers_in_use not in self._in_flows:
+            self._in_flows[numbers_in_use] = numbers_in_use(self._db, self._flows) if self._flows else {}
+        return self._in_flows[numbers_in_use]
+
+    def forget_flows(self) -> None:
+        """After the first round, flows have no numbers that are not known."""
+        self._flows = ()
+        self._in_flows.clear()
+
+
+def _kinds(stored: Stored) -> tuple[Kind, ...]:
+    """All kinds of numbers; the requests of one may depend on the numbers of earlier ones."""
+    return (
+        Kind(DatapathKey, DATAPATH_KEYS, Keys(stored.datapath_key, "datapath tunnel ids", lowest=True), max_tunnel_id),
+        Kind(allotted.PortKey, PORT_KEYS, Keys(stored.port_key, "port tunnel ids"), max_port_key),
+        Kind(allotted.ContainerTag, TAGS, Keys(lambda request: request.held, "VLAN tags", lowest=True), MAX_TAG),
+        Kind(allotted.Queue, QUEUES, Keys(stored.queue, "queues", lowest=True), MAX_QUEUE),
+        Kind(allotted.GroupKey, GROUP_KEYS, Keys(stored.group_key, "multicast group ids", lowest=True), MAX_GROUPS),
+        Kind(allotted.AclNumber, ACL_IDS, Keys(stored.acl_id, "ACL ids", lowest=True), MAX_ID),
+        Kind(allotted.SessionPort, SESSION_PORTS, Keys(stored.session_port, "ports", lowest=True, patient=True), LAST_PORT - FIRST_PORT),
+        Kind(allotted.RouteTable, route_tables.ROUTE_TABLES, Keys(stored.route_table, "route tables", lowest=True), route_tables.MAX_TABLE),
+        Kind(
+            allotted.RoutingNumber, routing_numbers.ROUTING_NUMBERS,
+            Keys(stored.routing_number, "numbers of groups and chains", lowest=True), routing_numbers.MAX_NUMBER,
+        ),
+    )  # fmt: skip
+
+
+class Allotments:
+    """All that is assigned, from a start on: `flows` are the logical flows at that time. The engine must have been rewound."""
+
+    def __init__(self, db: Engine, ledger: Ledger, flows: Iterable[sb.LogicalFlow]) -> None:
+        self._db = db
+        self._stored = Stored(db, ledger, flows)
+        self._kinds = _kinds(self._stored)
+        self._addresses = ipam.Allotter()
+        self._is_new = True
+
+    @property
+    def problems(self) -> list[Problem]:
+        """Requests that were not granted."""
+        return [*(problem for kind in self._kinds for problem in kind.keys.problems.values()), *self._addresses.problems.values()]
+
+    def allot(self) -> None:
+        """Follow the requests that have changed."""
+        for kind in self._kinds:
+            self._allot_keys(kind)
+        given = self._addresses.allot(self._db)
+        self._feed(DynamicAddresses, {port: None if text is None else DynamicAddresses(port, text) for port, text in given.items()})
+        if self._is_new:
+            self._stored.forget_flows()
+            self._is_new = False
+
+    def _allot_keys(self, kind: Kind) -> None:
+        highest = kind.highest if isinstance(kind.highest, int) else kind.highest(self._db)
+        gained, lost = self._db.take(kind.requests)
+        if not (gained or lost or self._is_new or highest != kind.keys.highest):
+            return
+        rows: dict[str, Numbered | None] = dict.fromkeys(request.owner for request in kind.keys.release(lost))
+        gone = set(rows)
+        for request, key in kind.keys.allot(gained, highest):
+            gone.discard(request.owner)
+            rows[request.owner] = None if key is None else kind.row(request.owner, key, request.scope)
+        self._feed(kind.row, rows)
+        if kind.row is DatapathKey:
+            self._feed(LeftOut, {owner: None if row or owner in gone else LeftOut(owner) for owner, row in rows.items()})
+
+    def _feed(self, table: type[Any], rows: Mapping[str, Any]) -> None:
+        """Give the engine those rows that differ; None deletes. The first time, all other rows of the table are deleted."""
+        db = self._db
+        if self._is_new:
+            rows = {**dict.fromkeys(db.every(table)), **rows}
+        if rows:
+            db.feed([Fed(table, uuid, old, new) for uuid, new in rows.items() if (old := db.get(table, uuid)) != new])

@@ -1,0 +1,61 @@
+"""All that the compiler remembers while it is active. It is made from the rows of the databases, so it can be dropped at any time."""
+
+from __future__ import annotations
+
+from pyovn.northd.allotments import Allotments
+from pyovn.northd.contents import COLLECTIONS, MEMBERS
+from pyovn.northd.southbound.ageing import DEADLINES, Deadlines
+from pyovn.northd.southbound.flow_table import FlowTable
+from pyovn.northd.southbound.global_rows import progress
+from pyovn.northd.southbound.leftovers import leftovers
+from pyovn.northd.southbound.reconcile import KEY_OF, Ledger
+from pyovn.northd.southbound.rows import ROWS
+from pyovn.ovsdb.change import Change
+from pyovn.ovsdb.operation import Operation
+from pyovn.ovsdb.store import Store
+from pyovn.query import Engine
+from pyovn.schemas import sb
+
+
+class Compilation:
+    """Assigned numbers, wanted rows and existing rows. The engine and the store must hold the same rows."""
+
+    def __init__(self, db: Engine, southbound: Store) -> None:
+        db.rewind()
+        self._db = db
+        self._southbound = southbound
+        self.ledger = Ledger(row for table in KEY_OF for row in southbound.rows(table).values())
+        self.flows = FlowTable(self.ledger)
+        for table in (sb.LogicalDPGroup, sb.LogicalFlow):
+            rows = southbound.rows(table)
+            self.flows.saw(Change(table, uuid, None, rows[uuid]) for uuid in sorted(rows))
+        self.allotments = Allotments(db, self.ledger, southbound.rows(sb.LogicalFlow).values())
+        self.deadlines = Deadlines()
+
+    def saw(self, changes: list[Change]) -> bool:
+        """Takes changes of the southbound database; false if somebody else has compiled or restored it, and all this is outdated."""
+        if not self.ledger.saw(changes):
+            return False
+        self.flows.saw(changes)
+        return True
+
+    def compile(self) -> None:
+        """Update the wanted southbound rows from the changes that the engine was fed."""
+        db = self._db
+        self.allotments.allot()
+        self.ledger.want(db.take(ROWS))
+        self.flows.move(db.take(MEMBERS))
+        for collection in COLLECTIONS:
+            self.flows.want(db.take(collection))
+        self.deadlines.want(db.take(DEADLINES))
+
+    def operations(self, wall_ms: int) -> list[Operation]:
+        """What the southbound database is missing. A difference is reported until it is seen to be gone."""
+        db, ledger = self._db, self.ledger
+        return [
+            *ledger.operations(),
+            *self.flows.operations(self._southbound.rows(sb.LogicalFlow)),
+            *leftovers(db, ledger.spare),
+            *self.deadlines.expired(db, wall_ms),
+            *(() if ledger.is_replacing else progress(db)),
+        ]

@@ -1,0 +1,61 @@
+"""Updates of existing rows. A column that clients also write is changed by key or under a condition, so that no change of theirs is
+undone; of a large set that changes little, only the difference is sent."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from pyovn.ovsdb.operation import Condition, Mutate, Mutation, Operation, Update, by_uuid
+from pyovn.ovsdb.row import Table
+
+STATUS_COLUMNS = {
+    "NB_Global": ("options", "external_ids", "sb_cfg", "hv_cfg", "nb_cfg_timestamp", "sb_cfg_timestamp", "hv_cfg_timestamp"),
+    "Logical_Switch_Port": ("up", "dynamic_addresses", "tag"),
+    "Logical_Switch_Port_Health_Check": ("status",),
+    "Logical_Router_Port": ("ipv6_prefix", "status"),
+    "Network_Function_Group": ("network_function_active",),
+    "BFD": ("status",),
+}
+"""The northbound columns that the compiler writes, by table."""
+
+SHARED_COLUMNS = STATUS_COLUMNS | {"Port_Binding": ("chassis", "options"), "Service_Monitor": ("status",)}
+"""The same with the southbound columns that both the compiler and chassis write. BFD has its `status` in both databases."""
+
+LARGE = 32
+"""A set with fewer elements is sent whole."""
+FEW = 4
+"""A set is also sent whole if more than one in so many elements changes."""
+
+
+def corrections(table: type[Table], uuid: str, before: Mapping[str, Any], wanted: Mapping[str, Any]) -> Iterator[Operation]:
+    """The operations that change a row from `before` to `wanted`."""
+    shared = SHARED_COLUMNS.get(table.__table__, ())
+    whole: dict[str, Any] = {}
+    for name, value in wanted.items():
+        parts = _keys(name, before[name], value) if name in shared and type(value) is dict else _parts(name, before[name], value)
+        if parts:
+            yield Mutate(table, by_uuid(uuid), parts)
+        elif name in shared:
+            yield Update(table, [*by_uuid(uuid), Condition(name, "==", before[name])], {name: value})
+        else:
+            whole[name] = value
+    if whole:
+        yield Update(table, by_uuid(uuid), whole)
+
+
+def _keys(name: str, before: dict[str, str], wanted: dict[str, str]) -> list[Mutation]:
+    """Pairs to delete and insert. Neither touches a key to which somebody has given another value meanwhile."""
+    named = (("delete", before.items() - wanted.items()), ("insert", wanted.items() - before.items()))
+    return [Mutation(name, mutator, dict(sorted(pairs))) for mutator, pairs in named if pairs]
+
+
+def _parts(name: str, before: Any, wanted: Any) -> list[Mutation]:
+    """Elements to insert and delete; nothing if the set is better sent whole."""
+    if type(before) is not tuple or type(wanted) is not tuple or len(wanted) < LARGE:
+        return []
+    gone, come = set(before).difference(wanted), set(wanted).difference(before)
+    if FEW * (len(gone) + len(come)) > len(wanted):
+        return []
+    named = (("delete", gone), ("insert", come))
+    return [Mutation(name, mutator, tuple(sorted(atoms))) for mutator, atoms in named if atoms]

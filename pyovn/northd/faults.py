@@ -1,0 +1,196 @@
+"""Which row is at fault in a refused transaction, and what can be sent without it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Container, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from pyovn.ovsdb.change import Change
+from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.operation import Delete, Insert, InsertRows, Mutate, Operation, Update
+from pyovn.ovsdb.row import Table, table_schema, values_of
+from pyovn.ovsdb.store import Pending, Store
+from pyovn.printable import printable
+from pyovn.schemas import sb
+
+Write = Insert | Update | Mutate | Delete
+
+MAX_REPEATED = 100_000
+"""A server names one fault at a time. When finding those of one table has cost so many operations, all its rows are left out,"""
+MIN_FAULTS = 8
+"""but not before so many were found."""
+
+MAX_LINE = 400
+
+NAMES = ("name", "logical_port", "match")
+"""Columns by which people know a row."""
+
+_UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
+
+
+class Subject(NamedTuple):
+    """What an operation is about."""
+
+    table: type[Table]
+    uuid: str
+    """Empty for a table's only row."""
+    kind: type[Write]
+    columns: tuple[str, ...]
+
+
+Operations = dict[Subject, Write]
+
+
+def singly(operations: Iterable[Operation]) -> Iterator[Write]:
+    """The operations as a server gets them, one for each row."""
+    for operation in operations:
+        if isinstance(operation, InsertRows):
+            yield from operation.inserts()
+        else:
+            assert isinstance(operation, Write)
+            yield operation
+
+
+def values_in(operation: Write) -> Mapping[str, Any]:
+    """The values that an operation writes, by column."""
+    if isinstance(operation, Mutate):
+        return {mutation.column: mutation.value for mutation in operation.mutations if mutation.mutator == "insert"}
+    return {} if isinstance(operation, Delete) else operation.row
+
+
+def subject_of(operation: Write) -> Subject:
+    """The row, and the columns that are changed."""
+    if isinstance(operation, Insert):
+        return Subject(operation.table, operation.uuid or "", Insert, ())
+    columns = [each.column for each in operation.mutations] if isinstance(operation, Mutate) else values_in(operation)
+    return Subject(operation.table, operation.where[0].value if operation.where else "", type(operation), tuple(dict.fromkeys(columns)))
+
+
+def by_subject(operations: Iterable[Operation]) -> Operations:
+    """A transaction in a form that can be compared, whatever its order."""
+    return {subject_of(operation): operation for operation in singly(operations)}
+
+
+@dataclass(slots=True)
+class Fault:
+    """Operations that are left out because of an error."""
+
+    operations: Operations
+    error: OvsdbError
+    lines: list[str]
+    is_total: bool = False
+    """No row was found to be at fault, so nothing is sent."""
+    since: float = 0.0
+    is_due: bool = False
+    """Something has changed that may matter."""
+
+    def applies_to(self, offered: Operations) -> bool:
+        """Whether the same operations are needed."""
+        return offered == self.operations if self.is_total else all(offered.get(key) == each for key, each in self.operations.items())
+
+    def saw(self, changes: Iterable[Change]) -> None:
+        """Notes changes of permissions, of these rows and those in the error, of rows that referred to them, and room in their table."""
+        uuids = {subject.uuid for subject in self.operations}.union(_UUID.findall(str(self.error)))
+        crowded = {subject.table for subject in self.operations if subject.kind is Insert}
+        self.is_due = self.is_due or any(
+            change.uuid in uuids
+            or change.table in (sb.RBACRole, sb.RBACPermission)
+            or (change.new is None and change.table in crowded)
+            or not uuids.isdisjoint(_referred(change.table, change.old) - _referred(change.table, change.new))
+            for change in changes
+        )
+
+
+def _referred(table: type[Table], row: Table | None) -> set[str]:
+    return set() if row is None else {uuid for _, uuid in _references(table, values_of(row))}
+
+
+def _references(table: type[Table], values: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+    """The uuids in reference columns, each with its column."""
+    columns = table_schema(table).columns
+    for name, value in values.items():
+        type_ = columns[name].type
+        if value and (type_.value or type_.key).ref_table:
+            atoms = value.values() if isinstance(value, dict) else value if isinstance(value, tuple) else (value,)
+            yield from ((name, uuid) for uuid in atoms)
+
+
+def blame(sent: Sequence[Operation], pending: Pending, offered: Operations, known: Sequence[Fault], store: Store) -> Fault:
+    """The fault in a refused transaction, which was made from `offered` without the `known` faults."""
+    assert pending.error is not None
+    subjects = [subject_of(operation) for operation in singly(sent)]
+    # A database in this process has one result for all rows of an `InsertRows`.
+    bulk = [len(each.rows) - 1 for each, result in zip(sent, pending.results) if isinstance(each, InsertRows) and result.uuid is None]
+    failed = len(pending.results) + sum(bulk)
+    is_located = failed < len(subjects) and pending.error.tag != "duplicate uuid"
+    found = [subjects[failed]] if is_located else _named(subjects, str(pending.error))
+    if not found or any(subject not in offered for subject in found):
+        return Fault(offered, pending.error, [_line("everything", pending.error)], is_total=True)
+    alike = found[0].table, found[0].kind
+    earlier = sum((subject.table, subject.kind) == alike for fault in known for subject in fault.operations)
+    if earlier >= max(MIN_FAULTS, MAX_REPEATED // len(subjects)):
+        found = [subject for subject in subjects if (subject.table, subject.kind) == alike and subject in offered]
+    lines = [_line(_described(subject, offered[subject], store), pending.error) for subject in found]
+    return Fault({subject: offered[subject] for subject in found}, pending.error, lines)
+
+
+def _named(subjects: Sequence[Subject], message: str) -> list[Subject]:
+    """The operations on the row that an error at the commit names, a new row rather than an old one; else a new row of a table it names."""
+    named = [subject for uuid in _UUID.findall(message) for subject in subjects if subject.uuid == uuid]
+    if not named:
+        return [subject for subject in subjects if subject.kind is Insert and f'"{subject.table.__table__}"' in message][-1:]
+    row = min(named, key=lambda subject: subject.kind is not Insert)[:2]
+    return [subject for subject in subjects if subject[:2] == row]
+
+
+def _described(subject: Subject, operation: Write, store: Store) -> str:
+    row = store.rows(subject.table).get(subject.uuid)  # type: ignore[call-overload]
+    values = {**(values_of(row) if row else {}), **values_in(operation)}
+    name = next((values[column] for column in NAMES if values.get(column)), values.get("external_ids", {}).get("name"))
+    what = {Insert: "the new", Delete: "the deletion of"}.get(subject.kind, f"the change of {', '.join(subject.columns)} in")
+    return " ".join(filter(None, (what, subject.table.__table__, subject.uuid, f"({name[:100]})" if name else "")))
+
+
+def _line(what: str, error: OvsdbError) -> str:
+    return printable(" ".join(f"{what} is left out: {error.tag}: {error.details}".split())[:MAX_LINE])
+
+
+def split(offered: Operations, at_fault: Container[Subject], store: Store) -> tuple[list[Operation], list[Write]]:
+    """The operations that can be sent, and those that are left out: the ones at fault, and those that need a row that is not made."""
+    left_out = {subject: operation for subject, operation in offered.items() if subject in at_fault}
+    while True:
+        absent = {subject.uuid for subject in left_out if subject.kind is Insert}
+        needy = {subject: each for subject, each in offered.items() if subject not in left_out and _needs(each, absent)}
+        if not needy:
+            break
+        left_out |= needy
+    kept = [found for subject, each in offered.items() if subject not in left_out and (found := _without(each, absent, store))]
+    # A row of a table that is no root would vanish at once without a reference.
+    held = {uuid for each in kept for _, uuid in _references(each.table, values_in(each))}
+    lasting = (each for each in kept if not isinstance(each, Insert) or table_schema(each.table).is_root or each.uuid in held)
+    return list(lasting), list(left_out.values())
+
+
+def _needs(operation: Write, absent: Collection[str]) -> bool:
+    """Whether an operation has a reference to one of these rows that it cannot do without."""
+    columns = table_schema(operation.table).columns
+    types = (columns[name].type for name, uuid in _references(operation.table, values_in(operation)) if uuid in absent)
+    return any(not (type_.is_set and type_.key.weak) for type_ in types)
+
+
+def _without(operation: Write, absent: Collection[str], store: Store) -> Write | None:
+    """The operation without weak references to these rows; None if it changes nothing then."""
+    values = values_in(operation)
+    names = {name for name, uuid in _references(operation.table, values) if uuid in absent}
+    if not names or isinstance(operation, Delete):
+        return operation
+    left = {name: tuple(uuid for uuid in values[name] if uuid not in absent) for name in names}
+    if isinstance(operation, Insert):
+        return operation._replace(row={**values, **left})
+    if isinstance(operation, Mutate):
+        mutations = [each._replace(value=left.get(each.column, each.value)) if each.mutator == "insert" else each for each in operation[2]]
+        return operation._replace(mutations=[each for each in mutations if each.value]) if any(each.value for each in mutations) else None
+    row = store.rows(operation.table)[operation.where[0].value]
+    return operation._replace(row={**values, **left}) if {**values_of(row), **values, **left} != values_of(row) else None

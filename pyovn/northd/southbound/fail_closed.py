@@ -1,0 +1,120 @@
+"""While the southbound database refuses a row that ACLs, port security or routing policies depend on, the datapaths and ports that it
+concerns drop all packets. The flows for that are added to the transaction that lands the rest, and go with the one that lands the row."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from pyovn.northd.faults import Subject, Write, by_subject, subject_of, values_in
+from pyovn.northd.flow import ALWAYS, DROP, quoted
+from pyovn.northd.pipeline import Stage
+from pyovn.northd.southbound.reconcile import made_uuid
+from pyovn.ovsdb.operation import Delete, Insert, Operation
+from pyovn.ovsdb.row import Table, defaults_of, values_of
+from pyovn.ovsdb.store import Store
+from pyovn.schemas import sb
+from pyovn.schemas.sb_settings import DatapathIds, FlowIds
+
+HARMLESS = {stage.stage_name for stage in Stage if not re.search("ACL|STATEFUL|PORT_SEC|POLICY", stage.name)}
+"""The stages in which a missing or stale flow lets no packet past a rule."""
+
+FIRST_STAGES = {False: (Stage.LS_IN_CHECK_PORT_SEC, Stage.LS_OUT_LOOKUP_FDB), True: (Stage.LR_IN_ADMISSION, Stage.LR_OUT_CHK_DNAT_LOCAL)}
+"""Of a switch and of a router."""
+
+MAX_PRIORITY = 65535
+REASON = "A row was refused; see ovn-nbctl problems"
+
+Values = Mapping[str, Any]
+
+
+class Versions:
+    """Rows as they are and as they are wanted."""
+
+    def __init__(self, store: Store, operations: Sequence[Operation]) -> None:
+        self._store = store
+        self._wanted: dict[tuple[type[Table], str], dict[str, Any]] = {}
+        for subject, operation in by_subject(operations).items():
+            if subject.kind is not Delete:
+                before = self.of(subject.table, subject.uuid) or [defaults_of(subject.table)]
+                self._wanted[subject.table, subject.uuid] = {**before[-1], **values_in(operation)}
+
+    def of(self, table: type[Table], uuid: str | None) -> list[Values]:
+        """The versions of one row. Of a set that is mutated, the wanted version has only the new elements."""
+        row = self._store.rows(table).get(uuid)  # type: ignore[call-overload]
+        return [values for values in (values_of(row) if row else None, self._wanted.get((table, uuid or ""))) if values]
+
+    def every(self, table: type[Table]) -> Iterator[tuple[str, Values]]:
+        """The versions of all rows, with their uuids."""
+        yield from ((uuid, values_of(row)) for uuid, row in self._store.rows(table).items())
+        yield from ((uuid, values) for (of, uuid), values in self._wanted.items() if of is table)
+
+    def guarded_by(self, flow: Values) -> set[str]:
+        """The datapaths of a flow, if rules depend on it."""
+        if FlowIds.stage_name(flow["external_ids"]) in HARMLESS:
+            return set()
+        grouped = {uuid for group in self.of(sb.LogicalDPGroup, flow["logical_dp_group"]) for uuid in group["datapaths"]}
+        return grouped | {flow["logical_datapath"]} - {None}
+
+    def naming(self, pattern: str) -> set[str]:
+        """The datapaths whose rules have such a word in their matches."""
+        word = re.compile(pattern)
+        return {uuid for _, flow in self.every(sb.LogicalFlow) if word.search(flow["match"]) for uuid in self.guarded_by(flow)}
+
+
+def fail_closed(store: Store, kept: list[Operation], left_out: Sequence[Write]) -> list[Operation]:
+    """The transaction for the operations that are kept, with the flows that drop packets, and without the claim that all has landed."""
+    if not left_out:
+        return kept
+    versions, operations = Versions(store, [*kept, *left_out]), by_subject(kept)
+    flows: dict[str, Insert] = {}
+    for datapath, port in sorted({place for operation in left_out for place in _exposed(versions, operation)}):
+        is_there = datapath in store.rows(sb.DatapathBinding) or Subject(sb.DatapathBinding, datapath, Insert, ()) in operations
+        if is_there and Subject(sb.DatapathBinding, datapath, Delete, ()) not in operations:
+            is_router = DatapathIds.logical_router in versions.of(sb.DatapathBinding, datapath)[-1]["external_ids"]
+            flows.update((flow.uuid or "", flow) for flow in _dropping(datapath, port, is_router=is_router))
+    rest = (each for subject, each in operations.items() if subject.uuid not in flows and subject.columns != ("nb_cfg",))
+    return [*rest, *(flow for uuid, flow in flows.items() if uuid not in store.rows(sb.LogicalFlow))]
+
+
+def _exposed(versions: Versions, operation: Write) -> Iterator[tuple[str, str]]:
+    """The datapaths whose rules may not hold without an operation, each with a port's name, or an empty one for all ports."""
+    subject = subject_of(operation)
+    rows = versions.of(subject.table, subject.uuid)
+    if subject.table is not sb.PortBinding:
+        yield from ((datapath, "") for row in rows for datapath in _datapaths(versions, subject, row))
+    elif subject.kind is Delete or "port_security" in subject.columns:
+        # A binding that stays is in no port group any more.
+        yield rows[0]["datapath"], rows[0]["logical_port"]
+
+
+def _datapaths(versions: Versions, subject: Subject, row: Values) -> set[str]:
+    match subject.table:
+        case sb.LogicalFlow:
+            return versions.guarded_by(row)
+        case sb.LogicalDPGroup:
+            users = (flow for _, flow in versions.every(sb.LogicalFlow) if flow["logical_dp_group"] == subject.uuid)
+            return next(filter(None, map(versions.guarded_by, users)), set())
+        case sb.AddressSet:
+            return versions.naming(rf"\${re.escape(row['name'])}\b")
+        case sb.PortGroup:
+            key, _, name = row["name"].partition("_")
+            with_key = {uuid for uuid, datapath in versions.every(sb.DatapathBinding) if str(datapath["tunnel_key"]) == key}
+            return with_key & versions.naming(rf"@{re.escape(name)}\b")
+        case sb.ChassisTemplateVar:
+            return versions.naming(r"\^")
+        case sb.DatapathBinding if "tunnel_key" in subject.columns:
+            # The names of its port groups begin with the key.
+            return {subject.uuid}
+    return set()
+
+
+def _dropping(datapath: str, port: str, *, is_router: bool) -> Iterator[Insert]:
+    for stage, field in zip(FIRST_STAGES[is_router], ("inport", "outport")):
+        columns = {
+            "logical_datapath": datapath, "pipeline": stage.pipeline, "table_id": stage.number, "priority": MAX_PRIORITY,
+            "match": f"{field} == {quoted(port)}" if port else ALWAYS, "actions": f"{DROP} /* {REASON} */",
+            "external_ids": {FlowIds.stage_name: stage.stage_name},
+        }  # fmt: skip
+        yield Insert(sb.LogicalFlow, columns, uuid=made_uuid(REASON, (datapath, port, field)))

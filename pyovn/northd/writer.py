@@ -1,0 +1,183 @@
+"""Sends the compiler's transactions to one database, and never repeats a refused one unchanged.
+
+After a refusal the compiler starts afresh. If the result is the same transaction, or is refused too, the row at fault is left out and the
+rest is sent. A database that takes no writes at all, as when its disk is full, has refused nothing: it is tried again after a while.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+
+from pyovn.machine import NEVER
+from pyovn.northd.faults import Fault, Operations, Write, blame, by_subject, split
+from pyovn.ovsdb.change import Change
+from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.operation import Operation
+from pyovn.ovsdb.store import Pending, Store
+
+log = logging.getLogger("northd")
+
+RETRY_S, MAX_RETRY_S = 1.0, 8.0
+"""The pause before a database or a row is tried again. For a database, it doubles with each failure."""
+
+OLD_FAULT_S = 60.0
+"""After so long, a row that is left out goes along with the next change, since its obstacle may be one that the compiler cannot see."""
+
+UNAVAILABLE = frozenset(
+    ("I/O error", "resources exhausted", "not allowed", "not owner", "not connected", "disconnected", "canceled", "cluster error")
+)
+"""Errors that say nothing about the rows of a transaction."""
+
+NO_EFFECT = OvsdbError("a transaction was accepted and changed nothing")
+
+Complete = Callable[[list[Operation], Sequence[Write]], list[Operation]]
+"""Makes the transaction from the operations that are kept and those that are left out."""
+
+
+@dataclass(slots=True)
+class Attempt:
+    """A transaction that was sent."""
+
+    offered: list[Operation]
+    """What the database was missing."""
+    kept: list[Operation]
+    """The same without what was left out."""
+    sent: list[Operation]
+    pending: Pending
+    heard: list[Change] = field(default_factory=list)
+    """What has changed since."""
+
+
+class Writer:
+    """The transactions of one period of activity on a database; `name` is for messages."""
+
+    def __init__(self, store: Store, name: str) -> None:
+        self._store = store
+        self._name = name
+        self._under_way: Attempt | None = None
+        self._idle: Attempt | None = None
+        """The last transaction, if it was accepted and nothing has changed."""
+        self._refused: Attempt | None = None
+        """The last transaction, if it was refused."""
+        self._refusals = 0
+        """How many were refused in a row."""
+        self._faults: list[Fault] = []
+        self._retried: list[Fault] = []
+        """Faults whose rows are being tried again."""
+        self._offered: Operations = {}
+        """What was offered last time, while there are faults."""
+        self._failure: OvsdbError | None = None
+        """Why the database takes no writes."""
+        self._pause_s = 0.0
+        self._not_before = NEVER
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether a transaction is waiting for its reply."""
+        return self._under_way is not None and not self._under_way.pending.done
+
+    @property
+    def left_out(self) -> list[str]:
+        """A line for each row that is left out."""
+        lines = [line for fault in (*self._faults, *self._retried) for line in fault.lines]
+        lines += [f"everything is left out: {self._failure}"] if self._failure else []
+        return [f"{self._name} database: {line}" for line in dict.fromkeys(lines)]
+
+    def due(self) -> float:
+        """When something is tried again."""
+        if self._not_before < NEVER:
+            return self._not_before
+        return min((fault.since + RETRY_S for fault in self._faults if fault.is_due), default=NEVER)
+
+    def saw(self, changes: list[Change]) -> None:
+        """Takes changes of the database."""
+        for attempt in (self._under_way, self._refused):
+            if attempt is not None:
+                attempt.heard += changes
+        for fault in self._faults:
+            fault.saw(changes)
+        if changes:
+            self._idle = None
+
+    def conclude(self, now: float) -> bool:
+        """Take the reply, if a transaction was sent; true if the compiler must start afresh."""
+        attempt, self._under_way = self._under_way, None
+        if attempt is None:
+            return False
+        error, self._refused = attempt.pending.error, None
+        if error is not None and error.tag in UNAVAILABLE:
+            self._pause(error, now)
+            return False
+        if error is None:
+            self._refusals, self._retried = 0, []
+            self._idle = None if attempt.heard else attempt
+            self._resume(has_changed=bool(attempt.heard))
+            return False
+        self._refusals += 1
+        self._resume(has_changed=True)
+        if self._refusals > 1 or self._retried:
+            self._leave_out(attempt, now)
+            return False
+        log.warning("%s transaction refused, starting afresh: %s", self._name, error)
+        self._refused = attempt
+        return True
+
+    def write(self, offered: list[Operation], now: float, complete: Complete) -> bool:
+        """Send what can be sent of the operations that the database is missing; true if there was anything."""
+        if now < self._not_before < NEVER:
+            return False
+        self._not_before = NEVER
+        if self._faults:
+            self._review(by_subject(offered), now)
+        kept, left_out = self._split(offered)
+        refused, self._refused = self._refused, None
+        if refused is not None and by_subject(kept) == by_subject(refused.kept):
+            self._leave_out(refused, now)
+            kept, left_out = self._split(offered)
+        sent = [] if any(fault.is_total for fault in self._faults) else complete(kept, left_out)
+        idle, self._idle = self._idle, None
+        if not sent:
+            self._refusals, self._retried = 0, []
+            self._resume(has_changed=True)
+        elif idle is not None and idle.kept == kept:
+            self._pause(NO_EFFECT, now)
+        else:
+            self._under_way = Attempt(offered, kept, sent, self._store.transact(sent))
+        return self._under_way is not None
+
+    def _split(self, offered: list[Operation]) -> tuple[list[Operation], list[Write]]:
+        if not self._faults:
+            return offered, []
+        return split(by_subject(offered), {subject for fault in self._faults for subject in fault.operations}, self._store)
+
+    def _review(self, offered: Operations, now: float) -> None:
+        """Forget the faults of rows that need no change any more, and of those whose turn has come."""
+        is_news, self._offered = offered != self._offered, offered
+        faults, self._faults = self._faults, []
+        for fault in faults:
+            if not any(subject in offered for subject in fault.operations):
+                continue
+            fault.is_due |= not fault.applies_to(offered) or (is_news and now >= fault.since + OLD_FAULT_S)
+            (self._retried if fault.is_due and now >= fault.since + RETRY_S else self._faults).append(fault)
+
+    def _leave_out(self, attempt: Attempt, now: float) -> None:
+        known = self.left_out
+        self._offered = by_subject(attempt.offered)
+        fault = blame(attempt.sent, attempt.pending, self._offered, self._faults, self._store)
+        fault.since = now
+        fault.saw(attempt.heard)
+        self._faults.append(fault)
+        self._retried = [other for other in self._retried if other.operations.keys().isdisjoint(fault.operations)]
+        for line in sorted(set(self.left_out).difference(known)):
+            log.warning("%s", line)
+
+    def _pause(self, error: OvsdbError, now: float) -> None:
+        self._pause_s = min(max(2 * self._pause_s, RETRY_S), MAX_RETRY_S)
+        self._failure, self._not_before = error, now + self._pause_s
+        log.warning("%s transaction failed, to be tried again in %g s: %s", self._name, self._pause_s, error)
+
+    def _resume(self, *, has_changed: bool) -> None:
+        if has_changed:
+            self._failure, self._pause_s = None, 0.0
