@@ -56,11 +56,11 @@ def _play_all(*, verbose: bool) -> int:
         networks.append(Network())
         return networks[-1]
 
-    sites, reports = PageSites(new_network), [Report(name) for name in PAGES]
+    sites, reports = PageSites(new_network), [Report(name, read_page(load(name))) for name in PAGES]
     for report in reports:
-        page = read_page(load(report.name))
+        page = report.page
         say(f"\n{page.text.splitlines()[0].lstrip('# ')}\n")
-        for heading, group in groupby(play(page, sites, report), partial(_heading_above, page)):
+        for heading, group in groupby(play(report, sites), partial(_heading_above, page)):
             steps = list(group)
             different = [step for step in steps if step.verdict is not Verdict.AS_WRITTEN]
             say(f"  {heading:{WIDTH}} {'differs' if different else 'ok'}\n")

@@ -38,33 +38,33 @@ def load(name: str) -> bytes:
 
 def play_pages(names: Sequence[str], options: Options) -> int:
     """Read all pages, then play them; returns the exit status."""
-    pages: list[tuple[Page, Report]] = []
+    reports: list[Report] = []
     simulated: list[Network] = []
     name = ""
     try:
         for name in names:
             with limited(*LIMITS):
-                pages.append((read_page(load(name)), Report(Path(name).name)))
-        if "real" in options and "yes" not in options and not _agrees([page for page, _ in pages], options):
+                reports.append(Report(Path(name).name, read_page(load(name))))
+        if "real" in options and "yes" not in options and not _agrees([report.page for report in reports], options):
             return 1
         with ExitStack() as opened:
             sites = PageSites(lambda: _new_site(options, simulated, opened))
-            for page, report in pages:
+            for report in reports:
                 name = report.name
-                _show(play(page, sites, report), options)
+                _show(play(report, sites), options)
     except (OSError, PageError, TopologyError, Failed, Exhausted) as error:
         if isinstance(error, BrokenPipeError):
             raise
         return refuse(f"{name}: {error.strerror if isinstance(error, OSError) else error}", 1)
-    _conclude([report for _, report in pages], simulated, options)
-    return 0 if all(report.fine for _, report in pages) else 1
+    _conclude(reports, simulated, options)
+    return 0 if all(report.fine for report in reports) else 1
 
 
-def play(page: Page, sites: PageSites, report: Report) -> Iterator[Played]:
+def play(report: Report, sites: PageSites) -> Iterator[Played]:
     """Run a page's commands and add them to the report. One that exceeds the limits ends the page, because it leaves work half done."""
-    for steps in page.examples:
+    for steps in report.page.examples:
         if not report.stopped:
-            yield from _play_example(page, steps, sites, report)
+            yield from _play_example(report.page, steps, sites, report)
 
 
 def _play_example(page: Page, steps: list[Step], sites: PageSites, report: Report) -> Iterator[Played]:
@@ -95,8 +95,8 @@ def _new_site(options: Options, simulated: list[Network], opened: ExitStack) -> 
 
 
 def _agrees(pages: list[Page], options: Options) -> bool:
-    reports, sites = [Report("") for _ in pages], PageSites(Paper)
-    commands = [(each.host, each.step.command) for page, report in zip(pages, reports) for each in play(page, sites, report)]
+    reports, sites = [Report("", page) for page in pages], PageSites(Paper)
+    commands = [(each.host, each.step.command) for report in reports for each in play(report, sites)]
     hosts = dict.fromkeys(host for report in reports for host in report.hosts)
     if any(report.stopped for report in reports):
         raise PageError("its commands could not all be listed")

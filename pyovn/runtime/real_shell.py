@@ -62,7 +62,8 @@ class RealShell:
         line, jobs = " ".join([name, *words]), self.shell.jobs
         is_server = jobs.in_background or bool(jobs.limit_s or _SERVER.match(line))
         if _ends(launched, STARTING_S if is_server else PATIENCE_S):
-            return launched.outcome()
+            outcome = launched.outcome()
+            return replace(outcome, answered=outcome.status == 0) if name.startswith("ping") and outcome.out else outcome
         if not is_server:
             return _interrupted(launched) + Outcome(err=f"{name}: stopped: it did not end within {PATIENCE_S:.0f} s\n", status=1)
         finish = partial(_ends, launched, PATIENCE_S if " -c" in line else 0)

@@ -148,9 +148,9 @@ def test_output_of_pages_for_the_lab(expected: str, printed: str, same: bool) ->
         ("64 bytes from 10.0.0.1: icmp_seq=1 ttl=63 time=1.97 ms", "64 bytes from 10.0.0.1: icmp_seq=1 ttl=63 time=0.2 ms", "", "", ""),
         ("a\n...\nd", "a\nb\nd", "", "", ""),
         ("port p1   # <- here it is", "port p1", "", "", ""),
-        ("name : a", "name : a\npeer : []", "", "peer : []", "newer releases have more columns: peer"),
+        ("name : a", "name : a\npeer : []", "", "peer : []", "the lab also prints the columns peer"),
         ("a", "b", "a", "b", ""),
-        ("TYPE  IP", "TYPE  MATCH  IP", "TYPE  IP", "TYPE  MATCH  IP", "newer releases have more columns"),
+        ("TYPE  IP", "TYPE  MATCH  IP", "TYPE  IP", "TYPE  MATCH  IP", "the lab's table has more columns"),
     ],
 )
 def test_output_of_other_pages(expected: str, printed: str, missing: str, added: str, why: str) -> None:

@@ -71,11 +71,59 @@ def test_a_page_is_played_and_judged(tmp_path: Path, capsys: pytest.CaptureFixtu
         (10, "node2", "as written", ""),
         (18, "node1", "as written", ""),
         (29, "node1", "as written", ""),
-        (30, "node1", "refused", "ovn-nbctl: net0: a switch with this name already exists (line 29 made it)"),
+        (30, "node1", "refused", "ovn-nbctl: net0: a switch with this name already exists"),
         (31, "node1", "not to be had here", "a simulated host cannot be rebooted, and need not be"),
         (37, "node2", "as written", ""),
         (38, "node2", "as written", ""),
     ]
+    assert page["commands"][6]["guess"] == "line 29 made it"
+
+
+SWITCH = "$ ovn-nbctl --wait=sb ls-add s -- lsp-add s p\n"
+REPLY = "64 bytes from 127.0.0.1: icmp_seq={} ttl=64 time=0.5 ms\n"
+PING = "$ ping 127.0.0.1\nPING 127.0.0.1 (127.0.0.1) 56(84) bytes of data.\n"
+END = "^C\n--- 127.0.0.1 ping statistics ---\n6 packets transmitted, {} received, {}% packet loss, time 5ms\nrtt min/avg/max/mdev = 1\n"
+JUDGED = {
+    "invented flows": (f"{SWITCH}$ ovn-sbctl lflow-list s\nbananas are yellow", 1, "a guess: OVN's flows"),
+    "an invented column": (f"{SWITCH}$ ovn-nbctl --columns=name list logical_switch\nname : s\nbanana : yellow", 1, "a guess: "),
+    "more columns": (f"{SWITCH}$ ovn-nbctl --columns=name,acls list logical_switch\nname : s", 0, "also prints the columns acls"),
+    "another value": (f"{SWITCH}$ ovn-nbctl --columns=name,acls,copp list logical_switch\nname : s\nacls : [a]", 1, "differs"),
+    "a port that stays down": (f"{SWITCH}$ ovn-nbctl lsp-get-up p\ndown\n$ ovn-nbctl lsp-get-up p\nup", 1, "a guess: the page shows this"),
+    "a ping that is cut short": (PING + REPLY.format(1), 0, "Pings: 1 shown, 1 run, 1 answered."),
+    "a ping that is interrupted": (PING + "".join(map(REPLY.format, range(1, 7))) + END.format(6, 0), 0, "all as written"),
+    "a ping with losses": (PING + "".join(map(REPLY.format, range(1, 4))) + END.format(3, 50), 1, "differs"),
+    "a ping of another distance": (PING + REPLY.format(1).replace("ttl=64", "ttl=63"), 1, "differs"),
+    "a failure that the page leaves out": ("$ ping -c 1 -s 2000 -M do -t 1 192.0.2.9\n...", 1, "Pings: 1 shown, 0 run, 0 answered."),
+    "a silence that the page leaves out": ("$ ip route add 192.0.2.0/24 dev ens3\n$ ping -c 1 192.0.2.9\n...", 1, "1 run, 0 answered."),
+    "a ping without output": ("$ ping -c 1 127.0.0.1 > /dev/null", 0, "Pings: 1 shown, 1 run, 1 answered."),
+    "a time limit": ("$ timeout 2 tcpdump", 0, "all as written"),
+}  # fmt: skip
+
+
+@pytest.mark.parametrize("name", JUDGED)
+def test_only_what_is_checked_passes(name, tmp_path, capsys):
+    block, status, text = JUDGED[name]
+    found, printed = main(["-q", write(tmp_path, f"```\n{block}\n```\n".encode())]), capsys.readouterr().out
+    assert (found, text in printed) == (status, True), printed
+
+
+@pytest.mark.parametrize(
+    ("rest", "status", "texts"),
+    [
+        ("Test:\n\n    # the other one\n\n    root@a:~# ping -c 1 127.0.0.1\n", 0, ["Pings: 1 shown, 1 run, 1 answered."]),
+        ("Test:\n    root@a:~# ping -c 1 127.0.0.1\n", 1, ["Pings: 1 shown, 0 run", "left out: line 6"]),
+        ("```yaml\novn-nbctl ls-add t\n```\n", 1, ["left out: line 6", "from the block at line 6"]),
+        ("```\nsome output\n```\n", 0, ["all as written", "from the block at line 6"]),
+    ],
+)
+def test_nothing_is_left_out_silently(rest, status, texts, *, tmp_path, capsys):
+    found, printed = main(["-q", write(tmp_path, f"```\novn-nbctl ls-add s\n```\n\n{rest}".encode())]), capsys.readouterr().out
+    assert found == status and all(text in printed for text in texts), printed
+
+
+def test_the_last_sentence_names_the_host(tmp_path, capsys):
+    page = "```\nhostA# true\nhostB# true\n```\n\nThe server runs on hostB. From hostA:\n\n```\n$ hostname\nhostA\n```\n"
+    assert main(["-q", write(tmp_path, page.encode())]) == 0, capsys.readouterr().out
 
 
 FORMS = {

@@ -47,7 +47,7 @@ def ping(call: Call) -> Outcome:
 
     def end() -> Outcome:
         run.finished = run.finished if run.finished is not None else call.world.now
-        return Outcome(report(run, name, quiet="q" in options), status=0 if run.received else 1)
+        return Outcome(report(run, name, quiet="q" in options), status=0 if run.received else 1, answered=bool(run.received))
 
     if jobs.in_background:
         jobs.add(Job(f"ping {' '.join(call.words)}", end, finish, lambda: run.finished is not None))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Set
 from dataclasses import dataclass
+from itertools import takewhile
 
 from pyovn.lab.page.html import Lines, is_html, to_lines
 from pyovn.lab.page.prompts import bare_prompt, is_command, is_sure, named_prompt
@@ -61,7 +62,7 @@ class _Reader:
         fence = _FENCE.fullmatch(line)
         if fence and not self._is_underline(line):
             self._read_fenced(fence)
-        elif line[:1] in (" ", "\t") and self._begins_indented(line):
+        elif line[:1] in (" ", "\t") and line.strip() and self._begins_indented(line):
             indent = _indentation(line)
             self._read_while(lambda text: not text.strip() or _indentation(text) >= indent)
         elif self._begins_plain(line):
@@ -97,12 +98,16 @@ class _Reader:
         self._add(lines, (fence["language"] or fence["other"] or "").lower())
 
     def _begins_indented(self, line: str) -> bool:
-        """Whether an indented line begins a block: it has a prompt, or is surely a command, after an empty line."""
+        """Whether an indented line after an empty one begins a block: it, or the first after comments, is a command for certain."""
         if self.at and self.lines[self.at - 1][1].strip() and not self.lines[self.at - 1][1].rstrip().endswith("::"):
             return False
-        text = line.strip()
-        bare = bare_prompt(text)
-        return bool(named_prompt(text, self.known) or (bare and is_command(bare[1], self.known)) or is_sure(text, self.known))
+        for _, following in takewhile(lambda each: not each[1] or _indentation(each[1]) >= _indentation(line), self.lines[self.at :]):
+            text, bare = following.strip(), bare_prompt(following.strip())
+            if named_prompt(text, self.known) or (bare and is_command(bare[1], self.known)) or is_sure(text, self.known):
+                return True
+            if text and not text.startswith("#"):
+                break
+        return False
 
     def _begins_plain(self, line: str) -> bool:
         """Whether a line of text is a command: with a prompt, or alone in a page that marks no blocks."""

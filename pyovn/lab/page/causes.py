@@ -1,4 +1,4 @@
-"""Why a command's output differs from the page, or why it is refused, as far as the page itself is the reason."""
+"""Guesses why a command's output differs from the page, or why it is refused. They help a reader, and decide nothing."""
 
 from __future__ import annotations
 
@@ -16,8 +16,6 @@ _THING = re.compile(r"^\s*(?:Chassis|Port|Bridge|Manager|Port_Binding|port|name 
 _UNKNOWN = re.compile(r"not found|no row|does not exist|Cannot find|No such|unknown|is not", re.IGNORECASE)
 _PACKAGES = re.compile(r"\b(?:yum|dnf|apt|apt-cache|dpkg|rpm)\b")
 _FLOWS = re.compile(r"lflow-list|dump-flows")
-_OBSOLETE = {"redirect-chassis=": "releases since OVN 20.12 have no redirect-chassis"}
-"""Options that have no effect any more."""
 
 
 class Causes:
@@ -49,9 +47,6 @@ class Causes:
         if _PACKAGES.search(step.command):
             yield "the lab has the packages of this release"
         before = "\n".join(each.command for each in self.done)
-        for option, why in _OBSOLETE.items():
-            if option in before and any("Port_Binding cr-" in line for line in missing):
-                yield why
         if not missing:
             yield from self._also_joined(added)
         for line in missing:
@@ -79,22 +74,22 @@ class Causes:
             yield f"{cause} {', '.join(sorted(names & self.joined.keys()))} {'join' if min(lines) else 'in the overlay'}, too"
 
     def of_refusal(self, step: Step, message: str) -> str:
-        """Why a command failed: the message, and what on the page is the cause, if that is found."""
-        first = next((line for line in message.splitlines() if line.strip()), "")
+        """What on the page may have caused an error message."""
+        first = first_line(message)
         words = set(_WORD.findall(step.command)) - {step.command.split()[0]}
         if _EXISTS.search(message):
             causes = (each.line for each in self.done if _makes(each.command, words, first.partition(":")[2]))
             cause = next(causes, None)
-            return f"{first} (line {cause} made it)" if cause else first
+            return f"line {cause} made it" if cause else ""
         named = words & set(_WORD.findall(first.partition(":")[2])) if _UNKNOWN.search(first) else set()
         made = "\n".join(each.command for each in self.done if _MAKES.search(each.command))
         for found in sorted(named):
             if re.search(r"[-\d]", found) and found not in made:
-                return f"{first} (no command before makes {found})"
+                return f"no command before makes {found}"
         for found in re.findall(UUID, step.command):
             if found not in self.uuids.values():
-                return f"{first} (no command before makes {found})"
-        return first
+                return f"no command before makes {found}"
+        return ""
 
     def of_silence(self, step: Step) -> str:
         """Why packets got no answer, if the page is the cause."""
@@ -102,8 +97,13 @@ class Causes:
         given |= {address for each in self.done if "dhclient" in each.command for address in ADDRESS.findall(" ".join(each.expected))}
         for address in ADDRESS.findall(step.command):
             if address not in (*given, *self.cast.hosts.values()):
-                return f"nothing answers: no command before this line gives anything the address {address}"
+                return f"no command before this line gives anything the address {address}"
         return ""
+
+
+def first_line(message: str) -> str:
+    """The first line that is not empty."""
+    return next((line for line in message.splitlines() if line.strip()), "")
 
 
 def _without_addresses(lines: tuple[str, ...]) -> list[str]:

@@ -28,33 +28,28 @@ _CHANGING = (
 
 _LOST = re.compile(r", [1-9]\d?(?:\.\d+)?% packet loss")
 _PINGED = re.compile(r"\d+ bytes from |\d+ packets transmitted|From .* icmp_seq")
-Parts = tuple[tuple[re.Pattern[str], str], ...]
-NEWER, OLDER = "newer releases have more columns:", "newer releases do not print the columns"
-_MORE = (
-    (
-        re.compile(
-            r', local_ip="[^"]*"|local_ip="[^"]*", |nw_frag=no,|^\s*(?:fail_mode: secure|datapath_type: system)$'
-            r"|^\s*reg\d+\[\d+\] = check_(?:in|out)_port_sec\(\);$|^\s*(?:ipv6-lla|router-port): .*|^\s*type: router$"
-            r"|^Route Table <main>:$"
-        ),
-        "newer releases print more",
-    ),
-    (re.compile(r"^DHCP(?:DISCOVER|OFFER) .*"), "the page's client remembered an earlier lease"),
+_COUNTED = re.compile(r"icmp_(?:seq|req)=\d+|^\d+ packets transmitted, \d+ received,(?: \+\d+ errors,)?|\^C")
+"""What depends on the moment at which somebody interrupts a ping."""
+_MORE = re.compile(
+    r', local_ip="[^"]*"|local_ip="[^"]*", |nw_frag=no,|^\s*(?:fail_mode: secure|datapath_type: system)$'
+    r"|^\s*reg\d+\[\d+\] = check_(?:in|out)_port_sec\(\);$|^\s*(?:ipv6-lla|router-port): .*|^\s*type: router$|^Route Table <main>:$"
 )
-"""Parts of lines that may appear only in the lab's output, each with the reason."""
-_LESS = ((re.compile(r"^(?:Internet Systems|Copyright|All rights|For info, please|Created duid|RTNETLINK).*"), "dhclient says less here"),)
-"""The same for lines that only the page has."""
+"""Parts of lines that older releases do not print."""
+_BANNER = re.compile(r"^(?:Internet Systems|Copyright|All rights|For info, please|Created duid).*")
 
 
 @dataclass(frozen=True, slots=True)
 class Difference:
-    """The lines only on the page, the lines only in the lab's output, and the known reasons."""
+    """The lines only on the page, and those only in the lab's output."""
 
     missing: tuple[str, ...] = ()
     added: tuple[str, ...] = ()
     why: str = ""
+    """A reason that is checked: the lab prints all that the page shows, and only more columns."""
+    guess: str = ""
+    """A reason that would fit; it excuses nothing."""
     rest: tuple[tuple[str, ...], tuple[str, ...]] = ((), ())
-    """The unexplained lines of both sides."""
+    """The lines of both sides that neither covers."""
 
     def __bool__(self) -> bool:
         return bool(self.missing or self.added)
@@ -90,7 +85,7 @@ def compare(expected: tuple[str, ...], printed: str) -> Difference:
     lines = printed.splitlines()
     commented = any(line.lstrip().startswith("#") for line in lines)
     wanted = [line for line in expected if line.strip() and (commented or not line.lstrip().startswith("#"))]
-    shortened = any(_ELLIPSIS.fullmatch(line) for line in wanted)
+    shortened = is_shortened(expected)
     wanted = [line for line in wanted if not _ELLIPSIS.fullmatch(line)]
     left = Counter(steady(line) for line in lines if line.strip())
     missing: list[str] = []
@@ -109,6 +104,17 @@ def compare(expected: tuple[str, ...], printed: str) -> Difference:
     return _explained(tuple(missing), tuple(added), shares_lines=len(missing) < len(wanted))
 
 
+def compare_interrupted(expected: tuple[str, ...], printed: str) -> Difference:
+    """The same for a ping without a count: only the kinds of answers and the share of losses count, and the page may end anywhere."""
+    old, new = (tuple(dict.fromkeys(steady(_COUNTED.sub("", line)) for line in lines)) for lines in (expected, printed.splitlines()))
+    return compare(old if any("packet loss" in line for line in old) else (*old, "…"), "\n".join(new))
+
+
+def is_shortened(expected: tuple[str, ...]) -> bool:
+    """Whether the page leaves lines out."""
+    return any(_ELLIPSIS.fullmatch(line) for line in expected)
+
+
 def steady(line: str) -> str:
     """A line without what changes from run to run."""
     for pattern, name in _CHANGING:
@@ -117,42 +123,37 @@ def steady(line: str) -> str:
 
 
 def _explained(missing: tuple[str, ...], added: tuple[str, ...], *, shares_lines: bool) -> Difference:
-    """A difference with its reasons, if those that are known explain all of it."""
-    reasons: dict[str, None] = {}
-    old, new = missing, added
-    if any(_LOST.search(line) for line in old) and any(" 0% packet loss" in line for line in new):
-        old, new = (tuple(line for line in lines if not _PINGED.match(line)) for lines in (old, new))
-        reasons["packets were lost when the page was written"] = None
-    columns = {match[1] for line in old if (match := _COLUMN.match(line))}, {match[1] for line in new if (match := _COLUMN.match(line))}
-    if {"_uuid", "name"} & (columns[0] ^ columns[1]) or not shares_lines:
+    """A difference with the reason or the guesses that cover all of it."""
+    shown, printed = (_columns(lines) for lines in (missing, added))
+    if {"_uuid", "name"} & (shown ^ printed) or not shares_lines:
         # Whole rows differ, not their columns.
-        columns = set(), set()
-    left = _unexplained(old, (columns[0] - columns[1], OLDER), _LESS, reasons)
-    right = _unexplained(new, (columns[1] - columns[0], NEWER), _MORE, reasons)
+        shown = printed = set()
+    old, new = _without_columns(missing, shown - printed), _without_columns(added, printed - shown)
+    if added and not missing and not new:
+        return Difference(missing, added, f"the lab also prints the columns {', '.join(sorted(printed))}")
+    if len(missing) == len(added) == 1 and _has_more_titles(missing[0], added[0]):
+        return Difference(missing, added, "the lab's table has more columns")
+    is_lossy = any(map(_LOST.search, old)) and any(" 0% packet loss" in line for line in new)
+    guesses = {
+        "packets were lost when the page was written": is_lossy,
+        f"the page's release has the columns {', '.join(sorted(shown - printed))}": bool(shown - printed),
+        "the page's release prints less": bool(printed - shown) or any(map(_MORE.search, new)),
+        "the page's dhclient prints a banner": any(map(_BANNER.search, old)),
+    }
+    left, right = (
+        Counter(filter(None, (steady(known.sub("", line)) for line in lines if not (is_lossy and _PINGED.match(line)))))
+        for lines, known in ((old, _BANNER), (new, _MORE))
+    )
     rest = tuple((left - right).elements()), tuple((right - left).elements())
-    if len(rest[0]) == len(rest[1]) == 1 and _has_more_titles(rest[0][0], rest[1][0]):
-        reasons["newer releases have more columns"] = None
-        rest = ((), ())
-    return Difference(missing, added, "" if any(rest) else "; ".join(reasons), rest)
+    return Difference(missing, added, "", "" if any(rest) else "; ".join(text for text, fits in guesses.items() if fits), rest)
 
 
-def _unexplained(lines: tuple[str, ...], own: tuple[set[str], str], parts: Parts, reasons: dict[str, None]) -> Counter[str]:
-    """One side's lines without its extra columns and other explained parts; adds the explanations to `reasons`."""
-    columns, why = own
-    left: Counter[str] = Counter()
-    for line in lines:
-        column = _COLUMN.match(line)
-        if column and column[1] in columns:
-            reasons.setdefault(f"{why} {', '.join(sorted(columns))}")
-            continue
-        for pattern, reason in parts:
-            shorter = pattern.sub("", line)
-            if shorter != line:
-                reasons.setdefault(reason)
-                line = shorter
-        if line.strip():
-            left[steady(line)] += 1
-    return left
+def _columns(lines: tuple[str, ...]) -> set[str]:
+    return {match[1] for line in lines if (match := _COLUMN.match(line))}
+
+
+def _without_columns(lines: tuple[str, ...], columns: set[str]) -> list[str]:
+    return [line for line in lines if not _columns((line,)) & columns]
 
 
 def _has_more_titles(old: str, new: str) -> bool:

@@ -13,6 +13,7 @@ from pyovn.lab.page.cast import find_cast
 from pyovn.lab.page.compare import matches
 from pyovn.lab.page.encoding import PageError, decode
 from pyovn.lab.page.examples import split_examples
+from pyovn.lab.page.left_out import LeftOut, left_out
 from pyovn.lab.page.player import Played, Player, Verdict
 from pyovn.lab.page.prompts import defined_functions
 from pyovn.lab.page.setting import build_setting
@@ -34,6 +35,7 @@ class Page:
     steps: list[Step]
     topology: str | None
     """The description of the network, in a page written for the lab."""
+    left_out: LeftOut
 
     @property
     def examples(self) -> list[list[Step]]:
@@ -54,13 +56,16 @@ def read_page(data: bytes) -> Page:
     blocks, own = find_blocks(lines, known), described(text)
     hosts = names(own or DEFAULT)
     console, steps = read_steps([block for block in blocks if block.language == OWN], known, hosts), read_steps(blocks, known)
+    if own is None and not _is_for_the_lab(text, console, steps):
+        return Page(text, steps, None, left_out(lines, blocks, steps, known))
     if own is None:
-        return Page(text, console, DEFAULT) if _is_for_the_lab(text, console, steps) else Page(text, steps, None)
+        return Page(text, console, DEFAULT, left_out(lines, blocks, console, known))
     populate(Paper(), own)
     for step in console:
         if step.host and step.host not in hosts:
             raise PageError(f"line {step.line}: the topology has no {step.host}; add it there, or use {', '.join(sorted(hosts))}")
-    return Page(text, [step for step in console if step.host], own)
+    steps = [step for step in console if step.host]
+    return Page(text, steps, own, left_out(lines, blocks, steps, known))
 
 
 def _is_for_the_lab(text: str, console: list[Step], steps: list[Step]) -> bool:

@@ -11,7 +11,7 @@ from pyovn.lab.site import LabSite
 DATABASES = re.compile(r"\bovn-(?:ic-)?(?:nb|sb)ctl\b|\bovn-trace\b")
 _NAMESPACE = re.compile(r"\bip\s+(?:netns\s+exec|-n|-netns)\s+(\S+)|\bnsenter\s+.*--net=/\S+/(\S+)")
 _SWITCH = re.compile(r"\bov[ns]-")
-_ON = re.compile(r"\bon ", re.IGNORECASE)
+_ON = re.compile(r"\bon |^\W*from |\bfrom (?=\S+:$)", re.IGNORECASE)
 _LETTERED = re.compile(r"\W*(?i:on )?(?i:node|host|server) ([A-Z])\W*")
 FILLERS = 3
 """The maximum number of words between `on` and a host name."""
@@ -65,7 +65,7 @@ class Places:
         return []
 
     def _told(self, text: str) -> list[str]:
-        """The hosts after `on` in the last sentence that has any: `… connects to node1. On node2, run:`."""
+        """The hosts after `on` or `from` in the last sentence that has any: `… connects to node1. On node2, run:`."""
         for sentence in reversed(text.split(". ")):
             for rest in (sentence[found.end() :] for found in _ON.finditer(sentence)):
                 named = self.cast.named(rest)

@@ -11,11 +11,12 @@ from enum import StrEnum
 from pyovn.failure import place_of
 from pyovn.lab.mistake import Failed
 from pyovn.lab.page.cast import CHASSIS, Cast
-from pyovn.lab.page.causes import Causes
-from pyovn.lab.page.compare import SAME, UUID, Difference, compare, matches, steady
+from pyovn.lab.page.causes import Causes, first_line
+from pyovn.lab.page.compare import SAME, UUID, Difference, compare, compare_interrupted, is_shortened, matches, steady
 from pyovn.lab.page.places import DATABASES, Places
 from pyovn.lab.page.steps import PLACEHOLDER, Step, placeholder
 from pyovn.lab.shell import Outcome
+from pyovn.lab.shell.job_control import TIMED_OUT
 from pyovn.lab.site import SOUTHBOUND_PORT, LabSite
 
 PAUSE_S = 0.5
@@ -45,8 +46,16 @@ class Played:
     verdict: Verdict
     difference: Difference = SAME
     why: str = ""
+    """What is known: the error, what the lab lacks, or a checked reason for a difference."""
     joined: tuple[str, ...] = ()
     """Hosts that the lab joined to the overlay before this command, because the page assumes that they have joined."""
+    guess: str = ""
+    """A cause that would fit; it decides nothing."""
+
+    @property
+    def fine(self) -> bool:
+        """Whether it is as written, or differs for a reason that is checked."""
+        return self.verdict is Verdict.AS_WRITTEN or (self.verdict is Verdict.DIFFERS and bool(self.difference.why))
 
 
 class Player:
@@ -172,12 +181,33 @@ class Player:
         printed = outcome.out + outcome.err
         if outcome.absent:
             return Played(step, host, outcome, Verdict.ABSENT, why=outcome.absent)
-        difference = SAME if not step.expected or matches(step.expected, printed) else compare(step.expected, printed)
-        if not difference and (step.expected or outcome.status == 0):
+        difference = _difference(step, printed)
+        if not difference and (_has_succeeded(step, outcome) or _shows_failure(step, outcome)):
             return Played(step, host, outcome, Verdict.AS_WRITTEN)
         if _UNANSWERED.search(printed) and outcome.status:
-            return Played(step, host, outcome, Verdict.DIFFERS, difference, self.causes.of_silence(step))
+            return Played(step, host, outcome, Verdict.DIFFERS, difference, "nothing answers", guess=self.causes.of_silence(step))
         if outcome.status and outcome.err and not (outcome.out and difference):
-            return Played(step, host, outcome, Verdict.REFUSED, why=self.causes.of_refusal(step, outcome.err))
-        why = (difference.why or self.causes.of_difference(step, difference, printed)) if difference else ""
-        return Played(step, host, outcome, Verdict.DIFFERS, difference, why)
+            guess = self.causes.of_refusal(step, outcome.err)
+            return Played(step, host, outcome, Verdict.REFUSED, why=first_line(outcome.err), guess=guess)
+        guess = (difference.guess or self.causes.of_difference(step, difference, printed)) if difference and not difference.why else ""
+        return Played(step, host, outcome, Verdict.DIFFERS, difference, difference.why, guess=guess)
+
+
+def _difference(step: Step, printed: str) -> Difference:
+    if not step.expected or matches(step.expected, printed):
+        return SAME
+    is_endless = step.pings and not re.search(r"\bping6?\b.* -[a-zA-Z]*[cw]", step.command)
+    return (compare_interrupted if is_endless else compare)(step.expected, printed)
+
+
+def _has_succeeded(step: Step, outcome: Outcome) -> bool:
+    """Whether the exit status is good. `timeout` is there to end its command."""
+    return outcome.status == 0 or (outcome.status == TIMED_OUT and "timeout " in step.command and outcome.answered is not False)
+
+
+def _shows_failure(step: Step, outcome: Outcome) -> bool:
+    """Whether a page whose lines were all printed shows that the command fails, and does not just leave that out."""
+    shown = "\n".join(step.expected)
+    if outcome.answered is False:
+        return _UNANSWERED.search(shown) is not None or "icmp_seq" in shown or "local error" in shown
+    return bool(step.expected) and (not is_shortened(step.expected) or steady(first_line(outcome.err)) in steady(shown))

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
+from pyovn.lab.page.page import Page
 from pyovn.lab.page.player import Played, Verdict
 
 _CONTROL = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\ud800-\udfff\u202a-\u202e\u2066-\u2069]")
@@ -18,9 +19,10 @@ RED, YELLOW, BOLD, PLAIN = "\x1b[31m", "\x1b[33m", "\x1b[1m", "\x1b[0m"
 
 @dataclass(slots=True)
 class Report:
-    """A page's name and how its commands went."""
+    """A page, its name, and how its commands went."""
 
     name: str
+    page: Page
     hosts: tuple[str, ...] = ()
     played: list[Played] = field(default_factory=list)
     examples: list[int] = field(default_factory=list)
@@ -30,21 +32,31 @@ class Report:
 
     @property
     def fine(self) -> bool:
-        """Whether every command ran and printed what the page shows, or differs for a known reason."""
-        explained = (each.verdict is Verdict.AS_WRITTEN or (each.verdict is Verdict.DIFFERS and bool(each.why)) for each in self.played)
-        return bool(self.played) and not self.stopped and all(explained)
+        """Whether every command ran and is fine. A page for the lab says itself which of its blocks are to be played."""
+        is_whole = not self.stopped and not (self.page.left_out.commands and self.page.topology is None)
+        return bool(self.played) and is_whole and all(each.fine for each in self.played)
+
+    @property
+    def pings(self) -> dict[str, int]:
+        """How many of the page's commands ping, how many of these have sent packets, and how many got replies on every host."""
+        run = {each.step.line for each in self.played if each.outcome.answered is not None}
+        shown = {step.line for step in (*self.page.steps, *self.page.left_out.commands) if step.pings}
+        unanswered = {each.step.line for each in self.played if each.outcome.answered is False}
+        return {"shown": len(shown | run), "run": len(run), "answered": len(run - unanswered)}
 
     def summary(self) -> Iterator[str]:
         """A summary in a few lines."""
         if not self.played and not self.stopped:
             yield f"{self.name}: no command was found. Commands have a prompt, such as `node1# ovn-nbctl show`, or are in blocks of code."
+            yield from self._left_out()
             return
         counts = Counter(each.verdict for each in self.played)
         count = f"{len(self.played)} command{'s' * (len(self.played) != 1)} on {len(self.hosts)} host{'s' * (len(self.hosts) != 1)}"
         if counts[Verdict.AS_WRITTEN] == len(self.played):
-            yield f"{self.name}: {count}, {'as written' if self.stopped else 'all as written'}."
+            yield f"{self.name}: {count}, {'as written' if not self.fine else 'all as written'}."
         else:
             yield f"{self.name}: {count}: {', '.join(f'{counts[each]} {_PHRASES[each]}' for each in Verdict if counts[each])}."
+        yield f"  Pings: {', '.join(f'{count} {what}' for what, count in self.pings.items())}."
         if joined := dict.fromkeys(host for each in self.played for host in each.joined):
             named = ", ".join(joined) if len(joined) <= 3 else f"{len(joined)} of them"
             yield f"  The page takes for granted that hosts are connected to OVN, so the lab connected {named}."
@@ -53,35 +65,56 @@ class Report:
             yield f"  The page has {len(self.examples)} examples, each on a new network: they begin at lines {lines}."
         for verdict in (Verdict.DIFFERS, Verdict.REFUSED, Verdict.ABSENT):
             yield from self._reasons(verdict)
+        yield from self._left_out()
         if self.stopped:
             yield f"  stopped: {self.stopped}. The rest of the page was not played."
 
     def _reasons(self, verdict: Verdict) -> Iterator[str]:
         """The lines of the page with this verdict, by reason."""
-        reasons: dict[str, list[str]] = {}
+        reasons: dict[str, list[int]] = {}
         for each in self.played:
             if each.verdict is verdict:
-                why = each.why or ("the reason is not known; see above" if each.step.expected else "it fails; see above")
-                reasons.setdefault(why, []).append(str(each.step.line))
+                unknown = "the reason is not known; see above" if each.step.expected else "it fails; see above"
+                reasons.setdefault(_reason(each) or unknown, []).append(each.step.line)
         for why, lines in reasons.items():
-            unique = list(dict.fromkeys(lines))
-            yield f"  {verdict}: line{'s' * (len(unique) > 1)} {', '.join(unique)}: {why}"
+            yield f"  {verdict}: {_lines(lines)}: {why}"
+
+    def _left_out(self) -> Iterator[str]:
+        blocks, commands = self.page.left_out
+        if commands:
+            yield f"  left out: {_lines([step.line for step in commands])}: this looks like a command, but is in no block that is played"
+        if blocks:
+            yield f"  Nothing was played or compared from the block{'s' * (len(blocks) > 1)} at {_lines(blocks)}."
 
     def as_json(self) -> dict[str, Any]:
         """The report as JSON."""
         counts = Counter(each.verdict.value for each in self.played)
         commands = [_json(each) for each in self.played]
-        return {"page": self.name, "hosts": self.hosts, "fine": self.fine, "stopped": self.stopped, "counts": counts, "commands": commands}
+        left_out = {"blocks": self.page.left_out.blocks, "commands": [step.line for step in self.page.left_out.commands]}
+        return {
+            "page": self.name, "hosts": self.hosts, "fine": self.fine, "stopped": self.stopped, "counts": counts, "pings": self.pings,
+            "left_out": left_out, "commands": commands,
+        }  # fmt: skip
 
 
 _PHRASES = {verdict: verdict.value for verdict in Verdict} | {Verdict.DIFFERS: "with other output"}
+
+
+def _lines(numbers: Iterable[int]) -> str:
+    unique = list(dict.fromkeys(numbers))
+    return f"line{'s' * (len(unique) > 1)} {', '.join(map(str, unique))}"
+
+
+def _reason(played: Played) -> str:
+    """What is known, and what is guessed."""
+    return "; ".join(filter(None, (played.why, played.guess and f"a guess: {played.guess}")))
 
 
 def _json(played: Played) -> dict[str, Any]:
     return {
         "line": played.step.line, "host": played.host, "command": played.step.command, "verdict": played.verdict.value, "why": played.why,
         "status": played.outcome.status, "out": played.outcome.out, "err": played.outcome.err, "expected": played.step.expected,
-        "missing": played.difference.missing, "added": played.difference.added,
+        "missing": played.difference.missing, "added": played.difference.added, "guess": played.guess, "fine": played.fine,
     }  # fmt: skip
 
 
@@ -95,8 +128,8 @@ def transcript(played: Played, *, colored: bool) -> str:
     lines = [(BOLD, f"{played.host}# {played.step.command}")]
     lines += (("", line) for line in (played.outcome.out + played.outcome.err).splitlines())
     if played.verdict is not Verdict.AS_WRITTEN:
-        why = played.why or (f"the exit status is {played.outcome.status}" if played.outcome.status else "")
-        lines.append((YELLOW if played.why else RED, f"*** line {played.step.line}: {played.verdict}{why and f': {why}'}"))
+        why = _reason(played) or (f"the exit status is {played.outcome.status}" if played.outcome.status else "")
+        lines.append((YELLOW if played.fine else RED, f"*** line {played.step.line}: {played.verdict}{why and f': {why}'}"))
     if played.verdict is Verdict.DIFFERS:
         missing = played.difference.missing if played.difference else played.step.expected
         lines += (("", line) for line in _some([f"  on the page: {line}" for line in missing]))

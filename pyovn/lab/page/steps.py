@@ -7,7 +7,7 @@ from collections.abc import Set
 from dataclasses import dataclass, replace
 
 from pyovn.lab.page.blocks import OTHER_LANGUAGES, Block
-from pyovn.lab.page.prompts import bare_prompt, first_word, is_command, is_sure, named_prompt, prompting_hosts
+from pyovn.lab.page.prompts import bare_prompt, defined_functions, first_word, is_command, is_sure, named_prompt, prompting_hosts
 from pyovn.lab.shell.parser import parse
 from pyovn.lab.shell.tokens import Incomplete
 
@@ -19,6 +19,7 @@ _OPTIONS = re.compile(r"[a-z][\w.-]* --?[a-zA-Z][\w=-]*(?:\s|$)")
 """A program name followed by an option: recognizes commands that the lab does not know."""
 PLACEHOLDER = re.compile(r"(?<!<)<([A-Za-z][^<>|&;$\"'\n/]*)(?<! )>|(?<![$%])\{([a-z]+_[a-z_]+)\}")
 """What a reader is to replace, such as `<address of node1>`."""
+_PING = re.compile(r"(?<![\w./-])ping6? +\S")
 _DASH = re.compile(r"(?<=\s)[–—](?=\w)")
 
 
@@ -35,6 +36,11 @@ class Step:
     above: tuple[str, ...] = ()
     """What the page says above it, the nearest first."""
     section: int = 0
+
+    @property
+    def pings(self) -> bool:
+        """Whether it runs ping, by its text."""
+        return _PING.search(self.command) is not None and not defined_functions([self.command.partition("\n")[0]])
 
 
 def read_steps(blocks: list[Block], known: Set[str], hosts: Set[str] = frozenset()) -> list[Step]:

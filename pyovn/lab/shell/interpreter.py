@@ -16,7 +16,7 @@ from pyovn.lab.files import FileError, Files
 from pyovn.lab.shell.arguments import ToolError
 from pyovn.lab.shell.expansion import Expansion
 from pyovn.lab.shell.jobs import Jobs
-from pyovn.lab.shell.outcome import Outcome, Program, TooMuch
+from pyovn.lab.shell.outcome import Outcome, Program, TooMuch, both
 from pyovn.lab.shell.parser import parse
 from pyovn.lab.shell.streams import Left, Redirected, Streams
 from pyovn.lab.shell.tree import Background, Case, CommandGroup, For, Function, If, Node, Pipeline, Redirect, Sequence, Simple, While
@@ -61,6 +61,7 @@ class Interpreter:
         """The exit status of the latest `$(…)`."""
         self._commands = self._printed = self._running = 0
         self._absent = ""
+        self._answered: bool | None = None
 
     @property
     def variables(self) -> Variables:
@@ -95,7 +96,7 @@ class Interpreter:
     def _collect(self, work: Callable[[Streams], int], namespace: str, stdin: str) -> Outcome:
         streams = Streams(namespace, stdin.splitlines(keepends=True))
         if not self._running:
-            self._commands, self._printed, self._absent = 0, 0, ""
+            self._commands, self._printed, self._absent, self._answered = 0, 0, "", None
         self._running += 1
         try:
             status = work(streams)
@@ -113,7 +114,7 @@ class Interpreter:
         finally:
             self._running -= 1
         self.variables["?"] = str(status)
-        return Outcome("".join(streams.out), "".join(streams.err), status, self._absent)
+        return Outcome("".join(streams.out), "".join(streams.err), status, self._absent, self._answered)
 
     def _output(self, script: str) -> str:
         """What `$(SCRIPT)` stands for."""
@@ -347,7 +348,7 @@ class Interpreter:
 
     def take(self, outcome: Outcome, streams: Streams) -> None:
         """Pass on what a program printed."""
-        self._absent = self._absent or outcome.absent
+        self._absent, self._answered = self._absent or outcome.absent, both(self._answered, outcome.answered)
         self._printed += len(outcome.out) + len(outcome.err)
         if self._printed > MAX_OUTPUT:
             raise TooMuch(f"more than {MAX_OUTPUT // 1_000_000} MB of output")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Protocol
 
 
@@ -15,9 +15,17 @@ class Outcome:
     status: int = 0
     absent: str = ""
     """The feature that the command needed and the lab lacks, if any."""
+    answered: bool | None = field(default=None, compare=False, repr=False)
+    """Whether each ping that it ran got a reply; None if it ran none."""
 
     def __add__(self, other: Outcome) -> Outcome:
-        return Outcome(self.out + other.out, self.err + other.err, other.status, self.absent or other.absent)
+        answered = both(self.answered, other.answered)
+        return Outcome(self.out + other.out, self.err + other.err, other.status, self.absent or other.absent, answered)
+
+
+def both(first: bool | None, second: bool | None) -> bool | None:
+    """Whether both hold, as far as they are known."""
+    return second if first is None else first and second is not False
 
 
 class Program(Protocol):

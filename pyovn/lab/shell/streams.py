@@ -96,4 +96,4 @@ class Redirected:
 
         for path, _, texts in self._written:
             self._files.write(path, sent_to(texts), append=True)
-        return Outcome(sent_to(self._outer.out), sent_to(self._outer.err), outcome.status)
+        return Outcome(sent_to(self._outer.out), sent_to(self._outer.err), outcome.status, answered=outcome.answered)

@@ -1,0 +1,45 @@
+"""What of a page is not played."""
+
+from __future__ import annotations
+
+from collections.abc import Set
+from typing import NamedTuple
+
+from pyovn.lab.page.blocks import Block
+from pyovn.lab.page.html import Lines
+from pyovn.lab.page.prompts import bare_prompt, is_command, is_sure, named_prompt
+from pyovn.lab.page.steps import Step
+
+
+class LeftOut(NamedTuple):
+    """The parts of a page that gave no step."""
+
+    blocks: tuple[int, ...] = ()
+    """The first line of each block from which nothing is played."""
+    commands: tuple[Step, ...] = ()
+    """Lines that look like commands, in such blocks or between them."""
+
+
+def left_out(lines: Lines, blocks: list[Block], steps: list[Step], known: Set[str]) -> LeftOut:
+    """Find them. In a block that is played, only a line before the first step can be lost."""
+    played, read, idle = {step.line for step in steps}, set[int](), []
+    for block in blocks:
+        numbers = [number for number, _ in block.lines]
+        first = min(played.intersection(numbers), default=None)
+        read.update(number for number, text in block.lines if first is not None and (number >= first or text.startswith("#")))
+        idle += numbers[:1] if first is None and block.language != "topology" else []
+    in_blocks = {number for block in blocks for number, _ in block.lines}
+    code = in_blocks | {number for number, text in lines if text.startswith(("    ", "\t"))}
+    found = (Step(_command(text, known, is_code=number in code), line=number) for number, text in lines if number not in read)
+    return LeftOut(tuple(idle), tuple(step for step in found if step.command))
+
+
+def _command(line: str, known: Set[str], *, is_code: bool) -> str:
+    """The command of a line, if it has one for certain. Outside code, `#` begins a heading."""
+    text = line.lstrip(" \t>*-").rstrip()
+    prompted = named_prompt(text, known) or bare_prompt(text)
+    if prompted is None:
+        return text if is_code and is_sure(text, known) else ""
+    if prompted[0] == "#":
+        return prompted[1] if is_code and is_sure(prompted[1], known) else ""
+    return prompted[1] if is_command(prompted[1], known) else ""
