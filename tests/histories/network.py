@@ -21,7 +21,7 @@ SEGMENT_SIZE = 16 * 1024
 LATENCIES_S = (0.0, 0.001, 0.001, 0.005, 0.02)
 
 
-@dataclass
+@dataclass(eq=False)
 class Path:
     """The way between two hosts."""
 

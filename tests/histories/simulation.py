@@ -20,6 +20,8 @@ class Simulation:
         self.now = 0.0
         self.random = Random(seed)
         self.processes = []
+        self.latest = None
+        """The process that has run last."""
 
     def new_uuid(self):
         """A random uuid."""
@@ -37,6 +39,7 @@ class Simulation:
                 self.now = end
                 return False
             self.now = max(self.now, first.wake_at)
+            self.latest = first
             first.iterate()
         return True
 

@@ -1,0 +1,150 @@
+"""The hosts of the servers' histories: servers, clients that stay connected, and `ovsdb-client`."""
+
+from __future__ import annotations
+
+from pyovn.cli.client import ServerError
+from pyovn.cli.options import parse_options
+from pyovn.cli.ovsdb_client.job import ClientConsole
+from pyovn.cli.ovsdb_client.program import OPTIONS, carry_out
+from pyovn.machine import NEVER, Close, Closed, Open, Opened
+from pyovn.ovsdb.copy import EVERYTHING, Copy
+from pyovn.ovsdb.jsonrpc import Framer, Reply, Request, encode, messages
+from pyovn.ovsdb.replica import Replica
+from pyovn.runtime.dbserver import DatabaseServer
+from tests.histories.database_rows import FIXED_PORT, NAME, NEW, classes_for
+from tests.histories.disk import Disk
+from tests.histories.simulation import Process
+
+PATIENCE_S = 40
+
+
+class Host:
+    """A host with one process, which `start` makes anew."""
+
+    def __init__(self, wires, name):
+        self.wires, self.name = wires, name
+        self.process = None
+
+    @property
+    def is_up(self):
+        return self.process is not None and self.process.alive
+
+    @property
+    def is_running(self):
+        return self.is_up and not self.process.frozen
+
+    def start(self):
+        self.process = Process(self.wires.simulation, self.name)
+
+
+class ServerHost(Host):
+    """Serves `databases`, which are configurations by file or name, on a fixed port and on those that rows name."""
+
+    def __init__(self, wires, name, databases, *, remembers):
+        super().__init__(wires, name)
+        self.disk = Disk()
+        self.world = self.disk.world(wires.simulation, classes_for)
+        self.databases, self._remembers = databases, remembers
+        self.daemon = None
+
+    def start(self):
+        super().start()
+        self.daemon = DatabaseServer(self.wires.network_of(self.process), world=self.world, remembers=self._remembers)
+        for key, config in self.databases.items():
+            self.daemon.add(key, config)
+        self.daemon.add_remote(f"ptcp:{FIXED_PORT}")
+        self.daemon.add_remote(f"db:{NAME},Global,connections")
+
+    @property
+    def database(self):
+        """The database, if clients can have it."""
+        served = self.daemon.server.databases.get(NAME) if self.is_up else None
+        return served and served.database
+
+    @property
+    def is_connected(self):
+        """What `_Server` says of the database."""
+        rows = self.daemon.server.databases["_Server"].database.tables["Database"].rows
+        return any(row.name == NAME and row.connected for row in rows.values())
+
+
+class _Replica(Replica):
+    """Notes why it has closed connections."""
+
+    def __init__(self, *arguments, **how):
+        super().__init__(*arguments, **how)
+        self.reasons = []
+
+    def take(self):
+        effects = super().take()
+        self.reasons += [effect.reason for effect in effects if isinstance(effect, Close)]
+        return effects
+
+
+class ClientHost(Host):
+    """Keeps a replica of the database from one port of a server; `mirror` is what the replica's changes add up to."""
+
+    def __init__(self, wires, name, server, port, **how):
+        super().__init__(wires, name)
+        self.server, self.port, self._how = server, port, how
+        self.copy = self.replica = self.mirror = None
+
+    def start(self):
+        super().start()
+        self.copy, self.mirror = Copy(NAME, classes_for(NEW), dict.fromkeys(NEW.tables, EVERYTHING)), {}
+        self.replica = self.wires.link(self.process, _Replica(self.copy, [f"tcp:{self.server}:{self.port}"], **self._how))
+
+
+class Lost(Exception):
+    """A command's connection has ended, or its server does not answer."""
+
+
+class Command:
+    """One run of `ovsdb-client`: a machine on a stream, and the command's `RpcClient`, whose calls let time pass by `run`."""
+
+    def __init__(self, wires, server, run):
+        self._remote, self._run = f"tcp:{server}:{FIXED_PORT}", run
+        self._process = Process(wires.simulation, "operator")
+        self._effects, self._framer, self._replies = [Open(self._remote)], Framer(), []
+        self._stream = None
+        wires.link(self._process, self)
+
+    def carry_out(self, *words, stdin=b""):
+        """What the command prints; raises what makes it fail."""
+        printed = []
+        console = ClientConsole(printed.append, lambda name: stdin, self._process.now, lambda: None, None)
+        try:
+            self._wait(lambda: self._stream is not None)
+            carry_out(parse_options(words, OPTIONS), self._remote, self, console)
+        finally:
+            self._process.kill()
+        return "".join(printed)
+
+    def call(self, method, params):
+        self._effects.append(encode(Request(method, params, 0)))
+        self._wait(lambda: self._replies)
+        reply = self._replies.pop()
+        if reply.error is not None:
+            raise ServerError(reply.error)
+        return reply.result
+
+    def _wait(self, holds):
+        self._run(PATIENCE_S, lambda: holds() or isinstance(self._stream, Closed))
+        if not holds():
+            raise Lost
+
+    def receive(self, port, data, now):
+        if isinstance(data, Opened | Closed):
+            self._stream = data
+        for message in messages(self._framer, data) if isinstance(data, bytes) else ():
+            if isinstance(message, Reply):
+                self._replies.append(message)
+            elif isinstance(message, Request):
+                self._effects.append(encode(Reply(message.id, message.params)))
+
+    def due(self):
+        return NEVER
+
+    def take(self):
+        effects, self._effects = self._effects, []
+        return effects
