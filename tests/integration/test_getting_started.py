@@ -1,49 +1,88 @@
-"""The first page that a new user follows works as it is written."""
+"""The first page that a new user follows works as it is written, on two hosts with default MTUs, and its network does its job."""
 
-import os
 import re
 import shlex
-import subprocess
+import sys
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
+from pyovn.runtime.real_network import RealNetwork
 from tests.integration import needs
-from tests.runtime.processes import MAINS, command
+from tests.waiting import PATIENCE_S
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 PAGE = Path(__file__).parents[2] / "docs" / "getting-started.md"
-ENOUGH_S = 120
-IN_PRIVATE = "mount --make-rprivate / && mkdir -p /run/netns && mount -t tmpfs none /run/netns && ip link set lo up && exec sh -ex page.sh"
+FIRST, SECOND = "host1", "host2"
+
+SERVER = """
+import hashlib, os, socket
+listener = socket.create_server(("", 8080))
+if os.fork() == 0:
+    os.closerange(0, 3)
+    while True:
+        with listener.accept()[0] as peer, peer.makefile("rb") as stream:
+            data = stream.read()
+            peer.sendall(hashlib.sha256(data).digest() + data[:1_000_000])
+"""
+CLIENT = f"""
+import hashlib, os, socket
+data = os.urandom(100_000_000)
+with socket.create_connection(("10.0.1.100", 80), {PATIENCE_S}) as peer, peer.makefile("rb") as stream:
+    for at in range(0, len(data), 1_000_000):
+        peer.sendall(data[at : at + 1_000_000])
+    peer.shutdown(socket.SHUT_WR)
+    print("intact" if stream.read() == hashlib.sha256(data).digest() + data[:1_000_000] else "damaged")
+"""
 
 
 @pytest.fixture
-def folder(tmp_path):
-    """A folder in the place of the system's, with the programs in `bin`; everything that runs there ends with the test."""
-    needs.need("unshare")
-    (tmp_path / "bin").mkdir()
-    for name in MAINS:
-        program = tmp_path / "bin" / name
-        program.write_text("#!/bin/sh\nexec " + shlex.join(command(name)) + ' "$@"\n')
-        program.chmod(0o755)
-    yield tmp_path
-    for name in ("ovn-controller", "ovs-vswitchd", "ovsdb-server", "ovn-northd", f"{tmp_path}/ovnnb_db.ctl", f"{tmp_path}/ovnsb_db.ctl"):
-        subprocess.run([tmp_path / "bin" / "ovs-appctl", "-t", name, "exit"], env=environment(tmp_path), capture_output=True, check=False)
+def hosts():
+    """Two machines with nothing running, on one Ethernet."""
+    needs.need("unshare", "nsenter")
+    with closing(RealNetwork(uses_own=True)) as made:
+        for host in (FIRST, SECOND):
+            made.machine(host)
+        made.lan("lan", (FIRST, "eth0"), (SECOND, "eth0"))
+        for number, host in enumerate((FIRST, SECOND), 1):
+            made.must(host, f"ip address add 192.0.2.{number}/24 dev eth0")
+        yield made
 
 
-def environment(folder):
-    """All folders of the programs are this one."""
-    here = {f"{project}_{kind}DIR": str(folder) for project in ("OVS", "OVN") for kind in ("RUN", "LOG", "DB", "SYSCONF")}
-    return {**os.environ, **here, "PATH": f"{folder}/bin:{os.environ['PATH']}", "PYTHONPATH": str(PAGE.parents[1])}
+def run(hosts, host, script):
+    """Run lines of shell, each of which must succeed; /run/ovn is a host's own."""
+    return hosts.must(host, shlex.join(["timeout", str(2 * PATIENCE_S), "sh", "-ec", script.replace("/etc/ovn", "/run/ovn")]))
 
 
-def test_two_machines_reach_each_other_as_the_page_says(folder):
-    commands = "\n".join(re.findall(r"^```sh\n(.*?)^```", PAGE.read_text(), re.M | re.S))
-    (folder / "page.sh").write_text(commands.replace("/etc/ovn", str(folder)))
-    done = subprocess.run(
-        ["unshare", "--net", "--mount", "sh", "-c", IN_PRIVATE],
-        cwd=folder, env=environment(folder), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=ENOUGH_S, check=False,
-    )  # fmt: skip
-    assert done.returncode == 0, done.stdout
-    assert "3 packets transmitted, 3 received" in done.stdout
+def follow(hosts, text):
+    """Type the commands of a part of the page."""
+    for block in re.findall(r"^```sh\n(.*?)^```", text, re.M | re.S):
+        run(hosts, SECOND if block.startswith("# On the second machine") else FIRST, block)
+
+
+def in_vm(hosts, host, vm, code):
+    return run(hosts, host, shlex.join(["ip", "netns", "exec", vm, sys.executable, "-c", code]))
+
+
+def test_a_load_balancer_carries_tcp_between_the_hosts_also_after_restarts_and_with_tls(hosts):
+    plain, tls = PAGE.read_text().split("## With TLS")
+    follow(hosts, plain)
+    in_vm(hosts, SECOND, "vm3", SERVER)
+    assert in_vm(hosts, FIRST, "vm1", CLIENT).strip() == "intact"
+
+    for host in (FIRST, SECOND):
+        run(hosts, host, "ovs-ctl restart")
+    # The VMs have to learn the MTU from the new daemons.
+    run(hosts, SECOND, "ip -n vm3 route flush cache")
+    run(hosts, FIRST, "ip -n vm1 route flush cache; ovn-nbctl --wait=hv sync")
+    assert in_vm(hosts, FIRST, "vm1", CLIENT).strip() == "intact"
+
+    follow(hosts, tls)
+    run(hosts, FIRST, "cd /etc/ovn; ovs-pki --dir=/etc/ovn/pki req+sign host2 switch")
+    files = [f"/etc/ovn/{name}.pem" for name in ("host2-privkey", "host2-cert", "pki/controllerca/cacert")]
+    for file in files:
+        run(hosts, SECOND, f"mkdir -p {Path(file).parent}; printf %s {shlex.quote(run(hosts, FIRST, f'cat {file}'))} >{file}")
+    run(hosts, SECOND, f"ovs-vsctl set-ssl {' '.join(files)}; ovn-ctl join ssl:192.0.2.1:6642")
+    run(hosts, FIRST, f"ovn-nbctl --wait=hv sync; ip netns exec vm1 ping -c 1 -w {PATIENCE_S} 10.0.0.3")
