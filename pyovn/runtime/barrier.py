@@ -58,11 +58,15 @@ class Barrier:
             self._closed.remove(name)
             self._remove(name)
 
-    def open_others(self) -> None:
-        """Stop dropping packets of devices that were ports of a previous process only."""
-        with suppress(OSError):
+    def open_others(self) -> bool:
+        """Stop dropping packets of devices that were ports of a previous process only. False if the table cannot be had, as when another
+        switch runs in this network namespace."""
+        try:
             for name in _stopped(self._session()) - self._closed:
                 self._remove(name)
+        except OSError:
+            return False
+        return True
 
     def end(self, *, is_final: bool) -> None:
         """End. Unless `final`, packets are still dropped until the next process takes over."""

@@ -13,7 +13,7 @@ from pyovn.machine import NEVER
 from pyovn.runtime import netdev, netlink
 from pyovn.runtime.barrier import Barrier
 from pyovn.runtime.bridge_sessions import Sessions
-from pyovn.runtime.devices import Device, PacketPort, open_packet, open_tap, transmit
+from pyovn.runtime.devices import Device, PacketPort, Tap, open_packet, open_tap, transmit
 from pyovn.runtime.dummy import Dummies
 from pyovn.runtime.examination import Survey
 from pyovn.runtime.fastpath import UPLINK, FastPath
@@ -90,7 +90,7 @@ class SwitchTask:
         store = self.switch.store
         if self._dummies is None and not self.switch.leads:
             self.switch.may_lead = not (store.synced and store.has_lock) or self._claim.take("".join(store.rows(OpenvSwitch)))
-        self._intake.turn()
+        self._intake.turn(now)
         self.switch.tick(now)
         said, self.switch.said = self.switch.said, False
         has_news = self._carry_out() or said
@@ -103,9 +103,10 @@ class SwitchTask:
         if not self._has_begun and self.switch.is_settled and self._dummies is None:
             # By now the configured ports exist.
             self._has_begun = True
-            self._barrier.open_others()
             if self._fast is not None:
                 self._fast.forget_strangers()
+            # Only one switch of a network namespace can have either, so the other pairs are not a neighbor's.
+            if self._barrier.open_others() or self._fast is not None:
                 for name in set(self._internal.names()) - set(self._devices):
                     self._internal.remove(name)
         return has_news
@@ -119,11 +120,11 @@ class SwitchTask:
         return min(self.switch.due(), self._intake.due(), NEVER if self._fast is None else self._fast.due())
 
     def close(self) -> None:
-        """Close everything. Created devices are deleted, except for internal ports that are veth pairs, unless the exit is final."""
+        """Close everything. Created devices stay for the next process, with their addresses, unless the exit is final."""
         for name, device in self._devices.items():
+            if self.is_final:
+                self._delete(name)
             device.close()
-            if self.is_final and device.name != name:
-                self._internal.remove(name)
         self._internal.close()
         self._tunnels.close()
         self._intake.close()
@@ -220,13 +221,13 @@ class SwitchTask:
                 # The port is another switch's now.
                 self._close_device(name)
             case CloseDevice(name):
+                self._delete(name)
                 self._barrier.open_at(self._close_device(name))
-                self._internal.remove(name)
             case OpenUdp(port):
-                for descriptor, read in self._tunnels.open(port):
-                    self._intake.add_tunnel(descriptor, read)
+                for receiver in self._tunnels.open(port):
+                    self._intake.add(receiver)
             case CloseUdp(port):
-                self._tunnels.close_port(port, self._intake.forget)
+                self._tunnels.close_port(port, self._intake.remove)
             case OpenBridge(bridge):
                 self._sessions.offer(bridge)
             case CloseBridge(bridge):
@@ -250,7 +251,7 @@ class SwitchTask:
             self._fail(name, str(error), now)
             return
         self._devices[name] = device
-        self._intake.add_device(name, device, partial(self._lose, name))
+        self._intake.add(device, name, partial(self._lose, name))
         state = self._state(name)
         refused = "" if state is None else _set(_missing(state, wanted))
         state = self._state(name) if state is not None else None
@@ -269,15 +270,21 @@ class SwitchTask:
             self.switch.receive(name, DeviceSet(refused), now)
 
     def _device(self, name: str, kind: str) -> Device:
-        """Open the device of a port. An internal port is a veth pair if the fast path is on, or if it already is one."""
-        if kind == "internal" and (self._fast is not None or self._internal.state(name) is not None):
+        """Open the device of a port. An internal port is a veth pair, unless Open vSwitch's userspace datapath has left a TAP device."""
+        if kind == "tap" or (kind == "internal" and netdev.is_tap(name)):
+            tap = open_tap(name)
+            tap.persist(True)
+            return tap
+        if kind == "internal":
             self._internal.make(name)
-            near = near_end(name)
-        elif kind == "system":
-            near = name
-        else:
-            return open_tap(name)
+        near = near_end(name) if kind == "internal" else name
         return open_packet(near) if self._fast is None else self._fast.open(name, near)
+
+    def _delete(self, name: str) -> None:
+        """Delete a port's device, if it is of a kind that the switch creates; a TAP device goes when it is closed."""
+        if isinstance(device := self._devices.get(name), Tap):
+            device.persist(False)
+        self._internal.remove(name)
 
     def _state(self, name: str) -> LinkState | None:
         """The kernel's state of a port's device; None if it disappeared."""
@@ -311,7 +318,7 @@ class SwitchTask:
         device = self._devices.pop(name, None)
         self._states.pop(name, None)
         if device is not None:
-            self._intake.remove_device(name)
+            self._intake.remove(device)
             device.close()
             if self._fast is not None:
                 self._fast.forget(name)

@@ -1,6 +1,6 @@
 """Network devices: TAP devices, which are created, and AF_PACKET sockets on existing devices.
 
-A TAP device exists as long as its file descriptor, also after `ip link set … netns` has moved it.
+A TAP device that is not persistent exists as long as its file descriptor, also after `ip link set … netns` has moved it.
 """
 
 from __future__ import annotations
@@ -12,13 +12,14 @@ import socket
 import struct
 import sys
 from collections.abc import Sequence
+from contextlib import suppress
 from io import FileIO
 from typing import Protocol
 
 from pyovn.packet import offload as offloads
 from pyovn.packet.offload import HEADER_SIZE, Offload
 from pyovn.runtime.batch import NUMBER, shared, shared_sender
-from pyovn.runtime.netdev import NetdevError, name_field, owner_of, refusal
+from pyovn.runtime.netdev import NetdevError, name_field, owner_of, refusal, socket_drops, tx_dropped
 from pyovn.runtime.shaping import priority_of
 from pyovn.vswitch.effects import Transmit, Unfinished, make_unfinished
 
@@ -61,6 +62,9 @@ class Device(Protocol):
     def read(self) -> list[bytes | Unfinished]:
         """Received frames, a limited number at a time; raises `NetdevError` if the device no longer exists."""
 
+    def dropped(self) -> int:
+        """How many frames the kernel has dropped so far instead of queueing them for `read`."""
+
     def write(self, frame: bytes, offload: Offload | None = None, priority: int = 0) -> bool:
         """Send a frame, perhaps with offloads; returns False if the kernel did not accept it. `priority`: see `shaping`."""
 
@@ -97,16 +101,21 @@ class Tap:
                 raise refusal(error) from None
         return frames
 
+    def dropped(self) -> int:
+        """See `Device`."""
+        return tx_dropped(self.name)
+
     def write(self, frame: bytes, offload: Offload | None = None, priority: int = 0) -> bool:
         """See `Device`. The frame goes directly to the device's owner, without a queue."""
         return _write(self._fd, frame, offload)
 
     def persist(self, is_wanted: bool) -> None:
-        """Set whether the device stays when it is closed."""
-        fcntl.ioctl(self._fd, _TUNSETPERSIST, is_wanted)
+        """Set whether the device stays when it is closed; nothing happens if it has been deleted."""
+        with suppress(OSError):
+            fcntl.ioctl(self._fd, _TUNSETPERSIST, is_wanted)
 
     def close(self) -> None:
-        """See `Device`; the kernel deletes the device."""
+        """See `Device`; the kernel deletes the device, unless it is persistent."""
         if self._fd >= 0:
             os.close(self._fd)
             self._fd = -1
@@ -135,6 +144,10 @@ class PacketPort:
             got = content if offload is None else make_unfinished((content, offload))
             frames.append(_tagged(got, _tag_of(beside)) if beside and beside[_STATUS_AT] & _VLAN_VALID else got)
         return frames
+
+    def dropped(self) -> int:
+        """See `Device`."""
+        return socket_drops(self._sock)
 
     def write(self, frame: bytes, offload: Offload | None = None, priority: int = 0) -> bool:
         """See `Device`."""

@@ -21,7 +21,7 @@ from pyovn.runtime.programs import FLOWS, INDEX, PORTS, attach, descriptors, ite
 from pyovn.runtime.routes import Routes
 from pyovn.runtime.shaping import priority_of
 from pyovn.vswitch.bridge import has_rules
-from pyovn.vswitch.datapath import Datapath
+from pyovn.vswitch.datapath import Datapath, count_lost
 from pyovn.vswitch.effects import Unfinished
 from pyovn.vswitch.fastpath.entries import EntryTemplate, Exit, Tunnel, make_template
 from pyovn.vswitch.fastpath.program import PORT, build, build_arrival
@@ -31,7 +31,8 @@ from pyovn.vswitch.ops import Encapsulate
 
 UPLINK = "ovs-uplink"
 BUDGET = 300
-"""The number of frames that a port may send to the uplink per time window."""
+"""The number of frames that a port may send to the uplink, whose queue all ports share, until the daemon has served them or the time
+window has passed."""
 STORE_S, COUNT_S, PATH_MTU_S = 0.1, 1.0, 10.0
 """Seconds between updates of the connections' records, of the counters of dropped frames, and of path MTUs that may have expired."""
 
@@ -75,8 +76,10 @@ class FastPath:
                 self._hear_tunnels(*INDEX.unpack(key))
         self._indexes: dict[str, int] = {}
         self._names: dict[bytes, str] = {}
-        self._heard: set[str] = set()
-        """The ports that may have exceeded their budget since `_count_dropped`."""
+        self._spent: dict[str, int] = {}
+        """The frames that were read of each port since its budget was renewed or its drops were counted."""
+        self._muted: set[str] = set()
+        self._uplink_dropped = self._uplink.dropped()
         self._store_at = self._count_at = self._paths_at = now
         self.entries = KernelEntries(maps, datapath, self._locate, now)
         self.follow_host()
@@ -107,9 +110,10 @@ class FastPath:
 
     def forget(self, name: str) -> None:
         """Detach the program from a device that is no longer a port."""
-        index = self._indexes.pop(name, None)
-        if index is not None:
-            self._release(index)
+        if name in self._indexes:
+            self._count_dropped(name)
+            self._muted.discard(name)
+            self._release(self._indexes.pop(name))
             self._names = {tag: other for tag, other in self._names.items() if other != name}
 
     def _release(self, index: int) -> None:
@@ -132,21 +136,30 @@ class FastPath:
             # The kernel sends packets of its own on a TAP device.
             if (name := self._names.get(tag)) is not None:
                 frames.setdefault(name, []).append(parse_arrival(shortened(header, len(tag)), macs + data[_TAG_END:]))
-        self._heard.update(frames)
+        for name, some in frames.items():
+            self._spent[name] = self._spent.get(name, 0) + len(some)
         return frames
 
-    def mute(self, name: str, is_muted: bool) -> None:
-        """Set whether the kernel drops a port's frames that have no entry."""
-        self._count_dropped(name, 0 if is_muted else BUDGET)
+    def mute(self, name: str) -> None:
+        """Let the kernel drop a port's frames that have no entry, until `renew`."""
+        if name not in self._muted:
+            self._muted.add(name)
+            self._count_dropped(name)
 
-    def _count_dropped(self, name: str, budget: int | None = None) -> None:
-        """Move the number of frames beyond a port's budget to its counters, and perhaps change the budget."""
-        key, inlet = INDEX.pack(self._indexes.get(name, 0)), self._datapath.inlets.get(name)
-        stored = self._ports.get(key)
-        if stored is not None and inlet is not None:
-            number, before, window, misses, dropped = PORT.unpack(stored)
-            inlet.port.rx_dropped += dropped
-            self._ports.put(key, PORT.pack(number, before if budget is None else budget, window, misses, 0))
+    def renew(self, name: str) -> None:
+        """The daemon has served all frames of a port: give it a new budget if it needs one."""
+        if name in self._muted or self._spent.get(name, 0) >= BUDGET // 2:
+            self._muted.discard(name)
+            self._count_dropped(name)
+
+    def _count_dropped(self, name: str) -> None:
+        """Count the frames that were beyond a port's budget, and give it a new one."""
+        self._spent.pop(name, None)
+        key = INDEX.pack(self._indexes.get(name, 0))
+        if (stored := self._ports.get(key)) is not None:
+            number, _, window, _, dropped = PORT.unpack(stored)
+            self._ports.put(key, PORT.pack(number, 0 if name in self._muted else BUDGET, window, 0, 0))
+            count_lost(self._datapath, name, dropped)
 
     def _locate(self, lane: Lane) -> EntryTemplate | None:
         """The template of a lane's kernel entries; None if the eBPF program cannot forward its packets."""
@@ -217,8 +230,16 @@ class FastPath:
             self.entries.remove_inherited(self.entries.inherited.take_due(self._empty_bridges(), now))
         if now >= self._count_at:
             self._count_at = now + COUNT_S
-            while self._heard:
-                self._count_dropped(self._heard.pop())
+            self._count_lost()
+
+    def _count_lost(self) -> None:
+        """Count what the program and the uplink's queue have dropped."""
+        before, self._uplink_dropped = self._uplink_dropped, self._uplink.dropped()
+        overflow = max(0, self._uplink_dropped - before)
+        count_lost(self._datapath, None, overflow)
+        # After an overflow, a port may have spent its budget without a frame being read.
+        for name in list(self._indexes if overflow else self._spent):
+            self._count_dropped(name)
 
     def _empty_bridges(self) -> set[str]:
         """The bridges without flows that the previous process's entries may pass."""

@@ -1,57 +1,68 @@
-"""Reads packets from devices, tunnels and the fast path's uplink, and passes them to the switch when it is their port's turn."""
+"""Reads packets from devices, tunnels and the fast path's uplink, and passes them to the switch.
+
+Ports share the daemon by fair queueing: of those with waiting packets, the one that has had the least time is served next. So a scan or
+a flood gets all the time that nobody else wants, and no more than any other port that does.
+"""
 
 from __future__ import annotations
 
-import os
 import select
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from functools import partial
+from operator import attrgetter
+from typing import Any, Protocol
 
 from pyovn.machine import NEVER
-from pyovn.runtime.devices import BATCH, Device, PacketPort
-from pyovn.runtime.fastpath import FastPath
+from pyovn.runtime.fastpath import COUNT_S, FastPath
 from pyovn.runtime.loop import Loop
 from pyovn.runtime.netdev import NetdevError
-from pyovn.runtime.turns import Turns
+from pyovn.vswitch.datapath import count_lost
 from pyovn.vswitch.effects import Datagram, Unfinished
 from pyovn.vswitch.switch import Switch
 
 STAY_S = 0.01
 """Under continuous traffic, the loop's other tasks run only at this interval, because a turn costs as much as several packets."""
 SLICE_S = 0.001
-"""After costly packets of a port have taken this long, other ports are served."""
-PAUSE_S = 0.02
-"""A port that has used up its share waits at least this long, so that its packets are processed together."""
+"""How long a port is served at a time."""
 
 MANY = 8
 """This many frames in one read may be a burst of one connection."""
-MOST_WAITING = 512
-"""The number of a port's frames from the uplink that may wait; further ones are dropped."""
-STALE_S = 1.0
-"""If a port has had to wait for this long, the frames that its device holds are dropped."""
-MOST_STALE = 20_000
+MAX_WAITING = 512
+"""The number of a port's frames from the uplink that may wait; the kernel drops further ones."""
 
-PACKET_IN_S = 0.001
-"""An estimate of the processor time for a packet-in and the controller's reply."""
-PACKET_S, BYTE_S = 6e-6, 4e-10
-"""Estimated CPU time per packet and per byte that the kernel forwards, including the sender's and receiver's time."""
+
+class Source(Protocol):
+    """A device or a tunnel socket."""
+
+    def fileno(self) -> int:
+        """The descriptor to watch."""
+
+    def read(self) -> Sequence[bytes | Unfinished | Datagram]:
+        """Some received packets; `NetdevError` if the device has disappeared."""
+
+    def dropped(self) -> int:
+        """How many packets the kernel has dropped so far instead of queueing them for `read`."""
 
 
 @dataclass(slots=True, eq=False)
-class PortQueue:
-    """A port with the frames that wait for their turn."""
+class Queue:
+    """The packets of a source that wait for their turn."""
 
-    name: str
-    device: Device
-    lose: Callable[[str], None]
+    name: str | None
+    """The port; None for a tunnel socket, which all tunnels share."""
+    source: Source
+    lose: Callable[[str], None] | None
     """Called with the reason if the device has disappeared."""
-    frames: deque[bytes | Unfinished] = field(default_factory=deque)
-    is_muted: bool = False
-    """Whether no further frames are taken."""
-    paused_s: float = 0.0
-    """How long it has had to wait since its device was last empty."""
+    dropped: int
+    """What the source said last."""
+    packets: deque[Any] = field(default_factory=deque)
+    served_s: float = 0.0
+    """The time that it has had."""
+
+
+_SERVED = attrgetter("served_s")
 
 
 class Intake:
@@ -61,174 +72,136 @@ class Intake:
         self._loop, self._switch, self._carry_out = loop, switch, carry_out
         self._epoll = select.epoll()
         self._readers: dict[int, Callable[[], None]] = {}
-        self._queues: dict[str, PortQueue] = {}
-        self._waiting: dict[PortQueue, float] = {}
-        """The ports with frames, and when they continue."""
+        self._queues: dict[Source, Queue] = {}
+        self._ports: dict[str | None, Queue] = {}
+        self._waiting: set[Queue] = set()
+        self._least_s = 0.0
+        """The least `served_s` of the last round. A queue that was empty goes on from there: it saves up no time."""
+        self._heard: set[Queue] = set()
+        """The queues whose source was read since their drops were counted."""
         self._fast: FastPath | None = None
-        self._turns = Turns()
-        self._left_at = 0.0
+        self._left_at = self._count_at = 0.0
         loop.watch_read(self._epoll.fileno(), self._read)
 
-    def add_device(self, name: str, device: Device, lose: Callable[[str], None]) -> None:
-        """Read the frames of a port."""
-        queue = self._queues[name] = PortQueue(name, device, lose)
-        self._watch(device.fileno(), partial(self._read_device, queue))
+    def add(self, source: Source, name: str | None = None, lose: Callable[[str], None] | None = None) -> None:
+        """Read the device of a port, or a tunnel socket."""
+        queue = self._queues[source] = Queue(name, source, lose, source.dropped())
+        if name is not None:
+            self._ports[name] = queue
+        self._watch(source.fileno(), partial(self._read_source, queue))
 
-    def remove_device(self, name: str) -> None:
-        """Stop reading, before the device is closed."""
-        queue = self._queues.pop(name)
-        queue.frames.clear()
-        self._waiting.pop(queue, None)
-        self._turns.next_at.pop(name, None)
-        self.forget(queue.device.fileno())
-
-    def add_tunnel(self, descriptor: int, read: Callable[[], list[Datagram]]) -> None:
-        """Read a tunnel socket. Its packets are never throttled, because the sender's host has done that already."""
-        self._watch(descriptor, partial(self._read_tunnel, read))
+    def remove(self, source: Source) -> None:
+        """Stop reading, before the source is closed."""
+        queue = self._queues.pop(source)
+        count_lost(self._switch.datapath, queue.name, len(queue.packets))
+        queue.packets.clear()
+        self._ports.pop(queue.name, None)
+        self._waiting.discard(queue)
+        self._heard.discard(queue)
+        self._forget(source.fileno())
 
     def use_uplink(self, fast: FastPath | None) -> None:
         """Begin or end reading the uplink."""
         if self._fast is not None:
-            self.forget(self._fast.fileno())
-        self._fast, self._turns.processors = fast, 1
+            self._forget(self._fast.fileno())
+        self._fast = fast
         if fast is not None:
-            self._turns.processors = os.cpu_count() or 1
             self._watch(fast.fileno(), partial(self._read_uplink, fast))
 
     def _watch(self, descriptor: int, read: Callable[[], None]) -> None:
         self._readers[descriptor] = read
         self._epoll.register(descriptor, select.EPOLLIN)
 
-    def forget(self, descriptor: int) -> None:
-        """Stop watching a descriptor."""
-        if self._readers.pop(descriptor, None) is not None:
-            self._epoll.unregister(descriptor)
+    def _forget(self, descriptor: int) -> None:
+        del self._readers[descriptor]
+        self._epoll.unregister(descriptor)
 
     def close(self) -> None:
         """Stop reading."""
         self._epoll.close()
 
     def due(self) -> float:
-        """When the next port may continue."""
-        return min(self._waiting.values(), default=NEVER)
+        """When `turn` is needed next: at once, while packets wait."""
+        return 0.0 if self._waiting else self._count_at if self._heard else NEVER
 
-    def turn(self) -> None:
-        """Measure the traffic, and serve the ports that have waited."""
-        now, busy = self._loop.now(), self._switch.datapath.shortcuts.busy
-        while busy:
-            name, (packets, length) = busy.popitem()
-            self._turns.ordinary_s[name] += packets * PACKET_S + length * BYTE_S
-        self._turns.measure(now)
-        for queue in tuple(self._waiting):
-            if self._waiting.get(queue, NEVER) <= now:
-                del self._waiting[queue]
-                self._serve(queue)
+    def turn(self, now: float) -> None:
+        """Serve waiting packets, and count those that the kernel has dropped."""
+        if self._waiting:
+            self._read()
+        if self._heard and now >= self._count_at:
+            self._count_at = now + COUNT_S
+            for queue in self._heard:
+                before, queue.dropped = queue.dropped, queue.source.dropped()
+                count_lost(self._switch.datapath, queue.name, max(0, queue.dropped - before))
+            self._heard.clear()
 
     def _read(self) -> None:
-        """Read pending packets. Under continuous traffic, keep polling for up to `STAY_S`, unless the loop has other work."""
+        """Read and serve packets. Under continuous traffic, keep polling for up to `STAY_S`, unless the loop has other work."""
         switch, now = self._switch, self._loop.now()
         packet_ins, end, looked_at = switch.packet_ins, now, now
         if now < self._left_at + SLICE_S and not self._loop.is_busy:
             end += STAY_S
         events = self._epoll.poll(0, 64)
-        while events:
+        while events or self._waiting:
             for descriptor, _ in events:
                 if (read := self._readers.get(descriptor)) is not None:
                     read()
-            now = self._left_at = self._loop.now()
-            if now >= end or switch.packet_ins != packet_ins or (self._waiting and now >= self.due()):
+            now = self._left_at = self._serve_round()
+            if now >= end or switch.packet_ins != packet_ins:
                 return
             if now >= looked_at + SLICE_S:
                 looked_at = now
                 if self._loop.has_other_events(self._epoll.fileno()):
                     return
-            events = self._epoll.poll(SLICE_S, 64)
+            events = self._epoll.poll(0 if self._waiting else SLICE_S, 64)
 
-    def _read_device(self, queue: PortQueue) -> None:
-        began = self._loop.now()
-        try:
-            if queue.paused_s >= STALE_S:
-                self._drop_stale(queue)
-            queue.frames += queue.device.read()
-        except NetdevError as error:
-            queue.lose(str(error))
+    def _read_source(self, queue: Queue) -> None:
+        """Further packets of a queue that is not empty wait in the kernel."""
+        if queue.packets:
             return
-        if len(queue.frames) < BATCH:
-            queue.paused_s = 0.0
-        self._serve(queue, self._loop.now() - began)
-
-    def _drop_stale(self, queue: PortQueue) -> None:
-        dropped, queue.paused_s = 0, 0.0
-        while dropped < MOST_STALE and (frames := queue.device.read()):
-            dropped += len(frames)
-        if (inlet := self._switch.datapath.inlets.get(queue.name)) is not None:
-            inlet.port.rx_dropped += dropped
+        try:
+            queue.packets += queue.source.read()
+        except NetdevError as error:
+            if queue.lose is not None:
+                queue.lose(str(error))
+            return
+        self._heard.add(queue)
+        self._waiting.add(queue)
 
     def _read_uplink(self, fast: FastPath) -> None:
         for name, frames in fast.read().items():
-            queue = self._queues.get(name)
-            if queue is None:
-                continue
-            queue.frames += frames
-            if queue not in self._waiting:
-                self._serve(queue)
-            elif len(queue.frames) >= MOST_WAITING:
-                self._mute(queue, True)
+            if (queue := self._ports.get(name)) is not None:
+                queue.packets += frames
+                self._waiting.add(queue)
+                if len(queue.packets) >= MAX_WAITING:
+                    fast.mute(name)
 
-    def _read_tunnel(self, read: Callable[[], list[Datagram]]) -> None:
-        switch, now = self._switch, self._loop.now()
-        costly = switch.datapath.costly
-        for datagram in read():
-            switch.receive(None, datagram, now)
+    def _serve_round(self) -> float:
+        """Serve, for about one slice, the queues that are less than a slice ahead of the last one; returns the time."""
+        now = self._loop.now()
+        end, queues = now + SLICE_S, sorted(self._waiting, key=_SERVED)
+        if queues and queues[0].served_s > self._least_s:
+            self._least_s = queues[0].served_s
+        for queue in queues:
+            if now >= end or queue.served_s >= self._least_s + SLICE_S:
+                break
+            began, now = now, self._serve(queue, now)
+            queue.served_s = max(queue.served_s, self._least_s) + now - began
+        return now
+
+    def _serve(self, queue: Queue, now: float) -> float:
+        """Forward a queue's packets, until its slice is over; returns the time."""
+        switch, name, packets, clock, end = self._switch, queue.name, queue.packets, self._loop.now, now + SLICE_S
+        if name is not None and len(packets) >= MANY:
+            for _ in range(switch.receive_alike(name, packets, now)):
+                packets.popleft()
+        while packets:
+            switch.receive(name, packets.popleft(), now)
+            if packets and clock() >= end:
+                break
         self._carry_out()
-        if self._fast is None and costly == switch.datapath.costly:
-            self._turns.ordinary_s[""] += self._loop.now() - now
-
-    def _serve(self, queue: PortQueue, reading_s: float = 0.0) -> None:
-        """Forward a port's frames, until its slice is over."""
-        switch, name, frames, clock = self._switch, queue.name, queue.frames, self._loop.now
-        began = clock()
-        if began < self._turns.next_at.get(name, 0.0):
-            until = self._turns.next_at[name] + PAUSE_S
-            queue.paused_s += until - began
-            self._wait(queue, until)
-            return
-        datapath, count, packet_ins = switch.datapath, len(frames), switch.packet_ins
-        before = costly = datapath.costly
-        if count >= MANY:
-            for _ in range(switch.receive_alike(name, frames, began)):
-                frames.popleft()
-        while frames:
-            switch.receive(name, frames.popleft(), began)
-            if datapath.costly != costly:
-                costly = datapath.costly
-                if frames and clock() >= began + SLICE_S:
-                    break
-        self._carry_out()
-        now = clock()
-        spent_s, part = reading_s + now - began, (costly - before) / (count - len(frames) or 1)
-        if part:
-            self._turns.charge(name, now, part * spent_s, (switch.packet_ins - packet_ins) * PACKET_IN_S)
-        elif self._fast is None:
-            self._turns.ordinary_s[name] += spent_s
-        if frames:
-            self._wait(queue, now)
-        elif queue.is_muted and self._queues.get(name) is queue:
-            self._mute(queue, False)
-
-    def _wait(self, queue: PortQueue, until: float) -> None:
-        self._waiting[queue] = until
-        if self._fast is None or not isinstance(queue.device, PacketPort):
-            # Further frames wait in the device.
-            self._mute(queue, True)
-
-    def _mute(self, queue: PortQueue, is_muted: bool) -> None:
-        if queue.is_muted == is_muted:
-            return
-        queue.is_muted = is_muted
-        if self._fast is not None and isinstance(queue.device, PacketPort):
-            self._fast.mute(queue.name, is_muted)
-        elif is_muted:
-            self.forget(queue.device.fileno())
-        else:
-            self._watch(queue.device.fileno(), partial(self._read_device, queue))
+        if not packets:
+            self._waiting.discard(queue)
+            if self._fast is not None and name is not None:
+                self._fast.renew(name)
+        return clock()

@@ -1,4 +1,4 @@
-"""Ports of type `internal` as veth pairs, which the kernel fast path supports.
+"""Ports of type `internal` as veth pairs.
 
 The far end has the port's name and belongs to the user, who can give it addresses and move it to another network namespace. The near end
 stays here and is handled like any other device. Both stay when the daemon ends, so that the next process takes them over.

@@ -18,7 +18,10 @@ _SIOCSIFHWADDR, _SIOCGIFHWADDR = 0x8924, 0x8927
 _SIOCGIFINDEX = 0x8933
 _IFF_UP, _IFF_RUNNING = 0x1, 0x40
 _ARPHRD_ETHER = 1
-_GET_LINK, _IFLA_IFNAME, _IFLA_MASTER = 18, 3, 10
+_GET_LINK, _IFLA_IFNAME, _IFLA_MASTER, _IFLA_LINKINFO, _IFLA_STATS64 = 18, 3, 10, 18, 23
+_IFLA_INFO_KIND = 1
+_TX_DROPPED = struct.Struct("=56xQ")
+_SO_MEMINFO, _SOCKET_DROPS = 55, struct.Struct("=32xI")
 
 
 class NetdevError(Exception):
@@ -67,6 +70,25 @@ def owner_of(name: str) -> str:
             return owner_in(read_attributes(netlink, name))
     except OSError as error:
         raise refusal(error) from None
+
+
+def is_tap(name: str) -> bool:
+    """Whether a TAP device with this name exists."""
+    with suppress(OSError), closing(Netlink()) as netlink:
+        return dict(attributes(read_attributes(netlink, name).get(_IFLA_LINKINFO, b""))).get(_IFLA_INFO_KIND) == b"tun\0"
+    return False
+
+
+def tx_dropped(name: str) -> int:
+    """How many frames a device has dropped instead of sending them; 0 if it does not exist."""
+    with suppress(OSError), closing(Netlink()) as netlink:
+        return int(_TX_DROPPED.unpack_from(read_attributes(netlink, name)[_IFLA_STATS64])[0])
+    return 0
+
+
+def socket_drops(sock: socket.socket) -> int:
+    """How many packets the kernel has dropped instead of queueing them for a socket."""
+    return int(_SOCKET_DROPS.unpack(sock.getsockopt(socket.SOL_SOCKET, _SO_MEMINFO, _SOCKET_DROPS.size))[0])
 
 
 def set_up(name: str, up: bool = True) -> None:

@@ -6,9 +6,10 @@ import errno
 import logging
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
-from functools import lru_cache, partial
+from functools import lru_cache
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from itertools import groupby
+from typing import NamedTuple
 
 from pyovn.runtime.shaping import priority_of
 from pyovn.runtime.udp import UdpError, UdpPort, Way, open_gre, open_udp
@@ -19,6 +20,30 @@ from pyovn.vswitch.tunnels import MOST_BYTES, MOST_SEGMENTS
 log = logging.getLogger("bridge")
 
 
+class Receiver(NamedTuple):
+    """The receiving side of a UDP port, for one IP version."""
+
+    port: UdpPort
+    number: int
+    version: int
+
+    def fileno(self) -> int:
+        """The descriptor to watch."""
+        return self.port.fileno()
+
+    def read(self) -> list[Datagram]:
+        """Some received datagrams."""
+        port, number, version = self
+        return [
+            Datagram(_number(source), _number(destination), version, number, payload, tos, ttl, size)
+            for payload, source, _, destination, tos, ttl, size in port.read()
+        ]
+
+    def dropped(self) -> int:
+        """See `UdpPort`."""
+        return self.port.dropped()
+
+
 class TunnelSockets:
     """The open UDP ports; port 0 is GRE."""
 
@@ -26,9 +51,9 @@ class TunnelSockets:
         self._ports: dict[tuple[int, int], UdpPort] = {}
         self._joins = True
 
-    def open(self, number: int) -> list[tuple[int, Callable[[], list[Datagram]]]]:
-        """Open a port; returns its descriptors, each with a function that reads it."""
-        opened: list[tuple[int, Callable[[], list[Datagram]]]] = []
+    def open(self, number: int) -> list[Receiver]:
+        """Open a port."""
+        opened = []
         for version in (4, 6):
             try:
                 port = open_udp(number, version=version) if number else open_gre(version=version)
@@ -37,7 +62,7 @@ class TunnelSockets:
                 continue
             port.join_datagrams(self._joins)
             self._ports[number, version] = port
-            opened.append((port.fileno(), partial(_read, port, number, version)))
+            opened.append(Receiver(port, number, version))
         return opened
 
     def join_datagrams(self, is_wanted: bool) -> None:
@@ -62,12 +87,12 @@ class TunnelSockets:
                 unsent.append(_too_long(datagram, port, to, way) if error.errno == errno.EMSGSIZE else Unsent(datagram))
         return unsent
 
-    def close_port(self, number: int, forget: Callable[[int], None]) -> None:
-        """Close a port; `forget` gets its descriptors first."""
+    def close_port(self, number: int, forget: Callable[[Receiver], None]) -> None:
+        """Close a port; `forget` gets its receivers first."""
         for version in (4, 6):
             port = self._ports.pop((number, version), None)
             if port is not None:
-                forget(port.fileno())
+                forget(Receiver(port, number, version))
                 port.close()
 
     def close(self) -> None:
@@ -93,13 +118,6 @@ def _too_long(datagram: Udp, port: UdpPort, to: tuple[str, int], way: Way) -> Un
         mtu, source = port.path(to, way)
         return Unsent(datagram, mtu, _number(source))
     return Unsent(datagram)
-
-
-def _read(port: UdpPort, number: int, version: int) -> list[Datagram]:
-    return [
-        Datagram(_number(source), _number(destination), version, number, payload, tos, ttl, size)
-        for payload, source, _, destination, tos, ttl, size in port.read()
-    ]
 
 
 @lru_cache(maxsize=4096)

@@ -15,6 +15,8 @@ from functools import lru_cache
 from ipaddress import ip_address
 from typing import NamedTuple, TypeAlias
 
+from pyovn.runtime.netdev import socket_drops
+
 BATCH = 16
 LONGEST_DATAGRAM = 65535
 BUFFER_SIZE = 4 * 1024 * 1024
@@ -27,6 +29,7 @@ _IP_TOS, _IP_TTL, _IP_PKTINFO, _IP_MTU_DISCOVER, _IP_RECVTTL, _IP_RECVTOS, _IP_M
 _IPV6_MTU_DISCOVER, _IPV6_MTU, _IPV6_V6ONLY, _IPV6_RECVPKTINFO, _IPV6_PKTINFO = 23, 24, 26, 49, 50
 _IPV6_RECVHOPLIMIT, _IPV6_HOPLIMIT, _IPV6_RECVTCLASS, _IPV6_TCLASS = 51, 52, 66, 67
 _MAY_FRAGMENT, _MAY_NOT = 0, 2
+_SO_RCVBUFFORCE = 33
 _NO_CHECK6_RX, _SEGMENT, _GRO = 102, 103, 104
 
 Ancillary: TypeAlias = tuple[tuple[int, int, bytes], ...]
@@ -105,6 +108,10 @@ class UdpPort:
         except OSError:
             pass
         return datagrams
+
+    def dropped(self) -> int:
+        """How many datagrams the kernel has dropped so far instead of queueing them for `read`."""
+        return socket_drops(self._sock)
 
     def send(self, payload: bytes, to: tuple[str, int], way: Way = ANY_WAY, *, flow: int = 0, size: int = 0) -> None:
         """Send a datagram, or with `size` segments of that length; `OSError` if the kernel does not accept all of it. Datagrams of one
@@ -198,6 +205,9 @@ def bound_socket(kind: int, protocol: int, port: int, version: int) -> socket.so
         for level, option in _HEARS[version]:
             sock.setsockopt(level, option, 1)
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, BUFFER_SIZE)
+        with suppress(PermissionError):
+            # Beyond net.core.rmem_max.
+            sock.setsockopt(socket.SOL_SOCKET, _SO_RCVBUFFORCE, BUFFER_SIZE)
         sock.bind(("", port))
     except OSError as error:
         sock.close()

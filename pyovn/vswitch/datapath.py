@@ -71,9 +71,8 @@ class Datapath:
     packet_ins: list[object] = field(default_factory=list)
     hits: int = 0
     misses: int = 0
-    costly: int = 0
-    """The number of received packets of the kinds that floods and scans consist of: they began or ended a connection, had no megaflow,
-    went to a controller, or were dropped."""
+    lost: int = 0
+    """The number of packets that were dropped on their way from the kernel to the switch."""
     next_entrance: int = 0
     next_beginning: int = 0
     places: dict[str, int] = field(default_factory=dict)
@@ -129,6 +128,13 @@ def every_cached_verdict(datapath: Datapath) -> Iterator[tuple[Entrance, tuple[t
     for entrance in datapath.entrances.values():
         for terms, key, verdict in every_verdict(entrance.cache):
             yield entrance, terms, key, verdict
+
+
+def count_lost(datapath: Datapath, port: str | None, packets: int) -> None:
+    """Count packets that did not reach the switch, also for their port if that is known."""
+    datapath.lost += packets
+    if port in datapath.inlets:
+        datapath.inlets[port].port.rx_dropped += packets
 
 
 def add_port(datapath: Datapath, bridge: Bridge, port: BridgePort) -> None:

@@ -189,12 +189,9 @@ def _receive_inner(
 
 def _long_way(datapath: Datapath, inlet: Inlet, packet: Packet, came: Came, now: float) -> None:
     """Run a packet through the pipeline; packets like it get a shortcut or a course if possible."""
-    before = datapath.misses, len(datapath.conntrack.by_key)
     datapath.trail = trail = Trail()
     enter(datapath, inlet.entrance or port_entrance(datapath, inlet), packet, now)
     datapath.trail = None
-    if not trail.sent or datapath.packet_ins or before != (datapath.misses, len(datapath.conntrack.by_key)):
-        datapath.costly += 1
     carry.sweep(datapath)
     if trail.is_refused:
         return

@@ -30,7 +30,6 @@ def by_shortcut(datapath: Datapath, shortcut: Shortcut, frame: bytes, offload: O
         flags = frame[lane.flags_at] & FLAGS
         if not shortcut.segments >> flags & 1:
             return False
-        datapath.costly += flags != ACK
         _advance(datapath.conntrack, shortcut.passes, flags)
     for connection, _ in shortcut.passes:
         connection.used = now
@@ -98,7 +97,6 @@ def by_course(datapath: Datapath, inlet: Inlet, key: bytes, frame: bytes, offloa
     except CommitError:
         begun, lane = {}, None
     carry.sweep(datapath)
-    shortcuts = len(inlet.shortcuts)
     if lane is None:
         carry.count_received(datapath.shortcuts, inlet.port, chain, len(frame), now)
     else:
@@ -107,8 +105,6 @@ def by_course(datapath: Datapath, inlet: Inlet, key: bytes, frame: bytes, offloa
             openings.expect(datapath.openings, datapath.shortcuts, plan[0], key, begun, now=now)
         elif chain.live:
             openings.go_on(datapath.openings, datapath.shortcuts, plan, key, flags, now=now)
-    if begun or flags & ~ACK or lane is None or len(inlet.shortcuts) != shortcuts:
-        datapath.costly += 1
     return True
 
 

@@ -6,25 +6,23 @@ import os
 import re
 import signal
 import socket
-import subprocess
-from contextlib import closing
+import time
 
 import pytest
 
-from pyovn.runtime.devices import open_packet, transmit
-from pyovn.runtime.fastpath import BUDGET
-from pyovn.vswitch.effects import Transmit
 from tests.integration import traffic
 from tests.integration.needs import need
-from tests.integration.test_system_ports import Veths, eventually, send_bulk, veths  # noqa: F401
+from tests.integration.test_system_ports import Veths, send_bulk, veths  # noqa: F401
+from tests.integration.two_switches import FEW, appctl, ending, exchange, need_fast_path, stop_switch, to_daemon
 from tests.vswitch.test_daemon import our
+from tests.waiting import PATIENCE_S, eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 
 def ask(veths: Veths, *words: str) -> str:  # noqa: F811
     """A management command."""
-    return veths.program("ovs_appctl", "-t", f"{veths.folder}/a/ovs-vswitchd.ctl", *words, host="a")
+    return appctl(veths, "a", *words)
 
 
 @pytest.fixture
@@ -32,8 +30,7 @@ def pair(veths):  # noqa: F811
     """Two machines, one on a veth and one on an internal port, whose connections the kernel carries."""
     veths.guest("a", "g1", "10.0.0.1")
     veths.machine("a", "m2", "10.0.0.2")
-    if "fast path: in the kernel" not in ask(veths, "dpif/show"):
-        pytest.skip("the kernel takes no programs")
+    need_fast_path(veths)
     return veths
 
 
@@ -42,18 +39,13 @@ def carried(veths: Veths) -> int:  # noqa: F811
     return sum(map(int, re.findall(r"n_bytes=(\d+)", ask(veths, "bridge/dump-flows", "br0"))))
 
 
-FEW = 100
-"""More than the packets for neighbor discovery and for the beginning of some connections, and less than 20 MB need."""
-
-
-def to_daemon(veths: Veths, host: str) -> int:  # noqa: F811
-    """The number of packets that the kernel has passed to a host's daemon, from ports and from tunnels."""
-    text = veths.run("cat", "/proc/net/dev", "/proc/net/snmp", "/proc/net/snmp6", host=host)
-    return sum(map(int, re.findall(r"(?:ovs-uplink:(?:\s*\d+\b){9}|Udp:|Udp6InDatagrams)\s+(\d+)", text)))
-
-
 def pid_of(veths: Veths, daemon: str) -> int:  # noqa: F811
     return int((veths.folder / f"a/{daemon}.pid").read_text())
+
+
+def kill(veths: Veths, daemon: str) -> None:  # noqa: F811
+    with ending(veths, "a", daemon) as pid:
+        os.kill(pid, signal.SIGKILL)
 
 
 def test_rules_count_what_the_kernel_carries(pair):
@@ -63,20 +55,36 @@ def test_rules_count_what_the_kernel_carries(pair):
     eventually(lambda: carried(pair) - before > 20_000_000)
 
 
-PINGS = ("ping", "-i", "0.01", "-c", "300", "-q")
-
-
 def test_a_connection_goes_on_while_no_daemon_runs(pair):
-    pair.run("ping", "-c", "3", "-i", "0.2", "10.0.0.2", host="g1")
-    command = ["ip", "netns", "exec", f"{pair.name}-g1", *PINGS, "10.0.0.2"]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as pinging:
-        eventually(lambda: re.search(r"in the kernel, [2-9]", ask(pair, "dpif/show")))
-        pid = pid_of(pair, "ovs-vswitchd")
-        pair.run("kill", f"-{signal.SIGKILL.value}", str(pid))
-        pair.run("sleep", "0.5")
-        pair.start_switch("a")
-        told = pinging.communicate(timeout=30)[0]
-    assert "300 packets transmitted, 300 received" in told
+    """Every datagram arrives, in order, from before the daemon's end until the next one has the connection."""
+    with exchange(pair, "g1", "m2", "10.0.0.2") as (near, far):
+        far.settimeout(PATIENCE_S)
+        # ARP needs a daemon.
+        pair.run("ip", "neigh", "change", "10.0.0.2", "dev", "eth0", "nud", "permanent", host="g1")
+
+        def send(going):
+            count = 0
+            while going():
+                near.send(b"%8d" % count)
+                while len(got := far.recv(100)) == 1:
+                    pass
+                assert int(got) == count
+                count += 1
+                time.sleep(0.005)
+            return count
+
+        with traffic.working(send) as (sender,):
+            kill(pair, "ovs-vswitchd")
+            before = received(pair, "m2")
+            eventually(lambda: received(pair, "m2") > before + 20)
+            pair.start_switch("a")
+            eventually(lambda: re.search(r"in the kernel, [1-9]", ask(pair, "dpif/show")))
+            assert sender.stop() > 20
+
+
+def received(veths: Veths, machine: str) -> int:  # noqa: F811
+    """The number of datagrams that a machine's programs have read."""
+    return int(re.search(r"Udp: (\d+)", veths.run("cat", "/proc/net/snmp", host=machine))[1])
 
 
 def test_the_daemon_takes_everything_back_when_asked(pair):
@@ -107,7 +115,7 @@ def test_short_connections_cost_the_daemon_one_packet_and_are_closed(pair):
     pair.program("ovs_ofctl", "add-flows", "br0", f"{pair.folder}/flows", host="a")
     with traffic.listening(f"{pair.name}-m2", "10.0.0.2") as listener, traffic.inside(f"{pair.name}-g1"):
         for port in range(20000, 20200):
-            with socket.create_connection(listener.getsockname(), 10, ("", port)) as near:
+            with socket.create_connection(listener.getsockname(), PATIENCE_S, ("", port)) as near:
                 listener.accept()[0].close()
                 assert near.recv(1) == b""
     assert 200 <= to_daemon(pair, "a") < 200 + FEW
@@ -142,8 +150,8 @@ def test_all_tunnels_are_the_kernels(pair):
 
 def test_a_daemon_without_the_fast_path_removes_that_of_the_last(pair):
     with traffic.datagrams(f"{pair.name}-g1", f"{pair.name}-m2", "10.0.0.2") as (near, far):
-        assert traffic.answered(near, far)
-        os.kill(pid_of(pair, "ovs-vswitchd"), signal.SIGKILL)
+        assert traffic.answered(near, far, PATIENCE_S)
+        kill(pair, "ovs-vswitchd")
         pair.vsctl("a", "--no-wait", "set", "open_vswitch", ".", "other_config:fast-path=false", "--", "set-fail-mode", "br0", "secure")
         pair.start_switch("a")
         near.send(b"forbidden")
@@ -158,7 +166,7 @@ def test_ports_and_fast_path_go_over_with_the_lock(pair):
     folder, first = pair.folder / "a", pid_of(pair, "ovs-vswitchd")
     os.kill(first, signal.SIGSTOP)
     try:
-        os.kill(pid_of(pair, "ovsdb-server"), signal.SIGKILL)
+        kill(pair, "ovsdb-server")
         pair.daemon("a", "ovsdb_server", "ovsdb-server", f"--remote=punix:{folder}/db.sock", f"{folder}/conf.db")
         pair.daemon("a", "ovs_vswitchd", "second", f"unix:{folder}/db.sock")
     finally:
@@ -169,18 +177,10 @@ def test_ports_and_fast_path_go_over_with_the_lock(pair):
     assert "NORMAL" in pair.program("ovs_ofctl", "dump-flows", "br0", host="a")
 
 
-def test_frames_beyond_a_ports_budget_are_counted(pair):
-    with traffic.inside(f"{pair.name}-g1"), closing(open_packet("eth0")) as device:
-        transmit(device, [Transmit("eth0", bytes.fromhex("02000000000902000000000188b5") + bytes(46))] * 20 * BUDGET)
-    eventually(lambda: re.search(r"rx pkts.* drop=[1-9]", pair.program("ovs_ofctl", "dump-ports", "br0", "g1", host="a")))
-    assert "3 received" in pair.ping("g1", "10.0.0.2")
-
-
 def test_a_daemon_that_may_not_load_programs_says_so_and_forwards(pair):
     need("setpriv")
     folder = pair.folder / "a"
-    ask(pair, "exit", "--cleanup")
-    eventually(lambda: not (folder / "ovs-vswitchd.pid").exists())
+    stop_switch(pair, "a", "--cleanup")
     options = "--detach", f"--unixctl={folder}/ovs-vswitchd.ctl", f"--log-file={folder}/alone.log"
     pair.run("setpriv", "--bounding-set=-bpf,-sys_admin", "--inh-caps=-all", *our("ovs_vswitchd"), *options, host="a")
     pair.guest("a", "g3", "10.0.0.3")

@@ -10,10 +10,12 @@ import pytest
 
 from pyovn.packet.checksum import checksum, pseudo_header
 from pyovn.runtime.devices import open_packet, open_tap
-from tests.integration.test_system_ports import Veths, eventually
+from tests.integration.test_system_ports import Veths
 from tests.integration.test_system_ports import veths as veths
 from tests.integration.traffic import inside
+from tests.integration.two_switches import stop_switch
 from tests.vswitch.board import address, ethernet, icmp
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
@@ -67,7 +69,6 @@ def test_the_host_hears_nothing_of_a_port(veths, fast, kind):
     veths.vsctl("a", "set", "open_vswitch", ".", f"other_config:fast-path={fast}")
     end = machine(veths, kind)
     mac = int(veths.run("ip", "-br", "link", "show", "nic", host="a").split()[2].replace(":", ""), 16)
-    control = f"{veths.folder}/a/ovs-vswitchd.ctl"
     try:
         eventually(lambda: answered(end, mac) == PROTOCOLS)
         veths.vsctl("a", "add-port", "br0", "nic")
@@ -75,14 +76,14 @@ def test_the_host_hears_nothing_of_a_port(veths, fast, kind):
         # Nobody who flushes the host's own rules opens the way, nor does it open while the switch is started again.
         veths.run("nft", "flush", "ruleset", host="a", check=False)
         assert answered(end, mac) == set()
-        veths.program("ovs_appctl", "-t", control, "exit", host="a")
+        stop_switch(veths, "a")
         assert answered(end, mac) == set()
         veths.start_switch("a")
         veths.vsctl("a", "del-port", "nic")
         eventually(lambda: answered(end, mac) == PROTOCOLS)
         veths.vsctl("a", "add-port", "br0", "nic")
         assert answered(end, mac) == set()
-        veths.program("ovs_appctl", "-t", control, "exit", "--cleanup", host="a")
+        stop_switch(veths, "a", "--cleanup")
         eventually(lambda: answered(end, mac) == PROTOCOLS)
     finally:
         end.close()

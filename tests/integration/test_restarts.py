@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import json
+
 import pytest
 
 from pyovn.runtime import inherited
 from tests.integration import traffic
 from tests.integration.test_system_ports import veths as veths
-from tests.integration.two_switches import exchange, need_fast_path, passes, stop_switch
+from tests.integration.two_switches import exchange, ip, need_fast_path, passes, stop_switch
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
@@ -25,6 +27,34 @@ def connection(veths):
         stop_switch(veths, "a")
         veths.vsctl("a", "--no-wait", "set-fail-mode", "br0", "secure")
         yield ends
+
+
+def devices(veths, host):
+    """Index, name, flags and addresses of the devices that a user sees."""
+    found = json.loads(veths.run("ip", "-json", "address", host=host))
+    return {each["ifname"]: (each["ifindex"], "UP" in each["flags"], [at["local"] for at in each["addr_info"] if at["family"] == "inet"])
+            for each in found if not each["ifname"].startswith(("ovs", "lo"))}  # fmt: skip
+
+
+def test_devices_outlast_restarts_with_and_without_the_fast_path_until_the_final_exit(veths):
+    veths.vsctl("a", "set", "open_vswitch", ".", "other_config:fast-path=false", "--", "del-br", "br0")
+    veths.vsctl("a", "add-br", "br0", "--", "add-port", "br0", "tap0", "--", "set", "interface", "tap0", "type=tap")
+    veths.machine("a", "m1", "10.0.0.1")
+    ip(veths, "a", "addr add 10.0.0.2/24 dev br0", "link set br0 up", "addr add 10.0.1.2/24 dev tap0")
+    before = devices(veths, "a"), devices(veths, "m1")
+    for fast in ("false", "true", "false"):
+        stop_switch(veths, "a")
+        veths.vsctl("a", "--no-wait", "set", "open_vswitch", ".", f"other_config:fast-path={fast}")
+        veths.start_switch("a")
+        assert (devices(veths, "a"), devices(veths, "m1")) == before
+        assert "3 received" in veths.ping("m1", "10.0.0.2")
+    # What is no longer a port goes, also if that was decided in the switch's absence.
+    stop_switch(veths, "a")
+    veths.vsctl("a", "--no-wait", "del-port", "m1")
+    veths.start_switch("a")
+    eventually(lambda: "m1" not in devices(veths, "m1"))
+    stop_switch(veths, "a", "--cleanup")
+    eventually(lambda: not {"br0", "tap0"} & set(devices(veths, "a")))
 
 
 def start_waiting(veths, seconds):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import select
 import socket
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -29,9 +30,18 @@ def need_fast_path(veths: Veths) -> None:
         pytest.skip("the kernel takes no programs")
 
 
+@contextmanager
+def ending(veths: Veths, host: str, daemon: str) -> Iterator[int]:
+    """The process of a daemon that the block ends; afterwards it is gone."""
+    pid = int((veths.folder / host / f"{daemon}.pid").read_text())
+    with open(os.pidfd_open(pid)) as process:
+        yield pid
+        assert select.select([process], [], [], PATIENCE_S)[0]
+
+
 def stop_switch(veths: Veths, host: str, *options: str) -> None:
-    appctl(veths, host, "exit", *options)
-    eventually(lambda: not (veths.folder / host / "ovs-vswitchd.pid").exists())
+    with ending(veths, host, "ovs-vswitchd"):
+        appctl(veths, host, "exit", *options)
 
 
 def to_daemon(veths: Veths, host: str) -> int:

@@ -1,24 +1,27 @@
-"""A scanner and a stream that both always have frames, in simulated time."""
+"""Ports that always have frames share the daemon, in simulated time."""
 
 from __future__ import annotations
 
 import os
 from contextlib import ExitStack, closing
 
+import pytest
+
 from pyovn.runtime.devices import BATCH
 from pyovn.runtime.intake import Intake
 from pyovn.runtime.loop import Loop
 from tests.vswitch.board import make_board, parse_rule, tcp
 
-FRAME_S = 0.0002
+FRAME_S = {"scanner": 0.002, "stream": 0.00001, "other": 0.0001}
+"""The time that a frame of each port takes."""
 
 
 class Sender:
     """A device that is always readable."""
 
-    def __init__(self, flags):
+    def __init__(self):
         self._descriptor = os.eventfd(1)
-        self._frames = [tcp("10.0.0.1", "10.0.0.2", 1000, 80, flags)] * BATCH
+        self._frames = [tcp("10.0.0.1", "10.0.0.2", 1000, 80, 0x10)] * BATCH
 
     def fileno(self):
         return self._descriptor
@@ -26,33 +29,36 @@ class Sender:
     def read(self):
         return self._frames
 
+    def dropped(self):
+        return 0
+
     def close(self):
         os.close(self._descriptor)
 
 
-def test_a_scanner_leaves_the_time_to_a_stream_and_has_it_when_that_ends():
-    board = make_board("scanner", "stream", "target")
-    board.ask(parse_rule("actions=output:3"))
-    scanner, stream = (board.switch.datapath.inlets[name].port for name in ("scanner", "stream"))
+def test_ports_that_compete_get_equal_time_and_one_alone_gets_all():
+    board = make_board(*FRAME_S, "target")
+    board.ask(parse_rule("actions=output:4"))
+    ports = {name: board.switch.datapath.inlets[name].port for name in FRAME_S}
     with ExitStack() as stack:
         loop = stack.enter_context(closing(Loop()))
-        loop.clock = lambda: board.now + (scanner.rx_packets + stream.rx_packets) * FRAME_S
+        loop.clock = lambda: board.now + sum(port.rx_packets * FRAME_S[name] for name, port in ports.items())
         intake = stack.enter_context(closing(Intake(loop, board.switch, board.switch.take)))
-        for name, flags in (("scanner", 0x02), ("stream", 0x10)):
-            intake.add_device(name, stack.enter_context(closing(Sender(flags))), print)
+        senders = {name: stack.enter_context(closing(Sender())) for name in FRAME_S}
 
-        def share(port, seconds):
-            before, end = port.rx_packets, loop.now() + seconds
-            while loop.now() < end:
-                board.now += FRAME_S / 10
+        def shares():
+            """Of 0.3 s, in which each turn of the loop costs a little, too."""
+            before, began = {name: port.rx_packets for name, port in ports.items()}, loop.now()
+            while loop.now() < began + 0.3:
+                board.now += 0.00001
                 loop.run(lambda: True)
-                intake.turn()
-            return (port.rx_packets - before) * FRAME_S / seconds
+                intake.turn(loop.now())
+            return [(port.rx_packets - before[name]) * FRAME_S[name] / (loop.now() - began) for name, port in ports.items()]
 
-        share(stream, 1)
-        assert share(stream, 1) > 0.96
-        assert share(scanner, 1) > 0.01
-        assert scanner.rx_dropped > 0 == stream.rx_dropped
-        intake.remove_device("stream")
-        share(scanner, 0.6)
-        assert share(scanner, 0.5) > 0.9
+        # Who comes late has saved up nothing.
+        for name, expected in (("scanner", [1, 0, 0]), ("stream", [1 / 2, 1 / 2, 0]), ("other", [1 / 3] * 3)):
+            intake.add(senders[name], name)
+            assert shares() == pytest.approx(expected, abs=0.03)
+        intake.remove(senders["stream"])
+        intake.remove(senders["other"])
+        assert shares() == pytest.approx([1, 0, 0], abs=0.03)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 
 from pyovn.number import whole_number
@@ -96,6 +97,7 @@ def _options(switch: Switch, bridge: Bridge, port: BridgePort) -> dict[str, str]
 def dpif_as_json(switch: Switch, words: list[str], now: float) -> object:
     """`dpif/show` with `--format json`."""
     datapath = switch.datapath
+    settle(datapath)
 
     def describe(bridge: Bridge, port: BridgePort) -> dict[str, object]:
         config = _options(switch, bridge, port)
@@ -123,9 +125,9 @@ def list_bridges(switch: Switch, words: list[str], now: float) -> str:
 def show_datapath(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/show [-s] [DATAPATH]…`."""
     datapath, lines = switch.datapath, []
-    held = len(in_effect(datapath, now))
+    held = Counter(datapath_of(datapath.bridges[each.entrance.state.bridge]) for each in in_effect(datapath, now))
     for name in [asked_datapath(switch, [word]) for word in words if not word.startswith("-")] or datapaths(switch):
-        lines += [f"{name}:", f"  lookups: hit:{datapath.hits} missed:{datapath.misses} lost:0", f"  flows: {held}"]
+        lines += [f"{name}:", f"  lookups: hit:{datapath.hits} missed:{datapath.misses} lost:{datapath.lost}", f"  flows: {held[name]}"]
         lines.append(f"  port 0: {name.partition('@')[2]} ({'dummy-internal' if datapath.underlay is not None else 'internal'})")
         sharing: dict[int, list[BridgePort]] = {}
         for inlet in datapath.inlets.values():

@@ -106,9 +106,6 @@ def collect(datapath: Datapath, shortcut: Shortcut, now: float) -> int:
         if used > connection.used:
             connection.used = used
     _count(table, shortcut.lane, packets, length, used)
-    if packets >= BUSY:
-        before = table.busy.get(shortcut.lane.source.name, (0, 0))
-        table.busy[shortcut.lane.source.name] = before[0] + packets, before[1] + length
     return packets
 
 
@@ -125,7 +122,7 @@ def settle(datapath: Datapath) -> None:
     """Add the counts of chains to megaflows and learned addresses."""
     chains, datapath.shortcuts.active = datapath.shortcuts.active, []
     for chain in chains:
-        datapath.hits += chain.packets
+        datapath.hits += chain.packets * len(chain.verdicts)
         for verdict, growth in zip(chain.verdicts, chain.growth):
             hit(datapath.unsettled, verdict, chain.packets, chain.bytes + growth * chain.packets, chain.used)
         for op in chain.learned:

@@ -171,8 +171,6 @@ class Shortcuts:
     """The kernel's counters; see `USAGE_WORDS`."""
     collected_at: float = 0.0
     """When all of them were last read at once."""
-    busy: dict[str, tuple[int, int]] = field(default_factory=dict)
-    """Packets and bytes of the kernel's busy entries by input port; cleared by its reader."""
     look_at: float = NEVER
     """When counters and idle shortcuts need attention next."""
 

@@ -1,0 +1,76 @@
+"""Every packet that a port or a tunnel receives is counted by `dpctl/show`: as received, or as lost on its way to the daemon."""
+
+from __future__ import annotations
+
+import os
+import re
+import signal
+import socket
+from contextlib import ExitStack, closing, contextmanager
+
+import pytest
+
+from pyovn.runtime.devices import open_packet
+from pyovn.runtime.fastpath import BUDGET
+from tests.integration.test_system_ports import veths as veths
+from tests.integration.traffic import inside
+from tests.integration.two_switches import appctl, ip, need_fast_path, tunnel
+from tests.waiting import eventually
+
+pytestmark = [pytest.mark.integration, pytest.mark.slow]
+
+FRAME = bytes.fromhex("02000000000902000000000188b5") + bytes(1000)
+FLOOD = 12_000
+"""More than a socket holds."""
+
+
+@contextmanager
+def stalled(veths):
+    """The daemon reads nothing meanwhile."""
+    pid = int((veths.folder / "a/ovs-vswitchd.pid").read_text())
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        eventually(lambda: "(stopped)" in veths.run("cat", f"/proc/{pid}/status"))
+        yield
+    finally:
+        os.kill(pid, signal.SIGCONT)
+
+
+def counted(veths):
+    """Lost packets, received ones, and those that ports have counted as dropped."""
+    shown = appctl(veths, "a", "dpctl/show", "-s")
+    return [sum(map(int, re.findall(pattern, shown))) for pattern in (r"lost:(\d+)", r"RX packets:(\d+)", r"RX .* dropped:(\d+)")]
+
+
+@pytest.mark.parametrize(
+    ("fast", "ports", "frames"),
+    [("true", 1, FLOOD), ("true", 8, BUDGET), ("false", 1, FLOOD)],
+    ids=["a port's budget", "the uplink's queue", "a packet socket"],
+)
+def test_frames_of_ports(veths, fast, ports, frames):
+    need_fast_path(veths)
+    veths.vsctl("a", "set", "open_vswitch", ".", f"other_config:fast-path={fast}", "--", "set-fail-mode", "br0", "secure")
+    with ExitStack() as stack:
+        ends = []
+        for number in range(ports):
+            # Without an address for IPv6, the devices send nothing themselves.
+            ip(veths, "a", f"link add p{number} type veth peer name q{number}", f"link set q{number} addrgenmode none")
+            ip(veths, "a", f"link set p{number} addrgenmode none", f"link set p{number} up", f"link set q{number} up")
+            with inside(f"{veths.name}-a"):
+                ends.append(stack.enter_context(closing(open_packet(f"q{number}", is_deaf=True))))
+        veths.vsctl("a", *(word for number in range(ports) for word in ("--", "add-port", "br0", f"p{number}")))
+        with stalled(veths):
+            sent = sum(end.write(FRAME) for end in ends for _ in range(frames))
+    eventually(lambda: sum(counted(veths)[:2]) == sent)
+    lost, received, dropped = counted(veths)
+    assert lost > 0 < received
+    assert (dropped > 0) == (frames > BUDGET)
+
+
+def test_datagrams_of_tunnels(veths):
+    tunnel(veths, "a", "127.0.0.1")
+    with inside(f"{veths.name}-a"), socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as peer, stalled(veths):
+        for _ in range(FLOOD):
+            peer.sendto(bytes.fromhex("0800000000000500") + FRAME, ("127.0.0.1", 4789))
+    eventually(lambda: sum(counted(veths)[:2]) == FLOOD)
+    assert counted(veths)[0] > 0
