@@ -71,9 +71,10 @@ class FastPath:
         self._ports = maps[PORTS]
         self._underlay: set[int] = set()
         """The host's own devices where tunnels arrive, by index."""
-        for key, port in items_of(self._ports):
-            if port.startswith(INDEX.pack(_HOST)):
-                self._hear_tunnels(*INDEX.unpack(key))
+        self._numbers = {INDEX.unpack(key)[0]: PORT.unpack(port)[0] for key, port in items_of(self._ports)}
+        """The devices' port numbers, by index. Those of a previous process stay, because frames that wait in the uplink carry them."""
+        for index in [index for index, number in self._numbers.items() if number == _HOST]:
+            self._hear_tunnels(index)
         self._indexes: dict[str, int] = {}
         self._names: dict[bytes, str] = {}
         self._spent: dict[str, int] = {}
@@ -96,7 +97,8 @@ class FastPath:
         """Attach the program to the device of port `name`."""
         port = open_packet(device, is_deaf=True)
         index = _index(device)
-        number = next(number for number in range(1, 0x10000) if _OUTER_TAG + number.to_bytes(2, "big") not in self._names)
+        taken = set(self._numbers.values())
+        number = self._numbers.get(index) or next(number for number in range(1, 0x10000) if number not in taken)
         try:
             self._ports.put(INDEX.pack(index), PORT.pack(number, BUDGET, 0, 0, 0))
             attach(self._program, index)
@@ -104,7 +106,7 @@ class FastPath:
             port.close()
             raise NetdevError(os.strerror(error.errno or errno.EINVAL)) from None
         self._underlay.discard(index)
-        self._indexes[name] = index
+        self._indexes[name], self._numbers[index] = index, number
         self._names[_OUTER_TAG + number.to_bytes(2, "big")] = name
         return port
 
@@ -119,6 +121,7 @@ class FastPath:
     def _release(self, index: int) -> None:
         release(index)
         self._underlay.discard(index)
+        self._numbers.pop(index, None)
         self._ports.remove(INDEX.pack(index))
 
     def forget_strangers(self) -> None:

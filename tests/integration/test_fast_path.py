@@ -59,8 +59,6 @@ def test_a_connection_goes_on_while_no_daemon_runs(pair):
     """Every datagram arrives, in order, from before the daemon's end until the next one has the connection."""
     with exchange(pair, "g1", "m2", "10.0.0.2") as (near, far):
         far.settimeout(PATIENCE_S)
-        # ARP needs a daemon.
-        pair.run("ip", "neigh", "change", "10.0.0.2", "dev", "eth0", "nud", "permanent", host="g1")
 
         def send(going):
             count = 0

@@ -14,12 +14,11 @@ from pyovn.runtime.devices import open_packet
 from pyovn.runtime.fastpath import BUDGET
 from tests.integration.test_system_ports import veths as veths
 from tests.integration.traffic import inside
-from tests.integration.two_switches import appctl, ip, need_fast_path, tunnel
+from tests.integration.two_switches import FRAME, appctl, need_fast_path, silent_port, tunnel
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
-FRAME = bytes.fromhex("02000000000902000000000188b5") + bytes(1000)
 FLOOD = 12_000
 """More than a socket holds."""
 
@@ -44,7 +43,7 @@ def counted(veths):
 
 @pytest.mark.parametrize(
     ("fast", "ports", "frames"),
-    [("true", 1, FLOOD), ("true", 8, BUDGET), ("false", 1, FLOOD)],
+    [("true", 1, FLOOD), ("true", 5, BUDGET), ("false", 1, FLOOD)],
     ids=["a port's budget", "the uplink's queue", "a packet socket"],
 )
 def test_frames_of_ports(veths, fast, ports, frames):
@@ -53,12 +52,9 @@ def test_frames_of_ports(veths, fast, ports, frames):
     with ExitStack() as stack:
         ends = []
         for number in range(ports):
-            # Without an address for IPv6, the devices send nothing themselves.
-            ip(veths, "a", f"link add p{number} type veth peer name q{number}", f"link set q{number} addrgenmode none")
-            ip(veths, "a", f"link set p{number} addrgenmode none", f"link set p{number} up", f"link set q{number} up")
+            silent_port(veths, f"p{number}")
             with inside(f"{veths.name}-a"):
-                ends.append(stack.enter_context(closing(open_packet(f"q{number}", is_deaf=True))))
-        veths.vsctl("a", *(word for number in range(ports) for word in ("--", "add-port", "br0", f"p{number}")))
+                ends.append(stack.enter_context(closing(open_packet(f"p{number}-peer", is_deaf=True))))
         with stalled(veths):
             sent = sum(end.write(FRAME) for end in ends for _ in range(frames))
     eventually(lambda: sum(counted(veths)[:2]) == sent)

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import re
-from contextlib import suppress
+from contextlib import closing, suppress
+from ipaddress import ip_address
 
 import pytest
 
+from pyovn.runtime.routes import Routes
 from tests.integration.test_system_ports import send_bulk
 from tests.integration.test_system_ports import veths as veths
+from tests.integration.traffic import inside
 from tests.integration.two_switches import FEW, cable, connect, exchange, ip, need_fast_path, second_host, to_daemon, tunnel
 from tests.waiting import eventually
 
@@ -60,6 +63,24 @@ def test_a_narrow_link_within_the_underlay_is_learned_from_the_kernels_datagrams
     before = to_daemon(veths, "a")
     send_bulk(veths, "g1", "g2", "10.0.0.2")
     assert to_daemon(veths, "a") - before < FEW
+    # The kernel forgets a path MTU without a word.
+    with inside(f"{veths.name}-a"), closing(Routes()) as routes:
+        remote = ip_address(form.format(2, 2)).packed
+        assert routes.find(remote).mtu == 1400 and not routes.widened()
+        ip(veths, "a", f"-{version} route flush cache")
+        assert routes.widened() and routes.find(remote).mtu == 1500
+
+
+def test_a_route_changes_with_its_nexthop_object(veths):
+    veths.namespace("b")
+    cable(veths, "a", "b", "wide")
+    cable(veths, "a", "b", "narrow", 1300)
+    ip(veths, "a", "addr add 192.0.2.1 dev lo", "nexthop add id 5 dev wide", "route add 192.0.2.2 nhid 5", "route add default dev narrow")
+    with inside(f"{veths.name}-a"), closing(Routes()) as routes:
+        remote = ip_address("192.0.2.2").packed
+        assert routes.find(remote).mtu == 1500
+        ip(veths, "a", "nexthop del id 5")
+        assert routes.changed() and routes.find(remote).mtu == 1300
 
 
 def test_what_the_kernel_refuses_is_counted_as_dropped_and_not_as_sent(veths):

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import json
+import time
+from contextlib import closing
 
 import pytest
 
 from pyovn.runtime import inherited
+from pyovn.runtime.devices import open_packet
 from tests.integration import traffic
 from tests.integration.test_system_ports import veths as veths
-from tests.integration.two_switches import exchange, ip, need_fast_path, passes, stop_switch
-from tests.waiting import eventually
+from tests.integration.two_switches import FRAME, exchange, ip, need_fast_path, passes, silent_port, stop_switch
+from tests.waiting import PATIENCE_S, eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
@@ -57,6 +60,26 @@ def test_devices_outlast_restarts_with_and_without_the_fast_path_until_the_final
     eventually(lambda: not {"br0", "tap0"} & set(devices(veths, "a")))
 
 
+def test_frames_that_arrive_during_a_start_are_not_taken_for_another_ports(veths):
+    """The ports were added in another order than that in which a switch opens them."""
+    need_fast_path(veths)
+    names = ["p3", "p1", "p4", "p2"]
+    for name in names:
+        silent_port(veths, name)
+    with traffic.inside(f"{veths.name}-a"), closing(open_packet("p3-peer", is_deaf=True)) as peer:
+
+        def send(going):
+            while going():
+                peer.write(FRAME)
+                time.sleep(0.002)
+
+        with traffic.working(send):
+            stop_switch(veths, "a")
+            veths.start_switch("a")
+            eventually(lambda: "rx pkts=0," not in veths.program("ovs_ofctl", "dump-ports", "br0", "p3", host="a"))
+    assert veths.program("ovs_ofctl", "dump-ports", "br0", host="a").count("rx pkts=0,") == len(names)
+
+
 def start_waiting(veths, seconds):
     """Start the switch with another limit for its wait for flows."""
     site = veths.folder / "site"
@@ -69,7 +92,7 @@ def start_waiting(veths, seconds):
 
 def test_old_connections_last_until_there_are_flows_and_then_obey_them(veths, connection):
     start_waiting(veths, 3600)
-    assert traffic.answered(*connection)
+    assert traffic.answered(*connection, PATIENCE_S)
     veths.program("ovs_ofctl", "add-flow", "br0", "actions=drop", host="a")
     eventually(lambda: not passes(*connection))
 

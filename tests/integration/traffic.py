@@ -16,6 +16,8 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, Generic, TypeVar
 
+from tests.waiting import PATIENCE_S
+
 T = TypeVar("T")
 Going = Callable[[], bool]
 """Whether to go on."""
@@ -229,14 +231,15 @@ def datagrams(client: str, server: str, address: str) -> Iterator[tuple[socket.s
         far.bind((address, 0))
         far.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 16 << 20)
         near.connect(far.getsockname())
-        assert answered(near, far), f"no datagram comes from {server} to {client} and back"
+        assert answered(near, far, PATIENCE_S), f"no datagram comes from {server} to {client} and back"
         far.connect(near.getsockname())
+        far.settimeout(PATIENCE_S)
+        near.send(b"?")
+        far.recv(1)
         for end in ends:
             end.settimeout(None)
             for limit in (socket.SO_RCVTIMEO, socket.SO_SNDTIMEO):
                 end.setsockopt(socket.SOL_SOCKET, limit, WAIT)
-        near.send(b"?")
-        far.recv(1)
         yield near, far
 
 

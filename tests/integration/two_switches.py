@@ -16,6 +16,8 @@ from tests.integration.test_system_ports import Veths
 from tests.waiting import PATIENCE_S, eventually
 
 UNDERLAYS = {4: ("192.0.2.{}", 24), 6: ("fd00::{}", 64)}
+FRAME = bytes.fromhex("02000000000902000000000188b5") + bytes(1000)
+KEEP_NEIGHBORS = "ip -4 neigh | while read -r address _ device _; do ip neigh change $address dev $device nud permanent; done"
 FEW = 100
 """More than the packets for neighbor discovery and for the beginning of some connections, and less than 20 MB need."""
 
@@ -65,9 +67,11 @@ def into_kernel(veths: Veths, near: socket.socket, far: socket.socket) -> None:
 
 @contextmanager
 def exchange(veths: Veths, client: str, server: str, address: str) -> Iterator[tuple[socket.socket, socket.socket]]:
-    """Both ends of a UDP connection that the kernel carries."""
+    """Both ends of a UDP connection that the kernel carries. They need no more ARP, which only a daemon forwards."""
     with traffic.datagrams(f"{veths.name}-{client}", f"{veths.name}-{server}", address) as ends:
         into_kernel(veths, *ends)
+        for machine in (client, server):
+            veths.run("sh", "-ec", KEEP_NEIGHBORS, host=machine)
         yield ends
 
 
@@ -92,6 +96,13 @@ def cable(veths: Veths, one: str, other: str, name: str = "wire", mtu: int = 150
     """A veth pair that has the same name in both namespaces."""
     ip(veths, one, f"link add {name} mtu {mtu} up type veth peer name {name} mtu {mtu} netns {veths.name}-{other}")
     ip(veths, other, f"link set {name} up")
+
+
+def silent_port(veths: Veths, name: str) -> None:
+    """A port of host a's br0 whose other end, `NAME-peer`, is on the same host and sends nothing by itself."""
+    steps = (f"link set {end} {what}" for what in ("addrgenmode none", "up") for end in (name, f"{name}-peer"))
+    ip(veths, "a", f"link add {name} type veth peer name {name}-peer", *steps)
+    veths.vsctl("a", "add-port", "br0", name)
 
 
 def second_host(veths: Veths) -> None:
