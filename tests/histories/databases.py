@@ -286,46 +286,61 @@ def play(seed, steps):
     return site.simulation.random.getrandbits(64)
 
 
-HOSTS, BOTH, MOSTLY = (*SERVERS, *SERVERS, *CLIENTS), (False, True), (False, True, True)
-WRITERS = ("admin", "admin", "far-admin", "far-admin", "bob", *CLIENTS)
+HOST, CLIENT, BOTH, MOSTLY = "any of the history's hosts", "any of its clients", (False, True), (False, True, True)
 STEPS = {
-    "burst": [("admin", "far-admin"), (5, 20)],
     "lock": [("admin", "standby", "reader", "alice"), MOSTLY],
-    "be_plain": [tuple(CLIENTS)],
+    "be_plain": [CLIENT],
     "back_up": [SERVERS],
     "copy_file": [],
     "restore": [("source", "source", *SERVERS), (0, 0, 1, 20)],
     "convert": [("source", "source", *SERVERS), BOTH],
     "compact": [("source", "source", "backup")],
     "reopen": [(0, 0, 0.01, 3)],
-    "crash": [HOSTS, BOTH, MOSTLY],
+    "crash": [HOST, BOTH, MOSTLY],
     "start": [SERVERS],
-    "freeze": [HOSTS, MOSTLY],
-    "stall": [HOSTS, BOTH],
-    "throttle": [HOSTS],
-    "cut": [HOSTS],
+    "freeze": [HOST, BOTH],
+    "stall": [HOST, BOTH],
+    "throttle": [HOST],
+    "cut": [HOST],
     "fill_disk": [("source", "backup"), BOTH],
 }
-"""The steps besides `write`, with the choices for each argument."""
+"""The steps besides `write` and `burst`, with the choices for each argument."""
 
-PAUSES_S = (0, 0, 0.003, 0.01, 0.1, 0.1, 1.5, 1.5, 6, 13)
+THEMES = (
+    (("back_up", "copy_file", "restore"), ("replace acl",)),
+    (("compact", "reopen", "be_plain"), ("add switch",)),
+    (("compact", "fill_disk"), ("add switch", "tag")),
+    (("convert", "cut", "crash"), ("note",)),
+    (("crash", "start"), ("add switch", "add own chassis")),
+    (("lock", "freeze"), ("tag",)),
+    (("throttle",), ("grow", "probe")),
+    (("stall",), ("add other chassis", "change free chassis", "add own chassis", "delete chassis")),
+    ((), ("secret", "probe", "revoke", "add own chassis")),
+)
+"""Steps and writes that concern each other."""
+
+PAUSES_S = ((0, 0, 0.003, 0.01, 0.02, 1.5), (0, 0.01, 0.1, 1.5, 1.5, 6), (0.01, 0.1, 1.5, 6, 13))
+MAX_LARGE_WRITES = 2
 
 
 def draw(random):
-    """Each history has its own few kinds of steps, so that these meet each other often."""
-    methods = random.sample(sorted(STEPS), random.randint(2, 8))
-    writes = random.sample(sorted(WRITES), random.randint(3, len(WRITES)))
-    steps = []
+    """A history has one theme with a few other kinds of steps, a few hosts, and one pace, so that its steps meet each other often."""
+    methods, writes = random.choice(THEMES)
+    methods = [*methods, *methods, *random.sample(sorted(STEPS), random.randint(1, 3))]
+    writes = [*writes, *writes, *random.sample(sorted(WRITES), 2)]
+    clients = [random.choice(("admin", "far-admin")), random.choice(("bob", "alice")), random.choice(sorted(CLIENTS))]
+    choices = {CLIENT: clients, HOST: [*clients, *random.choices(SERVERS, k=3)]}
+    pauses, steps = random.choice(PAUSES_S), []
     for _ in range(random.randint(15, 40)):
-        if random.random() < 0.45:
-            step = ["write", random.choice(WRITERS), random.choice(writes), random.choice(("", "", "", "", *WAITS)), random.random() < 0.3]
-            writes = [each for each in writes if each != "grow" or sum("grow" in earlier for earlier in steps) < 2]
+        if random.random() < 0.5:
+            step = ["write", random.choice(clients), random.choice(writes), random.choice(("", "", "", *WAITS)), random.random() < 0.3]
         else:
             method = random.choice(methods)
-            step = [method, *map(random.choice, STEPS[method])]
-        steps.append([*step, random.choice(PAUSES_S)])
-        if step[0] == "freeze" and step[2] and random.random() < 0.7:
-            steps.append(["freeze", step[1], False, random.choice(PAUSES_S)])
+            step = [method, *(random.choice(choices.get(each, each)) for each in STEPS[method])]
+        if step[0] in ("back_up", "compact", "convert") and random.random() < 0.3:
+            steps.append(["burst", clients[0], 30, 0.01])
+        if "grow" not in step or sum("grow" in earlier for earlier in steps) < MAX_LARGE_WRITES:
+            steps.append([*step, random.choice(pauses)])
     return steps
 
 
