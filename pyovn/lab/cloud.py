@@ -61,7 +61,8 @@ class Cloud(LabSite):
         cables = {name: self.cable(name) for name in (*(vm.name for vm in ends), *(hosts if len(hosts) > 1 else ()))}
         faults = [f"the cable of {name} is {describe(cable)}" for name, cable in cables.items() if not cable.up or cable.loss]
         asked = self.sh(self.hosts()[0], shlex.join(["pyovn", "why", "--json", source, destination, traffic]))
-        return "; ".join([*faults, *([json.loads(asked.out)["sentence"]] if asked.status and asked.out else [])])
+        answers = [json.loads(asked.out)] if asked.status and asked.out else []
+        return "; ".join([*faults, *("unknown: " * (not each["certain"]) + each["sentence"] for each in answers)])
 
     def _check_name(self, name: str) -> None:
         if not NAME.fullmatch(name) or name in RESERVED:

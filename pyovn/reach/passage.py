@@ -27,6 +27,8 @@ class Passage:
         """What arrives and whose replies return."""
         self.at_risk: list[Box] = []
         """What is lost by chance: not every backend or next hop gets it and replies."""
+        self.strayed: list[tuple[Scene, PacketSet]] = []
+        """Requests and replies that leave the network by another port than their receiver's."""
         self._hops: list[tuple[Bits, list[Box]]] = []
         pings = [as_echo(ipv6=scene.sender.ipv6) for box in traffic if is_ping(box)]
         for boxes in filter(None, ([box for box in traffic if not is_ping(box)], pings)):
@@ -36,11 +38,13 @@ class Passage:
 
     def _reply(self, sending: Sending) -> None:
         self._note_risk(sending)
+        self._note_strays(self.scene, sending)
         self._hops.append((sending.packets.fields[slot.ETH_DST], as_traffic(box for each in sending.arrivals for box in each.boxes)))
         for arrival in sending.arrivals:
             answered = understood(sending.packets, arrival)[0] if arrival.is_echo_reply else []
             for back in () if arrival.is_echo_reply else replies(self.scene, arrival):
                 self._note_risk(back)
+                self._note_strays(self.scene.turned(), back)
                 answered = answered + [box for reply in back.arrivals for box in self._established(sending, reply)]
             # A machine ignores what comes from its own address.
             answered = subtract(answered, equal(arrival.source, arrival.destination, arrival.boxes)[0])
@@ -59,6 +63,12 @@ class Passage:
             if last.choices != sending.packets.choices:
                 alike = (each for each in sending.arrivals if each.choices[: len(last.choices)] == last.choices)
                 self.at_risk += subtract(last.boxes, (box for each in alike for box in each.boxes))
+
+    def _note_strays(self, scene: Scene, sending: Sending) -> None:
+        arrived = {box for each in sending.arrivals for box in each.boxes}
+        for last in sending.walk.delivered if sending.walk and sending.is_resolved else ():
+            if boxes := subtract([box for box in last.boxes if box not in arrived], arrived):
+                self.strayed.append((scene, last.copy(boxes)))
 
     def is_answered(self, packet: tuple[int, ...]) -> bool:
         """Whether a packet gets there and back."""

@@ -71,7 +71,10 @@ def explain(question: Question) -> Answer:
     question = replace(question, goal=goal, entry=start.port or entry_of(network, goal))
     attempts = [(each, list(causes(each))) for each in _sent(question)]
     working = next((each for each, found in attempts if not found), None)
-    return _no(*attempts[0]) if working is None else _yes(working, [found[0] for _, found in attempts if found])
+    if working is None:
+        # One backend or route with an unknown end makes the answer unknown.
+        return _no(*min(attempts, key=lambda attempt: attempt[1][0].certain))
+    return _yes(working, [found[0] for _, found in attempts if found])
 
 
 def _sent(question: Question) -> list[Question]:

@@ -4,19 +4,28 @@ from __future__ import annotations
 
 import re
 import shlex
+from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.reach.memory import remembered
 from pyovn.reach.network import ReadNetwork
-from pyovn.reach.space import Box, is_to_itself
-from pyovn.value import Value
+from pyovn.reach.space import Box, is_to_itself, subtract
+from pyovn.value import Value, replace
 from pyovn.why.answer import traffic_of
-from pyovn.why.groups import find_group
+from pyovn.why.ends import INTERNET, End
+from pyovn.why.groups import OUTSIDE, find_group
 from pyovn.why.listing import TrafficLine, explained, lines
 from pyovn.why.result import Answer, Unclear
 from pyovn.why.survey import Reachability, SurveyTerms, survey
+from pyovn.why.unknown import is_stranger, may_be_outside, undecided
 
 OK, FAILED, UNCLEAR = "ok", "failed", "unclear"
+NOT_EXAMINED = (
+    "senders that forge addresses, skip ARP, use source ports below 1024, or send fragments or DSCP marks",
+    "link-local and broadcast addresses, and those that a machine has only in port_security or by a virtual port",
+    "ports that a load balancer translates to the ones named",
+)
+OUTSIDE_NOT_EXAMINED = f"outside addresses other than {' and '.join(INTERNET.addresses)}, also neighbors on a physical network"
 _COMMENT = re.compile(r"""('[^']*'|"(?:\\.|[^"\\])*"|\\.)|(?<!\S)#.*""")
 """Quoted text, or a comment. `shlex` would begin one in the middle of a word, too."""
 
@@ -44,6 +53,10 @@ class CheckResult(Value, frozen=True):
     """What is missing, or arrives though it should not,"""
     example: Answer | None = None
     """and why for one such packet."""
+    unknown: tuple[TrafficLine, ...] = ()
+    """What may pass, by a way that no database knows."""
+    not_examined: tuple[str, ...] = ()
+    """What a `never` that holds says nothing about."""
 
 
 def parse_expectations(name: str, text: str) -> list[Expectation]:
@@ -71,18 +84,41 @@ def _expectation(number: int, words: list[str]) -> Expectation:
 def check(network: ReadNetwork, expected: Expectation, on_hosts: bool) -> CheckResult:
     """Follow an expectation's packets. `never` is not met by a host that happens to be away, nor by replies that are lost."""
     terms = SurveyTerms(expected.traffic, on_hosts and expected.must, by_aliases=not expected.must)
-
-    def wrong(part: Reachability) -> list[Box]:
-        return part.missing if expected.must else part.arrives
-
     try:
-        parts = survey(network, find_group(network, expected.source), find_group(network, expected.destination), terms)
+        groups = find_group(network, expected.source), find_group(network, expected.destination)
+        parts = survey(network, *groups, terms)
         if all(is_to_itself(part.asked[0]) for part in parts):
             raise Unclear("both ends are the same")
-        failing = [part for part in parts if wrong(part)]
-        if not failing:
-            return CheckResult(expected.line, expected.text, OK)
-        example = explained(network, failing[0], min(wrong(failing[0])), on_hosts=terms.on_hosts)
+        found = _judged(network, expected, parts, on_hosts=terms.on_hosts)
+        if found.result != OK or expected.must:
+            return found
+        return replace(found, not_examined=tuple(_not_examined(network, {end for group in groups for end in group.get(OUTSIDE, ())})))
     except Unclear as error:
         return CheckResult(expected.line, expected.text, UNCLEAR, str(error))
-    return CheckResult(expected.line, expected.text, FAILED, "", lines(network, failing, wrong), example)
+
+
+def _judged(network: ReadNetwork, expected: Expectation, parts: list[Reachability], *, on_hosts: bool) -> CheckResult:
+    """A line fails by what is certain. Otherwise it is unclear if any of its packets has an unknown way."""
+    doubts = {part: undecided(network, part) for part in parts}
+    unknown = {part: [box for boxes, _ in doubts[part] for box in boxes] for part in parts}
+    wrong = {part: subtract(part.missing, unknown[part]) if expected.must else part.arrives for part in parts}
+    failing = [part for part in parts if wrong[part]]
+    if failing:
+        example = explained(network, failing[0], min(wrong[failing[0]]), on_hosts=on_hosts)
+    elif any(doubts.values()):
+        example = next(answer for part in parts for _, answer in doubts[part])
+    else:
+        return CheckResult(expected.line, expected.text, OK)
+    result, error = (FAILED, "") if example.certain or (failing and not expected.must) else (UNCLEAR, example.sentence)
+    against, undetermined = lines(network, failing, wrong.__getitem__), lines(network, parts, unknown.__getitem__)
+    return CheckResult(expected.line, expected.text, result, error, against, example, undetermined)
+
+
+def _not_examined(network: ReadNetwork, portless: set[End]) -> Iterator[str]:
+    """The limits of a `never` that holds. Raises `Unclear` for an address that nobody can have, which is likely to be misspelt."""
+    for address in sorted(end.key for end in portless if is_stranger(network, end)):
+        if not may_be_outside(network, address):
+            raise Unclear(f"nobody has the address {address}")
+        yield f"whether anybody has the address {address}; it was taken for one outside"
+    yield from [OUTSIDE_NOT_EXAMINED] * (INTERNET in portless)
+    yield from NOT_EXAMINED

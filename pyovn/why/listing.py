@@ -16,6 +16,7 @@ from pyovn.why.groups import find_group, grouped, machines_on
 from pyovn.why.question import PacketKind, Question, kind_of
 from pyovn.why.result import Answer
 from pyovn.why.survey import Reachability, SurveyTerms, survey
+from pyovn.why.unknown import undecided
 from pyovn.why.words import called, in_order
 
 
@@ -49,8 +50,12 @@ class TrafficTable(Value, frozen=True):
     nothing: tuple[TrafficLine, ...]
     """The pairs between which none of the traffic arrives,"""
     example: Answer | None
-    """and why for one of them."""
+    """and why for one of them, or for one of `unknown`."""
     on_no_host: tuple[str, ...]
+    unknown: tuple[TrafficLine, ...] = ()
+    """What may pass, by a way that no database knows."""
+    certain: bool = True
+    """False if nothing is known to pass, but something may."""
 
 
 def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyTerms) -> TrafficTable:
@@ -58,14 +63,18 @@ def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyT
     parts = survey(network, find_group(network, source), find_group(network, destination), terms)
     passes = lines(network, parts, lambda part: part.reliable)
     sometimes = lines(network, parts, lambda part: subtract(part.answered, part.reliable) if part.at_risk else [])
-    blocked = {part: subtract(part.asked, {(*box[:PROTOCOL], -1, -1, -1) for box in part.arrives}) for part in parts}
+    doubts = {part: undecided(network, part) for part in parts}
+    unknown = {part: [box for boxes, _ in doubts[part] for box in boxes] for part in parts}
+    blocked = {part: subtract(part.asked, {(*box[:PROTOCOL], -1, -1, -1) for box in (*part.arrives, *unknown[part])}) for part in parts}
     first = next(((part, box) for part in parts for box in blocked[part] if not is_to_itself(box)), None)
     ends = _ends(parts).values() if terms.on_hosts else ()
     homeless = {end.port.friendly or end.port.name for end in ends if end.port and network.host_of(end.port) == NO_HOST}
+    doubt, reached = next((answer for part in parts for _, answer in doubts[part]), None), bool(passes or sometimes)
+    example = doubt or (explained(network, *first, on_hosts=terms.on_hosts) if first else None)
     return TrafficTable(
-        source, destination, describe(terms.traffic), bool(passes or sometimes), passes, sometimes,
-        lines(network, parts, lambda part: part.one_way), lines(network, parts, blocked.__getitem__),
-        explained(network, *first, on_hosts=terms.on_hosts) if first else None, tuple(in_order(homeless)),
+        source, destination, describe(terms.traffic), reached, passes, sometimes,
+        lines(network, parts, lambda part: subtract(part.one_way, unknown[part])), lines(network, parts, blocked.__getitem__),
+        example, tuple(in_order(homeless)), lines(network, parts, unknown.__getitem__), reached or example is None or example.certain,
     )  # fmt: skip
 
 

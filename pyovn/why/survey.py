@@ -42,16 +42,16 @@ class Reachability:
     def __init__(self, network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms) -> None:
         self.senders, self.targets = _numbered(network, senders), _numbered(network, targets)
         self.asked = [(_elements(network, senders), _elements(network, targets), *box[PROTOCOL:]) for box in terms.traffic]
-        self._passages = list(_passages(network, senders, targets, terms))
-        self.at_risk = _real([box for each in self._passages for box in each.at_risk])
+        self.passages = list(_passages(network, senders, targets, terms))
+        self.at_risk = _real([box for each in self.passages for box in each.at_risk])
         own: list[Box] = []
         if terms.by_aliases and (others := _aliases(network, targets)):
             self.targets = self.targets | _numbered(network, others)
-            self._passages += _passages(network, senders, others, terms)
+            self.passages += _passages(network, senders, others, terms)
             pairs = ((end, alias) for end in senders for alias in aliases(network, end) if alias in others)
             own = [(1 << network.end_number(end.key), 1 << network.end_number(alias.key), -1, -1, -1) for end, alias in pairs]
-        self.arrives = _real(subtract([box for each in self._passages for box in each.arrives], own))
-        self.answered = _real(subtract([box for each in self._passages for box in each.answered], own))
+        self.arrives = _real(subtract([box for each in self.passages for box in each.arrives], own))
+        self.answered = _real(subtract([box for each in self.passages for box in each.answered], own))
 
     @cached_property
     def reliable(self) -> list[Box]:
@@ -71,7 +71,7 @@ class Reachability:
     def witness(self, sender: int, target: int, probe: PacketKind) -> tuple[End, End, str] | None:
         """A packet that arrives: both ends with just its addresses, and its microflow for `ovn-trace` and `inject-pkt`."""
         packet = sender, target, probe.number, probe.source_port, probe.port
-        for passage in sorted(self._passages, key=lambda each: not each.is_answered(packet)):
+        for passage in sorted(self.passages, key=lambda each: not each.is_answered(packet)):
             hop = passage.first_hop(packet)
             if hop is not None:
                 start, goal = passage.scene.sender.members[sender], passage.scene.receiver.members[target]
@@ -81,9 +81,13 @@ class Reachability:
                     "eth.dst": format_ethernet(hop), f"ip{version}.src": source, f"ip{version}.dst": destination, "ip.ttl": 64,
                     **probe.fields(ipv6=start.address.ipv6),
                 }  # fmt: skip
-                ends = self.senders[sender]._replace(addresses=(source,)), self.targets[target]._replace(addresses=(destination,))
-                return *ends, " && ".join(f"{field} == {value}" for field, value in words.items())
+                return *self.ends(passage, sender, target), " && ".join(f"{field} == {value}" for field, value in words.items())
         return None
+
+    def ends(self, passage: Passage, sender: int, target: int) -> tuple[End, End]:
+        """Two ends with just the addresses that they have in a passage."""
+        source, destination = passage.scene.sender.members[sender].address, passage.scene.receiver.members[target].address
+        return self.senders[sender]._replace(addresses=(str(source),)), self.targets[target]._replace(addresses=(str(destination),))
 
 
 def _real(boxes: list[Box]) -> list[Box]:

@@ -8,8 +8,9 @@ import shlex
 import pytest
 
 from pyovn.cli.why.check import WatchedNetwork
+from pyovn.lab import load
 from pyovn.programs.why import ThisHost
-from pyovn.why.expectations import check, parse_expectations
+from pyovn.why.expectations import NOT_EXAMINED, OUTSIDE_NOT_EXAMINED, check, parse_expectations
 from tests.reach.networks import servers
 from tests.why.small_network import type_in
 
@@ -28,6 +29,8 @@ def test_all_hold(net):
         "   3  ok       never internet any",
         "   4  ok       must vm1 vm3",
         "3 of 3 hold",
+        "`never` has not examined:",
+        *(f"  {limit}" for limit in (OUTSIDE_NOT_EXAMINED, *NOT_EXAMINED)),
     ]
 
 
@@ -44,6 +47,44 @@ def test_never_is_not_met_by_luck(net):
     type_in(net, "lr-nat-del r1 -- lsp-add db vm4 -- lsp-set-addresses vm4 '02:00:00:00:02:04 10.0.2.4' -- pg-add nobody")
     outcome = run(net, "never vm1 internet\nnever vm1 vm4\nnever vm1 vm5\nnever vm1 nobody\nnever r1-db vm1", "--json")
     assert outcome.status == 2 and [each["result"] for each in json.loads(outcome.out)["results"]] == ["failed"] * 2 + ["unclear"] * 3
+
+
+BY_VM3 = """lr-policy-add r1 100 'ip4.src == 10.0.1.2 && ip4.dst == 10.0.2.2 && {}' reroute 10.0.1.3"""
+BACK_BY_VM3 = "lr-policy-add r1 100 'ip4.src == 10.0.2.2 && ip4.dst == 10.0.1.2' reroute 10.0.1.3"
+DROP = "acl-add db to-lport 1 ip drop"
+
+
+@pytest.mark.parametrize(
+    ("change", "line", "result"),
+    [
+        (BY_VM3.format("ip"), "never vm1 vm2", "unclear"), (BY_VM3.format("ip"), "must vm1 vm2", "unclear"),
+        (BY_VM3.format("ip"), "never web vm2", "failed"), (f"{BY_VM3.format('udp.dst == 53')} -- {DROP}", "never any,-db db", "unclear"),
+        (f"{BY_VM3.format('udp')} -- {DROP}", "never vm1 vm2 tcp", "ok"), (f"{BY_VM3.format('ip')} -- {DROP}", "must web vm2", "failed"),
+        (BACK_BY_VM3, "must vm1 vm2", "unclear"), (BACK_BY_VM3, "never vm1 vm2", "failed"),
+        ("", "never vm1 10.0.2.22", "unclear"), (DROP, "never 10.0.1.33 vm2", "unclear"), ("", "never vm1 10.0.2.1 tcp", "ok"),
+        (DROP, "never 172.16.0.99 vm2", "ok"), ("acl-add web from-lport 1 ip drop", "never vm1 8.8.8.8", "ok"),
+        (f"lb-add lb 10.0.2.99:80 10.0.2.2:80 -- lr-lb-add r1 lb -- {DROP}", "never vm1 10.0.2.99 tcp", "ok"),
+    ],
+)  # fmt: skip
+def test_what_is_not_known_is_not_ok(net, change, line, result):
+    type_in(net, change)
+    outcome = run(net, line, "--json")
+    (found,) = json.loads(outcome.out)["results"]
+    assert (found["result"], outcome.status) == (result, ["ok", "failed", "unclear"].index(result)), found
+    assert bool(found["not_examined"]) == (result == "ok") and bool(found["error"]) == (result == "unclear")
+
+
+def test_an_unknown_way_in_text_in_tables_and_in_the_lab(net):
+    type_in(net, f"{BY_VM3.format('ip')} -- {DROP}")
+    assert run(net, "never vm1 vm2").out.splitlines()[1:3] == ["   1  UNCLEAR  never vm1 vm2", "        unknown  vm1  → vm2  all"]
+    table = net.sh("node1", "pyovn why web db")
+    assert (table.status, table.out.splitlines()[:4]) == (
+        2, ["unknown: whether traffic passes from web to db", "", "  unknown  vm1  → vm2  all", "  blocked  vm3  → vm2  all"]
+    )  # fmt: skip
+    lab = load('[switch.a]\nsubnet = "10.0.1.0/24"\nvms = ["vm1", "vm3"]\n[switch.b]\nsubnet = "10.0.2.0/24"\nvms = ["vm2"]')
+    lab.router("r1", *lab.switches.values())
+    lab.must("node1", f"ovn-nbctl {BY_VM3.format('ip')}")
+    assert lab.vms["vm1"].ping(lab.vms["vm2"]).why.startswith("unknown: it goes to vm3")
 
 
 @pytest.mark.parametrize(

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import pytest
 
+from pyovn.cli.why.preview import NOT_EXAMINED
 from pyovn.why import difference
 from tests.why.small_network import rows_of, type_in
 
 
 def reachability(text):
-    lines = text.partition("Reachability: ")[2].splitlines()[:-1]
+    lines = text.partition("Reachability: ")[2].splitlines()
+    assert lines[-5:] == ["Not examined:", *(f"  {limit}" for limit in NOT_EXAMINED), "Nothing was committed."]
+    lines = lines[:-5]
     return [" ".join(line.split()) for line in lines]
 
 
@@ -19,8 +22,8 @@ def reachability(text):
         ("acl-add db to-lport 9 'ip4.src == 10.0.1.2 && tcp.dst == 22' drop", ["lost for 1 pair", "lost vm1 → vm2 tcp/22"]),
         ("lr-route-del r1", ["lost for 3 pairs", "lost vm1, vm2, vm3 → the internet all"]),
         ("lb-add l 10.0.9.9:80 10.0.2.2:80 -- ls-lb-add web l", ["gained for 2 pairs", "gained vm1, vm3 → 10.0.9.9 tcp/80"]),
-        ("lsp-del vm3 -- lsp-add db vm3 -- lsp-set-addresses vm3 '02:00:00:00:01:03 10.0.2.3'", ["no change"]),
-        ("set Logical_Switch db external_ids:owner=me", ["no change"]),
+        ("lsp-del vm3 -- lsp-add db vm3 -- lsp-set-addresses vm3 '02:00:00:00:01:03 10.0.2.3'", ["no change found"]),
+        ("set Logical_Switch db external_ids:owner=me", ["no change found"]),
     ],
 )
 def test_it_tells_what_changes_and_commits_nothing(net, commands, expected):

@@ -41,8 +41,8 @@ OPTIONS
   --direct            read the databases, and do not ask this machine's ovn-northd
 {OPTIONS_HELP}
 
-The exit status is 0 for a yes, 1 for a no, and 2 if the question cannot be answered.
-A table is a yes if anything gets there and back.
+The exit status is 0 for a yes, 1 for a no, and 2 for `unknown` or a question that
+cannot be answered. A table is a yes if anything gets there and back.
 """
 
 INTERFACE = ("name", "external_ids", "error", "mtu", "options", "status", "bfd_status")

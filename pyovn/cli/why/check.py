@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from pyovn.cli.client import CommandError, Unreachable
 from pyovn.cli.why.invocation import NO, NORTHBOUND, OPTIONS_HELP, SOUTHBOUND, WRONG, YES, HostAccess, QuestionRun, is_file
 from pyovn.cli.why.servers import ServedDatabase
-from pyovn.cli.why.text import as_json, as_text, example_lines, traffic_lines
+from pyovn.cli.why.text import as_json, as_text, example_lines, limit_lines, traffic_lines
 from pyovn.reach import rows
 from pyovn.reach.network import ReadNetwork
 from pyovn.reach.passage import take_southbound
@@ -24,7 +24,8 @@ usage: pyovn check [OPTIONS] FILE
 Tells whether the network is as FILE expects; `-` is the standard input. A line is one of
 
   must  SRC DST [TRAFFIC...]   all of it gets from each SRC to each DST and back (default: icmp)
-  never SRC DST [TRAFFIC...]   none of it arrives, nor by NAT or a load balancer (default: all)
+  never SRC DST [TRAFFIC...]   none of it arrives at the addresses of DST or at those that
+                               NAT and load balancers give it (default: all)
 
 with the words of `pyovn why --help`, and comments after #. For example:
 
@@ -37,7 +38,9 @@ OPTIONS
                       nothing has changed for so long. With --json, each report is one line
 {OPTIONS_HELP}
 
-The exit status is 0 if all lines hold, 1 if one does not, and 2 if one cannot be checked.
+The exit status is 0 if all lines hold, 1 if one does not, and 2 if one cannot be checked:
+it names nobody, or its packets go where no database knows their way.
+`never` is no proof against a hostile sender: the output ends with what it has not examined.
 """
 
 STATUS = {OK: YES, FAILED: NO, UNCLEAR: WRONG}
@@ -120,17 +123,18 @@ class CheckReport:
         elif news:
             lines = (line for each in news for line in _result_lines(each, "" if "all" in options else "--all"))
             heading = "" if before else "LINE  RESULT   EXPECTATION"
-            self._call.out.write(as_text([heading, *lines, f"{holding} of {len(self.results)} hold"]))
+            limits = limit_lines("`never` has not examined", dict.fromkeys(text for each in news for text in each.not_examined))
+            self._call.out.write(as_text([heading, *lines, f"{holding} of {len(self.results)} hold", *limits]))
         return max(STATUS[each.result] for each in self.results)
 
 
 def _gist(found: CheckResult) -> object:
     """What makes a result another: not the example."""
-    return found.error, [(line.senders, line.targets, line.traffic) for line in found.against]
+    return found.error, [(line.senders, line.targets, line.traffic) for line in (*found.against, *found.unknown)]
 
 
 def _result_lines(found: CheckResult, more: str) -> Iterator[str]:
     yield f"{found.line:4}  {OK if found.result == OK else found.result.upper():7}  {found.expectation}"
     kind = "missing" if found.expectation.startswith("must") else "arrives"
-    yield from (f"      {line}" for line in traffic_lines({kind: found.against}, more))
+    yield from (f"      {line}" for line in traffic_lines({kind: found.against, "unknown": found.unknown}, more))
     yield from (f"        {line}" for line in (example_lines(found.example) if found.example else filter(None, [found.error])))

@@ -9,7 +9,7 @@ from pyovn.cli.copies import scratch, selected, whole_tables
 from pyovn.cli.ctl.rows import Rows
 from pyovn.cli.nbctl.problems import southbound_rows
 from pyovn.cli.row_changes import change_lines
-from pyovn.cli.why.text import MOST_LINES, as_text, traffic_lines
+from pyovn.cli.why.text import MOST_LINES, as_text, limit_lines, traffic_lines
 from pyovn.ovsdb.row import tables_of
 from pyovn.reach.network import ReadNetwork
 from pyovn.schemas import nb, sb
@@ -20,6 +20,11 @@ from pyovn.why.words import counted, in_order, place, some_of
 
 LONGEST = 150
 MORE = "--preview=all"
+NOT_EXAMINED = (
+    "hosts, gateway chassis, physical networks, VLAN tags and next hops outside",
+    "the addresses and leases that running machines still have; senders that forge addresses or forward packets",
+    "which machines are behind a load balancer; outside addresses other than those of `internet`",
+)
 
 
 def consequences(db: Rows, *, everything: bool) -> str:
@@ -48,6 +53,7 @@ def consequences(db: Rows, *, everything: bool) -> str:
         *(_section(f"New problems: {len(problems)}", [problems], everything) if problems else ()),
         *_reach_lines(comparison, everything),
         *(() if hosts else ["  The southbound database (OVN_SB_DB) was not reached: all ports count as being on one host."]),
+        *limit_lines("Not examined", NOT_EXAMINED),
         "Nothing was committed.",
     ])  # fmt: skip
 
@@ -73,8 +79,7 @@ def _reach_lines(comparison: Comparison, everything: bool) -> Iterator[str]:
     for kind, ipv6, line in comparison.differences():
         kinds.setdefault(f"{kind} (IPv6)" if ipv6 else kind, []).append(line)
     sums = [f"{kind} for {counted(sum(line.pairs for line in lines), 'pair')}" for kind, lines in kinds.items()]
-    is_complete = comparison.followed == comparison.pairs
-    yield f"Reachability: {', '.join(sums) or ('no change' if is_complete else 'no change found')}"
+    yield f"Reachability: {', '.join(sums) or 'no change found'}"
     yield from traffic_lines(kinds, "" if everything else MORE)
-    if not is_complete:
+    if comparison.followed != comparison.pairs:
         yield f"  Of {comparison.pairs:,} pairs, only the {comparison.followed:,} nearest to the change were followed; {MORE} follows all."

@@ -35,4 +35,4 @@ def about_groups(network: ReadNetwork, words: Sequence[str], options: Collection
     """The table of who reaches whom."""
     found = table_of(network, words[0], words[1], SurveyTerms(traffic_of(words[2:]), "no-hosts" not in options, by_aliases=True))
     lines = table_lines(found, everything="all" in options, packets="packets" in options)
-    return YES if found.reached else NO, as_json(found) if "json" in options else as_text(lines)
+    return YES if found.reached else NO if found.certain else WRONG, as_json(found) if "json" in options else as_text(lines)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from pyovn.printable import printable
@@ -64,15 +64,22 @@ def _place(hop: Hop) -> str:
 def table_lines(found: TrafficTable, *, everything: bool, packets: bool) -> Iterator[str]:
     """Who reaches whom."""
     traffic = "traffic" if found.traffic == "all" else found.traffic
-    yield f"{'yes:' if found.reached else 'no: no'} {traffic} passes from {found.source} to {found.destination}"
+    verdict = "yes:" if found.reached else "no: no" if found.certain else "unknown: whether"
+    yield f"{verdict} {traffic} passes from {found.source} to {found.destination}"
     yield ""
-    kinds = {"passes": found.passes, "sometimes": found.sometimes, "no replies": found.one_way, "blocked": found.nothing}
+    kinds = {"passes": found.passes, "sometimes": found.sometimes, "no replies": found.one_way}
+    kinds |= {"unknown": found.unknown, "blocked": found.nothing}
     yield from traffic_lines(kinds, "" if everything else "--all", packets=packets)
     if found.on_no_host:
         yield from ("", f"on no host: {some_of(found.on_no_host)}; --no-hosts shows what would pass")
     if found.example is not None:
         yield ""
         yield from example_lines(found.example)
+
+
+def limit_lines(title: str, limits: Collection[str]) -> list[str]:
+    """What an answer says nothing about."""
+    return [f"{title}:", *(f"  {limit}" for limit in limits)] if limits else []
 
 
 def traffic_lines(kinds: Mapping[str, Sequence[TrafficLine]], more: str, *, packets: bool = False) -> Iterator[str]:
