@@ -17,6 +17,9 @@ from pyovn.schemas import sb
 
 Write = Insert | Update | Mutate | Delete
 
+RETRY_S = 1.0
+"""The least pause before something is tried again."""
+
 MAX_REPEATED = 100_000
 """A server names one fault at a time. When finding those of one table has cost so many operations, all its rows are left out,"""
 MIN_FAULTS = 8
@@ -88,16 +91,20 @@ class Fault:
 
     def applies_to(self, offered: Operations) -> bool:
         """Whether the same operations are needed."""
-        return offered == self.operations if self.is_total else all(offered.get(key) == each for key, each in self.operations.items())
+        return all(offered.get(subject) == operation for subject, operation in self.operations.items())
+
+    def may_be_retried(self, now: float) -> bool:
+        """Whether something has changed, and the pause is over."""
+        return self.is_due and now >= self.since + RETRY_S
 
     def saw(self, changes: Iterable[Change]) -> None:
-        """Notes changes of permissions, of these rows and those in the error, of rows that referred to them, and room in their table."""
-        uuids = {subject.uuid for subject in self.operations}.union(_UUID.findall(str(self.error)))
-        crowded = {subject.table for subject in self.operations if subject.kind is Insert}
+        """Notes changes of permissions, of these rows and those in the error, of rows that referred to them, and room in a full table."""
+        message = str(self.error)
+        uuids = {subject.uuid for subject in self.operations}.union(_UUID.findall(message))
         self.is_due = self.is_due or any(
             change.uuid in uuids
             or change.table in (sb.RBACRole, sb.RBACPermission)
-            or (change.new is None and change.table in crowded)
+            or (change.new is None and f'"{change.table.__table__}"' in message)
             or not uuids.isdisjoint(_referred(change.table, change.old) - _referred(change.table, change.new))
             for change in changes
         )
@@ -127,12 +134,16 @@ def blame(sent: Sequence[Operation], pending: Pending, offered: Operations, know
     is_located = failed < len(subjects) and pending.error.tag != "duplicate uuid"
     found = [subjects[failed]] if is_located else _named(subjects, str(pending.error))
     if not found or any(subject not in offered for subject in found):
-        return Fault(offered, pending.error, [_line("everything", pending.error)], is_total=True)
+        return Fault(by_subject(sent), pending.error, [_line("everything", pending.error)], is_total=True)
     alike = found[0].table, found[0].kind
     earlier = sum((subject.table, subject.kind) == alike for fault in known for subject in fault.operations)
     if earlier >= max(MIN_FAULTS, MAX_REPEATED // len(subjects)):
         found = [subject for subject in subjects if (subject.table, subject.kind) == alike and subject in offered]
-    lines = [_line(_described(subject, offered[subject], store), pending.error) for subject in found]
+    rows: dict[str, Subject] = {}
+    for subject in found:
+        columns = rows[subject.uuid].columns if subject.uuid in rows else ()
+        rows[subject.uuid] = subject._replace(columns=(*columns, *subject.columns))
+    lines = [_line(_described(subject, offered.get(subject), store), pending.error) for subject in rows.values()]
     return Fault({subject: offered[subject] for subject in found}, pending.error, lines)
 
 
@@ -145,11 +156,11 @@ def _named(subjects: Sequence[Subject], message: str) -> list[Subject]:
     return [subject for subject in subjects if subject[:2] == row]
 
 
-def _described(subject: Subject, operation: Write, store: Store) -> str:
+def _described(subject: Subject, operation: Write | None, store: Store) -> str:
     row = store.rows(subject.table).get(subject.uuid)  # type: ignore[call-overload]
-    values = {**(values_of(row) if row else {}), **values_in(operation)}
+    values = {**(values_of(row) if row else {}), **(values_in(operation) if operation else {})}
     name = next((values[column] for column in NAMES if values.get(column)), values.get("external_ids", {}).get("name"))
-    what = {Insert: "the new", Delete: "the deletion of"}.get(subject.kind, f"the change of {', '.join(subject.columns)} in")
+    what = {Insert: "the new", Delete: "the deletion of"}.get(subject.kind, f"the change of {', '.join(sorted(subject.columns))} in")
     return " ".join(filter(None, (what, subject.table.__table__, subject.uuid, f"({name[:100]})" if name else "")))
 
 

@@ -92,7 +92,7 @@ def _request(db: Engine, ref: str) -> Iterator[Request]:
     row, switch = db.get(LogicalSwitchPort, ref), topology.switch_of(db, ref)
     text = next((text for text in row.addresses if "dynamic" in text.split()), None) if row else None
     offered = pool(db, switch) if switch else None
-    if row is None or text is None or switch is None or offered is None:
+    if row is None or text is None or switch is None or offered is None or topology.is_router_port(db, row.name):
         return
     words = text.split()
     mac = parse_mac(words[0]) or ""

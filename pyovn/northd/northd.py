@@ -6,6 +6,7 @@ place of another compiler, it finds the rows that it wants and writes nothing.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
@@ -107,7 +108,7 @@ class Northd:
         if term is None or term.is_busy or not (self._news or now >= self.due()):
             return
         before = self._compilation
-        with collector_at_rest(heard >= BULK or before is None):
+        with collector_at_rest(heard >= BULK):
             self._follow(term, now)
         self.rounds += 1
         if self.on_round is not None:
@@ -181,7 +182,7 @@ class Northd:
         missing = compilation.operations(wall_ms) if self.nb.rows(nb.NBGlobal) else []
         sent = term.sb.write(missing, now, partial(fail_closed, self.sb))
         # A refusal of this very report cannot be part of it.
-        lines = tuple(line for line in self.left_out if "external_ids in NB_Global" not in line)
+        lines = tuple(line for line in self.left_out if not re.search("external_ids.* in NB_Global", line))
         if lines != self._report.left_out:
             self._tell(replace(self._report, left_out=lines))
         sent_back = term.nb.write(write_backs(self.db, self.nb.schema), now, partial(stamped, self.db, wall_ms))

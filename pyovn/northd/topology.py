@@ -157,7 +157,7 @@ def switch_port(db: Engine, ref: str) -> SwitchPort | None:
     """A switch port; None if no switch has it, or a router port has its name."""
     row = db.get(LogicalSwitchPort, ref)
     holder = switch_of(db, ref)
-    if row is None or holder is None or _is_router_port(db, row.name):
+    if row is None or holder is None or is_router_port(db, row.name):
         return None
     peer = _router_end(db, SwitchPortOptions.router_port(row.options)) if row.type == "router" else None
     addresses = tuple(found for text in row.addresses if (found := _lives(db, row, peer, text)) is not None)
@@ -273,7 +273,7 @@ def joined(db: Engine, ref: str) -> str | None:
     return None
 
 
-def _is_router_port(db: Engine, name: str) -> bool:
+def is_router_port(db: Engine, name: str) -> bool:
     """Whether a router port has this name: names are unique, and routers come first."""
     found = router_port_named(db, name)
     return found is not None and router_port(db, found) is not None

@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 from pyovn.machine import NEVER
-from pyovn.northd.faults import Fault, Operations, Write, blame, by_subject, split
+from pyovn.northd.faults import RETRY_S, Fault, Operations, Write, blame, by_subject, split
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Operation
@@ -19,8 +19,8 @@ from pyovn.ovsdb.store import Pending, Store
 
 log = logging.getLogger("northd")
 
-RETRY_S, MAX_RETRY_S = 1.0, 8.0
-"""The pause before a database or a row is tried again. For a database, it doubles with each failure."""
+MAX_RETRY_S = 8.0
+"""The pause before a database is tried again doubles with each failure, up to this."""
 
 OLD_FAULT_S = 60.0
 """After so long, a row that is left out goes along with the next change, since its obstacle may be one that the compiler cannot see."""
@@ -64,6 +64,8 @@ class Writer:
         self._refusals = 0
         """How many were refused in a row."""
         self._faults: list[Fault] = []
+        self._total: Fault | None = None
+        """A transaction that was refused without a row at fault."""
         self._retried: list[Fault] = []
         """Faults whose rows are being tried again."""
         self._offered: Operations = {}
@@ -81,22 +83,25 @@ class Writer:
     @property
     def left_out(self) -> list[str]:
         """A line for each row that is left out."""
-        lines = [line for fault in (*self._faults, *self._retried) for line in fault.lines]
+        lines = [line for fault in (*self._standing(), *self._retried) for line in fault.lines]
         lines += [f"everything is left out: {self._failure}"] if self._failure else []
         return [f"{self._name} database: {line}" for line in dict.fromkeys(lines)]
+
+    def _standing(self) -> list[Fault]:
+        return [*self._faults, self._total] if self._total else self._faults
 
     def due(self) -> float:
         """When something is tried again."""
         if self._not_before < NEVER:
             return self._not_before
-        return min((fault.since + RETRY_S for fault in self._faults if fault.is_due), default=NEVER)
+        return min((fault.since + RETRY_S for fault in self._standing() if fault.is_due), default=NEVER)
 
     def saw(self, changes: list[Change]) -> None:
         """Takes changes of the database."""
         for attempt in (self._under_way, self._refused):
             if attempt is not None:
                 attempt.heard += changes
-        for fault in self._faults:
+        for fault in self._standing():
             fault.saw(changes)
         if changes:
             self._idle = None
@@ -136,7 +141,9 @@ class Writer:
         if refused is not None and by_subject(kept) == by_subject(refused.kept):
             self._leave_out(refused, now)
             kept, left_out = self._split(offered)
-        sent = [] if any(fault.is_total for fault in self._faults) else complete(kept, left_out)
+        sent = complete(kept, left_out)
+        if self._is_barred(sent, now):
+            return False
         idle, self._idle = self._idle, None
         if not sent:
             self._refusals, self._retried = 0, []
@@ -146,6 +153,16 @@ class Writer:
         else:
             self._under_way = Attempt(offered, kept, sent, self._store.transact(sent))
         return self._under_way is not None
+
+    def _is_barred(self, sent: list[Operation], now: float) -> bool:
+        """Whether the last transaction was refused as a whole, and it is too early for this one."""
+        fault = self._total
+        if fault is not None:
+            fault.is_due |= by_subject(sent) != fault.operations
+            if not sent or fault.may_be_retried(now):
+                self._retried.append(fault)
+                self._total = None
+        return self._total is not None
 
     def _split(self, offered: list[Operation]) -> tuple[list[Operation], list[Write]]:
         if not self._faults:
@@ -160,7 +177,7 @@ class Writer:
             if not any(subject in offered for subject in fault.operations):
                 continue
             fault.is_due |= not fault.applies_to(offered) or (is_news and now >= fault.since + OLD_FAULT_S)
-            (self._retried if fault.is_due and now >= fault.since + RETRY_S else self._faults).append(fault)
+            (self._retried if fault.may_be_retried(now) else self._faults).append(fault)
 
     def _leave_out(self, attempt: Attempt, now: float) -> None:
         known = self.left_out
@@ -168,7 +185,10 @@ class Writer:
         fault = blame(attempt.sent, attempt.pending, self._offered, self._faults, self._store)
         fault.since = now
         fault.saw(attempt.heard)
-        self._faults.append(fault)
+        if fault.is_total:
+            self._total = fault
+        else:
+            self._faults.append(fault)
         self._retried = [other for other in self._retried if other.operations.keys().isdisjoint(fault.operations)]
         for line in sorted(set(self.left_out).difference(known)):
             log.warning("%s", line)

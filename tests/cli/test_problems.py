@@ -24,6 +24,12 @@ def test_rows_are_named_with_what_is_wrong() -> None:
     assert second == ['Logical_Switch_Port p2: type "nope" is not known; the port is a machine\'s', "    ovn-nbctl lsp-set-type p2 ''"]
 
 
+def test_rows_that_the_compiler_leaves_out_are_named() -> None:
+    bench, line = Bench(), "southbound database: the new DNS is left out: constraint violation"
+    bench.run("ovn-nbctl", "set", "NB_Global", ".", f'external_ids:ovn-left-out="{line}"')
+    assert bench.run("ovn-nbctl", "problems") == Result(0, f"{line}\n", "")
+
+
 def test_settings_without_effect_are_warned_of_at_once() -> None:
     bench = Bench()
     bench.run("ovn-nbctl", "ls-add", "sw0")

@@ -29,6 +29,16 @@ class Pair:
         """One more compiler on the same databases, on standby while the first holds the lock."""
         return Northd(Local(self.nb_database), Local(self.sb_database, self.locks, "ovn_northd"))
 
+    def hand_over(self, successor: Northd) -> Northd:
+        """The compiler passes the lock to one on standby and waits for it again; returns the former."""
+        former, self.northd = self.northd, successor
+        self.locks.release("ovn_northd", former.sb)
+        self.locks.request("ovn_northd", former.sb)
+        former.tick(0.0)
+        successor.tick(0.0)
+        assert successor.is_active and not former.is_active
+        return former
+
     def say(self, *operations: Operation, now: float = 0.0) -> None:
         """Change the northbound, and let the compiler follow."""
         outcome = self.nb.transact(operations)

@@ -12,7 +12,7 @@ from pyovn.northd.corrections import LARGE, corrections
 from pyovn.ovsdb.database import Database
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Operation, Update, by_uuid
 from pyovn.ovsdb.row import schema_of, tables_of
-from pyovn.schemas import sb
+from pyovn.schemas import nb, sb
 
 ROW = "00000000-0000-4000-8000-000000000001"
 MANY = tuple(f"10.0.0.{number}" for number in range(10, 10 + LARGE))
@@ -64,3 +64,19 @@ def test_the_row_is_what_is_wanted(before: tuple[str, ...], wanted: tuple[str, .
     row = database.tables["Address_Set"].rows[ROW]
     assert isinstance(row, sb.AddressSet)
     assert row.addresses == wanted
+
+
+@pytest.mark.parametrize(
+    ("column", "before", "wanted", "meanwhile", "result"),
+    [
+        ("options", {"a": "1", "b": "1"}, {"a": "2", "c": "1"}, {"a": "1", "b": "1", "z": "9"}, {"a": "2", "c": "1", "z": "9"}),
+        ("options", {"a": "1"}, {"a": "2", "c": "1"}, {"a": "9", "c": "9"}, {"a": "9", "c": "9"}),
+        ("sb_cfg", 1, 2, 1, 2),
+        ("sb_cfg", 1, 2, 9, 9),
+    ],
+)
+def test_a_clients_change_is_not_undone(column, before, wanted, meanwhile, result) -> None:
+    database = Database(schema_of(nb), tables_of(nb), lambda: ROW)
+    database.transact([Insert(nb.NBGlobal, {column: meanwhile}, uuid=ROW)])
+    database.transact(list(corrections(nb.NBGlobal, ROW, {column: before}, {column: wanted})))
+    assert getattr(database.tables["NB_Global"].rows[ROW], column) == result

@@ -13,8 +13,8 @@ from pyovn.northd.addresses import parse_addresses
 from pyovn.ovsdb.operation import Delete, Insert, Mutate, Mutation, Update, by_uuid
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb
-from tests.northd.compiled import port, switch
-from tests.northd.stores import Pair
+from tests.northd.compiled import port, router, router_port, switch, towards
+from tests.northd.stores import Pair, differs
 
 MAC = "00:00:00:00:00:01"
 GLOBAL = nb.NBGlobal("global", options={"mac_prefix": "0a:00:00"})
@@ -95,6 +95,9 @@ def test_without_anything_to_give_nothing_is_given(config: dict[str, str]) -> No
         ("10.0.0.0/29", "10.0.0.5..10.0.0.2", "2 3 4 5 6"),
         ("10.0.0.0/29", "10.0.0.2 junk 10.0.0.3", "3 4 5 6"),
         ("10.0.0.0/29", "10.0.0.2..junk 10.0.0.3", "2 3 4 5 6"),
+        ("10.0.0.0/29", "10.0.0.3,10.0.0.5, 10.0.0.6", "2 4"),
+        ("10.0.0.0/29", "10.0.0.3 .. 10.0.0.5", "2 6"),
+        ("10.0.0.0/29", "10.0.0.2..10.0.0.5 10.0.0.3..10.0.0.4", "6"),
         ("10.0.0.0/31", "", ""),
     ],
 )
@@ -133,9 +136,72 @@ def test_addresses_outlive_the_compiler() -> None:
     pair.load([GLOBAL, *switch(port("a", "dynamic"), port("b", "dynamic"), other_config={"subnet": "10.0.0.0/24"})])
     pair.say(Mutate(nb.LogicalSwitch, by_uuid("sw"), [Mutation("ports", "delete", ("a",))]))
     before = [row.dynamic_addresses for row in pair.northbound(nb.LogicalSwitchPort)]
-    pair.northd = pair.another_northd()
-    pair.northd.tick(0.0)
+    pair.hand_over(pair.another_northd())
     assert [row.dynamic_addresses for row in pair.northbound(nb.LogicalSwitchPort)] == before
+
+
+def ipv4_of(pair: Pair) -> dict[str, str]:
+    return {row.name: "".join((row.dynamic_addresses or "").split()[1:2]) for row in pair.northbound(nb.LogicalSwitchPort)}
+
+
+def with_ports(subnet: str, *names: str) -> Pair:
+    """Ports that have asked for an address one after the other."""
+    pair = Pair()
+    pair.load([GLOBAL, *switch(*map(port, names), other_config={"subnet": subnet})])
+    for name in names:
+        ask(pair, **{name: "dynamic"})
+    return pair
+
+
+def ask(pair: Pair, **wishes: str) -> None:
+    pair.say(*(Update(nb.LogicalSwitchPort, by_uuid(name), {"addresses": (wish,)}) for name, wish in wishes.items()))
+
+
+def test_ports_that_wait_take_no_address_from_others() -> None:
+    pair = with_ports("10.0.0.0/29", *"gfedcba")
+    before = ipv4_of(pair)
+    assert [name for name, address in sorted(before.items()) if not address] == ["a", "b"]
+    assert not differs(pair)
+    pair.say(Update(nb.LogicalSwitch, by_uuid("sw"), {"other_config": {"subnet": "10.0.0.0/28"}}))
+    assert ipv4_of(pair) == before | {"a": "10.0.0.7", "b": "10.0.0.8"}
+
+
+def test_an_address_that_is_asked_for_stays_with_its_holder_until_it_is_free() -> None:
+    pair = with_ports("10.0.0.0/24", "z", "a")
+    ask(pair, a="dynamic 10.0.0.2")
+    assert ipv4_of(pair) == {"z": "10.0.0.2", "a": "10.0.0.3"}
+    assert [problem.fact for problem in pair.northd.problems] == ["addresses: another port has 10.0.0.2; 10.0.0.3 is used instead"]
+    assert not differs(pair)
+    ask(pair, z="unknown")
+    assert ipv4_of(pair) == {"z": "", "a": "10.0.0.2"}
+    assert not pair.northd.problems
+
+
+def test_two_ports_can_swap_their_addresses() -> None:
+    pair = with_ports("10.0.0.0/24", "a", "b")
+    ask(pair, a="dynamic 10.0.0.3", b="dynamic 10.0.0.2")
+    assert ipv4_of(pair) == {"a": "10.0.0.3", "b": "10.0.0.2"}
+
+
+def test_a_static_address_displaces_a_dynamic_one() -> None:
+    pair = with_ports("10.0.0.0/24", "a", "b", "c")
+    ask(pair, c="0a:00:00:00:00:04 10.0.0.2")
+    given = {row.name: row.dynamic_addresses for row in pair.northbound(nb.LogicalSwitchPort)}
+    assert given == {"a": "0a:00:00:00:00:03 10.0.0.4", "b": "0a:00:00:00:00:05 10.0.0.3", "c": None}
+
+
+def test_a_routers_address_displaces_a_dynamic_one() -> None:
+    pair = Pair()
+    pair.load([GLOBAL, *switch(port("a", "dynamic"), towards("side", "end"), other_config={"subnet": "10.0.0.0/24"})])
+    pair.load(router(router_port("end", MAC, "10.0.0.2/24")))
+    assert ipv4_of(pair)["a"] == "10.0.0.3"
+
+
+@pytest.mark.parametrize(("chosen", "kept"), [("10.0.0.77", "10.0.0.77"), ("10.0.0.3", "10.0.0.2"), ("10.9.9.9", "10.0.0.2")])
+def test_a_clients_own_value_stays_if_it_is_valid(chosen: str, kept: str) -> None:
+    pair = with_ports("10.0.0.0/24", "a", "b")
+    pair.say(Update(nb.LogicalSwitchPort, by_uuid("a"), {"dynamic_addresses": f"0a:00:00:00:00:03 {chosen}"}))
+    assert ipv4_of(pair) == {"a": kept, "b": "10.0.0.3"}
 
 
 wishes = st.sampled_from(["dynamic", f"{MAC} dynamic", "gone", "", "dynamic 10.0.0.3"])
@@ -159,6 +225,5 @@ def test_no_address_is_given_twice(history: list[tuple[str, str]]) -> None:
             new = Insert(nb.LogicalSwitchPort, {"name": name, "addresses": addresses}, uuid=uuid)
             pair.say(new, Mutate(nb.LogicalSwitch, by_uuid("sw"), [Mutation("ports", "insert", (uuid,))]))
     given_now = [parse_addresses(row.dynamic_addresses or "") for row in pair.northbound(nb.LogicalSwitchPort)]
-    wished = {"10.0.0.3"}
-    addresses_now = [network.address for found in given_now if found for network in found.ipv4 if network.address not in wished]
+    addresses_now = [network.address for found in given_now if found for network in found.ipv4]
     assert len(addresses_now) == len(set(addresses_now))

@@ -123,3 +123,16 @@ def test_who_is_patient_waits_for_a_round() -> None:
     list(keys.release((ask("a"),)))
     assert allot(keys, ask("b")) == {"b": 2}
     assert allot(keys, ask("c")) == {"c": 1}
+
+
+def test_a_key_above_the_limit_stays_with_its_owner() -> None:
+    keys = Keys(lambda request: {"old": 3000, "asking": 4000}.get(request.owner))
+    assert allot(keys, ask("old"), ask("asking", 4000), ask("new")) == {"old": 3000, "asking": 4000, "new": 1}
+    assert not keys.problems
+
+
+def test_of_two_ports_with_one_name_the_one_with_a_key_counts_until_it_goes() -> None:
+    keys, here, there = Keys(lambda request: 5 if request.scope == "y" else None), ask("p", scope="x"), ask("p", scope="y")
+    assert list(keys.allot((here, there), 9)) == [(there, 5)]
+    assert list(keys.release((there,))) == [there]
+    assert list(keys.allot((), 9)) == [(here, 1)]

@@ -108,7 +108,7 @@ def test_paused_it_only_listens() -> None:
     assert pair.southbound(sb.LogicalFlow)
 
 
-def test_a_refused_transaction_is_tried_again_later() -> None:
+def test_a_database_that_takes_no_writes_is_tried_again_later() -> None:
     def full(committed: Committed) -> None:
         raise OvsdbError("I/O error", "no space left on device")
 
@@ -120,6 +120,52 @@ def test_a_refused_transaction_is_tried_again_later() -> None:
     pair.northd.tick(5.5)
     assert datapath.uuid in {row.uuid for row in pair.southbound(sb.DatapathBinding)}
     assert pair.northd.due() == 6.0
+    assert pair.northd.left_out == ["southbound database: everything is left out: I/O error: no space left on device"]
     pair.sb_database.journal = None
     pair.northd.tick(6.0)
     assert datapath.uuid not in {row.uuid for row in pair.southbound(sb.DatapathBinding)}
+    assert not pair.northd.left_out
+
+
+def test_a_compiler_that_is_active_again_has_forgotten_what_it_had_assigned() -> None:
+    def holdings() -> list[object]:
+        return [dump_of(pair.nb_database)["Logical_Switch_Port"], dump_of(pair.sb_database)["Port_Binding"]]
+
+    pair = Pair()
+    asking = {"addresses": ("dynamic",), "tag_request": 0, "options": {}}
+    ports = port("p", "dynamic", parent_name="vm", tag_request=0), port("q", parent_name="vm")
+    pair.load([nb.NBGlobal("global"), *switch(*ports, other_config={"subnet": "10.0.0.0/24"})])
+    first = pair.hand_over(pair.another_northd())
+    pair.say(Update(nb.LogicalSwitchPort, by_uuid("p"), {"addresses": (), "tag_request": None, "options": {"requested-tnl-key": "7"}}))
+    for name in "qp":
+        pair.say(Update(nb.LogicalSwitchPort, by_uuid(name), asking))
+    before = holdings()
+    pair.hand_over(first)
+    assert holdings() == before
+
+
+def test_nothing_is_written_without_a_connection_to_the_northbound_database() -> None:
+    pair = Pair()
+    pair.load(NETWORK)
+    pair.northd.nb.connected = False
+    pair.hear(Delete(sb.MulticastGroup, []))
+    assert not pair.northd.is_active and not pair.southbound(sb.MulticastGroup)
+    pair.northd.nb.connected = True
+    pair.northd.tick(0.0)
+    assert pair.southbound(sb.MulticastGroup)
+
+
+def test_the_southbound_remotes_outlast_an_empty_northbound_database() -> None:
+    pair = Pair()
+    pair.load(NETWORK)
+    pair.hear(Insert(sb.Connection, {"target": "ptcp:6642"}, uuid="remote"), Update(sb.SBGlobal, [], {"connections": ("remote",)}))
+    pair.say(Delete(nb.NBGlobal, []))
+    assert pair.southbound(sb.Connection)
+
+
+def test_a_flow_whose_row_somebody_has_changed_is_made_again() -> None:
+    pair = Pair()
+    pair.load(NETWORK)
+    before = sorted(row.actions for row in pair.southbound(sb.LogicalFlow))
+    pair.hear(Update(sb.LogicalFlow, by_uuid(pair.southbound(sb.LogicalFlow)[0].uuid), {"actions": "reg0 = 1; drop;"}))
+    assert sorted(row.actions for row in pair.southbound(sb.LogicalFlow)) == before

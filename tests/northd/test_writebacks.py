@@ -71,3 +71,35 @@ def test_the_number_of_problems_is_there_while_there_are_some() -> None:
         assert not pair.northd.count_problems(number)
         pair.northd.tick(0.0)
         assert pair.northbound(nb.NBGlobal)[0].external_ids == ids
+
+
+def test_nobody_waits_for_a_chassis_of_another_zone() -> None:
+    pair = Pair()
+    encap = Insert(sb.Encap, {"type": "geneve", "ip": "10.0.0.1", "chassis_name": "far"}, "encap")
+    chassis = Insert(sb.Chassis, {"name": "far", "encaps": (Named("encap"),), "other_config": {"is-remote": "true"}})
+    pair.hear(encap, chassis, Insert(sb.ChassisPrivate, {"name": "far"}))
+    pair.load([nb.NBGlobal("global", nb_cfg=3)])
+    assert progress(pair) == (3, 3, 3)
+
+
+def containers(**requests: int) -> Pair:
+    pair = Pair()
+    pair.load([nb.NBGlobal("global"), *switch(*(port(name, parent_name="vm", tag_request=tag) for name, tag in requests.items()))])
+    return pair
+
+
+def tags(pair: Pair) -> dict[str, int | None]:
+    return {row.name: row.tag for row in pair.northbound(nb.LogicalSwitchPort)}
+
+
+def test_a_requested_tag_displaces_an_assigned_one() -> None:
+    pair = containers(a=0, b=0, c=9)
+    pair.say(Update(nb.LogicalSwitchPort, by_uuid("c"), {"tag_request": 1}))
+    assert tags(pair) == {"a": 3, "b": 2, "c": 1}
+
+
+def test_a_clients_own_tag_stays_unless_it_is_taken() -> None:
+    pair = containers(a=0, b=0)
+    for chosen, kept in ((77, 77), (2, 1)):
+        pair.say(Update(nb.LogicalSwitchPort, by_uuid("a"), {"tag": chosen}))
+        assert tags(pair) == {"a": kept, "b": 2}

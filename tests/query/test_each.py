@@ -202,3 +202,15 @@ def test_a_bag_gains_an_answer_as_often_as_it_is_given() -> None:
     assert sorted(db.take(BAG).gained) == ["S has A", "S has A"]
     db.feed(gone(S))
     assert (db.take(BAG), list(db.items(BAG))) == (((), ("S has A",)), ["S has A"])
+
+
+def test_after_a_rewind_everything_is_gained_once_more() -> None:
+    db, names = Engine(), bag((Port, peer_facts))
+    db.feed(appeared(Port("a", "a", {"peer": "b"}), Port("b", "b", {"peer": "a"})))
+    for collection in (FACTS, names):
+        db.take(collection)
+    db.feed(appeared(Port("c", "c", {"peer": "a"})))
+    db.rewind()
+    for collection in (FACTS, names):
+        gained, lost = db.take(collection)
+        assert (sorted(gained), lost) == (["a looks at b", "b looks at a", "c looks at a"], ())

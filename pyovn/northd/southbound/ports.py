@@ -53,7 +53,7 @@ PORT_KEYS = each((nb.LogicalSwitchPort, _switch_port_key), (MIRRORED, exit_key),
 
 def _container(db: Engine, ref: str) -> Iterator[KeyRequest]:
     row = db.get(nb.LogicalSwitchPort, ref)
-    if row is None or not row.parent_name or row.tag_request is None:
+    if row is None or not row.parent_name or row.tag_request is None or topology.switch_port(db, ref) is None:
         return
     if row.tag_request:
         # The tag is its own owner: it is reserved once, however many ports request it.

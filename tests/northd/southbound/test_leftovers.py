@@ -39,3 +39,22 @@ def test_what_is_known_of_a_router_does_not_keep_it() -> None:
     pair.load([nb.LogicalRouter("lr2", name="lr", ports=("out2",)), replacement])
     assert [row.nb_uuid for row in pair.southbound(sb.DatapathBinding)] == ["lr2"]
     assert [len(pair.southbound(table)) for table in (sb.MACBinding, sb.LearnedRoute, sb.AdvertisedRoute)] == [0, 0, 0]
+
+
+def test_a_learned_mac_does_not_pass_to_the_next_holder_of_its_keys() -> None:
+    pair = Pair()
+    pair.load([nb.NBGlobal("global"), *switch(port("old", "unknown"))])
+    pair.hear(Insert(sb.FDB, {"mac": MAC, "dp_key": 1, "port_key": 1}))
+    assert pair.southbound(sb.FDB)
+    pair.load([nb.LogicalSwitch("next", ports=("new",)), port("new", "unknown")])
+    assert [row.tunnel_key for table in (sb.DatapathBinding, sb.PortBinding) for row in pair.southbound(table)] == [1, 1]
+    assert not pair.southbound(sb.FDB)
+
+
+def test_a_second_datapath_of_a_router_goes_with_what_refers_to_it() -> None:
+    pair = Pair()
+    pair.load([nb.NBGlobal("global"), *router(router_port("out", MAC, "10.0.0.1/24"))])
+    before = pair.southbound(sb.DatapathBinding)
+    neighbor = Insert(sb.MACBinding, {"logical_port": "out", "ip": "10.0.0.2", "mac": MAC, "datapath": "twin"})
+    pair.hear(Insert(sb.DatapathBinding, {"nb_uuid": "lr", "tunnel_key": 9}, uuid="twin"), neighbor)
+    assert pair.southbound(sb.DatapathBinding) == before

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pyovn.northd.southbound.reconcile import Ledger, made_uuid
 from pyovn.northd.southbound.wanted import Key, Wanted, wanted
 from pyovn.ovsdb.change import Change
-from pyovn.ovsdb.operation import Delete, Insert, Update
+from pyovn.ovsdb.operation import Delete, Insert, Update, by_uuid
 from pyovn.ovsdb.row import Table
 from pyovn.query import Difference
 from pyovn.schemas import sb
@@ -84,3 +84,29 @@ def test_references_follow_the_row_that_is_there() -> None:
     held = ledger([group], [sb.DatapathBinding("theirs", nb_uuid="sw")])
     insert = next(operation for operation in held.operations() if isinstance(operation, Insert))
     assert insert.row["datapath"] == "theirs"
+
+
+def test_a_difference_is_reported_until_it_is_gone() -> None:
+    held = ledger([SET], [sb.AddressSet("old", name="old")])
+    assert sorted(type(operation).__name__ for operation in held.operations()) == ["Delete", "Insert"]
+    assert sorted(type(operation).__name__ for operation in held.operations()) == ["Delete", "Insert"]
+
+
+def test_a_row_that_another_client_inserts_outdates_the_ledger() -> None:
+    assert not ledger([SET], []).saw(there(sb.AddressSet("theirs", name="s")))
+
+
+def test_a_set_refers_only_to_rows_that_are_wanted() -> None:
+    members = (Key(sb.PortBinding, "p"),)
+    group = wanted(sb.MulticastGroup, ("sw", "g"), name="g", ports=members)
+    held = ledger([group], [sb.MulticastGroup("group", datapath="sw", name="g")])
+    assert held.operations() == []
+    held.want(Difference((wanted(sb.PortBinding, "p", logical_port="p"),), ()))
+    assert Update(sb.MulticastGroup, by_uuid("group"), {"ports": (made_uuid("Port_Binding", "p"),)}) in held.operations()
+
+
+def test_of_two_permissions_for_a_table_that_of_the_chassis_role_is_taken() -> None:
+    rows = [sb.RBACPermission(uuid, table="FDB") for uuid in ("an operator's", "ours")]
+    role = sb.RBACRole("role", name="ovn-controller", permissions={"FDB": "ours"})
+    (update,) = ledger([wanted(sb.RBACPermission, "FDB", insert_delete=True)], [*rows, role]).operations()
+    assert update.where == by_uuid("ours")

@@ -9,7 +9,7 @@ import pytest
 from pyovn.northd.bfd import Session
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.southbound.sessions import discriminator
-from pyovn.ovsdb.operation import Delete, Update, by_uuid
+from pyovn.ovsdb.operation import Delete, Insert, Named, Update, by_uuid
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb, sb
 from tests.northd.compiled import check_among, router, router_port
@@ -87,3 +87,15 @@ def test_messages_are_handled_and_do_not_age() -> None:
     check_among(found, Stage.LR_IN_IP_INPUT, "110 ip4.dst == 172.16.0.1 && udp.dst == 3784 -> handle_bfd_msg(); ")
     to = f'reg0 = ip4.dst; reg5 = 172.16.0.1; eth.src = {MAC}; outport = "out"; flags.loopback = 1; reg9[9] = 1; next;'
     check_among(found, Stage.LR_IN_IP_ROUTING, f"199 ip4.dst == 172.16.0.0/24 && udp.dst == 3784 -> reg8[0..15] = 0; {to}")
+
+
+def test_a_session_names_the_chassis_that_has_its_gateway_port() -> None:
+    out = router_port("out", MAC, "172.16.0.1/24", gateway_chassis=("gateway",))
+    session = nb.BFD("bfd", logical_port="out", dst_ip="172.16.0.9")
+    pair = compiled([*router(out), nb.GatewayChassis("gateway", chassis_name="hv1"), session])
+    (binding,) = (row for row in pair.southbound(sb.PortBinding) if row.logical_port == "cr-out")
+    for name in ("hv1", "hv2"):
+        encap = Insert(sb.Encap, {"type": "geneve", "ip": name}, "encap")
+        chassis = Insert(sb.Chassis, {"name": name, "encaps": (Named("encap"),)}, "chassis")
+        pair.hear(encap, chassis, Update(sb.PortBinding, by_uuid(binding.uuid), {"chassis": Named("chassis")}))
+        assert pair.southbound(sb.BFD)[0].chassis_name == name

@@ -1,0 +1,205 @@
+"""What clients, hosts and careless operators write, besides random rows: the changes that move allocations. Each is a function of the site
+and a source of randomness that returns operations, and raises `IndexError` if there is no row for it to choose."""
+
+from __future__ import annotations
+
+from pyovn.northd.chassis_features import FEATURES
+from pyovn.ovsdb.operation import EVERY, Delete, Insert, Mutate, Mutation, Named, Update, by_uuid
+from pyovn.ovsdb.row import values_of
+from pyovn.schemas import nb, sb
+
+Port, Switch, Router = nb.LogicalSwitchPort, nb.LogicalSwitch, nb.LogicalRouter
+
+
+def _update(row, **columns):
+    return Update(type(row), by_uuid(row.uuid), columns)
+
+
+def _add(row, column, *atoms):
+    return Mutate(type(row), by_uuid(row.uuid), [Mutation(column, "insert", atoms)])
+
+
+def _remove(table, column, *atoms):
+    return Mutate(table, EVERY, [Mutation(column, "delete", atoms)])
+
+
+def _set(row, column, key, value):
+    return _update(row, **{column: {name: text for name, text in (getattr(row, column) | {key: value}).items() if text}})
+
+
+def _some(server, table, random, test=lambda row: True):
+    return random.choice([row for row in server.rows(table) if test(row)])
+
+
+def _subnet(site, random):
+    switch = _some(site.nb, Switch, random, lambda row: "subnet" in row.other_config)
+    return switch, switch.other_config["subnet"].rpartition(".")[0]
+
+
+def _vm(site, random):
+    return _some(site.nb, Port, random, lambda row: row.name.startswith("vm"))
+
+
+# The northbound database
+
+
+def add_vm(site, random):
+    switch, network = _subnet(site, random)
+    address = f"{network}.{random.randint(2, 7)}"
+    addresses = random.choice(("dynamic", "dynamic", f"dynamic {address}", f"02:00:00:00:01:01 {address}"))
+    return [Insert(Port, {"name": f"vm{random.randrange(14)}", "addresses": (addresses,)}, "new"), _add(switch, "ports", Named("new"))]
+
+
+def delete_vm(site, random):
+    return [_remove(Switch, "ports", _vm(site, random).uuid)]
+
+
+def pass_on_address(site, random):
+    """One port gives up its dynamic address, and the others without addresses ask for one."""
+    idle = (_update(row, addresses=("dynamic",)) for row in site.nb.rows(Port) if row.name.startswith("vm") and not row.addresses)
+    return [_update(_vm(site, random), addresses=()), *idle]
+
+
+def pass_on_tag(site, random):
+    """The same with tags; sometimes a port requests the tag of another."""
+    containers = [row for row in site.nb.rows(Port) if row.parent_name]
+    idle = (_update(row, tag_request=0) for row in containers if row.tag_request != 0)
+    return [*idle, _update(random.choice(containers), tag_request=random.choice((None, None, 1, 2)))]
+
+
+def add_container(site, random):
+    columns = {"name": f"c{random.randrange(5)}", "parent_name": "vm7", "tag_request": 0}
+    return [Insert(Port, columns, "new"), _add(_some(site.nb, Switch, random), "ports", Named("new"))]
+
+
+def resize_subnet(site, random):
+    switch, network = _subnet(site, random)
+    return [_set(switch, "other_config", "subnet", f"{network}.0/{random.choice((24, 28, 29, 29))}")]
+
+
+def renumber_router(site, random):
+    port = _some(site.nb, nb.LogicalRouterPort, random)
+    return [_update(port, networks=(f"{_subnet(site, random)[1]}.{random.randint(1, 4)}/24",))]
+
+
+def request_key(site, random):
+    table, column = random.choice(((Port, "options"), (Port, "options"), (Switch, "other_config"), (Router, "options")))
+    return [_set(_some(site.nb, table, random), column, "requested-tnl-key", random.choice(("", "", "1", "2", "3", "4")))]
+
+
+def move_port(site, random):
+    table, holder = random.choice(((Port, Switch), (nb.LogicalRouterPort, Router)))
+    port = _some(site.nb, table, random).uuid
+    return [_remove(holder, "ports", port), _add(_some(site.nb, holder, random), "ports", port)]
+
+
+def strand_route(site, random):
+    """The port of a route moves to another router, and the route's router is disabled."""
+    name = _some(site.nb, nb.LogicalRouterStaticRoute, random, lambda row: row.output_port).output_port
+    port = _some(site.nb, nb.LogicalRouterPort, random, lambda row: row.name == name).uuid
+    old, new = (_some(site.nb, Router, random, lambda row, has=has: (port in row.ports) is has) for has in (True, False))
+    return [_remove(Router, "ports", port), _add(new, "ports", port), _update(old, enabled=False), _update(new, enabled=True)]
+
+
+def replace_switch(site, random):
+    """A new switch with one port gets the tunnel key of one that is deleted."""
+    old = _some(site.nb, Switch, random, lambda row: len(row.ports) < 3)
+    port = Insert(Port, {"name": f"p{random.randrange(20, 99)}", "addresses": ("unknown",)}, "new")
+    return [Delete(Switch, by_uuid(old.uuid)), port, Insert(Switch, {"name": old.name, "ports": (Named("new"),)})]
+
+
+def attach_balancers(site, random):
+    group, switch = _some(site.nb, nb.LoadBalancerGroup, random), _some(site.nb, Switch, random)
+    return [_set_or_clear(switch, "load_balancer_group", group.uuid)]
+
+
+def _set_or_clear(row, column, atom):
+    return _update(row, **{column: tuple(sorted({*getattr(row, column)} ^ {atom}))})
+
+
+def forbid(site, random):
+    match = random.choice((f"tcp.dst == {random.randrange(100)}", "ip4.src == $blocked"))
+    acl = Insert(nb.ACL, {"direction": "to-lport", "priority": 2000, "match": match, "action": "drop"}, "new")
+    addresses = {"addresses": (f"203.0.113.{random.randrange(100)}",)}
+    sets = [_update(row, **addresses) for row in site.nb.rows(nb.AddressSet) if row.name == "blocked"]
+    return [acl, _add(_some(site.nb, Switch, random), "acls", Named("new")), *(sets or [Insert(nb.AddressSet, {"name": "blocked"})])]
+
+
+def set_global(site, random):
+    """A mistake, whose count the compiler writes to `external_ids`, or a client's own key."""
+    row = _some(site.nb, nb.NBGlobal, random)
+    if random.random() < 0.4:
+        return [_set(row, "options", random.choice(("max_tunid", "use_ct_inv_match")), random.choice(("", "maybe")))]
+    return [_set(row, column, "cms", str(random.randrange(100))) for column in ("options", "external_ids")]
+
+
+def choose_own(site, random):
+    """A client writes a valid address or tag of its own choice."""
+    switch, network = _subnet(site, random)
+    port = _some(site.nb, Port, random, lambda row: row.uuid in switch.ports and (row.dynamic_addresses or row.tag_request == 0))
+    number = random.randrange(100, 200)
+    if port.tag_request == 0:
+        return [_update(port, tag=number)]
+    return [_update(port, dynamic_addresses=f"{port.dynamic_addresses.split()[0]} {network}.{number}")]
+
+
+NORTHBOUND = (
+    add_vm, add_vm, delete_vm, pass_on_address, pass_on_tag, add_container, resize_subnet, renumber_router, request_key, move_port,
+    strand_route, replace_switch, attach_balancers, attach_balancers, forbid, forbid, set_global, choose_own,
+)  # fmt: skip
+
+# The southbound database
+
+
+def join(site, random):
+    """A chassis: with Geneve, with VXLAN, or of another availability zone."""
+    number = random.randrange(2, 5)
+    name, config = f"hv{number}", dict.fromkeys(FEATURES.values(), "true") | ({"is-remote": "true"} if number == 4 else {})
+    encap = Insert(sb.Encap, {"type": "vxlan" if number == 3 else "geneve", "ip": f"192.0.2.{number}", "chassis_name": name}, "encap")
+    chassis = Insert(sb.Chassis, {"name": name, "other_config": config, "encaps": (Named("encap"),)}, "chassis")
+    return [encap, chassis, Insert(sb.ChassisPrivate, {"name": name, "chassis": Named("chassis")})]
+
+
+def leave(site, random):
+    chassis = _some(site.sb, sb.Chassis, random)
+    rows = [chassis, *(row for row in site.sb.rows(sb.ChassisPrivate) if row.name == chassis.name)]
+    return [Delete(type(row), by_uuid(row.uuid)) for row in rows]
+
+
+def claim(site, random):
+    types = random.choice((("",), ("chassisredirect", "l3gateway")))
+    binding = _some(site.sb, sb.PortBinding, random, lambda row: row.type in types)
+    chassis = random.choice([None, *(row.uuid for row in site.sb.rows(sb.Chassis))])
+    return [_update(binding, chassis=chassis, up=chassis is not None)]
+
+
+def learn(site, random):
+    """A neighbor and a route at a router's port, or MAC addresses at the first port of every switch."""
+    datapaths = {row.uuid: row for row in site.sb.rows(sb.DatapathBinding)}
+    mac, ip = f"02:00:00:00:02:{random.randrange(256):02x}", f"10.0.0.{random.randrange(256)}"
+    if random.random() < 0.5:
+        keys = [datapaths[row.datapath].tunnel_key for row in site.sb.rows(sb.PortBinding) if row.tunnel_key == 1]
+        return [Insert(sb.FDB, {"mac": mac, "dp_key": key, "port_key": 1}) for key in keys]
+    port = _some(site.sb, sb.PortBinding, random, lambda row: "logical-router" in datapaths[row.datapath].external_ids)
+    route = {"datapath": port.datapath, "logical_port": port.uuid, "ip_prefix": "172.21.0.0/24", "nexthop": ip}
+    neighbor = {"datapath": port.datapath, "logical_port": port.logical_port, "ip": ip, "mac": mac}
+    return [Insert(sb.MACBinding, neighbor), Insert(sb.LearnedRoute, route)]
+
+
+def report_status(site, random):
+    table, states = random.choice(((sb.BFD, ("up", "down")), (sb.ServiceMonitor, ("online", "offline"))))
+    return [_update(_some(site.sb, table, random), status=random.choice(states))]
+
+
+def damage(site, random):
+    """An operator deletes, copies or changes one of the compiler's rows."""
+    table = random.choice((sb.LogicalFlow, sb.LogicalFlow, sb.MulticastGroup, sb.LogicalDPGroup, sb.DHCPOptions, sb.HAChassisGroup))
+    row, other = _some(site.sb, table, random), _some(site.sb, table, random)
+    column = random.choice(list(values_of(row)))
+    changed = _update(row, **{column: getattr(other, column)})
+    return [random.choice((Delete(table, by_uuid(row.uuid)), Insert(table, values_of(row)), changed))]
+
+
+SOUTHBOUND = (join, join, leave, claim, claim, learn, learn, report_status, damage)
+
+EDITS = {edit.__name__: (name, edit) for name, edits in (("nb", NORTHBOUND), ("sb", SOUTHBOUND)) for edit in edits}

@@ -1,0 +1,115 @@
+"""What rows hold (uuids, tunnel keys, addresses, tags), and what in the northbound database may change that.
+
+This is independent of the compiler's code, and cautious: a holding whose grounds are in doubt has none, and is not watched.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from ipaddress import IPv4Address, IPv4Network
+
+from pyovn.number import whole_number
+from pyovn.schemas import nb, sb
+
+
+def owners(site):
+    """The switch or router of each datapath."""
+    rows = site.sb.rows(sb.DatapathBinding)
+    return {row.uuid: row.external_ids.get("logical-switch") or row.external_ids.get("logical-router") for row in rows}
+
+
+def holdings(site):
+    """Values by (kind, holder). Those of southbound rows are (uuid, number)."""
+    owner = owners(site)
+    found = {("datapath", owner[row.uuid]): (row.uuid, row.tunnel_key) for row in site.sb.rows(sb.DatapathBinding)}
+    found |= {("port", row.logical_port): (row.uuid, row.tunnel_key) for row in site.sb.rows(sb.PortBinding)}
+    found |= {("session", (row.logical_port, row.dst_ip)): (row.uuid, row.src_port) for row in site.sb.rows(sb.BFD)}
+    for row in site.nb.rows(nb.LogicalSwitchPort):
+        words = (row.dynamic_addresses or "").split()
+        found |= {("address" if "." in word else "mac", row.uuid): word for word in words[:2] if "." in word or word == words[0]}
+        if row.tag and row.parent_name and row.tag_request == 0:
+            found["tag", row.uuid] = row.tag
+    return found
+
+
+def _requested(row):
+    return whole_number((row.other_config if isinstance(row, nb.LogicalSwitch) else row.options).get("requested-tnl-key", ""))
+
+
+class Grounds:
+    """`of(kind, holder, value)` is what a holding depends on in the present northbound database; None if it may be lost at any time."""
+
+    def __init__(self, site):
+        self._datapaths = {row.uuid: row for table in (nb.LogicalSwitch, nb.LogicalRouter) for row in site.nb.rows(table)}
+        self._holder = {port: row for row in self._datapaths.values() for port in row.ports}
+        self._vms, self._router_ports = (
+            [row for row in site.nb.rows(table) if row.uuid in self._holder] for table in (nb.LogicalSwitchPort, nb.LogicalRouterPort)
+        )
+        self._ports = {key: row for row in (*self._vms, *self._router_ports) for key in (row.name, row.uuid)}
+        self._sessions = {(row.logical_port, row.dst_ip) for row in site.nb.rows(nb.BFD)}
+        self._prefix = [row.options.get("mac_prefix") for row in site.nb.rows(nb.NBGlobal)]
+        texts = [text for row in self._vms for text in (*row.addresses, row.dynamic_addresses or "") if not text.startswith("dynamic")]
+        texts += [text for row in self._router_ports for text in (row.mac, *row.networks)]
+        self._mentions = Counter(re.split("[ /]", " ".join(texts)))
+
+    def of(self, kind, holder, value):
+        return getattr(self, f"_{kind}")(holder, value)
+
+    def _key(self, row, key, neighbors):
+        """Nobody else requests the key, and the row requests no other."""
+        return _requested(row) in (0, key) and all(_requested(other) != key for other in neighbors if other is not row)
+
+    def _datapath(self, uuid, value):
+        row = self._datapaths.get(uuid)
+        return (row and getattr(row, "enabled", None) is not False and self._key(row, value[1], self._datapaths.values())) or None
+
+    def _port(self, name, value):
+        row = self._ports.get(name.removeprefix("cr-"))
+        holder = row and self._holder[row.uuid]
+        if row is None or getattr(holder, "enabled", None) is False or not self._key(row, value[1], map(self._ports.get, holder.ports)):
+            return None
+        if isinstance(row, nb.LogicalSwitchPort):
+            return (holder.uuid, row.type, row.parent_name) if row.name == name else None
+        return holder.uuid, name == row.name or (bool(row.gateway_chassis or row.ha_chassis_group), holder.options.get("chassis"))
+
+    def _session(self, session, value):
+        holder = self._holder[self._ports[session[0]].uuid] if session in self._sessions and session[0] in self._ports else None
+        return (isinstance(holder, nb.LogicalRouter) and holder.enabled is not False) or None
+
+    def _mac(self, uuid, mac):
+        row = self._ports.get(uuid)
+        if row is None or self._mentions[mac] > 1 or "subnet" not in self._holder[uuid].other_config:
+            return None
+        return row.addresses, self._holder[uuid].uuid, self._prefix
+
+    def _address(self, uuid, address):
+        row, config = self._ports.get(uuid), self._holder[uuid].other_config if uuid in self._ports else {}
+        if "subnet" not in config or any(text.startswith("dynamic ") and text != f"dynamic {address}" for text in row.addresses):
+            return None
+        subnet = IPv4Network(config["subnet"], strict=False)
+        is_offered = subnet[1] < IPv4Address(address) < subnet[-1]
+        return (row.addresses, self._holder[uuid].uuid, config.get("exclude_ips")) if is_offered and self._mentions[address] == 1 else None
+
+    def _tag(self, uuid, tag):
+        row = self._ports.get(uuid)
+        others = [other for other in self._vms if row and other is not row and other.parent_name == row.parent_name]
+        return None if row is None or any(tag in (other.tag, other.tag_request) for other in others) else (row.parent_name, row.tag_request)
+
+
+def held_twice(site):
+    """Dynamic addresses and tags that another port has, too."""
+    ports = {row.uuid: row for row in site.nb.rows(nb.LogicalSwitchPort)}
+    in_use = {port for row in site.nb.rows(nb.LogicalRouter) if row.enabled is not False for port in row.ports}
+    routers = {row.name: row.networks for row in site.nb.rows(nb.LogicalRouterPort) if row.uuid in in_use and not row.peer}
+    dynamic, static = Counter(), set()
+    for switch in site.nb.rows(nb.LogicalSwitch):
+        for row in map(ports.get, switch.ports):
+            words = (row.dynamic_addresses or "").split()
+            dynamic.update((switch.uuid, word) for word in words if "." in word)
+            dynamic.update(word for word in words[:1] if not any(word in text for text in row.addresses))
+            dynamic.update([(row.parent_name, row.tag)] if row.parent_name and row.tag_request == 0 else [])
+            texts = [*row.addresses, *(routers.get(row.options.get("router-port"), ()) if row.type == "router" else ())]
+            static |= {(switch.uuid, word) for text in texts if "dynamic" not in text for word in re.split("[ /]", text)}
+            static.add((row.parent_name, row.tag_request))
+    return [value for value, count in dynamic.items() if count > 1 or value in static]

@@ -1,0 +1,224 @@
+"""Two compilers between a northbound and a southbound server, each on a host of its own, and the accidents that befall them."""
+
+from __future__ import annotations
+
+import gc
+import zlib
+from contextlib import contextmanager
+from functools import cache
+from random import Random
+from unittest.mock import patch
+
+from pyovn import schemas
+from pyovn.northd.faults import by_subject
+from pyovn.northd.northd import LOCK, Northd
+from pyovn.ovsdb.copy import EVERYTHING, Copy
+from pyovn.ovsdb.database_file import create_file, write_new
+from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.replica import Replica
+from pyovn.ovsdb.row import make, schema_of, table_schema, tables_of, values_of
+from pyovn.programs.ovn_northd import Compiling
+from pyovn.runtime.dbserver import DatabaseServer
+from pyovn.runtime.stopwatch import Stopwatches
+from pyovn.schemas import nb, sb
+from tests.histories.disk import Disk
+from tests.histories.network import Wires
+from tests.histories.simulation import Process, Simulation
+
+MODULES = {"nb": nb, "sb": sb}
+
+
+class ShuffledCopy(Copy):
+    """Reports the rows of each update in a random order."""
+
+    def __init__(self, module):
+        super().__init__(module.SCHEMA, tables_of(module), dict.fromkeys(tables_of(module), EVERYTHING))
+        self.random = Random(0)
+
+    def replace_all(self, updates, **how):
+        return self._shuffled(super().replace_all(updates, **how))
+
+    def apply(self, updates, **how):
+        return self._shuffled(super().apply(updates, **how))
+
+    def _shuffled(self, changes):
+        changes.sort(key=lambda change: (change.uuid, change.table.__table__))
+        self.random.shuffle(changes)
+        return changes
+
+
+@cache
+def _copy_on(host, module):
+    return ShuffledCopy(module)
+
+
+def _empty_copy(host, module, seed):
+    """A copy takes long to make, so each process on a host gets that of its predecessor."""
+    copy = _copy_on(host, module)
+    copy.replace_all({}, form="update2")
+    copy.random.seed(seed)
+    return copy
+
+
+@contextmanager
+def hurried():
+    """Saves a third of a history's time: garbage is collected only at its end, and each schema is parsed once."""
+
+    def parsed(schema):
+        return schema_of(next(module for module in MODULES.values() if schema["name"] == module.SCHEMA))
+
+    with patch("pyovn.ovsdb.replica.schema_from_json", parsed), patch("pyovn.ovsdb.database_file.schema_from_json", parsed):
+        gc.disable()
+        try:
+            yield
+        finally:
+            gc.enable()
+
+
+class Connection(Replica):
+    """A compiler's replica, which fails the history if a refused transaction is repeated though nothing has changed."""
+
+    last = None
+
+    def take_changes(self):
+        changes = super().take_changes()
+        if changes and self.last is not None and self.last[1].error is None:
+            self.last = None
+        return changes
+
+    def transact(self, operations):
+        subjects, (before, reply) = by_subject(operations), self.last or (None, None)
+        is_refused = reply is not None and reply.error is not None and reply.error.tag == "constraint violation"
+        assert not (is_refused and operations and subjects == before), f"repeated after: {reply.error}"
+        self.last = subjects, super().transact(operations)
+        return self.last[1]
+
+
+class Compiler:
+    """An ovn-northd."""
+
+    def __init__(self, site, host):
+        self.process = Process(site.simulation, host)
+        seed = site.simulation.random.random()
+        self.nb = site.wires.link(self.process, Connection(_empty_copy(host, nb, seed), ["tcp:nb:6641"]))
+        self.sb = site.wires.link(self.process, Connection(_empty_copy(host, sb, seed), ["tcp:sb:6641"], lock=LOCK))
+        self.machine = Northd(self.nb, self.sb)
+        self.process.add(Compiling(self.machine, (self.nb, self.sb), Stopwatches("ovn-northd-loop")))
+
+    def pause(self, paused):
+        self.machine.paused = paused
+        self.sb.want_lock(None if paused else LOCK)
+
+
+class Server:
+    """The server of the database `name`, which begins with the bytes of a file, or empty. `on_commit` gets the changes of each commit, and
+    whether a compiler has made it."""
+
+    def __init__(self, site, name, file, on_commit):
+        self._site, self.name, self._on_commit = site, name, on_commit
+        self.disk = Disk()
+        self._world = self.disk.world(site.simulation, schemas.classes_for)
+        write_new(self.disk, name, file) if file else create_file(self._world, name, schema_of(MODULES[name]))
+        self.refused = {}
+        """By table: one in how many of its rows the compilers cannot change, and whether the error names the row."""
+        self._is_client = False
+        self.process = self.backup = None
+        self.start()
+
+    def start(self):
+        """Start it, or kill it and start it again."""
+        if self.process is not None:
+            self.process.kill()
+        self.process = Process(self._site.simulation, self.name)
+        server = DatabaseServer(self._site.wires.network_of(self.process), world=self._world, remembers=self.name == "sb")
+        name = server.add_file(self.name)
+        server.add_remote("ptcp:6641")
+        self.database = server.databases()[name]
+        self._journal, self.database.journal = self.database.journal, self._check
+        self.database.listeners.append(lambda committed: self._on_commit(self.name, committed.changes, not self._is_client))
+
+    def _check(self, committed):
+        for change in () if self._is_client else sorted(committed.changes, key=lambda change: change.uuid):
+            one_in, is_named = self.refused.get(change.table.__table__, (0, False))
+            if one_in and zlib.crc32(change.uuid.encode()) % one_in == 0:
+                raise OvsdbError("constraint violation", f"row {change.uuid} is refused" if is_named else "something is refused")
+        self._journal(committed)
+
+    def rows(self, table):
+        """The rows of a table, in the order of their uuids."""
+        rows = self.database.tables[table.__table__].rows
+        return [rows[uuid] for uuid in sorted(rows)]
+
+    def as_client(self, change, *arguments):
+        """Call a function that changes the database; a full disk makes no difference to it."""
+        is_full, self.disk.is_full, self._is_client = self.disk.is_full, False, True
+        try:
+            return change(*arguments)
+        finally:
+            self.disk.is_full, self._is_client = is_full, False
+
+    def transact(self, *operations):
+        """A client's transaction, which may be refused."""
+        self.as_client(self.database.transact, operations)
+
+    def snapshot(self):
+        """All rows."""
+        return [row for data in self.database.tables.values() for row in self.rows(data.table)]
+
+    def restore(self, rows, uuids):
+        """Replace all rows in one transaction, as `ovsdb-client restore` does; `uuids` maps those of the rows to new ones, or is empty."""
+        tables = self.database.tables
+        gone = [(data, uuid, None) for data in tables.values() for uuid in sorted(data.rows)]
+        rows = [_renamed(row, uuids) for row in rows] if uuids else rows
+        self.as_client(self.database.apply, [*gone, *((tables[row.__table__], row.uuid, row) for row in rows)])
+
+
+def _renamed(row, uuids):
+    values = values_of(row)
+    for name, column in table_schema(type(row)).columns.items():
+        value = values[name]
+        if not value or not (column.type.value or column.type.key).ref_table:
+            continue
+        if isinstance(value, dict):
+            values[name] = {key: uuids[uuid] for key, uuid in value.items()}
+        else:
+            values[name] = tuple(sorted(uuids[uuid] for uuid in value)) if isinstance(value, tuple) else uuids[value]
+    return make(type(row), uuids[row.uuid], values.values())
+
+
+class Site:
+    """The hosts `nb` and `sb` with their files, and `a` and `b`."""
+
+    def __init__(self, seed, files, on_commit):
+        self.simulation = Simulation(seed)
+        self.wires = Wires(self.simulation)
+        self.servers = {name: Server(self, name, file, on_commit) for name, file in zip(MODULES, files)}
+        self.nb, self.sb = self.servers.values()
+        self.compilers = {host: Compiler(self, host) for host in "ab"}
+
+    def host(self, role):
+        """The host of the compiler that is `active` or on `standby`."""
+        by_lock = sorted(self.compilers, key=lambda host: not (self.compilers[host].sb.has_lock and self.compilers[host].process.alive))
+        return by_lock[role == "standby"]
+
+    def _paths(self):
+        return [self.wires.path(host, name) for host in self.compilers for name in self.servers]
+
+    @property
+    def is_well(self):
+        """Whether nothing but refusals can keep a change from landing."""
+        running = [each for each in self.compilers.values() if each.process.alive and not each.machine.paused]
+        is_held_up = any(path.stalled for path in self._paths()) or any(server.disk.is_full for server in self.servers.values())
+        return not is_held_up and any(not each.process.frozen for each in running)
+
+    def heal(self, hosts):
+        """End all accidents but refusals, and start the compilers of these hosts if they do not run."""
+        for path in self._paths():
+            path.stalled = False
+        for server in self.servers.values():
+            server.disk.is_full = False
+        for host, compiler in self.compilers.items():
+            compiler.process.frozen = False
+            compiler.pause(False)
+            if host in hosts and not compiler.process.alive:
+                self.compilers[host] = Compiler(self, host)

@@ -1,0 +1,141 @@
+"""What must hold at every commit of a compiler, and whenever the compilers are in step."""
+
+from __future__ import annotations
+
+import re
+from contextlib import contextmanager
+
+from pyovn.northd.southbound.fail_closed import REASON
+from pyovn.schemas import nb, sb
+from tests.histories.compiler_holdings import Grounds, held_twice, holdings, owners
+from tests.histories.compiler_site import Site
+
+COMPILERS_KEYS = ("max_tunid", "northd_internal_version", "ovn-problems", "ovn-problem-count", "ovn-left-out")
+"""The keys in maps of NB_Global that a compiler may change or remove."""
+
+
+class Watch:
+    """A site, and what is known of its past."""
+
+    def __init__(self, seed, files):
+        self.site = Site(seed, files, self._committed)
+        self.last_cfg = 0
+        self.written = []
+        """The changes that compilers have made."""
+        self._wrong = []
+        self._held = {}
+        """By (kind, holder): the value and its grounds, as long as these have not changed since the compilers were last in step."""
+        self._learned = {}
+        """The switch and port of FDB rows."""
+        self._landed_cfg = 0
+        self._is_asked = False
+        """No client has written since `nb_cfg` was raised."""
+        self._watch(holdings(self.site))
+
+    def _watch(self, values):
+        grounds = Grounds(self.site)
+        self._held |= {key: (value, why) for key, value in values.items() if (why := grounds.of(*key, value)) is not None}
+
+    def raise_if_wrong(self):
+        """Raise what was found at a commit; a server would take an exception there for one of the session."""
+        if self._wrong:
+            raise self._wrong[0]
+
+    def _committed(self, database, changes, by_compiler):
+        try:
+            self._by_compiler(changes) if by_compiler else self._by_client(database, changes)
+        except Exception as error:
+            self._wrong.append(error)
+
+    def _by_client(self, database, changes):
+        (first, *others) = changes
+        self._is_asked = not others and first.table is nb.NBGlobal and first.new.nb_cfg == self.last_cfg != first.old.nb_cfg
+        if database == "sb":
+            return
+        now, grounds = holdings(self.site), Grounds(self.site)
+        self._held = {key: held for key, held in self._held.items() if (now.get(key), grounds.of(*key, held[0])) == held}
+        if not others and first.table is nb.LogicalSwitchPort and first.old and first.new:
+            # A client's own value is valid: no port is ever given so high a number.
+            chosen = {("tag", first.uuid): first.old.tag, ("address", first.uuid): first.old.dynamic_addresses}
+            self._watch({key: now[key] for key, old in chosen.items() if key in now and str(now[key]) not in str(old)})
+
+    def _by_compiler(self, changes):
+        self.written += changes
+        if any(change.table in (nb.LogicalSwitchPort, sb.DatapathBinding, sb.PortBinding, sb.BFD) for change in changes):
+            now = holdings(self.site)
+            lost = {key: (value, now.get(key)) for key, (value, _) in self._held.items() if now.get(key) != value}
+            assert not lost, f"untouched rows have changed: {lost}"
+            moved = {uuid: port for uuid, port in self._ports_of_fdb().items() if port and self._learned.get(uuid, port) != port}
+            assert not moved, f"FDB rows have passed to other ports: {moved}"
+        for _, _, old, new in changes:
+            if isinstance(old, nb.NBGlobal):
+                undone = (old.options.items() - new.options.items()) | (old.external_ids.items() - new.external_ids.items())
+                assert all(key in COMPILERS_KEYS for key, _ in undone), f"a client's keys are undone: {undone}"
+            if isinstance(old, sb.SBGlobal) and new.nb_cfg != old.nb_cfg:
+                assert new.nb_cfg >= self._landed_cfg, "an old copy of the northbound database was compiled"
+                if self._is_asked and new.nb_cfg == self.last_cfg:
+                    self._check_complete()
+
+    def _ports_of_fdb(self):
+        keys, owner = {row.uuid: row.tunnel_key for row in self.site.sb.rows(sb.DatapathBinding)}, owners(self.site)
+        ports = {(keys[row.datapath], row.tunnel_key): (owner[row.datapath], row.logical_port) for row in self.site.sb.rows(sb.PortBinding)}
+        return {row.uuid: ports.get((row.dp_key, row.port_key)) for row in self.site.sb.rows(sb.FDB)}
+
+    @contextmanager
+    def restoring(self, database, uuids, *, is_older):
+        """The block restores a database. Southbound rows keep their numbers under new uuids, unless the backup is an older one."""
+        if database == "sb":
+            rows = {key: ((uuids.get(held[0], held[0]), held[1]), why) for key, (held, why) in self._held.items() if type(held) is tuple}
+            self._held = {key: held for key, held in self._held.items() if key not in rows} | ({} if is_older else rows)
+            self._learned = {}
+        if is_older:
+            self._landed_cfg = 0
+        yield
+        self._is_asked = False
+
+    def landed(self):
+        """`sb_cfg` has reached `nb_cfg`."""
+        self._check_complete()
+        assert not held_twice(self.site), f"held twice: {held_twice(self.site)}"
+        chassis = {row.uuid: row.name for row in self.site.sb.rows(sb.Chassis)}
+        bound = {row.logical_port: chassis.get(row.chassis) for row in self.site.sb.rows(sb.PortBinding)}
+        for row in self.site.sb.rows(sb.BFD):
+            gateway = bound.get(f"cr-{row.logical_port}", bound.get(row.logical_port))
+            assert gateway in (None, row.chassis_name), "a BFD session names a former gateway"
+        self._held, self._learned, self._landed_cfg = {}, self._ports_of_fdb(), self.last_cfg
+        self._watch(holdings(self.site))
+
+    def held_back(self):
+        """`sb_cfg` stays behind, though a compiler has had all the time that it needs."""
+        site = self.site
+        running = [each.machine for each in site.compilers.values() if each.process.alive and not each.process.frozen]
+        lines = [line for machine in running for line in machine.left_out]
+        assert lines, "no change lands, and nothing is left out"
+        assert site.nb.refused or site.sb.refused, f"a valid row is left out: {lines}"
+        if not site.nb.refused:
+            assert site.nb.rows(nb.NBGlobal)[0].external_ids.get("ovn-left-out"), "clients are not told what is left out"
+        if not any("everything is left out" in line for line in lines):
+            self._check_forbidden(may_be_closed=True)
+
+    def _check_complete(self):
+        names = {row.logical_port for row in self.site.sb.rows(sb.PortBinding)}
+        in_use = {port for row in self.site.nb.rows(nb.LogicalSwitch) for port in row.ports}
+        missing = [row.name for row in self.site.nb.rows(nb.LogicalSwitchPort) if row.uuid in in_use and row.name not in names]
+        assert not missing, f"nb_cfg claims more than has landed: no bindings of {missing}"
+        self._check_forbidden(may_be_closed=False)
+
+    def _check_forbidden(self, *, may_be_closed):
+        """Each `drop` ACL of a switch has its flow and its address set."""
+        site = self.site
+        datapath_of = {owner: datapath for datapath, owner in owners(site).items()}
+        groups = {row.uuid: row.datapaths for row in site.sb.rows(sb.LogicalDPGroup)}
+        flows = [row for row in site.sb.rows(sb.LogicalFlow) if "acl" in row.external_ids.get("stage-name", "") or REASON in row.actions]
+        drops = {row.uuid: row.match for row in site.nb.rows(nb.ACL) if row.action == "drop" and not row.network_function_group}
+        wanted, there = ({row.name: row.addresses for row in rows} for rows in (site.nb.rows(nb.AddressSet), site.sb.rows(sb.AddressSet)))
+        for switch in site.nb.rows(nb.LogicalSwitch):
+            here = [row for row in flows if datapath_of.get(switch.uuid) in groups.get(row.logical_dp_group, (row.logical_datapath,))]
+            if may_be_closed and (switch.uuid not in datapath_of or any(REASON in row.actions and row.match == "1" for row in here)):
+                continue
+            for match in filter(None, map(drops.get, switch.acls)):
+                has_sets = all(there.get(name) == wanted[name] for name in re.findall(r"\$(\w+)", match) if name in wanted)
+                assert has_sets and any(f"({match})" in row.match for row in here), f"{switch.name} does not drop {match}"

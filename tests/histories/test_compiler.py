@@ -1,0 +1,54 @@
+"""Seeded histories of two compilers (`compiler.py`), and short ones that stand for faults that a compiler can have."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+
+import pytest
+
+from tests.histories.compiler import HISTORIES, STARTS
+from tests.histories.releases import VERSIONS
+from tests.histories.seeds import seeds
+
+
+@pytest.mark.parametrize("seed", seeds(72))
+def test_a_history(seed):
+    HISTORIES.check(seed)
+
+
+def test_each_recorded_release_is_a_start():
+    assert {release for release, _ in STARTS} == set(VERSIONS)
+
+
+SHORT = {
+    "a standby whose northbound connection is dead": (
+        0, [["stall", "standby", "nb"], ["edit", "forbid", 0], ["sync"], ["kill", "active"], ["wait", 3]],
+    ),
+    "a restore under a running compiler": (0, [["sync"], ["restore", "sb", True], ["sync"]]),
+    "a router that is disabled with a stale route": (0, [["edit", "strand_route", 0], ["sync"]]),
+    "a change of nb_cfg while nothing can land": (10, [["refuse", "Logical_Flow", 10, True], ["edit", "attach_balancers", 6130], ["sync"]]),
+}  # fmt: skip
+
+
+@pytest.mark.parametrize("name", SHORT)
+def test_a_short_history(name):
+    assert HISTORIES.failure(*SHORT[name]) is None
+
+
+DIGEST = """
+import hashlib, random, sys
+from tests.histories.compiler import draw, play
+history = play(int(sys.argv[1]), draw(random.Random(int(sys.argv[1]))))
+rows = [row for server in history.site.servers.values() for row in server.snapshot()]
+print(history.site.simulation.now, hashlib.sha256(repr(rows).encode()).hexdigest())
+"""
+
+
+def test_a_history_does_not_depend_on_the_order_of_sets():
+    def digest(hash_seed):
+        environment = os.environ | {"PYTHONHASHSEED": hash_seed}
+        return subprocess.run([sys.executable, "-c", DIGEST, "10"], env=environment, capture_output=True, text=True, check=True).stdout
+
+    assert digest("1") == digest("2")

@@ -1,0 +1,213 @@
+"""A database refuses rows: the rest lands, the rows are named, and nothing passes that they would have stopped."""
+
+from __future__ import annotations
+
+import pytest
+
+from pyovn.northd import faults
+from pyovn.northd.southbound.fail_closed import REASON
+from pyovn.northd.writer import OLD_FAULT_S
+from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.operation import EVERY, Delete, Insert, Mutate, Mutation, Update, by_uuid
+from pyovn.ovsdb.store import Pending
+from pyovn.schemas import nb, sb
+from tests.northd.stores import Pair, differs
+
+RED, BLUE, ACL, SET, DNS, VM, NEW = (f"00000000-0000-4000-8000-00000000000{number}" for number in range(1, 8))
+
+NETWORK = [
+    nb.NBGlobal("global"),
+    nb.LogicalSwitch(RED, name="red", ports=(VM,), acls=(ACL,), other_config={"subnet": "10.0.0.0/24"}),
+    nb.LogicalSwitch(BLUE, name="blue"),
+    nb.LogicalSwitchPort(VM, name="vm"),
+    nb.ACL(ACL, direction="to-lport", priority=1, match="ip4.src == $blocked && outport == @group", action="drop"),
+    nb.AddressSet(SET, name="blocked"),
+    nb.PortGroup("group", name="group", ports=(VM,)),
+]
+
+NEXT_CFG = Mutate(nb.NBGlobal, EVERY, [Mutation("nb_cfg", "+=", 1)])
+NEW_RECORD = Insert(nb.DNS, {"records": {"vm": "10.0.0.2"}}, uuid=DNS), Update(nb.LogicalSwitch, by_uuid(RED), {"dns_records": (DNS,)})
+
+
+def new_port(switch, *addresses):
+    port = Insert(nb.LogicalSwitchPort, {"name": "new", "addresses": addresses}, uuid=NEW)
+    return port, Mutate(nb.LogicalSwitch, by_uuid(switch), [Mutation("ports", "insert", (NEW,))])
+
+
+class Refusing(Pair):
+    """`NETWORK` on databases that refuse the changes for which `test` holds, and count how often."""
+
+    def __init__(self, test, message="row {} is refused"):
+        super().__init__()
+        self.load(NETWORK)
+        self.test, self._message, self.refusals = test, message, 0
+        self.nb_database.journal = self.sb_database.journal = self._check
+
+    def _check(self, committed):
+        for change in filter(self.test, committed.changes):
+            self.refusals += 1
+            raise OvsdbError("constraint violation", self._message.format(change.uuid))
+
+    def ports(self):
+        return {row.logical_port for row in self.southbound(sb.PortBinding)}
+
+    def sb_cfg(self):
+        return self.northbound(nb.NBGlobal)[0].sb_cfg
+
+    def closed(self):
+        """The switches that drop packets because of a refusal, and which."""
+        names = {row.uuid: row.external_ids["name"] for row in self.southbound(sb.DatapathBinding)}
+        return sorted((names[row.logical_datapath], row.match) for row in self.southbound(sb.LogicalFlow) if REASON in row.actions)
+
+    def relent(self):
+        """Refuse nothing any more; a minute later, the next change takes all along."""
+        self.test = lambda change: False
+        self.say(NEXT_CFG, now=2 * OLD_FAULT_S)
+        assert not self.northd.left_out and not self.closed() and self.sb_cfg() == self.northbound(nb.NBGlobal)[0].nb_cfg
+        assert not differs(self)
+
+
+def of(table):
+    return lambda change: change.table is table
+
+
+def test_the_rest_lands_and_the_row_is_named(caplog):
+    pair = Refusing(of(sb.DNS))
+    pair.say(*NEW_RECORD, *new_port(BLUE), NEXT_CFG)
+    line = f"southbound database: the new DNS {DNS} is left out: constraint violation: row {DNS} is refused"
+    assert pair.northd.left_out == [line] and line in caplog.messages
+    assert pair.northbound(nb.NBGlobal)[0].external_ids == {"ovn-left-out": line, "ovn-problem-count": "1"}
+    assert (pair.ports(), pair.closed(), pair.sb_cfg()) == ({"vm", "new"}, [], 0)
+    pair.relent()
+    assert not pair.northbound(nb.NBGlobal)[0].external_ids
+
+
+def test_a_row_is_tried_again_only_when_something_relevant_changes():
+    pair = Refusing(of(sb.DNS))
+    pair.say(*NEW_RECORD)
+    pair.say(*new_port(BLUE), now=5.0)
+    pair.northd.tick(1000.0)
+    assert (pair.refusals, pair.northd.due()) == (1, float("inf"))
+    pair.say(Update(nb.DNS, by_uuid(DNS), {"records": {}}), now=1000.0)
+    assert pair.refusals == 2
+
+
+def test_a_row_that_is_not_wanted_any_more_is_no_fault():
+    pair = Refusing(of(sb.DNS))
+    pair.say(*NEW_RECORD, NEXT_CFG)
+    pair.say(Delete(nb.DNS, EVERY))
+    assert (pair.northd.left_out, pair.sb_cfg()) == ([], 1)
+
+
+def test_a_recompute_tries_again():
+    pair = Refusing(of(sb.DNS))
+    pair.say(*NEW_RECORD)
+    pair.test = lambda change: False
+    pair.northd.compare_everything()
+    pair.northd.tick(0.0)
+    assert pair.southbound(sb.DNS) and not pair.northd.left_out
+
+
+def test_a_deletion_is_tried_again_when_a_reference_goes():
+    pair = Refusing(lambda change: change.table is sb.MACBinding and change.new is None)
+    red, blue = sorted(pair.southbound(sb.DatapathBinding), key=lambda row: row.nb_uuid)
+    pair.hear(Insert(sb.MACBinding, {"logical_port": "gone", "datapath": blue.uuid}, uuid=NEW))
+    pair.say(Delete(nb.LogicalSwitch, by_uuid(BLUE)))
+    assert ["the deletion of Datapath_Binding" in line for line in pair.northd.left_out] == [False, True]
+    pair.test = lambda change: False
+    pair.hear(Delete(sb.MACBinding, EVERY), now=1.0)
+    assert pair.southbound(sb.DatapathBinding) == [red] and not pair.northd.left_out
+
+
+def flows_with(text, version):
+    return lambda change: change.table is sb.LogicalFlow and text in getattr(getattr(change, version), "match", "")
+
+
+WHOLE_RED = [("red", "1"), ("red", "1")]
+
+
+@pytest.mark.parametrize(
+    ("test", "change", "closed"),
+    [
+        (flows_with("tcp", "new"), Update(nb.ACL, EVERY, {"match": "tcp"}), WHOLE_RED),
+        (flows_with("$blocked", "old"), Update(nb.ACL, EVERY, {"match": "tcp"}), WHOLE_RED),
+        (of(sb.AddressSet), Update(nb.AddressSet, EVERY, {"addresses": ("10.0.0.9",)}), WHOLE_RED),
+        (of(sb.PortGroup), Update(nb.PortGroup, EVERY, {"ports": ()}), WHOLE_RED),
+        (of(sb.DatapathBinding), Update(nb.LogicalSwitch, by_uuid(RED), {"other_config": {"requested-tnl-key": "9"}}), WHOLE_RED),
+        (
+            lambda change: getattr(change.old, "logical_port", "") == "vm", Update(nb.LogicalSwitch, by_uuid(RED), {"ports": ()}),
+            [("red", 'inport == "vm"'), ("red", 'outport == "vm"')],
+        ),
+        (flows_with("eth.dst == 02:00:00:00:00:01", "new"), Update(nb.LogicalSwitchPort, EVERY, {"addresses": ("02:00:00:00:00:01",)}), []),
+    ],
+    ids=["a new rule", "a former rule", "an address set", "a port group", "a tunnel key", "a former port", "a flow of no rule"],
+)  # fmt: skip
+def test_what_rules_depend_on_fails_closed(test, change, closed):
+    pair = Refusing(test)
+    pair.say(change, *new_port(BLUE), NEXT_CFG)
+    assert pair.northd.left_out
+    assert ("new" in pair.ports(), pair.closed(), pair.sb_cfg()) == (True, closed, 0)
+    pair.relent()
+
+
+def test_nothing_lands_if_a_switch_cannot_be_closed():
+    pair = Refusing(lambda change: change.table is sb.AddressSet or REASON in getattr(change.new, "actions", ""))
+    pair.say(Update(nb.AddressSet, EVERY, {"addresses": ("10.0.0.9",)}), *new_port(RED))
+    assert "everything is left out" in pair.northd.left_out[-1]
+    refusals = pair.refusals
+    pair.say(NEXT_CFG, now=5.0)
+    assert (pair.ports(), pair.refusals) == ({"vm"}, refusals)
+    pair.relent()
+
+
+def test_an_error_that_names_no_row_holds_back_the_whole_transaction():
+    pair = Refusing(of(sb.DNS), "no reason")
+    pair.say(*NEW_RECORD, *new_port(BLUE))
+    assert pair.northd.left_out == ["southbound database: everything is left out: constraint violation: no reason"]
+    assert (pair.ports(), pair.refusals) == ({"vm"}, 1)
+    pair.relent()
+
+
+def test_rows_that_need_a_refused_one_wait_with_it():
+    pair = Refusing(of(sb.DatapathBinding))
+    pair.say(Insert(nb.LogicalSwitch, {"name": "green"}, uuid=SET), *new_port(SET), *NEW_RECORD)
+    sent = pair.northd.transactions
+    assert (len(pair.northd.left_out), pair.refusals, pair.ports(), len(pair.southbound(sb.DNS))) == (1, 1, {"vm"}, 1)
+    pair.hear(Insert(sb.ChassisPrivate, {"name": "hv"}), now=30.0)
+    assert pair.northd.transactions == sent
+    pair.relent()
+
+
+def test_many_faults_of_one_table_are_not_found_one_by_one(monkeypatch):
+    monkeypatch.setattr(faults, "MAX_REPEATED", 100)
+    pair = Refusing(of(sb.AddressSet))
+    pair.say(*(Insert(nb.AddressSet, {"name": f"set{number}"}) for number in range(50)), *new_port(BLUE))
+    while pair.northd.due() == 0.0:
+        pair.northd.tick(0.0)
+    assert (len(pair.northd.left_out), pair.refusals, pair.ports()) == (50, faults.MIN_FAULTS + 1, {"vm", "new"})
+
+
+def test_a_refused_write_back_holds_back_only_the_claim_of_progress():
+    pair = Refusing(lambda change: getattr(change.new, "dynamic_addresses", None))
+    pair.say(*new_port(RED, "dynamic"), NEXT_CFG)
+    (line,) = pair.northd.left_out
+    assert line.startswith(f"northbound database: the change of dynamic_addresses, up in Logical_Switch_Port {NEW} (new) is left out")
+    assert pair.northbound(nb.NBGlobal)[0].external_ids["ovn-left-out"] == line
+    assert (pair.ports(), pair.sb_cfg()) == ({"vm", "new"}, 0)
+    pair.relent()
+
+
+def test_a_refused_report_is_not_reported():
+    pair = Refusing(lambda change: change.table is sb.DNS or (change.table is nb.NBGlobal and change.new.external_ids), '"{}"')
+    pair.say(*NEW_RECORD)
+    refusals = pair.refusals
+    pair.northd.tick(30.0)
+    assert (len(pair.northd.left_out), pair.refusals, pair.northd.due()) == (2, refusals, float("inf"))
+
+
+def test_a_transaction_without_effect_is_not_repeated_at_once(monkeypatch):
+    pair = Refusing(lambda change: False)
+    monkeypatch.setattr(pair.northd.sb, "transact", lambda operations: Pending(done=True))
+    pair.say(*NEW_RECORD)
+    assert pair.northd.due() == 1.0
+    assert pair.northd.left_out == ["southbound database: everything is left out: a transaction was accepted and changed nothing"]
