@@ -62,6 +62,8 @@ TABLE = (
     NoEffect(SWITCH, ("dpctl/ipf-get-status --more",), "waiting fragments are counted, but not listed"),
     NoEffect(("ovsdb-server",), ("--disable-file-column-diff",), "files always have differences, which Open vSwitch reads since 2.15"),
     NoEffect(("ovsdb-server",), ("--disable-file-no-data-conversion",), "it concerns the files of clusters only"),
+    NoEffect(SERVERS, ("ovsdb-server/memory-trim-on-compaction on|off",), "free memory is always returned to the system after bulk work"),
+    NoEffect(SERVERS, ("ovsdb-server/perf-counters-clear",), "there are no such counters; see `coverage/show`"),
     NoEffect(
         ("ovn-ctl",),
         tuple(f"--{name}-wrapper=ARG" for name in ("ovsdb-nb", "ovsdb-sb", "ovn-northd", "ovn-ic", "ovn-controller")),

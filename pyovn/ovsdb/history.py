@@ -1,7 +1,7 @@
 """The latest commits by position, so that a slow or reconnecting client gets only what it missed (`monitor_cond_since`).
 
-The history is bounded: a client that missed more gets a complete copy. A history with `kept` false serves slow clients only: it reports
-`NO_TRANSACTION` as every commit's id and is dropped when no client lags.
+The history is bounded: a client that comes back later gets a complete copy, and a slow one the sum of what it missed.
+A history with `kept` false serves slow clients only: it reports `NO_TRANSACTION` as every commit's id and is dropped when no client lags.
 """
 
 from __future__ import annotations
@@ -16,6 +16,9 @@ NO_TRANSACTION = "00000000-0000-0000-0000-000000000000"
 
 MOST_COMMITS = 1000
 MOST_CHANGES = 200_000
+
+NetChanges = dict[tuple[str, str], Change]
+"""The sum of some commits, by table and uuid."""
 
 
 @dataclass(slots=True, eq=False)
@@ -34,16 +37,24 @@ class History:
         """The position after the last commit."""
         return self.start + len(self.commits)
 
-    def append(self, committed: Committed) -> None:
-        """Append a commit, and drop the oldest ones beyond the limit."""
+    def append(self, committed: Committed, *, trim: bool = True) -> None:
+        """Append a commit, and `trim` the history unless the caller does."""
         self.commits.append(committed)
         self.positions[committed.transaction_id] = self.end
         self.changes += len(committed.changes)
+        if trim:
+            self.trim()
+
+    def trim(self) -> list[Committed]:
+        """Drop the oldest commits beyond the limits, and return them."""
+        dropped = []
         while len(self.commits) > MOST_COMMITS or (self.changes > MOST_CHANGES and len(self.commits) > 1):
             oldest = self.commits.pop(0)
             self.positions.pop(oldest.transaction_id, None)
             self.changes -= len(oldest.changes)
             self.start += 1
+            dropped.append(oldest)
+        return dropped
 
     def forget(self) -> None:
         """Drop commits that no client needs; called when none lags."""
@@ -69,10 +80,20 @@ class History:
 
 def merged(commits: Iterable[Committed]) -> list[Change]:
     """Several commits as one: each row once, from its first to its last state."""
-    net: dict[tuple[str, str], Change] = {}
+    net: NetChanges = {}
+    merge(net, commits)
+    return list(net.values())
+
+
+def merge(net: NetChanges, commits: Iterable[Committed]) -> None:
+    """Add later commits to the sum of earlier ones; rows that have come and gone leave nothing."""
     for committed in commits:
         for change in committed.changes:
             key = (change.table.__table__, change.uuid)
             first = net.get(key)
-            net[key] = change if first is None else first._replace(new=change.new)
-    return [change for change in net.values() if change.old is not change.new]
+            if first is None:
+                net[key] = change
+            elif first.old is change.new:
+                del net[key]
+            else:
+                net[key] = first._replace(new=change.new)

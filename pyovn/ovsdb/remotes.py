@@ -19,7 +19,7 @@ class RemoteSpecError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class RemoteOptions:
-    """A connection's options from its row; None where the row does not set one. `database` has the row that gives the `role`."""
+    """A connection's options from its row; None where the row does not set one. `database` has the row of a remote with a `role`."""
 
     probe_interval_ms: int | None = None
     max_backoff_ms: int | None = None
@@ -42,7 +42,7 @@ PLAIN = RemoteOptions()
 
 
 def wanted_remotes(specs: Mapping[str, RemoteOptions], databases: Mapping[str, Database]) -> dict[str, RemoteOptions]:
-    """The remotes that `specs` name now; a `db:` that no longer matches names none."""
+    """The remotes that `specs` name now; a `db:` that no longer matches names none. Its own options go before those of its rows."""
     wanted: dict[str, RemoteOptions] = {}
     for spec, options in specs.items():
         if not spec.startswith("db:"):
@@ -54,7 +54,8 @@ def wanted_remotes(specs: Mapping[str, RemoteOptions], databases: Mapping[str, D
             continue
         for row in data.rows.values():
             for atom in elements(getattr(row, column.name)):
-                wanted.update(_from_row(target.rows.get(atom), _database_of(spec)) if target is not None else {atom: PLAIN})
+                method, of_row = (atom, PLAIN) if target is None else _from_row(target.rows.get(atom))
+                wanted[method] = _combined(options, of_row, _database_of(spec))
     return {method: options for method, options in wanted.items() if method}
 
 
@@ -127,10 +128,14 @@ def integer_or_none(value: object) -> int | None:
     return value if type(value) is int else None
 
 
-def _from_row(row: Any, database: str) -> dict[str, RemoteOptions]:
+def _from_row(row: Any) -> tuple[str, RemoteOptions]:
     target = getattr(row, "target", "")
-    if not isinstance(target, str) or not target:
-        return {}
     probe, backoff = (integer_or_none(getattr(row, column, None)) for column in ("inactivity_probe", "max_backoff"))
-    role = str(getattr(row, "role", None) or "")
-    return {target: RemoteOptions(probe, backoff, getattr(row, "read_only", False) is True, role, database if role else "")}
+    options = RemoteOptions(probe, backoff, getattr(row, "read_only", False) is True, str(getattr(row, "role", None) or ""))
+    return target if isinstance(target, str) else "", options
+
+
+def _combined(given: RemoteOptions, of_row: RemoteOptions, database: str) -> RemoteOptions:
+    probe = of_row.probe_interval_ms if given.probe_interval_ms is None else given.probe_interval_ms
+    backoff, role = given.max_backoff_ms or of_row.max_backoff_ms, given.role or of_row.role
+    return RemoteOptions(probe, backoff, given.read_only or of_row.read_only, role, database if role else "")

@@ -142,7 +142,7 @@ def _set_db_change_aware(server: ServerState, session: Session, request: Request
 
 def _transact(server: ServerState, session: Session, request: Request) -> Any:
     served = _served(server, session, request)
-    if served.forward is not None and any(type(each) is dict and each.get("op") in MODIFYING for each in request.params[1:]):
+    if served.forward is not None and any(type(each) is dict and str(each.get("op")) in MODIFYING for each in request.params[1:]):
         return _pass_on(server, session, request, served)
     result = run_transaction(server, session, Parked(request.id, served.name, request.params[1:], server.now(), NEVER))
     if result is not None:

@@ -16,7 +16,7 @@ from pyovn.coverage import counter
 from pyovn.machine import Close, Closed, Opened, Progress, Reading, Slow
 from pyovn.ovsdb.bulk import LARGE, collector_at_rest
 from pyovn.ovsdb.database import Committed, Database
-from pyovn.ovsdb.history import History
+from pyovn.ovsdb.history import History, merge
 from pyovn.ovsdb.jsonrpc import Message, Notify, ProtocolError, Reply, Request, decode
 from pyovn.ovsdb.lock import Locks
 from pyovn.ovsdb.rbac import Actor
@@ -65,7 +65,7 @@ class Server(ServerState):
         """Whether the last work left much free memory; the program that returns it to the system resets this."""
         self._news: set[str] = set()
         self._told: set[str] = set()
-        """Databases whose history may have commits that no session needs."""
+        """Databases whose history has grown since it was trimmed."""
         self._listening: dict[Session, None] = {}
         """Sessions with monitors or waiting transactions; a commit concerns only these."""
         self._held: dict[Session, None] = {}
@@ -172,7 +172,8 @@ class Server(ServerState):
             for session in busy:
                 if session.port in self.sessions:
                     effects += self._output(session)
-        self._forget_told()
+        if self._told:
+            self._trim_histories()
         return effects
 
     def _output(self, session: Session) -> list[tuple[int, bytes | Close | Reading]]:
@@ -202,7 +203,7 @@ class Server(ServerState):
     def committed(self, served: Served, committed: Committed) -> None:
         """Called after every commit, whoever made it."""
         COMMITS.count += 1
-        served.history.append(committed)
+        served.history.append(committed, trim=False)
         self._news.add(served.name)
         if self.on_commit is not None:
             self.on_commit(served.name, committed)
@@ -245,11 +246,19 @@ class Server(ServerState):
             self.send(session, reply)
         session.replies.clear()
 
-    def _forget_told(self) -> None:
-        if self._told and not any(session.slow for session in self._listening):
-            for name in self._told & self.databases.keys():
-                self.databases[name].history.forget()
-            self._told.clear()
+    def _trim_histories(self) -> None:
+        """Once all others are up to date, only slow sessions need commits; each keeps the sum of those that the history drops."""
+        slow = [watch for session in self._listening if session.slow for watch in session.watches.values()]
+        for name in self._told & self.databases.keys():
+            history = self.databases[name].history
+            start, dropped = history.start, history.trim()
+            for watch in slow:
+                if watch.database == name and watch.position < history.start:
+                    merge(watch.missed, dropped[watch.position - start :])
+                    watch.position = history.start
+            if not slow:
+                history.forget()
+        self._told.clear()
 
     def _arrived(self, session: Session, data: bytes) -> None:
         """Answer one turn's requests. While more wait, nothing is read from the connection, so the client cannot be expected to speak."""

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from pyovn.coverage import counter
 from pyovn.machine import NEVER
-from pyovn.ovsdb.history import History
+from pyovn.ovsdb.history import History, NetChanges, merge
 from pyovn.ovsdb.jsonrpc import Framer, Reply
 from pyovn.ovsdb.monitor import View
 from pyovn.ovsdb.rbac import ANYBODY, Actor
@@ -22,13 +22,15 @@ LARGEST_REQUEST = 256 * 1024 * 1024
 
 @dataclass(slots=True)
 class Watch:
-    """A monitor: its view, its id, and the position up to which the client has been sent changes."""
+    """A monitor: its view, its id, and the position up to which the client has been sent changes, except those that it has `missed`
+    because it was too slow for the history."""
 
     ident: bytes
     database: str
     key: bytes
     view: View
     position: int
+    missed: NetChanges = field(default_factory=dict)
 
 
 class Parked(NamedTuple):
@@ -92,20 +94,24 @@ class Session:
 
 
 def flush_watches(session: Session, histories: dict[str, History]) -> None:
-    """Queue all updates since the last call; a client that lags beyond the history is disconnected."""
+    """Queue all updates since the last call; a client that has lagged beyond the history gets them as one."""
     for watch in session.watches.values():
         history = histories[watch.database]
-        if watch.position == history.end:
-            continue
-        if watch.position < history.start:
-            session.closing = "too slow: changes it has not been told of are no longer remembered"
-            return
-        for position, committed in enumerate(history.since(watch.position), watch.position):
-            update = watch.view.update(committed.transaction_id, committed.changes, position)
-            if update:
-                UPDATES.count += 1
-                session.out.append(notification(watch, history.told(committed.transaction_id), update))
+        if watch.missed:
+            merge(watch.missed, history.since(watch.position))
+            _queue(session, watch, history.told(watch.view.database.last_transaction_id), watch.view.compose(watch.missed.values()))
+            watch.missed.clear()
+        elif watch.position != history.end:
+            for position, committed in enumerate(history.since(watch.position), watch.position):
+                ident = committed.transaction_id
+                _queue(session, watch, history.told(ident), watch.view.update(ident, committed.changes, position))
         watch.position = history.end
+
+
+def _queue(session: Session, watch: Watch, transaction_id: str, update: bytes) -> None:
+    if update:
+        UPDATES.count += 1
+        session.out.append(notification(watch, transaction_id, update))
 
 
 def notification(watch: Watch, transaction_id: str, update: bytes) -> bytes:

@@ -257,12 +257,6 @@ class Desk:
             later.finish()
         return later
 
-    def trim(self, words: list[str]) -> str:
-        """Accepted for compatibility: memory is returned to the system automatically."""
-        if words[0] not in ("on", "off"):
-            raise CommandError("invalid argument")
-        return ""
-
     def storage_status(self, words: list[str]) -> str:
         """Whether a database's file can be written."""
         offer = self.databases.offers.get(words[0])
@@ -342,12 +336,10 @@ def register(commands: Commands, desk: Desk) -> None:
     offer("ovsdb-server/reconnect", desk.reconnect)
     offer("ovsdb-server/sync-status", desk.sync_status)
     offer("ovsdb-server/get-db-storage-status", desk.storage_status, usage="DB", least=1, most=1)
-    offer("ovsdb-server/memory-trim-on-compaction", desk.trim, usage="on|off", least=1, most=1)
     offer("ovsdb-server/disable-monitor-cond", desk.disable_conditions)
     offer("ovsdb-server/tlog-set", desk.log_table, usage="DB:TABLE on|off", least=2, most=2)
     offer("ovsdb-server/tlog-list", desk.list_logged)
     offer("ovsdb-server/perf-counters-show", lambda words: UNSUPPORTED_COUNTERS)
-    offer("ovsdb-server/perf-counters-clear", lambda words: "")
     offer("memory/show", desk.memory_usage)
 
 

@@ -146,7 +146,7 @@ class DatabaseServer:
         file = open_file(self.world, path)
         name = file.database.schema.name
         problem = ""
-        if name in self.offers:
+        if name in self.offers or name in self.server.databases:
             problem = f"{name}: duplicate database name"
         elif config.model == CLUSTERED:
             problem = f"{path}: database is standalone and not clustered"

@@ -54,6 +54,22 @@ def test_what_was_compiled_is_there_after_a_restart_and_nothing_is_written_again
     assert (place.folder / "ovnsb_db.db").stat().st_size == size
 
 
+def test_a_remote_with_a_role_serves_its_own_database_alone(place):
+    start(place)
+    assert place.run("ovn-sbctl", "set-connection", "role=ovn-controller", "punix:chassis.sock").returncode == 0
+    assert place.run("ovsdb-client", "list-dbs", "unix:chassis.sock").stdout == "OVN_Southbound\n_Server\n"
+    assert place.run("ovn-nbctl", "--db=unix:chassis.sock", "ls-add", "sw0").returncode == 1
+
+
+def test_the_compiler_keeps_its_databases_and_leaves_a_backup_alone(place):
+    start(place)
+    assert "Cannot remove" in place.appctl("ovsdb-server/remove-db", "OVN_Southbound", target="ovn-central")
+    place.appctl("ovsdb-server/set-active-ovsdb-server", "unix:nowhere", target="ovn-central")
+    for command, status in (("connect", "standby"), ("disconnect", "active")):
+        place.appctl(f"ovsdb-server/{command}-active-ovsdb-server", target="ovn-central")
+        assert place.appctl("status", target="ovn-central") == f"Status: {status}\n"
+
+
 def test_while_paused_another_compiler_works(place: Place) -> None:
     start(place)
     assert place.appctl("pause", target="ovn-central") == ""

@@ -167,7 +167,6 @@ class Site:
             self.source.daemon.remove(NAME)
             self.run(seconds)
             self.source.daemon.add_file(FILE)
-            self.source.daemon.endpoints.update()
             self.rules.opened(self.source.database, after_power_cut=False)
 
     # Faults

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections import Counter
+
 import pytest
 
 from pyovn.machine import NEVER
-from pyovn.ovsdb.reconnect import Action, Reconnect
+from pyovn.ovsdb.reconnect import Action, Reconnect, shuffled
 
 
 def attempts(life: Reconnect, count: int) -> list[tuple[float, str]]:
@@ -85,3 +87,15 @@ def test_an_option_says_how_long_silence_is_borne(remote: str, setting: str, int
     life = Reconnect([remote])
     life.probe_every(setting)
     assert life.probe_interval_s == interval_s
+
+
+def test_a_process_that_has_stood_still_probes_once_more():
+    life = Reconnect(["tcp:a"])
+    life.opened(0.0)
+    assert [life.run(now) for now in (5.0, 30.0, 34.0, 60.0)] == [Action.PROBE, Action.PROBE, None, Action.DISCONNECT]
+
+
+def test_clients_spread_evenly_over_servers():
+    firsts = Counter(shuffled("abc", str(salt))[0] for salt in range(900))
+    assert all(250 < firsts[server] < 350 for server in "abc")
+    assert shuffled("abc", "salt") == shuffled("cab", "salt")

@@ -26,6 +26,10 @@ def test_rows_become_methods_with_options() -> None:
         "pssl:2": RemoteOptions(),
     }
     assert databases_of(["punix:x", SPEC]) == {"OVN_Southbound"}
+    assert wanted_remotes({SPEC: RemoteOptions(role="r")}, {"OVN_Southbound": database}) == {
+        "ptcp:1": RemoteOptions(probe_interval_ms=0, read_only=True, role="r", database="OVN_Southbound"),
+        "pssl:2": RemoteOptions(role="r", database="OVN_Southbound"),
+    }
 
 
 REFUSED = [

@@ -312,3 +312,25 @@ def test_the_copy_is_the_database_whatever_happens(steps: list[tuple[str, Any]])
         else:
             copy[change.uuid] = change.new
     assert copy.keys() == wire.replica.rows(SWITCH).keys() | wire.replica.rows(PORT).keys()
+
+
+def test_an_update_that_fails_half_way_changes_nothing_and_all_rows_are_fetched_again():
+    database = empty_database()
+    wire = Wire(Replica(nb, ["unix:a"]), {"unix:a": new_server(database, remembers=True)})
+    wire.run()
+    database.transact([Insert(nb.LogicalSwitch, {"name": "real"})])
+    wire.servers["unix:a"].take()
+    rows = b'{"Logical_Switch":{"a":{"insert":{"name":"half"}},"b":7}}'
+    update = b'{"id":null,"method":"update3","params":[["monid","OVN_Northbound"],"%b",%b]}' % (database.last_transaction_id.encode(), rows)
+    wire.replica.receive(None, update, 0.0)
+    assert (wire.replica.connected, wire.replica.rows(nb.LogicalSwitch), wire.replica.take_changes()) == (False, {}, [])
+    wire.run(10)
+    assert [change.new.name for change in wire.replica.take_changes()] == ["real"]
+
+
+def test_all_remotes_can_be_taken_away():
+    wire = Wire(Replica(nb, ["unix:a"]), {"unix:a": new_server(empty_database())})
+    wire.run()
+    wire.replica.set_remotes([])
+    wire.run(10)
+    assert not wire.replica.connected and not wire.servers["unix:a"].sessions

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from pyovn.machine import Close, Closed, Progress, Reading, Slow
+from pyovn.machine import Closed, Progress, Reading, Slow
 from pyovn.ovsdb.history import MOST_COMMITS
 from pyovn.ovsdb.jsonrpc import Reply, Request, encode, messages
 from pyovn.ovsdb.server import ENOUGH, REQUESTS_A_TURN
@@ -360,7 +360,7 @@ def test_half_a_message_keeps_nobody_waiting() -> None:
     assert half.heard == [Reply(1, ["x"])]
 
 
-def test_a_slow_session_is_told_later_and_a_hopeless_one_never() -> None:
+def test_a_slow_session_is_told_later_and_one_that_lags_beyond_the_history_in_one_update() -> None:
     server = new_server(empty_database())
     writer, slow = Client(server, 1), Client(server, 2)
     slow.call("monitor_cond", NB, "m", {"Logical_Switch": {"columns": ["name"]}})
@@ -375,9 +375,13 @@ def test_a_slow_session_is_told_later_and_a_hopeless_one_never() -> None:
     server.receive(2, Slow(True), 0.0)
     for number in range(MOST_COMMITS + 1):
         writer.call("transact", NB, {**INSERT, "row": {"name": str(number)}})
+    writer.call("transact", NB, {"op": "delete", "table": "Logical_Switch", "where": [["name", "!=", "0"]]})
+    assert len(server.databases[NB].history.commits) == MOST_COMMITS
     server.receive(2, Slow(False), 0.0)
-    assert [effect for port, effect in server.take() if port == 2 and isinstance(effect, Close)]
-    assert writer.call("echo") == []
+    deliver(server, slow)
+    ((_, (_, update)),) = slow.updates()
+    assert list(update["Logical_Switch"].values()) == [{"insert": {"name": "0"}}, {"delete": None}, {"delete": None}]
+    assert slow.closed is None
 
 
 def test_one_session_answers_its_share_of_a_turn_and_is_read_no_further_while_more_waits() -> None:
