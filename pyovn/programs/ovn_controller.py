@@ -33,6 +33,7 @@ from pyovn.runtime.kernel_task import KernelTask
 from pyovn.runtime.link import remotes_of
 from pyovn.runtime.loop import wall_s
 from pyovn.runtime.neighbor_tables import NeighborTables
+from pyovn.runtime.privileges import CAP_NET_ADMIN
 from pyovn.runtime.program import Process, Program, run_program
 from pyovn.runtime.route_tables import RouteTables
 from pyovn.runtime.tls import TlsSettings
@@ -46,6 +47,8 @@ SWITCH_BACKOFF_S = 1.0
 LOOK_AGAIN_S = 5.0
 MOVING = frozenset({"statistics", "rstp_statistics", "rstp_status", "duplex"})
 """Columns of the host's database that change often and are not needed here."""
+KEPT = (CAP_NET_ADMIN,)
+"""With `--user`, the agent still writes the kernel's routes and neighbors."""
 
 log = logging.getLogger("main")
 
@@ -198,7 +201,7 @@ def random_mac() -> str:
     return ":".join(f"{octet:02x}" for octet in octets)
 
 
-PROGRAM = Program("ovn-controller", "the local agent of Open Virtual Network", setup, OPTIONS, "[OVS-DATABASE]", 1)
+PROGRAM = Program("ovn-controller", "the local agent of Open Virtual Network", setup, OPTIONS, "[OVS-DATABASE]", 1, capabilities=KEPT)
 
 
 def main(argv: Sequence[str] | None = None) -> int:

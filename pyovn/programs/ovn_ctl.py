@@ -11,8 +11,8 @@ from pathlib import Path
 from pyovn.cli.services import ovn
 from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, ovn_defaults
-from pyovn.cli.services.units import options_file, units, with_options
-from pyovn.programs.services import folders, run_command, say
+from pyovn.cli.services.units import MEMBERS, options_file, units, with_options
+from pyovn.programs.services import folders, own_folders, run_command, say, start
 from pyovn.runtime import service
 from pyovn.runtime.service import ServiceError
 
@@ -28,7 +28,7 @@ Commands: start_X, stop_X, restart_X and status_X, where X is
   ovsdb               the servers of both databases; nb_ovsdb, sb_ovsdb: one of them
   sb_relay_ovsdb      a relay of the southbound database
   ic, ic_ovsdb        the same for interconnection; ic_nb_ovsdb, ic_sb_ovsdb
-run_X starts one server in the foreground, for containers.
+run_X starts one server in the foreground, for containers. includes_X has status 0 if the options leave a daemon to start.
   join [REMOTE]       make this machine a host: start the switch and the agent, with the southbound database at REMOTE
   status_ovnnb        whether a server is active or a backup; also status_ovnsb, status_ic_nb, status_ic_sb
   promote_ovnnb       make a backup active; demote_ovnnb: the other way round; also ..._ovnsb, ..._ic_nb, ..._ic_sb
@@ -50,6 +50,8 @@ Options:
   --encap-ip=IP, --encap-type=TYPE    join: this host's address for tunnels, and their type (default: geneve)
   --rotate[=SIZE[,FILES]]             begin a new log at this size, and keep so many old ones (default: 10M,5)
   --no-monitor                        do not start a daemon again that has crashed
+  --ovn-user=USER[:GROUP]             run the daemons as this user, who is given their folders and files
+  --supervised=DAEMON                 for units: only this daemon, and systemd in the place of its monitor
 """
 
 PATIENCE_S = 20
@@ -76,6 +78,13 @@ class Control:
 
     def daemons(self, what: str) -> list[Daemon]:
         """The daemons that a command means, in the order in which they start."""
+        return self.settings.chosen(self._all(what))
+
+    def includes(self, what: str) -> int:
+        """Status 0 if the command means any daemon."""
+        return 0 if self.daemons(what) else 1
+
+    def _all(self, what: str) -> list[Daemon]:
         if what in SERVERS:
             return [ovn.server(SERVERS[what], self.settings)]
         if what in GROUPS:
@@ -107,7 +116,7 @@ class Control:
             enable(UNITS[what], [*self._given(self.settings.given.keys() - OF_THIS_CALL.keys()), *extra])
             return self.status(what)
         for daemon in self.daemons(what):
-            service.start(daemon, say)
+            start(daemon, self.settings, self.ovn)
         return 0
 
     def stop(self, what: str, *words: str) -> int:
@@ -126,7 +135,9 @@ class Control:
         if what not in SERVERS:
             raise ServiceError(f"run_{what}: there are {', '.join(f'run_{name}' for name in SERVERS)}")
         options = {**self.settings.options, f"db-{SERVERS[what]}-detach": "no"}
-        service.become(ovn.server(SERVERS[what], Settings(options, extra=self.settings.extra)), say)
+        server = ovn.server(SERVERS[what], Settings(options, extra=self.settings.extra))
+        own_folders(server, self.ovn)
+        service.become(server, say)
         return 0
 
     def status(self, what: str) -> int:
@@ -202,14 +213,18 @@ def enable(unit: str, options: Sequence[str]) -> None:
     """Let systemd start a unit, now and at boot. Without options, those that the unit has are kept."""
     if not os.path.isdir("/run/systemd/system"):
         raise ServiceError("--enable needs systemd, which does not run here")
-    install_units(Path(UNIT_FOLDER))
+    folder = Path(UNIT_FOLDER)
+    # Earlier releases ran a group's daemons in the group's own unit, and only a restart moves them to theirs.
+    has_members = all((folder / f"{name}.service").exists() for name, member in MEMBERS.items() if member.group == unit)
+    is_running_there = (folder / f"{unit}.service").exists() and not has_members
+    install_units(folder)
     if options:
         file = Path(options_file(unit))
         file.write_text(with_options(file.read_text() if file.exists() else "", unit, options))
         say(f"Wrote {file}.")
     service.run("systemctl", "daemon-reload")
     service.run("systemctl", "enable", unit)
-    service.run("systemctl", "reload-or-restart" if options else "start", unit)
+    service.run("systemctl", "restart" if is_running_there else "reload-or-restart" if options else "start", unit)
     say(f"{unit} starts with the machine.")
 
 
@@ -254,7 +269,7 @@ def command(control: Control, words: Sequence[str]) -> int:
     verb, _, what = words[0].partition("_")
     verbs: dict[str, Callable[[str], int]] = {
         "start": control.start, "stop": control.stop, "restart": control.restart, "run": control.run, "status": control.status,
-        "promote": control.promote, "demote": control.demote,
+        "promote": control.promote, "demote": control.demote, "includes": control.includes,
     }  # fmt: skip
     if verb not in verbs or (verb in ("promote", "demote") and what not in ROLES):
         raise ServiceError(f'unknown command "{words[0]}" (use --help for help)')

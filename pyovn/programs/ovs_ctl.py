@@ -12,7 +12,7 @@ from pathlib import Path
 from pyovn.cli.services import ovs
 from pyovn.cli.services.settings import Folders, Settings, ovs_defaults
 from pyovn.cli.version import OVS_VERSION, version_text
-from pyovn.programs.services import folders, run_command, say
+from pyovn.programs.services import folders, run_command, say, start
 from pyovn.runtime import service
 from pyovn.runtime.service import ServiceError
 
@@ -28,6 +28,7 @@ Commands:
   restart    stop and start both; established connections continue
   status     whether they run, and why not
   version    their versions
+  includes   status 0 if the options leave a daemon to start: for units
   delete-transient-ports      delete ports with other_config:transient=true
   record-hostname-if-not-set  record the host's name
 
@@ -38,6 +39,7 @@ Options:
   --no-ovsdb-server          leave the database alone
   --no-ovs-vswitchd          leave the switch alone
   --no-monitor               do not start a daemon again that has crashed
+  --supervised=DAEMON        for units: only this daemon, and systemd in the place of its monitor
   --rotate[=SIZE[,FILES]]    begin a new log at this size, and keep so many old ones (default: 10M,5)
   --db-file=FILE, --db-sock=SOCKET, --ovs-user=USER[:GROUP], --ovsdb-server-options=..., --ovs-vswitchd-options=...
 """
@@ -49,8 +51,9 @@ class Control:
     def __init__(self, settings: Settings, place: Folders) -> None:
         self.settings = settings
         self.place = place
-        self.server = ovs.server(settings, place) if settings.is_on("ovsdb-server") else None
-        self.switch = ovs.switch(settings, place) if settings.is_on("ovs-vswitchd") else None
+        chosen = settings.chosen((ovs.server(settings, place), ovs.switch(settings, place)))
+        named = {daemon.name: daemon for daemon in chosen if settings.is_on(daemon.name)}
+        self.server, self.switch = named.get("ovsdb-server"), named.get("ovs-vswitchd")
 
     def _vsctl(self, *words: str) -> str:
         return service.run("ovs-vsctl", "--no-wait", f"--db=unix:{self.settings['db-sock']}", *words)
@@ -58,7 +61,7 @@ class Control:
     def start(self) -> None:
         """Start the database and the switch."""
         if self.server:
-            service.start(self.server, say)
+            start(self.server, self.settings, self.place)
             self._vsctl("set", "Open_vSwitch", ".", *self._identity())
             if self.settings.is_on("delete-bridges"):
                 for bridge in self._vsctl("list-br").split():
@@ -66,12 +69,13 @@ class Control:
             if self.settings.is_on("delete-transient-ports"):
                 self.delete_transient_ports()
         if self.switch:
-            service.start(self.switch, say)
+            start(self.switch, self.settings, self.place)
 
     def _identity(self) -> Iterator[str]:
         """The columns that identify this host."""
         release = _os_release()
         yield f"ovs-version={OVS_VERSION}"
+        yield f"db-version={service.run('ovsdb-tool', 'db-version', self.settings['db-file']).strip()}"
         yield f'system-type="{self.settings["system-type"] or release.get("ID", "unknown")}"'
         yield f'system-version="{self.settings["system-version"] or release.get("VERSION_ID", "unknown")}"'
         yield f'external-ids:rundir="{self.place.run}"'
@@ -154,6 +158,8 @@ def command(control: Control, words: Sequence[str]) -> int:
             control.start()
         case ("status",):
             return control.status()
+        case ("includes",):
+            return 0 if control.server or control.switch else 1
         case ("version",):
             sys.stdout.write(version_text("ovsdb-server") + version_text("ovs-vswitchd"))
         case ("delete-transient-ports",):

@@ -34,10 +34,13 @@ def main(argv: Sequence[str] | None = None) -> int:
 def program() -> Program:
     """The program's options and setup."""
     from pyovn.cli.options import Option
+    from pyovn.runtime.privileges import CAP_NET_ADMIN, CAP_NET_BIND_SERVICE, CAP_NET_RAW, CAP_SYS_ADMIN
     from pyovn.runtime.program import Program
 
     options = (Option("enable-dummy", "optional", help="devices are made up, so that no right is needed: for tests"),)
-    return Program("ovs-vswitchd", "the switch", _set_up, options, "[DATABASE]", 1, ready_after_setup=False)
+    # Finding the eBPF programs of an earlier process, by their ids, takes CAP_SYS_ADMIN.
+    kept = (CAP_NET_BIND_SERVICE, CAP_NET_ADMIN, CAP_NET_RAW, CAP_SYS_ADMIN)
+    return Program("ovs-vswitchd", "the switch", _set_up, options, "[DATABASE]", 1, ready_after_setup=False, capabilities=kept)
 
 
 def _set_up(process: Process) -> None:

@@ -6,9 +6,11 @@ import sys
 from collections.abc import Callable, Mapping, Sequence
 
 from pyovn.cli import without_effect
+from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, parse
 from pyovn.cli.version import version_text
-from pyovn.runtime.paths import ovn_paths, ovs_paths
+from pyovn.runtime import service
+from pyovn.runtime.paths import make_folders, ovn_paths, ovs_paths
 from pyovn.runtime.service import ServiceError
 
 
@@ -24,6 +26,20 @@ def folders(env: Mapping[str, str]) -> tuple[Folders, Folders]:
 def say(text: str) -> None:
     """Print a line at once, so that it stands before what a daemon prints."""
     print(text, flush=True)
+
+
+def start(daemon: Daemon, settings: Settings, place: Folders) -> None:
+    """Start a daemon, whose user gets the folders in which it writes."""
+    own_folders(daemon, place)
+    (service.start_supervised if settings["supervised"] else service.start)(daemon, say)
+
+
+def own_folders(daemon: Daemon, place: Folders) -> None:
+    """Give the standard folders to a daemon's user. Others, which options name, are the operator's to prepare."""
+    if daemon.user:
+        owned = (place.run, place.logs, *([place.databases] if daemon.file else []))
+        make_folders(*owned)
+        service.hand_over(daemon.user, *owned)
 
 
 def run_command(

@@ -5,18 +5,19 @@ from __future__ import annotations
 
 import contextlib
 import faulthandler
-import grp
 import logging
 import os
-import pwd
 import signal
 import time
 from dataclasses import dataclass
 
-from pyovn.runtime.pidfile import DaemonError, check_free, make_pidfile
+from pyovn.runtime.pidfile import check_free, make_pidfile
+from pyovn.runtime.privileges import become, raise_open_files_limit
 
 RESTARTING_SIGNALS = {signal.SIGABRT, signal.SIGALRM, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGPIPE, signal.SIGSEGV}
 RESTARTING_SIGNALS |= {signal.SIGXCPU, signal.SIGXFSZ}
+CRASHED = os.EX_SOFTWARE
+"""The exit status of a daemon that an exception has ended after its start."""
 SHORTEST_LIFE_S = 10.0
 """Minimum seconds between restarts of a program that crashes, after the first."""
 
@@ -34,6 +35,8 @@ class Daemon:
     pidfile: str = ""
     overwrite_pidfile: bool = False
     user: str = ""
+    capabilities: tuple[int, ...] = ()
+    """What it keeps as that user."""
     keeps_streams: bool = False
     startup_fd: int = -1
     pidfile_fd: int = -1
@@ -43,6 +46,7 @@ def start(daemon: Daemon) -> None:
     """Fork as requested and lock the pid file. Returns only in the process that will serve, which then calls `complete`."""
     if daemon.pidfile and not daemon.overwrite_pidfile:
         check_free(daemon.pidfile)
+    raise_open_files_limit()
     if daemon.detach:
         daemon.startup_fd = _fork_and_wait()
         os.setsid()
@@ -51,7 +55,7 @@ def start(daemon: Daemon) -> None:
     if daemon.pidfile:
         daemon.pidfile_fd = make_pidfile(daemon.pidfile)
     if daemon.user:
-        become(daemon.user)
+        become(daemon.user, daemon.capabilities)
 
 
 def complete(daemon: Daemon) -> None:
@@ -75,21 +79,6 @@ def finish(daemon: Daemon) -> None:
         daemon.pidfile_fd = -1
 
 
-def become(user: str) -> None:
-    """Change to user `USER[:GROUP]`."""
-    name, _, group = user.partition(":")
-    try:
-        entry = pwd.getpwnam(name) if name else pwd.getpwuid(os.getuid())
-        gid = grp.getgrnam(group).gr_gid if group else entry.pw_gid
-        os.setgroups([gid])
-        os.setgid(gid)
-        os.setuid(entry.pw_uid)
-    except KeyError:
-        raise DaemonError(f"user {user} not found, aborting.") from None
-    except OSError as error:
-        raise DaemonError(f"user {user}: {error.strerror}, aborting.") from None
-
-
 def _fork_and_wait() -> int:
     """Fork; the child gets a pipe to report on, and the parent exits after the report."""
     reading, writing = os.pipe()
@@ -107,7 +96,7 @@ def _status_of(pid: int) -> int:
 
 
 def _fork_monitored(daemon: Daemon) -> None:
-    """Stay as a monitor process that restarts the program when it crashes, and logs where it crashed."""
+    """Stay as a monitor process that restarts the program when it crashes, by a signal or an exception, and logs where it crashed."""
     trace = os.memfd_create("backtrace")
     crashes, started = 0, -SHORTEST_LIFE_S
     while True:
@@ -122,7 +111,7 @@ def _fork_monitored(daemon: Daemon) -> None:
         _, status = os.waitpid(pid, 0)
         number = os.WTERMSIG(status) if os.WIFSIGNALED(status) else 0
         died = f"pid {pid} died, " + (f"killed ({signal.strsignal(number)})" if number else f"exit status {os.WEXITSTATUS(status)}")
-        if number not in RESTARTING_SIGNALS:
+        if number not in RESTARTING_SIGNALS and os.waitstatus_to_exitcode(status) != CRASHED:
             log.info("%s, exiting", died)
             os._exit(1 if number else os.WEXITSTATUS(status))
         crashes += 1

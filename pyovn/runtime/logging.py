@@ -6,6 +6,7 @@ syslog) and levels that can be changed while the program runs.
 
 from __future__ import annotations
 
+import faulthandler
 import logging
 import logging.handlers
 import os
@@ -15,6 +16,7 @@ import time
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
+from io import TextIOWrapper
 
 from pyovn.cli.ctl.vlog import LOCAL0, written
 from pyovn.runtime.log_rate import LIMITED_MODULES, LogRate
@@ -96,6 +98,8 @@ class Log:
     file: str = ""
     rotation: tuple[int, int] = (0, 0)
     """The size in bytes at which a new file is begun, 0 for never, and how many old files are kept."""
+    traces: int = -1
+    """The descriptor to which the stack trace of a crash is written."""
 
 
 def start_log(program: str) -> Log:
@@ -106,9 +110,31 @@ def start_log(program: str) -> Log:
     return log
 
 
+class _LogFile(logging.handlers.RotatingFileHandler):
+    """A log file; the descriptor for stack traces follows when another is begun."""
+
+    def __init__(self, log: Log, file: str) -> None:
+        self._log = log
+        super().__init__(file, "a", *log.rotation, encoding="utf-8")
+
+    def _open(self) -> TextIOWrapper:
+        stream = super()._open()
+        if self._log.traces >= 0:
+            os.dup2(stream.fileno(), self._log.traces, inheritable=False)
+        return stream
+
+
+def trace_crashes(log: Log) -> None:
+    """Write the stack trace to the log file, if there is one, when a signal such as a watchdog's SIGABRT ends the process."""
+    handler = log.handlers.get("file")
+    if isinstance(handler, _LogFile) and handler.stream:
+        log.traces = os.dup(handler.stream.fileno())
+        faulthandler.enable(log.traces)
+
+
 def open_log_file(log: Log, file: str) -> None:
     """Log to `file`, too, or reopen it; `OSError` if it cannot be opened."""
-    handler = logging.handlers.RotatingFileHandler(file, "a", *log.rotation, encoding="utf-8")
+    handler = _LogFile(log, file)
     _remove(log, "file")
     log.file = file
     _install(log, "file", handler, milliseconds=True)

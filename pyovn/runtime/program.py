@@ -13,6 +13,7 @@ import subprocess
 import sys
 import threading
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import chain
 from types import ModuleType
@@ -29,8 +30,10 @@ from pyovn.runtime import logging as vlog
 from pyovn.runtime.coverage import offer_coverage
 from pyovn.runtime.link import Link, Network, listen_on, remotes_of
 from pyovn.runtime.loop import Drive, Loop
+from pyovn.runtime.notify import Watchdog, notify, watchdog_s
 from pyovn.runtime.paths import Paths, in_folder, make_folders, ovs_paths, paths_of
 from pyovn.runtime.pidfile import DaemonError
+from pyovn.runtime.privileges import CAP_NET_BIND_SERVICE, ids_of
 from pyovn.runtime.remote import OVSDB_PORT, RemoteError
 from pyovn.runtime.storage import seed_uuids
 from pyovn.runtime.stream import Listener, Stream
@@ -66,6 +69,8 @@ class Program:
     most_operands: int = 0
     ready_after_setup: bool = True
     """Whether the daemon is ready when `setup` returns; otherwise `process.ready()` is called later."""
+    capabilities: tuple[int, ...] = (CAP_NET_BIND_SERVICE,)
+    """What it keeps with `--user`."""
 
 
 @dataclass(slots=True)
@@ -82,6 +87,7 @@ class Process:
     commands: Commands = field(default_factory=Commands)
     daemon: daemons.Daemon = field(default_factory=daemons.Daemon)
     status: int = 0
+    is_ready: bool = False
     at_exit: list[Callable[[], None]] = field(default_factory=list)
 
     def drive(self, machine: Machine, carry: Callable[[Any], None]) -> None:
@@ -114,7 +120,10 @@ class Process:
         return listener
 
     def ready(self) -> None:
-        """Let the parent of a detached daemon exit; does nothing if called again."""
+        """Tell whoever has started the daemon that it is ready; does nothing if called again."""
+        if not self.is_ready and not self.daemon.detach:
+            notify(self.env, "READY=1")
+        self.is_ready = True
         if self.daemon.startup_fd >= 0:
             daemons.complete(self.daemon)
             vlog.close_console(self.log)
@@ -191,7 +200,14 @@ def _run(program: Program, options: Options, env: Mapping[str, str]) -> int:
     make_folders(paths.rundir, paths.dbdir, paths.logdir)
     configure_log(log, options, paths)
     daemon = daemon_of(program.name, options, paths)
+    daemon.capabilities = program.capabilities
+    if daemon.user and os.path.isfile(log.file) and not os.path.islink(log.file):
+        # The daemon opens it again after a rotation.
+        with suppress(OSError):
+            os.lchown(log.file, *ids_of(daemon.user))
     daemons.start(daemon)
+    if not daemon.monitor:
+        vlog.trace_crashes(log)
     tape = tape_of(options)
     if tape is not None:
         seed_uuids(tape.seed)
@@ -206,6 +222,8 @@ def _run(program: Program, options: Options, env: Mapping[str, str]) -> int:
         loop.post(lambda: _tell_without_effect(program, options))
         if program.ready_after_setup:
             process.ready()
+        if watchdog_s(env):
+            loop.add(Watchdog(env))
         gc.freeze()
         loop.run()
     except ProgramError:
@@ -217,7 +235,9 @@ def _run(program: Program, options: Options, env: Mapping[str, str]) -> int:
     except Exception:
         # A detached daemon has no stderr, so exceptions are logged.
         logging.getLogger("main").exception("ended by a bug of its own")
-        raise
+        if not (daemon.monitor and process.is_ready):
+            raise
+        process.status = daemons.CRASHED
     finally:
         for clean in reversed(process.at_exit):
             clean()

@@ -16,9 +16,12 @@ from collections.abc import Callable, Iterator
 from itertools import chain, count
 
 from pyovn.cli.services.daemon import Daemon, File
+from pyovn.cli.services.units import WATCHDOG_S
 from pyovn.runtime.blocking import CallError, ConnectError, connect
+from pyovn.runtime.notify import notify
 from pyovn.runtime.paths import make_folders
 from pyovn.runtime.pidfile import DaemonError, read_pidfile
+from pyovn.runtime.privileges import ids_of, raise_open_files_limit
 
 STEP_S = 0.05
 EXIT_S, TERM_S, KILL_S = 5.0, 8.0, 10.0
@@ -69,6 +72,30 @@ def run_in_foreground(*command: str) -> int:
         signal.signal(number, lambda number, _: child.send_signal(number))
     status = child.wait()
     return status if status >= 0 else 128 - status
+
+
+def hand_over(user: str, *paths: str) -> None:
+    """Give folders and files, as far as they exist, to the user of a daemon. Links are not followed: that user may have made them."""
+    if not user:
+        return
+    try:
+        uid, gid = ids_of(user)
+    except DaemonError as error:
+        raise ServiceError(str(error)) from None
+    for path in filter(os.path.lexists, paths):
+        os.lchown(path, uid, gid)
+
+
+def start_supervised(daemon: Daemon, say: Callable[[str], object]) -> None:
+    """Start a daemon for its unit, and tell systemd its process."""
+    # The watchdog is for the daemon and not for this process; a reload is not told its time.
+    os.environ.pop("WATCHDOG_PID", None)
+    os.environ.setdefault("WATCHDOG_USEC", str(WATCHDOG_S * 1_000_000))
+    if daemon.file and daemon.file.cluster:
+        # Open vSwitch's server has no watchdog.
+        notify(os.environ, "WATCHDOG_USEC=0")
+    start(daemon, say)
+    notify(os.environ, f"MAINPID={pid_of(daemon)}")
 
 
 def start(daemon: Daemon, say: Callable[[str], object]) -> None:
@@ -145,6 +172,9 @@ def _prepare(daemon: Daemon, say: Callable[[str], object]) -> None:
             _convert(file, say)
         elif _is_standalone(file.path):
             _make_clustered(file, say)
+        folder, name = os.path.split(file.path)
+        hand_over(daemon.user, file.path, os.path.join(folder, f".{name}.~lock~"))
+    raise_open_files_limit()
 
 
 def _is_standalone(path: str) -> bool:

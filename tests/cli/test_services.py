@@ -1,10 +1,12 @@
 """What ovn-ctl and ovs-ctl start, from the options that installers and units give them."""
 
+import re
+
 import pytest
 
 from pyovn.cli.services import ovn, ovs
 from pyovn.cli.services.settings import Folders, ovn_defaults, ovs_defaults, parse
-from pyovn.cli.services.units import units, with_options
+from pyovn.cli.services.units import MEMBERS, units, with_options
 
 PLACE = Folders("/run/x", "/var/x", "/log/x", "/etc/x")
 
@@ -58,12 +60,15 @@ def test_the_compiler_and_the_agent_find_their_databases():
     assert ovs.switch(parse((), ovs_defaults(PLACE)), PLACE).command[:2] == ("ovs-vswitchd", "unix:/run/x/db.sock")
 
 
-def test_units_run_the_programs_where_they_are():
-    for name, text in units("/opt/bin"):
-        assert name.endswith(".service")
-        assert "ExecStart=/opt/bin/ov" in text
-        assert "ExecStop=/opt/bin/ov" in text
-        assert "Restart=on-failure" in text
+def test_each_daemon_has_a_unit_that_restarts_it():
+    found = dict(units("/opt/bin"))
+    for name, member in MEMBERS.items():
+        text = found[f"{name}.service"]
+        assert "ExecStart=/opt/bin/ov" in text and "ExecStop=/opt/bin/ov" in text
+        assert "Restart=on-failure" in text and "WatchdogSec=" in text
+        assert f"{name}.service" in re.search("Wants=.*", found[f"{member.group}.service"])[0]
+        assert ("Before=network.target" in text) == (member.group == "openvswitch-switch")
+    assert {"openvswitch-switch.service", "ovn-central.service", "ovn-host.service"} <= found.keys()
 
 
 def test_options_of_a_unit_replace_earlier_ones_and_keep_their_spaces():

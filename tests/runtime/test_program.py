@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import select
 import signal
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -12,6 +13,7 @@ import pytest
 
 from pyovn.cli.version import version_text
 from tests.runtime.processes import Place
+from tests.waiting import PATIENCE_S, eventually
 
 
 @pytest.fixture
@@ -54,7 +56,7 @@ def test_an_end_leaves_nothing_behind(place: Place, how: str) -> None:
 
 def wait_for_end(pidfd: int) -> None:
     """A pidfd can be read when its process is over."""
-    assert select.select([pidfd], [], [], 10)[0]
+    assert select.select([pidfd], [], [], PATIENCE_S)[0]
     os.close(pidfd)
 
 
@@ -71,6 +73,27 @@ def test_with_a_monitor_a_killed_daemon_comes_back(place: Place) -> None:
     logged = (place.folder / "ovsdb-server.log").read_text()
     assert "|backtrace(monitor)|WARN|SIGSEGV detected, backtrace:\n" in logged and "program.py" in logged
     assert f"|daemon_unix(monitor)|ERR|1 crashes: pid {pid} died, killed (Segmentation fault), restarting\n" in logged
+
+
+FAILING = """
+import sys
+from pyovn.runtime.program import Program, run_program
+def setup(process):
+    process.commands.register("fail", lambda _: process.loop.post(lambda: 1 / 0) or "")
+    assert not process.options.operands
+sys.exit(run_program(Program("failing", "", setup, most_operands=1)))
+"""
+
+
+def test_with_a_monitor_a_daemon_comes_back_after_an_exception_but_not_from_a_failed_start(place: Place) -> None:
+    command = [sys.executable, "-c", FAILING, "--detach", "--monitor", "--pidfile", "--log-file"]
+    assert place.program([*command, "at-once"]).returncode == 1
+    assert place.program(command).returncode == 0
+    pid = (place.folder / "failing.pid").read_text().strip()
+    place.appctl("fail", target="failing")
+    eventually(lambda: f"pid {pid} died, exit status 70, restarting" in (place.folder / "failing.log").read_text())
+    eventually(lambda: place.appctl("exit", target="failing") == "")
+    assert "ZeroDivisionError" in (place.folder / "failing.log").read_text()
 
 
 REFUSED = [

@@ -28,6 +28,8 @@ class Daemon:
     control: str = ""
     """Its control socket, if that is not named after the program and its process id."""
     priority: str = ""
+    user: str = ""
+    """`USER[:GROUP]`, if it does not run as whoever starts it."""
     umask: str = ""
     oom_score: str = ""
     file: File | None = None

@@ -43,7 +43,7 @@ def server(name: str, settings: Settings) -> Daemon:
     command += [] if is_cluster else settings.rotation()
     command += ["--disable-file-column-diff"] if settings.is_on("ovsdb-disable-file-column-diff") else []
     if get["detach"] != "no":
-        command += ["--detach", *(["--monitor"] if settings.is_on("monitor") else [])]
+        command += ["--detach", *(["--monitor"] if settings.is_monitored else [])]
     if get["use-remote-in-db"] != "no" and not get["config-file"]:
         command.append(f"--remote=db:{database},{table},connections")
     columns = {option: f"db:{database},SSL,{column}" for option, column in FROM_DATABASE.items()}
@@ -61,6 +61,7 @@ def server(name: str, settings: Settings) -> Daemon:
     upgrade_at = f"unix:{get['sock']}" if is_cluster and settings.is_on("db-cluster-schema-upgrade") else ""
     return Daemon(
         f"ovsdb-server-{name}", tuple(command), get["pidfile"], settings[f"ovn-{name}-logfile"], get["ctrl-sock"],
+        user=settings["ovn-user"],
         file=None if is_relay else File(get["file"], get["schema"], tuple(_cluster(get, database)) if is_cluster else (), upgrade_at),
         init=() if is_relay or joins or is_backup else (client, "--no-leader-only", f"--db=unix:{get['sock']}", "init"),
     )  # fmt: skip
@@ -88,8 +89,8 @@ def _program(name: str, settings: Settings, folders: Folders, *arguments: str, p
     command = [name, *arguments, *settings[f"{prefix}-log"].split(), *settings.rotation(), *settings.tls(prefix)]
     command += [f"--user={settings['ovn-user']}"] if settings["ovn-user"] else []
     command += [*settings.extra, "--no-chdir", f"--log-file={log}", f"--pidfile={pidfile}", "--detach"]
-    command += ["--monitor"] if settings.is_on("monitor") else []
-    return Daemon(name, tuple(command), pidfile, log, priority=settings[f"{prefix}-priority"], peers=PEERS[name])
+    command += ["--monitor"] if settings.is_monitored else []
+    return Daemon(name, tuple(command), pidfile, log, priority=settings[f"{prefix}-priority"], user=settings["ovn-user"], peers=PEERS[name])
 
 
 def northd(settings: Settings, folders: Folders, databases: str = "") -> Daemon:

@@ -13,9 +13,9 @@ def _daemon(name: str, settings: Settings, folders: Folders, *arguments: str) ->
     command = [name, *arguments, "-vconsole:emer", "-vsyslog:err", "-vfile:info", *settings.rotation()]
     command += [f"--user={settings['ovs-user']}"] if settings["ovs-user"] else []
     command += [*settings[f"{name}-options"].split(), "--no-chdir", f"--log-file={log}", f"--pidfile={pidfile}", "--detach"]
-    command += ["--monitor"] if settings.is_on("monitor") else []
-    priority, umask = settings[f"{name}-priority"], settings[f"{name}-umask"]
-    return Daemon(name, tuple(command), pidfile, log, priority=priority, umask=umask, oom_score=settings["oom-score"])
+    command += ["--monitor"] if settings.is_monitored else []
+    priority, user, umask = settings[f"{name}-priority"], settings["ovs-user"], settings[f"{name}-umask"]
+    return Daemon(name, tuple(command), pidfile, log, priority=priority, user=user, umask=umask, oom_score=settings["oom-score"])
 
 
 def server(settings: Settings, folders: Folders) -> Daemon:

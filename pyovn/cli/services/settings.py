@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+
+from pyovn.cli.services.daemon import Daemon
 
 TLS = ("key", "cert", "ca-cert", "bootstrap-ca-cert", "protocols", "ciphers", "ciphersuites", "server-name")
 """The endings of options for TLS."""
@@ -37,6 +39,15 @@ class Settings:
     def is_on(self, name: str) -> bool:
         """Whether a yes-or-no option is on."""
         return self.options[name] != "no"
+
+    @property
+    def is_monitored(self) -> bool:
+        """Whether daemons get a monitor process; in a unit, systemd is that."""
+        return self.is_on("monitor") and not self["supervised"]
+
+    def chosen(self, daemons: Iterable[Daemon]) -> list[Daemon]:
+        """Those of a command's daemons that it concerns: in a unit, only the unit's own."""
+        return [daemon for daemon in daemons if self["supervised"] in ("", daemon.name)]
 
     def rotation(self) -> list[str]:
         """The daemon's option for rotating its log."""
@@ -85,7 +96,7 @@ def ovn_defaults(ovn: Folders, ovs: Folders, share: str = "/usr/share/ovn") -> d
     found = {
         "ovn-manage-ovsdb": "yes", "monitor": "yes", "ovn-user": "", "db-cluster-schema-upgrade": "yes", "db-sb-relay-remote": "",
         "db-sock": f"{ovs.run}/db.sock", "ovn-controller-system-id": "", "rotate": "no",
-        "ovsdb-disable-file-column-diff": "no", "cluster-server": "/usr/sbin/ovsdb-server",
+        "ovsdb-disable-file-column-diff": "no", "supervised": "", "cluster-server": "/usr/sbin/ovsdb-server",
     }  # fmt: skip
     for name, (file, port, between) in _SERVERS.items():
         found |= {
@@ -116,7 +127,7 @@ def ovs_defaults(ovs: Folders, share: str = "/usr/share/openvswitch") -> dict[st
          "ovsdb-server-umask", "ovs-vswitchd-umask", "oom-score", "extra-dbs"), "",
     )  # fmt: skip
     found |= dict.fromkeys(("full-hostname", "record-hostname", "monitor"), "yes")
-    found |= {"ovsdb-server": "yes", "ovs-vswitchd": "yes", "rotate": "no"}
+    found |= {"ovsdb-server": "yes", "ovs-vswitchd": "yes", "rotate": "no", "supervised": ""}
     found |= {"delete-bridges": "no", "delete-transient-ports": "no"}
     found |= {"ovsdb-server-priority": "-10", "ovs-vswitchd-priority": "-10"}
     return found | {"db-file": f"{ovs.databases}/conf.db", "db-sock": f"{ovs.run}/db.sock", "db-schema": f"{share}/vswitch.ovsschema"}

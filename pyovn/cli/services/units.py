@@ -1,49 +1,127 @@
-"""The systemd units that start a host or a central node at boot."""
+"""The systemd units of a host and a central node, with the names and the order of Debian's.
+
+Each daemon has a unit, which restarts it after any failure and when its watchdog hears nothing. Three further units group them: those are
+the ones to enable, start and reload, and each has a file of options.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from shlex import quote
+from typing import NamedTuple
 
-MARK = "# Written by ovn-ctl install-units, which may write it again. Options are in {options}."
+WATCHDOG_S = 180
+"""Longer than the longest turn of a daemon's loop: the first compilation of a very large network."""
 
-UNIT = f"""\
-{MARK}
+HEAD = """\
+# Written by ovn-ctl install-units, which may write it again. Options are in {options}.
 [Unit]
-Description={{title}}
-After=network.target {{switch}}
-Wants={{switch}}
-StartLimitIntervalSec=0
+Description={title}
+"""
+
+GROUP = """\
+Wants={members}
+After={members}
+PropagatesReloadTo={members}
+{order}
 
 [Service]
 Type=oneshot
 RemainAfterExit=yes
-EnvironmentFile=-{{options}}
-ExecStart={{start}}
-ExecStop={{stop}}
-ExecReload={{reload}}
-TimeoutSec=300
-Restart=on-failure
-RestartSec=5
+ExecStart=/bin/true
+ExecReload=/bin/true
 
 [Install]
 WantedBy=multi-user.target
 """
 
-SERVICES = {
-    "openvswitch-switch": ("Open vSwitch", "ovs-ctl {} $OVS_CTL_OPTS"),
-    "ovn-central": ("Open Virtual Network central node", "ovn-ctl {}_northd $OVN_CTL_OPTS"),
-    "ovn-host": ("Open Virtual Network host", "ovn-ctl {}_controller $OVN_CTL_OPTS"),
+MEMBER = f"""\
+PartOf={{group}}.service
+{{order}}
+StartLimitIntervalSec=0
+
+[Service]
+Type=forking
+NotifyAccess=all
+EnvironmentFile=-{{options}}
+ExecCondition={{includes}}
+ExecStart={{start}}
+ExecStop={{stop}}
+ExecReload={{restart}}
+TimeoutSec=300
+WatchdogSec={WATCHDOG_S}
+Restart=on-failure
+RestartSec=2
+LimitNOFILE=1048576
+OOMScoreAdjust=-900
+"""
+
+BEFORE_NETWORK = """\
+DefaultDependencies=no
+After=local-fs.target network-pre.target systemd-journald.socket
+Before=network.target networking.service shutdown.target
+Conflicts=shutdown.target"""
+"""A bridge may have the host's address."""
+
+
+class Group(NamedTuple):
+    """A unit that stands for several daemons."""
+
+    title: str
+    script: str
+    command: str
+    """The script's command, with a place for the verb."""
+    variable: str
+    order: str
+
+
+class Member(NamedTuple):
+    """The unit of a daemon."""
+
+    title: str
+    group: str
+    daemon: str
+    needs: str = ""
+    """The units that it wants and starts after. If one of them fails, this daemon goes on, and connects again."""
+
+
+GROUPS = {
+    "openvswitch-switch": Group("Open vSwitch", "ovs-ctl", "{}", "OVS_CTL_OPTS", BEFORE_NETWORK),
+    "ovn-central": Group("Open Virtual Network central node", "ovn-ctl", "{}_northd", "OVN_CTL_OPTS", "After=network.target"),
+    "ovn-host": Group("Open Virtual Network host", "ovn-ctl", "{}_controller", "OVN_CTL_OPTS", "After=network.target"),
 }
-"""Each unit's description, and its command line with a place for the verb."""
+
+MEMBERS = {
+    "ovsdb-server": Member("Open vSwitch database", "openvswitch-switch", "ovsdb-server"),
+    "ovs-vswitchd": Member("Open vSwitch switch", "openvswitch-switch", "ovs-vswitchd", "ovsdb-server"),
+    "ovn-ovsdb-server-nb": Member("OVN northbound database", "ovn-central", "ovsdb-server-nb"),
+    "ovn-ovsdb-server-sb": Member("OVN southbound database", "ovn-central", "ovsdb-server-sb"),
+    "ovn-northd": Member("OVN compiler", "ovn-central", "ovn-northd", "ovn-ovsdb-server-nb ovn-ovsdb-server-sb"),
+    "ovn-controller": Member("OVN host agent", "ovn-host", "ovn-controller", "openvswitch-switch"),
+}
 
 
 def units(folder: str) -> Iterator[tuple[str, str]]:
     """Names and contents of all units; the programs are in `folder`."""
-    for name, (title, line) in SERVICES.items():
-        start, stop, reload = (f"{folder}/{line.format(verb)}" for verb in ("start", "stop", "restart"))
-        switch = "openvswitch-switch.service" if name == "ovn-host" else ""
-        yield f"{name}.service", UNIT.format(title=title, switch=switch, options=options_file(name), start=start, stop=stop, reload=reload)
+    for name, group in GROUPS.items():
+        members = _services(" ".join(unit for unit, member in MEMBERS.items() if member.group == name))
+        yield f"{name}.service", (HEAD + GROUP).format(title=group.title, options=options_file(name), members=members, order=group.order)
+    for name, member in MEMBERS.items():
+        yield f"{name}.service", _member(member, folder)
+
+
+def _member(member: Member, folder: str) -> str:
+    group = GROUPS[member.group]
+    line = f"{folder}/{group.script} --supervised={member.daemon} {group.command} ${group.variable}"
+    lines = {verb: line.replace("{}", verb) for verb in ("includes", "start", "stop", "restart")}
+    order = [group.order, *(f"{key}={_services(member.needs)}" for key in ("Wants", "After") if member.needs)]
+    return (HEAD + MEMBER).format(
+        title=member.title, options=options_file(member.group), group=member.group, order="\n".join(order), **lines
+    )
+
+
+def _services(names: str) -> str:
+    return " ".join(f"{name}.service" for name in names.split())
 
 
 def options_file(unit: str) -> str:
@@ -53,7 +131,7 @@ def options_file(unit: str) -> str:
 
 def with_options(text: str, unit: str, options: Sequence[str]) -> str:
     """The text of a unit's options file with these options in the place of earlier ones."""
-    variable = SERVICES[unit][1].rpartition("$")[2]
+    variable = GROUPS[unit].variable
     # systemd removes quotes twice: when it reads the file, and when it splits the variable into words.
     value = _quoted(" ".join(word if quote(word) == word else _quoted(word) for word in options))
     kept = (line for line in text.splitlines() if not line.lstrip().startswith(f"{variable}="))

@@ -1,0 +1,166 @@
+"""Daemons under a service manager, as another user, and under a low limit of open files."""
+
+import configparser
+import os
+import re
+import shlex
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+import pyovn
+from pyovn.cli.services.units import units
+from tests.integration.needs import SYSTEM_PATH, need
+from tests.runtime.processes import Place, command
+from tests.waiting import PATIENCE_S, eventually
+
+pytestmark = [pytest.mark.integration, pytest.mark.slow]
+
+PROGRAMS = Path(sys.executable).parent
+
+
+class Manager:
+    """Runs the commands of units as systemd does, and hears what it would hear."""
+
+    def __init__(self, folder):
+        self.place = Place(folder)
+        self.socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+        self.socket.bind(f"\0pyovn{os.getpid()}")
+        self.socket.settimeout(PATIENCE_S)
+        self.env = {**self.place.env, "OVS_SYSCONFDIR": str(folder), "NOTIFY_SOCKET": f"@pyovn{os.getpid()}"}
+
+    def run(self, unit, key, options=""):
+        parser = configparser.ConfigParser(strict=False, interpolation=None)
+        parser.read_string(dict(units(str(PROGRAMS)))[f"{unit}.service"])
+        watchdog = {"WATCHDOG_USEC": "3000000", "WATCHDOG_PID": "1"} if key == "ExecStart" else {}
+        words = shlex.split(re.sub(r"\$\w+", options, parser["Service"][key]))
+        return subprocess.run(words, env=self.env | watchdog, capture_output=True, timeout=PATIENCE_S, check=False).returncode
+
+    def hear(self, beginning):
+        """The next message that begins so."""
+        return next(text for text in iter(lambda: self.socket.recv(100).decode(), None) if text.startswith(beginning))
+
+    def pid(self, name):
+        return int((self.place.folder / f"{name}.pid").read_text())
+
+
+@pytest.fixture
+def manager(tmp_path):
+    made = Manager(tmp_path)
+    with made.socket:
+        yield made
+
+
+@pytest.mark.parametrize(
+    ("unit", "pidfile"),
+    [("ovsdb-server", "ovsdb-server"), ("ovn-ovsdb-server-sb", "ovnsb_db"), ("ovn-northd", "ovn-northd")],
+)
+def test_a_unit_runs_one_daemon_whose_process_and_life_it_is_told(manager, unit, pidfile):
+    assert manager.run(unit, "ExecCondition") == 0
+    pids = []
+    for key in ("ExecStart", "ExecReload"):
+        assert manager.run(unit, key) == 0
+        pids.append(manager.pid(pidfile))
+        assert manager.hear("MAINPID") == f"MAINPID={pids[-1]}"
+        assert manager.hear("WATCHDOG") == "WATCHDOG=1"
+        assert b"--monitor" not in Path(f"/proc/{pids[-1]}/cmdline").read_bytes()
+        assert [file.stem for file in manager.place.folder.glob("*.pid")] == [pidfile]
+    assert pids[0] != pids[1]
+    assert manager.run(unit, "ExecStop") == 0
+    assert not list(manager.place.folder.glob("*.pid"))
+
+
+def test_the_units_of_databases_are_skipped_where_the_compiler_runs_alone(manager):
+    assert manager.run("ovn-ovsdb-server-nb", "ExecCondition", "--ovn-manage-ovsdb=no") == 1
+    assert manager.run("ovn-northd", "ExecCondition", "--ovn-manage-ovsdb=no") == 0
+
+
+def test_a_daemon_in_the_foreground_says_when_it_is_ready_and_logs_where_the_watchdog_found_it(manager):
+    words = [*command("ovsdb-server"), "--no-dbs", "--log-file", "--pidfile", "-vconsole:off"]
+    log = manager.place.folder / "ovsdb-server.log"
+    with subprocess.Popen(["sh", "-c", 'ulimit -c 0; exec "$@"', "sh", *words], env=manager.env) as daemon:
+        try:
+            assert manager.hear("") == "READY=1"
+            log.unlink()
+            manager.place.appctl("vlog/reopen")
+        finally:
+            daemon.send_signal(signal.SIGABRT)
+    assert "Fatal Python error: Aborted" in log.read_text() and "loop.py" in log.read_text()
+
+
+@pytest.mark.skipif(not shutil.which("systemd-analyze"), reason="needs systemd-analyze")
+def test_systemd_has_no_complaint(tmp_path):
+    assert Place(tmp_path).program([str(PROGRAMS / "ovn-ctl"), "install-units", str(tmp_path)]).returncode == 0
+    done = subprocess.run(["systemd-analyze", "verify", *tmp_path.glob("*.service")], capture_output=True, text=True, check=False)
+    assert (done.returncode, [line for line in done.stderr.splitlines() if "ovn" in line or "ovs" in line]) == (0, [])
+
+
+def test_the_limit_of_open_files_is_raised(tmp_path):
+    place = Place(tmp_path)
+    words = [*command("ovsdb-server"), "--no-dbs", "--detach", "--pidfile"]
+    assert place.program(["sh", "-c", 'ulimit -Sn 256; ulimit -Hn 2000; exec "$@"', "sh", *words]).returncode == 0
+    assert re.search(r"Max open files +2000 +2000", Path(f"/proc/{(tmp_path / 'ovsdb-server.pid').read_text().strip()}/limits").read_text())
+
+
+AS_NOBODY = """
+mount -t tmpfs -o mode=755 none /run; ip link set lo up
+# Python and the package may be in a home folder that only its owner can enter.
+for closed in "$@"; do
+    mkdir -m 755 -p "/run/upper$closed" "/run/work$closed"
+    mount -t overlay -o "lowerdir=$closed,upperdir=/run/upper$closed,workdir=/run/work$closed" overlay "$closed"
+done
+mkdir /run/dev; mknod -m 666 /run/dev/tun c 10 200; mount --bind /run/dev /dev/net
+for project in OVS OVN; do for kind in RUN LOG DB SYSCONF; do export "${project}_${kind}DIR=/run/$project/$kind"; done; done
+ovn-ctl --ovn-user=nobody:nogroup start_northd
+ovs-ctl --ovs-user=nobody:nogroup start
+ovn-ctl --ovn-user=nobody:nogroup join
+ovn-nbctl ls-add net0
+for n in 1 2; do
+    ip netns add vm$n
+    ip link add vm$n up type veth peer name eth0 address 02:00:00:00:00:0$n netns vm$n
+    ip -n vm$n link set eth0 up; ip -n vm$n address add 10.0.0.$n/24 dev eth0
+    ovs-vsctl add-port br-int vm$n -- set interface vm$n external_ids:iface-id=vm$n
+    ovn-nbctl lsp-add net0 vm$n -- lsp-set-addresses vm$n "02:00:00:00:00:0$n 10.0.0.$n"
+    ovn-nbctl wait-until Logical_Switch_Port vm$n up=true
+done
+ovs-ctl --ovs-user=nobody:nogroup restart
+ovs-appctl -t $OVN_RUNDIR/ovnnb_db.ctl ovsdb-server/compact
+ovs-appctl vlog/reopen
+ovn-nbctl --wait=hv sync
+ip netns exec vm1 sh "$PINGS" 3 -i 0.2 10.0.0.2
+ovs-appctl dpif/show
+for file in /run/*/RUN/*.pid; do echo "${file##*/}" $(awk '/^(Uid|CapEff|CapPrm)/ { print $2 }' "/proc/$(cat "$file")/status"); done
+grep -h 'Permission denied\\|not permitted' /run/*/LOG/*.log || true
+"""
+
+
+def closed_folders():
+    """The folders above Python and the package that others cannot enter."""
+    above = {parent for path in (sys.base_prefix, sys.prefix, pyovn.__file__) for parent in Path(path).resolve().parents}
+    return sorted(str(folder) for folder in above if not folder.stat().st_mode & 1)
+
+
+def test_a_whole_network_runs_as_another_user():
+    need("unshare", "mknod")
+    private = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
+    env = {"PATH": f"{PROGRAMS}:{SYSTEM_PATH}", "PINGS": str(Path(__file__).with_name("pings.sh"))}
+    line = [*private, "sh", "-ec", AS_NOBODY, "sh", *closed_folders()]
+    done = subprocess.run(line, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=5 * PATIENCE_S, check=False)
+    assert done.returncode == 0 and "denied" not in done.stdout and "not permitted" not in done.stdout, done.stdout
+    found = {name: (uid, int(kept, 16)) for name, uid, kept in re.findall(r"^(\S+)\.pid (\d+) (\w+) \3$", done.stdout, re.M)}
+    servers = dict.fromkeys(("ovnnb_db", "ovnsb_db", "ovn-northd", "ovsdb-server"), ("65534", 0x400))
+    assert found == {**servers, "ovn-controller": ("65534", 0x1000), "ovs-vswitchd": ("65534", 0x203400)}
+
+
+def test_a_user_who_cannot_read_the_programs_is_told_so(tmp_path):
+    need()
+    if not closed_folders():
+        pytest.skip("everybody can read this Python")
+    done = Place(tmp_path).start("ovsdb-server", "--no-dbs", "--user=nobody")
+    assert done.returncode == 1 and re.fullmatch(r"ovsdb-server: user nobody cannot read \S+; install .*\n", done.stderr)
+    eventually(lambda: "cannot read pidfile" in Place(tmp_path).appctl("version"))
