@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Protocol
 
@@ -39,6 +39,11 @@ def offer_standby(
     for name, store in stores.items():
         commands.register(f"{name}-connection-status", partial(connection, store))
     offer_cluster_reset(commands, stores)
+
+
+def offer_left_out(commands: Commands, lines: Callable[[], Iterable[str]]) -> None:
+    """Register the command that names the rows which databases refuse; `ovn-ctl status_…` prints them."""
+    commands.register("debug/left-out", lambda _: "".join(f"{line}\n" for line in lines()))
 
 
 def offer_cluster_reset(commands: Commands, stores: Mapping[str, object]) -> None:

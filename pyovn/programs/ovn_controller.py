@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import replace as with_fields
 
 from pyovn.cli.options import Option
-from pyovn.cli.standby import offer_cluster_reset
+from pyovn.cli.standby import offer_cluster_reset, offer_left_out
 from pyovn.controller import routing
 from pyovn.controller.commands import register
 from pyovn.controller.controller import Controller
@@ -166,6 +166,7 @@ def setup(process: Process) -> None:
         process.at_exit.append(task.close)
     register(process.commands, machine, lambda: southbound.connected, process.exit)
     offer_cluster_reset(process.commands, {"sb": southbound})
+    offer_left_out(process.commands, lambda: (*machine.sb.left_out, *machine.ovs.left_out))
     process.loop.add(Collector())
     process.commands.register("inject-pkt", lambda words: _inject(machine, words[0]), least=1, most=1, usage="MICROFLOW")
 

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from functools import partial
 
 from pyovn.cli.options import Option
-from pyovn.cli.standby import connection, offer_cluster_reset
+from pyovn.cli.standby import connection, offer_cluster_reset, offer_left_out
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.ovsdb.copy import EVERYTHING
 from pyovn.ovsdb.replica import Replica
@@ -72,7 +72,7 @@ def setup(process: Process) -> None:
         return ""
 
     process.commands.register("exit", leave)
-    process.commands.register("debug/left-out", lambda _: "".join(f"{line}\n" for line in machine.left_out))
+    offer_left_out(process.commands, lambda: machine.left_out)
     for name, schema in (("sb", sb), ("vtep", vtep)):
         process.commands.register(f"{name}-connection-status", partial(connection, found[schema]))
     offer_cluster_reset(process.commands, {"sb": found[sb]})

@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from types import ModuleType
 
 from pyovn.cli.options import Option
-from pyovn.cli.standby import offer_standby
+from pyovn.cli.standby import offer_left_out, offer_standby
 from pyovn.interconnect.contents import TABLES
 from pyovn.interconnect.interconnect import LOCK, Interconnect
 from pyovn.interconnect.zone import probe_interval
@@ -99,7 +99,7 @@ def register(process: Process, machine: Interconnect, want_lock: Callable[[str |
     """Register the daemon's own commands; `want_lock` requests the southbound database's lock, or (None) releases it."""
     stores = {"nb": machine.nb, "sb": machine.sb, "ic-nb": machine.ic_nb, "ic-sb": machine.ic_sb}
     offer_standby(process.commands, machine, LOCK, want_lock, stores)
-    process.commands.register("debug/left-out", lambda _: "".join(f"{line}\n" for line in machine.left_out))
+    offer_left_out(process.commands, lambda: machine.left_out)
 
 
 PROGRAM = Program("ovn-ic", "joins availability zones by switches, routers and routes that they share", setup, OPTIONS)

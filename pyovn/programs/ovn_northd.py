@@ -6,7 +6,7 @@ import logging
 from collections.abc import Callable, Sequence
 
 from pyovn.cli.options import Option
-from pyovn.cli.standby import offer_standby
+from pyovn.cli.standby import offer_left_out, offer_standby
 from pyovn.failure import LeftOut
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.management import CommandError
@@ -127,6 +127,7 @@ def register(process: Process, machine: Northd, want_lock: Callable[[str | None]
     offer("inc-engine/recompute", lambda _: _recompute(machine))
     offer("debug/chassis-features-list", lambda _: chassis_features.shown(machine.db))
     offer("parallel-build/get-n-threads", lambda _: "1\n")
+    offer_left_out(process.commands, lambda: machine.left_out)
     offer("debug/problems", lambda _: "".join(f"{item.text}\n" for item in machine.problems))
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from pyovn.ovsdb.row import schema_of
-from pyovn.schemas import nb
+from pyovn.schemas import nb, sb
 from tests.runtime.processes import Place
 from tests.waiting import eventually
 
@@ -147,3 +147,16 @@ def test_daemons_accept_a_cluster_that_was_made_anew_when_told_to(place):
         assert place.appctl("sb-cluster-state-reset", target=daemon) == ""
     eventually(lambda: all_are("connected"))
     eventually(lambda: "s9" in place.run("ovn-sbctl", "list", "Datapath_Binding").stdout)
+
+
+def test_a_row_that_the_southbound_database_refuses_is_named_and_holds_up_no_other(place):
+    strict = schema_of(sb).to_json()
+    strict["tables"]["Address_Set"]["columns"]["name"]["type"] = {"key": {"type": "string", "maxLength": 30}}
+    (place.folder / "strict.ovsschema").write_text(json.dumps(strict))
+    place.run("ovn-ctl", "start_northd", "--db-sb-schema=strict.ovsschema")
+    name = "long" * 10
+    assert place.run("ovn-nbctl", "create", "Address_Set", f"name={name}", "--", "ls-add", "net0").returncode == 0
+    eventually(lambda: name in place.run("ovn-ctl", "status_northd").stdout)
+    eventually(lambda: name in place.run("ovn-nbctl", "problems").stdout)
+    eventually(lambda: "net0" in place.run("ovn-sbctl", "list", "Datapath_Binding").stdout)
+    assert name in (place.folder / "ovn-northd.log").read_text()
