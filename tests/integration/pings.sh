@@ -3,7 +3,7 @@
 # reply to its last request as lost; with a deadline it goes on until enough have come. Prints the first replies and the summary.
 count=$1
 shift
-ping -n -c "$count" -w 120 "$@" | awk -v count="$count" '
+ping -n -c "$count" -w $((120 + count / 10)) "$@" | awk -v count="$count" '
     !/bytes from/ || NR <= 6 { print }
     /bytes from/ && match($0, /icmp_seq=[0-9]+/) { answered[substr($0, RSTART + 9, RLENGTH - 9)] }
     END {

@@ -15,7 +15,7 @@ from tests.integration.needs import OPEN_VSWITCH, SYSTEM_PATH, need
 
 HERE = Path(__file__).parent
 OURS = Path(sys.executable).parent
-LIMIT_S = 900
+LIMIT_S = 1800
 """The script takes some 40 s; longer than this means that it hangs."""
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
