@@ -199,15 +199,7 @@ def _run(program: Program, options: Options, env: Mapping[str, str]) -> int:
     paths = paths_of(program.name, env)
     make_folders(paths.rundir, paths.dbdir, paths.logdir)
     configure_log(log, options, paths)
-    daemon = daemon_of(program.name, options, paths)
-    daemon.capabilities = program.capabilities
-    if daemon.user and os.path.isfile(log.file) and not os.path.islink(log.file):
-        # The daemon opens it again after a rotation.
-        with suppress(OSError):
-            os.lchown(log.file, *ids_of(daemon.user))
-    daemons.start(daemon)
-    if not daemon.monitor:
-        vlog.trace_crashes(log)
+    daemon = _daemonize(program, options, paths, log)
     tape = tape_of(options)
     if tape is not None:
         seed_uuids(tape.seed)
@@ -248,6 +240,20 @@ def _run(program: Program, options: Options, env: Mapping[str, str]) -> int:
         signal.signal(loop.stopped_by, signal.SIG_DFL)
         os.kill(os.getpid(), loop.stopped_by)
     return process.status
+
+
+def _daemonize(program: Program, options: Options, paths: Paths, log: vlog.Log) -> daemons.Daemon:
+    """Fork and change the user as the options say; returns in the process that will serve."""
+    daemon = daemon_of(program.name, options, paths)
+    daemon.capabilities = program.capabilities
+    if daemon.user and os.path.isfile(log.file) and not os.path.islink(log.file):
+        # The daemon opens it again after a rotation.
+        with suppress(OSError):
+            os.lchown(log.file, *ids_of(daemon.user))
+    daemons.start(daemon)
+    if not daemon.monitor:
+        vlog.trace_crashes(log)
+    return daemon
 
 
 def configure_log(log: vlog.Log, options: Options, paths: Paths) -> None:
