@@ -24,8 +24,8 @@ from pyovn.vswitch.switch import Switch
 
 STAY_S = 0.01
 """Under continuous traffic, the loop's other tasks run only at this interval, because a turn costs as much as several packets."""
-SLICE_S = 0.001
-"""How long a port is served at a time."""
+SLICE_S, BULK_SLICE_S = 0.001, 0.004
+"""How long a port is served at a time. Without the fast path the daemon carries bulk TCP, whose bursts are cheaper in one piece."""
 
 MANY = 8
 """This many frames in one read may be a burst of one connection."""
@@ -80,6 +80,7 @@ class Intake:
         self._heard: set[Queue] = set()
         """The queues whose source was read since their drops were counted."""
         self._fast: FastPath | None = None
+        self._slice_s = BULK_SLICE_S
         self._left_at = self._count_at = 0.0
         loop.watch_read(self._epoll.fileno(), self._read)
 
@@ -104,7 +105,7 @@ class Intake:
         """Begin or end reading the uplink."""
         if self._fast is not None:
             self._forget(self._fast.fileno())
-        self._fast = fast
+        self._fast, self._slice_s = fast, BULK_SLICE_S if fast is None else SLICE_S
         if fast is not None:
             self._watch(fast.fileno(), partial(self._read_uplink, fast))
 
@@ -136,18 +137,17 @@ class Intake:
             self._heard.clear()
 
     def _read(self) -> None:
-        """Read and serve packets. Under continuous traffic, keep polling for up to `STAY_S`, unless the loop has other work."""
+        """Read and serve packets, for up to `STAY_S`: as long as some wait, or if traffic is continuous and the loop has no other work."""
         switch, now = self._switch, self._loop.now()
-        packet_ins, end, looked_at = switch.packet_ins, now, now
-        if now < self._left_at + SLICE_S and not self._loop.is_busy:
-            end += STAY_S
+        packet_ins, end, looked_at = switch.packet_ins, now + STAY_S, now
+        stays = now < self._left_at + SLICE_S and not self._loop.is_busy
         events = self._epoll.poll(0, 64)
         while events or self._waiting:
             for descriptor, _ in events:
                 if (read := self._readers.get(descriptor)) is not None:
                     read()
             now = self._left_at = self._serve_round()
-            if now >= end or switch.packet_ins != packet_ins:
+            if now >= end or not (stays or self._waiting) or switch.packet_ins != packet_ins:
                 return
             if now >= looked_at + SLICE_S:
                 looked_at = now
@@ -179,11 +179,11 @@ class Intake:
     def _serve_round(self) -> float:
         """Serve, for about one slice, the queues that are less than a slice ahead of the last one; returns the time."""
         now = self._loop.now()
-        end, queues = now + SLICE_S, sorted(self._waiting, key=_SERVED)
+        end, queues = now + self._slice_s, sorted(self._waiting, key=_SERVED)
         if queues and queues[0].served_s > self._least_s:
             self._least_s = queues[0].served_s
         for queue in queues:
-            if now >= end or queue.served_s >= self._least_s + SLICE_S:
+            if now >= end or queue.served_s >= self._least_s + self._slice_s:
                 break
             began, now = now, self._serve(queue, now)
             queue.served_s = max(queue.served_s, self._least_s) + now - began
@@ -191,7 +191,7 @@ class Intake:
 
     def _serve(self, queue: Queue, now: float) -> float:
         """Forward a queue's packets, until its slice is over; returns the time."""
-        switch, name, packets, clock, end = self._switch, queue.name, queue.packets, self._loop.now, now + SLICE_S
+        switch, name, packets, clock, end = self._switch, queue.name, queue.packets, self._loop.now, now + self._slice_s
         if name is not None and len(packets) >= MANY:
             for _ in range(switch.receive_alike(name, packets, now)):
                 packets.popleft()

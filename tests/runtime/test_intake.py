@@ -47,9 +47,9 @@ def test_ports_that_compete_get_equal_time_and_one_alone_gets_all():
         senders = {name: stack.enter_context(closing(Sender())) for name in FRAME_S}
 
         def shares():
-            """Of 0.3 s, in which each turn of the loop costs a little, too."""
+            """Of 0.5 s, in which each turn of the loop costs a little, too."""
             before, began = {name: port.rx_packets for name, port in ports.items()}, loop.now()
-            while loop.now() < began + 0.3:
+            while loop.now() < began + 0.5:
                 board.now += 0.00001
                 loop.run(lambda: True)
                 intake.turn(loop.now())
