@@ -18,6 +18,43 @@ def test_a_seeded_history(seed):
     HISTORIES.check(seed)
 
 
+def write(client, what, wait="", seconds=0.2):
+    return ["write", client, what, wait, False, seconds]
+
+
+KNOWN = {
+    "a backup during writes": [["burst", "admin", 60, 0.05], ["back_up", "source", 1]],
+    "a backup server's disk is full for one commit": [
+        ["fill_disk", "backup", True, 0], write("admin", "add switch", seconds=2), ["fill_disk", "backup", False, 3], write("admin", "tag"),
+    ],
+    "a large transaction on a slow path": [["throttle", "admin", 0], ["throttle", "standby", 0], write("admin", "grow", seconds=30)],
+    "a row of another host comes while a role waits at a relay": [
+        write("bob", "change free chassis", "for a free chassis"), write("admin", "add other chassis"),
+    ],
+    "a permission is revoked while a role waits at a relay": [
+        write("bob", "add own chassis", "for a free chassis"), write("admin", "revoke"), write("admin", "add other chassis"),
+    ],
+    "a client leaves while its transaction waits at a relay's source": [
+        write("far-admin", "tag", "for a free chassis"), ["crash", "far-admin", False, True, 3], write("admin", "add other chassis"),
+    ],
+    "a client leaves a relay whose source is down": [
+        ["crash", "source", False, False, 1], write("far-admin", "tag"), ["crash", "far-admin", False, False, 3],
+    ],
+    "a file is opened again during its compaction": [["compact", "source", 0.004], ["reopen", 0, 3], write("admin", "add switch")],
+    "a client changes its own probe": [["start", "source", 25], write("admin", "probe")],
+    "a power cut after writes": [write("admin", "add switch"), write("admin", "add switch"), ["crash", "source", True, True, 1]],
+}  # fmt: skip
+
+
+@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("name", KNOWN)
+def test_a_known_history(name, seed):
+    # The first step lets all connect.
+    error = HISTORIES.failure(seed, [["start", "source", 5], *KNOWN[name]])
+    if error is not None:
+        raise error
+
+
 def test_a_history_does_not_depend_on_how_python_hashes():
     code = "from random import Random; from tests.histories.databases import *; print([play(n, draw(Random(n))) for n in range(4)])"
     printed = {
