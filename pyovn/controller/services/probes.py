@@ -90,7 +90,9 @@ def _entry(db: Engine, row: sb.ServiceMonitor) -> int | None:
 def _mac_of(port: sb.PortBinding, ip: tuple[int, int]) -> int | None:
     """The MAC address for an IP address of the port, or the port's MAC address if its IP addresses are unknown."""
     for text in port.mac:
-        first, *ips = text.split() or [""]
+        first, *words = text.split() or [""]
+        # Of `MAC dynamic`, the southbound database has only these words.
+        ips = [word for word in words if word != "dynamic"]
         if not ips or ip in map(ip_number, ips):
             return mac_number(first)
     return None

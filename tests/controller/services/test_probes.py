@@ -61,6 +61,7 @@ ASKED = [
     (network(mac=()), None),
     (network(mac=("02:00:00:00:00:02 10.0.0.3",)), None),
     (network(mac=("02:00:00:00:00:02",)), TCP),
+    (network(mac=("02:00:00:00:00:02 dynamic",)), TCP),
     (network(src_mac="nobody"), None),
     (network(logical_port="nobody"), None),
     (network(ip="nowhere"), None),
