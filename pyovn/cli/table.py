@@ -135,7 +135,7 @@ def as_csv(headings: list[str], rows: list[list[str]], style: Style) -> str:
 
 def csv_cell(text: str) -> str:
     """A cell, quoted if necessary."""
-    if any(c in text for c in '\n", '):
+    if any(c in text for c in '\n",'):
         return '"' + text.replace('"', '""') + '"'
     return text
 

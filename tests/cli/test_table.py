@@ -20,6 +20,7 @@ NAME, TAGS = f"{'name':<20}: ", f"{'tags':<20}: "
         ("list", "json", True, f'{NAME}"sw"\n{TAGS}["set",[1,2]]\n\n{NAME}""\n{TAGS}["set",[]]\n'),
         ("table", "string", True, 'name tags\n---- ------\nsw   [1, 2]\n""   []\n'),
         ("csv", "string", True, 'name,tags\nsw,"[1, 2]"\n"""""",[]\n'),
+        ("csv", "bare", False, "sw,1 2\n,\n"),
         ("json", "string", True, '{"data":[["sw",["set",[1,2]]],["",["set",[]]]],"headings":["name","tags"]}\n'),
     ],
 )
