@@ -6,6 +6,7 @@ import json
 import re
 import tomllib
 from collections.abc import Iterator, Mapping
+from itertools import count
 from typing import Any
 
 from pyovn.lab.mistake import Mistake
@@ -14,6 +15,7 @@ KeyLines = dict[tuple[str, ...], int]
 """The line of each path of keys, such as ("switch", "web", "subnet")."""
 
 DEPTH = 3
+MAX_VALUES = 100_000
 _YAML = re.compile(r"(?:[ \t]*(?:#.*)?\n)*[ \t]*(?:---|\{|- |[\w\"'-]+[ \t]*:)")
 _HEADING = re.compile(r"\s*\[([^\]]+)\]")
 _KEY = re.compile(r"""\s*([\w."'-]+)\s*=""")
@@ -59,18 +61,20 @@ def _yaml(text: str) -> tuple[Any, KeyLines]:
 
     lines: KeyLines = {}
     try:
-        return _value(yaml.compose(text, yaml.SafeLoader), (), lines), lines
+        return _value(yaml.compose(text, yaml.SafeLoader), (), lines, count()), lines
     except yaml.YAMLError as error:
         mark, fact = getattr(error, "problem_mark", None), getattr(error, "problem", "a character is not allowed")
         raise TopologyFileError(f"line {mark.line + 1 if mark else 1}: {fact}; write `key: value`, and indent with spaces") from None
 
 
-def _value(node: Any, path: tuple[str, ...], lines: KeyLines) -> Any:
+def _value(node: Any, path: tuple[str, ...], lines: KeyLines, made: Iterator[int]) -> Any:
     """Convert a YAML node. The usual loader would read a MAC address such as 52:54:00:12:34:56 as a number, and accept duplicate keys."""
     if len(path) > DEPTH + 1:
         raise RecursionError
+    if next(made) >= MAX_VALUES:
+        raise TopologyFileError(f"line {node.start_mark.line + 1}: the file has more than {MAX_VALUES:,} values, with those of its aliases")
     if node.id == "sequence":
-        return [_value(each, (*path, ""), {}) for each in node.value]
+        return [_value(each, (*path, ""), {}, made) for each in node.value]
     if node.id == "scalar":
         known: dict[str, Any] = {"true": True, "yes": True, "false": False, "no": False, "": {} if len(path) < DEPTH else ""}
         plain = int(node.value) if re.fullmatch("[0-9]{1,12}", node.value) else known.get(node.value.lower(), node.value)
@@ -81,7 +85,7 @@ def _value(node: Any, path: tuple[str, ...], lines: KeyLines) -> Any:
         if name in table:
             raise TopologyFileError(f"line {line}: {name} is set in line {lines[*path, name]} already; keep one of them")
         lines[*path, name] = line
-        table[name] = _value(each, (*path, name), lines)
+        table[name] = _value(each, (*path, name), lines, made)
     return table
 
 

@@ -3,6 +3,7 @@ package register their actions; `action_codec` imports them all."""
 
 from __future__ import annotations
 
+from contextvars import ContextVar
 from struct import Struct, error
 
 from pyovn.openflow.error import NICIRA, ONF, Fault, OpenFlowError
@@ -106,12 +107,24 @@ def encode_actions(actions: Actions, version: int) -> bytes:
         raise OpenFlowError(Fault.OFPBAC_BAD_TYPE, f"{missing.args[0].__name__} is not an action") from None
 
 
+MAX_NESTING = 100
+"""Of action lists within actions such as `clone`; as deep as Open vSwitch parses them. Whatever follows them does so by recursion."""
+
+_nesting = ContextVar("nesting", default=0)
+
+
 def decode_actions(data: bytes, version: int) -> Actions:
     """Decode an action list; OpenFlowError names an invalid action."""
-    actions = []
-    at = 0
-    while at < len(data):
-        actions.append(decode_action(data[at : (at := at + int.from_bytes(data[at + 2 : at + 4]))], version))
+    depth = _nesting.get()
+    if depth > MAX_NESTING:
+        raise OpenFlowError(Fault.OFPBAC_TOO_MANY, f"actions are nested more than {MAX_NESTING} deep")
+    actions, at = [], 0
+    _nesting.set(depth + 1)
+    try:
+        while at < len(data):
+            actions.append(decode_action(data[at : (at := at + int.from_bytes(data[at + 2 : at + 4]))], version))
+    finally:
+        _nesting.set(depth)
     return tuple(actions)
 
 

@@ -23,6 +23,8 @@ COMPILERS = ("ovn-northd", "ovn-central")
 COMPILER_PATIENCE_S = 2.0
 INTERRUPTED, PIPE_CLOSED = 130, 141
 """The exit status as shells show it for SIGINT and SIGPIPE."""
+MAX_FILE_BYTES = 4 << 20
+"""Of a file of expectations: some 100,000 lines."""
 
 
 class ThisHost(HostAccess):
@@ -34,9 +36,11 @@ class ThisHost(HostAccess):
         """See `HostAccess`."""
         try:
             with open(0 if name == "-" else name, "rb", closefd=name != "-") as file:
-                data = file.read()
+                data = file.read(MAX_FILE_BYTES + 1)
         except OSError as error:
             raise CommandError(f"{name}: {error.strerror}") from None
+        if len(data) > MAX_FILE_BYTES:
+            raise CommandError(f"{name} is larger than {MAX_FILE_BYTES >> 20} MiB")
         return data.decode("utf-16" if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8", "replace")
 
     def database(self, schema: ModuleType, name: str) -> Local:

@@ -117,6 +117,11 @@ class _LogFile(logging.handlers.RotatingFileHandler):
         self._log = log
         super().__init__(file, "a", *log.rotation, encoding="utf-8")
 
+    def handleError(self, record: logging.LogRecord) -> None:  # noqa: N802
+        """A line that a full disk does not take is lost."""
+        if not isinstance(sys.exception(), OSError):
+            super().handleError(record)
+
     def _open(self) -> TextIOWrapper:
         stream = super()._open()
         if self._log.traces >= 0:

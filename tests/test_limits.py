@@ -1,0 +1,42 @@
+"""Input beyond a limit gets a quick refusal in one line, and a full disk no traceback."""
+
+import sys
+
+import pytest
+
+from pyovn.lab import load
+from pyovn.lab.topology_formats import TopologyFileError
+from pyovn.openflow.action_registry import MAX_NESTING, decode_actions, encode_actions
+from pyovn.openflow.action_text import format_actions, parse_actions
+from pyovn.openflow.error import OpenFlowError
+from pyovn.openflow.message import OF15
+from pyovn.programs import pyovn
+from tests.runtime.processes import Place
+
+
+def test_aliases_that_multiply():
+    with pytest.raises(TopologyFileError, match="line 1: the file has more than 100,000 values"):
+        load(f"a: &a [{'x,' * 400}]\nb: &b [{'*a,' * 400}]\nc: [{'*b,' * 400}]\n")
+
+
+def test_expectations_without_end(tmp_path):
+    done = Place(tmp_path).program([sys.executable, "-m", pyovn.__name__, "check", "/dev/zero"])
+    assert (done.returncode, done.stderr) == (2, "pyovn check: /dev/zero is larger than 4 MiB\n")
+
+
+def clones(depth):
+    data = encode_actions(parse_actions("output:2"), OF15)
+    for _ in range(depth):
+        data = b"\xff\xff" + (16 + len(data)).to_bytes(2) + bytes.fromhex("00002320002a000000000000") + data
+    return data
+
+
+def test_nested_actions():
+    with pytest.raises(OpenFlowError, match="nested more than 100 deep"):
+        decode_actions(clones(MAX_NESTING + 1), OF15)
+    assert format_actions(decode_actions(clones(MAX_NESTING), OF15)) == "clone(" * MAX_NESTING + "output:2" + ")" * MAX_NESTING
+
+
+def test_a_log_on_a_full_disk(tmp_path):
+    done = Place(tmp_path).run("ovsdb-server", "--no-dbs", "--log-file=/dev/full", "-vconsole:off", "--run=true")
+    assert (done.returncode, done.stderr) == (0, "")
