@@ -19,8 +19,12 @@ STATUS_COLUMNS = {
 }
 """The northbound columns that the compiler writes, by table."""
 
-SHARED_COLUMNS = STATUS_COLUMNS | {"Port_Binding": ("chassis", "options"), "Service_Monitor": ("status",)}
-"""The same with the southbound columns that both the compiler and chassis write. BFD has its `status` in both databases."""
+SHARED_COLUMNS = STATUS_COLUMNS | {
+    "Logical_Switch_Port": ("dynamic_addresses", "tag"),
+    "Port_Binding": ("chassis", "options"),
+    "Service_Monitor": ("status",),
+}
+"""The columns of both databases that the compiler writes and others may write too; BFD has its `status` in both."""
 
 LARGE = 32
 """A set with fewer elements is sent whole."""

@@ -7,6 +7,7 @@ from collections.abc import Collection, Container, Iterable, Iterator, Mapping, 
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
+from pyovn.machine import NEVER
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Delete, Insert, InsertRows, Mutate, Operation, Update
@@ -86,22 +87,25 @@ class Fault:
     is_total: bool = False
     """No row was found to be at fault, so nothing is sent."""
     since: float = 0.0
-    is_due: bool = False
-    """Something has changed that may matter."""
+    has_news: bool = False
+    """Something has changed in the database that may matter."""
+    is_outdated: bool = False
+    """Other operations are needed at present."""
+
+    @property
+    def retry_at(self) -> float:
+        """When the rows are tried again."""
+        return self.since + RETRY_S if self.has_news or self.is_outdated else NEVER
 
     def applies_to(self, offered: Operations) -> bool:
         """Whether the same operations are needed."""
         return all(offered.get(subject) == operation for subject, operation in self.operations.items())
 
-    def may_be_retried(self, now: float) -> bool:
-        """Whether something has changed, and the pause is over."""
-        return self.is_due and now >= self.since + RETRY_S
-
     def saw(self, changes: Iterable[Change]) -> None:
         """Notes changes of permissions, of these rows and those in the error, of rows that referred to them, and room in a full table."""
         message = str(self.error)
         uuids = {subject.uuid for subject in self.operations}.union(_UUID.findall(message))
-        self.is_due = self.is_due or any(
+        self.has_news = self.has_news or any(
             change.uuid in uuids
             or change.table in (sb.RBACRole, sb.RBACPermission)
             or (change.new is None and f'"{change.table.__table__}"' in message)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from itertools import chain
 
 from pyovn.northd.flow import Problem, nbctl
@@ -100,17 +100,16 @@ class Keys:
         self._freed.clear()
         self._has_room = False
 
-    def _one_for_each_owner(self, known: dict[KeyRequest, int]) -> Iterable[KeyRequest]:
-        """Requests for a key come first, and among them those that already have the requested key. Of several requests with one name, the
-        one that has a key counts."""
+    def _one_for_each_owner(self, known: dict[KeyRequest, int]) -> Iterator[KeyRequest]:
+        """Requests for a key come first, and among them those that already have the requested key; then those that have any. Of several
+        requests with one name, the first counts."""
         self._rivals.clear()
-        chosen = []
-        for request in sorted(known, key=lambda request: (not known[request], request)):
+        ranked = [(not each.requested, each.requested != key or not key, not key, each.owner, each) for each, key in known.items()]
+        for _, _, _, _, request in sorted(ranked):
             if self._requests.setdefault(request.owner, request) == request:
-                chosen.append(request)
+                yield request
             else:
                 self._rivals[request] = None
-        return sorted(chosen, key=lambda request: (not request.requested, request.requested != known[request], request.owner))
 
     def _second_chances(self, highest: int) -> list[KeyRequest]:
         """Owners that got no key, or not the requested one, and may get it now; a substitute becomes free."""

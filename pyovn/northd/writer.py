@@ -94,7 +94,7 @@ class Writer:
         """When something is tried again."""
         if self._not_before < NEVER:
             return self._not_before
-        return min((fault.since + RETRY_S for fault in self._standing() if fault.is_due), default=NEVER)
+        return min((fault.retry_at for fault in self._standing()), default=NEVER)
 
     def saw(self, changes: list[Change]) -> None:
         """Takes changes of the database."""
@@ -158,8 +158,8 @@ class Writer:
         """Whether the last transaction was refused as a whole, and it is too early for this one."""
         fault = self._total
         if fault is not None:
-            fault.is_due |= by_subject(sent) != fault.operations
-            if not sent or fault.may_be_retried(now):
+            fault.is_outdated = by_subject(sent) != fault.operations
+            if not sent or now >= fault.retry_at:
                 self._retried.append(fault)
                 self._total = None
         return self._total is not None
@@ -176,8 +176,8 @@ class Writer:
         for fault in faults:
             if not any(subject in offered for subject in fault.operations):
                 continue
-            fault.is_due |= not fault.applies_to(offered) or (is_news and now >= fault.since + OLD_FAULT_S)
-            (self._retried if fault.may_be_retried(now) else self._faults).append(fault)
+            fault.is_outdated = not fault.applies_to(offered) or (is_news and now >= fault.since + OLD_FAULT_S)
+            (self._retried if now >= fault.retry_at else self._faults).append(fault)
 
     def _leave_out(self, attempt: Attempt, now: float) -> None:
         known = self.left_out

@@ -401,7 +401,7 @@ class Engine:
     def take(self, declared: Declared) -> Difference[Any]:
         """What the collection gained and lost since last asked; the first time: everything, as gained."""
         self.settle_with(declared)
-        return self._live(declared).take()
+        return self._live_of[declared].take()
 
     def rewind(self) -> None:
         """Makes the next `take` of each collection like the first, for a reader that starts afresh."""
@@ -428,16 +428,19 @@ class Engine:
     def settle_with(self, declared: Declared) -> None:
         """Brings a collection up to date; later ones, which it cannot read, wait until somebody asks for them."""
         assert self.reading is None, "a query reads collections by key, not whole"
-        self._live(declared)
-        self._project()
-        self._settle(declared.order)
-        self.collect()
+        if declared not in self._live_of:
+            self._live(declared)
+        if self._restless or self._projected or self._unread:
+            self._project()
+            self._settle(declared.order)
+            self.collect()
 
     def settle(self) -> None:
         """Brings every collection up to date and forgets what nobody reads."""
-        self._project()
-        self._settle(IDLE)
-        self.collect()
+        if self._restless or self._projected or self._unread:
+            self._project()
+            self._settle(IDLE)
+            self.collect()
 
     def _live(self, declared: Declared) -> Live:
         live = self._live_of.get(declared)

@@ -82,7 +82,7 @@ class Connection(Replica):
 
     def take_changes(self):
         changes = super().take_changes()
-        if changes and self.last is not None and self.last[1].error is None:
+        if changes:
             self.last = None
         return changes
 

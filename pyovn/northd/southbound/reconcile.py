@@ -196,9 +196,7 @@ class Ledger:
         """Takes changes from the database. False if another client has inserted rows or changed tunnel keys: then the ledger is useless."""
         self._made.clear()
         thinned = set()
-        for table, uuid, old, new in changes:
-            if table not in ORDER:
-                continue
+        for table, uuid, old, new in [change for change in changes if change.table in ORDER]:
             if new is None:
                 thinned.add(table)
                 self._forget(uuid)
@@ -217,7 +215,7 @@ class Ledger:
         want, columns = sent
         key = Key(want.table, want.key)
         self._learn(key, row)
-        if self._wanted.get(key) is not want or any(getattr(row, name) != value for name, value in columns.items()):
+        if self._wanted.get(key) is not want or not columns.items() <= values_of(row).items():
             self._unsettled[key] = None
         return True
 
