@@ -26,7 +26,8 @@ MAX_REPEATED = 100_000
 MIN_FAULTS = 8
 """but not before so many were found."""
 
-MAX_LINE = 400
+MAX_QUOTED = 200
+"""Of a longer name or message, a line has the beginning and the end."""
 
 NAMES = ("name", "logical_port", "match")
 """Columns by which people know a row."""
@@ -165,11 +166,15 @@ def _described(subject: Subject, operation: Write | None, store: Store) -> str:
     values = {**(values_of(row) if row else {}), **(values_in(operation) if operation else {})}
     name = next((values[column] for column in NAMES if values.get(column)), values.get("external_ids", {}).get("name"))
     what = {Insert: "the new", Delete: "the deletion of"}.get(subject.kind, f"the change of {', '.join(sorted(subject.columns))} in")
-    return " ".join(filter(None, (what, subject.table.__table__, subject.uuid, f"({name[:100]})" if name else "")))
+    return " ".join(filter(None, (what, subject.table.__table__, subject.uuid, f"({_short(name)})" if name else "")))
 
 
 def _line(what: str, error: OvsdbError) -> str:
-    return printable(" ".join(f"{what} is left out: {error.tag}: {error.details}".split())[:MAX_LINE])
+    return printable(" ".join(f"{what} is left out: {error.tag}: {_short(error.details)}".split()))
+
+
+def _short(text: str) -> str:
+    return text if len(text) <= MAX_QUOTED else f"{text[: MAX_QUOTED // 2]} ... {text[-MAX_QUOTED // 2 :]}"
 
 
 def split(offered: Operations, at_fault: Container[Subject], store: Store) -> tuple[list[Operation], list[Write]]:

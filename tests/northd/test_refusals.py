@@ -8,7 +8,7 @@ from pyovn.northd import faults
 from pyovn.northd.southbound.fail_closed import REASON
 from pyovn.northd.writer import OLD_FAULT_S
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.operation import EVERY, Delete, Insert, Mutate, Mutation, Update, by_uuid
+from pyovn.ovsdb.operation import EVERY, Delete, Insert, InsertRows, Mutate, Mutation, Result, Update, by_uuid
 from pyovn.ovsdb.store import Pending
 from pyovn.schemas import nb, sb
 from tests.northd.stores import Pair, differs
@@ -195,6 +195,13 @@ def test_a_refused_write_back_holds_back_only_the_claim_of_progress():
     assert pair.northbound(nb.NBGlobal)[0].external_ids["ovn-left-out"] == line
     assert (pair.ports(), pair.sb_cfg()) == ({"vm", "new"}, 0)
     pair.relent()
+
+
+@pytest.mark.parametrize(("results", "culprit"), [([Result(uuid="a")], "b"), ([Result(count=2)], "c")], ids=["a server", "this process"])
+def test_an_operation_that_fails_is_found_by_its_position(results, culprit):
+    sent = [InsertRows(sb.ACLID, [("a", (1,)), ("b", (2,))]), Delete(sb.DNS, by_uuid("c"))]
+    fault = faults.blame(sent, Pending(True, results, OvsdbError("unknown table")), faults.by_subject(sent), [], Pair().sb)
+    assert [subject.uuid for subject in fault.operations] == [culprit]
 
 
 def test_a_refused_report_is_not_reported():
