@@ -189,6 +189,10 @@ def draw(random):
         else:
             steps += _accident(random) if kind < 0.88 else [["sync"]]
         steps += [["wait", pause_s]] if (pause_s := random.choice(PAUSES_S)) else []
+    if random.random() < 0.15:
+        # The lock returns to a compiler after another one has changed what rows hold.
+        name, seed = random.choice(("toggle_key", "toggle_key", "pass_on_address", "pass_on_tag")), random.randrange(10_000)
+        steps += [["heal"], ["sync"], ["hand_over"], *2 * [["edit", name, seed], ["sync"]], ["hand_over"]]
     return steps
 
 

@@ -87,6 +87,12 @@ def request_key(site, random):
     return [_set(_some(site.nb, table, random), column, "requested-tnl-key", random.choice(("", "", "1", "2", "3", "4")))]
 
 
+def toggle_key(site, random):
+    """Twice with one seed, this leaves a port with another key, and without a request for it."""
+    port = _vm(site, random)
+    return [_set(port, "options", "requested-tnl-key", "" if "requested-tnl-key" in port.options else "50")]
+
+
 def move_port(site, random):
     table, holder = random.choice(((Port, Switch), (nb.LogicalRouterPort, Router)))
     port = _some(site.nb, table, random).uuid
@@ -202,4 +208,4 @@ def damage(site, random):
 
 SOUTHBOUND = (join, join, leave, claim, claim, learn, learn, report_status, damage)
 
-EDITS = {edit.__name__: (name, edit) for name, edits in (("nb", NORTHBOUND), ("sb", SOUTHBOUND)) for edit in edits}
+EDITS = {edit.__name__: (name, edit) for name, edits in (("nb", (*NORTHBOUND, toggle_key)), ("sb", SOUTHBOUND)) for edit in edits}

@@ -12,8 +12,11 @@ from tests.histories.compiler import HISTORIES, STARTS
 from tests.histories.releases import VERSIONS
 from tests.histories.seeds import seeds
 
+FOUND = (282,)
+"""Later seeds that have shown faults."""
 
-@pytest.mark.parametrize("seed", seeds(72))
+
+@pytest.mark.parametrize("seed", [*seeds(72), *FOUND])
 def test_a_history(seed):
     HISTORIES.check(seed)
 

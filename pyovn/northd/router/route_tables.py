@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from pyovn.northd.allotted import RouteTable
 from pyovn.northd.pipeline import Stage
-from pyovn.northd.registers import ROUTE_TABLE
+from pyovn.northd.registers import ECMP_GROUP, ROUTE_TABLE
 from pyovn.northd.southbound.datapaths import KeyRequest
 from pyovn.northd.topology import router_port_named
 from pyovn.query import Engine, each
@@ -45,21 +45,39 @@ def table_number(db: Engine, name: str) -> int:
 _ENTRY = re.compile(r'inport == "(.*)"')
 _CHOSEN = re.compile(rf"{ROUTE_TABLE} = (\d+); ")
 _ASKED = re.compile(rf"{ROUTE_TABLE} == ([1-9]\d*) && ")
+_SELECTED = re.compile(rf"{re.escape(ECMP_GROUP)} = ([1-9]\d*); ")
+_MEMBER = re.compile(rf"{re.escape(ECMP_GROUP)} == (\d+) && ")
+
+_STAGES = {stage.stage_name for stage in (Stage.LR_IN_IP_ROUTING_PRE, Stage.LR_IN_IP_ROUTING, Stage.LR_IN_IP_ROUTING_ECMP)}
 
 
 def numbers_in_use(db: Engine, flows: Iterable[LogicalFlow]) -> Mapping[str, int]:
     """Numbers in flows of another compiler, from ports and routes that use tables."""
     found: dict[str, int] = {}
     routes = [(ref, row.route_table) for ref in db.every(LogicalRouterStaticRoute) if (row := db.get(LogicalRouterStaticRoute, ref))]
-    tables = {ref[:8]: name for ref, name in routes if name}
-    for flow in flows:
-        if flow.pipeline != "ingress" or flow.table_id not in (Stage.LR_IN_IP_ROUTING_PRE.number, Stage.LR_IN_IP_ROUTING.number):
-            continue
+    tables = {ref[:8]: name for ref, name in routes}
+    routing = [flow for flow in flows if FlowIds.stage_name(flow.external_ids) in _STAGES]
+    of_groups = _tables_of_groups(routing, tables)
+    for flow in routing:
         entry, chosen, asked = _ENTRY.fullmatch(flow.match), _CHOSEN.match(flow.actions), _ASKED.match(flow.match)
         if entry and chosen:
             ref = router_port_named(db, entry[1])
             port = db.get(LogicalRouterPort, ref) if ref else None
             found[RouterPortOptions.route_table(port.options) if port else ""] = int(chosen[1])
+        elif asked and (selected := _SELECTED.search(flow.actions)):
+            names = of_groups.get((flow.logical_datapath, selected[1]), set())
+            found |= dict.fromkeys(names, int(asked[1])) if len(names) == 1 else {}
         elif asked:
             found[tables.get(FlowIds.stage_hint(flow.external_ids), "")] = int(asked[1])
+    return found
+
+
+def _tables_of_groups(flows: Iterable[LogicalFlow], tables: Mapping[str, str]) -> dict[tuple[str | None, str], set[str]]:
+    """The route tables of ECMP groups, whose own flows have no hint: by datapath and number, and under None for all datapaths."""
+    found: dict[tuple[str | None, str], set[str]] = {}
+    for flow in flows:
+        member, name = _MEMBER.match(flow.match), tables.get(FlowIds.stage_hint(flow.external_ids))
+        for datapath in (flow.logical_datapath, None):
+            if member and name:
+                found.setdefault((datapath, member[1]), set()).add(name)
     return found

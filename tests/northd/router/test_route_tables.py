@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from pyovn.northd.northd import Northd
 from pyovn.ovsdb.local import Local
-from pyovn.ovsdb.operation import Update, by_uuid
+from pyovn.ovsdb.operation import Insert, Update, by_uuid
 from pyovn.schemas import nb, sb
 from tests.northd.compiled import router, router_port
 from tests.northd.router.gateways import MAC
-from tests.northd.stores import Pair
+from tests.northd.stores import Pair, differs
 
 
 def chosen(pair: Pair) -> dict[str, str]:
@@ -44,3 +44,12 @@ def test_who_takes_over_keeps_the_numbers() -> None:
     successor = Northd(Local(pair.nb_database), Local(pair.sb_database))
     successor.tick(0.0)
     assert successor.transactions == 0
+
+
+def test_who_takes_over_keeps_the_number_of_a_table_with_only_ecmp_routes() -> None:
+    pair = Pair()
+    routes = [nb.LogicalRouterStaticRoute(f"route{n}", ip_prefix="1.0.0.0/8", nexthop=f"10.0.0.{n}", route_table="z") for n in (8, 9)]
+    pair.load([nb.NBGlobal("global"), *router(router_port("one", MAC, "10.0.0.1/24"), static_routes=("route8", "route9")), *routes])
+    idle = Insert(nb.LogicalRouterStaticRoute, {"route_table": "a"}, uuid="idle")
+    pair.say(idle, Insert(nb.LogicalRouter, {"static_routes": ("idle",)}))
+    assert not differs(pair)
