@@ -210,7 +210,8 @@ def _without(operation: Write, absent: Collection[str], store: Store) -> Write |
     if isinstance(operation, Insert):
         return operation._replace(row={**values, **left})
     if isinstance(operation, Mutate):
-        mutations = [each._replace(value=left.get(each.column, each.value)) if each.mutator == "insert" else each for each in operation[2]]
-        return operation._replace(mutations=[each for each in mutations if each.value]) if any(each.value for each in mutations) else None
+        parts = (each._replace(value=left[each.column]) if each.mutator == "insert" else each for each in operation.mutations)
+        mutations = [each for each in parts if each.value]
+        return operation._replace(mutations=mutations) if mutations else None
     row = store.rows(operation.table)[operation.where[0].value]
     return operation._replace(row={**values, **left}) if {**values_of(row), **values, **left} != values_of(row) else None

@@ -38,6 +38,9 @@ READ_BY_QUERIES = {
 MAX_ROUNDS = 8
 """How often a tick starts over because its own writes changed something; two or three times are usual."""
 
+MAX_BACKLOG = 10_000
+"""After so many changed rows, a compiler on standby empties its engine's queues."""
+
 
 class Term:
     """One period of being active.
@@ -75,6 +78,7 @@ class Northd:
         self._report = Report()
         self._news = True
         """Something has happened since the last comparison."""
+        self._backlog = 0
         self._unfinished_at = NEVER
         """The time of the last tick, if it has left work to itself or to the stores."""
         self.on_round: Callable[[bool], None] | None = None
@@ -105,6 +109,8 @@ class Northd:
         elif self._term is None:
             self._term, self._news, self._unfinished_at = Term(self.nb, self.sb), True, now
         heard, term = self._hear(), self._term
+        if term is None:
+            self._stand_by(heard)
         if term is None or term.is_busy or not (self._news or now >= self.due()):
             return
         before = self._compilation
@@ -160,6 +166,14 @@ class Northd:
         if self._compilation is not None and not self._compilation.saw(southbound):
             self._compilation = None
         return len(northbound) + len(southbound)
+
+    def _stand_by(self, heard: int) -> None:
+        """An engine that has compiled before queues work for every change, and differences for a reader that has left."""
+        self._backlog += heard
+        if self._backlog >= MAX_BACKLOG:
+            self._backlog = 0
+            self.db.settle()
+            self.db.rewind()
 
     def _follow(self, term: Term, now: float) -> None:
         """Compile and write until nothing differs, or a transaction is still waiting for its reply."""

@@ -169,3 +169,18 @@ def test_a_flow_whose_row_somebody_has_changed_is_made_again() -> None:
     before = sorted(row.actions for row in pair.southbound(sb.LogicalFlow))
     pair.hear(Update(sb.LogicalFlow, by_uuid(pair.southbound(sb.LogicalFlow)[0].uuid), {"actions": "reg0 = 1; drop;"}))
     assert sorted(row.actions for row in pair.southbound(sb.LogicalFlow)) == before
+
+
+def test_a_long_standby_keeps_nothing_of_rows_that_are_gone(monkeypatch) -> None:
+    monkeypatch.setattr("pyovn.northd.northd.MAX_BACKLOG", 1)
+    pair = Pair()
+    pair.load(NETWORK)
+    first = pair.hand_over(pair.another_northd())
+    for operation in (Insert(nb.LogicalSwitch, {}, uuid="brief"), Delete(nb.LogicalSwitch, by_uuid("brief"))):
+        pair.say(operation)
+        first.tick(0.0)
+    looks, sent = first.db.looks, first.transactions
+    first.db.settle()
+    assert first.db.looks == looks
+    pair.hand_over(first)
+    assert first.transactions == sent
