@@ -42,6 +42,7 @@ KNOWN = {
     ],
     "a file is opened again during its compaction": [["compact", "source", 0.004], ["reopen", 0, 3], write("admin", "add switch")],
     "a client changes its own probe": [["start", "source", 25], write("admin", "probe")],
+    "the holder of a lock hangs": [["lock", "admin", True, 1], ["lock", "standby", True, 1], ["freeze", "admin", True, 15]],
     "a power cut after writes": [write("admin", "add switch"), write("admin", "add switch"), ["crash", "source", True, True, 1]],
 }  # fmt: skip
 
