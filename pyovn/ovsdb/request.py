@@ -317,7 +317,7 @@ def _served(server: ServerState, session: Session, request: Request) -> Served:
     params, method = request.params, request.method
     if not params or type(params[0]) is not str:
         raise syntax_error(params, f"{method} request params must begin with <db-name>")
-    is_seen = sees(server, session, params[0])
+    is_seen = not session.actor.role or sees(server, session, params[0])
     served = server.databases.get(params[0]) if is_seen else None
     if is_seen and params[0] in server.awaited:
         cause = f"{params[0]} which is not yet available because it has not completed joining its cluster"

@@ -171,22 +171,22 @@ class Server(ServerState):
             busy, self._busy = self._busy, {}
             for session in busy:
                 if session.port in self.sessions:
-                    effects += self._output(session)
+                    self._output(session, effects)
         if self._told:
             self._trim_histories()
         return effects
 
-    def _output(self, session: Session) -> list[tuple[int, bytes | Close | Reading]]:
+    def _output(self, session: Session, effects: list[tuple[int, bytes | Close | Reading]]) -> None:
         if session.replies or (session.watches and not session.slow):
             self._attend(session, self._catch_up, None)
             self._busy.pop(session, None)
-        effects: list[tuple[int, bytes | Close | Reading]] = [(session.port, data) for data in session.out]
+        for data in session.out:
+            effects.append((session.port, data))
         session.out.clear()
         if session.closing is not None:
             log.log(logging.INFO if session.orderly else logging.WARNING, "%s: connection dropped (%s)", session.peer, session.closing)
             effects.append((session.port, Close(session.closing)))
             self._end(session)
-        return effects
 
     # Internals
 
@@ -225,12 +225,11 @@ class Server(ServerState):
 
     def _settle(self) -> None:
         """Send updates and retry waiting transactions until nothing new is committed."""
-        tell = self._tell
         while self._news:
             news, self._news = self._news, set()
             self._told |= news
             for session in tuple(self._listening):
-                self._attend(session, tell, news)
+                self._attend(session, self._tell, news)
 
     def _tell(self, session: Session, news: set[str]) -> None:
         if session.parked:
@@ -248,16 +247,17 @@ class Server(ServerState):
 
     def _trim_histories(self) -> None:
         """Once all others are up to date, only slow sessions need commits; each keeps the sum of those that the history drops."""
-        slow = [watch for session in self._listening if session.slow for watch in session.watches.values()]
+        slow = [watch for session in self._listening if session.slow for watch in session.watches.values()] if self._listening else []
         for name in self._told & self.databases.keys():
             history = self.databases[name].history
+            if not slow and not history.kept:
+                history.forget()
+                continue
             start, dropped = history.start, history.trim()
             for watch in slow:
                 if watch.database == name and watch.position < history.start:
                     merge(watch.missed, dropped[watch.position - start :])
                     watch.position = history.start
-            if not slow:
-                history.forget()
         self._told.clear()
 
     def _arrived(self, session: Session, data: bytes) -> None:

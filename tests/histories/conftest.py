@@ -1,0 +1,11 @@
+"""Histories run on the sources: compiled modules accept no stand-ins for their loop and streams."""
+
+import pytest
+
+from pyovn.runtime import stream
+
+
+@pytest.fixture(autouse=True)
+def sources_only():
+    if not stream.__file__.endswith(".py"):
+        pytest.skip("histories need the modules that are not compiled (`make pure`)")
