@@ -49,6 +49,10 @@ class Attempt:
     heard: list[Change] = field(default_factory=list)
     """What has changed since."""
 
+    def is_like(self, kept: list[Operation], sent: list[Operation]) -> bool:
+        """Whether another transaction differs at most in time stamps, or in progress that is not claimed."""
+        return by_subject(kept) == by_subject(self.kept) or by_subject(sent) == by_subject(self.sent)
+
 
 class Writer:
     """The transactions of one period of activity on a database; `name` is for messages."""
@@ -137,11 +141,12 @@ class Writer:
         if self._faults:
             self._review(by_subject(offered), now)
         kept, left_out = self._split(offered)
+        sent = complete(kept, left_out)
         refused, self._refused = self._refused, None
-        if refused is not None and by_subject(kept) == by_subject(refused.kept):
+        if refused is not None and refused.is_like(kept, sent):
             self._leave_out(refused, now)
             kept, left_out = self._split(offered)
-        sent = complete(kept, left_out)
+            sent = complete(kept, left_out)
         if self._is_barred(sent, now):
             return False
         idle, self._idle = self._idle, None
