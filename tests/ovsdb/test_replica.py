@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import given, settings
@@ -334,3 +335,17 @@ def test_all_remotes_can_be_taken_away():
     wire.replica.set_remotes([])
     wire.run(10)
     assert not wire.replica.connected and not wire.servers["unix:a"].sessions
+
+
+def test_a_conversion_between_the_schema_and_the_monitor_is_noticed():
+    server = new_server(empty_database())
+    wire, receive = Wire(Replica(nb, ["unix:a"]), {"unix:a": server}), server.receive
+
+    def convert_once(port, data, now):
+        if isinstance(data, bytes) and b"monitor_cond_since" in data and wire.replica.epoch == 1:
+            server.replace_database(empty_database())
+        receive(port, data, now)
+
+    wire.servers["unix:a"] = Mock(wraps=server, receive=convert_once)
+    wire.run(10)
+    assert (wire.replica.connected, wire.replica.epoch) == (True, 2)

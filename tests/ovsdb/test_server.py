@@ -420,3 +420,16 @@ def test_one_serialisation_serves_all_who_watch_the_same() -> None:
     updates = [effect for _, effect in server.take() if isinstance(effect, bytes) and b"update2" in effect]
     assert len(updates) == len(clients) and len({update[update.index(b"{", 30) :] for update in updates}) == 1
     assert len(view.updates) == 1
+
+
+def test_commits_of_a_copy_with_the_same_id_are_told_apart():
+    database = empty_database()
+    session = Client(new_server(database, remembers=True), 1)
+    session.call("transact", NB, INSERT)
+    session.call("monitor_cond", NB, "m", NAMES)
+    data = database.tables["Logical_Switch"]
+    ((uuid, row),) = data.rows.items()
+    for after in (None, row):
+        database.apply([(data, uuid, after)], uuid)
+    deliver(session.server, session)
+    assert [params[1]["Logical_Switch"][uuid] for _, params in session.updates()] == [{"delete": None}, {"insert": {"name": "a"}}]
