@@ -175,14 +175,14 @@ class Writer:
         return split(by_subject(offered), {subject for fault in self._faults for subject in fault.operations}, self._store)
 
     def _review(self, offered: Operations, now: float) -> None:
-        """Forget the faults of rows that need no change any more, and of those whose turn has come."""
+        """Forget the faults of rows that need no change any more. All rows are tried again together, as one may stand in another's way."""
         is_news, self._offered = offered != self._offered, offered
-        faults, self._faults = self._faults, []
-        for fault in faults:
-            if not any(subject in offered for subject in fault.operations):
-                continue
+        self._faults = [fault for fault in self._faults if any(subject in offered for subject in fault.operations)]
+        for fault in self._faults:
             fault.is_outdated = not fault.applies_to(offered) or (is_news and now >= fault.since + OLD_FAULT_S)
-            (self._retried if now >= fault.retry_at else self._faults).append(fault)
+        if any(now >= fault.retry_at for fault in self._faults):
+            self._retried += self._faults
+            self._faults = []
 
     def _leave_out(self, attempt: Attempt, now: float) -> None:
         known = self.left_out
