@@ -64,6 +64,7 @@ TABLE = (
     NoEffect(("ovsdb-server",), ("--disable-file-no-data-conversion",), "it concerns the files of clusters only"),
     NoEffect(SERVERS, ("ovsdb-server/memory-trim-on-compaction on|off",), "free memory is always returned to the system after bulk work"),
     NoEffect(SERVERS, ("ovsdb-server/perf-counters-clear",), "there are no such counters; see `coverage/show`"),
+    NoEffect(("remotes in --config-file", "Connection and Manager rows"), ("dscp",), "the server's sockets keep the default traffic class"),
     NoEffect(
         ("ovn-ctl",),
         tuple(f"--{name}-wrapper=ARG" for name in ("ovsdb-nb", "ovsdb-sb", "ovn-northd", "ovn-ic", "ovn-controller")),
