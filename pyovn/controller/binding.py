@@ -182,14 +182,13 @@ UNBOUND = each((sb.PortBinding, _unbound))
 """Port_Bindings with wrong values."""
 
 
-def binding_operation(db: Engine, binding: Binding) -> Operation:
-    """The update of a Port_Binding. Releasing a virtual port clears its parent, until its address is seen again."""
+def binding_operation(binding: Binding, holder: str | None) -> Operation:
+    """The update of a Port_Binding that `holder` has. Releasing a virtual port clears its parent, until its address is seen again."""
     columns: dict[str, object] = {"chassis": binding.chassis, "encap": binding.encap, "up": binding.up}
-    row = db.get(sb.PortBinding, binding.port)
-    if binding.chassis is not None or row is None:
+    if binding.chassis is not None:
         return Update(sb.PortBinding, by_uuid(binding.port), columns)
     # A port that migrates may be claimed by its new host before this arrives.
-    unchanged = Condition("chassis", "==", row.chassis)
+    unchanged = Condition("chassis", "==", holder)
     return Update(sb.PortBinding, [*by_uuid(binding.port), unchanged], {**columns, "virtual_parent": None})
 
 

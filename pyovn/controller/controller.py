@@ -315,13 +315,13 @@ class Controller:
         self._claims.forget(now)
         for binding in sorted(self.db.items(UNBOUND), key=lambda binding: binding.port):
             if self._claims.allow(binding, now):
-                self._tell(binding)
-                operations.append(binding_operation(self.db, binding))
+                row = self.db.get(sb.PortBinding, binding.port)
+                assert row is not None
+                self._tell(binding, row)
+                operations.append(binding_operation(binding, row.chassis))
         return [*operations, *companion_operations(self.db)]
 
-    def _tell(self, binding: Binding) -> None:
-        row = self.db.get(sb.PortBinding, binding.port)
-        assert row is not None
+    def _tell(self, binding: Binding, row: sb.PortBinding) -> None:
         if binding.chassis is None:
             binding_log.info("Releasing lport %s from this chassis", row.logical_port)
             if row.up:
