@@ -21,7 +21,7 @@ Write = Insert | Update | Mutate | Delete
 RETRY_S = 1.0
 """The least pause before something is tried again."""
 
-MAX_REPEATED = 100_000
+MAX_REPEATED = 20_000
 """A server names one fault at a time. When finding those of one table has cost so many operations, all its rows are left out,"""
 MIN_FAULTS = 8
 """but not before so many were found."""

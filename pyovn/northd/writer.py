@@ -148,6 +148,7 @@ class Writer:
             kept, left_out = self._split(offered)
             sent = complete(kept, left_out)
         if self._is_barred(sent, now):
+            self._refusals = 0
             return False
         idle, self._idle = self._idle, None
         if not sent:
@@ -177,9 +178,12 @@ class Writer:
     def _review(self, offered: Operations, now: float) -> None:
         """Forget the faults of rows that need no change any more. All rows are tried again together, as one may stand in another's way."""
         is_news, self._offered = offered != self._offered, offered
-        self._faults = [fault for fault in self._faults if any(subject in offered for subject in fault.operations)]
         for fault in self._faults:
             fault.is_outdated = not fault.applies_to(offered) or (is_news and now >= fault.since + OLD_FAULT_S)
+        if self._refusals:
+            # Until a transaction is accepted, faults are only added: so the search for them ends.
+            return
+        self._faults = [fault for fault in self._faults if any(subject in offered for subject in fault.operations)]
         if any(now >= fault.retry_at for fault in self._faults):
             self._retried += self._faults
             self._faults = []

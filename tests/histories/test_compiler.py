@@ -12,7 +12,7 @@ from tests.histories.compiler import HISTORIES, STARTS
 from tests.histories.releases import VERSIONS
 from tests.histories.seeds import seeds
 
-FOUND = (282, 816, 899)
+FOUND = (282, 358, 816, 899)
 """Later seeds that have shown faults."""
 
 

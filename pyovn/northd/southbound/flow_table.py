@@ -289,7 +289,8 @@ class FlowTable:
         leave the group."""
         moves = Counter((entry.row.logical_dp_group, home) for entry, home in misplaced if entry.row is not None)
         grown: dict[tuple[str, Home], None] = {}
-        for (group, home), flows in moves.items():
+        # Several groups may compete for one set of datapaths; the same one wins in every round.
+        for (group, home), flows in sorted(moves.items(), key=lambda move: (-move[1], move[0][0] or "")):
             may_grow = group in self._members_of and home.alone is None and home.group is None
             if group and may_grow and 2 * flows > len(self._users[group]):
                 homes.outgrow(group, home)
