@@ -31,7 +31,8 @@ COMPILED = [
         "query": ("cell", "engine", "live"),
         "northd": ("addresses", "keys"),
         "northd/southbound": ("flow_table", "reconcile"),
-        "runtime": ("endpoints", "link", "loop", "storage", "stream"),
+        "runtime/io": ("link", "loop", "storage", "stream"),
+        "runtime/ovsdb": ("endpoints",),
     }.items()
     for module in modules
 ]  # fmt: skip

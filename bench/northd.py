@@ -26,7 +26,7 @@ from pyovn.ovsdb.database import Database
 from pyovn.ovsdb.local import Local
 from pyovn.ovsdb.operation import Operation
 from pyovn.ovsdb.row import schema_of, tables_of
-from pyovn.runtime.collector import Collector
+from pyovn.runtime.daemon.collector import Collector
 from pyovn.schemas import nb, sb
 
 REPEAT = 15

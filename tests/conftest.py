@@ -9,7 +9,7 @@ import pytest
 from hypothesis import settings
 
 from pyovn.failure import forget_told
-from pyovn.runtime.logging import VlogFormatter
+from pyovn.runtime.daemon.logging import VlogFormatter
 from tests import leftovers
 
 settings.register_profile("any machine", deadline=None)

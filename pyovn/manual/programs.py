@@ -31,7 +31,7 @@ from pyovn.programs import (
     ovsdb_server,
     pyovn,
 )
-from pyovn.runtime.program import Program, shared_options, shown
+from pyovn.runtime.daemon.program import Program, shared_options, shown
 
 DAEMONS: Mapping[Program, str] = {
     ovn_northd.PROGRAM: """

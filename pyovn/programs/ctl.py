@@ -20,7 +20,7 @@ LONGEST_COMPLETION_S = 3
 
 def connect(target: Target) -> Client:
     """Connect to a database's socket."""
-    from pyovn.runtime.ctl_client import connect_to
+    from pyovn.runtime.client.ctl_client import connect_to
 
     return connect_to(target)
 
@@ -31,7 +31,7 @@ def open_switch(remote: str, tls: Mapping[str, str]) -> Switch:
 
     reach_packages()
     from pyovn.cli.ofctl.client import OpenFlowClient
-    from pyovn.runtime.openflow_client import dial_switch
+    from pyovn.runtime.client.openflow_client import dial_switch
 
     return OpenFlowClient(dial_switch(remote, tls), remote)
 
@@ -57,7 +57,7 @@ def run_as_process(program: Program) -> NoReturn:
 def complete(program: Program, words: list[str]) -> int:
     """Print completions for bash, with a time limit; returns the exit status."""
     from pyovn.cli.ctl.complete import run
-    from pyovn.runtime.blocking import end_after
+    from pyovn.runtime.client.blocking import end_after
 
     end_after(LONGEST_COMPLETION_S)
     return run(program, words, os.environ, out=sys.stdout, connect=connect)

@@ -64,8 +64,8 @@ def stays_here(session: Session) -> str:
 
 def ask(program: Program, socket: str, words: list[str], timeout_s: int) -> str:
     """What the daemon at `socket` prints for a command line."""
-    from pyovn.runtime.blocking import CallError, ConnectError, connect
-    from pyovn.runtime.ctl_client import limit
+    from pyovn.runtime.client.blocking import CallError, ConnectError, connect
+    from pyovn.runtime.client.ctl_client import limit
 
     if timeout_s:
         limit(timeout_s)

@@ -15,10 +15,10 @@ from pyovn.cli.ctl.grammar import global_options
 from pyovn.cli.ctl.session import run, target_of
 from pyovn.cli.options import COMMON, DAEMON, LOGGING, TLS, Option
 from pyovn.management import MANY, Later
-from pyovn.runtime.ctl_client import Hurried
-from pyovn.runtime.program import Process, run_program
-from pyovn.runtime.program import Program as Service
-from pyovn.runtime.unixctl import socket_file
+from pyovn.runtime.client.ctl_client import Hurried
+from pyovn.runtime.daemon.program import Process, run_program
+from pyovn.runtime.daemon.program import Program as Service
+from pyovn.runtime.daemon.unixctl import socket_file
 
 if TYPE_CHECKING:
     from typing import Any

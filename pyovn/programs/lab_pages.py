@@ -20,7 +20,7 @@ from pyovn.lab.paper import Paper
 from pyovn.lab.site import LabSite
 from pyovn.lab.topology import TopologyError
 from pyovn.programs.lab_terminal import agrees, has_color, progress, refuse, say
-from pyovn.runtime.limits import Exhausted, limited
+from pyovn.runtime.lab.limits import Exhausted, limited
 
 PAGES = ("two_switches", "dhcp", "gateway", "high_availability", "zones")
 LIMITS = 20.0, 1000
@@ -89,7 +89,7 @@ def _new_site(options: Options, simulated: list[Network], opened: ExitStack) -> 
     if "real" not in options:
         simulated.append(Network())
         return simulated[-1]
-    from pyovn.runtime.real_network import RealNetwork
+    from pyovn.runtime.lab.real_network import RealNetwork
 
     return opened.enter_context(closing(RealNetwork(uses_own=not options.last("real", ""), read_only=True)))
 

@@ -17,7 +17,7 @@ from pyovn.lab.prompt import Prompt
 from pyovn.lab.topology_file import SMALL, Topology, build, read
 from pyovn.programs.lab_pages import LIMITS, load
 from pyovn.programs.lab_terminal import agrees, progress, refuse, say
-from pyovn.runtime.limits import Exhausted, limited
+from pyovn.runtime.lab.limits import Exhausted, limited
 
 HISTORY = ".pyovn_history"
 EXIT = ("exit", "quit")
@@ -37,8 +37,8 @@ def open_prompt(file: str, options: Options) -> int:
 
 
 def _use_real(topology: Topology, options: Options) -> int:
-    from pyovn.runtime.namespaces import check_machine, container_engine
-    from pyovn.runtime.real_network import RealNetwork
+    from pyovn.runtime.lab.namespaces import check_machine, container_engine
+    from pyovn.runtime.lab.real_network import RealNetwork
 
     check_machine()
     paper, uses_own = Paper(), not options.last("real", "")

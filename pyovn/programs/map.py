@@ -24,13 +24,13 @@ from pyovn.ovsdb.store import Store
 from pyovn.programs.ctl import connect
 from pyovn.reach.rows import Fetch
 from pyovn.reach.store import fetch_in
-from pyovn.runtime.database_copy import CopyError, is_remote, only, read_database
-from pyovn.runtime.link import Link, Network, Service, listen_on, remotes_of
-from pyovn.runtime.loop import Loop
-from pyovn.runtime.paths import default_nb_db, default_ovs_db, default_sb_db, ovs_paths
-from pyovn.runtime.program import shown
-from pyovn.runtime.remote import RemoteError, format_address
-from pyovn.runtime.tls import Tls, settings_from
+from pyovn.runtime.client.database_copy import CopyError, is_remote, only, read_database
+from pyovn.runtime.daemon.program import shown
+from pyovn.runtime.io.link import Link, Network, Service, listen_on, remotes_of
+from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.io.paths import default_nb_db, default_ovs_db, default_sb_db, ovs_paths
+from pyovn.runtime.io.remote import RemoteError, format_address
+from pyovn.runtime.io.tls import Tls, settings_from
 from pyovn.schemas import nb, sb, vswitch
 from pyovn.why.answer import answer
 from pyovn.why.result import Answer, Unclear

@@ -12,9 +12,9 @@ from pyovn.cli.client import Unreachable
 from pyovn.cli.ofctl.options import DAEMON_OPTIONS, LOG_OPTIONS
 from pyovn.cli.ofctl.program import NAME
 from pyovn.cli.options import LOGGING, parse_options
-from pyovn.runtime import logging as vlog
-from pyovn.runtime.paths import ovs_paths
-from pyovn.runtime.program import Process, Program, ProgramError, configure_log, run_program
+from pyovn.runtime.daemon import logging as vlog
+from pyovn.runtime.daemon.program import Process, Program, ProgramError, configure_log, run_program
+from pyovn.runtime.io.paths import ovs_paths
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -16,11 +16,11 @@ from pyovn.ovsdb.remotes import RemoteSpecError
 from pyovn.ovsdb.row import schema_of
 from pyovn.ovsdb.server import Server
 from pyovn.programs import ovn_northd, ovsdb_server_commands
-from pyovn.runtime import tape
-from pyovn.runtime.dbserver import DatabaseServer
-from pyovn.runtime.loop import wall_s
-from pyovn.runtime.memory import Memory
-from pyovn.runtime.program import Process, Program, ProgramError, run_program
+from pyovn.runtime.daemon.program import Process, Program, ProgramError, run_program
+from pyovn.runtime.daemon.restart_state import Memory
+from pyovn.runtime.io import replay
+from pyovn.runtime.io.loop import wall_s
+from pyovn.runtime.ovsdb.dbserver import DatabaseServer
 from pyovn.schemas import nb, sb
 
 OPTIONS = (
@@ -28,7 +28,7 @@ OPTIONS = (
     Option("db-sb-file", "required", help="file of the southbound database"),
     Option("remote", "required", help="another remote where both databases are served"),
     Option("dry-run", help="start paused, and compile nothing until told to resume"),
-    *tape.OPTIONS,
+    *replay.OPTIONS,
 )  # fmt: skip
 
 REMOTES = (

@@ -28,15 +28,15 @@ from pyovn.ovsdb.copy import Interest
 from pyovn.ovsdb.reconnect import Reconnect
 from pyovn.ovsdb.replica import Replica
 from pyovn.query import Engine
-from pyovn.runtime.collector import Collector
-from pyovn.runtime.kernel_task import KernelTask
-from pyovn.runtime.link import remotes_of
-from pyovn.runtime.loop import wall_s
-from pyovn.runtime.neighbor_tables import NeighborTables
-from pyovn.runtime.privileges import CAP_NET_ADMIN
-from pyovn.runtime.program import Process, Program, run_program
-from pyovn.runtime.route_tables import RouteTables
-from pyovn.runtime.tls import TlsSettings
+from pyovn.runtime.controller.kernel_task import KernelTask
+from pyovn.runtime.controller.neighbor_tables import NeighborTables
+from pyovn.runtime.controller.route_tables import RouteTables
+from pyovn.runtime.daemon.collector import Collector
+from pyovn.runtime.daemon.privileges import CAP_NET_ADMIN
+from pyovn.runtime.daemon.program import Process, Program, run_program
+from pyovn.runtime.io.link import remotes_of
+from pyovn.runtime.io.loop import wall_s
+from pyovn.runtime.io.tls import TlsSettings
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.vswitch_settings import HostIds
 

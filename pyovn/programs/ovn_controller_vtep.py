@@ -11,9 +11,9 @@ from pyovn.cli.standby import connection, offer_cluster_reset, offer_left_out
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.ovsdb.copy import EVERYTHING
 from pyovn.ovsdb.replica import Replica
-from pyovn.runtime.link import remotes_of
-from pyovn.runtime.paths import default_ovs_db, default_sb_db
-from pyovn.runtime.program import Process, Program, run_program
+from pyovn.runtime.daemon.program import Process, Program, run_program
+from pyovn.runtime.io.link import remotes_of
+from pyovn.runtime.io.paths import default_ovs_db, default_sb_db
 from pyovn.schemas import sb, vtep
 from pyovn.vtep.gateway import TABLES, Gateway
 

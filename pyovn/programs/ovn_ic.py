@@ -14,10 +14,10 @@ from pyovn.interconnect.interconnect import LOCK, Interconnect
 from pyovn.interconnect.zone import probe_interval
 from pyovn.ovsdb.copy import EVERYTHING
 from pyovn.ovsdb.replica import Replica
-from pyovn.runtime.link import remotes_of
-from pyovn.runtime.paths import default_ic_nb_db, default_ic_sb_db, default_nb_db, default_sb_db
-from pyovn.runtime.program import Process, Program, run_program
-from pyovn.runtime.stopwatch import Stopwatches
+from pyovn.runtime.daemon.program import Process, Program, run_program
+from pyovn.runtime.daemon.stopwatch import Stopwatches
+from pyovn.runtime.io.link import remotes_of
+from pyovn.runtime.io.paths import default_ic_nb_db, default_ic_sb_db, default_nb_db, default_sb_db
 from pyovn.schemas import ic_nb, ic_sb, nb, sb
 
 OPTIONS = (

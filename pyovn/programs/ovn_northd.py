@@ -15,12 +15,12 @@ from pyovn.northd.global_options import global_option
 from pyovn.northd.northd import LOCK, Northd
 from pyovn.northd.statistics import Statistics
 from pyovn.ovsdb.replica import Replica
-from pyovn.runtime.collector import Collector
-from pyovn.runtime.link import remotes_of
-from pyovn.runtime.loop import wall_s
-from pyovn.runtime.paths import default_nb_db, default_sb_db
-from pyovn.runtime.program import Process, Program, run_program
-from pyovn.runtime.stopwatch import Stopwatches
+from pyovn.runtime.daemon.collector import Collector
+from pyovn.runtime.daemon.program import Process, Program, run_program
+from pyovn.runtime.daemon.stopwatch import Stopwatches
+from pyovn.runtime.io.link import remotes_of
+from pyovn.runtime.io.loop import wall_s
+from pyovn.runtime.io.paths import default_nb_db, default_sb_db
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import GlobalOptions
 

@@ -93,7 +93,7 @@ def _limit_time(given: str, env: Mapping[str, str]) -> None:
         return
     if not seconds.isdigit() or int(seconds) == 0:
         raise AppctlError(f"value {seconds} on -T or --timeout is invalid")
-    from pyovn.runtime.blocking import end_after
+    from pyovn.runtime.client.blocking import end_after
 
     end_after(int(seconds))
 

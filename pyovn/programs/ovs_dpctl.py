@@ -48,7 +48,7 @@ def main() -> None:
 
 
 def _normalize(arguments: list[str]) -> int:
-    from pyovn.vswitch.normalize import normalize_actions
+    from pyovn.vswitch.text.normalize import normalize_actions
 
     ports = dict(word.partition("=")[::2] for word in arguments[2:])
     try:

@@ -36,8 +36,8 @@ class _Outside:
         return self._daemon
 
     def dial(self, switch: str, suffix: str) -> ByteStream:
-        from pyovn.runtime.openflow_client import dial_switch
-        from pyovn.runtime.paths import ovs_paths
+        from pyovn.runtime.client.openflow_client import dial_switch
+        from pyovn.runtime.io.paths import ovs_paths
 
         rundir = ovs_paths(os.environ).rundir
         if switch.startswith("unix:") or ":" not in switch:
@@ -63,7 +63,7 @@ def main() -> None:
         _complain(f"{NAME}: {error}\n")
         end(1)
     if "timeout" in options:
-        from pyovn.runtime.blocking import end_after
+        from pyovn.runtime.client.blocking import end_after
 
         end_after(int(options.values["timeout"]))
     world = OfctlWorld(
@@ -84,7 +84,7 @@ def _complain(text: str) -> None:
 
 
 def _now() -> float:
-    from pyovn.runtime.openflow_client import now
+    from pyovn.runtime.client.openflow_client import now
 
     return now()
 

@@ -15,8 +15,9 @@ from zlib import crc32
 
 from pyovn.cli.version import version_text
 from pyovn.openflow.match_text import parse_match
-from pyovn.runtime import netdev, service
-from pyovn.runtime.devices import open_tap
+from pyovn.runtime import service
+from pyovn.runtime.linux import netdev
+from pyovn.runtime.linux.devices import open_tap
 from pyovn.runtime.service import ServiceError
 from pyovn.schemas.vswitch_settings import PortIds
 

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 from pyovn.machine import NEVER
 
 if TYPE_CHECKING:
-    from pyovn.runtime.dummy import Dummies
-    from pyovn.runtime.program import Process, Program
+    from pyovn.runtime.daemon.program import Process, Program
+    from pyovn.runtime.switch.dummy import Dummies
     from pyovn.vswitch.commands.command import Command
     from pyovn.vswitch.switch import Switch
 
@@ -26,7 +26,7 @@ log = logging.getLogger("bridge")
 
 def main(argv: Sequence[str] | None = None) -> int:
     """Run the daemon; its exit status."""
-    from pyovn.runtime.program import run_program
+    from pyovn.runtime.daemon.program import run_program
 
     return run_program(program(), argv)
 
@@ -34,8 +34,8 @@ def main(argv: Sequence[str] | None = None) -> int:
 def program() -> Program:
     """The program's options and setup."""
     from pyovn.cli.options import Option
-    from pyovn.runtime.privileges import CAP_NET_ADMIN, CAP_NET_BIND_SERVICE, CAP_NET_RAW, CAP_SYS_ADMIN
-    from pyovn.runtime.program import Program
+    from pyovn.runtime.daemon.privileges import CAP_NET_ADMIN, CAP_NET_BIND_SERVICE, CAP_NET_RAW, CAP_SYS_ADMIN
+    from pyovn.runtime.daemon.program import Program
 
     options = (Option("enable-dummy", "optional", help="devices are made up, so that no right is needed: for tests"),)
     # Finding the eBPF programs of an earlier process, by their ids, takes CAP_SYS_ADMIN.
@@ -46,7 +46,7 @@ def program() -> Program:
 def _set_up(process: Process) -> None:
     """Connect to the database, and attach the switch to devices and sockets."""
     from pyovn.ovsdb.replica import Replica
-    from pyovn.runtime.datapath import SwitchTask
+    from pyovn.runtime.switch.task import SwitchTask
     from pyovn.schemas import vswitch
     from pyovn.vswitch.switch import Switch
 
@@ -96,9 +96,9 @@ class Starting:
 
 def _dummies(process: Process, switch: Switch) -> Dummies:
     """Replace all devices by dummy ones, and register the commands for tests."""
-    from pyovn.runtime.dummy import Dummies
-    from pyovn.runtime.dummy_commands import offer_dummies
-    from pyovn.runtime.timewarp import offer_time
+    from pyovn.runtime.daemon.timewarp import offer_time
+    from pyovn.runtime.switch.dummy import Dummies
+    from pyovn.runtime.switch.dummy_commands import offer_dummies
 
     dummies = Dummies(process, switch)
     # Tests rely on TCP sequence checks. With real devices they are off by default, as they keep connections from the fast path.
@@ -112,7 +112,7 @@ def _offer_commands(process: Process, switch: Switch) -> None:
     """Register the management commands, besides those of every daemon."""
     from pyovn.failure import tell_left_out
     from pyovn.management import CommandError
-    from pyovn.runtime.qos_commands import offer_qos
+    from pyovn.runtime.switch.qos_commands import offer_qos
     from pyovn.vswitch.commands.command import CommandRefused
     from pyovn.vswitch.commands.contents import COMMANDS
 

@@ -16,22 +16,22 @@ from pyovn.cli.ovsdb_client.program import NAME, carry_out, command_of, refusal,
 from pyovn.cli.ovsdb_client.program import OPTIONS as OWN_OPTIONS
 from pyovn.cli.version import version_text
 from pyovn.programs.ctl import end
-from pyovn.runtime import logging as vlog
-from pyovn.runtime import tape
-from pyovn.runtime.blocking import BlockingClient, CallError, ConnectError, connect, end_after
-from pyovn.runtime.daemon import Daemon, complete, finish, start
-from pyovn.runtime.follow import Killed, die_of, follow, pause
-from pyovn.runtime.link import remotes_of
-from pyovn.runtime.loop import wall_s
-from pyovn.runtime.paths import default_ovs_db, paths_of
-from pyovn.runtime.pidfile import DaemonError
-from pyovn.runtime.program import ProgramError, configure_log, daemon_of
-from pyovn.runtime.remote import WORD_OF_UNKNOWN
+from pyovn.runtime.client.blocking import BlockingClient, CallError, ConnectError, connect, end_after
+from pyovn.runtime.client.follow import Killed, die_of, follow, pause
+from pyovn.runtime.daemon import logging as vlog
+from pyovn.runtime.daemon.daemonize import Daemon, complete, finish, start
+from pyovn.runtime.daemon.pidfile import DaemonError
+from pyovn.runtime.daemon.program import ProgramError, configure_log, daemon_of
+from pyovn.runtime.io import replay
+from pyovn.runtime.io.link import remotes_of
+from pyovn.runtime.io.loop import wall_s
+from pyovn.runtime.io.paths import default_ovs_db, paths_of
+from pyovn.runtime.io.remote import WORD_OF_UNKNOWN
 
 if TYPE_CHECKING:
-    from pyovn.runtime.blocking import Secure
+    from pyovn.runtime.client.blocking import Secure
 
-OPTIONS = (*OWN_OPTIONS, *tape.OPTIONS)
+OPTIONS = (*OWN_OPTIONS, *replay.OPTIONS)
 
 RETRY_S = 0.5
 
@@ -50,7 +50,7 @@ def run(arguments: Sequence[str], env: Mapping[str, str]) -> int:
     daemon = Daemon()
     try:
         _run(arguments, env, daemon)
-    except (CommandError, OptionError, ProgramError, DaemonError, tape.TapeError) as error:
+    except (CommandError, OptionError, ProgramError, DaemonError, replay.TapeError) as error:
         return _refuse(str(error))
     except ConnectError as error:
         return _refuse(f"receive failed ({error})")
@@ -138,14 +138,14 @@ def _become(daemon: Daemon, options: Options, env: Mapping[str, str]) -> None:
 def _connect(remote: str, options: Options) -> BlockingClient:
     secure = None
     if "ssl:" in remote:
-        from pyovn.runtime.ctl_tls import secure_with
+        from pyovn.runtime.client.ctl_tls import secure_with
 
         secure = secure_with({option.name: options.last(option.name, "") for option in TLS if option.name in options})
     try:
-        taped = tape.tape_of(options)
+        taped = replay.tape_of(options)
         if taped is None:
             return _first_suitable(remote, options, secure)
-        from pyovn.runtime.taped_socket import connect_taped
+        from pyovn.runtime.client.taped_socket import connect_taped
 
         return connect_taped(taped, remote, secure)
     except ConnectError as error:

@@ -14,10 +14,10 @@ from pyovn.ovsdb.configuration import Configuration, DatabaseConfig, excluded_ta
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.remotes import PLAIN, RemoteSpecError
 from pyovn.programs.ovsdb_server_commands import Desk, register
-from pyovn.runtime import tape
-from pyovn.runtime.dbserver import DatabaseServer
-from pyovn.runtime.memory import Memory
-from pyovn.runtime.program import MANY, Process, Program, ProgramError, run_program, run_until_child_ends
+from pyovn.runtime.daemon.program import MANY, Process, Program, ProgramError, run_program, run_until_child_ends
+from pyovn.runtime.daemon.restart_state import Memory
+from pyovn.runtime.io import replay
+from pyovn.runtime.ovsdb.dbserver import DatabaseServer
 
 OPTIONS = (
     Option("remote", "required", help="where clients are served, or db:DATABASE,TABLE,COLUMN for a column that says so"),
@@ -28,7 +28,7 @@ OPTIONS = (
     Option("sync-exclude-tables", "required", help="tables that a backup does without, as DATABASE:TABLE,..."),
     Option("active", help="serve at once in spite of --sync-from"),
     Option("keep-history", help="remember changes, so that clients that come back hear only what they missed"),
-    *tape.OPTIONS,
+    *replay.OPTIONS,
 )  # fmt: skip
 
 log = logging.getLogger("ovsdb_server")

@@ -26,8 +26,8 @@ from pyovn.ovsdb.database import Committed
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.remotes import RemoteOptions, RemoteSpecError
 from pyovn.ovsdb.tabledata import TableData
-from pyovn.runtime.dbserver import DatabaseServer, Offer
-from pyovn.runtime.memory import Memory
+from pyovn.runtime.daemon.restart_state import Memory
+from pyovn.runtime.ovsdb.dbserver import DatabaseServer, Offer
 
 log = logging.getLogger("ovsdb_server")
 

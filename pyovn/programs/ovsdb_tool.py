@@ -10,9 +10,9 @@ from pyovn import schemas
 from pyovn.cli.options import OptionError, listing, parse_options
 from pyovn.cli.ovsdb_tool import OPTIONS, PROGRAM, Invocation, run
 from pyovn.cli.version import version_text
-from pyovn.runtime import logging as vlog
-from pyovn.runtime import paths
-from pyovn.runtime.storage import disk_world
+from pyovn.runtime.daemon import logging as vlog
+from pyovn.runtime.io import paths
+from pyovn.runtime.io.storage import disk_world
 
 
 def main(argv: Sequence[str] | None = None) -> int:

@@ -10,7 +10,7 @@ from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, parse
 from pyovn.cli.version import version_text
 from pyovn.runtime import service
-from pyovn.runtime.paths import make_folders, ovn_paths, ovs_paths
+from pyovn.runtime.io.paths import make_folders, ovn_paths, ovs_paths
 from pyovn.runtime.service import ServiceError
 
 

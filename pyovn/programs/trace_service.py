@@ -17,7 +17,7 @@ from pyovn.cli.trace import NAME, OPTIONS, Line, answer, make_request, parse
 from pyovn.management import MANY, Later
 from pyovn.management import CommandError as Refused
 from pyovn.programs.ctl import connect, open_switch
-from pyovn.runtime.program import Process, Program, run_program
+from pyovn.runtime.daemon.program import Process, Program, run_program
 
 if TYPE_CHECKING:
     from typing import Literal

@@ -10,7 +10,7 @@ import sys
 from pyovn.cli.client import CommandError
 from pyovn.cli.why.invocation import HostAccess
 from pyovn.programs.ctl import connect
-from pyovn.runtime import blocking
+from pyovn.runtime.client import blocking
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -45,7 +45,7 @@ class ThisHost(HostAccess):
 
     def database(self, schema: ModuleType, name: str) -> Local:
         """See `HostAccess`."""
-        from pyovn.runtime.database_copy import CopyError, read_database
+        from pyovn.runtime.client.database_copy import CopyError, read_database
 
         try:
             return read_database(schema, name)

@@ -17,11 +17,11 @@ from itertools import chain, count
 
 from pyovn.cli.services.daemon import Daemon, File
 from pyovn.cli.services.units import WATCHDOG_S
-from pyovn.runtime.blocking import CallError, ConnectError, connect
-from pyovn.runtime.notify import notify
-from pyovn.runtime.paths import make_folders
-from pyovn.runtime.pidfile import DaemonError, read_pidfile
-from pyovn.runtime.privileges import ids_of, raise_open_files_limit
+from pyovn.runtime.client.blocking import CallError, ConnectError, connect
+from pyovn.runtime.daemon.notify import notify
+from pyovn.runtime.daemon.pidfile import DaemonError, read_pidfile
+from pyovn.runtime.daemon.privileges import ids_of, raise_open_files_limit
+from pyovn.runtime.io.paths import make_folders
 
 STEP_S = 0.05
 EXIT_S, TERM_S, KILL_S = 5.0, 8.0, 10.0

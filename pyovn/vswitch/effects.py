@@ -7,8 +7,8 @@ from types import MappingProxyType
 from typing import NamedTuple, TypeAlias
 
 from pyovn.packet.offload import Offload
-from pyovn.vswitch.qos import Qos
-from pyovn.vswitch.tuples import maker
+from pyovn.vswitch.model.qos import Qos
+from pyovn.vswitch.model.tuples import maker
 
 
 class Transmit(NamedTuple):

@@ -16,14 +16,14 @@ from pyovn.openflow.channel import Channel, LocalChannel, channel_pair
 from pyovn.openflow.versions import VERSION_NAMES, VERSIONS
 from pyovn.ovsdb.store import Pending, Store
 from pyovn.schemas.vswitch import OpenvSwitch
-from pyovn.vswitch import agent as agents
-from pyovn.vswitch import bonds, bridges, ct_zones, fail_open, interfaces, liveness, mac_learning
-from pyovn.vswitch.bonds import Bond
-from pyovn.vswitch.bridge import mac_of, ports_of
-from pyovn.vswitch.changes import touch
+from pyovn.vswitch.config import bridges, ct_zones, fail_open, interfaces
+from pyovn.vswitch.config.applied import Plant
+from pyovn.vswitch.config.report import report
+from pyovn.vswitch.config.wanted import wanted_bridges, wants_fast_path
 from pyovn.vswitch.conntrack import entry as conntrack
-from pyovn.vswitch.counters import settle
-from pyovn.vswitch.datapath import Datapath
+from pyovn.vswitch.datapath.revalidator import settle
+from pyovn.vswitch.datapath.unsent import take_back
+from pyovn.vswitch.datapath.userspace import receive_alike, receive_datagram, receive_frame, receive_outgoing, send_own
 from pyovn.vswitch.effects import (
     Datagram,
     DeviceChanged,
@@ -40,14 +40,15 @@ from pyovn.vswitch.effects import (
     UseFastPath,
 )
 from pyovn.vswitch.fastpath import carry
-from pyovn.vswitch.forward import receive_alike, receive_datagram, receive_frame, receive_outgoing, send_own
-from pyovn.vswitch.lifetimes import expire_rules
-from pyovn.vswitch.plant import Plant
-from pyovn.vswitch.report import report
+from pyovn.vswitch.model import bonds, liveness, mac_learning
+from pyovn.vswitch.model.bonds import Bond
+from pyovn.vswitch.model.bridge import mac_of, ports_of
+from pyovn.vswitch.model.changes import touch
+from pyovn.vswitch.model.ofproto import Datapath
+from pyovn.vswitch.sessions import dispatch as agents
 from pyovn.vswitch.sessions.notices import follow_listeners, tell_packet_ins
 from pyovn.vswitch.sessions.session import Agent, Session
-from pyovn.vswitch.unsent import take_back
-from pyovn.vswitch.wanted import wanted_bridges, wants_fast_path
+from pyovn.vswitch.tables.lifetimes import expire_rules
 
 COUNTERS_INTERVAL_S = 5.0
 """The interval at which changed interface counters are written to the database."""

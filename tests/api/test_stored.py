@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from pyovn.lab import load
-from pyovn.runtime import programs
+from pyovn.runtime.switch import ebpf_maps
 from pyovn.vswitch.conntrack.entry import Conntrack
 from pyovn.vswitch.conntrack.record import restore
 from pyovn.vswitch.fastpath.program import PORT
@@ -35,5 +35,5 @@ def test_a_connection_survives_a_restart(stored):
 
 
 def test_the_maps_of_ports_and_connections_are_taken_over():
-    assert {name: list(programs._SHAPES[name][1:3]) for name in RESTART["maps"]} == RESTART["maps"]
+    assert {name: list(ebpf_maps._SHAPES[name][1:3]) for name in RESTART["maps"]} == RESTART["maps"]
     assert PORT.unpack(bytes.fromhex(RESTART["port"]["record"]))[0] == RESTART["port"]["number"]

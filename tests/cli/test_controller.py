@@ -10,7 +10,7 @@ import pytest
 from pyovn.ovsdb.change import Change
 from pyovn.programs.ovn_controller import identity, interests, overriding_name
 from pyovn.query import Engine
-from pyovn.runtime.tls import TlsSettings
+from pyovn.runtime.io.tls import TlsSettings
 from pyovn.schemas import vswitch
 
 GIVEN = TlsSettings(private_key="k", certificate="c", ca_cert="a", ssl_protocols="TLSv1.3")

@@ -13,7 +13,7 @@ import pytest
 
 from pyovn.ovsdb.database_file import create_file
 from pyovn.ovsdb.row import schema_of, tables_for
-from pyovn.runtime.storage import disk_world
+from pyovn.runtime.io.storage import disk_world
 from pyovn.schemas import nb
 from tests.runtime.processes import Place
 

@@ -13,7 +13,7 @@ import pytest
 
 from pyovn.cli.trace import default_remote, parse, run
 from pyovn.programs.trace_service import serve
-from pyovn.runtime.blocking import CallError, connect
+from pyovn.runtime.client.blocking import CallError, connect
 from tests.trace.recorded import Recorded
 from tests.waiting import eventually
 

@@ -18,8 +18,8 @@ from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.replica import Replica
 from pyovn.ovsdb.row import make, schema_of, table_schema, tables_of, values_of
 from pyovn.programs.ovn_northd import Compiling
-from pyovn.runtime.dbserver import DatabaseServer
-from pyovn.runtime.stopwatch import Stopwatches
+from pyovn.runtime.daemon.stopwatch import Stopwatches
+from pyovn.runtime.ovsdb.dbserver import DatabaseServer
 from pyovn.schemas import nb, sb
 from tests.histories.disk import Disk
 from tests.histories.network import Wires

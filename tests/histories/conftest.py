@@ -2,7 +2,7 @@
 
 import pytest
 
-from pyovn.runtime import stream
+from pyovn.runtime.io import stream
 
 
 @pytest.fixture(autouse=True)

@@ -10,7 +10,7 @@ from pyovn.machine import NEVER, Close, Closed, Open, Opened
 from pyovn.ovsdb.copy import EVERYTHING, Copy
 from pyovn.ovsdb.jsonrpc import Framer, Reply, Request, encode, messages
 from pyovn.ovsdb.replica import Replica
-from pyovn.runtime.dbserver import DatabaseServer
+from pyovn.runtime.ovsdb.dbserver import DatabaseServer
 from tests.histories.database_rows import FIXED_PORT, NAME, NEW, classes_for
 from tests.histories.disk import Disk
 from tests.histories.simulation import Process

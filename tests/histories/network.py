@@ -10,9 +10,9 @@ from collections import defaultdict, deque
 from dataclasses import dataclass
 
 from pyovn.machine import NEVER
-from pyovn.runtime.link import Link, Network
-from pyovn.runtime.remote import RemoteError
-from pyovn.runtime.stream import Stream
+from pyovn.runtime.io.link import Link, Network
+from pyovn.runtime.io.remote import RemoteError
+from pyovn.runtime.io.stream import Stream
 
 BUFFER_SIZE = 64 * 1024
 """How many unread bytes a connection holds in each direction."""

@@ -1,4 +1,4 @@
-"""Processes in simulated time. A `Process` stands in for `pyovn.runtime.loop.Loop`, so it runs the tasks that a daemon runs."""
+"""Processes in simulated time. A `Process` stands in for `pyovn.runtime.io.loop.Loop`, so it runs the tasks that a daemon runs."""
 
 from __future__ import annotations
 

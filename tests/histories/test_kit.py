@@ -11,7 +11,7 @@ from pyovn.ovsdb.database_file import create_file
 from pyovn.ovsdb.operation import Insert
 from pyovn.ovsdb.replica import Replica
 from pyovn.ovsdb.row import schema_of
-from pyovn.runtime.dbserver import DatabaseServer
+from pyovn.runtime.ovsdb.dbserver import DatabaseServer
 from pyovn.schemas import nb
 from tests.histories.disk import Disk
 from tests.histories.network import Wires

@@ -16,8 +16,8 @@ import pytest
 from pyovn.ovsdb.operation import Insert
 from pyovn.ovsdb.replica import Replica
 from pyovn.ovsdb.store import Pending
-from pyovn.runtime.link import Link, Network
-from pyovn.runtime.loop import Loop
+from pyovn.runtime.io.link import Link, Network
+from pyovn.runtime.io.loop import Loop
 from pyovn.schemas import nb
 from tests.runtime.processes import Place, command
 from tests.waiting import PATIENCE_S

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from pyovn.runtime.real_network import RealNetwork
+from pyovn.runtime.lab.real_network import RealNetwork
 from tests.integration import needs
 from tests.waiting import PATIENCE_S
 

@@ -10,8 +10,8 @@ from contextlib import ExitStack, closing, contextmanager
 
 import pytest
 
-from pyovn.runtime.devices import open_packet
-from pyovn.runtime.fastpath import BUDGET
+from pyovn.runtime.linux.devices import open_packet
+from pyovn.runtime.switch.fastpath import BUDGET
 from tests.integration.test_system_ports import veths as veths
 from tests.integration.traffic import inside
 from tests.integration.two_switches import FRAME, appctl, need_fast_path, silent_port, tunnel

@@ -8,7 +8,7 @@ from ipaddress import ip_address
 
 import pytest
 
-from pyovn.runtime.routes import Routes
+from pyovn.runtime.linux.routes import Routes
 from tests.integration.test_system_ports import send_bulk
 from tests.integration.test_system_ports import veths as veths
 from tests.integration.traffic import inside

@@ -8,8 +8,8 @@ from contextlib import closing
 
 import pytest
 
-from pyovn.runtime import inherited
-from pyovn.runtime.devices import open_packet
+from pyovn.runtime.linux.devices import open_packet
+from pyovn.runtime.switch import inherited
 from tests.integration import traffic
 from tests.integration.test_system_ports import veths as veths
 from tests.integration.two_switches import FRAME, exchange, ip, need_fast_path, passes, silent_port, stop_switch

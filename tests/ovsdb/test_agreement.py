@@ -12,7 +12,7 @@ import pytest
 
 from pyovn.ovsdb.database_file import DatabaseFile, World, create_file, open_file
 from pyovn.ovsdb.wire import transact_json
-from pyovn.runtime.storage import Disk
+from pyovn.runtime.io.storage import Disk
 from tests.ovsdb.reference import output, program
 from tests.ovsdb.sample import TABLES, counting_uuids, sample_schema
 

@@ -16,7 +16,7 @@ import pytest
 
 from pyovn.ovsdb.row import schema_of
 from pyovn.ovsdb.session import LARGEST_REQUEST
-from pyovn.runtime.blocking import BlockingClient, connect
+from pyovn.runtime.client.blocking import BlockingClient, connect
 from pyovn.schemas import nb
 from tests.runtime.processes import Place
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import socket
 
-from pyovn.runtime.batch import NUMBER, Batch, SendBatch
+from pyovn.runtime.linux.batch import NUMBER, Batch, SendBatch
 
 IP_RECVTTL = 12
 

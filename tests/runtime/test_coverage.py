@@ -8,7 +8,7 @@ import pytest
 
 from pyovn.coverage import ALL, Counter, counter
 from pyovn.management import CommandError
-from pyovn.runtime.coverage import Coverage
+from pyovn.runtime.daemon.coverage import Coverage
 from tests.ovsdb.reference import program
 from tests.runtime.processes import Place
 

@@ -13,12 +13,12 @@ from pyovn.ovsdb.database_file import create_file, load
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import EVERY, Insert, Named, Update
 from pyovn.ovsdb.row import schema_of, tables_for
-from pyovn.runtime.dbserver import DatabaseServer
-from pyovn.runtime.link import Network
-from pyovn.runtime.loop import Loop
-from pyovn.runtime.remote import parse_remote
-from pyovn.runtime.storage import disk_world
-from pyovn.runtime.stream import open_stream
+from pyovn.runtime.io.link import Network
+from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.io.remote import parse_remote
+from pyovn.runtime.io.storage import disk_world
+from pyovn.runtime.io.stream import open_stream
+from pyovn.runtime.ovsdb.dbserver import DatabaseServer
 from pyovn.schemas import nb
 from tests.runtime.processes import Place
 from tests.runtime.test_stream import Ear

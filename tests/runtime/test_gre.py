@@ -6,7 +6,7 @@ import os
 
 import pytest
 
-from pyovn.runtime.udp import Datagram, Way, open_gre
+from pyovn.runtime.linux.udp import Datagram, Way, open_gre
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root may have GRE")

@@ -7,9 +7,9 @@ from contextlib import ExitStack, closing
 
 import pytest
 
-from pyovn.runtime.devices import BATCH
-from pyovn.runtime.intake import Intake
-from pyovn.runtime.loop import Loop
+from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.linux.devices import BATCH
+from pyovn.runtime.switch.rx import Intake
 from tests.vswitch.board import make_board, parse_rule, tcp
 
 FRAME_S = {"scanner": 0.002, "stream": 0.00001, "other": 0.0001}

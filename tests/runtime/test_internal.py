@@ -5,8 +5,8 @@ import subprocess
 
 import pytest
 
-from pyovn.runtime.internal import InternalPorts, near_end
-from pyovn.runtime.netdev import NetdevError, read_link, set_mtu, set_up
+from pyovn.runtime.linux.internal import InternalPorts, near_end
+from pyovn.runtime.linux.netdev import NetdevError, read_link, set_mtu, set_up
 from tests.runtime.test_netdev import can_make_devices
 from tests.waiting import eventually
 

@@ -15,10 +15,10 @@ from pyovn.ovsdb.copy import Interest
 from pyovn.ovsdb.operation import EVERY, Condition, Delete, Insert, Named, Update
 from pyovn.ovsdb.replica import Replica
 from pyovn.ovsdb.row import schema_of
-from pyovn.runtime.dbserver import DatabaseServer
-from pyovn.runtime.link import Link, Network, remotes_of
-from pyovn.runtime.loop import Loop
-from pyovn.runtime.stream import BACKLOG_LIMIT
+from pyovn.runtime.io.link import Link, Network, remotes_of
+from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.io.stream import BACKLOG_LIMIT
+from pyovn.runtime.ovsdb.dbserver import DatabaseServer
 from pyovn.schemas import nb
 from tests.ovsdb.reference import program
 from tests.runtime.processes import Place

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 import pytest
 
 from pyovn.machine import NEVER
-from pyovn.runtime.loop import Drive, Loop
+from pyovn.runtime.io.loop import Drive, Loop
 
 
 @pytest.fixture

@@ -7,10 +7,10 @@ from collections.abc import Iterator
 
 import pytest
 
-from pyovn.runtime import netlink
-from pyovn.runtime.devices import Tap, open_packet, open_tap
-from pyovn.runtime.loop import Loop
-from pyovn.runtime.netdev import NetdevError, read_link, set_mac, set_mtu, set_up
+from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.linux import netlink
+from pyovn.runtime.linux.devices import Tap, open_packet, open_tap
+from pyovn.runtime.linux.netdev import NetdevError, read_link, set_mac, set_mtu, set_up
 from pyovn.vswitch.effects import Unfinished
 from tests.packet.test_offload import unfinished
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.runtime import paths
+from pyovn.runtime.io import paths
 
 CASES = [
     ({}, "ovs-vswitchd", ("/var/run/openvswitch", "/etc/openvswitch", "/var/log/openvswitch")),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.runtime.remote import Remote, RemoteError, format_address, parse_remote, with_port
+from pyovn.runtime.io.remote import Remote, RemoteError, format_address, parse_remote, with_port
 
 GOOD = [
     ("unix:/a/b.sock", Remote("unix", file="/a/b.sock")),

@@ -6,9 +6,9 @@ import subprocess
 import pytest
 
 from pyovn.controller.routing import TABLES, Heard, KernelTable, Route, Table
-from pyovn.runtime.kernel_task import KernelTask
-from pyovn.runtime.loop import Loop
-from pyovn.runtime.route_tables import RouteTables
+from pyovn.runtime.controller.kernel_task import KernelTask
+from pyovn.runtime.controller.route_tables import RouteTables
+from pyovn.runtime.io.loop import Loop
 from tests.integration.needs import need
 from tests.integration.traffic import inside
 from tests.lab.test_routing import Lab

@@ -7,10 +7,10 @@ import struct
 
 import pytest
 
-from pyovn.runtime.devices import open_tap
-from pyovn.runtime.netdev import read_link, set_mtu, set_up
-from pyovn.runtime.netlink import CREATE, EXCLUSIVE, Netlink, attribute, attributes
-from pyovn.runtime.routes import Route, Routes
+from pyovn.runtime.linux.devices import open_tap
+from pyovn.runtime.linux.netdev import read_link, set_mtu, set_up
+from pyovn.runtime.linux.netlink import CREATE, EXCLUSIVE, Netlink, attribute, attributes
+from pyovn.runtime.linux.routes import Route, Routes
 from tests.runtime.test_netdev import can_make_devices
 
 NAME = f"pyroute{os.getpid()}"[:15]

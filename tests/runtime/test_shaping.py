@@ -5,9 +5,9 @@ import subprocess
 
 import pytest
 
-from pyovn.runtime.devices import open_tap
-from pyovn.runtime.shaping import Class, class_of, priority_of, queues_of, shape
-from pyovn.vswitch.qos import Qos, Queue
+from pyovn.runtime.linux.devices import open_tap
+from pyovn.runtime.linux.shaping import Class, class_of, priority_of, queues_of, shape
+from pyovn.vswitch.model.qos import Qos, Queue
 from tests.runtime.test_netdev import can_make_devices
 
 NAME = f"pyshape{os.getpid()}"[:15]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from pyovn.management import CommandError, Commands
-from pyovn.runtime.stopwatch import Stopwatch, Stopwatches
+from pyovn.runtime.daemon.stopwatch import Stopwatch, Stopwatches
 
 
 def test_figures_of_samples() -> None:

@@ -12,7 +12,7 @@ import pytest
 
 from pyovn.ovsdb.atom import UUID
 from pyovn.ovsdb.log import Storage
-from pyovn.runtime.storage import Disk, new_uuid
+from pyovn.runtime.io.storage import Disk, new_uuid
 
 
 def test_append_truncate_read(tmp_path: Path) -> None:
@@ -62,7 +62,7 @@ def test_links_are_followed(tmp_path: Path) -> None:
 
 LOCK = """
 import sys
-from pyovn.runtime.storage import Disk
+from pyovn.runtime.io.storage import Disk
 try:
     Disk().lock(sys.argv[1])
 except OSError as error:

@@ -13,9 +13,9 @@ from pathlib import Path
 
 import pytest
 
-from pyovn.runtime.loop import Loop
-from pyovn.runtime.remote import Remote, RemoteError, parse_remote
-from pyovn.runtime.stream import Listener, Stream, listen, open_stream
+from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.io.remote import Remote, RemoteError, parse_remote
+from pyovn.runtime.io.stream import Listener, Stream, listen, open_stream
 
 
 class Ear:

@@ -13,9 +13,9 @@ import pytest
 
 from pyovn.ovsdb.log import decode
 from pyovn.ovsdb.row import schema_of
-from pyovn.runtime.blocking import CallError, connect
-from pyovn.runtime.storage import new_uuid
-from pyovn.runtime.tape import FILE, Player, Recorder, TapeError
+from pyovn.runtime.client.blocking import CallError, connect
+from pyovn.runtime.io.replay import FILE, Player, Recorder, TapeError
+from pyovn.runtime.io.storage import new_uuid
 from pyovn.schemas import nb
 from tests.runtime.processes import Place
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from pyovn.runtime.loop import Loop
-from pyovn.runtime.timewarp import Timewarp
+from pyovn.runtime.daemon.timewarp import Timewarp
+from pyovn.runtime.io.loop import Loop
 
 
 def test_a_warp_across_a_power_of_two_loses_nothing() -> None:

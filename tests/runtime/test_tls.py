@@ -16,10 +16,10 @@ from typing import Any
 
 import pytest
 
-from pyovn.runtime.loop import Loop
-from pyovn.runtime.remote import Remote
-from pyovn.runtime.stream import Listener, Stream, listen, open_stream
-from pyovn.runtime.tls import EVERY_VERSION, Tls, TlsSettings, protocol_range
+from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.io.remote import Remote
+from pyovn.runtime.io.stream import Listener, Stream, listen, open_stream
+from pyovn.runtime.io.tls import EVERY_VERSION, Tls, TlsSettings, protocol_range
 from tests.runtime.test_stream import Ear
 
 pytestmark = pytest.mark.skipif(shutil.which("openssl") is None, reason="no openssl to make certificates with")

@@ -6,7 +6,7 @@ import socket
 
 import pytest
 
-from pyovn.runtime.udp import SENDERS, UdpError, Way, open_udp
+from pyovn.runtime.linux.udp import SENDERS, UdpError, Way, open_udp
 
 LOOPBACK = {4: "127.0.0.1", 6: "::1"}
 

@@ -10,10 +10,10 @@ import pytest
 
 from pyovn.machine import Close, Opened
 from pyovn.management import CommandError, Commands
-from pyovn.runtime.blocking import BlockingClient, CallError, connect
-from pyovn.runtime.link import Network
-from pyovn.runtime.loop import Loop
-from pyovn.runtime.unixctl import ControlServer, serve_commands, socket_file
+from pyovn.runtime.client.blocking import BlockingClient, CallError, connect
+from pyovn.runtime.daemon.unixctl import ControlServer, serve_commands, socket_file
+from pyovn.runtime.io.link import Network
+from pyovn.runtime.io.loop import Loop
 
 
 def commands() -> Commands:

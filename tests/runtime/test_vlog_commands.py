@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from pyovn.management import CommandError, Commands
-from pyovn.runtime import logging as vlog
-from pyovn.runtime.vlog_commands import offer_log_commands
+from pyovn.runtime.daemon import logging as vlog
+from pyovn.runtime.daemon.vlog_commands import offer_log_commands
 
 
 def offered(log: vlog.Log) -> Commands:

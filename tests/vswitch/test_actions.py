@@ -5,9 +5,9 @@ from __future__ import annotations
 from pyovn.openflow.action import Action, Ct, DecTtl, Group, Nat, Output, PopVlan, PushVlan, Resubmit, set_field
 from pyovn.openflow.action_registry import ENCODERS
 from pyovn.openflow.action_text import format_actions
-from pyovn.vswitch import actions
-from pyovn.vswitch.action_set import in_order
-from pyovn.vswitch.pipeline import PERFORM
+from pyovn.vswitch.model.action_set import in_order
+from pyovn.vswitch.xlate import actions
+from pyovn.vswitch.xlate.pipeline import PERFORM
 
 
 def test_every_action_that_can_be_received_is_performed() -> None:

@@ -53,8 +53,8 @@ from pyovn.openflow.message import (
 )
 from pyovn.packet import slot
 from pyovn.value import replace
-from pyovn.vswitch.agent import MOST_PACKETS
 from pyovn.vswitch.effects import Transmit
+from pyovn.vswitch.sessions.dispatch import MOST_PACKETS
 from tests.vswitch.board import Board, make_board, udp
 
 FRAME = udp("10.0.0.1", "10.0.0.2", 1000, 53)

@@ -8,12 +8,12 @@ import pytest
 
 from pyovn.ovsdb.operation import EVERY, Condition, Insert, Mutate, Mutation, Named, Update
 from pyovn.schemas import vswitch as db
-from pyovn.vswitch import bonds
 from pyovn.vswitch.commands.command import CommandRefused
 from pyovn.vswitch.commands.contents import COMMANDS
 from pyovn.vswitch.effects import DeviceChanged, Transmit
-from pyovn.vswitch.mac_learning import MacTable
-from pyovn.vswitch.port import BridgePort, Kind
+from pyovn.vswitch.model import bonds
+from pyovn.vswitch.model.mac_learning import MacTable
+from pyovn.vswitch.model.port import BridgePort, Kind
 from tests.vswitch.board import Board, ethernet, make_board, parse_rule
 
 BROADCAST = 0xFFFFFFFFFFFF

@@ -7,6 +7,7 @@ import pytest
 from pyovn.openflow.message import FlowStatsReply, FlowStatsRequest, PortConfig, PortMod
 from pyovn.ovsdb.operation import EVERY, Condition, Delete, Mutate, Mutation, Named, Update
 from pyovn.schemas import vswitch as db
+from pyovn.vswitch.config.wanted import mac_number
 from pyovn.vswitch.effects import (
     CloseBridge,
     CloseDevice,
@@ -21,7 +22,6 @@ from pyovn.vswitch.effects import (
     OpenUdp,
     SetDevice,
 )
-from pyovn.vswitch.wanted import mac_number
 from tests.vswitch.board import Board, PortSpec, bridge_operations, ethernet, make_board, udp
 
 

@@ -28,8 +28,8 @@ from pyovn.openflow.fields import whole
 from pyovn.openflow.match import Match
 from pyovn.openflow.message import FlowCommand, FlowMod
 from pyovn.value import replace
-from pyovn.vswitch import cache
-from pyovn.vswitch.datapath import Datapath
+from pyovn.vswitch.datapath import megaflow_cache
+from pyovn.vswitch.model.ofproto import Datapath
 from tests.vswitch.board import Board, ethernet, icmp, make_board, parse_rule, tcp, udp
 
 MACS = st.sampled_from([2, 4, 0x0100000000FF])
@@ -163,7 +163,7 @@ EVERYTHING = [
 
 def forget_verdicts(datapath: Datapath) -> None:
     for entrance in datapath.entrances.values():
-        cache.clear(entrance.cache)
+        megaflow_cache.clear(entrance.cache)
 
 
 def check(tables: list[FlowMod], steps: list[object]) -> None:
@@ -182,8 +182,8 @@ def check(tables: list[FlowMod], steps: list[object]) -> None:
 
 
 def counts(board: Board) -> list[tuple[int, ...]]:
-    from pyovn.vswitch.bridge import every_rule
-    from pyovn.vswitch.counters import settle
+    from pyovn.vswitch.datapath.revalidator import settle
+    from pyovn.vswitch.model.bridge import every_rule
 
     settle(board.switch.datapath)
     bridge = board.switch.datapath.bridges["br0"]

@@ -11,9 +11,9 @@ from pyovn.openflow.match import Match
 from pyovn.openflow.match_text import parse_match
 from pyovn.packet import slot
 from pyovn.packet.flow import empty_flow
-from pyovn.vswitch import classifier
-from pyovn.vswitch.classifier import Classifier
-from pyovn.vswitch.rule import Rule, conjunctions_of
+from pyovn.vswitch.model import classifier
+from pyovn.vswitch.model.classifier import Classifier
+from pyovn.vswitch.model.rule import Rule, conjunctions_of
 
 
 def rule(match: str, priority: int, actions: Actions = ()) -> Rule:

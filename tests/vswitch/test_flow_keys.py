@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from pyovn.packet import slot
-from pyovn.vswitch.flow_keys import format_key, parse_flow_key
+from pyovn.vswitch.text.flow_keys import format_key, parse_flow_key
 
 SAME = [
     "eth(src=50:54:00:00:00:09,dst=50:54:00:00:00:0a)",

@@ -12,7 +12,7 @@ from pyovn.openflow.action import Output
 from pyovn.openflow.message import FlowMod
 from pyovn.packet.malformed import Malformed
 from pyovn.vswitch.effects import Datagram, Transmit, Udp
-from pyovn.vswitch.gre import Carried, GreConfig, decode, encode, gre_config
+from pyovn.vswitch.tunnel.gre import Carried, GreConfig, decode, encode, gre_config
 from tests.vswitch.board import address, make_board, udp
 
 FRAME = udp("10.0.0.1", "10.0.0.2", 1, 2)

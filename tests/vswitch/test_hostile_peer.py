@@ -15,7 +15,7 @@ from pyovn.openflow.error import OpenFlowError
 from pyovn.openflow.message import OF10, Error
 from pyovn.openflow.message_codec import VERSIONS, decode, encode
 from pyovn.vswitch.effects import Datagram
-from pyovn.vswitch.tunnels import encode_geneve
+from pyovn.vswitch.tunnel.encap import encode_geneve
 from tests.openflow.test_message_codec import CASES
 from tests.packet.frames import FRAMES
 from tests.vswitch.board import Board, make_board, parse_rule

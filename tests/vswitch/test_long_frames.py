@@ -9,7 +9,7 @@ from pyovn.packet import slot
 from pyovn.packet.flow import parse_flow
 from pyovn.packet.offload import Offload, whole_frames
 from pyovn.vswitch.effects import Transmit, Udp, Unfinished
-from pyovn.vswitch.tunnels import decode_geneve
+from pyovn.vswitch.tunnel.encap import decode_geneve
 from tests.packet.test_offload import unfinished
 from tests.vswitch.board import make_board, parse_rule
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.vswitch.mac_learning import MacTable, expire, find, forget_port, learn, next_expiry
+from pyovn.vswitch.model.mac_learning import MacTable, expire, find, forget_port, learn, next_expiry
 
 
 def test_an_address_is_found_where_it_was_last_heard() -> None:

@@ -12,8 +12,8 @@ import pytest
 from pyovn.openflow import message as of
 from pyovn.vswitch.commands.command import CommandRefused
 from pyovn.vswitch.effects import Datagram
-from pyovn.vswitch.normalize import normalize_actions
-from pyovn.vswitch.tunnels import encode_geneve
+from pyovn.vswitch.text.normalize import normalize_actions
+from pyovn.vswitch.tunnel.encap import encode_geneve
 from tests.vswitch.board import Board, make_board, udp
 from tests.vswitch.reference import reference
 from tests.vswitch.test_commands import ask

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from pyovn.openflow.message import Band, MeterFlag
-from pyovn.vswitch.meters import admits, make
+from pyovn.vswitch.model.meters import admits, make
 
 PKTPS, KBPS, BURST = MeterFlag.PKTPS, MeterFlag.KBPS, MeterFlag.BURST
 CASES = [

@@ -8,8 +8,8 @@ import pytest
 
 from pyovn.schemas import vswitch as db
 from pyovn.vswitch.effects import Outgoing
-from pyovn.vswitch.tunnels import encode_geneve
-from pyovn.vswitch.underlay import Underlay, add_address, learn_neighbor, send
+from pyovn.vswitch.model.underlay import Underlay, add_address, learn_neighbor, send
+from pyovn.vswitch.tunnel.encap import encode_geneve
 from tests.vswitch.board import Board, bridge_operations, make_board, parse_rule, udp
 from tests.vswitch.test_explain import ask
 

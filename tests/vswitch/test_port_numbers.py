@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.vswitch.port_numbers import HIGHEST_GIVEN, PortNumbers, choose, leave
+from pyovn.vswitch.model.port_numbers import HIGHEST_GIVEN, PortNumbers, choose, leave
 
 
 def test_a_number_follows_the_last_that_was_given_and_not_the_highest_that_was_asked_for():

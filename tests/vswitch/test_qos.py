@@ -7,7 +7,7 @@ import pytest
 from pyovn.ovsdb.operation import EVERY, Condition, Insert, Mutate, Mutation, Named, Operation, Update
 from pyovn.schemas import vswitch as db
 from pyovn.vswitch.effects import DeviceShaped, Effect, ShapeDevice, Transmit, Udp
-from pyovn.vswitch.qos import Policing, Qos, Queue, police
+from pyovn.vswitch.model.qos import Policing, Qos, Queue, police
 from tests.vswitch.board import Board, ethernet, make_board, parse_rule, udp
 
 FRAME = udp("10.0.0.1", "10.0.0.2", 1, 2)

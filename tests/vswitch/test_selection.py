@@ -8,7 +8,7 @@ import pytest
 
 from pyovn.openflow import message as of
 from pyovn.openflow.action import Output
-from pyovn.vswitch.rendezvous import score
+from pyovn.vswitch.model.rendezvous import score
 from tests.vswitch.board import ipv6, make_board, udp
 
 

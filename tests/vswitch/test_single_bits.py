@@ -15,11 +15,11 @@ from pyovn.openflow.message import Bucket, FlowMod, GroupCommand, GroupMod, Grou
 from pyovn.packet import slot
 from pyovn.packet.flow import Flow
 from pyovn.packet.packet import Packet
-from pyovn.vswitch.cache import WIDTHS
-from pyovn.vswitch.datapath import Datapath, port_entrance
-from pyovn.vswitch.ops import Entrance
-from pyovn.vswitch.state import is_pipeline
-from pyovn.vswitch.translate import translate
+from pyovn.vswitch.datapath.actions import Entrance
+from pyovn.vswitch.datapath.megaflow_cache import WIDTHS
+from pyovn.vswitch.model.frozen_state import is_pipeline
+from pyovn.vswitch.model.ofproto import Datapath, port_entrance
+from pyovn.vswitch.xlate.translate import translate
 from tests.packet.frames import FRAMES
 from tests.vswitch.board import Board, icmp, make_board, tcp
 

@@ -12,7 +12,7 @@ from pyovn.packet import slot
 from pyovn.packet.flow import parse_flow
 from pyovn.packet.packet import Packet
 from pyovn.vswitch.effects import Datagram, Transmit
-from pyovn.vswitch.tunnels import Decapsulated, TunnelError, decode_geneve, decode_vxlan, encode_geneve, encode_vxlan
+from pyovn.vswitch.tunnel.encap import Decapsulated, TunnelError, decode_geneve, decode_vxlan, encode_geneve, encode_vxlan
 from tests.vswitch.board import address, make_board, udp
 
 FRAME = udp("10.0.0.1", "10.0.0.2", 1, 2)

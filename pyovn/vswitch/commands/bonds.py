@@ -6,10 +6,10 @@ from collections.abc import Iterator
 
 from pyovn.machine import NEVER
 from pyovn.packet.ethernet import mac_from_text
-from pyovn.vswitch.bonds import HASHES, Bond, Member, Mode, address_hash
 from pyovn.vswitch.commands.command import Command, CommandRefused
+from pyovn.vswitch.config.wanted import mac_text
+from pyovn.vswitch.model.bonds import HASHES, Bond, Member, Mode, address_hash
 from pyovn.vswitch.switch import Switch
-from pyovn.vswitch.wanted import mac_text
 
 
 def list_bonds(switch: Switch, words: list[str], now: float) -> str:

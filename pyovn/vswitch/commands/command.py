@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import NamedTuple, TypeAlias
 
 from pyovn.management import Structured
-from pyovn.vswitch.bridge import Bridge
+from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.switch import Switch
 
 Answer: TypeAlias = Callable[[Switch, list[str], float], str]

@@ -7,15 +7,15 @@ from collections.abc import Iterator, Sequence
 
 from pyovn.number import whole_number
 from pyovn.schemas.vswitch_settings import InterfaceOptions
-from pyovn.vswitch.bridge import Bridge
 from pyovn.vswitch.commands.command import Command, CommandRefused, with_json
-from pyovn.vswitch.counters import settle
-from pyovn.vswitch.datapath import Datapath
-from pyovn.vswitch.megaflows import in_effect
-from pyovn.vswitch.places import datapath_name
-from pyovn.vswitch.port import BridgePort, Kind
+from pyovn.vswitch.datapath.revalidator import settle
+from pyovn.vswitch.model.bridge import Bridge
+from pyovn.vswitch.model.dp_ports import datapath_name
+from pyovn.vswitch.model.ofproto import Datapath
+from pyovn.vswitch.model.port import BridgePort, Kind
 from pyovn.vswitch.switch import Switch
-from pyovn.vswitch.tunnels import GENEVE_PORT, VXLAN_PORT
+from pyovn.vswitch.text.megaflows import in_effect
+from pyovn.vswitch.tunnel.encap import GENEVE_PORT, VXLAN_PORT
 
 
 def datapath_of(bridge: Bridge) -> str:

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from pyovn.vswitch.commands.command import Command, CommandRefused, bridge_of
-from pyovn.vswitch.native_tunnels import is_native
 from pyovn.vswitch.switch import Switch
+from pyovn.vswitch.xlate.native_tunnels import is_native
 
 FEATURES: dict[str, tuple[str, bool | int]] = {
     "masked_set_action": ("Masked set action", True), "tnl_push_pop": ("Tunnel push pop", False), "ufid": ("Ufid", True),

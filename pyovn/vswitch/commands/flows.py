@@ -7,19 +7,19 @@ from collections.abc import Iterable, Sequence
 
 from pyovn.openflow.action_text import format_actions
 from pyovn.openflow.match_text import format_match, parse_match
-from pyovn.vswitch import cache
-from pyovn.vswitch.bridge import every_rule
-from pyovn.vswitch.cache import clear
-from pyovn.vswitch.changes import touch, touch_all
 from pyovn.vswitch.commands.command import Command, CommandRefused, bridge_of
 from pyovn.vswitch.commands.datapaths import asked_datapath, datapath_of
-from pyovn.vswitch.counters import settle
-from pyovn.vswitch.datapath import Datapath
-from pyovn.vswitch.datapath_actions import Words, recirc_id
-from pyovn.vswitch.megaflows import Megaflow, in_effect, match_text, megaflow_text
-from pyovn.vswitch.places import datapath_name
-from pyovn.vswitch.port import BridgePort
+from pyovn.vswitch.datapath import megaflow_cache
+from pyovn.vswitch.datapath.megaflow_cache import clear
+from pyovn.vswitch.datapath.revalidator import settle
+from pyovn.vswitch.model.bridge import every_rule
+from pyovn.vswitch.model.changes import touch, touch_all
+from pyovn.vswitch.model.dp_ports import datapath_name
+from pyovn.vswitch.model.ofproto import Datapath
+from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.switch import Switch
+from pyovn.vswitch.text.datapath_actions import Words, recirc_id
+from pyovn.vswitch.text.megaflows import Megaflow, in_effect, match_text, megaflow_text
 
 
 def dump_rules(switch: Switch, words: list[str], now: float) -> str:
@@ -99,7 +99,7 @@ def show_megaflow(switch: Switch, words: list[str], now: float) -> str:
 def delete_megaflow(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/del-flow [DATAPATH] ufid:UFID | MATCH`."""
     entrance, verdict, flow = _named(switch, words, now)
-    cache.drop(entrance.cache, flow, verdict)
+    megaflow_cache.drop(entrance.cache, flow, verdict)
     # Shortcuts made of it end, too.
     for dependency in verdict.dependencies:
         touch(switch.datapath.changes, dependency)

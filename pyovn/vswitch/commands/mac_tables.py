@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from pyovn.openflow import ports
 from pyovn.openflow.value_text import parse_mac
-from pyovn.vswitch import mac_learning
-from pyovn.vswitch.bridge import macs_of
-from pyovn.vswitch.changes import touch
 from pyovn.vswitch.commands.command import Command, CommandRefused, bridge_of, with_json
-from pyovn.vswitch.mac_learning import Counts
+from pyovn.vswitch.config.wanted import mac_text
+from pyovn.vswitch.model import mac_learning
+from pyovn.vswitch.model.bridge import macs_of
+from pyovn.vswitch.model.changes import touch
+from pyovn.vswitch.model.mac_learning import Counts
 from pyovn.vswitch.switch import Switch
-from pyovn.vswitch.wanted import mac_text
 
 
 def show_fdb(switch: Switch, words: list[str], now: float) -> str:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from pyovn.vswitch import liveness
-from pyovn.vswitch.bfd_monitor import Monitor
 from pyovn.vswitch.commands.command import Command, CommandRefused
+from pyovn.vswitch.model import liveness
+from pyovn.vswitch.model.bfd_monitor import Monitor
 from pyovn.vswitch.switch import Switch
 
 

@@ -15,21 +15,21 @@ from pyovn.packet import slot
 from pyovn.packet.compose import PAYLOAD, compose
 from pyovn.packet.flow import Flow, empty_flow
 from pyovn.packet.packet import Packet
-from pyovn.vswitch.arrivals import accepts
-from pyovn.vswitch.bfd_monitor import is_control
-from pyovn.vswitch.bridge import Bridge
 from pyovn.vswitch.commands.command import Command, CommandRefused, bridge_of
 from pyovn.vswitch.commands.datapaths import datapaths
-from pyovn.vswitch.datapath import Datapath, Inlet
-from pyovn.vswitch.datapath_actions import Words
-from pyovn.vswitch.explain import SLOW_PATH, explain, flow_text, parse_ct_state
-from pyovn.vswitch.flow_keys import parse_flow_key
-from pyovn.vswitch.forward import teach
-from pyovn.vswitch.places import datapath_name
-from pyovn.vswitch.state import FROM_THE_START, PIPELINE_END, REGISTERS_END, State, by_packet_out
+from pyovn.vswitch.datapath.userspace import teach
+from pyovn.vswitch.model.bfd_monitor import is_control
+from pyovn.vswitch.model.bridge import Bridge
+from pyovn.vswitch.model.dp_ports import datapath_name
+from pyovn.vswitch.model.frozen_state import FROM_THE_START, PIPELINE_END, REGISTERS_END, State, by_packet_out
+from pyovn.vswitch.model.ofproto import Datapath, Inlet
 from pyovn.vswitch.switch import Switch
-from pyovn.vswitch.translate import translate
-from pyovn.vswitch.tunnels import Decapsulated, write_options
+from pyovn.vswitch.text.datapath_actions import Words
+from pyovn.vswitch.text.explain import SLOW_PATH, explain, flow_text, parse_ct_state
+from pyovn.vswitch.text.flow_keys import parse_flow_key
+from pyovn.vswitch.tunnel.arrivals import accepts
+from pyovn.vswitch.tunnel.encap import Decapsulated, write_options
+from pyovn.vswitch.xlate.translate import translate
 
 SHORTEST_FRAME, LONGEST_PAYLOAD = 14, 64000
 

@@ -9,10 +9,10 @@ from pyovn.number import whole_number
 from pyovn.openflow.value_text import hexadecimal
 from pyovn.packet.ethernet import mac_from_text, mac_text
 from pyovn.vswitch.commands.command import Command, CommandRefused
-from pyovn.vswitch.places import datapath_name
+from pyovn.vswitch.model.dp_ports import datapath_name
+from pyovn.vswitch.model.underlay import Address, Route, Underlay, add_route, address_of, find_route, learn_neighbor, source_for
 from pyovn.vswitch.switch import Switch
-from pyovn.vswitch.tunnels import FIRST_SOURCE, SOURCES
-from pyovn.vswitch.underlay import Address, Route, Underlay, add_route, address_of, find_route, learn_neighbor, source_for
+from pyovn.vswitch.tunnel.encap import FIRST_SOURCE, SOURCES
 
 LONGEST_AGING_S = 3600
 

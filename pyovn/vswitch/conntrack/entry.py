@@ -15,7 +15,7 @@ from pyovn.vswitch.conntrack.fragments import Fragments
 from pyovn.vswitch.conntrack.key import Key, reversed_key
 from pyovn.vswitch.conntrack.tcp import Progress
 from pyovn.vswitch.conntrack.window import Windows
-from pyovn.vswitch.ops import Track, Translation
+from pyovn.vswitch.datapath.actions import Track, Translation
 
 SILENCE_S: dict[str, float] = {
     "tcp_syn_sent": 30, "tcp_syn_recv": 30, "tcp_established": 86400, "tcp_fin_wait": 900, "tcp_time_wait": 45, "tcp_close": 30,

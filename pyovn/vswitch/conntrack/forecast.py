@@ -14,7 +14,7 @@ from pyovn.vswitch.conntrack.entry import Conntrack, CtEntry, begin, catch_up, n
 from pyovn.vswitch.conntrack.key import Key
 from pyovn.vswitch.conntrack.table import INVALID, NEW, TRACKED, told_of
 from pyovn.vswitch.conntrack.tcp import Phase, Progress, Update
-from pyovn.vswitch.ops import Track
+from pyovn.vswitch.datapath.actions import Track
 
 Answer: TypeAlias = tuple[int, int, int]
 """ct_state, ct_mark and ct_label."""

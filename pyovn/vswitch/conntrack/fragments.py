@@ -15,7 +15,7 @@ from pyovn.machine import NEVER
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, fragment_header
 from pyovn.packet.packet import Packet
-from pyovn.vswitch.ops import Op, Track
+from pyovn.vswitch.datapath.actions import Op, Track
 
 LIFE_S = 30.0
 """Maximum seconds until all fragments have arrived (RFC 8200, 4.5, allows twice that)."""

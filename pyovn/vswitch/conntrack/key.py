@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMP, ICMPV6, SCTP, TCP, UDP, Flow, Layers, dissect, empty_flow
-from pyovn.vswitch.tuples import maker
+from pyovn.vswitch.model.tuples import maker
 
 _ECHO = {
     ICMP: {8: 0, 0: 8, 13: 14, 14: 13, 15: 16, 16: 15, 17: 18, 18: 17},

@@ -11,7 +11,7 @@ from pyovn.packet import slot
 from pyovn.packet.checksum import adjust, checksum
 from pyovn.packet.flow import ETH_IPV4, ICMP, ICMPV6, TCP, UDP, Flow, Layers
 from pyovn.vswitch.conntrack.key import WITH_PORTS, Inner, Key, make_key
-from pyovn.vswitch.ops import Translation
+from pyovn.vswitch.datapath.actions import Translation
 
 _EPHEMERAL = ((512, 1, 511), (1024, 600, 1023), (65536, 1024, 65535))
 """Source ports below the first number are replaced by ones from the second to the third, so that privileged ports stay privileged."""

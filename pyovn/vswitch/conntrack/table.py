@@ -13,7 +13,7 @@ from pyovn.vswitch.conntrack.entry import Conntrack, CtEntry, begin, find, note_
 from pyovn.vswitch.conntrack.fragments import Part
 from pyovn.vswitch.conntrack.key import Inner, Key, begins, key_of, quoted, reversed_key
 from pyovn.vswitch.conntrack.tcp import Update
-from pyovn.vswitch.ops import Op, Track
+from pyovn.vswitch.datapath.actions import Op, Track
 
 NEW, ESTABLISHED, RELATED, REPLY, INVALID, TRACKED, SNAT, DNAT = (1 << bit for bit in range(8))
 

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from pyovn.machine import NEVER
 from pyovn.packet.flow import TCP
-from pyovn.vswitch import mac_learning
 from pyovn.vswitch.conntrack.entry import Conntrack, catch_up, stand_in
 from pyovn.vswitch.conntrack.table import ESTABLISHED, NEW, REPLY
-from pyovn.vswitch.datapath import Datapath
+from pyovn.vswitch.datapath.actions import hit
 from pyovn.vswitch.fastpath.entries import USAGE_WORDS
 from pyovn.vswitch.fastpath.headers import BEGINNING, CONTINUING
 from pyovn.vswitch.fastpath.shortcut import (
@@ -25,8 +24,9 @@ from pyovn.vswitch.fastpath.shortcut import (
     keep,
     lane_of,
 )
-from pyovn.vswitch.ops import hit
-from pyovn.vswitch.port import BridgePort
+from pyovn.vswitch.model import mac_learning
+from pyovn.vswitch.model.ofproto import Datapath
+from pyovn.vswitch.model.port import BridgePort
 
 LATER_S = 0.9
 """Seconds between looks at a shortcut that is not busy."""

@@ -14,15 +14,15 @@ from typing import TypeAlias
 
 from pyovn.packet import slot
 from pyovn.packet.flow import TCP, UDP
-from pyovn.vswitch.changes import Changes
 from pyovn.vswitch.conntrack.entry import Conntrack, CtEntry
 from pyovn.vswitch.conntrack.forecast import Answer, Forecast, commit, foresee, happen
 from pyovn.vswitch.conntrack.key import make_key
 from pyovn.vswitch.conntrack.table import INVALID, NEW, REPLY
+from pyovn.vswitch.datapath.actions import Track
 from pyovn.vswitch.fastpath.headers import FIXED
 from pyovn.vswitch.fastpath.shortcut import Came, Chain, Lane, Shortcuts, Trail, chain_of, lane_of
-from pyovn.vswitch.ops import Track
-from pyovn.vswitch.state import is_header
+from pyovn.vswitch.model.changes import Changes
+from pyovn.vswitch.model.frozen_state import is_header
 
 MOST_ROOTS = 10_000
 """The most entries of a port with the same mask; beyond this they are deleted and learned again."""

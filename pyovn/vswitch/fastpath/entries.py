@@ -14,7 +14,7 @@ from typing import NamedTuple
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMP, TCP, UDP
 from pyovn.vswitch.fastpath.headers import Headers
 from pyovn.vswitch.fastpath.rewriting import CHECKSUM_AT
-from pyovn.vswitch.tunnels import source_port
+from pyovn.vswitch.tunnel.encap import source_port
 
 
 class Layout:

@@ -14,17 +14,30 @@ from typing import NamedTuple, TypeAlias
 
 from pyovn.machine import NEVER
 from pyovn.packet import slot
-from pyovn.vswitch.arrivals import Arrival
-from pyovn.vswitch.changes import Changes, Dependency, follow, unfollow
 from pyovn.vswitch.conntrack.entry import SILENCE_S, UNSHARED, CtEntry, State
 from pyovn.vswitch.conntrack.forecast import Answer
 from pyovn.vswitch.conntrack.key import Key
+from pyovn.vswitch.datapath.actions import (
+    Assign,
+    ByLength,
+    Copy,
+    Encapsulate,
+    LearnAddress,
+    Op,
+    Recirculate,
+    Reshape,
+    Send,
+    Track,
+    Untrack,
+    Verdict,
+)
 from pyovn.vswitch.fastpath.entries import EntryTemplate
 from pyovn.vswitch.fastpath.headers import CONTINUING, FIXED, ONLY_ACK, Headers, read_headers
 from pyovn.vswitch.fastpath.rewriting import Rewriting, apply, compare
-from pyovn.vswitch.ops import Assign, ByLength, Copy, Encapsulate, LearnAddress, Op, Recirculate, Reshape, Send, Track, Untrack, Verdict
-from pyovn.vswitch.port import BridgePort
-from pyovn.vswitch.state import is_header
+from pyovn.vswitch.model.changes import Changes, Dependency, follow, unfollow
+from pyovn.vswitch.model.frozen_state import is_header
+from pyovn.vswitch.model.port import BridgePort
+from pyovn.vswitch.tunnel.arrivals import Arrival
 
 MOST_SHORTCUTS = 100_000
 """Maximum number of shortcuts; further packets go through the pipeline."""

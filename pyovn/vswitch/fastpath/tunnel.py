@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from pyovn.vswitch.arrivals import Arrival
+from pyovn.vswitch.datapath.actions import Encapsulate
 from pyovn.vswitch.fastpath.entries import HEADER_SIZES, Tunnel
 from pyovn.vswitch.fastpath.headers import Headers
-from pyovn.vswitch.ops import Encapsulate
-from pyovn.vswitch.port import TunnelConfig
-from pyovn.vswitch.tunnels import header_of, outer_of
+from pyovn.vswitch.model.port import TunnelConfig
+from pyovn.vswitch.tunnel.arrivals import Arrival
+from pyovn.vswitch.tunnel.encap import header_of, outer_of
 
 
 def arriving(arrival: Arrival) -> Tunnel | None:

@@ -11,15 +11,15 @@ from pyovn.openflow.message import FlowMod, Message
 from pyovn.openflow.references import check_option, options_of
 from pyovn.openflow.versions import OF12
 from pyovn.value import replace
-from pyovn.vswitch.bridge import TABLES, Bridge
-from pyovn.vswitch.changes import touch_all
 from pyovn.vswitch.effects import SetDevice
-from pyovn.vswitch.flow_mods import Undo, change_flows, check_table
-from pyovn.vswitch.group_mods import change_group, change_meter
-from pyovn.vswitch.port import BridgePort
+from pyovn.vswitch.model.bridge import TABLES, Bridge
+from pyovn.vswitch.model.changes import touch_all
+from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.sessions.notices import flows_changed, forward_request, port_changed, tell_packet_ins
 from pyovn.vswitch.sessions.packets import check_packet, send_packet
 from pyovn.vswitch.sessions.session import Call, Handlers, OpenBundle, Session
+from pyovn.vswitch.tables.flow_mods import Undo, change_flows, check_table
+from pyovn.vswitch.tables.group_mods import change_group, change_meter
 
 
 def _change(call: Call, message: Any) -> None:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from pyovn.openflow import ports
 from pyovn.openflow.message import PortConfig, PortState
 from pyovn.openflow.messages.ports import PortDesc
-from pyovn.vswitch.bridge import Bridge
-from pyovn.vswitch.port import BridgePort
+from pyovn.vswitch.model.bridge import Bridge
+from pyovn.vswitch.model.port import BridgePort
 
 
 def describe_port(port: BridgePort) -> PortDesc:

@@ -15,9 +15,9 @@ from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import ALL_TABLES, ANY_GROUP, Message
 from pyovn.openflow.versions import OF14
 from pyovn.value import replace
-from pyovn.vswitch.flow_mods import is_within, select
-from pyovn.vswitch.rule import FlowChange, Rule, leads_to
+from pyovn.vswitch.model.rule import FlowChange, Rule, leads_to
 from pyovn.vswitch.sessions.session import Call, Handlers, Session
+from pyovn.vswitch.tables.flow_mods import is_within, select
 
 _FLAGS = {of.FlowEvent.ADDED: of.MonitorFlag.ADD, of.FlowEvent.DELETED: of.MonitorFlag.DELETE, of.FlowEvent.MODIFIED: of.MonitorFlag.MODIFY}
 

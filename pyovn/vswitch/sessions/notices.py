@@ -5,18 +5,18 @@ from __future__ import annotations
 from pyovn.openflow import message as of
 from pyovn.openflow.versions import OF10, OF11, OF13, OF14
 from pyovn.value import replace
-from pyovn.vswitch.bridge import Bridge
-from pyovn.vswitch.changes import touch_all
-from pyovn.vswitch.counters import settle
-from pyovn.vswitch.lifetimes import delete_learned
-from pyovn.vswitch.ops import EXPLICIT_MISS, IMPLICIT_MISS
-from pyovn.vswitch.packet_ins import Punt, packet_in
-from pyovn.vswitch.port import BridgePort
-from pyovn.vswitch.rule import Rule
+from pyovn.vswitch.datapath.actions import EXPLICIT_MISS, IMPLICIT_MISS
+from pyovn.vswitch.datapath.revalidator import settle
+from pyovn.vswitch.model.bridge import Bridge
+from pyovn.vswitch.model.changes import touch_all
+from pyovn.vswitch.model.port import BridgePort
+from pyovn.vswitch.model.rule import Rule
 from pyovn.vswitch.sessions import monitors
 from pyovn.vswitch.sessions.descriptions import describe_port, lasted
 from pyovn.vswitch.sessions.session import Agent, Call, Session
 from pyovn.vswitch.sessions.tables import describe_table
+from pyovn.vswitch.tables.lifetimes import delete_learned
+from pyovn.vswitch.xlate.packet_ins import Punt, packet_in
 
 MOST_WAITING = 100
 """The number of waiting messages for a controller beyond which it gets no more packet-ins (as in Open vSwitch)."""

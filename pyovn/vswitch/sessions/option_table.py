@@ -5,8 +5,8 @@ from __future__ import annotations
 from pyovn.openflow import message as of
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.references import options_of
-from pyovn.vswitch.bridge import every_rule
-from pyovn.vswitch.changes import touch_all
+from pyovn.vswitch.model.bridge import every_rule
+from pyovn.vswitch.model.changes import touch_all
 from pyovn.vswitch.sessions.session import Call, Handlers
 
 MOST_BYTES = 256

@@ -5,14 +5,14 @@ from __future__ import annotations
 from pyovn.openflow import message as of
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.packet.packet import Packet
-from pyovn.vswitch import forward
-from pyovn.vswitch.bridge import Bridge
 from pyovn.vswitch.conntrack import entry as conntrack
 from pyovn.vswitch.conntrack.selection import meant_by
-from pyovn.vswitch.flow_mods import checked_uses
-from pyovn.vswitch.packet_ins import resumed, state_with
+from pyovn.vswitch.datapath import userspace
+from pyovn.vswitch.model.bridge import Bridge
+from pyovn.vswitch.model.frozen_state import by_packet_out, fresh_state
 from pyovn.vswitch.sessions.session import Call, Handlers
-from pyovn.vswitch.state import by_packet_out, fresh_state
+from pyovn.vswitch.tables.flow_mods import checked_uses
+from pyovn.vswitch.xlate.packet_ins import resumed, state_with
 
 
 def check_packet(bridge: Bridge, message: of.PacketOut) -> None:
@@ -26,14 +26,14 @@ def send_packet(call: Call, message: of.PacketOut) -> None:
     """Carry out the actions of a packet-out."""
     state = fresh_state(call.bridge, message.in_port, by_packet_out(message.actions))
     packet = Packet(message.data, vlan_limit=call.datapath.vlan_limit)
-    forward.enter_once(call.datapath, state_with(state, message.metadata, packet), packet, call.now)
+    userspace.enter_once(call.datapath, state_with(state, message.metadata, packet), packet, call.now)
 
 
 def _resume(call: Call, message: of.Resume) -> None:
     found = resumed(call.datapath, message.packet)
     if found is None:
         raise OpenFlowError(Fault.NXR_STALE, "the pause is no longer known")
-    forward.enter_once(call.datapath, *found, call.now)
+    userspace.enter_once(call.datapath, *found, call.now)
 
 
 def _flush_zone(call: Call, message: of.CtFlushZone) -> None:

@@ -12,8 +12,8 @@ from pyovn.openflow import message as of
 from pyovn.openflow.channel import Channel
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import Message
-from pyovn.vswitch.bridge import Bridge
-from pyovn.vswitch.datapath import Datapath
+from pyovn.vswitch.model.bridge import Bridge
+from pyovn.vswitch.model.ofproto import Datapath
 from pyovn.vswitch.sessions.flow_mod_log import FlowModLog
 
 

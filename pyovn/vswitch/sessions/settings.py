@@ -7,8 +7,8 @@ from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import Message
 from pyovn.openflow.messages.switch import INVALID_TTL_TO_CONTROLLER
 from pyovn.value import replace
-from pyovn.vswitch.bridge import FragmentMode
-from pyovn.vswitch.changes import touch_all
+from pyovn.vswitch.model.bridge import FragmentMode
+from pyovn.vswitch.model.changes import touch_all
 from pyovn.vswitch.sessions.descriptions import asked_ports, describe_port
 from pyovn.vswitch.sessions.session import Call, Handlers, Session
 

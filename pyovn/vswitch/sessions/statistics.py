@@ -10,13 +10,13 @@ from pyovn.openflow.action import Group, Meter
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import ALL_GROUPS, ALL_METERS, ANY_GROUP, Message, MeterFlag
 from pyovn.openflow.messages.queues import ALL_QUEUES
-from pyovn.vswitch.bridge import Bridge
-from pyovn.vswitch.counters import settle
-from pyovn.vswitch.flow_mods import select
-from pyovn.vswitch.port import BridgePort
-from pyovn.vswitch.rule import Rule, leads_to
+from pyovn.vswitch.datapath.revalidator import settle
+from pyovn.vswitch.model.bridge import Bridge
+from pyovn.vswitch.model.port import BridgePort
+from pyovn.vswitch.model.rule import Rule, leads_to
 from pyovn.vswitch.sessions.descriptions import asked_ports, describe_port, lasted
 from pyovn.vswitch.sessions.session import Call, Handlers
+from pyovn.vswitch.tables.flow_mods import select
 
 AT_ONCE = 100
 """The number of flows per message, which must not exceed 64 KiB."""

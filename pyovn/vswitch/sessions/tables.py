@@ -8,10 +8,10 @@ from pyovn.openflow import message as of
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import ALL_TABLES, Message
 from pyovn.openflow.messages.tables import EVICTION, VACANCY_EVENTS
-from pyovn.vswitch.bridge import TABLES, Bridge, table_of
-from pyovn.vswitch.changes import touch_all
-from pyovn.vswitch.counters import settle
-from pyovn.vswitch.flow_table import OpenFlowTable
+from pyovn.vswitch.datapath.revalidator import settle
+from pyovn.vswitch.model.bridge import TABLES, Bridge, table_of
+from pyovn.vswitch.model.changes import touch_all
+from pyovn.vswitch.model.flow_table import OpenFlowTable
 from pyovn.vswitch.sessions.session import Call, Handlers
 
 EVICTION_FLAGS = 0b111

@@ -12,7 +12,7 @@ from pyovn.vswitch.conntrack import entry
 from pyovn.vswitch.conntrack import table as ct
 from pyovn.vswitch.conntrack.entry import CommitError, Conntrack
 from pyovn.vswitch.conntrack.table import DNAT, ESTABLISHED, INVALID, NEW, RELATED, REPLY, SNAT, TRACKED
-from pyovn.vswitch.ops import Track, Translation
+from pyovn.vswitch.datapath.actions import Track, Translation
 from tests.vswitch.board import address, icmp, ipv4, tcp, udp
 
 A, B, C = "10.0.0.1", "10.0.0.2", "192.0.2.9"

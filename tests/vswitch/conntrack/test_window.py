@@ -9,7 +9,7 @@ from pyovn.packet.packet import Packet
 from pyovn.vswitch.conntrack import table as conntrack
 from pyovn.vswitch.conntrack.entry import Conntrack, connections
 from pyovn.vswitch.conntrack.table import ESTABLISHED, INVALID
-from pyovn.vswitch.ops import Track
+from pyovn.vswitch.datapath.actions import Track
 from tests.vswitch.conntrack.frames import tcp
 
 FIN, SYN, RST, ACK = 1, 2, 4, 16

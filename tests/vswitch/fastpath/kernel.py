@@ -3,8 +3,8 @@
 import os
 from itertools import count
 
-from pyovn.runtime import bpf
-from pyovn.runtime.programs import FLOWS, PORTS, RECORDS, USAGE, descriptors, keys_of, open_maps
+from pyovn.runtime.linux import bpf
+from pyovn.runtime.switch.ebpf_maps import FLOWS, PORTS, RECORDS, USAGE, descriptors, keys_of, open_maps
 from pyovn.vswitch.fastpath.entries import USAGE_WORDS, Exit, encode_entry, encode_key, make_template, read_numbers
 from pyovn.vswitch.fastpath.headers import CONTINUING
 from pyovn.vswitch.fastpath.program import build, build_arrival

@@ -6,9 +6,9 @@ from random import Random
 
 import pytest
 
-from pyovn.runtime import bpf
-from pyovn.runtime.kernel_entries import KernelEntries
-from pyovn.runtime.programs import keys_of
+from pyovn.runtime.linux import bpf
+from pyovn.runtime.switch.ebpf_maps import keys_of
+from pyovn.runtime.switch.kernel_entries import KernelEntries
 from pyovn.vswitch.conntrack.entry import SILENCE_S, connections, flush, move
 from pyovn.vswitch.conntrack.tcp import ACK, FIN, RST, SYN, Phase, advance, continues, progress
 from pyovn.vswitch.fastpath import carry

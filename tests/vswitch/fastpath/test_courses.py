@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from pyovn.vswitch.conntrack.entry import connections
-from pyovn.vswitch.counters import settle
+from pyovn.vswitch.datapath.revalidator import settle
 from pyovn.vswitch.fastpath.course import MOST_MASKS
 from tests.vswitch.board import Board, ipv6, make_board, parse_rule, tcp, udp
 from tests.vswitch.fastpath.test_shortcuts import counters, make_pair

@@ -7,16 +7,16 @@ from random import Random
 import pytest
 
 from pyovn.packet import ipv4
-from pyovn.runtime import bpf
-from pyovn.vswitch.arrivals import Arrival
+from pyovn.runtime.linux import bpf
+from pyovn.vswitch.datapath.actions import Encapsulate
 from pyovn.vswitch.fastpath.headers import CONTINUING, FLAGS, read_headers
 from pyovn.vswitch.fastpath.program import PORT
 from pyovn.vswitch.fastpath.rewriting import apply, compare
 from pyovn.vswitch.fastpath.tunnel import arriving, leaving, packed
-from pyovn.vswitch.ops import Encapsulate
-from pyovn.vswitch.port import BridgePort, Kind, TunnelConfig
-from pyovn.vswitch.tunnels import datagrams, header_of
-from pyovn.vswitch.underlay import DO_NOT_FRAGMENT
+from pyovn.vswitch.model.port import BridgePort, Kind, TunnelConfig
+from pyovn.vswitch.model.underlay import DO_NOT_FRAGMENT
+from pyovn.vswitch.tunnel.arrivals import Arrival
+from pyovn.vswitch.tunnel.encap import datagrams, header_of
 from tests.vswitch.board import icmp, tcp, udp
 from tests.vswitch.fastpath.kernel import LOOPBACK, NEXT, REDIRECTED
 from tests.vswitch.fastpath.test_shortcuts import MARKING, PORTS, make_pair, parse_rule, random_frame, random_rules

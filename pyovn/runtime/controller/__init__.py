@@ -1,0 +1,1 @@
+"""The kernel's tables that the agent shares with routing daemons."""

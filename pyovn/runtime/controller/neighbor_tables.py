@@ -1,0 +1,148 @@
+"""The kernel's neighbor and forwarding tables through which OVN exchanges addresses with routing daemons (EVPN): writes the addresses of
+local ports, and reads the others.
+
+Static entries that are neither permanent nor marked as learned by another program are OVN's.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+import socket
+import struct
+from collections.abc import Collection, Iterator
+from contextlib import suppress
+from ipaddress import ip_address
+from typing import NamedTuple
+
+from pyovn.controller.evpn.neighbors import FLOOD, Address, Family, Neighbor, Table
+from pyovn.packet.ethernet import mac_from_text, mac_text
+from pyovn.runtime.linux.netlink import CREATE, DUMP, LINKS, NEIGHBORS, REPLACE, Netlink, Reply, Watch, attribute, attributes
+
+log = logging.getLogger("neighbor_exchange_netlink")
+
+_NEW, _DELETE, _GET = 28, 29, 30
+_NEIGHBOR, _NUMBER, _PORT = struct.Struct("=BxHiHBB"), struct.Struct("=I"), struct.Struct("!H")
+_DESTINATION, _MAC, _VLAN_ID, _UDP_PORT, _DEVICE, _SOURCE_VNI = 1, 2, 5, 6, 8, 11
+_STATIC, _PERMANENT = 0x40, 0x80
+_LEARNED_ELSEWHERE = 0x10
+_FAMILIES = {Family.FDB: 7, Family.IPV4: socket.AF_INET, Family.IPV6: socket.AF_INET6}
+
+
+class Entry(NamedTuple):
+    """An entry of a table as the kernel has it."""
+
+    state: int
+    flags: int
+    mac: str
+    ip: str
+    port: int
+    vni: int | None
+
+    @property
+    def is_ours(self) -> bool:
+        """Whether OVN has written it. The kernel itself adds static entries for multicast addresses."""
+        is_static = self.state & (_STATIC | _PERMANENT) == _STATIC and not self.flags & _LEARNED_ELSEWHERE
+        return is_static and bool(self.mac) and not mac_from_text(self.mac) >> 40 & 1
+
+    def told(self, table: Table) -> Neighbor | None:
+        """The entry as the agent sees it: an address learned by a routing daemon, or a remote VTEP for BUM traffic."""
+        floods = table.family is Family.FDB and self.mac == FLOOD and self.state & _STATIC and self.state & _PERMANENT
+        is_learned = self.flags & _LEARNED_ELSEWHERE and (table.family is Family.FDB or (self.state & _STATIC and self.mac != FLOOD))
+        if not self.ip or not self.mac or not (floods or is_learned):
+            return None
+        return Neighbor(table.family, table.device, self.mac, self.ip, self.port, self.vni)
+
+
+class NeighborTables:
+    """Keeps tables as wanted, and reports the entries of other programs."""
+
+    def __init__(self) -> None:
+        self._netlink = Netlink(is_strict=True)
+        self._watch = Watch(LINKS | NEIGHBORS)
+        self._tables: frozenset[Table] = frozenset()
+        self._heard: set[Neighbor] = set()
+
+    def fileno(self) -> int:
+        """The file descriptor that tells about changes."""
+        return self._watch.fileno()
+
+    def follow(self, wanted: Collection[Table]) -> dict[str, Neighbor | None] | None:
+        """Update the tables; returns what is new, and None for what has gone. None if nothing has changed."""
+        tables, news = frozenset(wanted), self._watch.news()
+        if tables == self._tables and news is not None and not self._concerns(news):
+            return None
+        places = {(table.family, table.device) for table in tables}
+        for table in self._tables:
+            if (table.family, table.device) not in places:
+                self._update(table._replace(addresses=()))
+        heard = {neighbor for table in sorted(tables) for neighbor in self._update(table)}
+        changed: dict[str, Neighbor | None] = {repr(neighbor): None for neighbor in self._heard - heard}
+        changed.update((repr(neighbor), neighbor) for neighbor in heard - self._heard)
+        self._tables, self._heard = tables, heard
+        return changed
+
+    def close(self) -> None:
+        """Stop, and leave everything as it is."""
+        self._netlink.close()
+        self._watch.close()
+
+    def _concerns(self, news: Collection[Reply]) -> bool:
+        """Whether the changes affect these devices, or add or remove a device."""
+        devices = {_index(table.device) for table in self._tables}
+        for kind, body in news:
+            if kind not in (_NEW, _DELETE) or (len(body) >= _NEIGHBOR.size and _NEIGHBOR.unpack_from(body)[2] in devices):
+                return True
+        return False
+
+    def _update(self, table: Table) -> Iterator[Neighbor]:
+        """Write the wanted addresses to a table; returns the entries of other programs."""
+        device = _index(table.device)
+        entries = list(self._read(table.family, device)) if device else []
+        ours = {entry for entry in entries if entry.is_ours}
+        held = {Address(entry.mac, entry.ip) for entry in ours if not entry.port}
+        for entry in sorted(ours):
+            if entry.port or Address(entry.mac, entry.ip) not in table.addresses:
+                self._change(_DELETE, table, device, entry)
+        for mac, ip in table.addresses if device else ():
+            if Address(mac, ip) not in held:
+                self._change(_NEW, table, device, Entry(_STATIC, 0, mac, ip, 0, None))
+        return (neighbor for entry in entries if (neighbor := entry.told(table)))
+
+    def _read(self, family: Family, device: int) -> Iterator[Entry]:
+        """The entries of a device, without those that have a VLAN, which are duplicates."""
+        question = _NEIGHBOR.pack(_FAMILIES[family], 0, 0, 0, 0, 0) + attribute(_DEVICE, _NUMBER.pack(device))
+        # The device may have gone since.
+        with suppress(OSError):
+            for _, body in self._netlink.request(_GET, question, DUMP):
+                kind, _, index, state, flags, _ = _NEIGHBOR.unpack_from(body)
+                said = dict(attributes(body[_NEIGHBOR.size :]))
+                if kind == _FAMILIES[family] and index == device and _VLAN_ID not in said:
+                    yield _entry(state, flags, said)
+
+    def _change(self, kind: int, table: Table, device: int, entry: Entry) -> None:
+        header = _NEIGHBOR.pack(_FAMILIES[table.family], 0, device, _STATIC, 0, 0)
+        body = attribute(_MAC, mac_from_text(entry.mac).to_bytes(6, "big"))
+        body += attribute(_DESTINATION, ip_address(entry.ip).packed) if entry.ip else b""
+        body += attribute(_UDP_PORT, _PORT.pack(entry.port)) if entry.port else b""
+        try:
+            self._netlink.request(kind, header + body, CREATE | REPLACE if kind == _NEW else 0)
+        except OSError as error:
+            what, reason = "add" if kind == _NEW else "delete", os.strerror(error.errno or 0)
+            log.warning("Unable to %s neighbor %s of %s: %s", what, f"{entry.mac} {entry.ip}".strip(), table.device, reason)
+
+
+def _entry(state: int, flags: int, said: dict[int, bytes]) -> Entry:
+    mac, ip = said.get(_MAC, b""), said.get(_DESTINATION, b"")
+    port = _PORT.unpack(said[_UDP_PORT])[0] if len(said.get(_UDP_PORT, b"")) == 2 else 0
+    vni = _NUMBER.unpack(said[_SOURCE_VNI])[0] if len(said.get(_SOURCE_VNI, b"")) == 4 else None
+    mac_shown = mac_text(int.from_bytes(mac, "big")) if len(mac) == 6 else ""
+    return Entry(state, flags, mac_shown, str(ip_address(ip)) if len(ip) in (4, 16) else "", port, vni)
+
+
+def _index(device: str) -> int:
+    """The number of a device; 0 if it does not exist."""
+    try:
+        return socket.if_nametoindex(device)
+    except OSError:
+        return 0

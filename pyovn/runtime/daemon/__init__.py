@@ -1,0 +1,1 @@
+"""What every daemon has: options, log, pid file and control socket. Begin with `program`."""

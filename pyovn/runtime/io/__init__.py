@@ -1,0 +1,1 @@
+"""The event loop, byte streams and files."""

@@ -1,0 +1,91 @@
+"""Opens connections without blocking, also to hosts by name, whose addresses are tried in turn."""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import os
+import socket
+import ssl
+import threading
+from collections.abc import Callable, Iterator, Sequence
+from ipaddress import ip_address
+from itertools import count
+
+from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.io.remote import Remote, RemoteError
+from pyovn.runtime.io.unixsocket import connect_unix
+
+_silences = count(1)
+_silent: dict[str, int] = {}
+"""Addresses that did not answer, with a counter of the latest time-out."""
+
+
+def dial(remote: Remote) -> socket.socket:
+    """A socket that is connected or connecting to a file or numeric address; `RemoteError` if it fails immediately."""
+    if remote.scheme == "unix":
+        sock = new_socket(socket.AF_UNIX)
+        with closed_on_failure(sock):
+            connect_unix(sock, remote.file)
+        return sock
+    sock = new_socket(socket.AF_INET6 if ":" in remote.host else socket.AF_INET)
+    with closed_on_failure(sock):
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        sock.connect((remote.host, remote.port))
+    return sock
+
+
+def look_up(loop: Loop, host: str, found: Callable[[Sequence[str], str], None]) -> None:
+    """Resolve a host name in a thread, because this may block; calls `found` with the addresses or an error."""
+
+    def resolve() -> None:
+        addresses: list[str] = []
+        problem = ""
+        try:
+            addresses += dict.fromkeys(str(entry[4][0]) for entry in socket.getaddrinfo(host, None, type=socket.SOCK_STREAM))
+        except (OSError, UnicodeError) as error:
+            problem = reason_of(error)
+        # Addresses that did not answer last time are tried last.
+        addresses.sort(key=lambda address: _silent.get(address, 0))
+        loop.post(lambda: found(addresses, problem))
+
+    threading.Thread(target=resolve, daemon=True).start()
+
+
+def note_silence(address: str) -> None:
+    """Record that an address did not answer within the time-out."""
+    _silent[address] = next(_silences)
+
+
+def is_numeric(host: str) -> bool:
+    """Whether a host is given as an address."""
+    try:
+        ip_address(host.partition("%")[0])
+    except ValueError:
+        return False
+    return True
+
+
+def new_socket(family: int) -> socket.socket:
+    """A non-blocking stream socket; `RemoteError` if the process has too many open files."""
+    try:
+        return socket.socket(family, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
+    except OSError as error:
+        raise RemoteError(reason_of(error)) from None
+
+
+@contextlib.contextmanager
+def closed_on_failure(sock: socket.socket) -> Iterator[None]:
+    """Close the socket and raise `RemoteError` if the block fails, unless the connection is in progress."""
+    try:
+        yield
+    except OSError as error:
+        if error.errno != errno.EINPROGRESS:
+            sock.close()
+            raise RemoteError(reason_of(error)) from None
+
+
+def reason_of(error: Exception) -> str:
+    """The system's error message."""
+    number = error.errno if isinstance(error, OSError) and not isinstance(error, (ssl.SSLError, socket.gaierror)) else None
+    return os.strerror(number) if number else str(error)

@@ -1,0 +1,215 @@
+"""The event loop of a process: waits for file descriptors, timers and signals in one thread.
+
+After each wait, every task gets a turn, in which it does what it can without waiting. So a change that one task makes reaches the others
+before the process sleeps again.
+"""
+
+from __future__ import annotations
+
+import os
+import select
+import signal
+import time
+from collections.abc import Callable
+from typing import Any, Protocol
+
+from pyovn.coverage import counter
+from pyovn.machine import NEVER, Machine
+from pyovn.runtime.io.replay import Player, Recorder
+
+WAKEUPS, ZERO_TIMEOUTS = counter("poll_wakeup"), counter("poll_zero_timeout")
+
+LONGEST_WAIT_S = 3600.0
+FATAL_SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGALRM)
+
+
+class Task(Protocol):
+    """Something that the loop runs."""
+
+    def turn(self, now: float) -> bool:
+        """Do what can be done at `now` without waiting; returns True if other tasks may have new work."""
+
+    def due(self) -> float:
+        """When a turn is needed even if nothing happens, in seconds of the loop's clock."""
+
+
+class Loop:
+    """Waits for descriptors, timers and signals and runs tasks; with a tape that is replayed, it does not wait."""
+
+    def __init__(self, tape: Recorder | Player | None = None) -> None:
+        self.recorder = tape if isinstance(tape, Recorder) else None
+        self.player = tape if isinstance(tape, Player) else None
+        self._tape = tape
+        self.stopped_by: int | None = None
+        self.clock: Callable[[], float] = time.monotonic
+        """The clock; tests can replace it (see `timewarp`)."""
+        self.is_busy = False
+        """Whether a task has work left from its last turn."""
+        self._running = True
+        self._epoll = select.epoll()
+        self._readers: dict[int, Callable[[], None]] = {}
+        self._writers: dict[int, Callable[[], None]] = {}
+        self._masks: dict[int, int] = {}
+        self._tasks: list[Task] = []
+        self._posted: list[Callable[[], None]] = []
+        self._pipe = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
+        self.watch_read(self._pipe[0], self._drain_pipe)
+
+    def now(self) -> float:
+        """The time in seconds, monotonic; during a replay, the time of the latest entry."""
+        return self.clock() if self._tape is None else self._tape.now
+
+    def watch_read(self, fd: int, call: Callable[[], None] | None) -> None:
+        """Call `call` whenever `fd` is readable or has failed; None to stop."""
+        _put(self._readers, fd, call)
+        self._register(fd)
+
+    def watch_write(self, fd: int, call: Callable[[], None] | None) -> None:
+        """Call `call` whenever `fd` is writable or has failed; None to stop."""
+        _put(self._writers, fd, call)
+        self._register(fd)
+
+    def forget(self, fd: int) -> None:
+        """Stop watching `fd`; call this before closing it."""
+        self.watch_read(fd, None)
+        self.watch_write(fd, None)
+
+    def has_other_events(self, fd: int) -> bool:
+        """Whether another descriptor than `fd` is ready."""
+        return any(ready != fd for ready, _ in self._epoll.poll(0, 2))
+
+    def add(self, task: Task) -> None:
+        """Add a task."""
+        self._tasks.append(task)
+
+    def remove(self, task: Task) -> None:
+        """Remove a task, if it was added."""
+        if task in self._tasks:
+            self._tasks.remove(task)
+
+    def post(self, call: Callable[[], None]) -> None:
+        """Call `call` from the loop; can be used from other threads."""
+        self._posted.append(call)
+        os.write(self._pipe[1], b"\0")
+
+    def stop(self) -> None:
+        """Return from `run` after this iteration, or immediately if it has not started."""
+        self._running = False
+
+    def run(self, until: Callable[[], bool] | None = None, timeout_s: float = NEVER) -> bool:
+        """Run until stopped, until `until()` holds, or until the time-out; False only for the time-out."""
+        if self.player is not None:
+            return self._play(self.player)
+        end = self.now() + timeout_s
+        wait_s = 0.0
+        while self._running:
+            WAKEUPS.count += 1
+            if not wait_s:
+                ZERO_TIMEOUTS.count += 1
+            self.is_busy = not wait_s
+            self._dispatch(wait_s)
+            now = self.now() if self.recorder is None else self.recorder.turn()
+            busy = False
+            for task in tuple(self._tasks):
+                busy = task.turn(now) or busy
+            if until is not None and until():
+                return True
+            if now >= end:
+                return False
+            wait_s = 0.0 if busy else self._time_to_wait(end)
+        self._running = True
+        return True
+
+    def catch_signals(self) -> None:
+        """Let termination signals stop the loop; `stopped_by` then has the signal's number."""
+        for number in FATAL_SIGNALS:
+            signal.signal(number, self._on_signal)
+        signal.signal(signal.SIGPIPE, signal.SIG_IGN)
+        signal.set_wakeup_fd(self._pipe[1], warn_on_full_buffer=False)
+
+    def close(self) -> None:
+        """Close the loop's descriptors."""
+        self._epoll.close()
+        for fd in self._pipe:
+            os.close(fd)
+
+    def _on_signal(self, number: int, _frame: Any) -> None:
+        self.stopped_by = number
+        self._running = False
+
+    def _drain_pipe(self) -> None:
+        os.read(self._pipe[0], 4096)
+        self._call_posted()
+
+    def _call_posted(self) -> None:
+        posted, self._posted = self._posted, []
+        for call in posted:
+            call()
+
+    def _register(self, fd: int) -> None:
+        old = self._masks.get(fd, 0)
+        new = (select.EPOLLIN if fd in self._readers else 0) | (select.EPOLLOUT if fd in self._writers else 0)
+        if new == old:
+            return
+        if not old:
+            self._epoll.register(fd, new)
+        elif new:
+            self._epoll.modify(fd, new)
+        else:
+            self._epoll.unregister(fd)
+        _put(self._masks, fd, new or None)
+
+    def _play(self, player: Player) -> bool:
+        while self._running and player.play_until_turn():
+            self._call_posted()
+            for task in tuple(self._tasks):
+                task.turn(player.now)
+        return True
+
+    def _dispatch(self, wait_s: float) -> None:
+        if self.recorder is not None:
+            self.recorder.write("wait")
+        for fd, events in self._epoll.poll(wait_s):
+            if self.recorder is not None:
+                self.recorder.stamp()
+            if events & ~select.EPOLLOUT and (read := self._readers.get(fd)) is not None:
+                read()
+            if events & ~select.EPOLLIN and (write := self._writers.get(fd)) is not None:
+                write()
+
+    def _time_to_wait(self, end: float) -> float:
+        due = min((task.due() for task in self._tasks), default=NEVER)
+        return min(max(0.0, min(due, end) - self.clock()), LONGEST_WAIT_S)
+
+
+class Drive:
+    """A task that ticks a machine when it is due and passes its effects to `carry`."""
+
+    def __init__(self, machine: Machine, carry: Callable[[Any], None]) -> None:
+        self.machine = machine
+        self._carry = carry
+
+    def turn(self, now: float) -> bool:
+        """See `Task`."""
+        if self.machine.due() <= now:
+            self.machine.tick(now)
+        effects = self.machine.take()
+        for effect in effects:
+            self._carry(effect)
+        return bool(effects)
+
+    def due(self) -> float:
+        """See `Task`."""
+        return self.machine.due()
+
+
+def wall_s() -> float:
+    """The time in seconds since 1970; for time stamps only, not for timers."""
+    return time.time()
+
+
+def _put(table: dict[int, Any], fd: int, value: Any) -> None:
+    if value is None:
+        table.pop(fd, None)
+    else:
+        table[fd] = value

@@ -1,0 +1,461 @@
+"""Non-blocking byte streams: outgoing and incoming connections with output buffers. A slow peer only fills its own buffer."""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import logging
+import os
+import socket
+import ssl
+from collections import deque
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import Protocol
+
+from pyovn.coverage import counter
+from pyovn.machine import NEVER
+from pyovn.runtime.io.dial import closed_on_failure, dial, is_numeric, look_up, new_socket, note_silence, reason_of
+from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.io.remote import Remote, RemoteError, format_address
+from pyovn.runtime.io.replay import Player
+from pyovn.runtime.io.tls import Tls
+from pyovn.runtime.io.unixsocket import bind_unix
+
+log = logging.getLogger("socket_util")
+tls_log = logging.getLogger("stream_ssl")
+
+STREAMS, LISTENERS, ACCEPTED = counter("stream_open"), counter("pstream_open"), counter("stream_accept")
+
+READ_SIZE = 256 * 1024
+BACKLOG_LIMIT = 1024 * 1024
+"""The number of buffered bytes from which a peer counts as slow."""
+
+WRITE_PARTS = 64
+ACCEPT_BATCH = 64
+LISTEN_BACKLOG = 1024
+ACCEPT_AGAIN_S = 1.0
+"""Seconds to wait after the system refused to accept a connection because of too many open files."""
+WORD_OF_NO_TLS = os.strerror(errno.ENOPROTOOPT)
+
+
+class StreamUser(Protocol):
+    """Is notified of a stream's events; never called from within `Stream.send`."""
+
+    def opened(self, stream: Stream) -> None:
+        """The connection is established."""
+
+    def arrived(self, stream: Stream, data: bytes) -> None:
+        """`data`, never empty, arrived."""
+
+    def closed(self, stream: Stream, reason: str) -> None:
+        """The connection ended; `reason` is "" if the peer closed it."""
+
+
+class Stream:
+    """A connection, possibly not yet established; `backlog` is the number of buffered bytes."""
+
+    def __init__(self, loop: Loop, sock: socket.socket | None, name: str, user: StreamUser | None = None) -> None:
+        self.name = name
+        self.user = user
+        self.backlog = 0
+        self.open = False
+        self._loop = loop
+        self._sock = sock
+        self._queue: deque[memoryview] = deque()
+        self._reading = True
+        self._writing = False
+        """Whether the loop watches for writability."""
+        self.secure: Callable[[socket.socket], ssl.SSLSocket] | None = None
+        """Wraps the socket in TLS, which Python allows only after connecting; None without TLS."""
+        self._others: deque[Remote] = deque()
+        """Further addresses to try."""
+        self._dialed = ""
+        """The current address of a host given by name."""
+        self.on_handshake: Callable[[ssl.SSLSocket], str] | None = None
+        """Called after the TLS handshake; any result but "" ends the connection."""
+        self.on_progress: Callable[[], None] | None = None
+        """Called when the peer has taken bytes that the kernel had no room for."""
+        self.certified_name = ""
+        """The common name on the peer's verified certificate, "" without one."""
+        self._recorder = loop.recorder
+        self._number = loop.recorder.number() if loop.recorder is not None else loop.player.add(self) if loop.player is not None else 0
+
+    def _name_shown(self) -> str:
+        shown = self._sock.getpeercert() if isinstance(self._sock, ssl.SSLSocket) else None
+        fields = (shown or {}).get("subject", ())
+        return next((str(pair[1]) for part in fields for pair in part if pair[0] == "commonName"), "")
+
+    def send(self, data: bytes) -> None:
+        """Buffer `data` for sending; `flush` sends it."""
+        if self._sock is not None and data:
+            self._queue.append(memoryview(data))
+            self.backlog += len(data)
+
+    def flush(self) -> None:
+        """Send as much as the kernel accepts."""
+        if self._loop.player is not None:
+            self._play_loss(self._loop.player)
+        if not self.open or self._sock is None:
+            return
+        try:
+            while self._queue and self._write_some(self._sock):
+                pass
+        except (BlockingIOError, ssl.SSLWantWriteError, ssl.SSLWantReadError):
+            pass
+        except OSError as error:
+            self._fail(error)
+            return
+        if self._writing != bool(self._queue):
+            self._writing = bool(self._queue)
+            self._loop.watch_write(self._sock.fileno(), self._write_more if self._writing else None)
+
+    def _write_more(self) -> None:
+        self.progress()
+        self.flush()
+
+    def progress(self) -> None:
+        """The kernel has room again: notify the user."""
+        if self.user is not None and self.on_progress is not None:
+            if self._recorder is not None:
+                self._recorder.write("progress", self._number, self._recorder.now)
+            self.on_progress()
+
+    def is_slow(self, *, was_slow: bool) -> bool:
+        """Whether the peer is slow: from the limit on, until the buffer is empty."""
+        if self._loop.player is not None:
+            slow = was_slow is not bool(self._loop.player.happened("slow", self._number))
+            self.backlog = int(slow)
+            return slow
+        slow = self.backlog > (0 if was_slow else BACKLOG_LIMIT)
+        if slow is not was_slow and self._recorder is not None:
+            self._recorder.write("slow", self._number, self._recorder.now)
+        return slow
+
+    def want_reading(self, wanted: bool) -> None:
+        """Stop or resume reading; while stopped, data stays with the peer."""
+        if wanted != self._reading:
+            self._reading = wanted
+            if self.open and self._sock is not None:
+                self._loop.watch_read(self._sock.fileno(), self._read if wanted else None)
+
+    def close(self) -> None:
+        """Send what the kernel accepts immediately and close, without notifying the user."""
+        self.user = None
+        if self._dialed:
+            note_silence(self._dialed)
+        self.flush()
+        self._drop()
+
+    def begin(self) -> None:
+        """Start on an established connection, after the TLS handshake if there is one, and notify the user."""
+        if self._sock is not None and self.secure is not None:
+            self._loop.watch_write(self._sock.fileno(), self._put_on_tls)
+        else:
+            self._announce()
+
+    def _put_on_tls(self) -> None:
+        assert self._sock is not None and self.secure is not None
+        self._loop.forget(self._sock.fileno())
+        try:
+            self._sock = self.secure(self._sock)
+        except (OSError, ValueError) as error:
+            # The peer has disconnected in the meantime.
+            self._fail(error)
+        else:
+            self._handshake()
+
+    def fail(self, reason: str) -> None:
+        """End the connection and notify the user."""
+        user, self.user = self.user, None
+        self._drop()
+        if user is not None:
+            if self._recorder is not None:
+                self._recorder.write("closed", self._number, self._recorder.now, reason)
+            user.closed(self, reason)
+
+    def now_open(self, certified_name: str) -> None:
+        """The connection is established: notify the user."""
+        self.open = True
+        self.certified_name = certified_name
+        if self._recorder is not None:
+            self._recorder.write("opened", self._number, self._recorder.now, certified_name)
+        if self.user is not None:
+            self.user.opened(self)
+
+    def hear(self, data: bytes) -> None:
+        """Data arrived: notify the user."""
+        if self.user is not None:
+            if self._recorder is not None:
+                self._recorder.write("data", self._number, self._recorder.now, data=data)
+            self.user.arrived(self, data)
+
+    def _play_loss(self, player: Player) -> None:
+        """During a replay, a stream ends here if the recorded one ended while writing."""
+        words = player.happened("closed", self._number)
+        if words is not None:
+            self.fail(words[-1])
+
+    def connect(self, remote: Remote) -> None:
+        """Connect to a file or numeric address; `RemoteError` if it fails immediately."""
+        self._sock = dial(remote)
+        self._loop.watch_write(self._sock.fileno(), self._connected)
+
+    def connect_to_any(self, remotes: Sequence[Remote], problem: str) -> None:
+        """Connect to the first reachable address; without any, the user is notified of the problem."""
+        self._others.extend(remotes)
+        while self._others and self.user is not None:
+            remote = self._others.popleft()
+            try:
+                self.connect(remote)
+            except RemoteError as error:
+                problem = str(error)
+            else:
+                self._dialed = remote.host
+                return
+        self.fail(problem)
+
+    def _connected(self) -> None:
+        assert self._sock is not None
+        number = self._sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
+        self._dialed = ""
+        if not number:
+            self._others.clear()
+            self.begin()
+        else:
+            self._drop()
+            self.connect_to_any((), os.strerror(number))
+
+    def _announce(self) -> None:
+        if self._sock is None:
+            return
+        self._loop.watch_write(self._sock.fileno(), None)
+        self._loop.watch_read(self._sock.fileno(), self._read if self._reading else None)
+        self.now_open(self._name_shown())
+
+    def _handshake(self) -> None:
+        assert isinstance(self._sock, ssl.SSLSocket)
+        fd = self._sock.fileno()
+        try:
+            self._sock.do_handshake()
+        except ssl.SSLWantReadError:
+            self._loop.watch_write(fd, None)
+            self._loop.watch_read(fd, self._handshake)
+        except ssl.SSLWantWriteError:
+            self._loop.watch_read(fd, None)
+            self._loop.watch_write(fd, self._handshake)
+        except OSError as error:
+            tls_log.warning("SSL_%s: %s", "accept" if self._sock.server_side else "connect", error)
+            self._fail(error)
+        else:
+            self._shake_on()
+
+    def _shake_on(self) -> None:
+        assert isinstance(self._sock, ssl.SSLSocket)
+        refusal = "" if self.on_handshake is None else self.on_handshake(self._sock)
+        if refusal:
+            self.fail(refusal)
+        else:
+            self._announce()
+
+    def _read(self) -> None:
+        assert self._sock is not None
+        try:
+            data = self._sock.recv(READ_SIZE)
+        except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
+            return
+        except OSError as error:
+            self._fail(error)
+            return
+        if not data:
+            self.fail("")
+        else:
+            self.hear(data)
+            self._read_decrypted()
+
+    def _read_decrypted(self) -> None:
+        """TLS may have decrypted data buffered that the kernel does not report."""
+        while isinstance(self._sock, ssl.SSLSocket) and self._sock.pending() and self.user is not None:
+            self.hear(self._sock.recv(READ_SIZE))
+
+    def _write_some(self, sock: socket.socket) -> int:
+        if len(self._queue) == 1 or isinstance(sock, ssl.SSLSocket):
+            written = sock.send(self._queue[0])
+        else:
+            parts = [self._queue[i] for i in range(min(WRITE_PARTS, len(self._queue)))]
+            written = sock.sendmsg(parts)
+        self.backlog -= written
+        rest = written
+        while rest:
+            head = self._queue[0]
+            if rest < len(head):
+                self._queue[0] = head[rest:]
+                break
+            rest -= len(head)
+            self._queue.popleft()
+        return written
+
+    def _fail(self, error: Exception) -> None:
+        self.fail(reason_of(error))
+
+    def _drop(self) -> None:
+        if self.open and isinstance(self._sock, ssl.SSLSocket):
+            # A close_notify alert distinguishes an end from a truncation (RFC 8446 6.1); the peer's own is not awaited.
+            with contextlib.suppress(OSError, ValueError):
+                self._sock.unwrap()
+        self.open, self.on_progress = False, None
+        self._queue.clear()
+        self.backlog = 0
+        if self._sock is not None:
+            self._loop.forget(self._sock.fileno())
+            self._sock.close()
+            self._sock = None
+
+
+class Listener:
+    """A listening socket; each connection is passed to `accept` as a stream that starts with `begin`."""
+
+    def __init__(self, loop: Loop, sock: socket.socket | None, name: str, accept: Callable[[Stream], object]) -> None:
+        self.name = name
+        self.tls: Tls | None = None
+        self.port = 0
+        """The TCP port (0 for a unix socket)."""
+        self._loop = loop
+        self._sock = sock
+        self._accept = accept
+        self._file = name.removeprefix("punix:") if name.startswith("punix:") else ""
+        self._count = 0
+        self._number = 0
+        self._again_at = NEVER
+        if sock is not None:
+            self.port = 0 if self._file else int(sock.getsockname()[1])
+            loop.watch_read(sock.fileno(), self._on_readable)
+        if loop.recorder is not None:
+            self._number = loop.recorder.listening(self.port)
+        elif loop.player is not None:
+            self.port = loop.player.listening(lambda name: accept(Stream(loop, None, name)))
+
+    def close(self) -> None:
+        """Close the socket and delete its file."""
+        if self._sock is None:
+            return
+        self._loop.remove(self)
+        self._loop.forget(self._sock.fileno())
+        self._sock.close()
+        if self._file:
+            remove_file(self._file)
+
+    def turn(self, now: float) -> bool:
+        """Resume accepting after a pause."""
+        if now >= self._again_at and self._sock is not None:
+            self._loop.remove(self)
+            self._loop.watch_read(self._sock.fileno(), self._on_readable)
+        return False
+
+    def due(self) -> float:
+        """When the pause ends."""
+        return self._again_at
+
+    def _pause(self, error: OSError) -> None:
+        """Pause accepting: clients wait in the queue, and retrying at once would only slow down others."""
+        assert self._sock is not None
+        log.warning("%s: accept: %s", self.name, reason_of(error))
+        self._loop.watch_read(self._sock.fileno(), None)
+        self._again_at = self._loop.now() + ACCEPT_AGAIN_S
+        self._loop.add(self)
+
+    def _on_readable(self) -> None:
+        assert self._sock is not None
+        for _ in range(ACCEPT_BATCH):
+            try:
+                sock, address = self._sock.accept()
+            except (BlockingIOError, ConnectionError):
+                return
+            except OSError as error:
+                self._pause(error)
+                return
+            sock.setblocking(False)
+            self._count += 1
+            if self._file:
+                name = f"unix#{self._count}"
+            else:
+                sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                name = f"{'ssl' if self.tls else 'tcp'}:{format_address(address[0], address[1])}"
+            context = self.tls.server() if self.tls is not None else None
+            if self.tls is not None and context is None:
+                tls_log.warning("%s: rejecting a connection before there is an identity to show", name)
+                sock.close()
+                continue
+            ACCEPTED.count += 1
+            if self._loop.recorder is not None:
+                self._loop.recorder.write("accepted", self._number, self._loop.recorder.now, name)
+            stream = Stream(self._loop, sock, name)
+            if context is not None:
+                stream.secure = partial(context.wrap_socket, server_side=True, do_handshake_on_connect=False)
+            self._accept(stream)
+
+
+def open_stream(loop: Loop, remote: Remote, name: str, user: StreamUser, *, tls: Tls | None = None) -> Stream:
+    """Connect to `remote`; `RemoteError` if it fails immediately, otherwise `user` is notified."""
+    stream = Stream(loop, None, name, user)
+    if tls is not None and remote.scheme == "ssl" and tls.bootstrapping:
+        # The connection that bootstraps the CA certificate is not verified; the next one is.
+        stream.on_handshake = lambda sock: tls.learn(sock) or "the certificate of the authority was kept; connecting anew"
+    STREAMS.count += 1
+    if loop.player is not None:
+        loop.player.asked("dial", RemoteError)
+        return stream
+    with loop.recorder.asking("dial", RemoteError) if loop.recorder is not None else contextlib.nullcontext():
+        if remote.scheme == "ssl":
+            stream.secure = _client_side(remote, tls)
+        if remote.scheme == "unix" or is_numeric(remote.host):
+            stream.connect(remote)
+        else:
+            look_up(loop, remote.host, lambda found, why: stream.connect_to_any([replace(remote, host=address) for address in found], why))
+    return stream
+
+
+def _client_side(remote: Remote, tls: Tls | None) -> Callable[[socket.socket], ssl.SSLSocket]:
+    context = tls.client() if tls is not None else None
+    if context is None or tls is None:
+        raise RemoteError(WORD_OF_NO_TLS)
+    return partial(context.wrap_socket, do_handshake_on_connect=False, server_hostname=tls.server_name(remote.host))
+
+
+def listen(loop: Loop, remote: Remote, accept: Callable[[Stream], object], *, tls: Tls | None = None) -> Listener:
+    """Listen on `remote`; `RemoteError` if that fails."""
+    name = f"punix:{remote.file}" if remote.file else f"{remote.scheme}:{remote.port}" + (f":{remote.host}" if remote.host else "")
+    LISTENERS.count += 1
+    if loop.player is not None:
+        loop.player.asked("listen", RemoteError)
+        return Listener(loop, None, name, accept)
+    with loop.recorder.asking("listen", RemoteError) if loop.recorder is not None else contextlib.nullcontext():
+        sock = _listening_socket(remote)
+    listener = Listener(loop, sock, name, accept)
+    # Without TLS files, the socket is opened all the same, and TLS connections are refused until there are some.
+    listener.tls = (tls or Tls()) if remote.scheme == "pssl" else None
+    if not remote.port and listener.port:
+        log.info("%d:%s: listening on port %d", remote.port, remote.host, listener.port)
+    return listener
+
+
+def _listening_socket(remote: Remote) -> socket.socket:
+    if remote.scheme == "punix":
+        sock = new_socket(socket.AF_UNIX)
+        with closed_on_failure(sock):
+            bind_unix(sock, remote.file)
+            sock.listen(LISTEN_BACKLOG)
+        return sock
+    sock = new_socket(socket.AF_INET6 if ":" in remote.host else socket.AF_INET)
+    with closed_on_failure(sock):
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        sock.bind((remote.host, remote.port))
+        sock.listen(LISTEN_BACKLOG)
+    return sock
+
+
+def remove_file(name: str) -> None:
+    """Delete a file if it exists."""
+    with contextlib.suppress(OSError):
+        os.unlink(name)

@@ -1,0 +1,1 @@
+"""Labs of real daemons in namespaces, and a simulated lab's ways to the outside."""

@@ -1,0 +1,1 @@
+"""Linux's interfaces: netlink, network devices, sockets and bpf(2)."""

@@ -1,0 +1,111 @@
+"""The host's IPsec policies (ip-xfrm(8)). The kernel applies them in its IP stack, which the fast path bypasses."""
+
+from __future__ import annotations
+
+import errno
+import socket
+import struct
+from collections.abc import Iterator
+from contextlib import closing
+from typing import NamedTuple
+
+from pyovn.runtime.linux.netlink import DUMP, Netlink, Watch, attributes
+
+IN, OUT = 0, 1
+"""The directions of policies."""
+
+_GET_POLICY, _GET_DEFAULT = 0x15, 0x28
+_EXPIRY_GROUP, _POLICY_GROUP = 0x2, 0x8
+_TEMPLATES, _INTERFACE_ID = 5, 31
+_BLOCK = 1
+_POLICY = struct.Struct("@16s16s2s2s4xHBBBiI12Q8xBB0Q")
+"""struct xfrm_userpolicy_info: the selector, lifetimes, direction and action."""
+
+
+class Flow(NamedTuple):
+    """The datagrams of a tunnel in one direction; `ends` are source and destination address, `port` is the destination port."""
+
+    direction: int
+    ends: bytes
+    port: int
+
+
+class Selector(NamedTuple):
+    """The flows whose addresses and port, as one number, have a value under a mask. `size` is that of `Flow.ends`, 0 for any."""
+
+    direction: int
+    size: int = 0
+    value: int = 0
+    mask: int = 0
+
+    def matches(self, flow: Flow) -> bool:
+        """Whether the flow is one of them."""
+        number = int.from_bytes(flow.ends) << 16 | flow.port
+        return flow.direction == self.direction and self.size in (0, len(flow.ends)) and not (number ^ self.value) & self.mask
+
+
+class Policies:
+    """Tells which flows the host may have to encrypt or block, and caches that until the kernel reports a change."""
+
+    def __init__(self) -> None:
+        self._watch: Watch | None = None
+        self._selectors: list[Selector] | None = None
+        self._known: dict[Flow, bool] = {}
+        try:
+            self._watch = Watch(_EXPIRY_GROUP | _POLICY_GROUP, socket.NETLINK_XFRM)
+        except OSError as error:
+            if error.errno != errno.EPROTONOSUPPORT:
+                raise
+            # The kernel has no IPsec.
+            self._selectors = []
+
+    def filenos(self) -> list[int]:
+        """The descriptors to watch for changes."""
+        return [] if self._watch is None else [self._watch.fileno()]
+
+    def cover(self, flow: Flow) -> bool:
+        """Whether a policy may apply to a flow. Priorities, marks, devices and source ports are ignored, which errs on the safe side."""
+        if flow not in self._known:
+            if self._selectors is None:
+                self._selectors = _read_selectors()
+            self._known[flow] = any(selector.matches(flow) for selector in self._selectors)
+        return self._known[flow]
+
+    def changed(self) -> bool:
+        """Whether any cached answer has changed."""
+        if self._watch is None or not self._watch.changed():
+            return False
+        before, self._known, self._selectors = self._known, {}, None
+        return any(self.cover(flow) != was for flow, was in before.items())
+
+    def close(self) -> None:
+        """Close the socket."""
+        if self._watch is not None:
+            self._watch.close()
+
+
+def _read_selectors() -> list[Selector]:
+    """The selectors of all policies that do not let UDP pass as it is; everything, if the kernel does not tell."""
+    try:
+        with closing(Netlink(socket.NETLINK_XFRM)) as netlink:
+            policies = netlink.request(_GET_POLICY, b"", DUMP)
+            return [*_blocked_by_default(netlink), *filter(None, (_selector(reply.body) for reply in policies))]
+    except OSError:
+        return [Selector(IN), Selector(OUT)]
+
+
+def _blocked_by_default(netlink: Netlink) -> Iterator[Selector]:
+    """The directions in which packets without a policy are dropped (`ip xfrm policy setdefault`)."""
+    ((_, (inward, _, outward, *_)),) = netlink.request(_GET_DEFAULT, bytes(4))
+    return (Selector(direction) for direction, action in ((IN, inward), (OUT, outward)) if action == _BLOCK)
+
+
+def _selector(policy: bytes) -> Selector | None:
+    target, source, port, port_mask, family, target_bits, source_bits, protocol, *_, direction, action = _POLICY.unpack_from(policy)
+    said = dict(attributes(policy[_POLICY.size :]))
+    # The policies of an XFRM interface apply within that device, to whatever is sent by it.
+    if protocol not in (0, socket.IPPROTO_UDP) or _INTERFACE_ID in said or (action != _BLOCK and _TEMPLATES not in said):
+        return None
+    size = 4 if family == socket.AF_INET else 16
+    masks = (((1 << bits) - 1 << 8 * size - bits).to_bytes(size) for bits in (source_bits, target_bits))
+    return Selector(direction, 2 * size, int.from_bytes(source[:size] + target[:size] + port), int.from_bytes(b"".join(masks) + port_mask))

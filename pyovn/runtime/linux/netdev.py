@@ -1,0 +1,140 @@
+"""Network devices in the current network namespace: state and settings."""
+
+from __future__ import annotations
+
+import errno
+import fcntl
+import os
+import socket
+import struct
+from contextlib import closing, suppress
+from dataclasses import dataclass
+
+from pyovn.runtime.linux.netlink import Netlink, attribute, attributes
+
+_SIOCGIFFLAGS, _SIOCSIFFLAGS = 0x8913, 0x8914
+_SIOCGIFMTU, _SIOCSIFMTU = 0x8921, 0x8922
+_SIOCSIFHWADDR, _SIOCGIFHWADDR = 0x8924, 0x8927
+_SIOCGIFINDEX = 0x8933
+_IFF_UP, _IFF_RUNNING = 0x1, 0x40
+_ARPHRD_ETHER = 1
+_GET_LINK, _IFLA_IFNAME, _IFLA_MASTER, _IFLA_LINKINFO, _IFLA_STATS64 = 18, 3, 10, 18, 23
+_IFLA_INFO_KIND = 1
+_TX_DROPPED = struct.Struct("=56xQ")
+_SO_MEMINFO, _SOCKET_DROPS = 55, struct.Struct("=32xI")
+
+
+class NetdevError(Exception):
+    """A device cannot be opened or changed; the text is the system's message, as in Interface.error."""
+
+
+@dataclass(frozen=True, slots=True)
+class LinkState:
+    """The state of a device: `up` is the administrative state, `running` the carrier."""
+
+    name: str
+    ifindex: int
+    mac: str
+    mtu: int
+    up: bool
+    running: bool
+
+
+def read_link(name: str) -> LinkState | None:
+    """The state of the device `name`, None if it does not exist in this namespace."""
+    try:
+        (ifindex,) = struct.unpack_from("i", _ioctl(_SIOCGIFINDEX, name), 16)
+        (flags,) = struct.unpack_from("H", _ioctl(_SIOCGIFFLAGS, name), 16)
+        (mtu,) = struct.unpack_from("i", _ioctl(_SIOCGIFMTU, name), 16)
+        mac = _ioctl(_SIOCGIFHWADDR, name)[18:24]
+    except OSError:
+        return None
+    return LinkState(name, ifindex, mac.hex(":"), mtu, bool(flags & _IFF_UP), bool(flags & _IFF_RUNNING))
+
+
+def read_attributes(netlink: Netlink, name: str) -> dict[int, bytes]:
+    """All netlink attributes of a device by type; `OSError` if it does not exist."""
+    (reply,) = netlink.request(_GET_LINK, bytes(16) + attribute(_IFLA_IFNAME, name_field(name) + b"\0"))
+    return dict(attributes(reply.body[16:]))
+
+
+def owner_in(said: dict[int, bytes]) -> str:
+    """The device that this one belongs to, such as a Linux bridge or bond; empty if none."""
+    return socket.if_indextoname(struct.unpack("=I", said[_IFLA_MASTER])[0]) if _IFLA_MASTER in said else ""
+
+
+def owner_of(name: str) -> str:
+    """The same for a device by name; `NetdevError` if it does not exist."""
+    try:
+        with closing(Netlink()) as netlink:
+            return owner_in(read_attributes(netlink, name))
+    except OSError as error:
+        raise refusal(error) from None
+
+
+def is_tap(name: str) -> bool:
+    """Whether a TAP device with this name exists."""
+    with suppress(OSError), closing(Netlink()) as netlink:
+        return dict(attributes(read_attributes(netlink, name).get(_IFLA_LINKINFO, b""))).get(_IFLA_INFO_KIND) == b"tun\0"
+    return False
+
+
+def tx_dropped(name: str) -> int:
+    """How many frames a device has dropped instead of sending them; 0 if it does not exist."""
+    with suppress(OSError), closing(Netlink()) as netlink:
+        return int(_TX_DROPPED.unpack_from(read_attributes(netlink, name)[_IFLA_STATS64])[0])
+    return 0
+
+
+def socket_drops(sock: socket.socket) -> int:
+    """How many packets the kernel has dropped instead of queueing them for a socket."""
+    return int(_SOCKET_DROPS.unpack(sock.getsockopt(socket.SOL_SOCKET, _SO_MEMINFO, _SOCKET_DROPS.size))[0])
+
+
+def set_up(name: str, up: bool = True) -> None:
+    """Set the administrative state; `NetdevError` if the device does not exist."""
+    try:
+        (flags,) = struct.unpack_from("H", _ioctl(_SIOCGIFFLAGS, name), 16)
+        _ioctl(_SIOCSIFFLAGS, name, struct.pack("H", flags | _IFF_UP if up else flags & ~_IFF_UP))
+    except OSError as error:
+        raise refusal(error) from None
+
+
+def set_mac(name: str, mac: str) -> None:
+    """Set the Ethernet address (`aa:bb:cc:dd:ee:ff`)."""
+    try:
+        _ioctl(_SIOCSIFHWADDR, name, struct.pack("H6s", _ARPHRD_ETHER, bytes.fromhex(mac.replace(":", ""))))
+    except OSError as error:
+        raise refusal(error) from None
+
+
+def set_mtu(name: str, mtu: int) -> None:
+    """Set the MTU."""
+    try:
+        _ioctl(_SIOCSIFMTU, name, struct.pack("i", mtu))
+    except OSError as error:
+        raise refusal(error) from None
+
+
+def silence(name: str) -> None:
+    """Stop the kernel from sending packets of its own on a device without addresses."""
+    with suppress(OSError), open(f"/proc/sys/net/ipv6/conf/{name}/disable_ipv6", "w") as file:
+        file.write("1")
+
+
+def _ioctl(request: int, name: str, argument: bytes = b"") -> bytes:
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
+        return bytes(fcntl.ioctl(sock.fileno(), request, struct.pack("16s24s", name_field(name), argument)))
+
+
+def name_field(name: str) -> bytes:
+    """A device name in the kernel's format; `NetdevError` for an invalid one."""
+    encoded = os.fsencode(name)
+    if not 0 < len(encoded) < 16:
+        raise NetdevError(os.strerror(errno.ENAMETOOLONG if encoded else errno.EINVAL))
+    return encoded
+
+
+def refusal(error: OSError) -> NetdevError:
+    """The system's error as a `NetdevError`."""
+    return NetdevError(os.strerror(error.errno) if error.errno else str(error))

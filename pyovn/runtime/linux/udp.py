@@ -1,0 +1,268 @@
+"""UDP sockets for tunnels: one port on all local addresses, with source and destination address of each datagram.
+
+Similar datagrams are passed between socket and kernel together (UDP_SEGMENT, UDP_GRO).
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import select
+import socket
+import struct
+from contextlib import suppress
+from functools import lru_cache
+from ipaddress import ip_address
+from typing import NamedTuple, TypeAlias
+
+from pyovn.runtime.linux.netdev import socket_drops
+
+BATCH = 16
+LONGEST_DATAGRAM = 65535
+BUFFER_SIZE = 4 * 1024 * 1024
+MOST_QUEUES = 100
+SENDERS = 32
+"""The number of source ports, by which routers distribute tunnel traffic over several paths (RFC 8926, 3.3)."""
+
+_IP, _IPV6, _UDP = socket.IPPROTO_IP, socket.IPPROTO_IPV6, socket.IPPROTO_UDP
+_IP_TOS, _IP_TTL, _IP_PKTINFO, _IP_MTU_DISCOVER, _IP_RECVTTL, _IP_RECVTOS, _IP_MTU = 1, 2, 8, 10, 12, 13, 14
+_IPV6_MTU_DISCOVER, _IPV6_MTU, _IPV6_V6ONLY, _IPV6_RECVPKTINFO, _IPV6_PKTINFO = 23, 24, 26, 49, 50
+_IPV6_RECVHOPLIMIT, _IPV6_HOPLIMIT, _IPV6_RECVTCLASS, _IPV6_TCLASS = 51, 52, 66, 67
+_MAY_FRAGMENT, _MAY_NOT = 0, 2
+_SO_RCVBUFFORCE = 33
+_NO_CHECK6_RX, _SEGMENT, _GRO = 102, 103, 104
+
+Ancillary: TypeAlias = tuple[tuple[int, int, bytes], ...]
+"""Control messages: level, type, data."""
+
+
+class UdpError(Exception):
+    """The port cannot be opened; the text is the system's message."""
+
+
+class Datagram(NamedTuple):
+    """A received datagram with source, destination, and IP header fields. With `size`, the kernel has joined several of this length (GRO);
+    the last one may be shorter."""
+
+    payload: bytes
+    source: str
+    source_port: int
+    destination: str
+    tos: int = 0
+    ttl: int = 0
+    size: int = 0
+
+
+class Way(NamedTuple):
+    """How to send datagrams: the source address (empty: chosen by routing) and IP header fields."""
+
+    source: str = ""
+    tos: int = 0
+    ttl: int = 64
+    may_fragment: bool = False
+    priority: int = 0
+    """The priority, which selects the device's queue (see `shaping`)."""
+
+
+ANY_WAY = Way()
+
+
+class UdpPort:
+    """A UDP port for IPv4 or IPv6."""
+
+    def __init__(self, sock: socket.socket, version: int) -> None:
+        self._sock = sock
+        self._version = version
+        self._poll = select.poll()
+        """Polling is cheaper than the exception from reading an empty socket."""
+        self._poll.register(sock, select.POLLIN)
+        self._senders: dict[tuple[int, bool], socket.socket] = {}
+        self._queues: dict[int, socket.socket] = {}
+        """Sockets for sending, by priority: a full queue must not delay others."""
+
+    def fileno(self) -> int:
+        """The descriptor to watch for datagrams."""
+        return self._sock.fileno()
+
+    @property
+    def port(self) -> int:
+        """The port number."""
+        return int(self._sock.getsockname()[1])
+
+    def join_datagrams(self, is_wanted: bool) -> None:
+        """Enable or disable GRO for received datagrams."""
+        with suppress(OSError):
+            self._sock.setsockopt(_UDP, _GRO, is_wanted)
+
+    def read(self) -> list[Datagram]:
+        """Received datagrams, up to a limit."""
+        datagrams: list[Datagram] = []
+        receive = self._sock.recvmsg
+        try:
+            for _ in range(BATCH):
+                payload, beside, _, address = receive(LONGEST_DATAGRAM, 256)
+                destination, tos, ttl, size = _heard(tuple(beside))
+                datagrams.append(Datagram(payload, address[0], address[1], destination, tos, ttl, size if size < len(payload) else 0))
+                if not self._poll.poll(0):
+                    break
+        except OSError:
+            pass
+        return datagrams
+
+    def dropped(self) -> int:
+        """How many datagrams the kernel has dropped so far instead of queueing them for `read`."""
+        return socket_drops(self._sock)
+
+    def send(self, payload: bytes, to: tuple[str, int], way: Way = ANY_WAY, *, flow: int = 0, size: int = 0) -> None:
+        """Send a datagram, or with `size` segments of that length; `OSError` if the kernel does not accept all of it. Datagrams of one
+        `flow` have the same source port, which keeps their order."""
+        if way.priority:
+            sender, beside = self._queue(way), _told(self._version, way.source, None, way.ttl)
+        else:
+            sender, beside = self._sender(flow % SENDERS, way.may_fragment), _told(self._version, way.source, way.tos, way.ttl)
+        try:
+            if size and size < len(payload):
+                sender.sendmsg((payload,), (*beside, (_UDP, _SEGMENT, struct.pack("H", size))), 0, to)
+            else:
+                sender.sendmsg((payload,), beside, 0, to)
+        except OSError as error:
+            if not size or size >= len(payload) or error.errno not in _CANNOT_CUT:
+                raise
+            for at in range(0, len(payload), size):
+                self.send(payload[at : at + size], to, way, flow=flow)
+
+    def path(self, to: tuple[str, int], way: Way) -> tuple[int, str]:
+        """The path MTU for datagrams, less the headers of the host's IPsec, and their source address; `OSError` without a route."""
+        with socket.socket(self._sock.family, socket.SOCK_DGRAM) as probe:
+            probe.bind((way.source, 0))
+            probe.connect(to)
+            return probe.getsockopt(*_PATH_MTU[self._version]), probe.getsockname()[0]
+
+    def close(self) -> None:
+        """Close the sockets."""
+        for sock in (self._sock, *self._senders.values(), *self._queues.values()):
+            sock.close()
+
+    def _sender(self, number: int, may_fragment: bool) -> socket.socket:
+        sender = self._senders.get((number, may_fragment))
+        if sender is None:
+            sender = self._senders[number, may_fragment] = self._new_sender()
+            sender.setsockopt(*_FRAGMENTS[self._version], _MAY_FRAGMENT if may_fragment else _MAY_NOT)
+        return sender
+
+    def _queue(self, way: Way) -> socket.socket:
+        """The socket for a priority. The type of service is set on the socket, because as a control message it would change the
+        priority."""
+        sender = self._queues.pop(way.priority, None)
+        if sender is None:
+            if len(self._queues) >= MOST_QUEUES:
+                self._queues.pop(next(iter(self._queues))).close()
+            sender = self._new_sender()
+        self._queues[way.priority] = sender
+        sender.setsockopt(*_FRAGMENTS[self._version], _MAY_FRAGMENT if way.may_fragment else _MAY_NOT)
+        sender.setsockopt(*_SERVICE[self._version], way.tos)
+        sender.setsockopt(socket.SOL_SOCKET, socket.SO_PRIORITY, way.priority)
+        return sender
+
+    def _new_sender(self) -> socket.socket:
+        sender = socket.socket(self._sock.family, self._sock.type | socket.SOCK_NONBLOCK, self._sock.proto)
+        sender.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, BUFFER_SIZE)
+        # Replies go to the tunnels' port, never to this one.
+        sender.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 0)
+        return sender
+
+
+_FRAGMENTS = {4: (_IP, _IP_MTU_DISCOVER), 6: (_IPV6, _IPV6_MTU_DISCOVER)}
+_PATH_MTU = {4: (_IP, _IP_MTU), 6: (_IPV6, _IPV6_MTU)}
+_SERVICE = {4: (_IP, _IP_TOS), 6: (_IPV6, _IPV6_TCLASS)}
+
+
+_CANNOT_CUT = (errno.EINVAL, errno.EIO, errno.EMSGSIZE, errno.EOPNOTSUPP)
+"""The kernel's errors if it, the device or the path does not support segmentation."""
+
+
+def open_udp(port: int, *, version: int = 4) -> UdpPort:
+    """Open `port` on all addresses of IP `version`; `UdpError` if it is in use."""
+    sock = bound_socket(socket.SOCK_DGRAM, 0, port, version)
+    if version == 6:
+        # Tunnel datagrams need no checksum (RFC 6935, RFC 7348), but Linux drops them on IPv6 by default.
+        sock.setsockopt(_UDP, _NO_CHECK6_RX, 1)
+    opened = UdpPort(sock, version)
+    opened.join_datagrams(True)
+    return opened
+
+
+def bound_socket(kind: int, protocol: int, port: int, version: int) -> socket.socket:
+    """A socket that reports each packet's destination address and header fields; `UdpError` if it cannot be opened."""
+    try:
+        sock = socket.socket(socket.AF_INET6 if version == 6 else socket.AF_INET, kind | socket.SOCK_NONBLOCK, protocol)
+    except OSError as error:
+        raise UdpError(os.strerror(error.errno or 0)) from None
+    try:
+        if version == 6 and kind != socket.SOCK_RAW:
+            # A raw socket has only one IP version and does not accept this option.
+            sock.setsockopt(_IPV6, _IPV6_V6ONLY, 1)
+        for level, option in _HEARS[version]:
+            sock.setsockopt(level, option, 1)
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, BUFFER_SIZE)
+        with suppress(PermissionError):
+            # Beyond net.core.rmem_max.
+            sock.setsockopt(socket.SOL_SOCKET, _SO_RCVBUFFORCE, BUFFER_SIZE)
+        sock.bind(("", port))
+    except OSError as error:
+        sock.close()
+        raise UdpError(os.strerror(error.errno or 0)) from None
+    return sock
+
+
+_HEARS = {
+    4: ((_IP, _IP_PKTINFO), (_IP, _IP_RECVTOS), (_IP, _IP_RECVTTL)),
+    6: ((_IPV6, _IPV6_RECVPKTINFO), (_IPV6, _IPV6_RECVTCLASS), (_IPV6, _IPV6_RECVHOPLIMIT)),
+}
+"""The socket options that request control messages."""
+
+
+@lru_cache(maxsize=4096)
+def _told(version: int, source: str, tos: int | None, ttl: int) -> Ancillary:
+    """Control messages for sending."""
+    service = () if tos is None else ((*_SERVICE[version], struct.pack("i", tos)),)
+    if version == 6:
+        address = ((_IPV6, _IPV6_PKTINFO, ip_address(source).packed + struct.pack("I", 0)),) if source else ()
+        return (*address, *service, (_IPV6, _IPV6_HOPLIMIT, struct.pack("i", ttl)))
+    address = ((_IP, _IP_PKTINFO, struct.pack("I4s4s", 0, ip_address(source).packed, b"")),) if source else ()
+    return (*address, *service, (_IP, _IP_TTL, struct.pack("i", ttl)))
+
+
+@lru_cache(maxsize=4096)
+def _heard(beside: Ancillary) -> tuple[str, int, int, int]:
+    """Parse control messages: destination address, type of service, TTL, and segment size."""
+    destination, tos, ttl, size = "", 0, 0, 0
+    for level, kind, data in beside:
+        match level, kind:
+            case (0, 8):
+                destination = socket.inet_ntoa(data[8:12])
+            case (41, 50):
+                destination = socket.inet_ntop(socket.AF_INET6, data[:16])
+            case (0, 1):
+                tos = data[0]
+            case (41, 67):
+                (tos,) = struct.unpack("i", data)
+            case (0, 2) | (41, 52):
+                (ttl,) = struct.unpack("i", data)
+            case (17, 104):
+                (size,) = struct.unpack_from("i", data)
+    return destination, tos, ttl, size
+
+
+class GreSocket(UdpPort):
+    """Receives all GRE packets for this host, for one IP version."""
+
+    def read(self) -> list[Datagram]:
+        """The received packets; for IPv4, the kernel includes the IP header."""
+        heard = super().read()
+        return heard if self._version == 6 else [one._replace(payload=one.payload[4 * (one.payload[0] & 0xF) :]) for one in heard]
+
+
+def open_gre(*, version: int = 4) -> GreSocket:
+    """Receive GRE for IP `version`; `UdpError` without permission."""
+    return GreSocket(bound_socket(socket.SOCK_RAW, socket.IPPROTO_GRE, 0, version), version)

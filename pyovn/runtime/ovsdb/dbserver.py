@@ -1,0 +1,328 @@
+"""The database server of a process: databases from files and other servers, connections, automatic compaction."""
+
+from __future__ import annotations
+
+import logging
+import os
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from dataclasses import replace as with_fields
+
+from pyovn.machine import NEVER
+from pyovn.ovsdb.bulk import LARGE
+from pyovn.ovsdb.configuration import CLUSTERED, RELAY, Configuration, DatabaseConfig
+from pyovn.ovsdb.database import Database
+from pyovn.ovsdb.database_file import DatabaseFile, FindClasses, World, create_file, open_file
+from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.remotes import PLAIN, RemoteOptions, RemoteSpecError, check_spec, first_text
+from pyovn.ovsdb.row import schema_of, tables_for, tables_of
+from pyovn.ovsdb.schema import DatabaseSchema, canonical
+from pyovn.ovsdb.schema_json import schema_from_json
+from pyovn.ovsdb.server import Server
+from pyovn.ovsdb.source import Backup, Relay, Source
+from pyovn.runtime.daemon.collector import trim
+from pyovn.runtime.io.link import Link, Network, remotes_of
+from pyovn.runtime.io.storage import disk_world
+from pyovn.runtime.ovsdb.endpoints import Endpoints
+from pyovn.schemas import server as server_schema
+
+log = logging.getLogger("ovsdb_server")
+
+COMPACT_INTERVAL_S = 600.0
+COMPACT_SIZE = 10 * 1024 * 1024
+"""A file is compacted when it is larger than this and twice as large as after the last compaction."""
+
+
+@dataclass(slots=True)
+class Offer:
+    """A served database with its `key` in the configuration, its file, its source, or both."""
+
+    key: str
+    name: str
+    config: DatabaseConfig
+    file: DatabaseFile | None = None
+    source: Source | None = None
+    link: Link | None = None
+    """The task that runs the source."""
+
+    @property
+    def connected(self) -> bool:
+        """Whether it is in step with its source."""
+        return self.source is not None and self.source.replica.connected
+
+    def leave_source(self) -> None:
+        """Stop copying."""
+        if self.source is not None and self.link is not None:
+            self.source.close()
+            self.link.close()
+        self.source = self.link = None
+
+
+class DatabaseServer:
+    """A task that serves the configured databases and compacts their files."""
+
+    def __init__(self, network: Network, classes: FindClasses = tables_for, *, remembers: bool = False, world: World | None = None) -> None:
+        """`classes` returns the row classes for a schema; a compiler in this process needs the declared ones. `remembers` as in
+        `Server`. `world` replaces this machine's disk, clock and uuids, and `classes`."""
+        self.world = world or disk_world(classes)
+        own = Database(schema_of(server_schema), tables_of(server_schema), self.world.new_uuid)
+        self.server = Server(own, self.world.new_uuid, remembers=remembers)
+        self.server.convert = self._convert
+        self.endpoints = Endpoints(network, self.server, self.databases)
+        self.offers: dict[str, Offer] = {}
+        self._network = network
+        self._tls = network.tls.settings
+        self._has_named_identity = bool(_texts(self._tls))
+        self._compactions: list[tuple[Iterator[None], Callable[[str], None]]] = []
+        self._next_compaction = network.loop.now() + COMPACT_INTERVAL_S
+        # Remotes are updated before replies are sent, so a client that adds a remote can use it as soon as it gets the reply.
+        network.loop.add(self)
+        network.loop.add(self.endpoints)
+        network.loop.add(self.endpoints.service)
+
+    def databases(self) -> dict[str, Database]:
+        """The served databases by name."""
+        return {name: served.database for name, served in self.server.databases.items()}
+
+    @property
+    def files(self) -> dict[str, DatabaseFile]:
+        """The open files by their database's name."""
+        return {name: offer.file for name, offer in self.offers.items() if offer.file is not None}
+
+    @property
+    def configuration(self) -> Configuration:
+        """The current configuration."""
+        return Configuration({offer.key: offer.config for offer in self.offers.values()}, dict(self.endpoints.remotes))
+
+    def configure(self, wanted: Configuration) -> list[str]:
+        """Apply a configuration; returns errors."""
+        problems = []
+        for offer in tuple(self.offers.values()):
+            config = wanted.databases.get(offer.key)
+            if config is None or (config.model == RELAY) != (offer.config.model == RELAY):
+                self.remove(offer.name)
+        offered = {offer.key: offer for offer in self.offers.values()}
+        for key, config in wanted.databases.items():
+            try:
+                self._follow(offered[key], config) if key in offered else self.add(key, config)
+            except OvsdbError as error:
+                problems.append(f"failed to open database '{key}': {error}")
+        if problems:
+            problems.append("failed to configure databases")
+        self.endpoints.remotes = dict(wanted.remotes)
+        problems += self.check_remotes()
+        self._read_identity()
+        self.endpoints.update()
+        return problems
+
+    def check_remotes(self) -> list[str]:
+        """Errors in remotes and TLS files that databases are to provide."""
+        problems = []
+        for spec in (*self.endpoints.remotes, *_texts(self._tls)):
+            try:
+                check_spec(spec, self.databases(), self.server.awaited)
+            except RemoteSpecError as error:
+                problems.append(str(error))
+        return problems
+
+    def add(self, key: str, config: DatabaseConfig) -> str:
+        """Serve a database; returns its name. `OvsdbError` if it cannot be opened."""
+        if config.model == RELAY:
+            if key in self.offers or key in self.server.databases:
+                raise OvsdbError("ovsdb error", f"{key}: duplicate database name")
+            self.offers[key] = offer = Offer(key, key, DatabaseConfig())
+        else:
+            offer = self._add_file(key, config)
+        self._follow(offer, config)
+        return offer.name
+
+    def add_file(self, path: str) -> str:
+        """Serve the database in a file; returns its name. `OvsdbError` if it cannot be opened."""
+        return self.add(path, DatabaseConfig())
+
+    def _add_file(self, path: str, config: DatabaseConfig) -> Offer:
+        if any(file.path == self.world.storage.real_path(path) for file in self.files.values()):
+            raise OvsdbError("ovsdb error", f"{path}: already open")
+        file = open_file(self.world, path)
+        name = file.database.schema.name
+        problem = ""
+        if name in self.offers or name in self.server.databases:
+            problem = f"{name}: duplicate database name"
+        elif config.model == CLUSTERED:
+            problem = f"{path}: database is standalone and not clustered"
+        if problem:
+            file.close()
+            raise OvsdbError("ovsdb error", problem)
+        if file.warning:
+            log.warning("%s", file.warning)
+        self.offers[name] = offer = Offer(path, name, DatabaseConfig(), file)
+        self.server.add_database(file.database)
+        self.server.had_bulk |= file.log.end > LARGE
+        return offer
+
+    def add_file_of(self, path: str, schema: DatabaseSchema) -> Database:
+        """Serve the database in a file, which is created if it is missing, and converted if its schema is older."""
+        if not os.path.exists(path):
+            create_file(self.world, path, schema)
+        name = self.add_file(path)
+        found = self.databases()[name].schema
+        if name != schema.name or _numbers(found.version) > _numbers(schema.version):
+            self.remove(name)
+            wanted = f"{schema.name} {schema.version}"
+            raise OvsdbError("ovsdb error", f"{path}: {name} {found.version} is not {wanted} nor an older version of it")
+        if canonical(found) != canonical(schema):
+            log.info("%s: converting from schema version %s to %s", path, found.version, schema.version)
+            self._convert(self.databases()[name], schema.to_json())
+        return self.databases()[name]
+
+    def remove(self, name: str) -> None:
+        """Stop serving a database and close its file."""
+        offer = self.offers.pop(name)
+        offer.leave_source()
+        self.server.remove_database(name)
+        if offer.file is not None:
+            offer.file.close()
+        self.endpoints.update()
+
+    def add_remote(self, spec: str, options: RemoteOptions = PLAIN) -> None:
+        """Add a remote, or those in `db:DB,TABLE,COLUMN`; `RemoteSpecError` if it is invalid."""
+        check_spec(spec, self.databases(), self.server.awaited)
+        self.endpoints.remotes[spec] = options
+        self.endpoints.update()
+
+    def remove_remote(self, spec: str) -> bool:
+        """Remove a remote; False if it was not in use."""
+        if self.endpoints.remotes.pop(spec, None) is None:
+            return False
+        self.endpoints.update()
+        return True
+
+    def close(self) -> None:
+        """Stop listening and close the files."""
+        self.endpoints.close()
+        for offer in self.offers.values():
+            offer.leave_source()
+            if offer.file is not None:
+                offer.file.close()
+
+    # Sources
+
+    def _follow(self, offer: Offer, config: DatabaseConfig) -> None:
+        """Start or stop replication from another server."""
+        old, offer.config = offer.config, config
+        if with_fields(old, source_options=config.source_options) != config:
+            offer.leave_source()
+            offer.source = self._new_source(offer.name, config)
+            if offer.source is not None:
+                offer.link = Link(self._network, offer.source)
+                self._network.loop.add(offer.link)
+        if offer.source is not None:
+            offer.source.set_options(config.source_options)
+        if config.backup != old.backup:
+            self.endpoints.reconnect()
+
+    def _new_source(self, name: str, config: DatabaseConfig) -> Source | None:
+        world, remotes = self.world, remotes_of(config.source, self.server.server_id)
+        if config.model == RELAY:
+            return Relay(self.server, name, remotes, lambda schema: Database(schema, world.classes(schema), world.new_uuid))
+        return Backup(self.server, name, remotes, config.exclude) if config.backup else None
+
+    # TLS
+
+    def _read_identity(self) -> None:
+        """Apply the TLS files that rows name (`--private-key=db:DB,TABLE,COLUMN`)."""
+        found = {}
+        for name in self._tls.__dataclass_fields__:
+            spec = getattr(self._tls, name)
+            if spec.startswith("db:"):
+                try:
+                    found[name] = first_text(spec, self.databases())
+                except RemoteSpecError:
+                    found[name] = ""
+        if found:
+            self._network.tls.settings = with_fields(self._tls, **found)
+
+    # Compaction and conversion
+
+    def compact(self, name: str, done: Callable[[str], None]) -> None:
+        """Compact a database's file, one step per iteration; `done` is called with "" or the error."""
+        self._compactions.append((self.files[name].compaction("compacting database online"), done))
+
+    def _convert(self, database: Database, schema: object) -> None:
+        """Convert a database to another schema while it is served (ovsdb-server(7), Schema Conversion)."""
+        wanted = schema_from_json(schema)
+        name = database.schema.name
+        if wanted.name != name:
+            raise OvsdbError("invalid parameters", f"the schema is of {wanted.name}, the database of {name}")
+        while self._compactions:
+            self._compact_some()
+        file = self.files[name]
+        try:
+            file.convert(wanted)
+        finally:
+            # The new file may be in place though it could not be synced; commits to the old database would not be stored.
+            if file.database is not database:
+                self.server.replace_database(file.database)
+                self.endpoints.update()
+
+    def _compact_some(self) -> bool:
+        """One step of the first compaction in progress; True if it was the last step."""
+        if not self._compactions:
+            return False
+        steps, done = self._compactions[0]
+        problem = ""
+        try:
+            next(steps)
+            return False
+        except StopIteration:
+            pass
+        except OvsdbError as error:
+            problem = str(error)
+        del self._compactions[0]
+        done(problem)
+        return True
+
+    def _compact_large(self) -> None:
+        for name, file in self.files.items():
+            if file.log.end > COMPACT_SIZE and file.log.end > 2 * file.compacted_size:
+                self.compact(name, _warn)
+
+    # The task
+
+    def turn(self, now: float) -> bool:
+        """See `Task`."""
+        for offer in self.offers.values():
+            if isinstance(offer.source, Backup) and offer.source.replica.refusal:
+                log.error("%s: %s", offer.name, offer.source.replica.refusal)
+                self._follow(offer, with_fields(offer.config, backup=False))
+        if self._has_named_identity:
+            self._read_identity()
+        if self.server.had_bulk:
+            self.server.had_bulk = False
+            trim()
+        has_ended = self._compact_some()
+        if now >= self._next_compaction:
+            self._next_compaction = now + COMPACT_INTERVAL_S
+            self._compact_large()
+        # Somebody may be waiting for the end of a compaction.
+        return has_ended
+
+    def due(self) -> float:
+        """See `Task`."""
+        if self._compactions:
+            return self._network.loop.now()
+        return self._next_compaction if self.files else NEVER
+
+
+def _texts(settings: object) -> list[str]:
+    """The settings that databases provide."""
+    return [text for name in getattr(settings, "__dataclass_fields__", ()) if (text := getattr(settings, name)).startswith("db:")]
+
+
+def _numbers(version: str) -> list[int]:
+    return [int(part) for part in version.split(".") if part.isdecimal()]
+
+
+def _warn(problem: str) -> None:
+    if problem:
+        log.warning("%s", problem)

@@ -1,0 +1,235 @@
+"""The remotes of a database server: listens and connects as the configuration and databases say. Failures are retried, and the status is
+written to the remotes' rows (ovsdb-server(1), --remote)."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass, field
+from dataclasses import replace as with_fields
+
+from pyovn.machine import NEVER
+from pyovn.ovsdb.database import Database
+from pyovn.ovsdb.reconnect import MAX_BACKOFF_S, Action, Reconnect, State
+from pyovn.ovsdb.remotes import RemoteOptions, databases_of, status_updates, wanted_remotes
+from pyovn.ovsdb.server import Server, default_probe_interval_s
+from pyovn.ovsdb.session import Session
+from pyovn.runtime.io.link import Network, Service, listen_on
+from pyovn.runtime.io.remote import RemoteError, is_passive
+from pyovn.runtime.io.stream import Listener, Stream
+
+log = logging.getLogger("ovsdb_jsonrpc_server")
+
+STATUS_INTERVAL_S = 2.5
+"""Seconds between updates of the connections' duration in rows."""
+
+
+@dataclass(slots=True)
+class Endpoint:
+    """A remote in use: its listener or connection, its retries and its sessions. `error` says why it does not work; `since` has the start
+    of each session."""
+
+    remote: str
+    options: RemoteOptions
+    life: Reconnect
+    listener: Listener | None = None
+    error: str = ""
+    since: dict[int, float] = field(default_factory=dict)
+    lost: float | None = None
+
+    @property
+    def sessions(self) -> tuple[int, ...]:
+        """The numbers of its sessions."""
+        return tuple(self.since)
+
+
+class Endpoints:
+    """A task beside the `Service` of a `Server`; `remotes` are the wanted ones, applied by `update`."""
+
+    def __init__(self, network: Network, server: Server, databases: Callable[[], Mapping[str, Database]]) -> None:
+        self.remotes: dict[str, RemoteOptions] = {}
+        self.open: dict[str, Endpoint] = {}
+        self.service = Service(network, server)
+        self.service.on_closed = self._session_closed
+        server.admit = self._admit
+        self._network = network
+        self._server = server
+        self._databases = databases
+        self._read: dict[str, str | None] = {}
+        """The last transactions of the databases that name remotes, when these were read."""
+        self._unreported = True
+        """Whether connections have changed since rows were last updated."""
+        self._next_report = NEVER
+
+    def update(self) -> None:
+        """Open and close remotes so that they match the wanted ones."""
+        databases = self._databases()
+        self._read = {name: _position(databases, name) for name in databases_of(self.remotes)}
+        wanted = wanted_remotes(self.remotes, databases)
+        for remote in [remote for remote in self.open if remote not in wanted]:
+            self._close(self.open.pop(remote))
+        for remote, options in wanted.items():
+            if remote not in self.open:
+                self.open[remote] = self._open(remote, options)
+            elif self.open[remote].options != options:
+                self._change(self.open[remote], options)
+
+    def _change(self, endpoint: Endpoint, options: RemoteOptions) -> None:
+        """Sessions take other timers as they are; for other rights, they must connect again."""
+        if with_fields(endpoint.options, probe_interval_ms=options.probe_interval_ms, max_backoff_ms=options.max_backoff_ms) != options:
+            self._end_sessions(endpoint, "the remote's rights have changed")
+        endpoint.options = options
+        endpoint.life.max_backoff_s = options.max_backoff_s(MAX_BACKOFF_S)
+        for number in endpoint.since:
+            self._apply_options(endpoint, number)
+
+    def reconnect(self) -> None:
+        """Disconnect all sessions."""
+        for endpoint in self.open.values():
+            self._end_sessions(endpoint, "all clients are to reconnect")
+
+    def close(self) -> None:
+        """Close all remotes."""
+        for endpoint in self.open.values():
+            for number in endpoint.sessions:
+                self.service.drop(number)
+            self._close(endpoint)
+        self.open.clear()
+
+    def turn(self, now: float) -> bool:
+        """See `Task`."""
+        if self._read and self._has_changed():
+            self.update()
+        for endpoint in self.open.values():
+            if endpoint.listener is None and endpoint.life.due() <= now:
+                self._establish(endpoint, now)
+        if self._unreported or now >= self._next_report:
+            self._report(now)
+        return False
+
+    def _has_changed(self) -> bool:
+        databases = self._databases()
+        return any(_position(databases, name) != seen for name, seen in self._read.items())
+
+    def due(self) -> float:
+        """See `Task`."""
+        earliest = self._next_report
+        for endpoint in self.open.values():
+            if endpoint.listener is None:
+                earliest = min(earliest, endpoint.life.due())
+        return earliest
+
+    def _report(self, now: float) -> None:
+        """Update the rows of remotes with their status, except in copies, whose rows are their source's."""
+        self._unreported = False
+        connected = {remote: _status(endpoint, self._server, now) for remote, endpoint in self.open.items()}
+        own = {name: served.database for name, served in self._server.databases.items() if not served.read_only and not served.forward}
+        for database, update in list(status_updates(self.remotes, own, connected)):
+            database.transact([update])
+        self._next_report = now + STATUS_INTERVAL_S if databases_of(self.remotes) and any(self._sessions()) else NEVER
+
+    def _sessions(self) -> Iterator[int]:
+        return (number for endpoint in self.open.values() for number in endpoint.since)
+
+    def _open(self, remote: str, options: RemoteOptions) -> Endpoint:
+        # Once connected, the session's own probes monitor the connection.
+        life = Reconnect([remote], 0.0, max_backoff_s=options.max_backoff_s(MAX_BACKOFF_S))
+        endpoint = Endpoint(remote, options, life)
+        self._unreported = True
+        self._establish(endpoint, self._network.loop.now())
+        return endpoint
+
+    def _establish(self, endpoint: Endpoint, now: float) -> None:
+        """Listen or connect; an immediate failure is retried later."""
+        if endpoint.life.run(now) is not Action.CONNECT:
+            return
+        try:
+            if is_passive(endpoint.remote):
+                endpoint.listener = listen_on(self._network, endpoint.remote, lambda stream: self._accept(endpoint, stream))
+            else:
+                self._adopt(endpoint, self.service.connect(endpoint.remote))
+                endpoint.life.opened(now)
+        except RemoteError as error:
+            endpoint.error = str(error)
+            log.error("%s: %s failed: %s", endpoint.remote, "listen" if is_passive(endpoint.remote) else "connection attempt", error)
+            endpoint.life.closed(now)
+        else:
+            endpoint.error = ""
+
+    def _accept(self, endpoint: Endpoint, stream: Stream) -> None:
+        self._adopt(endpoint, self.service.accept(stream))
+
+    def _adopt(self, endpoint: Endpoint, number: int) -> None:
+        endpoint.since[number] = self._network.loop.now()
+        self._unreported = True
+        self._apply_options(endpoint, number)
+
+    def _apply_options(self, endpoint: Endpoint, number: int) -> None:
+        session = self._server.sessions.get(number)
+        if session is not None:
+            _settle(session, endpoint.options)
+            self._server.plan(session)
+
+    def _admit(self, session: Session) -> None:
+        """Start a session whose stream took time to open (TLS handshake or outgoing connection)."""
+        for endpoint in self.open.values():
+            if session.port in endpoint.since:
+                _settle(session, endpoint.options)
+
+    def _session_closed(self, number: int) -> None:
+        for endpoint in self.open.values():
+            if endpoint.since.pop(number, None) is not None:
+                endpoint.lost = self._network.loop.now()
+                self._unreported = True
+                if endpoint.listener is None:
+                    endpoint.life.closed(endpoint.lost)
+                return
+
+    def _close(self, endpoint: Endpoint) -> None:
+        if endpoint.listener is not None:
+            endpoint.listener.close()
+        self._end_sessions(endpoint, "the remote was removed")
+
+    def _end_sessions(self, endpoint: Endpoint, reason: str) -> None:
+        for number in endpoint.sessions:
+            if (session := self._server.sessions.get(number)) is not None:
+                # The transaction that has changed the remote may be this session's, and its reply is still to be sent.
+                self._server.disconnect(session, reason)
+            else:
+                self.service.drop(number)
+            if endpoint.listener is None:
+                endpoint.life.closed(self._network.loop.now())
+        endpoint.since.clear()
+        self._unreported = True
+
+
+def _position(databases: Mapping[str, Database], name: str) -> str | None:
+    return databases[name].last_transaction_id if name in databases else None
+
+
+def _status(endpoint: Endpoint, server: Server, now: float) -> tuple[bool, dict[str, str]]:
+    """Whether a remote is connected, and its status for the row (ovs-vswitchd.conf.db(5), Manager:status)."""
+    status: dict[str, str] = {}
+    if not is_passive(endpoint.remote):
+        status["state"] = "ACTIVE" if endpoint.since else "BACKOFF" if endpoint.life.state is State.BACKOFF else "CONNECTING"
+    if endpoint.error:
+        status["last_error"] = endpoint.error
+    if endpoint.since or endpoint.listener is not None:
+        status["sec_since_connect"] = str(int(now - min(endpoint.since.values(), default=now)))
+    if endpoint.lost is not None or endpoint.listener is not None:
+        status["sec_since_disconnect"] = str(int(now - (now if endpoint.lost is None else endpoint.lost)))
+    if endpoint.since:
+        held, waiting = server.locks_of(min(endpoint.since))
+        status |= {name: " ".join(locks) for name, locks in (("locks_held", held), ("locks_waiting", waiting)) if locks}
+    if len(endpoint.since) > 1:
+        status["n_connections"] = str(len(endpoint.since))
+    if endpoint.listener is not None and endpoint.listener.port:
+        status["bound_port"] = str(endpoint.listener.port)
+    return bool(endpoint.since), status
+
+
+def _settle(session: Session, options: RemoteOptions) -> None:
+    """Apply the remote's options to a session."""
+    session.read_only = options.read_only
+    session.actor = with_fields(session.actor, role=options.role, database=options.database)
+    session.probe_interval_s = options.probe_interval_s(default_probe_interval_s(session.peer))

@@ -1,0 +1,143 @@
+"""Asks the kernel for further information about devices and tunnels: driver, speed, error counters, output device."""
+
+from __future__ import annotations
+
+import array
+import errno
+import fcntl
+import os
+import socket
+import struct
+from ipaddress import IPv4Address, IPv6Address
+
+from pyovn.runtime.linux.netdev import NetdevError, name_field, owner_in, read_attributes, read_link
+from pyovn.runtime.linux.netlink import Netlink, attribute, attributes
+from pyovn.vswitch.effects import Examined
+from pyovn.vswitch.model.port import Kind, TunnelConfig
+from pyovn.vswitch.switch import Switch
+
+_GET_ROUTE, _IFLA_STATS64 = 26, 23
+_RTA_DST, _RTA_OIF = 1, 4
+_SIOCETHTOOL, _GET_SETTINGS, _GET_DRIVER = 0x8946, 0x01, 0x03
+_UNKNOWN_SPEED = (0, 0xFFFF, 0xFFFFFFFF)
+_DUPLEX = {0: "half", 1: "full"}
+
+_COUNTERS = {
+    "rx_errors": 4, "tx_errors": 5, "rx_multicast_packets": 8, "collisions": 9, "rx_over_err": 11, "rx_crc_err": 12, "rx_frame_err": 13,
+    "rx_missed_errors": 15,
+}  # fmt: skip
+"""The kernel's link counters for statistics that the switch does not count itself."""
+
+
+INTERVAL_S, AT_ONCE = 5.0, 3
+"""Seconds between queries for all devices, and how many are queried at once, so that packets are not delayed."""
+
+
+class Survey:
+    """A task that reports about devices and tunnels to a switch."""
+
+    def __init__(self, switch: Switch) -> None:
+        self._switch = switch
+        self._examiner = Examiner()
+        self._left: list[str] = []
+        self._tunnels: dict[str, TunnelConfig | None] = {}
+        self._round_at = 0.0
+
+    def look(self, name: str) -> None:
+        """Query a changed device before the others."""
+        self._left.append(name)
+
+    def turn(self, now: float) -> bool:
+        """See `Task`."""
+        datapath = self._switch.datapath
+        if now >= self._round_at:
+            self._round_at = now + INTERVAL_S
+            self._tunnels = {port.name: port.tunnel for _, port in datapath.tunnels}
+            self._left[:0] = [*datapath.by_device, *self._tunnels]
+        if not self._left:
+            return False
+        for name in self._left[-AT_ONCE:]:
+            config, found = self._tunnels.get(name), None
+            if config is not None and config.remote:
+                found = self._examiner.tunnel(config.remote, config.family)
+            elif name in datapath.by_device:
+                found = self._examiner.device(name, datapath.by_device[name][1].kind)
+            if found is not None:
+                self._switch.receive(name, found, now)
+        del self._left[-AT_ONCE:]
+        return True
+
+    def due(self) -> float:
+        """See `Task`."""
+        return 0.0 if self._left else self._round_at
+
+    def close(self) -> None:
+        """End."""
+        self._examiner.close()
+
+
+class Examiner:
+    """Queries the kernel for one device or tunnel."""
+
+    def __init__(self) -> None:
+        self._netlink = Netlink()
+
+    def device(self, name: str, kind: Kind) -> Examined | None:
+        """Information about a device; None if it does not exist."""
+        try:
+            said = read_attributes(self._netlink, name)
+            owner = owner_in(said) if kind is Kind.SYSTEM else ""
+        except OSError:
+            return None
+        counted = said.get(_IFLA_STATS64, b"")
+        counters = {key: struct.unpack_from("=Q", counted, 8 * at)[0] for key, at in _COUNTERS.items() if len(counted) >= 8 * at + 8}
+        speed, duplex = _speed(name)
+        return Examined(_driver(name), speed, duplex, counters, f"network device {name} is part of {owner}, too" if owner else "")
+
+    def tunnel(self, remote: int, family: int) -> Examined:
+        """The output device for datagrams to an address; an error if there is no route."""
+        address = IPv4Address(remote) if family == 4 else IPv6Address(remote)
+        domain, bits = (socket.AF_INET, 32) if family == 4 else (socket.AF_INET6, 128)
+        question = struct.pack("=BBBBBBBBI", domain, bits, 0, 0, 0, 0, 0, 0, 0) + attribute(_RTA_DST, address.packed)
+        try:
+            (answer,) = self._netlink.request(_GET_ROUTE, question)
+            name = socket.if_indextoname(struct.unpack("=I", dict(attributes(answer.body[12:]))[_RTA_OIF])[0])
+        except (OSError, KeyError) as error:
+            reason = os.strerror(getattr(error, "errno", None) or errno.ENETUNREACH)
+            return Examined(error=f"there is no way to remote_ip {address} ({reason})")
+        link = read_link(name)
+        carrier = "up" if link is not None and link.running else "down"
+        return Examined({"tunnel_egress_iface": name, "tunnel_egress_iface_carrier": carrier})
+
+    def close(self) -> None:
+        """Close the sockets."""
+        self._netlink.close()
+
+
+def _driver(name: str) -> dict[str, str]:
+    answer = _ethtool(name, _GET_DRIVER, 196)
+    if not answer:
+        return {}
+    parts = {"driver_name": 4, "driver_version": 36, "firmware_version": 68}
+    return {key: answer[at : at + 32].partition(b"\0")[0].decode(errors="replace") for key, at in parts.items()}
+
+
+def _speed(name: str) -> tuple[int | None, str | None]:
+    """The speed in bit/s, and "half" or "full"; None if the device has none."""
+    answer = _ethtool(name, _GET_SETTINGS, 44)
+    if not answer:
+        return None, None
+    low, duplex, high = struct.unpack_from("=12xHB13xH", answer)
+    speed = high << 16 | low
+    return None if speed in _UNKNOWN_SPEED else speed * 1_000_000, _DUPLEX.get(duplex)
+
+
+def _ethtool(name: str, command: int, size: int) -> bytes:
+    """The answer to an ethtool request, empty if the driver does not support it."""
+    memory = array.array("B", struct.pack("=I", command) + bytes(size - 4))
+    try:
+        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
+            fcntl.ioctl(sock.fileno(), _SIOCETHTOOL, struct.pack("16sP16x", name_field(name), memory.buffer_info()[0]))
+    except (OSError, NetdevError):
+        return b""
+    return memory.tobytes()

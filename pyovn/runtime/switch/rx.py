@@ -1,0 +1,207 @@
+"""Reads packets from devices, tunnels and the fast path's uplink, and passes them to the switch.
+
+Ports share the daemon by fair queueing: of those with waiting packets, the one that has had the least time is served next. So a scan or
+a flood gets all the time that nobody else wants, and no more than any other port that does.
+"""
+
+from __future__ import annotations
+
+import select
+from collections import deque
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from functools import partial
+from operator import attrgetter
+from typing import Any, Protocol
+
+from pyovn.machine import NEVER
+from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.linux.netdev import NetdevError
+from pyovn.runtime.switch.fastpath import COUNT_S, FastPath
+from pyovn.vswitch.effects import Datagram, Unfinished
+from pyovn.vswitch.model.ofproto import count_lost
+from pyovn.vswitch.switch import Switch
+
+STAY_S = 0.01
+"""Under continuous traffic, the loop's other tasks run only at this interval, because a turn costs as much as several packets."""
+SLICE_S, BULK_SLICE_S = 0.001, 0.004
+"""How long a port is served at a time. Without the fast path the daemon carries bulk TCP, whose bursts are cheaper in one piece."""
+
+MANY = 8
+"""This many frames in one read may be a burst of one connection."""
+MAX_WAITING = 512
+"""The number of a port's frames from the uplink that may wait; the kernel drops further ones."""
+
+
+class Source(Protocol):
+    """A device or a tunnel socket."""
+
+    def fileno(self) -> int:
+        """The descriptor to watch."""
+
+    def read(self) -> Sequence[bytes | Unfinished | Datagram]:
+        """Some received packets; `NetdevError` if the device has disappeared."""
+
+    def dropped(self) -> int:
+        """How many packets the kernel has dropped so far instead of queueing them for `read`."""
+
+
+@dataclass(slots=True, eq=False)
+class Queue:
+    """The packets of a source that wait for their turn."""
+
+    name: str | None
+    """The port; None for a tunnel socket, which all tunnels share."""
+    source: Source
+    lose: Callable[[str], None] | None
+    """Called with the reason if the device has disappeared."""
+    dropped: int
+    """What the source said last."""
+    packets: deque[Any] = field(default_factory=deque)
+    served_s: float = 0.0
+    """The time that it has had."""
+
+
+_SERVED = attrgetter("served_s")
+
+
+class Intake:
+    """All sources of packets; `carry_out` sends what the switch has made of them."""
+
+    def __init__(self, loop: Loop, switch: Switch, carry_out: Callable[[], object]) -> None:
+        self._loop, self._switch, self._carry_out = loop, switch, carry_out
+        self._epoll = select.epoll()
+        self._readers: dict[int, Callable[[], None]] = {}
+        self._queues: dict[Source, Queue] = {}
+        self._ports: dict[str | None, Queue] = {}
+        self._waiting: set[Queue] = set()
+        self._least_s = 0.0
+        """The least `served_s` of the last round. A queue that was empty goes on from there: it saves up no time."""
+        self._heard: set[Queue] = set()
+        """The queues whose source was read since their drops were counted."""
+        self._fast: FastPath | None = None
+        self._slice_s = BULK_SLICE_S
+        self._left_at = self._count_at = 0.0
+        loop.watch_read(self._epoll.fileno(), self._read)
+
+    def add(self, source: Source, name: str | None = None, lose: Callable[[str], None] | None = None) -> None:
+        """Read the device of a port, or a tunnel socket."""
+        queue = self._queues[source] = Queue(name, source, lose, source.dropped())
+        if name is not None:
+            self._ports[name] = queue
+        self._watch(source.fileno(), partial(self._read_source, queue))
+
+    def remove(self, source: Source) -> None:
+        """Stop reading, before the source is closed."""
+        queue = self._queues.pop(source)
+        count_lost(self._switch.datapath, queue.name, len(queue.packets))
+        queue.packets.clear()
+        self._ports.pop(queue.name, None)
+        self._waiting.discard(queue)
+        self._heard.discard(queue)
+        self._forget(source.fileno())
+
+    def use_uplink(self, fast: FastPath | None) -> None:
+        """Begin or end reading the uplink."""
+        if self._fast is not None:
+            self._forget(self._fast.fileno())
+        self._fast, self._slice_s = fast, BULK_SLICE_S if fast is None else SLICE_S
+        if fast is not None:
+            self._watch(fast.fileno(), partial(self._read_uplink, fast))
+
+    def _watch(self, descriptor: int, read: Callable[[], None]) -> None:
+        self._readers[descriptor] = read
+        self._epoll.register(descriptor, select.EPOLLIN)
+
+    def _forget(self, descriptor: int) -> None:
+        del self._readers[descriptor]
+        self._epoll.unregister(descriptor)
+
+    def close(self) -> None:
+        """Stop reading."""
+        self._epoll.close()
+
+    def due(self) -> float:
+        """When `turn` is needed next: at once, while packets wait."""
+        return 0.0 if self._waiting else self._count_at if self._heard else NEVER
+
+    def turn(self, now: float) -> None:
+        """Serve waiting packets, and count those that the kernel has dropped."""
+        if self._waiting:
+            self._read()
+        if self._heard and now >= self._count_at:
+            self._count_at = now + COUNT_S
+            for queue in self._heard:
+                before, queue.dropped = queue.dropped, queue.source.dropped()
+                count_lost(self._switch.datapath, queue.name, max(0, queue.dropped - before))
+            self._heard.clear()
+
+    def _read(self) -> None:
+        """Read and serve packets, for up to `STAY_S`: as long as some wait, or if traffic is continuous and the loop has no other work."""
+        switch, now = self._switch, self._loop.now()
+        packet_ins, end, looked_at = switch.packet_ins, now + STAY_S, now
+        stays = now < self._left_at + SLICE_S and not self._loop.is_busy
+        events = self._epoll.poll(0, 64)
+        while events or self._waiting:
+            for descriptor, _ in events:
+                if (read := self._readers.get(descriptor)) is not None:
+                    read()
+            now = self._left_at = self._serve_round()
+            if now >= end or not (stays or self._waiting) or switch.packet_ins != packet_ins:
+                return
+            if now >= looked_at + SLICE_S:
+                looked_at = now
+                if self._loop.has_other_events(self._epoll.fileno()):
+                    return
+            events = self._epoll.poll(0 if self._waiting else SLICE_S, 64)
+
+    def _read_source(self, queue: Queue) -> None:
+        """Further packets of a queue that is not empty wait in the kernel."""
+        if queue.packets:
+            return
+        try:
+            queue.packets += queue.source.read()
+        except NetdevError as error:
+            if queue.lose is not None:
+                queue.lose(str(error))
+            return
+        self._heard.add(queue)
+        self._waiting.add(queue)
+
+    def _read_uplink(self, fast: FastPath) -> None:
+        for name, frames in fast.read().items():
+            if (queue := self._ports.get(name)) is not None:
+                queue.packets += frames
+                self._waiting.add(queue)
+                if len(queue.packets) >= MAX_WAITING:
+                    fast.mute(name)
+
+    def _serve_round(self) -> float:
+        """Serve, for about one slice, the queues that are less than a slice ahead of the last one; returns the time."""
+        now = self._loop.now()
+        end, queues = now + self._slice_s, sorted(self._waiting, key=_SERVED)
+        if queues and queues[0].served_s > self._least_s:
+            self._least_s = queues[0].served_s
+        for queue in queues:
+            if now >= end or queue.served_s >= self._least_s + self._slice_s:
+                break
+            began, now = now, self._serve(queue, now)
+            queue.served_s = max(queue.served_s, self._least_s) + now - began
+        return now
+
+    def _serve(self, queue: Queue, now: float) -> float:
+        """Forward a queue's packets, until its slice is over; returns the time."""
+        switch, name, packets, clock, end = self._switch, queue.name, queue.packets, self._loop.now, now + self._slice_s
+        if name is not None and len(packets) >= MANY:
+            for _ in range(switch.receive_alike(name, packets, now)):
+                packets.popleft()
+        while packets:
+            switch.receive(name, packets.popleft(), now)
+            if packets and clock() >= end:
+                break
+        self._carry_out()
+        if not packets:
+            self._waiting.discard(queue)
+            if self._fast is not None and name is not None:
+                self._fast.renew(name)
+        return clock()

@@ -1,0 +1,67 @@
+"""Fail mode `standalone`: if a bridge's controllers do not answer, it deletes its flows and forwards like an ordinary switch.
+
+This happens after three inactivity probe intervals: to notice the silence, to wait for an answer, and to reconnect
+(ovs-vswitchd.conf.db(5), Bridge fail_mode).
+"""
+
+from __future__ import annotations
+
+import logging
+from dataclasses import dataclass, field
+
+from pyovn.machine import NEVER
+from pyovn.openflow.message import ALL_TABLES, FlowCommand, FlowMod
+from pyovn.vswitch.config.applied import BridgeState, Plant
+from pyovn.vswitch.model.changes import touch_all
+from pyovn.vswitch.tables.flow_mods import change_flows
+
+log = logging.getLogger("fail_open")
+
+PROBES = 3
+
+
+@dataclass(slots=True, eq=False)
+class Silence:
+    """Since when each bridge has no controller, in seconds of the switch's clock."""
+
+    since: dict[str, float] = field(default_factory=dict)
+    at: float = NEVER
+    """When the next bridge changes to standalone forwarding."""
+
+
+def tick(silence: Silence, plant: Plant, now: float) -> None:
+    """Change bridges to standalone forwarding and back."""
+    silence.at = NEVER
+    for name in [name for name in silence.since if name not in plant.bridges]:
+        del silence.since[name]
+    for name, state in plant.bridges.items():
+        if state.wanted.secure or not state.wanted.is_controlled or _is_led(plant, state):
+            silence.since.pop(name, None)
+            _leave(plant, state)
+            continue
+        patience_s = PROBES * max(controller.inactivity_probe_ms for controller in state.wanted.controllers) / 1000
+        ends = silence.since.setdefault(name, now) + patience_s
+        if state.bridge.is_alone:
+            continue
+        if now > silence.since[name] and now >= ends:
+            _enter(plant, state, now - silence.since[name], now)
+        else:
+            silence.at = min(silence.at, max(ends, now + 1.0))
+
+
+def _is_led(plant: Plant, state: BridgeState) -> bool:
+    return any(session.bridge == state.bridge.name and session.target and session.channel.connected for session in plant.agent.sessions)
+
+
+def _enter(plant: Plant, state: BridgeState, silent_s: float, now: float) -> None:
+    log.warning("%s: could not connect to controller for %d seconds, failing open", state.bridge.name, silent_s)
+    change_flows(plant.datapath, state.bridge, FlowMod(command=FlowCommand.DELETE, table=ALL_TABLES), now)
+    state.bridge.is_alone = True
+    touch_all(plant.datapath.changes)
+
+
+def _leave(plant: Plant, state: BridgeState) -> None:
+    if state.bridge.is_alone:
+        log.warning("%s: no longer in fail-open mode", state.bridge.name)
+        state.bridge.is_alone = False
+        touch_all(plant.datapath.changes)

@@ -1,0 +1,240 @@
+"""Reads the configuration of bridges, ports and controllers from the database, with errors for each port."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterable, Mapping
+from types import MappingProxyType
+from typing import NamedTuple
+
+from pyovn.openflow.fields import FIELDS, parse_subfield
+from pyovn.openflow.match_text import parse_match
+from pyovn.ovsdb.row import Ref
+from pyovn.ovsdb.store import Store
+from pyovn.packet.flow import ETH_QINQ, ETH_VLAN
+from pyovn.schemas import vswitch as db
+from pyovn.schemas.vswitch import Bridge, Controller, Interface, OpenvSwitch, Port
+from pyovn.schemas.vswitch_settings import BridgeConfig, InterfaceOptions, PortConfig, SwitchSettings
+from pyovn.vswitch.config.unsupported import refused_on_bridge, refused_on_interface
+from pyovn.vswitch.model.bonds import BondConfig, Mode
+from pyovn.vswitch.model.bridge import TABLES, Mirror
+from pyovn.vswitch.model.flow_table import TableSettings
+from pyovn.vswitch.model.port import Kind, TunnelConfig, VlanConfig
+from pyovn.vswitch.model.qos import Service, wanted_service
+from pyovn.vswitch.tunnel.options import parse_tunnel
+
+log = logging.getLogger("bridge")
+
+KINDS = {
+    "": Kind.SYSTEM, "system": Kind.SYSTEM, "internal": Kind.INTERNAL, "tap": Kind.TAP, "patch": Kind.PATCH, "geneve": Kind.GENEVE,
+    "vxlan": Kind.VXLAN, "gre": Kind.GRE, "ip6gre": Kind.IP6GRE, "erspan": Kind.ERSPAN, "ip6erspan": Kind.IP6ERSPAN,
+    "dummy": Kind.DUMMY, "dummy-internal": Kind.DUMMY, "dummy-pmd": Kind.DUMMY, "null": Kind.DUMMY,
+}  # fmt: skip
+"""The supported values of `Interface.type`."""
+
+IFACE_TYPES = ("erspan", "geneve", "gre", "internal", "ip6erspan", "ip6gre", "patch", "system", "tap", "vxlan")
+DATAPATH_TYPES = ("netdev", "system")
+
+
+class WantedPort(NamedTuple):
+    """An interface's configuration."""
+
+    row: Interface
+    kind: Kind
+    mac: int = 0
+    peer: str = ""
+    tunnel: TunnelConfig | None = None
+    vlan: VlanConfig = VlanConfig()
+    bond: BondConfig | None = None
+    """The bond of the interface, if any."""
+    service: Service = Service()
+    error: str = ""
+    """Why the interface cannot be opened."""
+    refusals: tuple[str, ...] = ()
+    """What it asks for in vain."""
+
+    @property
+    def name(self) -> str:
+        """The interface's name."""
+        return self.row.name
+
+
+class WantedController(NamedTuple):
+    """A controller's configuration."""
+
+    row: Controller
+    target: str
+    inactivity_probe_ms: int
+
+
+class WantedBridge(NamedTuple):
+    """A bridge's configuration."""
+
+    row: Bridge
+    secure: bool
+    datapath_id: int | None
+    hwaddr: int
+    ports: tuple[WantedPort, ...]
+    controllers: tuple[WantedController, ...]
+    mac_idle_s: float
+    mac_limit: int
+    mirrors: tuple[Mirror, ...] = ()
+    refusals: tuple[str, ...] = ()
+    """What it asks for in vain."""
+    tables: Mapping[int, TableSettings] = MappingProxyType({})
+
+    @property
+    def is_controlled(self) -> bool:
+        """Whether it has a primary controller; one that connects to the bridge is a service controller unless its row says otherwise."""
+        return any(each.row.type == "primary" if each.row.type else not each.target.startswith("p") for each in self.controllers)
+
+
+def wants_fast_path(store: Store) -> bool:
+    """Whether the kernel fast path may be used (`other_config:fast-path`, true by default)."""
+    return all(SwitchSettings.fast_path(top.other_config) for top in store.rows(OpenvSwitch).values())
+
+
+def wanted_bridges(store: Store) -> dict[str, WantedBridge]:
+    """All bridges by name."""
+    found = {}
+    rows = store.rows(Bridge)
+    for top in store.rows(OpenvSwitch).values():
+        for uuid in top.bridges:
+            bridge = rows.get(uuid)
+            if bridge is not None:
+                found[bridge.name] = _bridge(store, bridge)
+    return found
+
+
+def _bridge(store: Store, row: Bridge) -> WantedBridge:
+    ports, interfaces, controllers = store.rows(Port), store.rows(Interface), store.rows(Controller)
+    mirrors, tables = store.rows(db.Mirror), store.rows(db.FlowTable)
+    wanted = []
+    for port in sorted((ports[uuid] for uuid in row.ports if uuid in ports), key=lambda port: port.name):
+        for uuid in port.interfaces:
+            if uuid in interfaces:
+                wanted.append(_port(store, interfaces[uuid], port, row))
+    other = row.other_config
+    return WantedBridge(
+        row,
+        row.fail_mode == "secure",
+        _hexadecimal(BridgeConfig.datapath_id(other)),
+        mac_number(other.get("hwaddr", "")),
+        tuple(wanted),
+        tuple(_controller(controllers[uuid]) for uuid in row.controller if uuid in controllers),
+        float(_decimal(other.get(BridgeConfig.mac_aging_time, ""), 300)),
+        _decimal(other.get(BridgeConfig.mac_table_size, ""), 8192),
+        tuple(found for uuid in row.mirrors if uuid in mirrors and (found := _mirror(store, mirrors[uuid]))),
+        tuple(refused_on_bridge(store, row)),
+        {number: _table(tables[uuid]) for number, uuid in row.flow_tables.items() if uuid in tables and number < TABLES},
+    )
+
+
+def _table(row: db.FlowTable) -> TableSettings:
+    groups = []
+    for text in row.groups:
+        try:
+            groups.append(parse_subfield(text))
+        except ValueError as problem:
+            log.warning("flow table %s: error parsing 'groups' (%s)", row.name or row.uuid, problem)
+    return TableSettings(row.name or "", row.flow_limit, row.overflow_policy == "evict", tuple(groups))
+
+
+def _mirror(store: Store, row: db.Mirror) -> Mirror | None:
+    """A mirror; None if its filter is invalid. The filter cannot match the input port."""
+    ports, interfaces = store.rows(Port), store.rows(Interface)
+
+    def names(refs: Iterable[str]) -> frozenset[str]:
+        found = (ports[Ref(ref)] for ref in refs if ref in ports)
+        return frozenset(interfaces[ref].name for port in found for ref in port.interfaces if ref in interfaces)
+
+    try:
+        asks = parse_match(row.filter or "", {each.ofport: each.name for each in interfaces.values() if each.ofport})
+    except ValueError as problem:
+        log.warning("filter is invalid: %s", problem)
+        return None
+    if asks.get(FIELDS["in_port"])[1]:
+        log.warning("filter is invalid due to in_port field.")
+        return None
+    sources, targets = (None, None) if row.select_all else (names(row.select_src_port), names(row.select_dst_port))
+    longest = row.snaplen if row.snaplen and row.snaplen < 0xFFFF else 0
+    output = min(names([row.output_port] if row.output_port else []), default="")
+    return Mirror(row.uuid, sources, targets, frozenset(row.select_vlan), asks, output, row.output_vlan or 0, longest)
+
+
+def _controller(row: Controller) -> WantedController:
+    return WantedController(row, row.target, 5000 if row.inactivity_probe is None else row.inactivity_probe)
+
+
+def _port(store: Store, row: Interface, port: Port, bridge: Bridge) -> WantedPort:
+    kind = Kind.INTERNAL if row.name == bridge.name else KINDS.get(row.type)
+    refusals = tuple(refused_on_interface(port, row))
+    if kind is None:
+        reason = f"could not open network device {row.name} (Address family not supported by protocol)"
+        return WantedPort(row, Kind.SYSTEM, error=reason, refusals=refusals)
+    service = wanted_service(store, port, row)
+    wanted = WantedPort(row, kind, mac_number(row.mac or ""), vlan=_vlan(port), bond=_bond(port), service=service, refusals=refusals)
+    if kind is Kind.PATCH:
+        peer = InterfaceOptions.peer(row.options)
+        error = "" if peer and peer != row.name else f"{row.name}: patch type requires valid 'peer' argument"
+        return wanted._replace(peer=peer, error=error)
+    if kind.is_tunnel:
+        try:
+            return wanted._replace(tunnel=parse_tunnel(kind, row.options))
+        except ValueError as problem:
+            return wanted._replace(error=f"{row.name}: {problem}")
+    return wanted
+
+
+def _bond(port: Port) -> BondConfig | None:
+    """The bond configuration of a port; None for a single interface."""
+    if len(port.interfaces) < 2:
+        return None
+    other = port.other_config
+    return BondConfig(
+        port.name, port.uuid, Mode(port.bond_mode or "active-backup"), _decimal(other.get(PortConfig.bond_hash_basis, ""), 0),
+        max(port.bond_updelay, 0) / 1000, max(port.bond_downdelay, 0) / 1000, PortConfig.bond_primary(other),
+        PortConfig.all_members_active(other), mac_number(port.bond_active_slave or ""),
+    )  # fmt: skip
+
+
+def _vlan(port: Port) -> VlanConfig:
+    mode = port.vlan_mode or ("trunk" if port.tag is None else "access")
+    is_provider = mode == "dot1q-tunnel" and PortConfig.qinq_ethtype(port.other_config) != "802.1q"
+    priority_tags = PortConfig.priority_tags(port.other_config)
+    return VlanConfig(
+        mode, port.tag or 0, frozenset(port.trunks), priority_tags if priority_tags in ("if-nonzero", "always") else "never",
+        frozenset(port.cvlans), ETH_QINQ if is_provider else ETH_VLAN, port.protected,
+    )  # fmt: skip
+
+
+def _decimal(text: str, default: int) -> int:
+    try:
+        return int(text, 0)
+    except ValueError:
+        return default
+
+
+def _hexadecimal(text: str) -> int | None:
+    """Parse a datapath id: 16 hexadecimal digits, or 0x and up to 16; anything else is ignored."""
+    digits = text.removeprefix("0x")
+    if (len(digits) != 16 and digits == text) or len(digits) > 16:
+        return None
+    try:
+        return int(digits, 16) or None
+    except ValueError:
+        return None
+
+
+def mac_number(text: str) -> int:
+    """An Ethernet address as a number, 0 if it is invalid."""
+    digits = text.replace(":", "")
+    try:
+        return int(digits, 16) if len(digits) == 12 and text.count(":") == 5 else 0
+    except ValueError:
+        return 0
+
+
+def mac_text(number: int) -> str:
+    """An Ethernet address as text."""
+    return number.to_bytes(6, "big").hex(":")

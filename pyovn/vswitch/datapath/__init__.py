@@ -1,0 +1,1 @@
+"""The datapath, which forwards packets by megaflows."""

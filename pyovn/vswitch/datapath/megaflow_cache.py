@@ -1,0 +1,141 @@
+"""The megaflow cache: the results of earlier pipeline runs, for all packets to which they apply.
+
+A result is stored under exactly the bits that were read to reach it, so the cache always agrees with the tables. Each entrance to the
+pipeline has a cache of its own, because the pipeline's state is constant there.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+from operator import itemgetter
+from typing import Any, Generic, TypeAlias, TypeVar
+
+from pyovn.openflow.fields import ALL_FIELDS
+from pyovn.packet import slot
+from pyovn.packet.flow import Flow
+from pyovn.vswitch.model.classifier import Masks, Terms
+
+MOST_VERDICTS = 50_000
+"""Maximum size of a cache, so that a flood of different packets cannot exhaust the memory."""
+
+def _widths() -> list[int]:
+    """For each slot, all bits that belong to a field."""
+    widths = [0] * slot.SLOTS
+    for entry in ALL_FIELDS:
+        for at in range(entry.slot, entry.slot + entry.parts):
+            widths[at] |= entry.full << entry.shift if entry.parts == 1 else 0xFFFFFFFF
+    widths[slot.VLAN_TCI1] = widths[slot.VLAN_TCI]
+    widths[slot.MPLS_LSE1] = widths[slot.MPLS_LSE2] = widths[slot.MPLS_LSE]
+    return widths
+
+
+WIDTHS = _widths()
+"""The relevant bits by slot."""
+
+
+Result = TypeVar("Result")
+Extract: TypeAlias = Callable[[Flow], Any]
+
+
+@dataclass(slots=True, eq=False)
+class MegaflowTable(Generic[Result]):
+    """The megaflows with the same masks."""
+
+    extract: Extract
+    verdicts: dict[Any, Result] = field(default_factory=dict)
+
+
+@dataclass(slots=True, eq=False)
+class Cache(Generic[Result]):
+    """The megaflows of one entrance, grouped by masks."""
+
+    groups: dict[tuple[tuple[int, int], ...], MegaflowTable[Result]] = field(default_factory=dict)
+    count: int = 0
+
+
+def find(cache: Cache[Result], flow: Flow) -> Result | None:
+    """The megaflow for a packet, if there is one."""
+    for group in cache.groups.values():
+        verdict = group.verdicts.get(group.extract(flow))
+        if verdict is not None:
+            return verdict
+    return None
+
+
+def keep(cache: Cache[Result], flow: Flow, terms: Terms, verdict: Result) -> None:
+    """Store the result for `flow`, which depends on the bits in `terms`."""
+    group = cache.groups.get(terms)
+    if group is None:
+        group = cache.groups[terms] = MegaflowTable(_extractor(terms))
+    key = group.extract(flow)
+    cache.count += key not in group.verdicts
+    group.verdicts[key] = verdict
+
+
+def terms_of(consulted: Masks) -> Terms:
+    """The slots of which bits were read, with these bits."""
+    return tuple((at, mask & WIDTHS[at]) for at, mask in enumerate(consulted) if mask and mask & WIDTHS[at])
+
+
+def drop(cache: Cache[Result], flow: Flow, verdict: Result) -> None:
+    """Remove the megaflow that was found for `flow`."""
+    for terms, group in cache.groups.items():
+        key = group.extract(flow)
+        if group.verdicts.get(key) is verdict:
+            del group.verdicts[key]
+            cache.count -= 1
+            if not group.verdicts:
+                del cache.groups[terms]
+            return
+
+
+def clear(cache: Cache[Result]) -> None:
+    """Remove all megaflows."""
+    cache.groups.clear()
+    cache.count = 0
+
+
+def every_verdict(cache: Cache[Result]) -> Iterator[tuple[tuple[tuple[int, int], ...], Any, Result]]:
+    """(masks, values, verdict) of all megaflows."""
+    for terms, group in cache.groups.items():
+        for key, verdict in group.verdicts.items():
+            yield terms, key, verdict
+
+
+def unpack_key(terms: tuple[tuple[int, int], ...], key: Any) -> list[int]:
+    """The values of `terms` in a key from `MegaflowTable.extract`."""
+    whole = [at for at, mask in terms if mask == WIDTHS[at]]
+    if len(terms) == 1:
+        return [key]
+    if len(whole) < 2 or len(whole) == len(terms):
+        return list(key)
+    values = dict(zip(whole, key[0])) | dict(zip((at for at, _ in terms if at not in whole), key[1:]))
+    return [values[at] for at, _ in terms]
+
+
+def _extractor(terms: tuple[tuple[int, int], ...]) -> Extract:
+    """A function that extracts the values of `terms` from a flow."""
+    if not terms:
+        return lambda flow: ()
+    get = itemgetter(*(at for at, _ in terms))
+    if all(mask == WIDTHS[at] for at, mask in terms):
+        return get
+    if len(terms) == 1:
+        only = terms[0][1]
+        return lambda flow: get(flow) & only
+    return _masked(terms)
+
+
+def _masked(terms: tuple[tuple[int, int], ...]) -> Extract:
+    """Whole slots are read together, others one by one with their masks."""
+    whole = [at for at, mask in terms if mask == WIDTHS[at]]
+    parts = [(at, mask) for at, mask in terms if mask != WIDTHS[at]]
+    if len(whole) < 2:
+        pairs = tuple(terms)
+        return lambda flow: tuple([flow[at] & mask for at, mask in pairs])
+    get = itemgetter(*whole)
+    if len(parts) == 1:
+        at, mask = parts[0]
+        return lambda flow: (get(flow), flow[at] & mask)
+    return lambda flow: (get(flow), *[flow[at] & mask for at, mask in parts])

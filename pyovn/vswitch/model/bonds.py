@@ -1,0 +1,217 @@
+"""Bonds: several interfaces that form one port. If a member fails, the others take over its traffic.
+
+The modes are described in ovs-vswitchd.conf.db(5), `Port.bond_mode`. The partner does not know about the bond, so after a change it gets
+packets with the VMs' source addresses to learn the new path.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+from enum import Enum
+from typing import NamedTuple, TypeAlias
+from zlib import crc32
+
+from pyovn.machine import NEVER
+from pyovn.packet import arp, ethernet
+from pyovn.packet.ethernet import Ethernet
+from pyovn.vswitch.model.mac_learning import MacTable
+from pyovn.vswitch.model.port import BridgePort
+from pyovn.vswitch.model.rendezvous import score
+
+log = logging.getLogger("bond")
+
+HASHES = 256
+"""The number of hash values, each assigned to a member (ovs-vswitchd(8), BOND COMMANDS)."""
+
+TYPE_RARP, REVERSE_REQUEST = 0x8035, 3
+
+
+class Mode(Enum):
+    """How a bond distributes traffic."""
+
+    ACTIVE_BACKUP = "active-backup"
+    BALANCE_SLB = "balance-slb"
+    BALANCE_TCP = "balance-tcp"
+
+
+class BondConfig(NamedTuple):
+    """The configuration of a bond."""
+
+    name: str
+    uuid: str
+    mode: Mode = Mode.ACTIVE_BACKUP
+    basis: int = 0
+    updelay_s: float = 0.0
+    downdelay_s: float = 0.0
+    primary: str = ""
+    """The preferred member."""
+    all_active: bool = False
+    """Whether balance-slb accepts broadcasts from every member."""
+    last_active: int = 0
+    """The address of the active member according to the database, which a new process prefers."""
+
+
+@dataclass(slots=True, eq=False)
+class Member:
+    """An interface of a bond."""
+
+    port: BridgePort
+    enabled: bool = False
+    link: bool = False
+    """The link's state at the last check."""
+    told: bool | None = None
+    """The state set by an operator until the link changes."""
+    turns_at: float = NEVER
+    """When a changed link state takes effect."""
+
+
+@dataclass(slots=True, eq=False)
+class Bond:
+    """A bond with its members by name."""
+
+    config: BondConfig
+    bridge: str
+    macs: MacTable
+    """The addresses that the bridge has learned."""
+    members: dict[str, Member] = field(default_factory=dict)
+    active: BridgePort | None = None
+    """The member for broadcasts, and in active-backup mode for everything."""
+    moved: dict[int, str] = field(default_factory=dict)
+    """The members that an operator assigned to hash values."""
+    ways: tuple[object, ...] = (None,)
+    """The assignment of traffic at the last check."""
+
+    @property
+    def first(self) -> BridgePort:
+        """The port under which addresses behind the bond are learned."""
+        return next(iter(self.members.values())).port
+
+    @property
+    def spreads(self) -> Mode:
+        """The mode in effect: without LACP, `balance-tcp` only fails over."""
+        return Mode.BALANCE_SLB if self.config.mode is Mode.BALANCE_SLB else Mode.ACTIVE_BACKUP
+
+
+@dataclass(slots=True, eq=False)
+class Bonds:
+    """All bonds of a switch by port name."""
+
+    every: dict[str, Bond] = field(default_factory=dict)
+    at: float = NEVER
+    """When a bond needs attention next."""
+
+
+Changed: TypeAlias = Callable[[Bond], None]
+
+
+def configure(bonds: Bonds, bridge: str, macs: MacTable, wanted: Mapping[BondConfig, Iterable[BridgePort]]) -> dict[BridgePort, Bond]:
+    """Update a bridge's bonds to the configuration and the existing ports; returns them by member."""
+    names = {config.name for config in wanted}
+    for name in [name for name, bond in bonds.every.items() if bond.bridge == bridge and name not in names]:
+        del bonds.every[name]
+    for config, ports in wanted.items():
+        bond = bonds.every.get(config.name)
+        if bond is None or bond.bridge != bridge:
+            bond = bonds.every[config.name] = Bond(config, bridge, macs)
+        if config.primary != bond.config.primary:
+            bond.active = None
+        bond.config = config
+        _gather(bond, sorted(ports, key=lambda port: port.name))
+    bonds.at = 0.0
+    return {port: bonds.every[config.name] for config, ports in wanted.items() for port in ports}
+
+
+def _gather(bond: Bond, ports: list[BridgePort]) -> None:
+    """Set the members of a bond; existing members keep their state."""
+    before, bond.members = bond.members, {}
+    for port in ports:
+        old = before.get(port.name)
+        bond.members[port.name] = old if old is not None and old.port is port else Member(port, port.up, port.up)
+        if old is None and port.up and port.name == bond.config.primary:
+            bond.active = port
+
+
+def tick(bonds: Bonds, changed: Changed, send: Callable[[BridgePort, bytes, bool], None], now: float) -> None:
+    """Follow link changes. If traffic moves to another member, set `changed` and inform the partner by `send`."""
+    if now < bonds.at:
+        return
+    bonds.at = NEVER
+    for bond in bonds.every.values():
+        turned = [member.port for member in bond.members.values() if _follow(bond, member, now)]
+        bond.active = _best(bond, turned)
+        ways = (bond.active, *enabled_ports(bond), *bond.moved.items())
+        if ways != bond.ways:
+            before, bond.ways = bond.ways[0], ways
+            if bond.active is not before:
+                log.info("bond %s: active member is now %s", bond.config.name, bond.active.name if bond.active else "none")
+            changed(bond)
+            if before is not None and (bond.active is not before or bond.spreads is Mode.BALANCE_SLB):
+                _introduce(bond, send)
+        bonds.at = min([bonds.at, *(member.turns_at for member in bond.members.values())])
+
+
+def _follow(bond: Bond, member: Member, now: float) -> bool:
+    """Enable or disable a member whose link state has lasted long enough; returns whether it changed."""
+    if member.port.is_live is not member.link:
+        member.link, member.told = member.port.is_live, None
+    wanted = member.link if member.told is None else member.told
+    if wanted is member.enabled:
+        member.turns_at = NEVER
+        return False
+    if member.turns_at == NEVER:
+        # Without another member there is no reason to wait.
+        delay = bond.config.updelay_s if wanted and enabled_ports(bond) else 0.0 if wanted else bond.config.downdelay_s
+        member.turns_at = now if member.told is not None else now + delay
+    if now < member.turns_at:
+        return False
+    member.enabled, member.turns_at = wanted, NEVER
+    log.info("bond %s: member %s: %s", bond.config.name, member.port.name, "enabled" if wanted else "disabled")
+    return True
+
+
+def enabled_ports(bond: Bond) -> list[BridgePort]:
+    """The members that can carry traffic."""
+    return [member.port for member in bond.members.values() if member.enabled]
+
+
+def _best(bond: Bond, turned: list[BridgePort]) -> BridgePort | None:
+    """The primary if it is enabled, else the current one, else the first."""
+    usable = enabled_ports(bond)
+    primary = [port for port in usable if port.name == bond.config.primary]
+    best = [port for port in primary if port in turned] + [port for port in usable if port is bond.active] + primary
+    best += [port for port in usable if port.mac == bond.config.last_active] + usable
+    return next(iter(best), None)
+
+
+def member_for(bond: Bond, number: int) -> BridgePort | None:
+    """The member for a hash value; when a member fails or returns, only its own traffic moves."""
+    bucket = number % HASHES
+    usable = enabled_ports(bond)
+    given = [port for port in usable if port.name == bond.moved.get(bucket)]
+    return max(given or usable, key=lambda port: score(bucket, port.name), default=None)
+
+
+def address_hash(address: int, vlan: int, basis: int) -> int:
+    """The hash value of an Ethernet address on a VLAN, from 0 to 255."""
+    return crc32(f"{basis} {vlan} {address}".encode()) % HASHES
+
+
+def _introduce(bond: Bond, send: Callable[[BridgePort, bytes, bool], None]) -> None:
+    """Send a packet (RARP) from every address on this side by its new member."""
+    for port, frame in list(_introductions(bond)):
+        send(port, frame, False)
+
+
+def _introductions(bond: Bond) -> Iterator[tuple[BridgePort, bytes]]:
+    behind = bond.first.number
+    for (vlan, address), learned in bond.macs.learned.items():
+        if learned.port == behind or not bond.first.vlan.carries(vlan):
+            continue
+        by_address = address_hash(address, vlan, bond.config.basis)
+        port = member_for(bond, by_address) if bond.spreads is Mode.BALANCE_SLB else bond.active
+        if port is not None:
+            question = arp.build(arp.Arp(REVERSE_REQUEST, address, 0, address, 0))
+            tag = vlan if vlan and not port.vlan.strips(vlan) else None
+            yield port, ethernet.build(Ethernet(ethernet.BROADCAST, address, TYPE_RARP, question, tag))

@@ -1,0 +1,155 @@
+"""A bridge with its flow tables, groups and mirrors, and the names of what megaflows depend on in it."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from enum import Enum
+
+from pyovn.openflow.match import Match
+from pyovn.openflow.message import GroupMod, TlvMapping
+from pyovn.vswitch.model import classifier
+from pyovn.vswitch.model.bonds import Bond
+from pyovn.vswitch.model.flow_table import OpenFlowTable, Tally
+from pyovn.vswitch.model.mac_learning import MacTable
+from pyovn.vswitch.model.meters import Meter
+from pyovn.vswitch.model.port import BridgePort
+from pyovn.vswitch.model.rule import FlowChange, LearnedFlows, Rule, Use
+
+TABLES = 254
+"""The number of flow tables."""
+
+
+@dataclass(slots=True, eq=False)
+class GroupEntry:
+    """A group with its counters."""
+
+    config: GroupMod
+    created: float = 0.0
+    tally: Tally = field(default_factory=Tally)
+    buckets: defaultdict[int | None, Tally] = field(default_factory=lambda: defaultdict(Tally))
+    """By bucket id."""
+
+
+class FragmentMode(Enum):
+    """How flow tables treat IP fragments (ovs-ofctl(8), set-frags)."""
+
+    NORMAL = 0
+    """Their transport ports are taken for 0, until connection tracking has seen the whole packet."""
+    DROP = 1
+    NX_MATCH = 3
+    """The first fragment has its ports."""
+
+
+@dataclass(slots=True)
+class Mirror:
+    """A mirror with its counters; equal mirrors have equal settings."""
+
+    uuid: str
+    sources: frozenset[str] | None
+    """The names of the source ports; None: all."""
+    targets: frozenset[str] | None
+    vlans: frozenset[int]
+    """Empty: all VLANs."""
+    asks: Match
+    output: str
+    """The output port; empty: all ports of `vlan`, if that is not 0."""
+    vlan: int
+    longest: int
+    """The maximum number of mirrored bytes per packet; 0: all."""
+    packets: int = field(default=0, compare=False)
+    bytes: int = field(default=0, compare=False)
+
+
+@dataclass(slots=True, eq=False)
+class Bridge:
+    """A bridge: one OpenFlow switch."""
+
+    name: str
+    uuid: str
+    datapath_id: int = 0
+    datapath_type: str = "system"
+    secure: bool = False
+    is_alone: bool = False
+    """Whether it forwards like an ordinary switch, because no controller is connected."""
+    ports: dict[int, BridgePort] = field(default_factory=dict)
+    bonds: dict[BridgePort, Bond] = field(default_factory=dict)
+    """By member."""
+    tables: dict[int, OpenFlowTable] = field(default_factory=dict)
+    """Only the tables that are in use."""
+    by_cookie: dict[int, set[Rule]] = field(default_factory=dict)
+    timed: set[Rule] = field(default_factory=set)
+    """The flows with a timeout."""
+    users: dict[Use, set[Rule]] = field(default_factory=dict)
+    unused: set[LearnedFlows] = field(default_factory=set)
+    """Those that have lost their last user in the current request."""
+    journal: list[FlowChange] = field(default_factory=list)
+    """What controllers have not been told yet."""
+    is_monitored: bool = False
+    """Whether a controller wants to know of all changes of flows."""
+    with_thresholds: set[int] = field(default_factory=set)
+    """The tables with vacancy events."""
+    groups: dict[int, GroupEntry] = field(default_factory=dict)
+    meters: dict[int, Meter] = field(default_factory=dict)
+    macs: MacTable = field(default_factory=MacTable)
+    mirrors: tuple[Mirror, ...] = ()
+    tlv: dict[int, TlvMapping] = field(default_factory=dict)
+    """Tunnel options by index."""
+    fragments: FragmentMode = FragmentMode.NORMAL
+    wants_misses: bool = False
+    """Whether a controller gets the packets that match no flow by default."""
+    counted_cookies: set[int] = field(default_factory=set)
+    """The cookies whose number of flows decides the result of a `learn` action."""
+    flood_vlans: frozenset[int] = frozenset()
+    """The VLANs without MAC learning."""
+    forwards_bpdus: bool = False
+
+
+def table_of(bridge: Bridge, number: int) -> OpenFlowTable:
+    """A flow table, created at the first call."""
+    table = bridge.tables.get(number)
+    if table is None:
+        table = bridge.tables[number] = OpenFlowTable()
+    return table
+
+
+def every_rule(bridge: Bridge) -> Iterator[Rule]:
+    """All flows of a bridge by table, in no particular order within one."""
+    for number in sorted(bridge.tables):
+        yield from classifier.every_rule(bridge.tables[number])
+
+
+def has_rules(bridge: Bridge) -> bool:
+    """Whether the bridge has any flows."""
+    return bridge.is_alone or (0 in bridge.tables and bridge.tables[0].count > 0)
+
+
+def ports_of(bridge: Bridge) -> tuple[str, str]:
+    """The dependency on the ports of a bridge."""
+    return (bridge.name, "ports")
+
+
+def macs_of(bridge: Bridge) -> tuple[str, str]:
+    """The dependency on all learned addresses of a bridge."""
+    return (bridge.name, "macs")
+
+
+def mac_of(bridge: Bridge, vlan: int, address: int) -> tuple[str, str, int, int]:
+    """The dependency on one learned address."""
+    return (bridge.name, "macs", vlan, address)
+
+
+def group_of(bridge: Bridge, group_id: int) -> tuple[str, str, int]:
+    """The dependency on a group."""
+    return (bridge.name, "group", group_id)
+
+
+def meter_of(bridge: Bridge, meter_id: int) -> tuple[str, str, int]:
+    """The dependency on a meter."""
+    return (bridge.name, "meter", meter_id)
+
+
+def cookie_of(bridge: Bridge, cookie: int) -> tuple[str, str, int]:
+    """The dependency on the number of flows with one of `Bridge.counted_cookies`."""
+    return (bridge.name, "cookie", cookie)

@@ -1,0 +1,298 @@
+"""Finds the flow with the highest priority that matches a packet: tuple-space search with staged look-ups and conjunctive matches.
+
+Flows with the same masks share a subtable, where one dictionary look-up finds them. Every bit that the result depends on is recorded, so
+that a megaflow can be made of it.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect, insort
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
+from typing import TypeAlias
+
+from pyovn.openflow.match import Match
+from pyovn.packet import slot
+from pyovn.packet.flow import Flow
+from pyovn.vswitch.model.rule import Rule
+
+Masks: TypeAlias = list[int]
+"""A mask for each slot of a `Flow`."""
+
+Key: TypeAlias = tuple[int, ...]
+Terms: TypeAlias = tuple[tuple[int, int], ...]
+"""(slot, mask) pairs."""
+
+# A look-up that fails in an early stage has read only that stage's fields: metadata, then layer 2 and
+# connection tracking, then layer 3, then layer 4.
+_LAYER2 = range(slot.CT_STATE, slot.NW_SRC)
+_LAYER3 = frozenset((*range(slot.NW_SRC, slot.TP_SRC), slot.ND_TARGET))
+_LAYER4 = frozenset(range(slot.TP_SRC, slot.REG0)) - _LAYER3
+
+
+@dataclass(slots=True, eq=False)
+class Ports:
+    """The values of a transport port in a subtable's flows.
+
+    A packet with another port only needs to be distinguished from them. So a scan of all ports creates a few megaflows instead of one
+    for each port.
+    """
+
+    at: int
+    mask: int
+    place: int
+    """The position in the subtable's keys."""
+    values: list[int] = field(default_factory=list)
+    counts: dict[int, int] = field(default_factory=dict)
+
+    def count(self, value: int, step: int) -> None:
+        """A flow key with this value was added or deleted."""
+        before = self.counts.get(value, 0)
+        self.counts[value] = before + step
+        if not before:
+            insort(self.values, value)
+        elif not before + step:
+            del self.counts[value]
+            self.values.remove(value)
+
+    def bits_that_tell(self, port: int) -> int:
+        """The first 4, 8, 12 or 16 bits that distinguish a port from all values; 0 if it is one of them. Other numbers would create more
+        masks, and each mask costs a look-up."""
+        port &= self.mask
+        if port in self.counts:
+            return 0
+        place = bisect(self.values, port)
+        last = min((port ^ value).bit_length() for value in self.values[max(0, place - 1) : place + 1]) - 1 & ~3
+        return self.mask >> last << last
+
+
+@dataclass(slots=True, eq=False)
+class Subtable:
+    """The flows with the same masks."""
+
+    stages: tuple[Terms, ...]
+    rules: dict[Key, list[Rule]] = field(default_factory=dict)
+    """By the values of all stages; each list has descending priorities, one flow each."""
+    prefixes: tuple[dict[Key, int], ...] = ()
+    """For each stage but the last: the number of keys of `rules` that begin with these values."""
+    priorities: dict[int, int] = field(default_factory=dict)
+    """The number of flows by priority."""
+    max_priority: int = -1
+    ports: Ports | None = None
+
+
+@dataclass(slots=True, eq=False)
+class Classifier:
+    """The flows of one table."""
+
+    subtables: dict[Terms, Subtable] = field(default_factory=dict)
+    order: list[Subtable] = field(default_factory=list)
+    """By descending `max_priority`, so that a search can stop early."""
+    count: int = 0
+
+
+def insert(classifier: Classifier, rule: Rule) -> None:
+    """Add a flow; one with equal match and priority must have been removed before."""
+    terms, values = _split(rule.match)
+    subtable = classifier.subtables.get(terms)
+    if subtable is None:
+        stages = _stages(terms)
+        subtable = classifier.subtables[terms] = Subtable(stages, prefixes=tuple({} for _ in stages[:-1]), ports=_ports(stages))
+        classifier.order.append(subtable)
+    key = _key_of(subtable, dict(zip((at for at, _ in terms), values)))
+    rules = subtable.rules.get(key)
+    if rules is None:
+        rules = subtable.rules[key] = []
+        _count_prefixes(subtable, key, 1)
+    assert all(other.priority != rule.priority for other in rules)
+    rules.append(rule)
+    rules.sort(key=_descending)
+    classifier.count += 1
+    subtable.priorities[rule.priority] = subtable.priorities.get(rule.priority, 0) + 1
+    if rule.priority > subtable.max_priority:
+        subtable.max_priority = rule.priority
+        classifier.order.sort(key=_by_priority)
+
+
+def remove(classifier: Classifier, rule: Rule) -> None:
+    """Remove a flow."""
+    terms, values = _split(rule.match)
+    subtable = classifier.subtables[terms]
+    key = _key_of(subtable, dict(zip((at for at, _ in terms), values)))
+    rules = subtable.rules[key]
+    rules.remove(rule)
+    classifier.count -= 1
+    subtable.priorities[rule.priority] -= 1
+    if not subtable.priorities[rule.priority]:
+        del subtable.priorities[rule.priority]
+    if not rules:
+        del subtable.rules[key]
+        _count_prefixes(subtable, key, -1)
+    if not subtable.rules:
+        del classifier.subtables[terms]
+        classifier.order.remove(subtable)
+    elif rule.priority == subtable.max_priority and rule.priority not in subtable.priorities:
+        subtable.max_priority = max(subtable.priorities)
+        classifier.order.sort(key=_by_priority)
+
+
+def find(classifier: Classifier, match: Match, priority: int) -> Rule | None:
+    """The flow with exactly this match and priority."""
+    terms, values = _split(match)
+    subtable = classifier.subtables.get(terms)
+    if subtable is None:
+        return None
+    rules = subtable.rules.get(_key_of(subtable, dict(zip((at for at, _ in terms), values))), ())
+    return next((rule for rule in rules if rule.priority == priority), None)
+
+
+def every_rule(classifier: Classifier) -> Iterator[Rule]:
+    """All flows, in no particular order."""
+    for subtable in classifier.order:
+        for rules in subtable.rules.values():
+            yield from rules
+
+
+def within(classifier: Classifier, match: Match) -> Iterator[Rule]:
+    """The flows that match only packets which `match` matches, too (loose matching)."""
+    for terms, subtable in classifier.subtables.items():
+        masks = dict(terms)
+        if all(masks.get(at, 0) & mask == mask for at, _, mask in match.terms):
+            yield from [rule for rules in subtable.rules.values() for rule in rules if not match.terms or _agrees(rule.match, match)]
+
+
+def overlapping(classifier: Classifier, match: Match, priority: int) -> Iterator[Rule]:
+    """The flows with this priority whose match overlaps with `match`."""
+    asked = {at: (value, mask) for at, value, mask in match.terms}
+    for rule in every_rule(classifier):
+        if rule.priority == priority and not any(
+            (value ^ asked[at][0]) & mask & asked[at][1] for at, value, mask in rule.match.terms if at in asked
+        ):
+            yield rule
+
+
+def lookup(classifier: Classifier, flow: Flow, known: Masks, consulted: Masks) -> Rule | None:
+    """The matching flow with the highest priority. Adds every bit that the result depends on to `consulted`, except `known` ones, which the
+    pipeline itself set."""
+    hard: Rule | None = None
+    soft: list[Rule] = []
+    for subtable in classifier.order:
+        if hard is not None and subtable.max_priority <= hard.priority:
+            break
+        for rule in _probe(subtable, flow, known, consulted):
+            if hard is not None and rule.priority <= hard.priority:
+                break
+            if not rule.conjunctions:
+                hard = rule
+                break
+            soft.append(rule)
+    if not soft:
+        return hard
+    return _conjunctive(classifier, flow, known, consulted, soft=soft, hard=hard)
+
+
+def _probe(subtable: Subtable, flow: Flow, known: Masks, consulted: Masks) -> Iterable[Rule]:
+    """The flows that match `flow`; stops after the first stage that excludes them all."""
+    key: Key = ()
+    last, ports = len(subtable.stages) - 1, subtable.ports
+    for number, terms in enumerate(subtable.stages):
+        if number == last and ports is not None and (bits := ports.bits_that_tell(flow[ports.at])):
+            consulted[ports.at] |= bits & ~known[ports.at]
+            return ()
+        for at, mask in terms:
+            consulted[at] |= mask & ~known[at]
+        key += tuple([flow[at] & mask for at, mask in terms])
+        if number < last and key not in subtable.prefixes[number]:
+            return ()
+    return subtable.rules.get(key, ())
+
+
+def _conjunctive(
+    classifier: Classifier, flow: Flow, known: Masks, consulted: Masks, *, soft: list[Rule], hard: Rule | None
+) -> Rule | None:
+    """The flow of a conjunctive match whose parts are all in `soft`, if it has a higher priority than `hard`; else `hard`."""
+    floor = -1 if hard is None else hard.priority
+    for priority in sorted({rule.priority for rule in soft if rule.priority > floor}, reverse=True):
+        for conj_id in sorted(_complete(rule for rule in soft if rule.priority == priority)):
+            flow[slot.CONJ_ID] = conj_id
+            found = _hardest(classifier, flow, known, consulted)
+            flow[slot.CONJ_ID] = 0
+            if found is not None:
+                return found
+    return hard
+
+
+def _complete(rules: Iterable[Rule]) -> Iterator[int]:
+    """The conjunctions of which every part matches."""
+    seen: dict[tuple[int, int], set[int]] = {}
+    for rule in rules:
+        for part in rule.conjunctions:
+            seen.setdefault((part.conj_id, part.clauses), set()).add(part.clause)
+    return (conj_id for (conj_id, clauses), present in seen.items() if len(present) == clauses)
+
+
+def _hardest(classifier: Classifier, flow: Flow, known: Masks, consulted: Masks) -> Rule | None:
+    """A look-up without conjunctive matches."""
+    best: Rule | None = None
+    for subtable in classifier.order:
+        if best is not None and subtable.max_priority <= best.priority:
+            break
+        rules = _probe(subtable, flow, known, consulted)
+        found = next((rule for rule in rules if not rule.conjunctions), None)
+        if found is not None and (best is None or found.priority > best.priority):
+            best = found
+    return best
+
+
+def _agrees(match: Match, wider: Match) -> bool:
+    values = {at: value for at, value, _ in match.terms}
+    return all(values[at] & mask == value for at, value, mask in wider.terms)
+
+
+def _split(match: Match) -> tuple[Terms, Key]:
+    return tuple((at, mask) for at, _, mask in match.terms), tuple(value for _, value, _ in match.terms)
+
+
+def _stages(terms: Terms) -> tuple[Terms, ...]:
+    stages: tuple[list[tuple[int, int]], ...] = ([], [], [], [])
+    for at, mask in terms:
+        stages[_stage_of(at)].append((at, mask))
+    return tuple(tuple(stage) for stage in stages if stage) or ((),)
+
+
+def _stage_of(at: int) -> int:
+    if at in _LAYER2:
+        return 1
+    if at in _LAYER3:
+        return 2
+    return 3 if at in _LAYER4 else 0
+
+
+def _key_of(subtable: Subtable, values: dict[int, int]) -> Key:
+    return tuple(values[at] for stage in subtable.stages for at, _ in stage)
+
+
+def _ports(stages: tuple[Terms, ...]) -> Ports | None:
+    """For a subtable with a transport port, which is in the last stage."""
+    terms = [term for stage in stages for term in stage]
+    return next((Ports(at, mask, place) for place, (at, mask) in enumerate(terms) if at in (slot.TP_SRC, slot.TP_DST)), None)
+
+
+def _count_prefixes(subtable: Subtable, key: Key, step: int) -> None:
+    if subtable.ports is not None:
+        subtable.ports.count(key[subtable.ports.place], step)
+    length = 0
+    for stage, counts in zip(subtable.stages, subtable.prefixes):
+        length += len(stage)
+        prefix = key[:length]
+        counts[prefix] = counts.get(prefix, 0) + step
+        if not counts[prefix]:
+            del counts[prefix]
+
+
+def _descending(rule: Rule) -> int:
+    return -rule.priority
+
+
+def _by_priority(subtable: Subtable) -> int:
+    return -subtable.max_priority

@@ -1,0 +1,70 @@
+"""A flow table: its flows, what happens without a match, its limit and its counters."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from pyovn.machine import NEVER
+from pyovn.openflow.fields import Subfield
+from pyovn.openflow.message import TableMiss, TableReason
+from pyovn.vswitch.model.classifier import Classifier, every_rule
+from pyovn.vswitch.model.rule import Rule
+
+
+@dataclass(slots=True, eq=False)
+class Tally:
+    """A count of packets."""
+
+    packets: int = 0
+    bytes: int = 0
+
+
+class TableSettings(NamedTuple):
+    """A row of `Flow_Table`."""
+
+    name: str = ""
+    limit: int | None = None
+    evicts: bool = False
+    groups: tuple[Subfield, ...] = ()
+    """The fields by which flows are grouped for eviction."""
+
+
+NO_SETTINGS = TableSettings()
+
+
+@dataclass(slots=True, eq=False)
+class OpenFlowTable(Classifier):
+    """A classifier with the settings of the database and of controllers."""
+
+    settings: TableSettings = NO_SETTINGS
+    miss: TableMiss | None = None
+    """By default, controllers of OpenFlow 1.2 or older get the packet; without these it is dropped."""
+    given_name: str = ""
+    may_evict: bool = False
+    thresholds: tuple[int, int] | None = None
+    """The free space, in percent, below and above which controllers get a vacancy event."""
+    next_event: TableReason = TableReason.VACANCY_DOWN
+    matched: Tally = field(default_factory=Tally)
+    missed: Tally = field(default_factory=Tally)
+
+    @property
+    def name(self) -> str:
+        """Its name in the database, else the one from a controller."""
+        return self.settings.name or self.given_name
+
+    @property
+    def vacancy(self) -> int:
+        """The free space in percent."""
+        limit = self.settings.limit
+        return max(0, limit - self.count) * 100 // limit if limit else 100
+
+
+def to_evict(table: OpenFlowTable) -> Rule | None:
+    """The flow that makes room: of the largest group, the least important one that expires first. Flows without a timeout stay."""
+    groups: dict[tuple[int, ...], list[Rule]] = {}
+    for rule in every_rule(table) if table.may_evict or table.settings.evicts else ():
+        if rule.expires != NEVER:
+            groups.setdefault(tuple(rule.match.get(bits.field)[0] & bits.mask for bits in table.settings.groups), []).append(rule)
+    largest = max(groups.values(), key=len, default=[])
+    return min(largest, key=lambda rule: (rule.importance, rule.expires), default=None)

@@ -1,0 +1,166 @@
+"""Ports of bridges: their kinds, tunnel and VLAN configuration, state and counters."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from enum import Enum
+from typing import NamedTuple
+
+from pyovn.openflow.message import PortConfig
+from pyovn.openflow.messages.ports import PortDesc
+from pyovn.packet import slot
+from pyovn.packet.flow import ETH_VLAN
+from pyovn.vswitch.model.bfd_monitor import Monitor
+from pyovn.vswitch.model.meters import Meter
+from pyovn.vswitch.tunnel.gre import GreConfig
+
+
+class Kind(Enum):
+    """The kind of a port."""
+
+    INTERNAL = "internal"
+    SYSTEM = "system"
+    TAP = "tap"
+    DUMMY = "dummy"
+    PATCH = "patch"
+    GENEVE = "geneve"
+    VXLAN = "vxlan"
+    GRE = "gre"
+    IP6GRE = "ip6gre"
+    ERSPAN = "erspan"
+    IP6ERSPAN = "ip6erspan"
+
+    @property
+    def is_tunnel(self) -> bool:
+        """Whether packets are encapsulated in IP."""
+        return self in (Kind.GENEVE, Kind.VXLAN) or self.is_gre
+
+    @property
+    def is_gre(self) -> bool:
+        """Whether packets are encapsulated without UDP."""
+        return self in (Kind.GRE, Kind.IP6GRE, Kind.ERSPAN, Kind.IP6ERSPAN)
+
+    @property
+    def is_device(self) -> bool:
+        """Whether the port has a network device."""
+        return self in (Kind.INTERNAL, Kind.SYSTEM, Kind.TAP, Kind.DUMMY)
+
+
+class TunnelConfig(NamedTuple):
+    """The configuration of a tunnel port; None: set by flows (`flow`, `inherit`). Addresses are numbers, 0 for any."""
+
+    remote: int | None = 0
+    local: int | None = 0
+    family: int = 4
+    out_key: int | None = 0
+    in_key: int | None = 0
+    port: int = 6081
+    """The UDP port; 0 for GRE."""
+    tos: int | None = 0
+    ttl: int | None = 64
+    csum: bool | None = None
+    may_fragment: bool = False
+    gre: GreConfig = GreConfig()
+    ipsec: bool = False
+    """Whether the host encrypts packets with IPsec."""
+    has_key: bool = False
+    """Whether a key for sent packets is configured."""
+
+    def has_checksum(self, family: int) -> bool:
+        """Whether packets of this address family get a checksum; UDP over IPv6 does by default (RFC 8200, 8.1)."""
+        return family == 6 and bool(self.port) if self.csum is None else self.csum
+
+    @property
+    def ends(self) -> tuple[object, ...]:
+        """The fields that distinguish tunnels."""
+        return self.remote, self.local, self.family, self.in_key, self.port, self.gre.version
+
+
+class VlanConfig(NamedTuple):
+    """The VLAN configuration of a port (`Port.tag`, `trunks`, `vlan_mode`)."""
+
+    mode: str = "trunk"
+    tag: int = 0
+    trunks: frozenset[int] = frozenset()
+    priority_tags: str = "never"
+    cvlans: frozenset[int] = frozenset()
+    """The customers' VLANs that a `dot1q-tunnel` port carries; empty: all."""
+    outer_type: int = ETH_VLAN
+    """The Ethernet type of the tag that its packets get on trunks."""
+    protected: bool = False
+    """Whether NORMAL keeps its packets from other protected ports."""
+
+    @property
+    def is_qinq(self) -> bool:
+        """Whether the tags of its packets are a customer's, and stay behind that of its VLAN (IEEE 802.1ad)."""
+        return self.mode == "dot1q-tunnel"
+
+    def vlan_of(self, tci: int) -> int | None:
+        """The VLAN of a received packet with this tag (0 for none); None if it is not allowed."""
+        vid = tci & 0xFFF if tci & slot.VLAN_PRESENT else 0
+        if self.is_qinq:
+            return self.tag if not self.cvlans or vid in self.cvlans else None
+        if self.mode == "access":
+            return None if vid else self.tag
+        if not vid and self.mode != "trunk":
+            return self.tag
+        return vid if self.carries(vid) else None
+
+    def carries(self, vlan: int) -> bool:
+        """Whether the port belongs to the VLAN."""
+        if self.mode == "access" or self.is_qinq:
+            return vlan == self.tag
+        if self.mode != "trunk" and self.tag and not vlan:
+            # Without a tag, its packets would enter the native VLAN.
+            return False
+        return not self.trunks or vlan in self.trunks or (self.mode != "trunk" and vlan == self.tag)
+
+    def strips(self, vlan: int) -> bool:
+        """Whether packets of the VLAN are sent without a tag."""
+        return self.mode == "access" or self.is_qinq or (self.mode == "native-untagged" and vlan == self.tag)
+
+
+@dataclass(slots=True, eq=False)
+class BridgePort:
+    """A port of a bridge."""
+
+    number: int
+    name: str
+    kind: Kind
+    mac: int = 0
+    peer: str = ""
+    tunnel: TunnelConfig | None = None
+    vlan: VlanConfig = field(default_factory=VlanConfig)
+    config: int = 0
+    up: bool = True
+    """The link state."""
+    link_resets: int = 0
+    """The number of link state changes."""
+    admin_up: bool = True
+    mtu: int = 1500
+    created: float = 0.0
+    rx_packets: int = 0
+    rx_bytes: int = 0
+    rx_dropped: int = 0
+    rx_errors: int = 0
+    """The number of invalid frames, and of frames that caused an exception."""
+    tx_packets: int = 0
+    tx_bytes: int = 0
+    tx_dropped: int = 0
+    policers: tuple[Meter, ...] = ()
+    """The meters for received packets."""
+    marks: Mapping[int, int] = field(default_factory=dict)
+    """The DSCP value for IP packets by queue."""
+    queues: tuple[int, ...] = (0,)
+    announced: PortDesc | None = None
+    """What controllers were last told about it."""
+    sequence: int = 0
+    """The latest sequence number, if the tunnel uses them."""
+    monitor: Monitor | None = None
+    """The BFD session, if any."""
+
+    @property
+    def is_live(self) -> bool:
+        """Whether it and its link are up, and its BFD session, if any, allows forwarding."""
+        return self.up and not self.config & PortConfig.DOWN and (self.monitor is None or self.monitor.forwarding)

@@ -1,0 +1,1 @@
+"""Changes of flows, groups and meters, by controllers and by time."""

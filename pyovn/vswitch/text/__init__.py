@@ -1,0 +1,1 @@
+"""Traces, megaflows and datapath actions in Open vSwitch's syntax."""

@@ -1,0 +1,268 @@
+"""Prints the actions of megaflows in Open vSwitch's syntax: `set(ipv4(ttl=63)),ct(commit,zone=5),recirc(0x1)`.
+
+Fields are written when the packet is sent, and only if they differ from the packet's.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from pyovn.openflow.value_text import format_ipv4, format_ipv6, hexadecimal, masked_hex
+from pyovn.packet import slot
+from pyovn.packet.flow import ETH_VLAN, TAGS, Flow, labels_of, parse_flow
+from pyovn.vswitch.datapath.actions import (
+    FIRST_BEGINNING,
+    Assign,
+    ByLength,
+    Copy,
+    Encapsulate,
+    Entrance,
+    Op,
+    Police,
+    Recirculate,
+    Reshape,
+    Send,
+    Shape,
+    Tell,
+    ToBfd,
+    Track,
+    Translation,
+    Untrack,
+)
+from pyovn.vswitch.datapath.megaflow_cache import WIDTHS
+from pyovn.vswitch.model.dp_ports import datapath_name
+from pyovn.vswitch.model.frozen_state import FROM_THE_START, PIPELINE_END, REGISTERS_END, State, fresh_state
+from pyovn.vswitch.model.meters import Meter
+from pyovn.vswitch.model.ofproto import Datapath, enter_here
+from pyovn.vswitch.model.port import BridgePort
+from pyovn.vswitch.text.flow_keys import format_key, label_text, option_text, payload_keys
+from pyovn.vswitch.tunnel.encap import outer_of
+from pyovn.vswitch.xlate.native_tunnels import erspan_text, is_native, popped, push
+from pyovn.vswitch.xlate.tags import reshaped
+from pyovn.vswitch.xlate.translate import translate
+
+_LABEL = (1 << 128) - 1
+_AROUND_FRAMES = {
+    Shape.ADD_MPLS: "add_mpls({},eth_type={:#x}),push_eth(src=00:00:00:00:00:00,dst=00:00:00:00:00:00)",
+    Shape.STRIP_MPLS: "pop_eth,pop_mpls(eth_type=0x6558)",
+}
+_IRREVERSIBLE = (Track, Untrack, Police, ByLength)
+"""Operations that run on a clone, because they cannot be undone."""
+
+
+@dataclass(slots=True)
+class Words:
+    """How ports are printed: by number or by name."""
+
+    datapath: Datapath
+    names: bool = False
+    tunnels: tuple[BridgePort, ...] = ()
+    """Those whose outer packets are being printed."""
+
+    def port(self, port: BridgePort) -> str:
+        """One port."""
+        name = datapath_name(port)
+        return name if self.names else str(self.datapath.places.get(name, 0))
+
+    def names_on(self, bridge: str) -> dict[int, str] | None:
+        """The names of a bridge's OpenFlow ports, if names are printed."""
+        return {number: port.name for number, port in self.datapath.bridges[bridge].ports.items()} if self.names else None
+
+    def meter(self, meter: Meter) -> int:
+        """The number of a meter among those of all bridges."""
+        every = (other for bridge in self.datapath.bridges.values() for other in bridge.meters.values())
+        return next((number for number, other in enumerate(every) if other is meter), 0)
+
+
+def recirc_id(entrance: Entrance) -> int:
+    """The recirculation id of an entrance; 0 for received packets."""
+    return 0 if entrance.number >= FIRST_BEGINNING else entrance.number
+
+
+def datapath_actions(ops: Sequence[Op], flow: Flow, words: Words) -> str:
+    """The actions for a packet with these fields; `drop` for none."""
+    return _Writer(words, flow.copy(), flow.copy()).text(ops)
+
+
+@dataclass(slots=True)
+class _Writer:
+    words: Words
+    base: Flow
+    """The packet's current fields."""
+    flow: Flow
+    """The packet's wanted fields."""
+    written: dict[int, int] = field(default_factory=dict)
+    outer_type: int = ETH_VLAN
+    out: list[str] = field(default_factory=list)
+
+    def text(self, ops: Sequence[Op]) -> str:
+        """The operations, after which nothing follows."""
+        self._add(ops)
+        if self.out and self.out[-1].startswith(("clone(tnl_push(", "clone(drop")):
+            self.out[-1] = self.out[-1][len("clone(") : -1]
+        return ",".join(self.out) or "drop"
+
+    def _add(self, ops: Sequence[Op]) -> None:
+        for op in ops:
+            if isinstance(op, Assign):
+                for at, keep, value in op.slots:
+                    self.flow[at] = self.flow[at] & keep | value
+                    self.written[at] = self.written.get(at, 0) | ~keep & WIDTHS[at]
+            elif isinstance(op, Reshape):
+                self._reshape(op)
+            elif isinstance(op, Copy):
+                self._copy(op)
+            elif type(op) in _WRITE:
+                if isinstance(op, Send | Encapsulate):
+                    self.flow[slot.SKB_PRIORITY] = op.queue
+                self._commit()
+                self.out += _WRITE[type(op)](op, self.words, self.flow)
+
+    def _reshape(self, op: Reshape) -> None:
+        if op.shape in _AROUND_FRAMES or (op.shape is Shape.PUSH_MPLS and not labels_of(self.flow)):
+            self._commit()
+        if op.shape is Shape.PUSH_VLAN:
+            self.outer_type = op.eth_type
+        for at, value in reshaped(self.flow, op).items():
+            self.flow[at] = value
+        if op.shape in _AROUND_FRAMES:
+            self.out.append(_AROUND_FRAMES[op.shape].format(label_text(self.flow[slot.MPLS_LSE]), op.eth_type))
+            self.base = self.flow.copy()
+
+    def _copy(self, op: Copy) -> None:
+        """Changes to a copy are undone afterwards, or else made within `clone`."""
+        if any(isinstance(inner, _IRREVERSIBLE) or (isinstance(inner, Reshape) and inner.shape in _AROUND_FRAMES) for inner in op.ops):
+            self._commit()
+            self.out.append(f"clone({_Writer(self.words, self.base.copy(), self.flow.copy()).text(op.ops)})")
+        else:
+            kept = self.flow.copy(), self.outer_type
+            self._add(op.ops)
+            self.flow, self.outer_type = kept
+
+    def _commit(self) -> None:
+        """Print what differs."""
+        base, flow = self.base, self.flow
+        masks = {at: mask for at, mask in self.written.items() if (base[at] ^ flow[at]) & mask}
+        values = {at: flow[at] & mask for at, mask in masks.items()}
+        ethernet, *payload = (format_key(key, values, masks) for key in ("eth", *payload_keys(flow)))
+        self.out += [f"set({ethernet})"] if ethernet else []
+        self.out += self._labels()
+        self.out += (f"set({text})" for text in payload if text)
+        self.out += self._tags()
+        if base[slot.SKB_PRIORITY] != flow[slot.SKB_PRIORITY]:
+            self.out.append(f"set(skb_priority({hexadecimal(flow[slot.SKB_PRIORITY])}))")
+        self.base = flow.copy()
+
+    def _tags(self) -> Iterator[str]:
+        old, new = _outer(*([flow[at] for at in TAGS if flow[at] & slot.VLAN_PRESENT] for flow in (self.base, self.flow)))
+        yield from ["pop_vlan"] * len(old)
+        for depth, tci in reversed(list(enumerate(new))):
+            kind = "" if depth or self.outer_type == ETH_VLAN else f"tpid={self.outer_type:#06x},"
+            yield f"push_vlan({kind}vid={tci & 0xFFF},pcp={tci >> 13})"
+
+    def _labels(self) -> Iterator[str]:
+        old, new = _outer(labels_of(self.base), labels_of(self.flow))
+        eth_type = self.flow[slot.ETH_TYPE]
+        yield from [f"pop_mpls(eth_type={self.base[slot.ETH_TYPE]:#x})"] * (len(old) - 1)
+        if old:
+            yield f"set(mpls({label_text(new.pop())}))" if new else f"pop_mpls(eth_type={eth_type:#x})"
+        yield from (f"push_mpls({label_text(entry)},eth_type={eth_type:#x})" for entry in reversed(new))
+
+
+def _outer(old: list[int], new: list[int]) -> tuple[list[int], list[int]]:
+    """Two stacks without the inner entries that they have in common."""
+    while old and new and old[-1] == new[-1]:
+        del old[-1], new[-1]
+    return old, new
+
+
+def _send(op: Send, words: Words, flow: Flow) -> list[str]:
+    inside = popped(words.datapath, op.port, flow.__getitem__)
+    sent = f"tnl_pop({words.port(inside)})" if inside is not None else words.port(op.port)
+    return [*([f"trunc({op.max_len})"] if op.max_len else []), sent]
+
+
+def _encapsulate(op: Encapsulate, words: Words, flow: Flow) -> list[str]:
+    config = op.port.tunnel
+    assert config is not None
+    tos, ttl = outer_of(config, flow[slot.NW_TOS], flow[slot.NW_TTL])
+    if is_native(words.datapath):
+        return _push(op, words, tos, ttl)
+    form, kind = (format_ipv4, "") if op.family == 4 else (format_ipv6, "ipv6_")
+    parts = [f"tun_id={op.key:#x}"] if config.has_key else []
+    parts += [*([f"{kind}src={form(op.local)}"] if op.local else []), f"{kind}dst={form(op.remote)}"]
+    parts += [f"tos={tos:#x}"] if tos else []
+    parts.append(f"ttl={ttl}")
+    parts += [] if op.port.kind.is_gre else [f"tp_dst={config.port}"]
+    parts += [f"geneve({''.join(option_text(*option) for option in op.options)})"] if op.options else []
+    parts += [erspan_text(config.gre)] if config.gre.version else []
+    flags = {"oam": op.oam, "df": not config.may_fragment, "csum": config.has_checksum(op.family), "key": config.has_key}
+    parts += [f"flags({'|'.join(name for name, is_set in flags.items() if is_set)})"] if any(flags.values()) else []
+    return [*([f"trunc({op.max_len})"] if op.max_len else []), f"set(tunnel({','.join(parts)}))", words.port(op.port)]
+
+
+def _push(op: Encapsulate, words: Words, tos: int, ttl: int) -> list[str]:
+    """The outer packet goes through the bridge of its output device."""
+    datapath = words.datapath
+    pushed = push(datapath, op, tos, ttl)
+    found = None if pushed is None else datapath.by_device.get(pushed.device)
+    if pushed is None or found is None or op.port in words.tunnels:
+        return ["clone(drop)"]
+    bridge, device = found
+    outer = parse_flow(pushed.frame, device.number)
+    verdict, _ = translate(datapath, fresh_state(bridge, device.number, FROM_THE_START), outer)
+    sent = datapath_actions(verdict.ops, outer, Words(datapath, words.names, (*words.tunnels, op.port)))
+    inside = f"tnl_push(tnl_port({words.port(op.port)}),{pushed.text},out_port({words.port(device)})),{sent}"
+    return [*([f"trunc({op.max_len})"] if op.max_len else []), f"clone({inside})"]
+
+
+def _track(op: Track, words: Words, flow: Flow) -> list[str]:
+    inside = [*(["force_commit" if op.force else "commit"] if op.commit else []), *([f"zone={op.zone}"] if op.zone else [])]
+    inside += [f"mark={hexadecimal(op.mark[0])}/{op.mark[1]:#x}"] if op.mark else []
+    inside += [f"label={masked_hex(op.label[0], op.label[1] & _LABEL, _LABEL)}"] if op.label else []
+    inside += [_translation(op.nat)] if op.nat else []
+    recirculated = [f"recirc({recirc_id(op.then):#x})"] if op.then is not None else []
+    return [f"ct({','.join(inside)})" if inside else "ct", *recirculated]
+
+
+def _translation(nat: Translation) -> str:
+    if not nat.kind:
+        return "nat"
+    if not nat.first:
+        return f"nat({nat.kind})"
+    form = format_ipv6 if nat.first >> 32 else format_ipv4
+    text = "-".join(f"[{form(end)}]" if end >> 32 and nat.first_port else form(end) for end in sorted({nat.first, nat.last}))
+    if nat.first_port:
+        text += f":{nat.first_port}" + (f"-{nat.last_port}" if nat.last_port not in (0, nat.first_port) else "")
+    return f"nat({nat.kind}={text}{',hash' if nat.hashed else ''}{',random' if nat.random else ''})"
+
+
+def _by_length(op: ByLength, words: Words, flow: Flow) -> list[str]:
+    return [f"check_pkt_len(size={op.length},gt(recirc({recirc_id(op.longer):#x})),le(recirc({recirc_id(op.other):#x})))"]
+
+
+def _tell(op: Tell, words: Words, flow: Flow) -> list[str]:
+    """The recirculation id stands for the pipeline's fields that the controller gets; `ofproto/trace` shows them for it."""
+    fields = [dict(op.state).get(at, 0) for at in range(REGISTERS_END)]
+    entrance = op.resume or enter_here(words.datapath, State(op.bridge.name, tuple(fields[:PIPELINE_END]), tuple(fields[slot.REG0 :]), ()))
+    inside = (
+        f"reason={op.reason},dont_send=0,continuation={int(op.resume is not None)},recirc_id={recirc_id(entrance)},"
+        f"rule_cookie={hexadecimal(op.cookie)},controller_id={op.controller_id},max_len={op.max_len}"
+    )
+    text = f"userspace(pid=0,controller({inside}))"
+    return [text if op.meter is None else f"sample(sample=100.0%,actions(meter({words.meter(op.meter)}),{text}))"]
+
+
+_WRITE: dict[type[object], Callable[[Any, Words, Flow], list[str]]] = {
+    Send: _send,
+    Encapsulate: _encapsulate,
+    Track: _track,
+    Untrack: lambda op, words, flow: ["ct_clear"],
+    ByLength: _by_length,
+    Recirculate: lambda op, words, flow: [f"recirc({recirc_id(op.then):#x})"],
+    Police: lambda op, words, flow: [f"meter({words.meter(op.meter)})"],
+    Tell: _tell,
+    ToBfd: lambda op, words, flow: ["userspace(pid=0,slow_path(bfd))"],
+}

@@ -1,0 +1,189 @@
+"""Explains what happens to a packet, in the format of `ofproto/trace`: each look-up with the flow it hits, and each action.
+
+It has no side effects. Connections are assumed to be new, unless the caller says otherwise.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from pyovn.openflow import ports
+from pyovn.openflow.match import Match
+from pyovn.openflow.match_text import format_flow, format_match
+from pyovn.openflow.value_text import CT_STATES, format_ipv4, format_ipv6, masked_flags
+from pyovn.packet import slot
+from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TAGS, Flow
+from pyovn.vswitch.conntrack import table as ct
+from pyovn.vswitch.datapath.actions import Assign, ByLength, Copy, Entrance, Op, Reshape, Send, Track, Verdict, is_slow
+from pyovn.vswitch.datapath.megaflow_cache import terms_of
+from pyovn.vswitch.model.frozen_state import FROM_THE_START, State
+from pyovn.vswitch.model.ofproto import Datapath
+from pyovn.vswitch.text.datapath_actions import Words, datapath_actions, recirc_id
+from pyovn.vswitch.text.flow_keys import TUNNEL_KEY
+from pyovn.vswitch.text.trace_lines import trace_lines
+from pyovn.vswitch.tunnel.encap import ECN, take_congestion
+from pyovn.vswitch.xlate.context import Remark, Walk, caution, place
+from pyovn.vswitch.xlate.tags import reshaped
+from pyovn.vswitch.xlate.translate import translate
+
+MOST_ROUNDS = 32
+RULE = "=" * 79
+SLOW_PATH = "This flow is handled by the userspace slow path because it:"
+
+
+class Round(NamedTuple):
+    """One pass through the pipeline, up to recirculation: the flow at its start and end, and what was read and done."""
+
+    title: str
+    state: State
+    start: Flow
+    walk: Walk
+    verdict: Verdict
+
+
+def explain(datapath: Datapath, state: State, flow: Flow, ct_next: Sequence[int] = (), *, names: bool = False) -> str:
+    """What would happen to a packet that enters in this state; `ct_next`: the ct_state for each pass through connection tracking. `names`:
+    ports are printed by name."""
+    return "".join(f"{line}\n" for each in rounds(datapath, state, flow, ct_next) for line in _lines(each, Words(datapath, names)))
+
+
+def rounds(datapath: Datapath, state: State, flow: Flow, ct_next: Sequence[int] = ()) -> Iterator[Round]:
+    """The passes through the pipeline, in order."""
+    states = iter(ct_next)
+    waiting: list[tuple[str, State, Flow]] = [("", state, flow)]
+    for _ in range(MOST_ROUNDS):
+        if not waiting:
+            return
+        title, here, packet = waiting.pop(0)
+        if here.bridge not in datapath.bridges:
+            continue
+        start = packet.copy()
+        place(start, here)
+        verdict, walk = _translate(datapath, here, packet)
+        start[slot.RECIRC_ID] = walk.flow[slot.RECIRC_ID] = packet[slot.RECIRC_ID]
+        yield Round(title, here, start, walk, verdict)
+        waiting += _goes_on(verdict.ops, packet.copy(), states)
+
+
+def _translate(datapath: Datapath, state: State, flow: Flow) -> tuple[Verdict, Walk]:
+    """One pass, with what a tunnel port does before it: it copies the outer header's congestion mark, or drops the packet."""
+    marked = flow.copy()
+    if state.todo is FROM_THE_START and not take_congestion(marked, flow[slot.TUN_TOS]):
+        verdict, walk = translate(datapath, state._replace(todo=()), flow, explain=True)
+        caution(walk, "the tunnel reports congestion, but the packet is not ECN capable, dropping")
+        return verdict, walk
+    verdict, walk = translate(datapath, state, marked, explain=True)
+    if marked != flow:
+        verdict.ops = (Assign(((slot.NW_TOS, ~ECN, marked[slot.NW_TOS] & ECN),), True), *verdict.ops)
+    return verdict, walk
+
+
+def _goes_on(ops: Sequence[Op], flow: Flow, states: Iterator[int]) -> Iterator[tuple[str, State, Flow]]:
+    """The entrances to which a megaflow leads, with the packets there."""
+    for op in ops:
+        if isinstance(op, Assign):
+            for at, keep, value in op.slots:
+                flow[at] = flow[at] & keep | value
+        elif isinstance(op, Copy):
+            yield from _goes_on(op.ops, flow.copy(), states)
+        elif isinstance(op, Track) and op.then is not None:
+            yield _tracked(op, op.then, flow, next(states, None))
+        elif isinstance(op, ByLength):
+            for entrance, found in ((op.other, "not larger"), (op.longer, "larger")):
+                title = f"recirc({recirc_id(entrance):#x}) - resume check_pkt_larger: {found} than {op.length} bytes"
+                yield title, entrance.state, _at(entrance, flow)
+        elif isinstance(op, Reshape):
+            for at, value in reshaped(flow, op).items():
+                flow[at] = value
+
+
+def _tracked(op: Track, then: Entrance, flow: Flow, given: int | None) -> tuple[str, State, Flow]:
+    """The packet as it leaves connection tracking, with the first address and port of a NAT range."""
+    flow = _at(then, flow)
+    flow[slot.CT_STATE], flow[slot.CT_ZONE] = ct.TRACKED | (ct.NEW if given is None else given), op.zone
+    flow[slot.CT_MARK], flow[slot.CT_LABEL] = op.mark[0] if op.mark else 0, op.label[0] if op.label else 0
+    told = f"ct_state={masked_flags(flow[slot.CT_STATE], 0xFF, CT_STATES, 0xFF)}"
+    title = f"recirc({recirc_id(then):#x}) - resume conntrack with "
+    title += "default ct_state=trk|new (use --ct-next to customize)" if given is None else told
+    if op.nat is not None and op.nat.first:
+        before, side = _ends(flow), op.nat.kind == "dst"
+        flow[(slot.NW_SRC if flow[slot.ETH_TYPE] == ETH_IPV4 else slot.IPV6_SRC) + side] = op.nat.first
+        flow[slot.TP_SRC + side] = op.nat.first_port or flow[slot.TP_SRC + side]
+        title += f"\nReplacing src/dst IP/ports to simulate NAT:\n Initial flow: {before}\n Modified flow: {_ends(flow)}"
+    return title, then.state, flow
+
+
+def _ends(flow: Flow) -> str:
+    if flow[slot.ETH_TYPE] == ETH_IPV4:
+        source, target = f"nw_src={format_ipv4(flow[slot.NW_SRC])}", f"nw_dst={format_ipv4(flow[slot.NW_DST])}"
+    else:
+        source, target = f"ipv6_src=[{format_ipv6(flow[slot.IPV6_SRC])}]", f"ipv6_dst=[{format_ipv6(flow[slot.IPV6_DST])}]"
+    return f"{source},tp_src={flow[slot.TP_SRC]},{target},tp_dst={flow[slot.TP_DST]}"
+
+
+def _at(entrance: Entrance, flow: Flow) -> Flow:
+    """A packet's fields at an entrance."""
+    flow = flow.copy()
+    flow[slot.RECIRC_ID] = recirc_id(entrance)
+    return flow
+
+
+def parse_ct_state(text: str) -> int:
+    """Parse a list such as `trk,est`; ValueError for an unknown flag."""
+    bits, words = {name: bit for bit, name in CT_STATES.items()}, set(re.split(r"[,| ]+", text))
+    for word in words - bits.keys():
+        raise ValueError(f"{word}: unknown connection tracking state")
+    return sum(bits[word] for word in words)
+
+
+def _lines(each: Round, words: Words) -> Iterator[str]:
+    if each.title:
+        yield from ("", RULE, each.title, RULE, "")
+    names = words.names_on(each.state.bridge)
+    start, final = flow_text(each.start, names), flow_text(each.walk.flow, names)
+    yield f"Flow: {start}"
+    thaw = ["thaw", *(f"    Resuming from table {todo.table}" for todo in each.state.todo[-1:])] if each.start[slot.RECIRC_ID] else []
+    yield from trace_lines(each.state.bridge, [*(Remark(0, line) for line in thaw), *(each.walk.events or ())], words)
+    yield ""
+    yield f"Final flow: {'unchanged' if final == start else final}"
+    yield f"Megaflow: {format_match(_megaflow(each), names=names)}"
+    yield f"Datapath actions: {datapath_actions(each.verdict.ops, each.start, words)}"
+    if is_slow(each.verdict):
+        yield from (SLOW_PATH, "  - Uses action(s) not supported by datapath.")
+    if each.walk.failed:
+        yield f"Translation failed ({each.walk.failed.value[0]}), packet is dropped."
+
+
+def flow_text(flow: Flow, names: Mapping[int, str] | None = None) -> str:
+    """A packet's fields in the pipeline; after recirculation, its packet type is printed as well."""
+    flow = [0 if (at, value) == (slot.ACTSET_OUTPUT, ports.UNSET) else value for at, value in enumerate(flow)]
+    words = format_flow(flow, names).split(",")
+    if flow[slot.RECIRC_ID] and "eth" not in words:
+        words.insert(next(at for at, word in enumerate(words) if not word.startswith(_BEFORE_TYPE)), "eth")
+    return ",".join(words)
+
+
+_BEFORE_TYPE = ("pkt_mark=", "recirc_id=", "dp_hash=", "skb_priority=", "ct_")
+
+
+def _megaflow(each: Round) -> Match:
+    """The fields that were read, and those that chose the input port."""
+    start, masks = each.start, each.walk.consulted.copy()
+    if any(isinstance(op, Send) and op.queue for op in each.verdict.ops):
+        masks[slot.SKB_PRIORITY] = -1
+    masks[slot.TUN_FLAGS] &= start[slot.TUN_FLAGS]
+    if start[slot.TUN_DST] or start[slot.TUN_IPV6_DST]:
+        ends = (slot.TUN_SRC, slot.TUN_DST) if start[slot.TUN_DST] else (slot.TUN_IPV6_SRC, slot.TUN_IPV6_DST)
+        for at in (slot.TUN_ID, slot.TUN_TOS, *ends):
+            masks[at] = -1
+        masks[slot.TUN_FLAGS] |= TUNNEL_KEY
+        masks[slot.NW_TOS] |= ECN if start[slot.TUN_TOS] & ECN == ECN else 0
+    if start[slot.ETH_TYPE] not in (ETH_IPV4, ETH_IPV6):
+        masks[slot.NW_TOS] = masks[slot.NW_TTL] = 0
+    # Tags and options that the packet lacks are not printed.
+    for at in (*TAGS, *range(slot.TUN_METADATA0, slot.SLOTS)):
+        masks[at] *= bool(start[at])
+    masks[slot.IN_PORT] = masks[slot.RECIRC_ID] = masks[slot.PACKET_TYPE] = -1
+    return Match(tuple((at, start[at] & mask, mask) for at, mask in terms_of(masks)))

@@ -1,0 +1,87 @@
+"""Finds the tunnel port for a received datagram, and caches it by the datagram's headers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from functools import cached_property
+
+from pyovn.vswitch.effects import Datagram
+from pyovn.vswitch.model.bridge import Bridge
+from pyovn.vswitch.model.port import BridgePort
+from pyovn.vswitch.tunnel.encap import Decapsulated, TunnelError, decode
+
+
+@dataclass(eq=False)
+class Arrival:
+    """A tunnel's sender with its header, and the port for its datagrams."""
+
+    bridge: Bridge
+    port: BridgePort
+    got: Decapsulated
+    """The decoded header, without the frame."""
+    header: bytes
+    remote: int
+    local: int
+    family: int
+    tos: int
+
+    @cached_property
+    def size(self) -> int:
+        """The length of the headers before the frame."""
+        return len(self.header)
+
+    @cached_property
+    def is_steady(self) -> bool:
+        """Whether all its datagrams have the same header. GRE may contain sequence numbers."""
+        return self.size <= PREFIX_SIZE and not self.port.kind.is_gre
+
+    @cached_property
+    def prefix(self) -> bytes:
+        """The bytes that identify these datagrams."""
+        return self.header + self.remote.to_bytes(16, "big") + self.local.to_bytes(16, "big") + bytes((self.tos,))
+
+
+PREFIX_SIZE = 16
+"""The length of OVN's tunnel headers; arrivals with longer ones are not cached."""
+MOST_ARRIVALS = 20_000
+
+
+def arrival_of(
+    tunnels: Iterable[tuple[Bridge, BridgePort]], known: dict[tuple[object, ...], Arrival], datagram: Datagram
+) -> Arrival | None:
+    """The tunnel port that matches a datagram best."""
+    sender = (datagram.port, datagram.remote, datagram.local, datagram.tos, datagram.payload[:PREFIX_SIZE])
+    arrival = known.get(sender)
+    if arrival is not None:
+        return arrival
+    best = -1
+    for bridge, port in tunnels:
+        if port.tunnel is None or port.tunnel.port != datagram.port:
+            continue
+        try:
+            got = decode(port.kind, datagram.payload)
+        except TunnelError:
+            continue
+        fit = accepts(port, datagram.port, datagram.remote, datagram.local, got.key)
+        if fit is not None and fit > best:
+            header = datagram.payload[: len(datagram.payload) - len(got.frame)]
+            ends = datagram.remote, datagram.local, datagram.family, datagram.tos
+            best, arrival = fit, Arrival(bridge, port, got._replace(frame=b""), header, *ends)
+    if arrival is not None and arrival.is_steady:
+        if len(known) >= MOST_ARRIVALS:
+            known.clear()
+        known[sender] = arrival
+    return arrival
+
+
+def accepts(port: BridgePort, udp_port: int, remote: int, local: int, key: int) -> int | None:
+    """How well a tunnel port matches a datagram; None if it does not. More specific ports win."""
+    config = port.tunnel
+    if config is None or config.port != udp_port or (config.in_key is not None and config.in_key != key):
+        return None
+    if config.remote and config.remote != remote:
+        return None
+    if config.local and config.local != local:
+        return None
+    return 4 * (config.in_key is not None) + 2 * bool(config.remote) + bool(config.local)

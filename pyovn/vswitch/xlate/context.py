@@ -1,0 +1,360 @@
+"""The state of a packet in the pipeline while a megaflow is made: its fields, which of them were read, and the remaining actions.
+
+Every read of a field is recorded here, except for bits that the pipeline has written itself, which are constants.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from enum import Enum
+from functools import cache
+from typing import NamedTuple, TypeAlias
+
+from pyovn.openflow import ports
+from pyovn.openflow.action import Action, Actions
+from pyovn.openflow.fields import FIELDS, Field, Subfield, read_bits
+from pyovn.openflow.message import PacketInReason
+from pyovn.packet import slot
+from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, Flow
+from pyovn.vswitch.datapath.actions import Assign, Copy, Entrance, Op, Recirculate, leaves_as_it_is, the_last_itself
+from pyovn.vswitch.model.bridge import Bridge
+from pyovn.vswitch.model.changes import Dependency
+from pyovn.vswitch.model.classifier import Masks
+from pyovn.vswitch.model.flow_table import Tally
+from pyovn.vswitch.model.frozen_state import PIPELINE_END, REGISTERS_END, State, Todo, fresh_state, is_header, is_pipeline
+from pyovn.vswitch.model.ofproto import Datapath, enter_here
+from pyovn.vswitch.model.port import BridgePort
+from pyovn.vswitch.model.rule import Rule
+
+MOST_DEPTH = 64
+MOST_RESUBMITS = 4096
+"""Maximum depth and number of look-ups for one packet; it is dropped if it exceeds them."""
+
+MOST_PUSHES = 65536 // 5
+"""The number of registers that fit on Open vSwitch's stack."""
+
+
+class Excess(Enum):
+    """The limits of the pipeline, as traces name them at their end and where they are exceeded."""
+
+    DEPTH = "Recursion too deep", f"over max translation depth {MOST_DEPTH}"
+    RESUBMITS = "Too many resubmits", f"over {MOST_RESUBMITS} resubmit actions"
+    STACK = "Stack too deep", "resubmits yielded over 64 kB of stack"
+
+
+@dataclass(slots=True, eq=False)
+class Frame:
+    """An action list being carried out."""
+
+    actions: Actions
+    at: int = 0
+    table: int = 0
+    cookie: int = 0
+    depth: int = 0
+    explain_depth: int = 0
+    reason: int = PacketInReason.ACTION
+    rule: Rule | None = None
+    """The flow that has these actions."""
+
+    def nested(self, actions: Actions) -> Frame:
+        """The frame for an action list within one of these actions."""
+        return Frame(actions, 0, self.table, self.cookie, self.depth + 1, self.explain_depth, self.reason, self.rule)
+
+
+class Hit(NamedTuple):
+    """A look-up, for traces: depth, position, and the flow found."""
+
+    depth: int
+    table: int
+    rule: Rule | None
+    otherwise: str = "No match."
+
+
+class Did(NamedTuple):
+    """An action, for traces."""
+
+    depth: int
+    action: Action
+
+
+class Remark(NamedTuple):
+    """A comment on an action, for traces."""
+
+    depth: int
+    text: str
+
+
+class Branch(NamedTuple):
+    """The beginning of a bridge or a bucket, for traces."""
+
+    depth: int
+    title: str
+    is_bridge: bool = False
+
+
+TraceEvent: TypeAlias = Hit | Did | Remark | Branch
+
+
+@dataclass(slots=True, eq=False)
+class Walk:
+    """The state of a packet in the pipeline."""
+
+    datapath: Datapath
+    bridge: Bridge
+    flow: Flow
+    known: Masks
+    consulted: Masks
+    frames: list[Frame] = field(default_factory=list)
+    pending: dict[int, int] = field(default_factory=dict)
+    """Written bits that are not yet part of an operation, by slot."""
+    ops: list[Op] = field(default_factory=list)
+    rules: list[Rule] = field(default_factory=list)
+    dependencies: set[Dependency] = field(default_factory=set)
+    stack: list[tuple[int, int]] = field(default_factory=list)
+    """The (value, bits) of `push`."""
+    action_set: list[Action] = field(default_factory=list)
+    tracked: bool = False
+    was_tracked: bool = False
+    """Whether the packet came from connection tracking to this pass."""
+    tunnelled: bool = False
+    mirrored: set[str] = field(default_factory=set)
+    """The mirrors of this bridge that already have the packet."""
+    resubmits: int = 0
+    failed: Excess | None = None
+    """The limit that was exceeded: the packet is dropped."""
+    warning: str = ""
+    """A mistake in the flows, for the log."""
+    is_unparsed: bool = False
+    """Whether the last MPLS label was removed, so that the headers behind it are unknown."""
+    origin: BridgePort | None = None
+    """The port that received the packet."""
+    tallies: list[Tally] = field(default_factory=list)
+    patches: list[tuple[BridgePort, BridgePort]] = field(default_factory=list)
+    events: list[TraceEvent] | None = None
+    explain_depth: int = 0
+
+
+def begin(datapath: Datapath, state: State, packet_flow: Flow, *, explain: bool = False) -> Walk:
+    """Start at an entrance; `packet_flow` is copied."""
+    flow = packet_flow.copy()
+    place(flow, state)
+    known = _constants(state.tracked, state.tunnelled).copy()
+    walk = Walk(datapath, datapath.bridges[state.bridge], flow, known, [0] * slot.SLOTS)
+    # The meaning of other slots depends on these.
+    walk.consulted[slot.ETH_TYPE] = 0xFFFF
+    if flow[slot.ETH_TYPE] in (ETH_IPV4, ETH_IPV6):
+        walk.consulted[slot.NW_FRAG] = -1
+    walk.stack.extend(state.stack)
+    walk.action_set.extend(state.action_set)
+    walk.tracked, walk.tunnelled, walk.mirrored = state.tracked, state.tunnelled, set(state.mirrored)
+    walk.was_tracked = state.tracked
+    walk.frames.extend(Frame(todo.actions, 0, todo.table, todo.cookie, todo.depth, 0, todo.reason) for todo in state.todo)
+    walk.events = [] if explain else None
+    return walk
+
+
+@cache
+def _constants(tracked: bool, tunnelled: bool) -> Masks:
+    """The bits that are the same for all packets at an entrance."""
+    known = [-1 if is_pipeline(at) else 0 for at in range(slot.SLOTS)]
+    _know(known, () if tracked else range(slot.CT_STATE, slot.CT_TP_DST + 1))
+    _know(known, () if tunnelled else _TUNNEL_SLOTS)
+    return known
+
+
+def place(flow: Flow, state: State) -> None:
+    """Set the pipeline fields of an entrance in a flow."""
+    flow[:PIPELINE_END] = state.head
+    flow[slot.REG0 : REGISTERS_END] = state.registers
+
+
+def consult(walk: Walk, at: int, mask: int) -> None:
+    """Record that these bits of a slot were read."""
+    walk.consulted[at] |= mask & ~walk.known[at]
+
+
+def peek(walk: Walk, at: int) -> int:
+    """Read a whole slot."""
+    consult(walk, at, -1)
+    return walk.flow[at]
+
+
+def read(walk: Walk, source: Subfield) -> int:
+    """Read some bits of a field."""
+    for at, mask in slots_of(source):
+        consult(walk, at, mask)
+    if source.field in _WIDE_PORTS:
+        return (ports.to_wide(walk.flow[source.field.slot]) & source.mask) >> source.offset
+    return read_bits(walk.flow, source)
+
+
+def write(walk: Walk, target: Subfield, value: int) -> None:
+    """Set some bits of a field to a constant."""
+    put(walk, target.field, value << target.offset, target.mask)
+
+
+def put(walk: Walk, entry: Field, value: int, mask: int) -> None:
+    """Set the bits of a field under `mask` to a constant."""
+    if entry in _WIDE_PORTS:
+        value &= 0xFFFF
+    low = 0xFFFFFFFF if entry.parts > 1 else -1
+    for part in range(entry.parts):
+        shift = 32 * (entry.parts - 1 - part)
+        bits = (mask & entry.full) >> shift & low
+        if bits:
+            store(walk, entry.slot + part, (value >> shift & bits) << entry.shift, bits << entry.shift)
+    if entry.slot == slot.VLAN_TCI and entry.bits < 16:
+        store(walk, slot.VLAN_TCI, slot.VLAN_PRESENT, slot.VLAN_PRESENT)
+
+
+def store(walk: Walk, at: int, value: int, mask: int) -> None:
+    """Set the bits of a slot under `mask` to a constant. Bits of headers count as read, so that a megaflow knows what it changes."""
+    if is_header(at):
+        consult(walk, at, mask)
+    walk.flow[at] = walk.flow[at] & ~mask | value & mask
+    walk.known[at] |= mask
+    if not is_pipeline(at):
+        walk.pending[at] = walk.pending.get(at, 0) | mask
+        if at in _TUNNEL_SLOTS:
+            walk.tunnelled = True
+
+
+def slots_of(bits: Subfield) -> Iterable[tuple[int, int]]:
+    """The slots, with masks, that some bits of a field are in."""
+    entry = bits.field
+    mask = bits.mask & entry.full
+    if entry.parts == 1:
+        return ((entry.slot, mask << entry.shift),)
+    parts = ((entry.slot + part, mask >> 32 * (entry.parts - 1 - part) & 0xFFFFFFFF) for part in range(entry.parts))
+    return tuple((at, part) for at, part in parts if part)
+
+
+def commit(walk: Walk) -> None:
+    """Make an operation of the bits written so far."""
+    if not walk.pending:
+        return
+    slots = tuple((at, ~mask, walk.flow[at] & mask) for at, mask in sorted(walk.pending.items()))
+    walk.ops.append(Assign(slots, any(is_header(at) for at in walk.pending)))
+    walk.pending.clear()
+
+
+def depend(walk: Walk, what: Dependency) -> None:
+    """Record a dependency of the megaflow."""
+    walk.dependencies.add(what)
+
+
+def freeze(walk: Walk, frames: Iterable[Frame | Todo], *, tracked: bool | None = None) -> Entrance:
+    """The entrance at which a packet continues with these actions after recirculation."""
+    commit(walk)
+    todo = tuple(entry if isinstance(entry, Todo) else _rest(entry) for entry in frames)
+    state = State(
+        walk.bridge.name,
+        tuple(walk.flow[:PIPELINE_END]),
+        tuple(walk.flow[slot.REG0 : REGISTERS_END]),
+        tuple(entry for entry in todo if entry.actions),
+        tuple(walk.stack),
+        tuple(walk.action_set),
+        walk.tracked if tracked is None else tracked,
+        walk.tunnelled,
+        frozenset(walk.mirrored),
+    )
+    entrance = enter_here(walk.datapath, state)
+    entrance.origin = entrance.origin or walk.origin
+    if walk.tunnelled and not entrance.tunnel:
+        entrance.tunnel = walk.flow[slot.TUN_ID : slot.CT_STATE]
+    return entrance
+
+
+def stop(walk: Walk) -> None:
+    """Skip all remaining actions."""
+    walk.frames.clear()
+    walk.action_set.clear()
+
+
+def recirculate(walk: Walk) -> None:
+    """Leave the remaining actions to another pass, for which the packet is parsed again."""
+    then = freeze(walk, walk.frames)
+    walk.ops.append(Recirculate(then))
+    stop(walk)
+
+
+@contextmanager
+def on_a_copy(walk: Walk) -> Iterator[None]:
+    """What happens within has no effect on the packet itself."""
+    commit(walk)
+    kept = (walk.flow.copy(), walk.known.copy(), walk.stack.copy(), walk.tracked, walk.tunnelled, walk.bridge, walk.is_unparsed)
+    outer, walk.ops = walk.ops, []
+    yield
+    # Changes after the last output have no effect.
+    walk.pending.clear()
+    inner, walk.ops = walk.ops, outer
+    walk.flow, walk.known, walk.stack, walk.tracked, walk.tunnelled, walk.bridge, walk.is_unparsed = kept
+    if all(map(leaves_as_it_is, inner)):
+        walk.ops.extend(inner)
+    else:
+        walk.ops.append(Copy(the_last_itself(inner)))
+
+
+def pipeline_fields(walk: Walk) -> tuple[tuple[int, int], ...]:
+    """The pipeline fields for a packet-in: registers, metadata and input port."""
+    flow = walk.flow
+    told = (slot.IN_PORT, slot.METADATA, slot.PKT_MARK, *range(slot.REG0, REGISTERS_END))
+    return tuple((at, flow[at]) for at in told if flow[at])
+
+
+def remark(walk: Walk, text: str, sign: str = "->") -> None:
+    """Add a comment for traces."""
+    if walk.events is not None:
+        walk.events.append(Remark(walk.explain_depth, f" {sign} {text}"))
+
+
+def caution(walk: Walk, text: str) -> None:
+    """Add a comment on an action that does not do what it says."""
+    remark(walk, text, ">>")
+
+
+def exceed(walk: Walk, excess: Excess) -> None:
+    """Drop the packet because of a limit."""
+    if not walk.failed:
+        remark(walk, f"{excess.value[1]} <<<<", ">>>>")
+    walk.failed, walk.warning = excess, f"{excess.value[1]} on bridge {walk.bridge.name}"
+
+
+def forget_connection(walk: Walk) -> None:
+    """Clear the connection tracking state."""
+    walk.flow[slot.CT_STATE : slot.CT_TP_DST + 1] = [0] * (slot.CT_TP_DST + 1 - slot.CT_STATE)
+    _know(walk.known, range(slot.CT_STATE, slot.CT_TP_DST + 1))
+    walk.tracked = False
+
+
+def cross_to(walk: Walk, bridge: Bridge, in_port: int) -> None:
+    """Enter another bridge, with cleared registers; the frame, its mark and its queue are kept."""
+    if walk.tunnelled:
+        for at in (*range(slot.TUN_ID, slot.CT_STATE), *(slot.TUN_METADATA0 + index for index in walk.bridge.tlv)):
+            store(walk, at, 0, -1)
+    walk.tunnelled = False
+    walk.bridge = bridge
+    kept = {at: walk.flow[at] for at in (slot.PKT_MARK, slot.SKB_PRIORITY)}
+    walk.flow[:PIPELINE_END] = fresh_state(bridge, in_port, ()).head
+    for at, value in kept.items():
+        walk.flow[at] = value
+    walk.flow[slot.REG0 : REGISTERS_END] = [0] * (REGISTERS_END - slot.REG0)
+    walk.stack.clear()
+    walk.mirrored = set()
+
+
+def _rest(frame: Frame) -> Todo:
+    return Todo(frame.actions[frame.at :], frame.table, frame.cookie, frame.depth, frame.reason)
+
+
+def _know(known: Masks, slots: Iterable[int]) -> None:
+    for at in slots:
+        known[at] = -1
+
+
+_WIDE_PORTS = frozenset((FIELDS["in_port_oxm"], FIELDS["actset_output"]))
+"""Fields of 32 bits whose slots hold port numbers of 16."""
+
+_TUNNEL_SLOTS = frozenset((*range(slot.TUN_ID, slot.CT_STATE), *range(slot.TUN_METADATA0, slot.TUN_METADATA0 + slot.TUN_OPTIONS)))

@@ -1,0 +1,51 @@
+"""The action `learn`: adds a flow derived from a packet."""
+
+from __future__ import annotations
+
+from pyovn.openflow.action import Action, FinTimeout, Learn, LearnLoad, LearnMatch, Output, SetField
+from pyovn.openflow.action_text import format_actions
+from pyovn.openflow.fields import Field, Subfield
+from pyovn.openflow.match import Match
+from pyovn.openflow.match_text import format_match
+from pyovn.openflow.message import FlowCommand, FlowMod
+from pyovn.vswitch.datapath.actions import LearnRule
+from pyovn.vswitch.model.bridge import cookie_of
+from pyovn.vswitch.tables.lifetimes import may_learn
+from pyovn.vswitch.xlate.context import Walk, depend, read, remark, write
+
+
+def learn(walk: Walk, action: Learn) -> None:
+    """The flow for this packet, to be added by every packet that matches the megaflow."""
+    bridge, command = walk.bridge, _rule(walk, action)
+    walk.ops.append(LearnRule(bridge, command, action.limit))
+    if walk.events is not None:
+        remark(walk, f"table={command.table} {format_match(command.match, command.priority)} actions={format_actions(command.actions)}")
+    if action.result is not None:
+        bridge.counted_cookies.add(action.cookie)
+        depend(walk, cookie_of(bridge, action.cookie))
+        write(walk, action.result, may_learn(bridge, command, action.limit))
+
+
+def _rule(walk: Walk, action: Learn) -> FlowMod:
+    asked: dict[Field, tuple[int, int]] = {}
+    actions: list[Action] = []
+    if action.fin_idle_timeout or action.fin_hard_timeout:
+        actions.append(FinTimeout(action.fin_idle_timeout, action.fin_hard_timeout))
+    for spec in action.specs:
+        if isinstance(spec, LearnMatch):
+            value, mask = asked.get(spec.target.field, (0, 0))
+            got = _value(walk, spec.source) << spec.target.offset
+            asked[spec.target.field] = (value & ~spec.target.mask | got & spec.target.mask, mask | spec.target.mask)
+        elif isinstance(spec, LearnLoad):
+            got = _value(walk, spec.source) << spec.target.offset
+            actions.append(SetField(spec.target.field, got & spec.target.mask, spec.target.mask, load=True))
+        else:
+            actions.append(Output(_value(walk, spec.source) & 0xFFFF))
+    return FlowMod(
+        Match.of(asked), tuple(actions), FlowCommand.ADD, action.table, action.priority, action.cookie,
+        idle_timeout=action.idle_timeout, hard_timeout=action.hard_timeout, flags=action.flags & 1,
+    )  # fmt: skip
+
+
+def _value(walk: Walk, source: Subfield | int) -> int:
+    return source if isinstance(source, int) else read(walk, source)

@@ -1,0 +1,37 @@
+"""Whether a packet in the pipeline has a field.
+
+Protocols share slots, so an action on a field that the packet lacks would change another one. A flow's match rules that out, but buckets,
+packet-outs and the actions of OpenFlow 1.0 meet any packet.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from pyovn.openflow.fields import Need
+from pyovn.openflow.match import ETH_ARP, ETH_IPV4, ETH_IPV6, ETH_RARP
+from pyovn.packet import slot
+from pyovn.packet.flow import ICMP, ICMPV6, SCTP, TCP, UDP
+from pyovn.packet.icmp6 import NEIGHBOR_ADVERT, NEIGHBOR_SOLICIT
+from pyovn.packet.packet import MPLS_TYPES
+from pyovn.vswitch.xlate.context import Walk, peek
+
+PORTS = (Need.TCP, Need.UDP, Need.SCTP)
+_DISCOVERY = {Need.ND: (NEIGHBOR_SOLICIT, NEIGHBOR_ADVERT), Need.ND_SOLICIT: (NEIGHBOR_SOLICIT,), Need.ND_ADVERT: (NEIGHBOR_ADVERT,)}
+_PROTOCOLS = {Need.TCP: TCP, Need.UDP: UDP, Need.SCTP: SCTP, Need.ICMPV4: ICMP, **dict.fromkeys((Need.ICMPV6, *_DISCOVERY), ICMPV6)}
+_ETH_TYPES: dict[Need, Collection[int]] = {
+    Need.ARP: (ETH_ARP, ETH_RARP),
+    Need.MPLS: MPLS_TYPES,
+    **dict.fromkeys((Need.IPV4, Need.ICMPV4), (ETH_IPV4,)),
+    **dict.fromkeys((Need.IPV6, Need.ICMPV6, *_DISCOVERY), (ETH_IPV6,)),
+    **dict.fromkeys((Need.IP, *PORTS), (ETH_IPV4, ETH_IPV6)),
+}
+
+
+def has_header(walk: Walk, need: Need) -> bool:
+    """Whether the packet has the header for fields with this prerequisite."""
+    if need in _ETH_TYPES and walk.flow[slot.ETH_TYPE] not in _ETH_TYPES[need]:
+        return False
+    if need in _PROTOCOLS and (peek(walk, slot.NW_PROTO) != _PROTOCOLS[need] or walk.flow[slot.NW_FRAG] & slot.FRAG_LATER):
+        return False
+    return need not in _DISCOVERY or peek(walk, slot.TP_SRC) in _DISCOVERY[need]
