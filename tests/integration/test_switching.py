@@ -20,6 +20,7 @@ from tests.waiting import PATIENCE_S, eventually
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 LAST = "zz"
+SENT_ALL = "yy"
 
 
 class Wires(ExitStack):
@@ -39,16 +40,16 @@ class Wires(ExitStack):
             tag = b"\x81\0" + int(vlan).to_bytes(2, "big") if vlan else b""
             self.devices[name].write(b"\xff" * 6 + b"\2" + name.encode()[:5].ljust(5) + tag + b"\x88\xb5" + letters.encode() + bytes(44))
 
-    def heard(self, name):
-        """What came there, written in the same way, until and without the last letters."""
+    def heard(self, name, last=LAST):
+        """What came there, written in the same way, until and without the `last` letters."""
         found, until = [], time.monotonic() + PATIENCE_S
         while time.monotonic() < until:
             for frame in self.devices[name].read():
                 vlan = f"{int.from_bytes(frame[14:16], 'big') & 0xFFF}:" if frame[12:14] == b"\x81\0" else ""
                 eth_type, letters = (frame[16:18], frame[18:20]) if vlan else (frame[12:14], frame[14:16])
-                if letters == LAST.encode():
+                if letters == last.encode():
                     return found
-                if eth_type == b"\x88\xb5":
+                if eth_type == b"\x88\xb5" and letters != SENT_ALL.encode():
                     found.append(vlan + letters.decode())
             time.sleep(0.01)
         raise AssertionError(f"{name} has not heard the end, only {found}")
@@ -79,14 +80,11 @@ def test_tagged_networks_stay_apart(veths):
         veths.guest("a", name, f"10.0.0.{number}", *columns)
     for sender, (frames, expected) in SENT.items():
         with Wires(veths, *PORTS) as wires:
-            wires.send(sender, *frames)
+            # Frames keep their order only within a port, so another port sends the end after the sender's have all arrived.
+            wires.send(sender, *frames, SENT_ALL)
+            heard = {"every": wires.heard("every", SENT_ALL)} if sender != "every" else {}
             wires.send("every", f"7:{LAST}", f"8:{LAST}")
-            assert {name: wires.heard(name) for name in expected if name != "every"} == {
-                name: heard for name, heard in expected.items() if name != "every"
-            }
-            if "every" in expected:
-                wires.send("access7", LAST)
-                assert wires.heard("every") == expected["every"]
+            assert heard | {name: wires.heard(name) for name in expected if name != "every"} == expected
 
 
 @pytest.mark.parametrize("mode", ["active-backup", "balance-slb"])
