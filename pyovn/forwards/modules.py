@@ -33,6 +33,9 @@ MODULES = {
     "pyovn.openflow.port_codec": f"from pyovn.openflow.layout import narrow; {_CODEC} decode_ports, encode_port, encode_ports, wide",
     "pyovn.openflow.session": f"{_MESSAGES}; from pyovn.openflow.message import Experimenter, Port",
     "pyovn.openflow.statistics": _MESSAGES,
+    "pyovn.runtime.blocking": "from pyovn.runtime.client.blocking import *",
+    "pyovn.runtime.lab_sockets": "from pyovn.runtime.lab.lab_sockets import *",
+    "pyovn.runtime.netlink": "from pyovn.runtime.linux.netlink import *",
     "pyovn.ovsdb.declare": "from pyovn.ovsdb.row import *",
 }
 

@@ -121,8 +121,19 @@ class Disconnect(NamedTuple):
 
 
 Effect: TypeAlias = (
-    Transmit | Udp | UseFastPath | OpenDevice | SetDevice | ShapeDevice | CloseDevice | OpenUdp | CloseUdp
-    | OpenBridge | CloseBridge | Connect | Disconnect
+    Transmit
+    | Udp
+    | UseFastPath
+    | OpenDevice
+    | SetDevice
+    | ShapeDevice
+    | CloseDevice
+    | OpenUdp
+    | CloseUdp
+    | OpenBridge
+    | CloseBridge
+    | Connect
+    | Disconnect
 )
 
 

@@ -17,7 +17,7 @@ from pyovn.openflow.versions import VERSION_NAMES, VERSIONS
 from pyovn.ovsdb.store import Pending, Store
 from pyovn.schemas.vswitch import OpenvSwitch
 from pyovn.vswitch.config import bridges, ct_zones, fail_open, interfaces
-from pyovn.vswitch.config.applied import Plant
+from pyovn.vswitch.config.applied import AppliedConfig
 from pyovn.vswitch.config.report import report
 from pyovn.vswitch.config.wanted import wanted_bridges, wants_fast_path
 from pyovn.vswitch.conntrack import entry as conntrack
@@ -43,8 +43,8 @@ from pyovn.vswitch.fastpath import carry
 from pyovn.vswitch.model import bonds, liveness, mac_learning
 from pyovn.vswitch.model.bonds import Bond
 from pyovn.vswitch.model.bridge import mac_of, ports_of
-from pyovn.vswitch.model.changes import touch
-from pyovn.vswitch.model.ofproto import Datapath
+from pyovn.vswitch.model.changes import invalidate
+from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.sessions import dispatch as agents
 from pyovn.vswitch.sessions.notices import follow_listeners, tell_packet_ins
 from pyovn.vswitch.sessions.session import Agent, Session
@@ -59,9 +59,9 @@ class Switch:
 
     def __init__(self, store: Store) -> None:
         self.store = store
-        self.datapath = Datapath()
-        self.agent = Agent(self.datapath)
-        self.plant = Plant(self.datapath, self.agent)
+        self.ofproto = Ofproto()
+        self.agent = Agent(self.ofproto)
+        self.applied = AppliedConfig(self.ofproto, self.agent)
         self._silence = fail_open.Silence()
         self.said = False
         """Whether there is output for a controller or the database; reset by the caller that delivers it."""
@@ -83,75 +83,75 @@ class Switch:
         try:
             if isinstance(data, Unfinished):
                 assert port is not None
-                receive_frame(self.datapath, port, data.frame, now, data.offload)
+                receive_frame(self.ofproto, port, data.frame, now, data.offload)
             elif isinstance(data, (bytes, bytearray)):
                 assert port is not None
-                receive_frame(self.datapath, port, bytes(data), now)
+                receive_frame(self.ofproto, port, bytes(data), now)
             elif isinstance(data, Outgoing):
                 assert port is not None
-                receive_outgoing(self.datapath, port, data.frame, now)
+                receive_outgoing(self.ofproto, port, data.frame, now)
             elif isinstance(data, Datagram):
-                receive_datagram(self.datapath, data, now)
+                receive_datagram(self.ofproto, data, now)
             elif isinstance(data, Unsent):
-                take_back(self.datapath, data, now)
+                take_back(self.ofproto, data, now)
             else:
                 self._device_news(port or "", data, now)
         except Exception as error:
             if not isinstance(data, (bytes, bytearray, Unfinished, Outgoing, Datagram, Unsent)):
                 raise
             self._lose_packet(port, error)
-        if self.datapath.packet_ins:
-            self.packet_ins += len(self.datapath.packet_ins)
+        if self.ofproto.packet_ins:
+            self.packet_ins += len(self.ofproto.packet_ins)
             tell_packet_ins(self.agent)
 
     def receive_alike(self, port: str, frames: Sequence[bytes | Unfinished], now: float) -> int:
         """Receive the first of several frames as far as that is faster together; returns their number."""
         try:
-            return receive_alike(self.datapath, port, frames, now)
+            return receive_alike(self.ofproto, port, frames, now)
         except Exception as error:
             self._lose_packet(port, error)
             return 1
 
     def _lose_packet(self, port: str | None, error: Exception) -> None:
         """An exception drops only the packet that caused it."""
-        self.datapath.trail = None
+        self.ofproto.trail = None
         tell_left_out(f"a packet from {port or 'a tunnel'}", error)
-        if port in self.datapath.by_device:
-            self.datapath.by_device[port][1].rx_errors += 1
+        if port in self.ofproto.by_device:
+            self.ofproto.by_device[port][1].rx_errors += 1
 
     def _device_news(self, interface: str, data: object, now: float) -> None:
         if isinstance(data, Examined):
-            self._news |= interfaces.was_examined(self.plant, interface, data)
+            self._news |= interfaces.was_examined(self.applied, interface, data)
             return
         self._news = True
         if isinstance(data, DeviceOpened):
-            interfaces.opened(self.plant, interface, data, now)
+            interfaces.opened(self.applied, interface, data, now)
         elif isinstance(data, DeviceFailed):
-            interfaces.failed(self.plant, interface, data.reason)
+            interfaces.failed(self.applied, interface, data.reason)
         elif isinstance(data, DeviceSet):
-            interfaces.was_set(self.plant, interface, data.error)
+            interfaces.was_set(self.applied, interface, data.error)
         elif isinstance(data, DeviceShaped):
-            interfaces.was_shaped(self.plant, interface, data.error)
+            interfaces.was_shaped(self.applied, interface, data.error)
         elif isinstance(data, DevicesChanged):
-            interfaces.try_again(self.plant, now)
+            interfaces.try_again(self.applied, now)
         elif isinstance(data, DeviceChanged):
-            interfaces.changed(self.plant, interface, data)
+            interfaces.changed(self.applied, interface, data)
         else:
             raise AssertionError(f"{data!r} is not for a switch")
 
     def tick(self, now: float) -> None:
         """Apply database changes, serve sessions, and run timers."""
         self._follow_database(now)
-        fail_open.tick(self._silence, self.plant, now)
+        fail_open.tick(self._silence, self.applied, now)
         self._expire(now)
-        if self.datapath.liveness.looks_for_data(now):
-            settle(self.datapath)
-        liveness.tick(self.datapath.liveness, partial(send_own, self.datapath, now), now)
-        bonds.tick(self.datapath.bonds, self._bond_changed, partial(send_own, self.datapath, now), now)
+        if self.ofproto.liveness.looks_for_data(now):
+            settle(self.ofproto)
+        liveness.tick(self.ofproto.liveness, partial(send_own, self.ofproto, now), now)
+        bonds.tick(self.ofproto.bonds, self._bond_changed, partial(send_own, self.ofproto, now), now)
         if agents.serve(self.agent, now):
             self._news = self.said = True
-        carry.sweep(self.datapath)
-        if self.datapath.packet_ins:
+        carry.sweep(self.ofproto)
+        if self.ofproto.packet_ins:
             tell_packet_ins(self.agent)
             self.said = True
         self._report(now)
@@ -168,40 +168,40 @@ class Switch:
         fast_path = wants_fast_path(self.store) if self.leads else None
         if self._fast_path != fast_path:
             self._fast_path = fast_path
-            self.datapath.effects.append(UseFastPath(bool(fast_path)))
+            self.ofproto.effects.append(UseFastPath(bool(fast_path)))
         for top in self.store.rows(OpenvSwitch).values():
-            bridges.apply_settings(self.plant, top.other_config)
-        bridges.configure(self.plant, wanted_bridges(self.store) if self.leads else {}, now)
-        ct_zones.configure(self.datapath.conntrack, self.store)
+            bridges.apply_settings(self.applied, top.other_config)
+        bridges.configure(self.applied, wanted_bridges(self.store) if self.leads else {}, now)
+        ct_zones.configure(self.ofproto.conntrack, self.store)
         self._news = True
 
     def versions(self, bridge: str) -> tuple[int, ...]:
         """The OpenFlow versions that a bridge speaks in sessions that begin now (`Bridge.protocols`), all by default."""
-        state = self.plant.bridges.get(bridge)
+        state = self.applied.bridges.get(bridge)
         asked = state.wanted.row.protocols if state is not None else ()
         return tuple(version for version in VERSIONS if VERSION_NAMES[version] in asked) or VERSIONS
 
     @property
     def is_settled(self) -> bool:
         """Whether the configuration is applied as far as possible, and reported to the database."""
-        return self.leads and self.plant.settled and not self._news and (self._pending is None or self._pending.done)
+        return self.leads and self.applied.settled and not self._news and (self._pending is None or self._pending.done)
 
     def due(self) -> float:
         """When flows, connections, addresses, BFD sessions, controllers or counters need attention next."""
-        datapath = self.datapath
+        ofproto = self.ofproto
         if self.agent.is_behind:
             return 0.0
-        parts = (datapath.shortcuts.look_at, datapath.conntrack.sweep_at, datapath.liveness.at, datapath.bonds.at)
-        return min(datapath.rules_at, self._macs_at, self._silence.at, self._counters_at, *parts)
+        parts = (ofproto.shortcuts.look_at, ofproto.conntrack.sweep_at, ofproto.liveness.at, ofproto.bonds.at)
+        return min(ofproto.rules_at, self._macs_at, self._silence.at, self._counters_at, *parts)
 
     def _bond_changed(self, bond: Bond) -> None:
         """A bond changed its active member: update the database."""
-        touch(self.datapath.changes, ports_of(self.datapath.bridges[bond.bridge]))
+        invalidate(self.ofproto.changes, ports_of(self.ofproto.bridges[bond.bridge]))
         self._news = True
 
     def take(self) -> list[Effect]:
         """Frames and datagrams to send, devices and sockets to open and close."""
-        effects, self.datapath.effects = self.datapath.effects, []
+        effects, self.ofproto.effects = self.ofproto.effects, []
         return effects  # type: ignore[return-value]
 
     def attach(self, bridge: str, channel: Channel, *, service: bool = True, target: str = "") -> Session:
@@ -225,14 +225,14 @@ class Switch:
         return theirs
 
     def _expire(self, now: float) -> None:
-        carry.tick(self.datapath, now)
-        if now >= self.datapath.rules_at:
-            expire_rules(self.datapath, now)
-        conntrack.tick(self.datapath.conntrack, now)
+        carry.tick(self.ofproto, now)
+        if now >= self.ofproto.rules_at:
+            expire_rules(self.ofproto, now)
+        conntrack.tick(self.ofproto.conntrack, now)
         self._macs_at = NEVER
-        for bridge in self.datapath.bridges.values():
+        for bridge in self.ofproto.bridges.values():
             for gone_key in mac_learning.expire(bridge.macs, now):
-                touch(self.datapath.changes, mac_of(bridge, *gone_key))
+                invalidate(self.ofproto.changes, mac_of(bridge, *gone_key))
             self._macs_at = min(self._macs_at, mac_learning.next_expiry(bridge.macs))
 
     def _report(self, now: float) -> None:
@@ -240,17 +240,17 @@ class Switch:
         counters = now >= self._counters_at
         if counters:
             self._counters_at = now + COUNTERS_INTERVAL_S
-            settle(self.datapath)
+            settle(self.ofproto)
         if self._pending is not None and not self._pending.done:
             self._news = True
             return
-        alive = self.datapath.liveness
+        alive = self.ofproto.liveness
         if not (self._news or alive.news or counters) or not self.leads:
             return
         self._news = alive.news = False
         self._pending = None
-        interfaces.fit_mtu(self.plant)
-        operations = report(self.plant, self.store, counters=counters)
+        interfaces.fit_mtu(self.applied)
+        operations = report(self.applied, self.store, counters=counters)
         if operations:
             self._pending = self.store.transact(operations)
             self.said = True

@@ -64,10 +64,10 @@ def test_a_modification_of_nothing_adds() -> None:
     board = make_board("p1")
     (heard,) = talk(FlowMod(parse_match("ip"), command=FlowCommand.MODIFY))
     board.ask(parse_rule("table=3,ip actions=output:1"), heard)
-    assert [len(table.subtables) for table in board.switch.datapath.bridges["br0"].tables.values()] == [1]
+    assert [len(table.subtables) for table in board.switch.ofproto.bridges["br0"].tables.values()] == [1]
     (heard,) = talk(FlowMod(parse_match("arp"), command=FlowCommand.MODIFY))
     board.ask(heard)
-    assert 0 in board.switch.datapath.bridges["br0"].tables
+    assert 0 in board.switch.ofproto.bridges["br0"].tables
 
 
 def test_who_asks_without_extensions_is_answered_without() -> None:

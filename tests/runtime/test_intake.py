@@ -39,7 +39,7 @@ class Sender:
 def test_ports_that_compete_get_equal_time_and_one_alone_gets_all():
     board = make_board(*FRAME_S, "target")
     board.ask(parse_rule("actions=output:4"))
-    ports = {name: board.switch.datapath.inlets[name].port for name in FRAME_S}
+    ports = {name: board.switch.ofproto.ingress_ports[name].port for name in FRAME_S}
     with ExitStack() as stack:
         loop = stack.enter_context(closing(Loop()))
         loop.clock = lambda: board.now + sum(port.rx_packets * FRAME_S[name] for name, port in ports.items())

@@ -54,7 +54,7 @@ from pyovn.openflow.message import (
 from pyovn.packet import slot
 from pyovn.value import replace
 from pyovn.vswitch.effects import Transmit
-from pyovn.vswitch.sessions.dispatch import MOST_PACKETS
+from pyovn.vswitch.sessions.dispatch import MAX_PACKETS
 from tests.vswitch.board import Board, make_board, udp
 
 FRAME = udp("10.0.0.1", "10.0.0.2", 1000, 53)
@@ -150,10 +150,10 @@ def check_rollback(steps: list[FlowMod | GroupMod], at: int) -> None:
     """A bundle whose message at a place fails changes nothing."""
     board = make_board("p1", "p2")
     board.ask(*START, GroupMod(GroupCommand.ADD, 3, buckets=(Bucket((Output(1),)),)), FlowMod(actions=(Group(3),), table=2))
-    before, groups = rules(board), set(board.switch.datapath.bridges["br0"].groups)
+    before, groups = rules(board), set(board.switch.ofproto.bridges["br0"].groups)
     answers = board.ask(*bundle(*steps[:at], WRONG, *steps[at:]))
     assert any(isinstance(answer, Error) and (answer.type, answer.code) == (17, 13) for answer in answers)
-    assert rules(board) == before and set(board.switch.datapath.bridges["br0"].groups) == groups
+    assert rules(board) == before and set(board.switch.ofproto.bridges["br0"].groups) == groups
 
 
 @pytest.mark.parametrize("at", range(len(STEPS) + 1))
@@ -248,13 +248,13 @@ def test_a_packet_from_a_controller_is_not_remembered() -> None:
     board.switch.tick(0.0)
     (sent,) = board.switch.take()
     assert sent.interface == "p2" and sent.frame[:6] == bytes(5) + b"\5"  # type: ignore[union-attr]
-    assert board.switch.datapath.hits == board.switch.datapath.misses == 0
+    assert board.switch.ofproto.hits == board.switch.ofproto.misses == 0
 
 
 def test_packets_of_a_controller_are_sent_some_at_a_time_and_all_of_them_in_order() -> None:
     board = make_board("p1", "p2")
     channel = board.channel()
-    for number in range(3 * MOST_PACKETS):
+    for number in range(3 * MAX_PACKETS):
         channel.send(PacketOut(FRAME, (set_field("eth_dst", number), Output(2)), of.CONTROLLER))
     channel.send(BarrierRequest())
     sent: list[int] = []
@@ -262,10 +262,10 @@ def test_packets_of_a_controller_are_sent_some_at_a_time_and_all_of_them_in_orde
         assert board.switch.due() <= 0.0 or not sent
         board.switch.tick(0.0)
         part = [int.from_bytes(effect.frame[:6], "big") for effect in board.switch.take() if isinstance(effect, Transmit)]
-        assert len(part) == MOST_PACKETS
+        assert len(part) == MAX_PACKETS
         sent += part
     board.switch.tick(0.0)
-    assert sent == list(range(3 * MOST_PACKETS))
+    assert sent == list(range(3 * MAX_PACKETS))
     assert [type(message) for _, message in channel.take()] == [BarrierReply]
 
 
@@ -329,9 +329,9 @@ def test_a_zone_is_flushed() -> None:
     board = make_board("p1", "p2")
     board.ask(FlowMod(actions=(Ct(commit=True, zone=5), Ct(commit=True, zone=6))))
     board.send("p1", FRAME)
-    assert board.switch.datapath.conntrack.zone_counts == {5: 1, 6: 1}
+    assert board.switch.ofproto.conntrack.zone_counts == {5: 1, 6: 1}
     board.ask(CtFlushZone(5))
-    assert board.switch.datapath.conntrack.zone_counts == {6: 1}
+    assert board.switch.ofproto.conntrack.zone_counts == {6: 1}
 
 
 def test_an_option_has_one_place() -> None:

@@ -192,7 +192,7 @@ def test_bridges_come_and_go() -> None:
     assert OpenBridge("br0") in board.other_effects and OpenUdp(6081) in board.other_effects
     board.transact(Update(db.OpenvSwitch, EVERY, {"bridges": ()}))
     assert CloseBridge("br0") in board.other_effects and CloseDevice("p1") in board.other_effects
-    assert not board.switch.datapath.bridges and not board.switch.datapath.tunnels
+    assert not board.switch.ofproto.bridges and not board.switch.ofproto.tunnels
 
 
 def test_controllers_of_the_database_are_connected() -> None:

@@ -29,7 +29,7 @@ from pyovn.openflow.match import Match
 from pyovn.openflow.message import FlowCommand, FlowMod
 from pyovn.value import replace
 from pyovn.vswitch.datapath import megaflow_cache
-from pyovn.vswitch.model.ofproto import Datapath
+from pyovn.vswitch.model.ofproto import Ofproto
 from tests.vswitch.board import Board, ethernet, icmp, make_board, parse_rule, tcp, udp
 
 MACS = st.sampled_from([2, 4, 0x0100000000FF])
@@ -161,9 +161,9 @@ EVERYTHING = [
 """What happens to packets that no other rule wants."""
 
 
-def forget_verdicts(datapath: Datapath) -> None:
-    for entrance in datapath.entrances.values():
-        megaflow_cache.clear(entrance.cache)
+def forget_verdicts(ofproto: Ofproto) -> None:
+    for point in ofproto.recirc_points.values():
+        megaflow_cache.clear(point.cache)
 
 
 def check(tables: list[FlowMod], steps: list[object]) -> None:
@@ -176,7 +176,7 @@ def check(tables: list[FlowMod], steps: list[object]) -> None:
             cold.ask(step)
         else:
             assert isinstance(step, Arrival)
-            forget_verdicts(cold.switch.datapath)
+            forget_verdicts(cold.switch.ofproto)
             assert warm.send(step.port, step.frame) == cold.send(step.port, step.frame)
     assert counts(warm) == counts(cold)
 
@@ -185,8 +185,8 @@ def counts(board: Board) -> list[tuple[int, ...]]:
     from pyovn.vswitch.datapath.revalidator import settle
     from pyovn.vswitch.model.bridge import every_rule
 
-    settle(board.switch.datapath)
-    bridge = board.switch.datapath.bridges["br0"]
+    settle(board.switch.ofproto)
+    bridge = board.switch.ofproto.bridges["br0"]
     return sorted((rule.table, rule.priority, rule.packets, rule.bytes) for rule in every_rule(bridge))
 
 
@@ -234,4 +234,4 @@ def test_a_scan_of_ports_meets_a_few_megaflows():
     ports = (1, 21, 22, 23, 8079, 8080, 8095, 8096, *range(1, 65536, 97))
     sent = [port for port in ports if board.send("p1", tcp("10.0.0.1", "10.0.0.2", 1000, port, 2))]
     assert sent == [port for port in ports if port != 22 and port >> 4 != 0x1F9]
-    assert board.switch.datapath.misses < len(ports) / 10
+    assert board.switch.ofproto.misses < len(ports) / 10

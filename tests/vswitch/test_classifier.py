@@ -29,13 +29,13 @@ def table(*rules: Rule) -> Classifier:
 
 def find(made: Classifier, packet: str) -> tuple[Rule | None, dict[int, int]]:
     """The rule for a packet, and the bits read."""
-    flow, consulted = empty_flow(), [0] * slot.SLOTS
+    flow, wildcards = empty_flow(), [0] * slot.SLOTS
     for at, value, _ in parse_match(packet).terms:
         flow[at] = value
     known = [0] * slot.SLOTS
     known[slot.CONJ_ID] = -1
-    found = classifier.lookup(made, flow, known, consulted)
-    return found, {at: mask for at, mask in enumerate(consulted) if mask}
+    found = classifier.lookup(made, flow, known, wildcards)
+    return found, {at: mask for at, mask in enumerate(wildcards) if mask}
 
 
 CASES = [
@@ -64,17 +64,17 @@ def test_the_highest_priority_wins(packet: str, expected: str) -> None:
 
 def test_a_failed_stage_reads_no_further() -> None:
     # No rule of this network: its layer 4 is of no interest.
-    _, consulted = find(table(rule("tcp,metadata=7,tcp_dst=80", 30)), "tcp,metadata=8,tcp_dst=80")
-    assert slot.TP_DST not in consulted
-    _, consulted = find(table(rule("tcp,metadata=7,tcp_dst=80", 30)), "tcp,metadata=7,tcp_dst=80")
-    assert consulted[slot.TP_DST] == 0xFFFF
+    _, wildcards = find(table(rule("tcp,metadata=7,tcp_dst=80", 30)), "tcp,metadata=8,tcp_dst=80")
+    assert slot.TP_DST not in wildcards
+    _, wildcards = find(table(rule("tcp,metadata=7,tcp_dst=80", 30)), "tcp,metadata=7,tcp_dst=80")
+    assert wildcards[slot.TP_DST] == 0xFFFF
 
 
 def test_what_the_pipeline_wrote_is_not_read_from_the_packet() -> None:
-    flow, known, consulted = empty_flow(), [0] * slot.SLOTS, [0] * slot.SLOTS
+    flow, known, wildcards = empty_flow(), [0] * slot.SLOTS, [0] * slot.SLOTS
     known[slot.REG0] = -1
-    classifier.lookup(table(rule("reg0=5,in_port=1", 1)), flow, known, consulted)
-    assert consulted[slot.REG0] == 0 and consulted[slot.IN_PORT] == 0xFFFF
+    classifier.lookup(table(rule("reg0=5,in_port=1", 1)), flow, known, wildcards)
+    assert wildcards[slot.REG0] == 0 and wildcards[slot.IN_PORT] == 0xFFFF
 
 
 CONJUNCTIVE = [
@@ -141,13 +141,13 @@ def test_a_search_equals_a_scan(entries: list[tuple[Match, int]], values: list[i
     flow = empty_flow()
     for at, value in zip(SLOTS, values):
         flow[at] = value
-    consulted = [0] * slot.SLOTS
-    found = classifier.lookup(made, flow, [0] * slot.SLOTS, consulted)
+    wildcards = [0] * slot.SLOTS
+    found = classifier.lookup(made, flow, [0] * slot.SLOTS, wildcards)
     best = max((r.priority for r in unique.values() if r.match.matches(flow)), default=None)
     assert (found.priority if found else None) == best and (found is None or found.match.matches(flow))
     # A packet that agrees in what was read gets the same answer.
     other = flow.copy()
     for at in SLOTS:
-        other[at] = flow[at] & consulted[at] | data.draw(st.integers(0, 3)) & ~consulted[at]
+        other[at] = flow[at] & wildcards[at] | data.draw(st.integers(0, 3)) & ~wildcards[at]
     again = classifier.lookup(made, other, [0] * slot.SLOTS, [0] * slot.SLOTS)
     assert (again.priority if again else None) == best

@@ -63,8 +63,8 @@ def test_one_packet_does_not_decide_for_another(seed: int) -> None:
     for frame in frames:
         # Connections of earlier packets are not what is asked about.
         for board in (warm, cold):
-            board.switch.datapath.conntrack = Conntrack()
-        forget_verdicts(cold.switch.datapath)
+            board.switch.ofproto.conntrack = Conntrack()
+        forget_verdicts(cold.switch.ofproto)
         assert warm.send("p1", frame) == cold.send("p1", frame), frame.hex()
 
 
@@ -138,5 +138,5 @@ def test_hostile_packets_do_not_multiply_what_is_looked_at() -> None:
     for _ in range(3000):
         source = str(IPv4Address(0x0A000001 ^ 1 << chance.randrange(32)))
         board.send("p1", udp(source, "10.0.0.2", 1000, 80 ^ 1 << chance.randrange(16) or 1))
-    sets = [len(entrance.cache.groups) for entrance in board.switch.datapath.entrances.values()]
+    sets = [len(point.cache.groups) for point in board.switch.ofproto.recirc_points.values()]
     assert max(sets) <= 8

@@ -9,7 +9,7 @@ import pytest
 from pyovn.vswitch.commands.command import CommandRefused
 from pyovn.vswitch.commands.fragments import COMMANDS
 from pyovn.vswitch.conntrack import entry as conntrack
-from pyovn.vswitch.conntrack.fragments import LIFE_S, MOST_WAITING
+from pyovn.vswitch.conntrack.fragments import LIFE_S, MAX_WAITING
 from tests.vswitch.board import Board, address, ethernet, make_board, parse_rule, tcp, udp
 
 A, B, VIP = "10.0.0.1", "10.0.0.2", "10.0.0.9"
@@ -59,7 +59,7 @@ def stateful(*rules: str) -> Board:
 
 
 def count(board: Board) -> int:
-    return len(list(conntrack.connections(board.switch.datapath.conntrack)))
+    return len(list(conntrack.connections(board.switch.ofproto.conntrack)))
 
 
 @pytest.mark.parametrize(
@@ -158,20 +158,20 @@ def test_who_waits_too_long_is_dropped() -> None:
     board.now = LIFE_S
     assert board.switch.due() <= LIFE_S
     board.settle()
-    assert not board.switch.datapath.conntrack.fragments.gatherings
+    assert not board.switch.ofproto.conntrack.fragments.gatherings
     assert board.send("p1", FIRST) + board.send("p1", SECOND) == []
 
 
 def test_a_flood_takes_no_more_room_than_there_is() -> None:
     board = stateful("in_port=1,ip actions=ct(table=1,zone=5)", "in_port=2,ip actions=ct(table=1,zone=6)", "table=1,ip actions=output:3")
     assert board.send("p2", FIRST) == []
-    for number in range(3 * MOST_WAITING):
+    for number in range(3 * MAX_WAITING):
         assert board.send("p1", fragment(LONG, 64, None, ident=number)) == []
-    fragments = board.switch.datapath.conntrack.fragments
-    assert fragments.seen[4, "purged"] == 2 * MOST_WAITING + 1
-    assert sum(len(gathering.parts) for gathering in fragments.gatherings.values()) == MOST_WAITING
+    fragments = board.switch.ofproto.conntrack.fragments
+    assert fragments.seen[4, "purged"] == 2 * MAX_WAITING + 1
+    assert sum(len(gathering.parts) for gathering in fragments.gatherings.values()) == MAX_WAITING
     # The ones that came last are still there, and so is who has nothing to do with it.
-    last = 3 * MOST_WAITING - 1
+    last = 3 * MAX_WAITING - 1
     assert len(board.send("p1", fragment(LONG, 0, 64, ident=last))) == 2
     assert len(board.send("p1", fragment(LONG, 0, 64, ident=0))) == 0
     assert len(board.send("p2", fragment(LONG, 64, None))) == 2

@@ -37,7 +37,7 @@ def spoiled(chance: random.Random) -> bytes:
 
 
 def port(board: Board, name: str) -> BridgePort:
-    return board.switch.datapath.by_device[name][1]
+    return board.switch.ofproto.by_device[name][1]
 
 
 RULES = {

@@ -16,13 +16,13 @@ def test_the_bridges_go_over_with_the_lock() -> None:
     first, second = (Board(store, Switch(store)) for store in (Local(database, locks, LOCK), Local(database, locks, LOCK)))
     first.transact(*bridge_operations("br0", [("p1", "dummy", {})]))
     assert second.settle() == []
-    assert (list(first.switch.datapath.bridges), list(second.switch.datapath.bridges)) == (["br0"], [])
+    assert (list(first.switch.ofproto.bridges), list(second.switch.ofproto.bridges)) == (["br0"], [])
     assert first.switch.is_settled
     assert not second.switch.is_settled
     locks.request(LOCK, second.store, steal=True)
     assert {type(effect) for effect in first.settle()} == {UseFastPath, CloseDevice, CloseBridge}
     assert OpenBridge("br0") in second.settle()
-    assert (list(first.switch.datapath.bridges), list(second.switch.datapath.bridges)) == ([], ["br0"])
+    assert (list(first.switch.ofproto.bridges), list(second.switch.ofproto.bridges)) == ([], ["br0"])
     assert second.numbers() == {"p1": 1}
 
 
@@ -33,4 +33,4 @@ def test_a_database_that_is_away_changes_nothing() -> None:
     store.locks.forget(store)
     store.connected = False
     assert board.settle() == []
-    assert "br0" in board.switch.datapath.bridges
+    assert "br0" in board.switch.ofproto.bridges

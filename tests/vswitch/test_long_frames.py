@@ -29,7 +29,7 @@ def effects_of(rules, frame=LONG, offload=OFFLOAD):
 def test_a_long_frame_leaves_whole_and_counts_once():
     board, effects = effects_of("actions=output:{p2}")
     assert effects == [Transmit("p2", LONG, OFFLOAD)]
-    _, port = board.switch.datapath.by_device["p2"]
+    _, port = board.switch.ofproto.by_device["p2"]
     assert (port.tx_packets, port.tx_bytes) == (1, len(LONG))
 
 
@@ -50,7 +50,7 @@ def test_tunnels_carry_segments():
     (datagrams,) = (effect for effect in effects if isinstance(effect, Udp))
     parts = [datagrams.payload[at : at + datagrams.size] for at in range(0, len(datagrams.payload), datagrams.size)]
     assert [decode_geneve(part).frame for part in parts] == SEGMENTS
-    (port,) = (port for _, port in board.switch.datapath.tunnels)
+    (port,) = (port for _, port in board.switch.ofproto.tunnels)
     assert (port.tx_packets, port.tx_bytes) == (len(SEGMENTS), sum(map(len, SEGMENTS)))
 
 

@@ -24,7 +24,7 @@ PUSHED = (
 def board() -> Board:
     made = make_board("p1", "p2", ("t5", "geneve", {"remote_ip": "192.168.0.2", "key": "3"}))
     made.transact(*bridge_operations("br-phys", [("br-phys", "internal", {}), ("up9", "dummy", {})]))
-    underlay = made.switch.datapath.underlay = Underlay(macs={"br-phys": 0xAABBCC000001}, ports={6081})
+    underlay = made.switch.ofproto.underlay = Underlay(macs={"br-phys": 0xAABBCC000001}, ports={6081})
     own = ip_interface("192.168.0.1/24")
     add_address(underlay, "br-phys", own.ip, own.network)
     learn_neighbor(underlay, "br-phys", ip_address("192.168.0.2"), 0x22, 0.0)
@@ -44,8 +44,8 @@ def test_a_packet_is_shown_with_its_outer_headers_and_the_port_that_it_leaves_by
 
 
 def test_without_a_neighbor_nothing_leaves(board: Board) -> None:
-    assert board.switch.datapath.underlay is not None
-    board.switch.datapath.underlay.neighbors.clear()
+    assert board.switch.ofproto.underlay is not None
+    board.switch.ofproto.underlay.neighbors.clear()
     assert actions(board, "output:{t5}") == "drop"
 
 
@@ -68,7 +68,7 @@ def test_the_outer_udp_header_follows_the_settings(board: Board, csum: str) -> N
     board.set(db.Interface, "t5", options={"remote_ip": "192.168.0.2", "csum": csum})
     ask(board, "tnl/egress_port_range", "4660", "4660")
     actions(board, "output:{t5}")
-    _, frame = send(board.switch.datapath.underlay, *board.send_for_udp("p1", udp("10.0.0.1", "10.0.0.2", 1, 2)), 0.0)
+    _, frame = send(board.switch.ofproto.underlay, *board.send_for_udp("p1", udp("10.0.0.1", "10.0.0.2", 1, 2)), 0.0)
     assert frame[34:36] == b"\x12\x34" and any(frame[40:42]) == (csum == "true")
 
 

@@ -15,10 +15,10 @@ from pyovn.openflow.message import Bucket, FlowMod, GroupCommand, GroupMod, Grou
 from pyovn.packet import slot
 from pyovn.packet.flow import Flow
 from pyovn.packet.packet import Packet
-from pyovn.vswitch.datapath.actions import Entrance
+from pyovn.vswitch.datapath.actions import RecircPoint
 from pyovn.vswitch.datapath.megaflow_cache import WIDTHS
 from pyovn.vswitch.model.frozen_state import is_pipeline
-from pyovn.vswitch.model.ofproto import Datapath, port_entrance
+from pyovn.vswitch.model.ofproto import Ofproto, port_recirc_point
 from pyovn.vswitch.xlate.translate import translate
 from tests.packet.frames import FRAMES
 from tests.vswitch.board import Board, icmp, make_board, tcp
@@ -98,11 +98,11 @@ def random_board(random: Random, flow: Flow) -> Board:
     return board
 
 
-def arriving(entrance: Entrance, frame: bytes, carried: Flow) -> Flow:
-    """A packet as it comes to an entrance, with what it may carry there beside its frame."""
+def arriving(point: RecircPoint, frame: bytes, carried: Flow) -> Flow:
+    """A packet as it comes to a recirculation point, with what it may carry there beside its frame."""
     flow = Packet(frame).flow
     for at in CARRIED:
-        if entrance.state.tracked if slot.CT_STATE <= at <= slot.CT_TP_DST else entrance.state.tunnelled:
+        if point.state.tracked if slot.CT_STATE <= at <= slot.CT_TP_DST else point.state.tunnelled:
             flow[at] = carried[at]
     return flow
 
@@ -119,16 +119,16 @@ def neighbors(random: Random, frame: bytes, carried: Flow) -> Iterator[tuple[byt
         yield frame, other
 
 
-def check(random: Random, datapath: Datapath, entrance: Entrance, frame: bytes, carried: Flow) -> int:
+def check(random: Random, ofproto: Ofproto, point: RecircPoint, frame: bytes, carried: Flow) -> int:
     """Compare the verdict about a packet with what the tables say of its neighbors for which it would hold; how many these are."""
-    flow, count = arriving(entrance, frame, carried), 0
-    verdict, walk = translate(datapath, entrance.state, flow)
-    read = [(at, mask & WIDTHS[at]) for at, mask in enumerate(walk.consulted) if mask & WIDTHS[at]]
+    flow, count = arriving(point, frame, carried), 0
+    megaflow, xlate = translate(ofproto, point.state, flow)
+    read = [(at, mask & WIDTHS[at]) for at, mask in enumerate(xlate.wildcards) if mask & WIDTHS[at]]
     for other_frame, other_carried in neighbors(random, frame, carried):
-        other = arriving(entrance, other_frame, other_carried)
+        other = arriving(point, other_frame, other_carried)
         if all((flow[at] ^ other[at]) & mask == 0 for at, mask in read):
-            fresh, _ = translate(datapath, entrance.state, other)
-            assert (fresh.ops, fresh.rules) == (verdict.ops, verdict.rules), f"{frame.hex()} {other_frame.hex()}"
+            fresh, _ = translate(ofproto, point.state, other)
+            assert (fresh.ops, fresh.rules) == (megaflow.ops, megaflow.rules), f"{frame.hex()} {other_frame.hex()}"
             count += 1
     return count
 
@@ -142,10 +142,10 @@ def test_no_bit_decides_that_was_not_read(seed: int) -> None:
         for at in CARRIED:
             flow[at] = carried[at]
         board = random_board(random, flow)
-        datapath = board.switch.datapath
-        port_entrance(datapath, datapath.inlets["p1"])
+        ofproto = board.switch.ofproto
+        port_recirc_point(ofproto, ofproto.ingress_ports["p1"])
         for _ in range(3):
             # Each look finds places where packets go on.
-            for entrance in tuple(datapath.entrances.values())[:8]:
-                count += check(random, datapath, entrance, frame, carried)
+            for point in tuple(ofproto.recirc_points.values())[:8]:
+                count += check(random, ofproto, point, frame, carried)
     assert count > 1000

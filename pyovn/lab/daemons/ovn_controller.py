@@ -83,7 +83,7 @@ class OvnController:
         bridge = self._settings().get("ovn-bridge", "br-int")
         if bridge != self._spoken_to or not self.vswitchd.running:
             self._agent_end.close()
-        if self.vswitchd.running and not self._agent_end.connected and bridge in self.vswitchd.switch.datapath.bridges:
+        if self.vswitchd.running and not self._agent_end.connected and bridge in self.vswitchd.switch.ofproto.bridges:
             self._spoken_to = bridge
             self._agent_end.join(self._switch_end)
             self.vswitchd.switch.attach(bridge, RungChannel(self._switch_end, self.ring, self._copy))

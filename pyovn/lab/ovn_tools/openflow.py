@@ -30,7 +30,7 @@ class BridgeSocket:
 
     def __init__(self, node: Node, name: str, suffix: str = "mgmt") -> None:
         bridge, daemon = basename(name.removeprefix("unix:")).removesuffix(f".{suffix}"), node.vswitchd
-        if not daemon.running or bridge not in daemon.switch.datapath.bridges:
+        if not daemon.running or bridge not in daemon.switch.ofproto.bridges:
             raise CommandError(f"{name} is not a bridge or a socket")
         self._daemon, self._world, self._opened = daemon, node.world, ExitStack()
         self._received = bytearray()

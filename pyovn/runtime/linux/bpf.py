@@ -185,8 +185,8 @@ _ATTACHING = "IIIIIIQ"
 
 def attached(ifindex: int) -> list[int]:
     """Descriptors of the programs attached to a device's ingress; the caller closes them."""
-    ids = _buffer(bytes(4 * _MOST_PROGRAMS))
-    result, attributes = _call(_PROG_QUERY, "IIIIQIIQQQ", ifindex, _TCX_INGRESS, 0, 0, ids, _MOST_PROGRAMS, 0, None, None, None)
+    ids = _buffer(bytes(4 * _MAX_PROGRAMS))
+    result, attributes = _call(_PROG_QUERY, "IIIIQIIQQQ", ifindex, _TCX_INGRESS, 0, 0, ids, _MAX_PROGRAMS, 0, None, None, None)
     if result < 0:
         return []
     (count,) = struct.unpack_from("=I", attributes, 24)
@@ -195,9 +195,9 @@ def attached(ifindex: int) -> list[int]:
 
 def maps_of(program: int) -> dict[str, Map]:
     """The maps of a program by name."""
-    ids = _buffer(bytes(4 * _MOST_MAPS))
+    ids = _buffer(bytes(4 * _MAX_MAPS))
     info = bytearray(_INFO_SIZE)
-    struct.pack_into("=IQ", info, _MAP_COUNT_AT, _MOST_MAPS, ctypes.addressof(ids))
+    struct.pack_into("=IQ", info, _MAP_COUNT_AT, _MAX_MAPS, ctypes.addressof(ids))
     (count,) = struct.unpack_from("=I", _info(program, bytes(info)), _MAP_COUNT_AT)
     found = {}
     for number in struct.unpack_from(f"={count}I", ids.raw):
@@ -207,7 +207,7 @@ def maps_of(program: int) -> dict[str, Map]:
     return found
 
 
-_INFO_SIZE, _MAP_COUNT_AT, _MOST_MAPS, _MOST_PROGRAMS = 240, 52, 16, 64
+_INFO_SIZE, _MAP_COUNT_AT, _MAX_MAPS, _MAX_PROGRAMS = 240, 52, 16, 64
 
 
 def _info(descriptor: int, asked: bytes) -> bytes:

@@ -31,7 +31,7 @@ SHORT = 2048
 """Copying a frame of up to this length costs less than a system call."""
 QUEUE_SIZE = 1 << 20
 """The send buffer for a slow queue, in bytes: about a dozen long frames."""
-MOST_QUEUES = 100
+MAX_QUEUES = 100
 """The highest number of queues of a device that have a socket of their own."""
 ETH_P_ALL = 3
 ARRIVALS_SIZE = 8 * 1024 * 1024
@@ -168,7 +168,7 @@ class PacketPort:
         """The socket of a queue. Each has its own, so that a full queue does not block the others."""
         sock = self._queues.get(priority)
         if sock is None:
-            if len(self._queues) >= MOST_QUEUES:
+            if len(self._queues) >= MAX_QUEUES:
                 self._queues.pop(next(iter(self._queues))).close()
             sock = self._queues[priority] = _bound_socket(self.name, 0)
             sock.setsockopt(socket.SOL_SOCKET, socket.SO_PRIORITY, priority)

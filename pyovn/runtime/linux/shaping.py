@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from pyovn.runtime.linux.netdev import LinkState, read_link
 from pyovn.runtime.linux.netlink import CREATE, DUMP, ECHO, EXCLUSIVE, Netlink, attribute, attributes
-from pyovn.vswitch.model.qos import MOST_QUEUES, NOOP, TYPES, Qos, Queue
+from pyovn.vswitch.model.qos import MAX_QUEUES, NOOP, TYPES, Qos, Queue
 
 DEFAULT_RATE = 10_000_000_000
 """In bit/s, for a device with unknown speed."""
@@ -56,7 +56,7 @@ class Usage(NamedTuple):
 
 def priority_of(queue: int) -> int:
     """The priority (`SO_PRIORITY`) for packets of a queue; 0 for the default queue."""
-    return _HANDLE | queue + 1 if 0 < queue < MOST_QUEUES else 0
+    return _HANDLE | queue + 1 if 0 < queue < MAX_QUEUES else 0
 
 
 def shape(name: str, qos: Qos | None, mtu: int = 1500) -> str:

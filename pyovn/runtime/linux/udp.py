@@ -20,7 +20,7 @@ from pyovn.runtime.linux.netdev import socket_drops
 BATCH = 16
 LONGEST_DATAGRAM = 65535
 BUFFER_SIZE = 4 * 1024 * 1024
-MOST_QUEUES = 100
+MAX_QUEUES = 100
 SENDERS = 32
 """The number of source ports, by which routers distribute tunnel traffic over several paths (RFC 8926, 3.3)."""
 
@@ -155,7 +155,7 @@ class UdpPort:
         priority."""
         sender = self._queues.pop(way.priority, None)
         if sender is None:
-            if len(self._queues) >= MOST_QUEUES:
+            if len(self._queues) >= MAX_QUEUES:
                 self._queues.pop(next(iter(self._queues))).close()
             sender = self._new_sender()
         self._queues[way.priority] = sender

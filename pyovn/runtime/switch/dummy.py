@@ -33,7 +33,7 @@ from pyovn.vswitch.switch import Switch
 FIRST_MAC = 0xAA55AA550000
 MTU = 1500
 HEADER, TAG = 14, 4
-MOST_STEPS = 64
+MAX_STEPS = 64
 
 
 @dataclass(slots=True, eq=False)
@@ -74,7 +74,7 @@ class Dummies:
 
     def __init__(self, process: Process, switch: Switch) -> None:
         self.devices: dict[str, DummyDevice] = {}
-        self.underlay = switch.datapath.underlay = Underlay()
+        self.underlay = switch.ofproto.underlay = Underlay()
         self._process = process
         self._switch = switch
         self._made = 0
@@ -116,10 +116,10 @@ class Dummies:
 
     def settle(self) -> None:
         """Process a frame and those that other devices send because of it; a packet that loops is left for later."""
-        for _ in range(MOST_STEPS):
+        for _ in range(MAX_STEPS):
             effects = self._switch.take()
             left = [effect for effect in effects if not self.carry(effect)]
-            self._switch.datapath.effects[:0] = left
+            self._switch.ofproto.effects[:0] = left
             if len(left) == len(effects):
                 return
 

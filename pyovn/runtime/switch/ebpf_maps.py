@@ -11,15 +11,15 @@ from pyovn.runtime.linux import bpf
 from pyovn.vswitch.conntrack.record import RECORD_SIZE
 from pyovn.vswitch.fastpath.entries import COUNTERS, ENTRY, KEY, STATES, USAGE_WORDS
 from pyovn.vswitch.fastpath.program import PORT, Descriptors
-from pyovn.vswitch.fastpath.shortcut import MOST_SHORTCUTS
+from pyovn.vswitch.fastpath.shortcut import MAX_SHORTCUTS
 
-MOST_PORTS = 16_384
+MAX_PORTS = 16_384
 INDEX, NUMBER = struct.Struct("=I"), struct.Struct("=Q")
 FLOWS, PORTS, RECORDS, USAGE, TCP_STATES = "ovs_flows", "ovs_ports", "ovs_connections", "ovs_usage", "ovs_tcp_states"
 _SHAPES = {
-    FLOWS: (bpf.HASH, KEY.size, ENTRY.size, MOST_SHORTCUTS),
-    PORTS: (bpf.HASH, INDEX.size, PORT.size, MOST_PORTS),
-    RECORDS: (bpf.HASH, NUMBER.size, RECORD_SIZE, 2 * MOST_SHORTCUTS),
+    FLOWS: (bpf.HASH, KEY.size, ENTRY.size, MAX_SHORTCUTS),
+    PORTS: (bpf.HASH, INDEX.size, PORT.size, MAX_PORTS),
+    RECORDS: (bpf.HASH, NUMBER.size, RECORD_SIZE, 2 * MAX_SHORTCUTS),
     USAGE: (bpf.ARRAY, INDEX.size, 8 * USAGE_WORDS * COUNTERS, 1),
     TCP_STATES: (bpf.ARRAY, INDEX.size, 8 * STATES, 1),
 }

@@ -20,14 +20,14 @@ from pyovn.runtime.linux.routes import Routes
 from pyovn.runtime.linux.shaping import priority_of
 from pyovn.runtime.switch.ebpf_maps import FLOWS, INDEX, PORTS, attach, descriptors, items_of, keys_of, maps_at, open_maps, release
 from pyovn.runtime.switch.kernel_entries import KernelEntries
-from pyovn.vswitch.datapath.actions import Encapsulate
+from pyovn.vswitch.datapath.actions import TunnelOutput
 from pyovn.vswitch.effects import Unfinished
 from pyovn.vswitch.fastpath.entries import EntryTemplate, Exit, Tunnel, make_template
 from pyovn.vswitch.fastpath.program import PORT, build, build_arrival
 from pyovn.vswitch.fastpath.shortcut import Lane, drop_chains
 from pyovn.vswitch.fastpath.tunnel import arriving, leaving, packed
 from pyovn.vswitch.model.bridge import has_rules
-from pyovn.vswitch.model.ofproto import Datapath, count_lost
+from pyovn.vswitch.model.ofproto import Ofproto, count_lost
 
 UPLINK = "ovs-uplink"
 BUDGET = 300
@@ -47,9 +47,9 @@ class FastPath:
     """The fast path for ports that are devices in this network namespace. Programs and maps stay when the process ends: established
     connections continue, and the next process takes them over."""
 
-    def __init__(self, datapath: Datapath, now: float) -> None:
+    def __init__(self, ofproto: Ofproto, now: float) -> None:
         """Take over the programs and maps of a previous process, or create them; `BpfError` or `NetdevError` if that fails."""
-        self._datapath = datapath
+        self._datapath = ofproto
         with ExitStack() as opened:
             self._policies = opened.enter_context(closing(Policies()))
             self._uplink = opened.enter_context(closing(open_tap(UPLINK)))
@@ -82,7 +82,7 @@ class FastPath:
         self._muted: set[str] = set()
         self._uplink_dropped = self._uplink.dropped()
         self._store_at = self._count_at = self._paths_at = now
-        self.entries = KernelEntries(maps, datapath, self._locate, now)
+        self.entries = KernelEntries(maps, ofproto, self._locate, now)
         self.follow_host()
 
     def fileno(self) -> int:
@@ -166,7 +166,7 @@ class FastPath:
 
     def _locate(self, lane: Lane) -> EntryTemplate | None:
         """The template of a lane's kernel entries; None if the eBPF program cannot forward its packets."""
-        lane.chain.is_routed |= lane.arrival is not None or isinstance(lane.exit, Encapsulate)
+        lane.chain.is_routed |= lane.arrival is not None or isinstance(lane.exit, TunnelOutput)
         way, (source, tunnel) = self._exit(lane), self._source(lane)
         if source is None or way is None or lane.source.policers or (tunnel and way.tunnel and tunnel.size != way.tunnel.size):
             return None
@@ -198,7 +198,7 @@ class FastPath:
     def _exit(self, lane: Lane) -> Exit | None:
         """The output device of a lane; None if it is not the kernel's."""
         op, longest = lane.exit, lane.chain.longest
-        if not isinstance(op, Encapsulate):
+        if not isinstance(op, TunnelOutput):
             target = self._indexes.get(op.port.name)
             return None if target is None else Exit(target, longest, priority=priority_of(op.queue))
         route = self._routes.find(packed(op.remote, op.family), packed(op.local, op.family) if op.local else b"")
@@ -247,9 +247,10 @@ class FastPath:
     def _empty_bridges(self) -> set[str]:
         """The bridges without flows that the previous process's entries may pass."""
         return {
-            inlet.bridge.name
-            for name, inlet in self._datapath.inlets.items()
-            if (not inlet.port.kind.is_device or self._indexes.get(name) in self.entries.inherited.devices) and not has_rules(inlet.bridge)
+            ingress.bridge.name
+            for name, ingress in self._datapath.ingress_ports.items()
+            if (not ingress.port.kind.is_device or self._indexes.get(name) in self.entries.inherited.devices)
+            and not has_rules(ingress.bridge)
         }
 
     def close(self, now: float, *, is_final: bool) -> None:

@@ -12,7 +12,7 @@ from pyovn.vswitch.conntrack.entry import UNSHARED, CtEntry, catch_up, connectio
 from pyovn.vswitch.fastpath import carry
 from pyovn.vswitch.fastpath.entries import (
     COUNTERS,
-    MOST_PASSES,
+    MAX_PASSES,
     STATES,
     USAGE_WORDS,
     EntryTemplate,
@@ -22,16 +22,16 @@ from pyovn.vswitch.fastpath.entries import (
 )
 from pyovn.vswitch.fastpath.numbers import NumberPool
 from pyovn.vswitch.fastpath.shortcut import Lane, Shortcut, drop_chains
-from pyovn.vswitch.model.ofproto import Datapath
+from pyovn.vswitch.model.ofproto import Ofproto
 
 
 class KernelEntries:
     """The contents of the maps. `locate` encodes a lane for its devices, or returns None if the kernel cannot carry it."""
 
-    def __init__(self, maps: dict[str, bpf.Map], datapath: Datapath, locate: Callable[[Lane], EntryTemplate | None], now: float) -> None:
-        self._datapath, self._table, self._tracker, self._locate = datapath, datapath.shortcuts, datapath.conntrack, locate
+    def __init__(self, maps: dict[str, bpf.Map], ofproto: Ofproto, locate: Callable[[Lane], EntryTemplate | None], now: float) -> None:
+        self._datapath, self._table, self._tracker, self._locate = ofproto, ofproto.shortcuts, ofproto.conntrack, locate
         self._flows, self._records = maps[FLOWS], maps[RECORDS]
-        drop_chains(self._table, datapath.changes, lambda chain: True)
+        drop_chains(self._table, ofproto.changes, lambda chain: True)
         self._table.usage, self._tracker.states = maps[USAGE].memory().cast("Q"), maps[TCP_STATES].memory().cast("I")
         self._table.has_kernel = self._tracker.is_recorded = True
         self._keys: dict[Shortcut, bytes] = {}
@@ -95,7 +95,7 @@ class KernelEntries:
             if not (connection.number or self._number(connection)):
                 return
             passes.append(2 * connection.number + is_reply)
-        if len(passes) > MOST_PASSES or not (number := self._counters.take()):
+        if len(passes) > MAX_PASSES or not (number := self._counters.take()):
             return
         usage, at = self._table.usage, number * USAGE_WORDS
         shortcut.number, shortcut.packets, shortcut.bytes = number, usage[at], usage[at + 1]

@@ -49,19 +49,19 @@ class Survey:
 
     def turn(self, now: float) -> bool:
         """See `Task`."""
-        datapath = self._switch.datapath
+        ofproto = self._switch.ofproto
         if now >= self._round_at:
             self._round_at = now + INTERVAL_S
-            self._tunnels = {port.name: port.tunnel for _, port in datapath.tunnels}
-            self._left[:0] = [*datapath.by_device, *self._tunnels]
+            self._tunnels = {port.name: port.tunnel for _, port in ofproto.tunnels}
+            self._left[:0] = [*ofproto.by_device, *self._tunnels]
         if not self._left:
             return False
         for name in self._left[-AT_ONCE:]:
             config, found = self._tunnels.get(name), None
             if config is not None and config.remote:
                 found = self._examiner.tunnel(config.remote, config.family)
-            elif name in datapath.by_device:
-                found = self._examiner.device(name, datapath.by_device[name][1].kind)
+            elif name in ofproto.by_device:
+                found = self._examiner.device(name, ofproto.by_device[name][1].kind)
             if found is not None:
                 self._switch.receive(name, found, now)
         del self._left[-AT_ONCE:]

@@ -15,7 +15,7 @@ def offer_qos(commands: Commands, switch: Switch) -> None:
     """Register the commands."""
 
     def device_of(name: str) -> str:
-        if not any(port.name == name for bridge in switch.datapath.bridges.values() for port in bridge.ports.values()):
+        if not any(port.name == name for bridge in switch.ofproto.bridges.values() for port in bridge.ports.values()):
             raise CommandError("no such interface")
         return name
 

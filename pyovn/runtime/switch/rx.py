@@ -94,7 +94,7 @@ class Intake:
     def remove(self, source: Source) -> None:
         """Stop reading, before the source is closed."""
         queue = self._queues.pop(source)
-        count_lost(self._switch.datapath, queue.name, len(queue.packets))
+        count_lost(self._switch.ofproto, queue.name, len(queue.packets))
         queue.packets.clear()
         self._ports.pop(queue.name, None)
         self._waiting.discard(queue)
@@ -133,7 +133,7 @@ class Intake:
             self._count_at = now + COUNT_S
             for queue in self._heard:
                 before, queue.dropped = queue.dropped, queue.source.dropped()
-                count_lost(self._switch.datapath, queue.name, max(0, queue.dropped - before))
+                count_lost(self._switch.ofproto, queue.name, max(0, queue.dropped - before))
             self._heard.clear()
 
     def _read(self) -> None:

@@ -113,7 +113,7 @@ class SwitchTask:
 
     def due(self) -> float:
         """See `Task`."""
-        if self.switch.datapath.effects:
+        if self.switch.ofproto.effects:
             return 0.0
         if not self.switch.may_lead:
             return self._process.loop.now() + RETRY_S
@@ -138,7 +138,7 @@ class SwitchTask:
 
     def _use_fast_path(self, wanted: bool) -> None:
         """Enable or disable the kernel fast path; existing ports are moved to or from it."""
-        self.switch.datapath.shortcuts.alone = ""
+        self.switch.ofproto.shortcuts.alone = ""
         # Programs of a previous process are taken over even if they are not wanted, to remove them.
         if self._fast is None and self._dummies is None and self.switch.leads and (wanted or netdev.read_link(UPLINK)):
             self._begin_fast_path()
@@ -149,19 +149,19 @@ class SwitchTask:
         if not self.switch.leads:
             return
         if not wanted:
-            self.switch.datapath.shortcuts.alone = "other_config:fast-path=false"
+            self.switch.ofproto.shortcuts.alone = "other_config:fast-path=false"
         for name, device in list(self._devices.items()):
             if isinstance(device, PacketPort):
                 self._close_device(name)
                 self._open(OpenDevice(name, "system" if device.name == name else "internal", 0))
 
     def _begin_fast_path(self) -> None:
-        datapath = self.switch.datapath
+        ofproto = self.switch.ofproto
         try:
-            self._fast = FastPath(datapath, self._process.loop.now())
+            self._fast = FastPath(ofproto, self._process.loop.now())
         except (OSError, NetdevError) as error:
-            datapath.shortcuts.alone = f"the kernel takes no programs ({error})"
-            log.info("this process forwards every packet itself: %s", datapath.shortcuts.alone)
+            ofproto.shortcuts.alone = f"the kernel takes no programs ({error})"
+            log.info("this process forwards every packet itself: %s", ofproto.shortcuts.alone)
             return
         self._intake.use_uplink(self._fast)
         for descriptor in self._fast.host_filenos():
@@ -180,7 +180,7 @@ class SwitchTask:
         self._fast.close(self._process.loop.now(), is_final=self.switch.leads)
         self._fast = None
         if not self.switch.leads:
-            flush(self.switch.datapath.conntrack, lambda connection: True)
+            flush(self.switch.ofproto.conntrack, lambda connection: True)
 
     def _carry_out(self) -> bool:
         if self._fast is not None and self.switch.leads:

@@ -15,7 +15,7 @@ from pyovn.runtime.linux.shaping import priority_of
 from pyovn.runtime.linux.udp import UdpError, UdpPort, Way, open_gre, open_udp
 from pyovn.vswitch.effects import Datagram, Udp, Unsent
 from pyovn.vswitch.tunnel.arrivals import PREFIX_SIZE
-from pyovn.vswitch.tunnel.encap import MOST_BYTES, MOST_SEGMENTS
+from pyovn.vswitch.tunnel.encap import MAX_BYTES, MAX_SEGMENTS
 
 log = logging.getLogger("bridge")
 
@@ -105,7 +105,7 @@ def joined(datagrams: Sequence[Udp]) -> Iterator[Udp]:
     """Join successive datagrams with the same headers and length, which the kernel then segments."""
     for (_, _, _, size), group in groupby(datagrams, lambda each: (each[:4], each[5:], each.payload[:PREFIX_SIZE], len(each.payload))):
         alike = list(group)
-        most = min(MOST_SEGMENTS, MOST_BYTES // size)
+        most = min(MAX_SEGMENTS, MAX_BYTES // size)
         if len(alike) == 1 or most < 2 or alike[0].size or not alike[0].port:
             yield from alike
             continue

@@ -15,14 +15,14 @@ from pyovn.vswitch.switch import Switch
 def list_bonds(switch: Switch, words: list[str], now: float) -> str:
     """`bond/list`."""
     lines = ["bond\ttype\trecircID\tmembers"]
-    for bond in switch.datapath.bonds.every.values():
+    for bond in switch.ofproto.bonds.every.values():
         lines.append(f"{bond.config.name}\t{bond.config.mode.value}\t0\t{', '.join(bond.members)}")
     return "\n".join(lines) + "\n"
 
 
 def show_bonds(switch: Switch, words: list[str], now: float) -> str:
     """`bond/show [PORT]`."""
-    wanted = [_bond(switch, words[0])] if words else switch.datapath.bonds.every.values()
+    wanted = [_bond(switch, words[0])] if words else switch.ofproto.bonds.every.values()
     return "".join(f"{line}\n" for bond in wanted for line in (*_details(bond), *_members(bond, now), ""))
 
 
@@ -66,7 +66,7 @@ def migrate(switch: Switch, words: list[str], now: float) -> str:
     if not member.enabled:
         raise CommandRefused("cannot migrate to disabled member")
     bond.moved[int(words[1]) % HASHES] = member.port.name
-    switch.datapath.bonds.at = 0.0
+    switch.ofproto.bonds.at = 0.0
     return "migrated"
 
 
@@ -79,7 +79,7 @@ def set_active(switch: Switch, words: list[str], now: float) -> str:
     if bond.active is member.port:
         return "no change"
     bond.active = member.port
-    switch.datapath.bonds.at = 0.0
+    switch.ofproto.bonds.at = 0.0
     return "done"
 
 
@@ -96,7 +96,7 @@ def disable(switch: Switch, words: list[str], now: float) -> str:
 def _tell(switch: Switch, words: list[str], enabled: bool) -> str:
     """The operator's setting applies until the member's link changes."""
     _member(_bond(switch, words[0]), words[1]).told = enabled
-    switch.datapath.bonds.at = 0.0
+    switch.ofproto.bonds.at = 0.0
     return "enabled" if enabled else "disabled"
 
 
@@ -114,7 +114,7 @@ def hash_of(switch: Switch, words: list[str], now: float) -> str:
 
 
 def _bond(switch: Switch, name: str) -> Bond:
-    bond = switch.datapath.bonds.every.get(name)
+    bond = switch.ofproto.bonds.every.get(name)
     if bond is None:
         raise CommandRefused("no such bond")
     return bond

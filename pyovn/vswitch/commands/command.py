@@ -29,7 +29,7 @@ class Command(NamedTuple):
 
 def bridge_of(switch: Switch, name: str, error: str = "no such bridge") -> Bridge:
     """The bridge called `name`; raises with `error` if it does not exist."""
-    bridge = switch.datapath.bridges.get(name)
+    bridge = switch.ofproto.bridges.get(name)
     if bridge is None:
         raise CommandRefused(error)
     return bridge

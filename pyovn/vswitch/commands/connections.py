@@ -35,7 +35,7 @@ def dump_connections(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/dump-conntrack [-m] [-s] [DATAPATH] [zone=N]`."""
     zone = _zone(_without_datapath(switch, words))
     more, counted = "-m" in words or "--more" in words, "-s" in words or "--statistics" in words
-    wanted = [each for each in connections(switch.datapath.conntrack) if zone is None or each.key.zone == zone]
+    wanted = [each for each in connections(switch.ofproto.conntrack) if zone is None or each.key.zone == zone]
     return "".join(f"{_connection(each, now if counted else None, more=more)}\n" for each in wanted)
 
 
@@ -79,14 +79,14 @@ def flush_connections(switch: Switch, words: list[str], now: float) -> str:
         wanted = parse_flush(_without_datapath(switch, words))
     except ValueError as error:
         raise CommandRefused(f"{error} {INVALID}") from None
-    flush(switch.datapath.conntrack, meant_by(wanted))
+    flush(switch.ofproto.conntrack, meant_by(wanted))
     return ""
 
 
 def show_statistics(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-stats-show [-m] [DATAPATH] [zone=N]`."""
     zone = _zone(_without_datapath(switch, words))
-    found = [each for each in connections(switch.datapath.conntrack) if zone is None or each.key.zone == zone]
+    found = [each for each in connections(switch.ofproto.conntrack) if zone is None or each.key.zone == zone]
     lines = ["Connections Stats:", f"    Total: {len(found)}"]
     counts = Counter(_PROTOCOLS.get(each.key.protocol, "other").upper() for each in found)
     phases = Counter(_PHASES[max(each.progress.first, each.progress.second)] for each in found if each.progress is not None)
@@ -102,38 +102,38 @@ def show_statistics(switch: Switch, words: list[str], now: float) -> str:
 
 def show_most(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-get-maxconns [DATAPATH]`."""
-    return f"{switch.datapath.conntrack.most}\n"
+    return f"{switch.ofproto.conntrack.most}\n"
 
 
 def set_most(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-set-maxconns [DATAPATH] N`."""
     if not words[-1].isdecimal():
         raise CommandRefused(f"maxconns missing or malformed {INVALID}")
-    switch.datapath.conntrack.most = int(words[-1])
+    switch.ofproto.conntrack.most = int(words[-1])
     return "setting maxconns successful\n"
 
 
 def count_connections(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-get-nconns [DATAPATH]`."""
-    return f"{sum(switch.datapath.conntrack.zone_counts.values())}\n"
+    return f"{sum(switch.ofproto.conntrack.zone_counts.values())}\n"
 
 
 def show_interval(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-get-sweep-interval [DATAPATH]`."""
-    return f"{int(switch.datapath.conntrack.sweep_s * 1000)}\n"
+    return f"{int(switch.ofproto.conntrack.sweep_s * 1000)}\n"
 
 
 def set_interval(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-set-sweep-interval [DATAPATH] MS`."""
     if not words[-1].isdecimal() or not int(words[-1]):
         raise CommandRefused(f"invalid sweep value {INVALID}")
-    switch.datapath.conntrack.sweep_s = int(words[-1]) / 1000
+    switch.ofproto.conntrack.sweep_s = int(words[-1]) / 1000
     return "setting sweep interval successful\n"
 
 
 def show_limits(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-get-limits [DATAPATH] [zone=N[,N]…]`."""
-    tracker = switch.datapath.conntrack
+    tracker = switch.ofproto.conntrack
     zones = _zones(_without_datapath(switch, words)) or sorted(tracker.limits)
     return f"default limit={tracker.default_limit}\n" + "".join(f"{_limit(tracker, zone)}\n" for zone in zones)
 
@@ -158,7 +158,7 @@ def set_limits(switch: Switch, words: list[str], now: float) -> str:
         if not limit.isdecimal() or ("default" not in parts and not zone.isdecimal()):
             raise CommandRefused(f"failed to parse zone limit {INVALID}")
         limits[None if "default" in parts else int(zone)] = int(limit)
-    tracker = switch.datapath.conntrack
+    tracker = switch.ofproto.conntrack
     tracker.default_limit = limits.pop(None, tracker.default_limit)
     tracker.limits |= {zone: limit for zone, limit in limits.items() if zone is not None}
     return ""
@@ -166,7 +166,7 @@ def set_limits(switch: Switch, words: list[str], now: float) -> str:
 
 def remove_limits(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-del-limits [DATAPATH] [default] [zone=N[,N]…]`."""
-    tracker, rest = switch.datapath.conntrack, _without_datapath(switch, words)
+    tracker, rest = switch.ofproto.conntrack, _without_datapath(switch, words)
     for zone in _zones([word for word in rest if word != "default"]):
         tracker.limits.pop(zone, None)
     if "default" in rest:
@@ -176,18 +176,18 @@ def remove_limits(switch: Switch, words: list[str], now: float) -> str:
 
 def show_sequence_check(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-get-tcp-seq-chk [DATAPATH]`."""
-    return f"TCP sequence checking: {'enabled' if switch.datapath.conntrack.checks_sequence else 'disabled'}\n"
+    return f"TCP sequence checking: {'enabled' if switch.ofproto.conntrack.checks_sequence else 'disabled'}\n"
 
 
 def check_sequence(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-enable-tcp-seq-chk [DATAPATH]`: for new connections, the tracker checks all segments."""
-    switch.datapath.conntrack.checks_sequence = True
+    switch.ofproto.conntrack.checks_sequence = True
     return "enabling TCP sequence checking successful\n"
 
 
 def trust_sequence(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-disable-tcp-seq-chk [DATAPATH]`."""
-    switch.datapath.conntrack.checks_sequence = False
+    switch.ofproto.conntrack.checks_sequence = False
     return "disabling TCP sequence checking successful\n"
 
 

@@ -11,7 +11,7 @@ from pyovn.vswitch.commands.command import Command, CommandRefused, with_json
 from pyovn.vswitch.datapath.revalidator import settle
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.dp_ports import datapath_name
-from pyovn.vswitch.model.ofproto import Datapath
+from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.model.port import BridgePort, Kind
 from pyovn.vswitch.switch import Switch
 from pyovn.vswitch.text.megaflows import in_effect
@@ -25,7 +25,7 @@ def datapath_of(bridge: Bridge) -> str:
 
 def datapaths(switch: Switch) -> list[str]:
     """All datapaths: one for each bridge type."""
-    return sorted({datapath_of(bridge) for bridge in switch.datapath.bridges.values()})
+    return sorted({datapath_of(bridge) for bridge in switch.ofproto.bridges.values()})
 
 
 def asked_datapath(switch: Switch, words: Sequence[str]) -> str:
@@ -41,30 +41,30 @@ def asked_datapath(switch: Switch, words: Sequence[str]) -> str:
     return found
 
 
-def _type(datapath: Datapath, port: BridgePort) -> str:
+def _type(ofproto: Ofproto, port: BridgePort) -> str:
     """The datapath's type of a port."""
-    if datapath.underlay is not None and port.kind is Kind.INTERNAL:
+    if ofproto.underlay is not None and port.kind is Kind.INTERNAL:
         return "dummy-internal"
     return port.kind.value
 
 
 def show_dpif(switch: Switch, words: list[str], now: float) -> str:
     """`dpif/show`."""
-    datapath, lines = switch.datapath, []
-    settle(datapath)
+    ofproto, lines = switch.ofproto, []
+    settle(ofproto)
     for name in datapaths(switch):
-        lines.append(f"{name}: hit:{datapath.hits} missed:{datapath.misses}")
-        lines += _carrier(datapath)
-        for bridge in sorted(datapath.bridges.values(), key=lambda bridge: bridge.name):
+        lines.append(f"{name}: hit:{ofproto.hits} missed:{ofproto.misses}")
+        lines += _carrier(ofproto)
+        for bridge in sorted(ofproto.bridges.values(), key=lambda bridge: bridge.name):
             if datapath_of(bridge) == name:
                 lines.append(f"  {bridge.name}:")
                 lines += (f"    {_port(switch, bridge, port)}" for port in sorted(bridge.ports.values(), key=lambda port: port.name))
     return "".join(f"{line}\n" for line in lines)
 
 
-def _carrier(datapath: Datapath) -> Iterator[str]:
+def _carrier(ofproto: Ofproto) -> Iterator[str]:
     """Whether the kernel or this process forwards established connections."""
-    shortcuts = datapath.shortcuts
+    shortcuts = ofproto.shortcuts
     if shortcuts.has_kernel:
         offloaded = sum(shortcut.number != 0 for shortcut in shortcuts.every)
         yield f"  fast path: in the kernel, {offloaded} of {len(shortcuts.every)} shortcuts"
@@ -74,16 +74,16 @@ def _carrier(datapath: Datapath) -> Iterator[str]:
 
 def _port(switch: Switch, bridge: Bridge, port: BridgePort) -> str:
     told = ", ".join(f"{name}={value}" for name, value in _options(switch, bridge, port).items())
-    return f"{port.name} {port.number}/{_place(switch, port)}: ({_type(switch.datapath, port)}{': ' if told else ''}{told})"
+    return f"{port.name} {port.number}/{_place(switch, port)}: ({_type(switch.ofproto, port)}{': ' if told else ''}{told})"
 
 
 def _place(switch: Switch, port: BridgePort) -> str:
-    return str(switch.datapath.places.get(datapath_name(port), "none"))
+    return str(switch.ofproto.dp_ports.get(datapath_name(port), "none"))
 
 
 def _options(switch: Switch, bridge: Bridge, port: BridgePort) -> dict[str, str]:
     """The options of a patch port or tunnel, without the standard UDP port."""
-    options = {} if port.kind.is_device else {**switch.plant.bridges[bridge.name].ports[port.name].wanted.row.options}
+    options = {} if port.kind.is_device else {**switch.applied.bridges[bridge.name].ports[port.name].wanted.row.options}
     if port.tunnel is not None:
         if (port.kind, port.tunnel.port) in ((Kind.GENEVE, GENEVE_PORT), (Kind.VXLAN, VXLAN_PORT)):
             options.pop(InterfaceOptions.dst_port, None)
@@ -96,19 +96,19 @@ def _options(switch: Switch, bridge: Bridge, port: BridgePort) -> dict[str, str]
 
 def dpif_as_json(switch: Switch, words: list[str], now: float) -> object:
     """`dpif/show` with `--format json`."""
-    datapath = switch.datapath
-    settle(datapath)
+    ofproto = switch.ofproto
+    settle(ofproto)
 
     def describe(bridge: Bridge, port: BridgePort) -> dict[str, object]:
         config = _options(switch, bridge, port)
-        told = {"ofport": str(port.number), "port_no": _place(switch, port), "type": _type(datapath, port)}
+        told = {"ofport": str(port.number), "port_no": _place(switch, port), "type": _type(ofproto, port)}
         return {**told, **({"config": config} if config else {})}
 
     def bridges(name: str) -> dict[str, object]:
-        own = (bridge for bridge in datapath.bridges.values() if datapath_of(bridge) == name)
+        own = (bridge for bridge in ofproto.bridges.values() if datapath_of(bridge) == name)
         return {bridge.name: {port.name: describe(bridge, port) for port in bridge.ports.values()} for bridge in own}
 
-    stats = {"hit": str(datapath.hits), "missed": str(datapath.misses)}
+    stats = {"hit": str(ofproto.hits), "missed": str(ofproto.misses)}
     return {name: {"bridges": bridges(name), "stats": stats} for name in datapaths(switch)}
 
 
@@ -119,22 +119,22 @@ def list_datapaths(switch: Switch, words: list[str], now: float) -> str:
 
 def list_bridges(switch: Switch, words: list[str], now: float) -> str:
     """`dpif/dump-dps`."""
-    return "".join(sorted(f"{bridge.datapath_type}@{name}\n" for name, bridge in switch.datapath.bridges.items()))
+    return "".join(sorted(f"{bridge.datapath_type}@{name}\n" for name, bridge in switch.ofproto.bridges.items()))
 
 
 def show_datapath(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/show [-s] [DATAPATH]…`."""
-    datapath, lines = switch.datapath, []
-    held = Counter(datapath_of(datapath.bridges[each.entrance.state.bridge]) for each in in_effect(datapath, now))
+    ofproto, lines = switch.ofproto, []
+    held = Counter(datapath_of(ofproto.bridges[each.point.state.bridge]) for each in in_effect(ofproto, now))
     for name in [asked_datapath(switch, [word]) for word in words if not word.startswith("-")] or datapaths(switch):
-        lines += [f"{name}:", f"  lookups: hit:{datapath.hits} missed:{datapath.misses} lost:{datapath.lost}", f"  flows: {held[name]}"]
-        lines.append(f"  port 0: {name.partition('@')[2]} ({'dummy-internal' if datapath.underlay is not None else 'internal'})")
+        lines += [f"{name}:", f"  lookups: hit:{ofproto.hits} missed:{ofproto.misses} lost:{ofproto.lost}", f"  flows: {held[name]}"]
+        lines.append(f"  port 0: {name.partition('@')[2]} ({'dummy-internal' if ofproto.underlay is not None else 'internal'})")
         sharing: dict[int, list[BridgePort]] = {}
-        for inlet in datapath.inlets.values():
-            if datapath_of(inlet.bridge) == name and not inlet.port.peer:
-                sharing.setdefault(datapath.places[datapath_name(inlet.port)], []).append(inlet.port)
+        for ingress in ofproto.ingress_ports.values():
+            if datapath_of(ingress.bridge) == name and not ingress.port.peer:
+                sharing.setdefault(ofproto.dp_ports[datapath_name(ingress.port)], []).append(ingress.port)
         for number, ports in sorted(sharing.items()):
-            kind = "" if ports[0].kind is Kind.SYSTEM else f" ({_type(datapath, ports[0])})"
+            kind = "" if ports[0].kind is Kind.SYSTEM else f" ({_type(ofproto, ports[0])})"
             lines.append(f"  port {number}: {datapath_name(ports[0])}{kind}")
             lines += _counters(ports) if {"-s", "--statistics"} & set(words) else ()
     return "".join(f"{line}\n" for line in lines)
@@ -153,12 +153,12 @@ def _counters(ports: Sequence[BridgePort]) -> Iterator[str]:
 def change_number(switch: Switch, words: list[str], now: float) -> str:
     """`dpif-dummy/change-port-number DATAPATH PORT NUMBER`."""
     asked_datapath(switch, words)
-    places, number = switch.datapath.places, whole_number(words[2])
-    if words[1] not in places:
+    dp_ports, number = switch.ofproto.dp_ports, whole_number(words[2])
+    if words[1] not in dp_ports:
         raise CommandRefused("unknown port")
-    if number <= 0 or number in places.values():
+    if number <= 0 or number in dp_ports.values():
         raise CommandRefused("bad port number" if number <= 0 else "port number already in use")
-    places[words[1]] = number
+    dp_ports[words[1]] = number
     return ""
 
 

@@ -28,7 +28,7 @@ def show_features(switch: Switch, words: list[str], now: float) -> str:
 
 
 def _features(switch: Switch) -> dict[str, tuple[str, bool | int]]:
-    current = {"tnl_push_pop": is_native(switch.datapath), "max_vlan_headers": switch.datapath.vlan_limit}
+    current = {"tnl_push_pop": is_native(switch.ofproto), "max_vlan_headers": switch.ofproto.vlan_limit}
     return {name: (title, current.get(name, value)) for name, (title, value) in FEATURES.items()}
 
 
@@ -43,7 +43,7 @@ def set_feature(switch: Switch, words: list[str], now: float) -> str:
     names = rest[1:2] or list(FEATURES)
     if names[0] not in FEATURES:
         raise CommandRefused("Unexpected support field")
-    told, underlay = {name: str(value).lower() for name, (_, value) in _features(switch).items()}, switch.datapath.underlay
+    told, underlay = {name: str(value).lower() for name, (_, value) in _features(switch).items()}, switch.ofproto.underlay
     if len(rest) < 3:
         return "".join(f"{name} ({FEATURES[name][0]}) : [run time]:{told[name]}, [boot time]:{told[name]}\n" for name in names)
     if names[0] == "tnl_push_pop" and underlay is not None and rest[2] in ("true", "false"):

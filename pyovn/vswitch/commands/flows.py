@@ -13,19 +13,19 @@ from pyovn.vswitch.datapath import megaflow_cache
 from pyovn.vswitch.datapath.megaflow_cache import clear
 from pyovn.vswitch.datapath.revalidator import settle
 from pyovn.vswitch.model.bridge import every_rule
-from pyovn.vswitch.model.changes import touch, touch_all
+from pyovn.vswitch.model.changes import invalidate, invalidate_all
 from pyovn.vswitch.model.dp_ports import datapath_name
-from pyovn.vswitch.model.ofproto import Datapath
+from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.switch import Switch
 from pyovn.vswitch.text.datapath_actions import Words, recirc_id
-from pyovn.vswitch.text.megaflows import Megaflow, in_effect, match_text, megaflow_text
+from pyovn.vswitch.text.megaflows import DumpedFlow, in_effect, match_text, megaflow_text
 
 
 def dump_rules(switch: Switch, words: list[str], now: float) -> str:
     """`bridge/dump-flows BRIDGE`."""
     bridge = bridge_of(switch, words[-1], "Unknown bridge")
-    settle(switch.datapath)
+    settle(switch.ofproto)
     lines = []
     for rule in sorted(every_rule(bridge), key=lambda rule: (rule.table, -rule.priority)):
         head = [f"table_id={rule.table}"] if rule.table else []
@@ -39,16 +39,16 @@ def dump_rules(switch: Switch, words: list[str], now: float) -> str:
 def dump_bridge_cache(switch: Switch, words: list[str], now: float) -> str:
     """`dpif/dump-flows [-m] [--names | --no-names] BRIDGE`."""
     bridge = bridge_of(switch, words[-1])
-    return _dump(switch, [each for each in in_effect(switch.datapath, now) if each.entrance.state.bridge == bridge.name], words, now, " ")
+    return _dump(switch, [each for each in in_effect(switch.ofproto, now) if each.point.state.bridge == bridge.name], words, now, " ")
 
 
 def dump_cache(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/dump-flows [-m] [--names | --no-names] [DATAPATH] [filter=MATCH] [type=TYPE,…]`."""
-    datapath, name = switch.datapath, asked_datapath(switch, [word for word in words if not word.startswith("-") and "=" not in word])
-    found = [each for each in in_effect(datapath, now) if datapath_of(datapath.bridges[each.entrance.state.bridge]) == name]
+    ofproto, name = switch.ofproto, asked_datapath(switch, [word for word in words if not word.startswith("-") and "=" not in word])
+    found = [each for each in in_effect(ofproto, now) if datapath_of(ofproto.bridges[each.point.state.bridge]) == name]
     for key, _, value in (word.partition("=") for word in words if "=" in word):
         if key == "filter":
-            found = _filtered(datapath, found, value)
+            found = _filtered(ofproto, found, value)
         elif key == "type" and set(value.split(",")) <= _OWN_TYPES | _OFFLOADED_TYPES:
             found = found if set(value.split(",")) & _OWN_TYPES else []
         elif key != "pmd":
@@ -61,31 +61,31 @@ _OWN_TYPES = {"ovs", "non-offloaded", "all"}
 _OFFLOADED_TYPES = {"tc", "dpdk", "offloaded", "partially-offloaded"}
 
 
-def _filtered(datapath: Datapath, megaflows: Iterable[Megaflow], text: str) -> list[Megaflow]:
+def _filtered(ofproto: Ofproto, megaflows: Iterable[DumpedFlow], text: str) -> list[DumpedFlow]:
     """Those whose first packet has an OpenFlow match, with the datapath's port numbers."""
     try:
-        match = parse_match(re.sub(r"\((.*?)\)", r"=\1", text), {number: name for name, number in datapath.places.items()})
+        match = parse_match(re.sub(r"\((.*?)\)", r"=\1", text), {number: name for name, number in ofproto.dp_ports.items()})
     except ValueError as error:
         raise CommandRefused(f"Failed to parse filter ({error}) (Invalid argument)") from None
 
     def place(port: BridgePort | None) -> int:
-        return datapath.places.get(datapath_name(port), 0) if port else 0
+        return ofproto.dp_ports.get(datapath_name(port), 0) if port else 0
 
-    return [each for each in megaflows if match.matches([place(each.entrance.origin), *each.flow[1:]])]
+    return [each for each in megaflows if match.matches([place(each.point.origin), *each.flow[1:]])]
 
 
-def _dump(switch: Switch, megaflows: Iterable[Megaflow], options: Sequence[str], now: float, separator: str) -> str:
+def _dump(switch: Switch, megaflows: Iterable[DumpedFlow], options: Sequence[str], now: float, separator: str) -> str:
     """`separator` follows the identifier."""
     more = bool({"-m", "--more"} & set(options))
-    words = Words(switch.datapath, "--names" in options or (more and "--no-names" not in options))
+    words = Words(switch.ofproto, "--names" in options or (more and "--no-names" not in options))
     return "".join(f"{f'ufid:{each.ufid}{separator}' if more else ''}{megaflow_text(each, words, now, whole=more)}\n" for each in megaflows)
 
 
-def _named(switch: Switch, words: Sequence[str], now: float) -> Megaflow:
+def _named(switch: Switch, words: Sequence[str], now: float) -> DumpedFlow:
     """The megaflow with an identifier, or with a match as dumps print it."""
     asked = next((word for word in reversed(words) if not word.startswith(("-", "pmd="))), "").split(", packets:")[0]
-    spellings = [Words(switch.datapath, names) for names in (False, True)]
-    for each in in_effect(switch.datapath, now):
+    spellings = [Words(switch.ofproto, names) for names in (False, True)]
+    for each in in_effect(switch.ofproto, now):
         if str(each.ufid) in asked or ("(" in asked and asked in (match_text(each, spelling) for spelling in spellings)):
             return each
     raise CommandRefused(f"no megaflow {asked} (No such file or directory)")
@@ -98,18 +98,18 @@ def show_megaflow(switch: Switch, words: list[str], now: float) -> str:
 
 def delete_megaflow(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/del-flow [DATAPATH] ufid:UFID | MATCH`."""
-    entrance, verdict, flow = _named(switch, words, now)
-    megaflow_cache.drop(entrance.cache, flow, verdict)
+    point, megaflow, flow = _named(switch, words, now)
+    megaflow_cache.drop(point.cache, flow, megaflow)
     # Shortcuts made of it end, too.
-    for dependency in verdict.dependencies:
-        touch(switch.datapath.changes, dependency)
+    for dependency in megaflow.dependencies:
+        invalidate(switch.ofproto.changes, dependency)
     return ""
 
 
 def detrace(switch: Switch, words: list[str], now: float) -> str:
     """`ofproto/detrace UFID`: the OpenFlow flows of which a megaflow was made."""
     lines = []
-    for rule in _named(switch, words, now).verdict.rules:
+    for rule in _named(switch, words, now).megaflow.rules:
         head = f"cookie={rule.cookie:#x}, duration={int(now - rule.created)}s, table={rule.table}, n_packets={rule.packets}"
         match = format_match(rule.match, rule.priority)
         lines.append(f"{head}, n_bytes={rule.bytes}, {match and f'{match} '}actions={format_actions(rule.actions)}")
@@ -120,12 +120,12 @@ def purge(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/del-flows` and `revalidator/purge`: deletes all megaflows."""
     if words:
         asked_datapath(switch, words)
-    settle(switch.datapath)
-    touch_all(switch.datapath.changes)
-    for entrance in switch.datapath.entrances.values():
-        clear(entrance.cache)
-    # Paused packets still find their entrances by number.
-    switch.datapath.entrances = {state: entrance for state, entrance in switch.datapath.entrances.items() if not recirc_id(entrance)}
+    settle(switch.ofproto)
+    invalidate_all(switch.ofproto.changes)
+    for point in switch.ofproto.recirc_points.values():
+        clear(point.cache)
+    # Paused packets still find their recirculation points by number.
+    switch.ofproto.recirc_points = {state: point for state, point in switch.ofproto.recirc_points.items() if not recirc_id(point)}
     return ""
 
 

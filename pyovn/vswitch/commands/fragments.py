@@ -7,11 +7,11 @@ from pyovn.vswitch.conntrack.fragments import KINDS, Fragments
 from pyovn.vswitch.switch import Switch
 
 VERSIONS = {"v4": 4, "v6": 6}
-LEAST_SIZE, MOST_FRAGMENTS = 400, 5000
+LEAST_SIZE, MAX_FRAGMENTS = 400, 5000
 
 
 def _fragments(switch: Switch) -> Fragments:
-    return switch.datapath.conntrack.fragments
+    return switch.ofproto.conntrack.fragments
 
 
 def _version(words: list[str]) -> int:
@@ -56,7 +56,7 @@ def set_least(switch: Switch, words: list[str], now: float) -> str:
 
 def set_most(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ipf-set-max-nfrags [DATAPATH] COUNT`."""
-    if not words[-1].isdecimal() or int(words[-1]) > MOST_FRAGMENTS:
+    if not words[-1].isdecimal() or int(words[-1]) > MAX_FRAGMENTS:
         raise CommandRefused("setting maximum fragments failed (Operation not permitted)")
     _fragments(switch).most = int(words[-1])
     return "setting maximum fragments successful\n"

@@ -10,7 +10,7 @@ from pyovn.vswitch.switch import Switch
 
 def show_bfd(switch: Switch, words: list[str], now: float) -> str:
     """`bfd/show [INTERFACE]`."""
-    monitors = {port.name: monitor for port, monitor in switch.datapath.liveness.monitors.items()}
+    monitors = {port.name: monitor for port, monitor in switch.ofproto.liveness.monitors.items()}
     if words:
         return liveness.show(_monitor(switch, words[0]), now)
     return "".join(f"---- {name} ----\n{liveness.show(monitors[name], now)}" for name in sorted(monitors))
@@ -22,15 +22,15 @@ def set_forwarding(switch: Switch, words: list[str], now: float) -> str:
     word = words[-1].lower()
     if word not in meant:
         raise CommandRefused("unknown fault string")
-    for monitor in [_monitor(switch, words[0])] if len(words) > 1 else list(switch.datapath.liveness.monitors.values()):
+    for monitor in [_monitor(switch, words[0])] if len(words) > 1 else list(switch.ofproto.liveness.monitors.values()):
         monitor.override = meant[word]
         monitor.note(now)
     return "OK"
 
 
 def _monitor(switch: Switch, interface: str) -> Monitor:
-    inlet = switch.datapath.inlets.get(interface)
-    monitor = inlet.port.monitor if inlet else None
+    ingress = switch.ofproto.ingress_ports.get(interface)
+    monitor = ingress.port.monitor if ingress else None
     if monitor is None:
         raise CommandRefused("no such bfd object")
     return monitor

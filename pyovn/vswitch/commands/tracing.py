@@ -21,8 +21,8 @@ from pyovn.vswitch.datapath.userspace import teach
 from pyovn.vswitch.model.bfd_monitor import is_control
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.dp_ports import datapath_name
-from pyovn.vswitch.model.frozen_state import FROM_THE_START, PIPELINE_END, REGISTERS_END, State, by_packet_out
-from pyovn.vswitch.model.ofproto import Datapath, Inlet
+from pyovn.vswitch.model.frozen_state import FROM_THE_START, PIPELINE_END, REGISTERS_END, FrozenState, by_packet_out
+from pyovn.vswitch.model.ofproto import IngressPort, Ofproto
 from pyovn.vswitch.switch import Switch
 from pyovn.vswitch.text.datapath_actions import Words
 from pyovn.vswitch.text.explain import SLOW_PATH, explain, flow_text, parse_ct_state
@@ -49,24 +49,24 @@ class Question:
 
 def trace(switch: Switch, arguments: list[str], now: float, actions: str | None = None) -> str:
     """`ofproto/trace {[DATAPATH] KEY | BRIDGE FLOW} [--names] [--ct-next STATES]… [--generate [--l7 BYTES | --l7-len N] | FRAME]`."""
-    datapath = switch.datapath
+    ofproto = switch.ofproto
     try:
         asked = _read(arguments)
         is_match = len(asked.where) > 1 and not re.match(r"\s*(\w+\(|(mega_)?ufid:)", asked.where[1])
         state, flow = _by_match(switch, *asked.where) if is_match else _by_key(switch, asked.where)
         if actions is not None:
-            state = state._replace(todo=by_packet_out(parse_actions(actions, Words(datapath, names=True).names_on(state.bridge))))
+            state = state._replace(todo=by_packet_out(parse_actions(actions, Words(ofproto, names=True).names_on(state.bridge))))
     except ValueError as error:
         raise CommandRefused(str(error)) from None
-    packet = Packet(asked.frame or compose(flow, asked.payload), vlan_limit=datapath.vlan_limit)
+    packet = Packet(asked.frame or compose(flow, asked.payload), vlan_limit=ofproto.vlan_limit)
     if asked.frame:
         flow[slot.ETH_SRC : slot.REG0] = packet.flow[slot.ETH_SRC : slot.REG0]
-    port = datapath.bridges[state.bridge].ports.get(flow[slot.IN_PORT])
+    port = ofproto.bridges[state.bridge].ports.get(flow[slot.IN_PORT])
     if port and port.monitor and is_control(port.monitor.config, flow.__getitem__):
         return f"Flow: {flow_text(flow)}\n\n{SLOW_PATH}\n  - Consists of BFD packets.\n"
-    text = explain(datapath, state, flow, asked.ct_states, names=asked.names)
+    text = explain(ofproto, state, flow, asked.ct_states, names=asked.names)
     if asked.frame or asked.generate:
-        teach(datapath, packet, translate(datapath, state, flow)[0].ops, now)
+        teach(ofproto, packet, translate(ofproto, state, flow)[0].ops, now)
     return text
 
 
@@ -118,7 +118,7 @@ def _bytes(digits: str) -> bytes:
         raise ValueError("Trailing garbage in packet data") from None
 
 
-def _by_match(switch: Switch, name: str, text: str) -> tuple[State, Flow]:
+def _by_match(switch: Switch, name: str, text: str) -> tuple[FrozenState, Flow]:
     bridge = bridge_of(switch, name, f"{name}: unknown bridge")
     try:
         match = parse_match(text, {number: port.name for number, port in bridge.ports.items()})
@@ -133,55 +133,57 @@ def _by_match(switch: Switch, name: str, text: str) -> tuple[State, Flow]:
     return _resumed(switch, flow) or _first_state(bridge, flow), flow
 
 
-def _by_key(switch: Switch, where: list[str]) -> tuple[State, Flow]:
+def _by_key(switch: Switch, where: list[str]) -> tuple[FrozenState, Flow]:
     """A flow in the datapath's syntax: its input port determines the bridge."""
     if len(where) > 1 and not any(where[0] in (name, name.partition("@")[2]) for name in datapaths(switch)):
         raise ValueError("Cannot find the datapath")
     try:
-        key = parse_flow_key(where[-1], switch.datapath.places)
+        key = parse_flow_key(where[-1], switch.ofproto.dp_ports)
     except ValueError as error:
         raise ValueError(f"{error}{'' if '(' in where[-1] else ' (or the bridge name was omitted)'}") from None
-    flow = key.flow(switch.datapath.vlan_limit)
+    flow = key.flow(switch.ofproto.vlan_limit)
     state = _resumed(switch, flow)
     if state is None:
-        inlet = _arrives_at(switch.datapath, flow)
-        flow[slot.IN_PORT] = inlet.port.number
-        state = _first_state(inlet.bridge, flow)
-    write_options(flow, Decapsulated(0, b"", tuple(key.options)), switch.datapath.bridges[state.bridge].tlv.values())
+        ingress = _arrives_at(switch.ofproto, flow)
+        flow[slot.IN_PORT] = ingress.port.number
+        state = _first_state(ingress.bridge, flow)
+    write_options(flow, Decapsulated(0, b"", tuple(key.options)), switch.ofproto.bridges[state.bridge].tlv.values())
     return state, flow
 
 
-def _first_state(bridge: Bridge, flow: Flow) -> State:
+def _first_state(bridge: Bridge, flow: Flow) -> FrozenState:
     """The state of a packet that enters a bridge with these fields, also those of the pipeline."""
     flow[slot.ACTSET_OUTPUT] = ports.UNSET
-    return State(
+    return FrozenState(
         bridge.name, tuple(flow[:PIPELINE_END]), tuple(flow[slot.REG0 : REGISTERS_END]), FROM_THE_START,
         tracked=bool(flow[slot.CT_STATE]), tunnelled=any(flow[slot.TUN_ID : slot.CT_STATE]),
     )  # fmt: skip
 
 
-def _resumed(switch: Switch, flow: Flow) -> State | None:
+def _resumed(switch: Switch, flow: Flow) -> FrozenState | None:
     """The state of a recirculated packet, which also gets the tunnel fields that flows have given it before."""
     if not flow[slot.RECIRC_ID]:
         return None
-    entrance = switch.datapath.by_number.get(flow[slot.RECIRC_ID])
-    if entrance is None:
+    point = switch.ofproto.by_number.get(flow[slot.RECIRC_ID])
+    if point is None:
         raise ValueError(f"no recirculation data for recirc_id {flow[slot.RECIRC_ID]:#x}")
-    if entrance.tunnel and not any(flow[slot.TUN_ID : slot.CT_STATE]):
-        flow[slot.TUN_ID : slot.CT_STATE] = entrance.tunnel
-    return entrance.state
+    if point.tunnel and not any(flow[slot.TUN_ID : slot.CT_STATE]):
+        flow[slot.TUN_ID : slot.CT_STATE] = point.tunnel
+    return point.state
 
 
-def _arrives_at(datapath: Datapath, flow: Flow) -> Inlet:
+def _arrives_at(ofproto: Ofproto, flow: Flow) -> IngressPort:
     """The OpenFlow port at which a packet of the datapath arrives."""
-    sharing = [inlet for inlet in datapath.inlets.values() if datapath.places.get(datapath_name(inlet.port)) == flow[slot.IN_PORT]]
+    sharing = [
+        ingress for ingress in ofproto.ingress_ports.values() if ofproto.dp_ports.get(datapath_name(ingress.port)) == flow[slot.IN_PORT]
+    ]
     if not sharing:
         raise ValueError(f"no OpenFlow port for datapath port {flow[slot.IN_PORT]}")
     tunnel = sharing[0].port.tunnel
     if tunnel is None:
         return sharing[0]
     ends = flow[slot.TUN_SRC] or flow[slot.TUN_IPV6_SRC], flow[slot.TUN_DST] or flow[slot.TUN_IPV6_DST]
-    fits = {inlet: fit for inlet in sharing if (fit := accepts(inlet.port, tunnel.port, *ends, flow[slot.TUN_ID])) is not None}
+    fits = {ingress: fit for ingress in sharing if (fit := accepts(ingress.port, tunnel.port, *ends, flow[slot.TUN_ID])) is not None}
     if not fits:
         raise ValueError("no OpenFlow tunnel port for this packet")
     return max(fits, key=fits.__getitem__)
@@ -189,7 +191,7 @@ def _arrives_at(datapath: Datapath, flow: Flow) -> Inlet:
 
 def list_bridges(switch: Switch, words: list[str], now: float) -> str:
     """`ofproto/list`."""
-    return "".join(f"{name}\n" for name in sorted(switch.datapath.bridges))
+    return "".join(f"{name}\n" for name in sorted(switch.ofproto.bridges))
 
 
 COMMANDS = (

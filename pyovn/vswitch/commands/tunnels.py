@@ -18,9 +18,9 @@ LONGEST_AGING_S = 3600
 
 
 def _underlay(switch: Switch) -> Underlay:
-    if switch.datapath.underlay is None:
+    if switch.ofproto.underlay is None:
         raise CommandRefused("tunnels take the routes and neighbors of this host's kernel: see `ip route` and `ip neigh`")
-    return switch.datapath.underlay
+    return switch.ofproto.underlay
 
 
 def _address(text: str, problem: str = "bad IP address") -> Address:
@@ -139,15 +139,15 @@ def age_neighbors(switch: Switch, words: list[str], now: float) -> str:
 
 def show_ports(switch: Switch, words: list[str], now: float) -> str:
     """`tnl/ports/show [-v]`: the local tunnel endpoints."""
-    users = Counter(datapath_name(port) for _, port in switch.datapath.tunnels)
-    return "Listening ports:\n" + "".join(f"{name} ({switch.datapath.places[name]}) ref_cnt={users[name]}\n" for name in sorted(users))
+    users = Counter(datapath_name(port) for _, port in switch.ofproto.tunnels)
+    return "Listening ports:\n" + "".join(f"{name} ({switch.ofproto.dp_ports[name]}) ref_cnt={users[name]}\n" for name in sorted(users))
 
 
 def list_tunnels(switch: Switch, words: list[str], now: float) -> str:
     """`ofproto/list-tunnels`: which packets each tunnel port receives."""
     lines = []
-    for _, port in switch.datapath.tunnels:
-        config, place = port.tunnel, switch.datapath.places[datapath_name(port)]
+    for _, port in switch.ofproto.tunnels:
+        config, place = port.tunnel, switch.ofproto.dp_ports[datapath_name(port)]
         assert config is not None
         ends = ("flow" if end is None else str(address_of(end, config.family if end else 6)) for end in (config.local, config.remote))
         key = "flow" if config.in_key is None else hexadecimal(config.in_key)
@@ -157,7 +157,7 @@ def list_tunnels(switch: Switch, words: list[str], now: float) -> str:
 
 def source_range(switch: Switch, words: list[str], now: float) -> str:
     """`tnl/egress_port_range [MIN MAX]`: the UDP source ports of tunnels."""
-    underlay = switch.datapath.underlay
+    underlay = switch.ofproto.underlay
     if not words:
         sources = (underlay and underlay.sources) or range(FIRST_SOURCE, FIRST_SOURCE + SOURCES)
         return f"Tunnel UDP source port range: {sources[0]}-{sources[-1]}\n"

@@ -15,36 +15,36 @@ from pyovn.vswitch.text.megaflows import in_effect
 
 def revalidate(switch: Switch, words: list[str], now: float) -> str:
     """`revalidator/wait`: brings all megaflows up to date now."""
-    in_effect(switch.datapath, now)
+    in_effect(switch.ofproto, now)
     return ""
 
 
 def show_upcalls(switch: Switch, words: list[str], now: float) -> str:
     """`upcall/show`. Without a revalidator's rounds, there is no average, maximum or duration to print."""
-    held = Counter(datapath_of(switch.datapath.bridges[each.entrance.state.bridge]) for each in in_effect(switch.datapath, now))
+    held = Counter(datapath_of(switch.ofproto.bridges[each.point.state.bridge]) for each in in_effect(switch.ofproto, now))
     return "".join(f"{name}:\n  flows         : (current {held[name]})\n  ufid enabled : true\n\n" for name in datapaths(switch))
 
 
 def show_memory(switch: Switch, words: list[str], now: float) -> str:
     """`memory/show`: the numbers of sessions, ports and flows."""
-    bridges = switch.datapath.bridges.values()
+    bridges = switch.ofproto.bridges.values()
     rules = sum(table.count for bridge in bridges for table in bridge.tables.values())
     return f"ofconns:{len(switch.agent.sessions)} ports:{sum(len(bridge.ports) for bridge in bridges)} rules:{rules}"
 
 
 def set_wildcards(enabled: bool, switch: Switch, words: list[str], now: float) -> str:
     """`upcall/enable-megaflows` and `upcall/disable-megaflows`: without wildcards, dumps show every field of every packet."""
-    switch.datapath.has_wildcards = enabled
+    switch.ofproto.has_wildcards = enabled
     purge(switch, words, now)
     return f"megaflows {'enabled' if enabled else 'disabled'}"
 
 
 def reconnect(switch: Switch, words: list[str], now: float) -> str:
     """`bridge/reconnect [BRIDGE]`: closes and reopens the sessions with controllers."""
-    names = [bridge_of(switch, words[0], "Unknown bridge").name] if words else list(switch.plant.bridges)
+    names = [bridge_of(switch, words[0], "Unknown bridge").name] if words else list(switch.applied.bridges)
     for name in names:
-        for target, probe in switch.plant.bridges[name].controllers.items():
-            switch.datapath.effects += (Disconnect(name, target), Connect(name, target, probe))
+        for target, probe in switch.applied.bridges[name].controllers.items():
+            switch.ofproto.effects += (Disconnect(name, target), Connect(name, target, probe))
     return ""
 
 

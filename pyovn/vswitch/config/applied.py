@@ -9,7 +9,7 @@ from pyovn.openflow import ports as of
 from pyovn.vswitch.config.wanted import WantedBridge, WantedPort
 from pyovn.vswitch.effects import Examined
 from pyovn.vswitch.model.bridge import Bridge
-from pyovn.vswitch.model.ofproto import Datapath
+from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.model.port_numbers import PortNumbers
 from pyovn.vswitch.sessions.session import Agent
@@ -52,10 +52,10 @@ class BridgeState:
 
 
 @dataclass(slots=True, eq=False)
-class Plant:
+class AppliedConfig:
     """Everything that was created for the database."""
 
-    datapath: Datapath
+    ofproto: Ofproto
     agent: Agent
     bridges: dict[str, BridgeState] = field(default_factory=dict)
     udp_ports: set[int] = field(default_factory=set)
@@ -66,9 +66,9 @@ class Plant:
         return not any(state.opening for bridge in self.bridges.values() for state in bridge.ports.values())
 
 
-def choose_datapath_ids(plant: Plant) -> None:
+def choose_datapath_ids(applied: AppliedConfig) -> None:
     """The datapath id is the configured one, or derived from the Ethernet address; chosen once the bridge's own port is there."""
-    for name, state in plant.bridges.items():
+    for name, state in applied.bridges.items():
         if name in state.ports and state.ports[name].opening:
             continue
         chosen = state.wanted.datapath_id or bridge_mac(state)

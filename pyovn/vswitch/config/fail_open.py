@@ -11,8 +11,8 @@ from dataclasses import dataclass, field
 
 from pyovn.machine import NEVER
 from pyovn.openflow.message import ALL_TABLES, FlowCommand, FlowMod
-from pyovn.vswitch.config.applied import BridgeState, Plant
-from pyovn.vswitch.model.changes import touch_all
+from pyovn.vswitch.config.applied import AppliedConfig, BridgeState
+from pyovn.vswitch.model.changes import invalidate_all
 from pyovn.vswitch.tables.flow_mods import change_flows
 
 log = logging.getLogger("fail_open")
@@ -29,39 +29,39 @@ class Silence:
     """When the next bridge changes to standalone forwarding."""
 
 
-def tick(silence: Silence, plant: Plant, now: float) -> None:
+def tick(silence: Silence, applied: AppliedConfig, now: float) -> None:
     """Change bridges to standalone forwarding and back."""
     silence.at = NEVER
-    for name in [name for name in silence.since if name not in plant.bridges]:
+    for name in [name for name in silence.since if name not in applied.bridges]:
         del silence.since[name]
-    for name, state in plant.bridges.items():
-        if state.wanted.secure or not state.wanted.is_controlled or _is_led(plant, state):
+    for name, state in applied.bridges.items():
+        if state.wanted.secure or not state.wanted.is_controlled or _is_led(applied, state):
             silence.since.pop(name, None)
-            _leave(plant, state)
+            _leave(applied, state)
             continue
         patience_s = PROBES * max(controller.inactivity_probe_ms for controller in state.wanted.controllers) / 1000
         ends = silence.since.setdefault(name, now) + patience_s
         if state.bridge.is_alone:
             continue
         if now > silence.since[name] and now >= ends:
-            _enter(plant, state, now - silence.since[name], now)
+            _enter(applied, state, now - silence.since[name], now)
         else:
             silence.at = min(silence.at, max(ends, now + 1.0))
 
 
-def _is_led(plant: Plant, state: BridgeState) -> bool:
-    return any(session.bridge == state.bridge.name and session.target and session.channel.connected for session in plant.agent.sessions)
+def _is_led(applied: AppliedConfig, state: BridgeState) -> bool:
+    return any(session.bridge == state.bridge.name and session.target and session.channel.connected for session in applied.agent.sessions)
 
 
-def _enter(plant: Plant, state: BridgeState, silent_s: float, now: float) -> None:
+def _enter(applied: AppliedConfig, state: BridgeState, silent_s: float, now: float) -> None:
     log.warning("%s: could not connect to controller for %d seconds, failing open", state.bridge.name, silent_s)
-    change_flows(plant.datapath, state.bridge, FlowMod(command=FlowCommand.DELETE, table=ALL_TABLES), now)
+    change_flows(applied.ofproto, state.bridge, FlowMod(command=FlowCommand.DELETE, table=ALL_TABLES), now)
     state.bridge.is_alone = True
-    touch_all(plant.datapath.changes)
+    invalidate_all(applied.ofproto.changes)
 
 
-def _leave(plant: Plant, state: BridgeState) -> None:
+def _leave(applied: AppliedConfig, state: BridgeState) -> None:
     if state.bridge.is_alone:
         log.warning("%s: no longer in fail-open mode", state.bridge.name)
         state.bridge.is_alone = False
-        touch_all(plant.datapath.changes)
+        invalidate_all(applied.ofproto.changes)

@@ -8,15 +8,15 @@ from itertools import product
 
 from pyovn.openflow import ports as of
 from pyovn.openflow.message import PortReason
-from pyovn.vswitch.config.applied import BridgeState, Plant, PortState, bridge_mac, choose_datapath_ids, made_up_mac
+from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState, bridge_mac, choose_datapath_ids, made_up_mac
 from pyovn.vswitch.config.wanted import WantedPort
 from pyovn.vswitch.effects import CloseDevice, DeviceChanged, DeviceOpened, Examined, OpenDevice, SetDevice, ShapeDevice
 from pyovn.vswitch.model import bonds, liveness, mac_learning, port_numbers
 from pyovn.vswitch.model.bonds import BondConfig
 from pyovn.vswitch.model.bridge import Bridge, ports_of
-from pyovn.vswitch.model.changes import touch, touch_all
+from pyovn.vswitch.model.changes import invalidate, invalidate_all
 from pyovn.vswitch.model.dp_ports import claim, release
-from pyovn.vswitch.model.ofproto import Datapath, add_port, remove_port
+from pyovn.vswitch.model.ofproto import Ofproto, add_port, remove_port
 from pyovn.vswitch.model.port import BridgePort, Kind
 from pyovn.vswitch.model.qos import Qos, Service, police
 from pyovn.vswitch.model.underlay import forget_device
@@ -27,31 +27,31 @@ log = logging.getLogger("bridge")
 DEFAULT_MTU = 1500
 
 
-def configure_bonds(plant: Plant, state: BridgeState) -> None:
+def configure_bonds(applied: AppliedConfig, state: BridgeState) -> None:
     """Create bonds of the interfaces that exist."""
     wanted: dict[BondConfig, list[BridgePort]] = {}
     for entry in state.ports.values():
         if entry.wanted.bond is not None and entry.port is not None:
             wanted.setdefault(entry.wanted.bond, []).append(entry.port)
-    state.bridge.bonds = bonds.configure(plant.datapath.bonds, state.bridge.name, state.bridge.macs, wanted)
+    state.bridge.bonds = bonds.configure(applied.ofproto.bonds, state.bridge.name, state.bridge.macs, wanted)
 
 
-def open_missing(plant: Plant, state: BridgeState, now: float) -> None:
+def open_missing(applied: AppliedConfig, state: BridgeState, now: float) -> None:
     """Open new devices, and those that failed before."""
     for entry in state.ports.values():
         if entry.port is None and not entry.opening and not entry.refused:
             before, entry.error = entry.error, ""
-            _open(plant, state, entry, now)
+            _open(applied, state, entry, now)
             if entry.error not in ("", before):
                 log.warning("%s", entry.error)
 
 
-def _open(plant: Plant, state: BridgeState, entry: PortState, now: float) -> None:
+def _open(applied: AppliedConfig, state: BridgeState, entry: PortState, now: float) -> None:
     wanted = entry.wanted
-    twin = _twin(plant.datapath, wanted)
+    twin = _twin(applied.ofproto, wanted)
     if wanted.error:
         entry.error = wanted.error
-    elif any(wanted.name in other.ports for other in plant.bridges.values() if other is not state):
+    elif any(wanted.name in other.ports for other in applied.bridges.values() if other is not state):
         entry.error = f"could not add network device {wanted.name} to ofproto (File exists)"
     elif twin:
         entry.error = f"could not add network device {wanted.name} to ofproto (File exists): {twin} is the same tunnel"
@@ -59,16 +59,16 @@ def _open(plant: Plant, state: BridgeState, entry: PortState, now: float) -> Non
         entry.opening = True
         mac = wanted.mac or (bridge_mac(state) if wanted.name == state.bridge.name else 0)
         mtu = wanted.row.mtu_request or 0
-        plant.datapath.effects.append(OpenDevice(wanted.name, wanted.kind.value, mac, mtu, wanted.row.options))
+        applied.ofproto.effects.append(OpenDevice(wanted.name, wanted.kind.value, mac, mtu, wanted.row.options))
     else:
-        _join(plant, state, entry, now, DeviceOpened(made_up_mac(str(wanted.row.uuid)), 0, 0))
+        _join(applied, state, entry, now, DeviceOpened(made_up_mac(str(wanted.row.uuid)), 0, 0))
 
 
-def fit_mtu(plant: Plant) -> None:
+def fit_mtu(applied: AppliedConfig) -> None:
     """Give internal ports without `mtu_request` the lowest MTU of their bridge's other devices."""
-    if plant.settled:
-        for state in plant.bridges.values():
-            plant.datapath.effects.extend(_follow_mtu(state))
+    if applied.settled:
+        for state in applied.bridges.values():
+            applied.ofproto.effects.extend(_follow_mtu(state))
 
 
 def _follow_mtu(state: BridgeState) -> Iterator[SetDevice]:
@@ -89,47 +89,47 @@ def _follow_mtu(state: BridgeState) -> Iterator[SetDevice]:
         entry.mtu = mtu
 
 
-def _twin(datapath: Datapath, wanted: WantedPort) -> str:
+def _twin(ofproto: Ofproto, wanted: WantedPort) -> str:
     """An existing tunnel port that would receive the same packets as the new one, if any."""
     if wanted.tunnel is None:
         return ""
     ends = wanted.tunnel.ends
-    return next((port.name for _, port in datapath.tunnels if port.tunnel is not None and port.tunnel.ends == ends), "")
+    return next((port.name for _, port in ofproto.tunnels if port.tunnel is not None and port.tunnel.ends == ends), "")
 
 
-def opened(plant: Plant, interface: str, device: DeviceOpened, now: float) -> None:
+def opened(applied: AppliedConfig, interface: str, device: DeviceOpened, now: float) -> None:
     """A device was opened: add its port to the bridge."""
-    for state in plant.bridges.values():
+    for state in applied.bridges.values():
         entry = state.ports.get(interface)
         if entry is not None and entry.opening:
             entry.opening = False
-            _join(plant, state, entry, now, device)
-            choose_datapath_ids(plant)
+            _join(applied, state, entry, now, device)
+            choose_datapath_ids(applied)
 
 
-def failed(plant: Plant, interface: str, reason: str) -> None:
+def failed(applied: AppliedConfig, interface: str, reason: str) -> None:
     """A device could not be opened or disappeared: remove its port until the device is back."""
-    for state in plant.bridges.values():
+    for state in applied.bridges.values():
         entry = state.ports.get(interface)
         if entry is not None and (entry.opening or entry.port is not None):
-            _leave(plant, state, entry)
+            _leave(applied, state, entry)
             entry.opening, entry.refused = False, True
             entry.error = f"could not open network device {interface} ({reason})"
-            choose_datapath_ids(plant)
+            choose_datapath_ids(applied)
 
 
-def was_set(plant: Plant, interface: str, error: str) -> None:
+def was_set(applied: AppliedConfig, interface: str, error: str) -> None:
     """A device has its settings, except for `error`; its port stays."""
-    for state in plant.bridges.values():
+    for state in applied.bridges.values():
         entry = state.ports.get(interface)
         if entry is not None and entry.port is not None:
             entry.error = error
 
 
-def was_examined(plant: Plant, interface: str, found: Examined) -> bool:
+def was_examined(applied: AppliedConfig, interface: str, found: Examined) -> bool:
     """The system reported the state of a device or tunnel; returns whether more than counters changed."""
     is_news = False
-    for state in plant.bridges.values():
+    for state in applied.bridges.values():
         entry = state.ports.get(interface)
         if entry is not None:
             is_news |= entry.found._replace(counters=found.counters) != found
@@ -137,16 +137,16 @@ def was_examined(plant: Plant, interface: str, found: Examined) -> bool:
     return is_news
 
 
-def was_shaped(plant: Plant, interface: str, error: str) -> None:
+def was_shaped(applied: AppliedConfig, interface: str, error: str) -> None:
     """A device has its queues, or `error` says why not."""
-    for state in plant.bridges.values():
+    for state in applied.bridges.values():
         if interface in state.ports:
             state.ports[interface].unshaped = error
 
 
-def changed(plant: Plant, interface: str, device: DeviceChanged) -> None:
+def changed(applied: AppliedConfig, interface: str, device: DeviceChanged) -> None:
     """The address, MTU or state of a device changed."""
-    for state in plant.bridges.values():
+    for state in applied.bridges.values():
         entry = state.ports.get(interface)
         if entry is None or entry.port is None:
             continue
@@ -155,22 +155,22 @@ def changed(plant: Plant, interface: str, device: DeviceChanged) -> None:
         before = (port.mac, port.up, port.admin_up)
         port.link_resets += port.up != device.link_up
         port.mac, port.mtu, port.up, port.admin_up = device.mac, device.mtu, device.link_up, device.admin_up
-        plant.datapath.bonds.at = 0.0
+        applied.ofproto.bonds.at = 0.0
         if (port.mac, port.up, port.admin_up) != before:
-            touch(plant.datapath.changes, ports_of(state.bridge))
-            port_changed(plant.agent, state.bridge, port, PortReason.MODIFY)
-            choose_datapath_ids(plant)
+            invalidate(applied.ofproto.changes, ports_of(state.bridge))
+            port_changed(applied.agent, state.bridge, port, PortReason.MODIFY)
+            choose_datapath_ids(applied)
 
 
-def try_again(plant: Plant, now: float) -> None:
+def try_again(applied: AppliedConfig, now: float) -> None:
     """Retry devices that could not be opened."""
-    for state in plant.bridges.values():
+    for state in applied.bridges.values():
         for entry in state.ports.values():
             entry.refused = False
-        open_missing(plant, state, now)
+        open_missing(applied, state, now)
 
 
-def _join(plant: Plant, state: BridgeState, entry: PortState, now: float, device: DeviceOpened) -> None:
+def _join(applied: AppliedConfig, state: BridgeState, entry: PortState, now: float, device: DeviceOpened) -> None:
     wanted, bridge = entry.wanted, state.bridge
     number = _choose_number(state, wanted, entry.number)
     if number is None:
@@ -181,33 +181,33 @@ def _join(plant: Plant, state: BridgeState, entry: PortState, now: float, device
         up=device.up, admin_up=device.up, mtu=device.mtu, created=now,
     )  # fmt: skip
     entry.port, entry.error, entry.ifindex, entry.number = port, "", device.ifindex, number
-    add_port(plant.datapath, bridge, port)
-    configure_bonds(plant, state)
-    _configure_monitor(plant, bridge, port, wanted, now)
-    _serve(plant, port, None, wanted.service, now)
+    add_port(applied.ofproto, bridge, port)
+    configure_bonds(applied, state)
+    _configure_monitor(applied, bridge, port, wanted, now)
+    _serve(applied, port, None, wanted.service, now)
     log.info("bridge %s: added interface %s on port %d", bridge.name, port.name, number)
-    port_changed(plant.agent, bridge, port, PortReason.ADD)
+    port_changed(applied.agent, bridge, port, PortReason.ADD)
 
 
-def _configure_monitor(plant: Plant, bridge: Bridge, port: BridgePort, wanted: WantedPort, now: float) -> None:
+def _configure_monitor(applied: AppliedConfig, bridge: Bridge, port: BridgePort, wanted: WantedPort, now: float) -> None:
     """When BFD changes a port's state, groups and bonds choose again, and controllers are told."""
 
     def turned() -> None:
-        touch(plant.datapath.changes, ports_of(bridge))
-        plant.datapath.bonds.at = 0.0
-        port_changed(plant.agent, bridge, port, PortReason.MODIFY)
+        invalidate(applied.ofproto.changes, ports_of(bridge))
+        applied.ofproto.bonds.at = 0.0
+        port_changed(applied.agent, bridge, port, PortReason.MODIFY)
 
-    liveness.configure(plant.datapath.liveness, port, wanted.row.bfd, turned, now)
+    liveness.configure(applied.ofproto.liveness, port, wanted.row.bfd, turned, now)
 
 
-def _serve(plant: Plant, port: BridgePort, old: Service | None, wanted: Service, now: float) -> None:
+def _serve(applied: AppliedConfig, port: BridgePort, old: Service | None, wanted: Service, now: float) -> None:
     """Set a port's queues, marks and policing; the device may still have queues from a previous process."""
     if port.kind.is_device and (wanted.qos != old.qos if old else wanted.qos or port.kind is Kind.SYSTEM):
-        plant.datapath.effects.append(ShapeDevice(port.name, wanted.qos))
+        applied.ofproto.effects.append(ShapeDevice(port.name, wanted.qos))
     if wanted != (old or Service()):
         port.queues = tuple(number for number, _ in (wanted.qos or Qos()).queues)
         port.marks, port.policers = wanted.marks, police(wanted.policing, now) if port.kind.is_device else ()
-        touch_all(plant.datapath.changes)
+        invalidate_all(applied.ofproto.changes)
 
 
 def _choose_number(state: BridgeState, wanted: WantedPort, before: int) -> int | None:
@@ -222,75 +222,75 @@ def _choose_number(state: BridgeState, wanted: WantedPort, before: int) -> int |
     return port_numbers.choose(state.numbers, taken, requested | {port.row.ofport for port in state.wanted.ports})
 
 
-def update(plant: Plant, state: BridgeState, wanted: WantedPort, now: float) -> None:
+def update(applied: AppliedConfig, state: BridgeState, wanted: WantedPort, now: float) -> None:
     """Apply a changed configuration to an existing port."""
     entry = state.ports[wanted.name]
     old, entry.wanted = entry.wanted, wanted
     port = entry.port
     if port is None:
         return
-    if wanted.tunnel != old.tunnel and _twin(plant.datapath, wanted) not in ("", wanted.name):
-        _leave(plant, state, entry)
+    if wanted.tunnel != old.tunnel and _twin(applied.ofproto, wanted) not in ("", wanted.name):
+        _leave(applied, state, entry)
         return
     if (old.peer, old.tunnel, old.vlan) != (wanted.peer, wanted.tunnel, wanted.vlan):
         if old.tunnel != wanted.tunnel:
-            release(plant.datapath.places, port, (other for _, other in plant.datapath.tunnels))
+            release(applied.ofproto.dp_ports, port, (other for _, other in applied.ofproto.tunnels))
         port.peer, port.tunnel, port.vlan = wanted.peer, wanted.tunnel, wanted.vlan
-        claim(plant.datapath.places, port, dummy=plant.datapath.underlay is not None)
-        plant.datapath.arrivals.clear()
-        touch_all(plant.datapath.changes)
+        claim(applied.ofproto.dp_ports, port, dummy=applied.ofproto.underlay is not None)
+        applied.ofproto.arrivals.clear()
+        invalidate_all(applied.ofproto.changes)
     if old.row.bfd != wanted.row.bfd:
-        _configure_monitor(plant, state.bridge, port, wanted, now)
+        _configure_monitor(applied, state.bridge, port, wanted, now)
     if wanted.kind.is_device and wanted.row.options != old.row.options:
-        plant.datapath.effects.append(OpenDevice(wanted.name, wanted.kind.value, wanted.mac, options=wanted.row.options))
-    _serve(plant, port, old.service, wanted.service, now)
+        applied.ofproto.effects.append(OpenDevice(wanted.name, wanted.kind.value, wanted.mac, options=wanted.row.options))
+    _serve(applied, port, old.service, wanted.service, now)
     if wanted.row.mtu_request != old.row.mtu_request:
         entry.mtu, entry.error = 0, ""
     mac, mtu = wanted.mac if wanted.mac != old.mac else 0, wanted.row.mtu_request or 0
     if wanted.kind.is_device and (mac or (mtu and mtu != old.row.mtu_request)):
-        plant.datapath.effects.append(SetDevice(wanted.name, mac, mtu))
+        applied.ofproto.effects.append(SetDevice(wanted.name, mac, mtu))
 
 
-def renumber(plant: Plant, state: BridgeState, fresh: Container[int | None]) -> None:
+def renumber(applied: AppliedConfig, state: BridgeState, fresh: Container[int | None]) -> None:
     """Give ports the numbers that they request. A port that has one of the `fresh` requests without requesting it gets another."""
     requests = {entry: entry.wanted.row.ofport_request for entry in state.ports.values() if entry.wanted.name != state.bridge.name}
     unmet = {number for number in requests.values() if number} - {number for entry, number in requests.items() if entry.number == number}
     unmet = {number for number in unmet if number in fresh or number not in state.bridge.ports}
     moving = [(entry, entry.port) for entry, number in requests.items() if entry.port and not unmet.isdisjoint((number, entry.number))]
     for _, port in moving:
-        port_changed(plant.agent, state.bridge, port, PortReason.DELETE)
-        remove_port(plant.datapath, state.bridge, port)
+        port_changed(applied.agent, state.bridge, port, PortReason.DELETE)
+        remove_port(applied.ofproto, state.bridge, port)
         port_numbers.leave(state.numbers, port.number)
         mac_learning.forget_port(state.bridge.macs, port.number)
     for entry, port in sorted(moving, key=lambda each: requests[each[0]] not in unmet):
         port.number = entry.number = _choose_number(state, entry.wanted, entry.number) or port.number
-        add_port(plant.datapath, state.bridge, port)
-        port_changed(plant.agent, state.bridge, port, PortReason.ADD)
+        add_port(applied.ofproto, state.bridge, port)
+        port_changed(applied.agent, state.bridge, port, PortReason.ADD)
 
 
-def close(plant: Plant, state: BridgeState, entry: PortState) -> None:
+def close(applied: AppliedConfig, state: BridgeState, entry: PortState) -> None:
     """Close an interface that was removed."""
     del state.ports[entry.wanted.name]
     if entry.wanted.kind.is_device and (entry.port is not None or entry.opening):
-        plant.datapath.effects.append(CloseDevice(entry.wanted.name))
-    _leave(plant, state, entry)
+        applied.ofproto.effects.append(CloseDevice(entry.wanted.name))
+    _leave(applied, state, entry)
 
 
-def _leave(plant: Plant, state: BridgeState, entry: PortState) -> None:
+def _leave(applied: AppliedConfig, state: BridgeState, entry: PortState) -> None:
     """Remove an interface's port from its bridge."""
     port, entry.port = entry.port, None
     if port is None:
         return
-    remove_port(plant.datapath, state.bridge, port)
+    remove_port(applied.ofproto, state.bridge, port)
     port_numbers.leave(state.numbers, port.number)
-    configure_bonds(plant, state)
-    liveness.forget(plant.datapath.liveness, port)
+    configure_bonds(applied, state)
+    liveness.forget(applied.ofproto.liveness, port)
     log.info("bridge %s: deleted interface %s on port %d", state.bridge.name, port.name, port.number)
-    if plant.datapath.underlay is not None:
-        forget_device(plant.datapath.underlay, port.name)
+    if applied.ofproto.underlay is not None:
+        forget_device(applied.ofproto.underlay, port.name)
     # Its VMs may have moved to another host, so the other bridges forget them, too.
-    for key, bridge in product(mac_learning.forget_port(state.bridge.macs, port.number), plant.datapath.bridges.values()):
+    for key, bridge in product(mac_learning.forget_port(state.bridge.macs, port.number), applied.ofproto.bridges.values()):
         if key in bridge.macs.learned and not bridge.macs.learned[key].is_static:
             mac_learning.forget(bridge.macs, key)
-    port_changed(plant.agent, state.bridge, port, PortReason.DELETE)
-    touch_all(plant.datapath.changes)
+    port_changed(applied.agent, state.bridge, port, PortReason.DELETE)
+    invalidate_all(applied.ofproto.changes)

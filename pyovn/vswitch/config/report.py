@@ -10,7 +10,7 @@ from pyovn.ovsdb.operation import Operation, Update, by_uuid
 from pyovn.ovsdb.row import Ref, Table
 from pyovn.ovsdb.store import Store
 from pyovn.schemas import vswitch as db
-from pyovn.vswitch.config.applied import BridgeState, Plant, PortState
+from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState
 from pyovn.vswitch.config.wanted import DATAPATH_TYPES, IFACE_TYPES, mac_text
 from pyovn.vswitch.model.liveness import status
 from pyovn.vswitch.model.port import Kind
@@ -28,25 +28,25 @@ CAPABILITIES = {
 ROLES = {Role.EQUAL: "other", Role.MASTER: "master", Role.SLAVE: "slave", Role.NOCHANGE: "other"}
 
 
-def report(plant: Plant, store: Store, *, counters: bool) -> list[Operation]:
+def report(applied: AppliedConfig, store: Store, *, counters: bool) -> list[Operation]:
     """The operations that update the database; counters only when they are due."""
     operations: list[Operation] = []
-    for state in plant.bridges.values():
+    for state in applied.bridges.values():
         operations += _differences(store, db.Bridge, state.wanted.row, _of_bridge(state))
         for entry in state.ports.values():
-            operations += _differences(store, db.Interface, entry.wanted.row, _of_interface(plant, state, entry, counters))
-        operations += _of_controllers(plant, store, state)
+            operations += _differences(store, db.Interface, entry.wanted.row, _of_interface(applied, state, entry, counters))
+        operations += _of_controllers(applied, store, state)
         operations += _of_mirrors(store, state) if counters else ()
-    operations += _of_bonds(plant, store)
+    operations += _of_bonds(applied, store)
     for top in store.rows(db.OpenvSwitch).values():
         wanted: dict[str, Any] = {"datapath_types": DATAPATH_TYPES, "iface_types": IFACE_TYPES, "dpdk_initialized": False}
-        if plant.settled:
+        if applied.settled:
             wanted["cur_cfg"] = top.next_cfg
         operations += _differences(store, db.OpenvSwitch, top, wanted)
         for uuid in top.datapaths.values():
-            datapath = store.rows(db.Datapath).get(uuid)
-            if datapath is not None:
-                operations += _differences(store, db.Datapath, datapath, {"capabilities": CAPABILITIES})
+            dp_row = store.rows(db.Datapath).get(uuid)
+            if dp_row is not None:
+                operations += _differences(store, db.Datapath, dp_row, {"capabilities": CAPABILITIES})
     return operations
 
 
@@ -64,7 +64,7 @@ def _of_bridge(state: BridgeState) -> dict[str, Any]:
     return {"datapath_id": f"{state.bridge.datapath_id:016x}", "datapath_version": "<built-in>"}
 
 
-def _of_interface(plant: Plant, state: BridgeState, entry: PortState, counters: bool) -> dict[str, Any]:
+def _of_interface(applied: AppliedConfig, state: BridgeState, entry: PortState, counters: bool) -> dict[str, Any]:
     if entry.opening:
         return {}
     port = entry.port
@@ -73,7 +73,7 @@ def _of_interface(plant: Plant, state: BridgeState, entry: PortState, counters: 
         return {"ofport": -1, "error": _error(state, entry, entry.error), "statistics": {}, "status": {}, "bfd_status": {}, **empty}
     told: dict[str, Any] = {
         "ofport": port.number,
-        "error": _error(state, entry, _patch_error(plant, entry)),
+        "error": _error(state, entry, _patch_error(applied, entry)),
         "mac_in_use": mac_text(port.mac),
         "admin_state": "up" if port.admin_up else "down",
         "link_state": "up" if port.up else "down",
@@ -99,9 +99,9 @@ def _of_interface(plant: Plant, state: BridgeState, entry: PortState, counters: 
     return told
 
 
-def _of_bonds(plant: Plant, store: Store) -> Iterator[Operation]:
+def _of_bonds(applied: AppliedConfig, store: Store) -> Iterator[Operation]:
     """The active member of each bond, by its address."""
-    active = {bond.config.uuid: bond.active for bond in plant.datapath.bonds.every.values()}
+    active = {bond.config.uuid: bond.active for bond in applied.ofproto.bonds.every.values()}
     for row in store.rows(db.Port).values():
         port = active.get(row.uuid)
         told = mac_text(port.mac) if port is not None else None
@@ -122,17 +122,17 @@ def _error(state: BridgeState, entry: PortState, fault: str | None) -> str | Non
     return "; ".join(filter(None, (fault, *entry.wanted.refusals, *of_bridge))) or None
 
 
-def _patch_error(plant: Plant, entry: PortState) -> str | None:
+def _patch_error(applied: AppliedConfig, entry: PortState) -> str | None:
     if entry.wanted.kind is not Kind.PATCH:
         return entry.error or entry.unshaped or entry.found.error or None
-    peer = plant.datapath.patches.get(entry.wanted.peer)
+    peer = applied.ofproto.patches.get(entry.wanted.peer)
     if peer is not None and peer[1].peer == entry.wanted.name:
         return None
     return f"No usable peer '{entry.wanted.peer}' exists in 'system' datapath."
 
 
-def _of_controllers(plant: Plant, store: Store, state: BridgeState) -> Iterator[Operation]:
-    sessions = {s.target: s for s in plant.agent.sessions if s.bridge == state.bridge.name and not s.service}
+def _of_controllers(applied: AppliedConfig, store: Store, state: BridgeState) -> Iterator[Operation]:
+    sessions = {s.target: s for s in applied.agent.sessions if s.bridge == state.bridge.name and not s.service}
     for controller in state.wanted.controllers:
         session = sessions.get(controller.target)
         connected = session is not None and session.channel.connected

@@ -15,7 +15,7 @@ from pyovn.vswitch.conntrack.fragments import Fragments
 from pyovn.vswitch.conntrack.key import Key, reversed_key
 from pyovn.vswitch.conntrack.tcp import Progress
 from pyovn.vswitch.conntrack.window import Windows
-from pyovn.vswitch.datapath.actions import Track, Translation
+from pyovn.vswitch.datapath.actions import Ct, Nat
 
 SILENCE_S: dict[str, float] = {
     "tcp_syn_sent": 30, "tcp_syn_recv": 30, "tcp_established": 86400, "tcp_fin_wait": 900, "tcp_time_wait": 45, "tcp_close": 30,
@@ -25,7 +25,7 @@ SILENCE_S: dict[str, float] = {
 
 SWEEP_S = 5.0
 """The interval for removing expired connections."""
-MOST_CONNECTIONS = 3_000_000
+MAX_CONNECTIONS = 3_000_000
 UNSHARED = memoryview(b"")
 """In place of shared memory, without the kernel fast path."""
 
@@ -111,7 +111,7 @@ class Conntrack:
     limited_by_database: frozenset[int] = frozenset()
     """The zones whose limit is in the database."""
     default_limit: int = 0
-    most: int = MOST_CONNECTIONS
+    most: int = MAX_CONNECTIONS
     """The maximum number of connections in all zones together."""
     policies: dict[int, Mapping[str, float]] = field(default_factory=dict)
     """Idle time-outs by zone, for zones with a timeout policy."""
@@ -135,7 +135,7 @@ class Conntrack:
     the tracker the second."""
 
 
-def begin(tracker: Conntrack, key: Key, flags: int, want: Translation | None, *, now: float) -> CtEntry:
+def begin(tracker: Conntrack, key: Key, flags: int, want: Nat | None, *, now: float) -> CtEntry:
     """Create a connection for a packet, with these flags if it is TCP; `CommitError` if there is no room or no free tuple."""
     zone = key.zone
     limit = tracker.limits.get(zone, tracker.default_limit)
@@ -152,7 +152,7 @@ def begin(tracker: Conntrack, key: Key, flags: int, want: Translation | None, *,
     return connection
 
 
-def _free_tuple(tracker: Conntrack, key: Key, want: Translation, now: float) -> Key:
+def _free_tuple(tracker: Conntrack, key: Key, want: Nat, now: float) -> Key:
     """The translated key of a new connection, whose replies are unambiguous."""
     is_short, tries = now < tracker.short_search_until, 0
     for wire in islice(nat.candidates(key, want), SHORT_SEARCH if is_short else None):
@@ -228,7 +228,7 @@ def move(tracker: Conntrack, connection: CtEntry, after: Progress) -> None:
         tracker.news.append(connection)
 
 
-def write_marks(tracker: Conntrack, connection: CtEntry, how: Track) -> None:
+def write_marks(tracker: Conntrack, connection: CtEntry, how: Ct) -> None:
     """Set the connection's mark and label as a commit asks."""
     mark, label = connection.mark, connection.label
     if how.mark is not None:

@@ -14,7 +14,7 @@ from pyovn.vswitch.conntrack.entry import Conntrack, CtEntry, begin, catch_up, n
 from pyovn.vswitch.conntrack.key import Key
 from pyovn.vswitch.conntrack.table import INVALID, NEW, TRACKED, told_of
 from pyovn.vswitch.conntrack.tcp import Phase, Progress, Update
-from pyovn.vswitch.datapath.actions import Track
+from pyovn.vswitch.datapath.actions import Ct
 
 Answer: TypeAlias = tuple[int, int, int]
 """ct_state, ct_mark and ct_label."""
@@ -67,7 +67,7 @@ def happen(tracker: Conntrack, forecast: Forecast, now: float) -> None:
         note_packet(tracker, connection, progress, is_reply, now)
 
 
-def commit(tracker: Conntrack, key: Key, flags: int, how: Track, now: float) -> CtEntry | None:
+def commit(tracker: Conntrack, key: Key, flags: int, how: Ct, now: float) -> CtEntry | None:
     """Commit the packet's connection, without NAT, in a zone whose forecast has happened. Returns the connection if it is new;
     `CommitError` if there is no room for it."""
     connection, new = tracker.by_key.get(key), None

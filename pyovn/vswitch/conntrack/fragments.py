@@ -15,12 +15,12 @@ from pyovn.machine import NEVER
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, fragment_header
 from pyovn.packet.packet import Packet
-from pyovn.vswitch.datapath.actions import Op, Track
+from pyovn.vswitch.datapath.actions import Ct, DpAction
 
 LIFE_S = 30.0
 """Maximum seconds until all fragments have arrived (RFC 8200, 4.5, allows twice that)."""
 
-MOST_WAITING = 1000
+MAX_WAITING = 1000
 """If more fragments wait, the oldest datagram of the zone with most fragments is dropped."""
 
 LONGEST = 0xFFFF
@@ -39,8 +39,8 @@ class Part(NamedTuple):
     end: int
     is_last: bool
     packet: Packet
-    how: Track
-    rest: tuple[Op, ...]
+    how: Ct
+    rest: tuple[DpAction, ...]
     """The operations after connection tracking."""
 
     @property
@@ -64,7 +64,7 @@ class Fragments:
 
     gatherings: dict[Datagram, Gathering] = field(default_factory=dict)
     counts: dict[int, int] = field(default_factory=dict)
-    most: int = MOST_WAITING
+    most: int = MAX_WAITING
     least: dict[int, int] = field(default_factory=lambda: {4: 0, 6: 0})
     """The minimum size of a fragment that is not the last, by IP version."""
     enabled: dict[int, bool] = field(default_factory=lambda: {4: True, 6: True})
@@ -114,7 +114,7 @@ def _has_room(parts: list[Part], place: int, part: Part) -> bool:
     return not parts or not (parts[-1].is_last if place == len(parts) else part.is_last)
 
 
-def part_of(packet: Packet, how: Track, rest: tuple[Op, ...]) -> Part:
+def part_of(packet: Packet, how: Ct, rest: tuple[DpAction, ...]) -> Part:
     """The range of a fragment in its datagram."""
     frame, layers = packet.frame, packet.layers
     if packet.flow[slot.ETH_TYPE] == ETH_IPV4:

@@ -11,13 +11,13 @@ from pyovn.packet import slot
 from pyovn.packet.checksum import adjust, checksum
 from pyovn.packet.flow import ETH_IPV4, ICMP, ICMPV6, TCP, UDP, Flow, Layers
 from pyovn.vswitch.conntrack.key import WITH_PORTS, Inner, Key, make_key
-from pyovn.vswitch.datapath.actions import Translation
+from pyovn.vswitch.datapath.actions import Nat
 
 _EPHEMERAL = ((512, 1, 511), (1024, 600, 1023), (65536, 1024, 65535))
 """Source ports below the first number are replaced by ones from the second to the third, so that privileged ports stay privileged."""
 
 
-def candidates(key: Key, want: Translation) -> Iterator[Key]:
+def candidates(key: Key, want: Nat) -> Iterator[Key]:
     """Every translated key that a new connection may get, best first. As in Linux, the source port changes with the destination if
     nothing else makes the key unique."""
     zone, family, protocol, src, dst, _, dport = key
@@ -32,7 +32,7 @@ def candidates(key: Key, want: Translation) -> Iterator[Key]:
                 yield make_key((zone, family, protocol, src, address, sport, port))
 
 
-def _addresses(key: Key, want: Translation) -> Iterator[int]:
+def _addresses(key: Key, want: Nat) -> Iterator[int]:
     """The addresses of the range; the first is the same for the same two hosts. 0.0.0.0 and :: keep the address."""
     if want.last <= want.first:
         yield want.first or (key.src if want.kind == "src" else key.dst)
@@ -40,7 +40,7 @@ def _addresses(key: Key, want: Translation) -> Iterator[int]:
         yield from _scattered(want.first, want.last, key.src.to_bytes(16, "big") + key.dst.to_bytes(16, "big"))
 
 
-def _ports(key: Key, own: int, want: Translation) -> Iterator[int]:
+def _ports(key: Key, own: int, want: Nat) -> Iterator[int]:
     """The ports of the range."""
     first, last = want.first_port, max(want.first_port, want.last_port)
     if first < last and not want.random:

@@ -13,12 +13,12 @@ from pyovn.vswitch.conntrack.entry import Conntrack, CtEntry, begin, find, note_
 from pyovn.vswitch.conntrack.fragments import Part
 from pyovn.vswitch.conntrack.key import Inner, Key, begins, key_of, quoted, reversed_key
 from pyovn.vswitch.conntrack.tcp import Update
-from pyovn.vswitch.datapath.actions import Op, Track
+from pyovn.vswitch.datapath.actions import Ct, DpAction
 
 NEW, ESTABLISHED, RELATED, REPLY, INVALID, TRACKED, SNAT, DNAT = (1 << bit for bit in range(8))
 
 
-def track_fragment(tracker: Conntrack, packet: Packet, how: Track, rest: tuple[Op, ...], now: float) -> list[Part]:
+def track_fragment(tracker: Conntrack, packet: Packet, how: Ct, rest: tuple[DpAction, ...], now: float) -> list[Part]:
     """Keep a fragment, with the `rest` of its actions, until its datagram is complete.
 
     Returns all fragments if it is: they share the first one's ct_state and translation, and its `CommitError`.
@@ -38,13 +38,13 @@ def track_fragment(tracker: Conntrack, packet: Packet, how: Track, rest: tuple[O
 _TOLD = (slot.NW_SRC, slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST, *range(slot.CT_STATE, slot.CT_TP_DST + 1))
 
 
-def track(tracker: Conntrack, packet: Packet, how: Track, now: float) -> CtEntry | None:
+def track(tracker: Conntrack, packet: Packet, how: Ct, now: float) -> CtEntry | None:
     """Track a packet: set its ct fields, translate its addresses, and commit its connection if asked. Returns the connection that its own
     headers belong to; `CommitError` if the packet must be dropped."""
     return _stays_translated(tracker, packet, how, now) or _track(tracker, packet, how, now)
 
 
-def _track(tracker: Conntrack, packet: Packet, how: Track, now: float) -> CtEntry | None:
+def _track(tracker: Conntrack, packet: Packet, how: Ct, now: float) -> CtEntry | None:
     frame, layers, flow = packet.frame, packet.layers, packet.flow
     forget(flow)
     flow[slot.CT_ZONE] = how.zone
@@ -80,7 +80,7 @@ def _track(tracker: Conntrack, packet: Packet, how: Track, now: float) -> CtEntr
     return None if state & INVALID else connection
 
 
-def _stays_translated(tracker: Conntrack, packet: Packet, how: Track, now: float) -> CtEntry | None:
+def _stays_translated(tracker: Conntrack, packet: Packet, how: Ct, now: float) -> CtEntry | None:
     """The connection of a packet that this zone has translated before, which therefore matches neither direction's key.
 
     A connection is translated once, when it is committed; later requests have no effect.
@@ -108,9 +108,7 @@ def _may_begin(key: Key, flow: Flow) -> bool:
     return begins(key) if key.protocol != TCP else tcp.may_begin(flow[slot.TCP_FLAGS])
 
 
-def _continue(
-    tracker: Conntrack, connection: CtEntry, key: Key, packet: Packet, *, now: float
-) -> tuple[int, CtEntry | None]:
+def _continue(tracker: Conntrack, connection: CtEntry, key: Key, packet: Packet, *, now: float) -> tuple[int, CtEntry | None]:
     """The relation of a packet to an existing connection. If the packet begins a new connection, the old one is removed."""
     reply = key == connection.answer and key != connection.key
     after, update = None, None
@@ -140,7 +138,7 @@ def told_of(connection: CtEntry, update: Update | None, *, reply: bool) -> int:
     return NEW if begins else ESTABLISHED | REPLY if reply else ESTABLISHED
 
 
-def _track_error(tracker: Conntrack, packet: Packet, inner: Inner, *, how: Track, now: float) -> bool:
+def _track_error(tracker: Conntrack, packet: Packet, inner: Inner, *, how: Ct, now: float) -> bool:
     """Track an ICMP error as part of the connection of the packet that it contains; False if there is none."""
     # The packet in the error has already left the tracker, so it looks like a reversed packet of the other direction.
     connection = find(tracker, reversed_key(inner.key), now)

@@ -20,7 +20,7 @@ UNHEARD = 1
 """The `high` of an end that has not sent anything yet."""
 
 _HEADER = Struct(">4xIIBBH")
-_MOST_SCALE = 14
+_MAX_SCALE = 14
 
 
 class Segment(NamedTuple):
@@ -73,7 +73,7 @@ def _scale(options: bytes) -> int | None:
         if size < 2 or at + size > len(options):
             return None
         if options[at] == 3 and size == 3:
-            return min(options[at + 2], _MOST_SCALE)
+            return min(options[at + 2], _MAX_SCALE)
         at += size
     return None
 
@@ -84,8 +84,8 @@ def begin(segment: Segment) -> Windows:
     first = End(low, low + 1 & _LAST, max(segment.window, 1), segment.scale)
     if segment.flags & SYN:
         return Windows(first)
-    first.window, first.scale = first.window << _MOST_SCALE, _MOST_SCALE
-    return Windows(first, End(window=1 << _MOST_SCALE, scale=_MOST_SCALE), is_picked_up=True)
+    first.window, first.scale = first.window << _MAX_SCALE, _MAX_SCALE
+    return Windows(first, End(window=1 << _MAX_SCALE, scale=_MAX_SCALE), is_picked_up=True)
 
 
 def takes(windows: Windows, segment: Segment, before: Progress, *, reply: bool) -> bool:

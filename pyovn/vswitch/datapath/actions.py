@@ -1,4 +1,4 @@
-"""Megaflows, their operations, and the entrances of the pipeline to which these lead.
+"""Megaflows, their operations, and the recirculation points of the pipeline to which these lead.
 
 Operations contain only constants, computed when the megaflow was made.
 """
@@ -16,13 +16,13 @@ from pyovn.vswitch.model.bfd_monitor import Monitor
 from pyovn.vswitch.model.bridge import Bridge, Mirror
 from pyovn.vswitch.model.changes import Dependency
 from pyovn.vswitch.model.flow_table import Tally
-from pyovn.vswitch.model.frozen_state import State
-from pyovn.vswitch.model.meters import Meter
+from pyovn.vswitch.model.frozen_state import FrozenState
+from pyovn.vswitch.model.meters import MeterState
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.model.rule import Rule
 
 
-class Assign(NamedTuple):
+class SetFields(NamedTuple):
     """Write fields, given as (slot, mask of the bits to keep, value of the others)."""
 
     slots: tuple[tuple[int, int, int], ...]
@@ -30,7 +30,7 @@ class Assign(NamedTuple):
     """Whether a header changes."""
 
 
-class Send(NamedTuple):
+class Output(NamedTuple):
     """Send the frame, or its first `max_len` bytes if that is not 0, by a port."""
 
     port: BridgePort
@@ -39,7 +39,7 @@ class Send(NamedTuple):
     """The queue of the device; 0: the default."""
 
 
-class Encapsulate(NamedTuple):
+class TunnelOutput(NamedTuple):
     """Send the frame through a tunnel; addresses are numbers, `local` 0 leaves the source to routing."""
 
     port: BridgePort
@@ -61,14 +61,14 @@ class Count(NamedTuple):
     mirror: Mirror
 
 
-class Copy(NamedTuple):
+class Clone(NamedTuple):
     """Carry out the operations on a copy of the packet."""
 
-    ops: tuple[Op, ...]
+    ops: tuple[DpAction, ...]
 
 
-class Translation(NamedTuple):
-    """NAT in `Track`: address and port ranges, zero for any; `kind` is src, dst, or "" to apply the connection's translation."""
+class Nat(NamedTuple):
+    """NAT in `Ct`: address and port ranges, zero for any; `kind` is src, dst, or "" to apply the connection's translation."""
 
     kind: str
     first: int = 0
@@ -79,7 +79,7 @@ class Translation(NamedTuple):
     random: bool = False
 
 
-class Track(NamedTuple):
+class Ct(NamedTuple):
     """Send the packet through connection tracking; mark and label are (value, mask) if they are set."""
 
     zone: int
@@ -87,23 +87,23 @@ class Track(NamedTuple):
     force: bool = False
     mark: tuple[int, int] | None = None
     label: tuple[int, int] | None = None
-    nat: Translation | None = None
-    then: Entrance | None = None
-    """The entrance for the tracked copy."""
+    nat: Nat | None = None
+    then: RecircPoint | None = None
+    """The recirculation point for the tracked copy."""
     last: bool = False
     """Whether no operations follow, so that the packet itself can continue there."""
 
 
-class Untrack(NamedTuple):
+class CtClear(NamedTuple):
     """Clear the connection tracking state."""
 
 
-class ByLength(NamedTuple):
+class CheckPktLen(NamedTuple):
     """Continue in one of two ways, depending on whether the packet is longer than `length` bytes."""
 
     length: int
-    longer: Entrance
-    other: Entrance
+    longer: RecircPoint
+    other: RecircPoint
 
 
 class Shape(Enum):
@@ -125,10 +125,10 @@ class Reshape(NamedTuple):
     eth_type: int = 0
 
 
-class Recirculate(NamedTuple):
-    """Let a copy of the packet continue at an entrance, because its headers had to be parsed again."""
+class Recirc(NamedTuple):
+    """Let a copy of the packet continue at a recirculation point, because its headers had to be parsed again."""
 
-    then: Entrance
+    then: RecircPoint
 
 
 class SlowPath(NamedTuple):
@@ -150,17 +150,17 @@ class ShortenTimeouts(NamedTuple):
     hard_timeout: int
 
 
-class Police(NamedTuple):
+class Meter(NamedTuple):
     """Drop the packet if it exceeds a meter."""
 
-    meter: Meter
+    meter: MeterState
 
 
 EXPLICIT_MISS, IMPLICIT_MISS = 6, 7
 """Reasons of packet-ins that depend on the controller's version: a flow that matches everything with priority 0, and no flow at all."""
 
 
-class Tell(NamedTuple):
+class Controller(NamedTuple):
     """Send the packet to controllers; `state` has the pipeline's fields as (slot, value)."""
 
     bridge: Bridge
@@ -171,8 +171,8 @@ class Tell(NamedTuple):
     cookie: int
     state: tuple[tuple[int, int], ...]
     userdata: bytes = b""
-    resume: Entrance | None = None
-    meter: Meter | None = None
+    resume: RecircPoint | None = None
+    meter: MeterState | None = None
 
 
 class LearnRule(NamedTuple):
@@ -194,34 +194,34 @@ class LearnAddress(NamedTuple):
     """Whether the packet is gratuitous ARP."""
 
 
-Op: TypeAlias = (
-    Assign | Send | Encapsulate | Count | Copy | Track | Untrack | ByLength | Reshape | Recirculate | Police | Tell
+DpAction: TypeAlias = (
+    SetFields | Output | TunnelOutput | Count | Clone | Ct | CtClear | CheckPktLen | Reshape | Recirc | Meter | Controller
     | LearnRule | LearnAddress | ShortenTimeouts | ToBfd | SlowPath
 )  # fmt: skip
 
-_CHANGES = (Assign, Track, Untrack, Police, Reshape)
+_CHANGES = (SetFields, Ct, CtClear, Meter, Reshape)
 
 
-def leaves_as_it_is(op: Op) -> bool:
+def leaves_as_it_is(op: DpAction) -> bool:
     """Whether the operation leaves the packet unchanged for the next one."""
     return not isinstance(op, _CHANGES)
 
 
-def the_last_itself(ops: Iterable[Op]) -> tuple[Op, ...]:
+def the_last_itself(ops: Iterable[DpAction]) -> tuple[DpAction, ...]:
     """The same operations, of which the last does not copy the packet, because none follows."""
     found = list(ops)
-    while found and isinstance(found[-1], Copy):
+    while found and isinstance(found[-1], Clone):
         found[-1:] = found[-1].ops
-    if found and isinstance(found[-1], Track):
+    if found and isinstance(found[-1], Ct):
         found[-1] = found[-1]._replace(last=True)
     return tuple(found)
 
 
 @dataclass(slots=True, eq=False)
-class Verdict:
+class Megaflow:
     """A megaflow: what is done with the packets that match it, and why."""
 
-    ops: tuple[Op, ...]
+    ops: tuple[DpAction, ...]
     rules: tuple[Rule, ...]
     """The flows it hit, whose counters it updates; a flow that was hit twice is listed twice."""
     dependencies: tuple[Dependency, ...]
@@ -246,37 +246,37 @@ class Verdict:
     """The pairs of patch ports on the way."""
 
 
-def is_slow(verdict: Verdict) -> bool:
+def is_slow(megaflow: Megaflow) -> bool:
     """Whether a flow keeps its packets off the fast paths."""
-    return any(isinstance(op, SlowPath) for op in verdict.ops)
+    return any(isinstance(op, SlowPath) for op in megaflow.ops)
 
 
-def inherit(new: Verdict, old: Verdict) -> None:
+def inherit(new: Megaflow, old: Megaflow) -> None:
     """Let a megaflow continue the counters of the one that it replaces."""
     new.told_packets, new.told_bytes = old.told_packets + old.packets, old.told_bytes + old.bytes
     new.used, new.first_bytes = old.used, old.first_bytes
 
 
-def hit(unsettled: list[Verdict], verdict: Verdict, packets: int, length: int, now: float) -> None:
+def hit(unsettled: list[Megaflow], megaflow: Megaflow, packets: int, length: int, now: float) -> None:
     """Count packets of `length` bytes in total; `unsettled` collects the megaflows whose flows must be updated."""
-    if not verdict.packets:
-        unsettled.append(verdict)
-    verdict.packets += packets
-    verdict.bytes += length
-    verdict.used = max(verdict.used, now)
+    if not megaflow.packets:
+        unsettled.append(megaflow)
+    megaflow.packets += packets
+    megaflow.bytes += length
+    megaflow.used = max(megaflow.used, now)
 
 
 FIRST_BEGINNING = 1 << 32
 
 
 @dataclass(slots=True, eq=False)
-class Entrance:
+class RecircPoint:
     """A point where packets enter or re-enter the pipeline, with its state and its megaflows."""
 
-    state: State
+    state: FrozenState
     number: int
     """From FIRST_BEGINNING on for received packets."""
-    cache: Cache[Verdict] = field(default_factory=Cache)
+    cache: Cache[Megaflow] = field(default_factory=Cache)
     origin: BridgePort | None = None
     """The port that received the first packet which came here."""
     tunnel: Sequence[int] = ()

@@ -1,7 +1,7 @@
 """The megaflow cache: the results of earlier pipeline runs, for all packets to which they apply.
 
-A result is stored under exactly the bits that were read to reach it, so the cache always agrees with the tables. Each entrance to the
-pipeline has a cache of its own, because the pipeline's state is constant there.
+A result is stored under exactly the bits that were read to reach it, so the cache always agrees with the tables. Each recirculation point
+has a cache of its own, because the pipeline's state is constant there.
 """
 
 from __future__ import annotations
@@ -16,8 +16,9 @@ from pyovn.packet import slot
 from pyovn.packet.flow import Flow
 from pyovn.vswitch.model.classifier import Masks, Terms
 
-MOST_VERDICTS = 50_000
+MAX_MEGAFLOWS = 50_000
 """Maximum size of a cache, so that a flood of different packets cannot exhaust the memory."""
+
 
 def _widths() -> list[int]:
     """For each slot, all bits that belong to a field."""
@@ -43,12 +44,12 @@ class MegaflowTable(Generic[Result]):
     """The megaflows with the same masks."""
 
     extract: Extract
-    verdicts: dict[Any, Result] = field(default_factory=dict)
+    megaflows: dict[Any, Result] = field(default_factory=dict)
 
 
 @dataclass(slots=True, eq=False)
 class Cache(Generic[Result]):
-    """The megaflows of one entrance, grouped by masks."""
+    """The megaflows of one recirculation point, grouped by masks."""
 
     groups: dict[tuple[tuple[int, int], ...], MegaflowTable[Result]] = field(default_factory=dict)
     count: int = 0
@@ -57,35 +58,35 @@ class Cache(Generic[Result]):
 def find(cache: Cache[Result], flow: Flow) -> Result | None:
     """The megaflow for a packet, if there is one."""
     for group in cache.groups.values():
-        verdict = group.verdicts.get(group.extract(flow))
-        if verdict is not None:
-            return verdict
+        megaflow = group.megaflows.get(group.extract(flow))
+        if megaflow is not None:
+            return megaflow
     return None
 
 
-def keep(cache: Cache[Result], flow: Flow, terms: Terms, verdict: Result) -> None:
+def keep(cache: Cache[Result], flow: Flow, terms: Terms, megaflow: Result) -> None:
     """Store the result for `flow`, which depends on the bits in `terms`."""
     group = cache.groups.get(terms)
     if group is None:
         group = cache.groups[terms] = MegaflowTable(_extractor(terms))
     key = group.extract(flow)
-    cache.count += key not in group.verdicts
-    group.verdicts[key] = verdict
+    cache.count += key not in group.megaflows
+    group.megaflows[key] = megaflow
 
 
-def terms_of(consulted: Masks) -> Terms:
+def terms_of(wildcards: Masks) -> Terms:
     """The slots of which bits were read, with these bits."""
-    return tuple((at, mask & WIDTHS[at]) for at, mask in enumerate(consulted) if mask and mask & WIDTHS[at])
+    return tuple((at, mask & WIDTHS[at]) for at, mask in enumerate(wildcards) if mask and mask & WIDTHS[at])
 
 
-def drop(cache: Cache[Result], flow: Flow, verdict: Result) -> None:
+def drop(cache: Cache[Result], flow: Flow, megaflow: Result) -> None:
     """Remove the megaflow that was found for `flow`."""
     for terms, group in cache.groups.items():
         key = group.extract(flow)
-        if group.verdicts.get(key) is verdict:
-            del group.verdicts[key]
+        if group.megaflows.get(key) is megaflow:
+            del group.megaflows[key]
             cache.count -= 1
-            if not group.verdicts:
+            if not group.megaflows:
                 del cache.groups[terms]
             return
 
@@ -96,11 +97,11 @@ def clear(cache: Cache[Result]) -> None:
     cache.count = 0
 
 
-def every_verdict(cache: Cache[Result]) -> Iterator[tuple[tuple[tuple[int, int], ...], Any, Result]]:
+def every_megaflow(cache: Cache[Result]) -> Iterator[tuple[tuple[tuple[int, int], ...], Any, Result]]:
     """(masks, values, verdict) of all megaflows."""
     for terms, group in cache.groups.items():
-        for key, verdict in group.verdicts.items():
-            yield terms, key, verdict
+        for key, megaflow in group.megaflows.items():
+            yield terms, key, megaflow
 
 
 def unpack_key(terms: tuple[tuple[int, int], ...], key: Any) -> list[int]:

@@ -1,11 +1,11 @@
 """eBPF from plain Python: instructions one after the other, jumps to labels.
 
-    code = Assembler()
-    code.load(R2, 4, R1, 0)                  # r2 = skb->len
-    code.jump("short", R2, "<", 64)
-    code.const(R0, "=", 1)
-    code.exit()
-    code.label("short")
+code = Assembler()
+code.load(R2, 4, R1, 0)                  # r2 = skb->len
+code.jump("short", R2, "<", 64)
+code.const(R0, "=", 1)
+code.exit()
+code.label("short")
 """
 
 from __future__ import annotations

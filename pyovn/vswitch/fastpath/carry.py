@@ -25,7 +25,7 @@ from pyovn.vswitch.fastpath.shortcut import (
     lane_of,
 )
 from pyovn.vswitch.model import mac_learning
-from pyovn.vswitch.model.ofproto import Datapath
+from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.model.port import BridgePort
 
 LATER_S = 0.9
@@ -39,14 +39,14 @@ IDLE_S = 10.0
 """Seconds after which an unused shortcut is removed, unless room is short; the next packet creates it again."""
 
 
-def offer(datapath: Datapath, came: Came, trail: Trail, now: float) -> None:
+def offer(ofproto: Ofproto, came: Came, trail: Trail, now: float) -> None:
     """After a packet went through the pipeline: make a shortcut, if all packets like it are treated the same."""
-    table, changes = datapath.shortcuts, datapath.changes
-    if len(table.every) >= table.limit or any(verdict.generation != changes.generation for verdict in trail.verdicts):
+    table, changes = ofproto.shortcuts, ofproto.changes
+    if len(table.every) >= table.limit or any(megaflow.generation != changes.generation for megaflow in trail.megaflows):
         return
-    passes = _steady(datapath.conntrack, trail)
+    passes = _steady(ofproto.conntrack, trail)
     if passes is not None and (lane := lane_of(chain_of(table, trail, changes), came, trail)) is not None:
-        passes += [(stand_in(datapath.conntrack, key, now), False) for key in trail.unknown if key is not None]
+        passes += [(stand_in(ofproto.conntrack, key, now), False) for key in trail.unknown if key is not None]
         keep(table, came.key, lane, passes, now, segments=CONTINUING & BEGINNING if trail.unknown else CONTINUING)
 
 
@@ -90,9 +90,9 @@ def count_received(table: Shortcuts, port: BridgePort, chain: Chain, length: int
     chain.used = now if now > chain.used else chain.used
 
 
-def collect(datapath: Datapath, shortcut: Shortcut, now: float) -> int:
+def collect(ofproto: Ofproto, shortcut: Shortcut, now: float) -> int:
     """Count what the kernel has forwarded by a shortcut, and update its connections; returns the number of packets."""
-    table, at = datapath.shortcuts, shortcut.number * USAGE_WORDS
+    table, at = ofproto.shortcuts, shortcut.number * USAGE_WORDS
     packets = table.usage[at] - shortcut.packets if at else 0
     if not packets:
         return 0
@@ -102,61 +102,61 @@ def collect(datapath: Datapath, shortcut: Shortcut, now: float) -> int:
     shortcut.used = used = now if used > now else used if used > shortcut.used else shortcut.used
     for connection, _ in shortcut.passes:
         if connection.progress is not None and not connection.progress.is_over:
-            catch_up(datapath.conntrack, connection)
+            catch_up(ofproto.conntrack, connection)
         if used > connection.used:
             connection.used = used
     _count(table, shortcut.lane, packets, length, used)
     return packets
 
 
-def collect_all(datapath: Datapath, now: float) -> None:
+def collect_all(ofproto: Ofproto, now: float) -> None:
     """Read the kernel's counters before something expires, unless that was done just now."""
-    table = datapath.shortcuts
+    table = ofproto.shortcuts
     if table.has_kernel and now >= table.collected_at + SOON_S:
         table.collected_at = now
         for shortcut in table.every:
-            collect(datapath, shortcut, now)
+            collect(ofproto, shortcut, now)
 
 
-def settle(datapath: Datapath) -> None:
+def settle(ofproto: Ofproto) -> None:
     """Add the counts of chains to megaflows and learned addresses."""
-    chains, datapath.shortcuts.active = datapath.shortcuts.active, []
+    chains, ofproto.shortcuts.active = ofproto.shortcuts.active, []
     for chain in chains:
-        datapath.hits += chain.packets * len(chain.verdicts)
-        for verdict, growth in zip(chain.verdicts, chain.growth):
-            hit(datapath.unsettled, verdict, chain.packets, chain.bytes + growth * chain.packets, chain.used)
+        ofproto.hits += chain.packets * len(chain.megaflows)
+        for megaflow, growth in zip(chain.megaflows, chain.growth):
+            hit(ofproto.unsettled, megaflow, chain.packets, chain.bytes + growth * chain.packets, chain.used)
         for op in chain.learned:
             mac_learning.learn(op.bridge.macs, op.vlan, op.address, op.port, now=chain.used)
         chain.packets = chain.bytes = 0
 
 
-def sweep(datapath: Datapath) -> None:
+def sweep(ofproto: Ofproto) -> None:
     """Remove invalid shortcuts; must run before the next packet, and before a change is reported as done."""
-    tracker = datapath.conntrack
-    if datapath.changes.struck or tracker.changed:
-        drop_void(datapath.shortcuts, datapath.changes, tracker.changed)
+    tracker = ofproto.conntrack
+    if ofproto.changes.invalidated or tracker.changed:
+        drop_void(ofproto.shortcuts, ofproto.changes, tracker.changed)
         tracker.changed.clear()
 
 
-def tick(datapath: Datapath, now: float) -> None:
+def tick(ofproto: Ofproto, now: float) -> None:
     """Update the counters, and remove the shortcuts of idle and closed connections."""
-    table, tracker = datapath.shortcuts, datapath.conntrack
+    table, tracker = ofproto.shortcuts, ofproto.conntrack
     if now < min(table.look_at, tracker.sweep_at):
         return
     if tracker.policies and now >= tracker.sweep_at:
         # Their time-outs may be as short as the time between two looks.
-        collect_all(datapath, now)
+        collect_all(ofproto, now)
     for queue in (table.soon, table.later):
         while queue and queue[0].look_at <= now:
             shortcut = queue.popleft()
             if shortcut.live:
-                _look_at(datapath, shortcut, now)
-    settle(datapath)
+                _look_at(ofproto, shortcut, now)
+    settle(ofproto)
     table.look_at = min((queue[0].look_at + BATCH_S for queue in (table.soon, table.later) if queue), default=NEVER)
 
 
-def _look_at(datapath: Datapath, shortcut: Shortcut, now: float) -> None:
-    table, packets = datapath.shortcuts, collect(datapath, shortcut, now)
+def _look_at(ofproto: Ofproto, shortcut: Shortcut, now: float) -> None:
+    table, packets = ofproto.shortcuts, collect(ofproto, shortcut, now)
     progress = shortcut.passes[0][0].progress if shortcut.passes else None
     if (progress is not None and progress.is_over) or shortcut.used + (IDLE_S if 2 * len(table.every) < table.limit else LATER_S) <= now:
         drop(table, shortcut)

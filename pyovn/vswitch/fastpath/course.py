@@ -18,16 +18,16 @@ from pyovn.vswitch.conntrack.entry import Conntrack, CtEntry
 from pyovn.vswitch.conntrack.forecast import Answer, Forecast, commit, foresee, happen
 from pyovn.vswitch.conntrack.key import make_key
 from pyovn.vswitch.conntrack.table import INVALID, NEW, REPLY
-from pyovn.vswitch.datapath.actions import Track
+from pyovn.vswitch.datapath.actions import Ct
 from pyovn.vswitch.fastpath.headers import FIXED
 from pyovn.vswitch.fastpath.shortcut import Came, Chain, Lane, Shortcuts, Trail, chain_of, lane_of
 from pyovn.vswitch.model.changes import Changes
 from pyovn.vswitch.model.frozen_state import is_header
 
-MOST_ROOTS = 10_000
+MAX_ROOTS = 10_000
 """The most entries of a port with the same mask; beyond this they are deleted and learned again."""
 
-MOST_MASKS = 32
+MAX_MASKS = 32
 """The most masks of a port, because a packet is looked up under each; those that flows no longer cause go with the others."""
 
 Plain: TypeAlias = tuple[bytes, int, tuple[int, int, int, int, int, int], int]
@@ -40,7 +40,7 @@ class Course:
     """What is done with its packets."""
 
     chain: Chain
-    commits: tuple[Track, ...]
+    commits: tuple[Ct, ...]
     answers: tuple[tuple[int, Answer], ...]
     """The zones on the way to it, with their answers."""
     mask: int
@@ -126,7 +126,7 @@ def through_tracker(tracker: Conntrack, plan: Plan, packet: Plain, now: float) -
 def learn(table: Shortcuts, changes: Changes[Chain], courses: Courses, came: Came, trail: Trail) -> None:
     """Add a course for packets like one that went through the pipeline, if all of them are treated alike."""
     packet = read_plain(came.frame, came.key)
-    if packet is None or not table.limit or any(verdict.generation != changes.generation for verdict in trail.verdicts):
+    if packet is None or not table.limit or any(megaflow.generation != changes.generation for megaflow in trail.megaflows):
         return
     if not _is_foreseen(trail) or not trail.written.isdisjoint(_PLACES):
         return
@@ -162,8 +162,8 @@ def _mask_of(chain: Chain, directions: set[int]) -> int | None:
     if not chain.is_fixed:
         return None
     mask, places = 0, _ORIGINAL if directions == {0} else _REPLY if directions == {REPLY} else _PLACES
-    for verdict in chain.verdicts:
-        for at, bits in verdict.read:
+    for megaflow in chain.megaflows:
+        for at, bits in megaflow.read:
             if at in places:
                 mask |= bits << places[at]
             elif at in _ORIGINAL or (is_header(at) and at not in FIXED):
@@ -181,10 +181,10 @@ _ORIGINAL, _REPLY = (_PLACES | dict(zip(_CT_ENDS, places)) for places in ((64, 3
 def _plant(courses: Courses, fixed: bytes, course: Course) -> None:
     """Add a course, with the forks on the way to it."""
     mask, answers = course.mask, course.answers
-    if mask not in courses and len(courses) >= MOST_MASKS:
+    if mask not in courses and len(courses) >= MAX_MASKS:
         courses.clear()
     roots, root = courses.setdefault(mask, {}), (fixed, course.ends)
-    if len(roots) >= MOST_ROOTS:
+    if len(roots) >= MAX_ROOTS:
         roots.clear()
     if not answers:
         roots[root] = course

@@ -40,7 +40,7 @@ KEY = Layout(
 """`device` is the input device, `endpoints` are addresses and ports. The fields for a tunnel (addresses, header, UDP port, type of
 service) are 0 without one."""
 
-MOST_PASSES = 8
+MAX_PASSES = 8
 """The most TCP connections whose states an entry updates."""
 COUNTERS, STATES = 1 << 18, 1 << 19
 """The sizes of the two arrays that the program shares with the daemon: counters by `Shortcut.number`, TCP states by `CtEntry.number`."""
@@ -49,7 +49,7 @@ USAGE_WORDS = 4
 
 ENTRY = Layout(
     # What differs between the shortcuts of a lane. A pass is twice a connection's number, plus 1 for replies; 0 ends the list.
-    number="I", segments="I", source_port="I", passes=f"{4 * MOST_PASSES}s",
+    number="I", segments="I", source_port="I", passes=f"{4 * MAX_PASSES}s",
     # The output device and operations; `longest` 0: any length.
     device="I", operations="H", longest="H", vlan="H",
     # The new headers.
@@ -135,7 +135,7 @@ def encode_entry(template: EntryTemplate, key: bytes, number: int, segments: int
 
 def read_numbers(entry: bytes) -> tuple[int, list[int]]:
     """The numbers of an entry's counters and of its connections."""
-    number, _, _, *passes = _OWN[MOST_PASSES].unpack_from(entry)
+    number, _, _, *passes = _OWN[MAX_PASSES].unpack_from(entry)
     return number, [each >> 1 for each in passes if each]
 
 
@@ -147,7 +147,7 @@ def read_tunnels(key: bytes, entry: bytes) -> tuple[tuple[bytes, int], tuple[byt
     return arriving, (outer[addresses:udp], int.from_bytes(outer[udp + 2 : udp + 4]))
 
 
-_OWN = [struct.Struct(f"={3 + passes}I{4 * (MOST_PASSES - passes)}x") for passes in range(MOST_PASSES + 1)]
+_OWN = [struct.Struct(f"={3 + passes}I{4 * (MAX_PASSES - passes)}x") for passes in range(MAX_PASSES + 1)]
 """The first fields of `ENTRY`, by the number of passes."""
 
 

@@ -17,7 +17,7 @@ from pyovn.vswitch.fastpath.shortcut import Passes, Shortcuts, keep
 HABIT = 8
 """After this number of packets a UDP connection gets a shortcut."""
 
-MOST_OPENINGS = 10_000
+MAX_OPENINGS = 10_000
 """The most entries of each table of `Openings`; beyond this they are deleted and learned again."""
 
 
@@ -36,7 +36,7 @@ def expect(openings: Openings, table: Shortcuts, course: Course, key: bytes, beg
     there, back = _ends(course, key)
     if there == back:
         return
-    if len(openings.recent) >= MOST_OPENINGS:
+    if len(openings.recent) >= MAX_OPENINGS:
         openings.recent.clear()
     openings.recent[there] = course
     for is_reply, (head, sequel) in openings.sequels.get(course, {}).items():
@@ -90,7 +90,7 @@ def _lasting(plan: Plan) -> Passes | None:
 
 
 def _learn_sequel(openings: Openings, course: Course, key: bytes) -> None:
-    if len(openings.sequels) >= MOST_OPENINGS:
+    if len(openings.sequels) >= MAX_OPENINGS:
         openings.sequels.clear()
     for is_reply, ends in zip((False, True), _ends(course, key)):
         opening = openings.recent.get(ends)

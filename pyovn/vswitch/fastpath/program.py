@@ -14,7 +14,7 @@ from pyovn.vswitch.fastpath.assembler import R0, R1, R2, R3, R4, R5, R6, R9, R10
 from pyovn.vswitch.fastpath.entries import (
     COUNTERS,
     ENTRY,
-    MOST_PASSES,
+    MAX_PASSES,
     STATES,
     USAGE_WORDS,
     Layout,
@@ -126,7 +126,7 @@ def _note_segment(code: Assembler, states: int) -> None:
         code.const(R5, "=", _both(phase))
         code.jump("phase", R1, "&", flag)
     code.label("phase")
-    for at in range(ENTRY.passes, ENTRY.passes + 4 * MOST_PASSES, 4):
+    for at in range(ENTRY.passes, ENTRY.passes + 4 * MAX_PASSES, 4):
         code.load(R1, 4, R9, at)
         code.jump("noted", R1, "==", 0)
         with code.scope():

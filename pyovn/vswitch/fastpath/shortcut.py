@@ -18,18 +18,18 @@ from pyovn.vswitch.conntrack.entry import SILENCE_S, UNSHARED, CtEntry, State
 from pyovn.vswitch.conntrack.forecast import Answer
 from pyovn.vswitch.conntrack.key import Key
 from pyovn.vswitch.datapath.actions import (
-    Assign,
-    ByLength,
-    Copy,
-    Encapsulate,
+    CheckPktLen,
+    Clone,
+    Ct,
+    CtClear,
+    DpAction,
     LearnAddress,
-    Op,
-    Recirculate,
+    Megaflow,
+    Output,
+    Recirc,
     Reshape,
-    Send,
-    Track,
-    Untrack,
-    Verdict,
+    SetFields,
+    TunnelOutput,
 )
 from pyovn.vswitch.fastpath.entries import EntryTemplate
 from pyovn.vswitch.fastpath.headers import CONTINUING, FIXED, ONLY_ACK, Headers, read_headers
@@ -39,10 +39,10 @@ from pyovn.vswitch.model.frozen_state import is_header
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.tunnel.arrivals import Arrival
 
-MOST_SHORTCUTS = 100_000
+MAX_SHORTCUTS = 100_000
 """Maximum number of shortcuts; further packets go through the pipeline."""
 
-MOST_CHAINS = 10_000
+MAX_CHAINS = 10_000
 """The maximum number of chains; beyond it, those without shortcuts are deleted, so that a port scan does not exhaust the memory."""
 
 SOON_S = 0.1
@@ -65,13 +65,13 @@ class Came(NamedTuple):
 class Trail:
     """What a packet met in the pipeline: megaflows, operations and connections."""
 
-    verdicts: list[Verdict] = field(default_factory=list)
-    ops: list[Op] = field(default_factory=list)
+    megaflows: list[Megaflow] = field(default_factory=list)
+    ops: list[DpAction] = field(default_factory=list)
     lengths: list[int] = field(default_factory=list)
     """The frame's length at each megaflow, in bytes."""
     connections: list[tuple[CtEntry | None, State | None]] = field(default_factory=list)
     """The connections found by each pass through connection tracking, with their state at that time."""
-    tracks: list[tuple[Track, Answer]] = field(default_factory=list)
+    tracks: list[tuple[Ct, Answer]] = field(default_factory=list)
     """The passes through connection tracking and their results."""
     unknown: list[Key | None] = field(default_factory=list)
     """The keys of the passes that found no valid connection."""
@@ -87,17 +87,17 @@ class Trail:
     @property
     def written(self) -> set[int]:
         """The header slots that were set. The frame does not show it if it had these values before."""
-        return {at for op in self.ops if isinstance(op, Assign) for at, _, _ in op.slots if is_header(at)}
+        return {at for op in self.ops if isinstance(op, SetFields) for at, _, _ in op.slots if is_header(at)}
 
 
 @dataclass(slots=True, eq=False)
 class Chain:
     """A sequence of megaflows that packets pass, and what follows from them alone."""
 
-    verdicts: tuple[Verdict, ...]
+    megaflows: tuple[Megaflow, ...]
     is_fixed: bool
     """Whether headers and connections determine everything; otherwise packets must go through the pipeline."""
-    exit: Send | Encapsulate | None
+    exit: Output | TunnelOutput | None
     """The output port, if the packet leaves unchanged afterwards; None if there is none or it is unknown."""
     longest: int
     """The maximum length to which this applies; 0: any."""
@@ -116,7 +116,7 @@ class Chain:
     @property
     def dependencies(self) -> set[Dependency]:
         """The dependencies of all megaflows."""
-        return {what for verdict in self.verdicts for what in verdict.dependencies}
+        return {what for megaflow in self.megaflows for what in megaflow.dependencies}
 
 
 @dataclass(slots=True, eq=False)
@@ -130,7 +130,7 @@ class Lane:
     after: Headers
     """The headers of its first packet."""
     rewriting: Rewriting
-    exit: Send | Encapsulate
+    exit: Output | TunnelOutput
     flags_at: int
     """See `Headers`."""
     template: EntryTemplate | None = None
@@ -161,12 +161,12 @@ class Shortcut:
 class Shortcuts:
     """All shortcuts of a datapath."""
 
-    chains: dict[tuple[Verdict, ...], Chain] = field(default_factory=dict)
+    chains: dict[tuple[Megaflow, ...], Chain] = field(default_factory=dict)
     every: set[Shortcut] = field(default_factory=set)
     by_port: dict[BridgePort, dict[bytes, Shortcut]] = field(default_factory=dict)
     """By input port and `exact_key`."""
     by_connection: dict[CtEntry, list[Shortcut]] = field(default_factory=dict)
-    limit: int = MOST_SHORTCUTS
+    limit: int = MAX_SHORTCUTS
     soon: deque[Shortcut] = field(default_factory=deque)
     later: deque[Shortcut] = field(default_factory=deque)
     """New and busy shortcuts, and the others, by `look_at`."""
@@ -190,28 +190,28 @@ class Shortcuts:
 
 def chain_of(table: Shortcuts, trail: Trail, changes: Changes[Chain]) -> Chain:
     """The chain for the megaflows that a packet passed, created if necessary."""
-    verdicts = tuple(trail.verdicts)
-    chain = table.chains.get(verdicts)
+    megaflows = tuple(trail.megaflows)
+    chain = table.chains.get(megaflows)
     if chain is None or not chain.live:
-        if len(table.chains) >= MOST_CHAINS:
+        if len(table.chains) >= MAX_CHAINS:
             drop_chains(table, changes, lambda chain: not chain.shortcuts)
-        chain = table.chains[verdicts] = _analysed(verdicts, trail)
+        chain = table.chains[megaflows] = _analysed(megaflows, trail)
         if chain.is_fixed:
             follow(changes, chain.dependencies, chain)
     return chain
 
 
-def _analysed(verdicts: tuple[Verdict, ...], trail: Trail) -> Chain:
-    exits = [op for op in trail.ops if isinstance(op, (Send, Encapsulate))]
-    lengths = [op.length for op in trail.ops if isinstance(op, ByLength)]
+def _analysed(megaflows: tuple[Megaflow, ...], trail: Trail) -> Chain:
+    exits = [op for op in trail.ops if isinstance(op, (Output, TunnelOutput))]
+    lengths = [op.length for op in trail.ops if isinstance(op, CheckPktLen)]
     learned = tuple(op for op in trail.ops if isinstance(op, LearnAddress))
     simple = len(exits) <= 1 and not any(op.max_len for op in exits) and not trail.is_longer and trail.written <= FIXED
-    fixed = simple and all(isinstance(op, _SIMPLE) for op in trail.ops) and all(_is_fixed(verdict.read) for verdict in verdicts)
+    fixed = simple and all(isinstance(op, _SIMPLE) for op in trail.ops) and all(_is_fixed(megaflow.read) for megaflow in megaflows)
     growth = tuple(length - trail.lengths[0] for length in trail.lengths)
-    return Chain(verdicts, fixed, exits[0] if fixed and exits else None, min(lengths, default=0), learned, growth)
+    return Chain(megaflows, fixed, exits[0] if fixed and exits else None, min(lengths, default=0), learned, growth)
 
 
-_SIMPLE = (Assign, Send, Encapsulate, Copy, Track, Untrack, ByLength, Reshape, Recirculate, LearnAddress)
+_SIMPLE = (SetFields, Output, TunnelOutput, Clone, Ct, CtClear, CheckPktLen, Reshape, Recirc, LearnAddress)
 """Operations that do the same to every packet of an established connection."""
 
 
@@ -280,20 +280,20 @@ def drop(table: Shortcuts, shortcut: Shortcut) -> None:
 
 def drop_chains(table: Shortcuts, changes: Changes[Chain], meant: Callable[[Chain], bool]) -> None:
     """Remove some chains with their shortcuts and courses. They are created again when needed."""
-    changes.struck += filter(meant, table.chains.values())
+    changes.invalidated += filter(meant, table.chains.values())
     drop_void(table, changes, ())
 
 
 def drop_void(table: Shortcuts, changes: Changes[Chain], changed: Iterable[CtEntry]) -> None:
     """Remove the shortcuts of invalid chains, and of connections that were deleted or changed."""
-    for chain in changes.struck:
+    for chain in changes.invalidated:
         chain.live = False
         unfollow(changes, chain.dependencies, chain)
-        if table.chains.get(chain.verdicts) is chain:
-            del table.chains[chain.verdicts]
+        if table.chains.get(chain.megaflows) is chain:
+            del table.chains[chain.megaflows]
         for shortcut in tuple(chain.shortcuts):
             drop(table, shortcut)
-    changes.struck.clear()
+    changes.invalidated.clear()
     for connection in changed:
         for shortcut in tuple(table.by_connection.get(connection, ())):
             drop(table, shortcut)

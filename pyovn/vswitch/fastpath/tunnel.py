@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.vswitch.datapath.actions import Encapsulate
+from pyovn.vswitch.datapath.actions import TunnelOutput
 from pyovn.vswitch.fastpath.entries import HEADER_SIZES, Tunnel
 from pyovn.vswitch.fastpath.headers import Headers
 from pyovn.vswitch.model.port import TunnelConfig
@@ -18,7 +18,7 @@ def arriving(arrival: Arrival) -> Tunnel | None:
     return Tunnel(packed(arrival.remote, arrival.family) + packed(arrival.local, arrival.family), arrival.header, config.port, arrival.tos)
 
 
-def leaving(op: Encapsulate, headers: Headers, local: bytes) -> Tunnel | None:
+def leaving(op: TunnelOutput, headers: Headers, local: bytes) -> Tunnel | None:
     """The tunnel headers for packets with these headers, sent from address `local`; None if the program does not support them."""
     config, header = op.port.tunnel, header_of(op)
     # A VLAN tag on the frame would be taken for one on the datagram.

@@ -13,7 +13,7 @@ from pyovn.vswitch.model import classifier
 from pyovn.vswitch.model.bonds import Bond
 from pyovn.vswitch.model.flow_table import OpenFlowTable, Tally
 from pyovn.vswitch.model.mac_learning import MacTable
-from pyovn.vswitch.model.meters import Meter
+from pyovn.vswitch.model.meters import MeterState
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.model.rule import FlowChange, LearnedFlows, Rule, Use
 
@@ -91,7 +91,7 @@ class Bridge:
     with_thresholds: set[int] = field(default_factory=set)
     """The tables with vacancy events."""
     groups: dict[int, GroupEntry] = field(default_factory=dict)
-    meters: dict[int, Meter] = field(default_factory=dict)
+    meters: dict[int, MeterState] = field(default_factory=dict)
     macs: MacTable = field(default_factory=MacTable)
     mirrors: tuple[Mirror, ...] = ()
     tlv: dict[int, TlvMapping] = field(default_factory=dict)

@@ -18,7 +18,7 @@ Follower = TypeVar("Follower")
 Dependency: TypeAlias = Hashable
 """The name of something that can change: a part of a table, a group, the ports of a bridge."""
 
-MOST_NAMES = 20_000
+MAX_NAMES = 20_000
 """If more dependencies than this have changed, all megaflows are checked again; followers are still notified."""
 
 _ALL_METADATA = 0xFFFFFFFFFFFFFFFF
@@ -34,17 +34,17 @@ class Changes(Generic[Follower]):
     """Older megaflows are invalid."""
     followers: dict[Dependency, set[Follower]] = field(default_factory=dict)
     """What must be notified immediately, because it cannot check `last` first."""
-    struck: list[Follower] = field(default_factory=list)
+    invalidated: list[Follower] = field(default_factory=list)
     """Those of them that a change has affected."""
 
 
-def touch(changes: Changes[Follower], what: Dependency) -> None:
+def invalidate(changes: Changes[Follower], what: Dependency) -> None:
     """Record a change of `what`."""
     changes.generation += 1
     changes.last[what] = changes.generation
     if changes.followers:
-        changes.struck += changes.followers.pop(what, ())
-    if len(changes.last) > MOST_NAMES:
+        changes.invalidated += changes.followers.pop(what, ())
+    if len(changes.last) > MAX_NAMES:
         _forget_names(changes)
 
 
@@ -54,11 +54,11 @@ def _forget_names(changes: Changes[Follower]) -> None:
     changes.floor = changes.generation
 
 
-def touch_all(changes: Changes[Follower]) -> None:
+def invalidate_all(changes: Changes[Follower]) -> None:
     """Record that everything may have changed."""
     _forget_names(changes)
     for followers in changes.followers.values():
-        changes.struck += followers
+        changes.invalidated += followers
     changes.followers.clear()
 
 

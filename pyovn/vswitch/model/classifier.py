@@ -171,15 +171,15 @@ def overlapping(classifier: Classifier, match: Match, priority: int) -> Iterator
             yield rule
 
 
-def lookup(classifier: Classifier, flow: Flow, known: Masks, consulted: Masks) -> Rule | None:
-    """The matching flow with the highest priority. Adds every bit that the result depends on to `consulted`, except `known` ones, which the
+def lookup(classifier: Classifier, flow: Flow, known: Masks, wildcards: Masks) -> Rule | None:
+    """The matching flow with the highest priority. Adds every bit that the result depends on to `wildcards`, except `known` ones, which the
     pipeline itself set."""
     hard: Rule | None = None
     soft: list[Rule] = []
     for subtable in classifier.order:
         if hard is not None and subtable.max_priority <= hard.priority:
             break
-        for rule in _probe(subtable, flow, known, consulted):
+        for rule in _probe(subtable, flow, known, wildcards):
             if hard is not None and rule.priority <= hard.priority:
                 break
             if not rule.conjunctions:
@@ -188,34 +188,32 @@ def lookup(classifier: Classifier, flow: Flow, known: Masks, consulted: Masks) -
             soft.append(rule)
     if not soft:
         return hard
-    return _conjunctive(classifier, flow, known, consulted, soft=soft, hard=hard)
+    return _conjunctive(classifier, flow, known, wildcards, soft=soft, hard=hard)
 
 
-def _probe(subtable: Subtable, flow: Flow, known: Masks, consulted: Masks) -> Iterable[Rule]:
+def _probe(subtable: Subtable, flow: Flow, known: Masks, wildcards: Masks) -> Iterable[Rule]:
     """The flows that match `flow`; stops after the first stage that excludes them all."""
     key: Key = ()
     last, ports = len(subtable.stages) - 1, subtable.ports
     for number, terms in enumerate(subtable.stages):
         if number == last and ports is not None and (bits := ports.bits_that_tell(flow[ports.at])):
-            consulted[ports.at] |= bits & ~known[ports.at]
+            wildcards[ports.at] |= bits & ~known[ports.at]
             return ()
         for at, mask in terms:
-            consulted[at] |= mask & ~known[at]
+            wildcards[at] |= mask & ~known[at]
         key += tuple([flow[at] & mask for at, mask in terms])
         if number < last and key not in subtable.prefixes[number]:
             return ()
     return subtable.rules.get(key, ())
 
 
-def _conjunctive(
-    classifier: Classifier, flow: Flow, known: Masks, consulted: Masks, *, soft: list[Rule], hard: Rule | None
-) -> Rule | None:
+def _conjunctive(classifier: Classifier, flow: Flow, known: Masks, wildcards: Masks, *, soft: list[Rule], hard: Rule | None) -> Rule | None:
     """The flow of a conjunctive match whose parts are all in `soft`, if it has a higher priority than `hard`; else `hard`."""
     floor = -1 if hard is None else hard.priority
     for priority in sorted({rule.priority for rule in soft if rule.priority > floor}, reverse=True):
         for conj_id in sorted(_complete(rule for rule in soft if rule.priority == priority)):
             flow[slot.CONJ_ID] = conj_id
-            found = _hardest(classifier, flow, known, consulted)
+            found = _hardest(classifier, flow, known, wildcards)
             flow[slot.CONJ_ID] = 0
             if found is not None:
                 return found
@@ -231,13 +229,13 @@ def _complete(rules: Iterable[Rule]) -> Iterator[int]:
     return (conj_id for (conj_id, clauses), present in seen.items() if len(present) == clauses)
 
 
-def _hardest(classifier: Classifier, flow: Flow, known: Masks, consulted: Masks) -> Rule | None:
+def _hardest(classifier: Classifier, flow: Flow, known: Masks, wildcards: Masks) -> Rule | None:
     """A look-up without conjunctive matches."""
     best: Rule | None = None
     for subtable in classifier.order:
         if best is not None and subtable.max_priority <= best.priority:
             break
-        rules = _probe(subtable, flow, known, consulted)
+        rules = _probe(subtable, flow, known, wildcards)
         found = next((rule for rule in rules if not rule.conjunctions), None)
         if found is not None and (best is None or found.priority > best.priority):
             best = found

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 
 from pyovn.vswitch.model.port import BridgePort
 
-MOST_PLACES = 0xFFFF
+MAX_DP_PORTS = 0xFFFF
 FIRST_OF_BRIDGES = 100
 """The first number for the local ports of dummy bridges."""
 
@@ -23,14 +23,14 @@ def datapath_name(port: BridgePort) -> str:
     return f"{port.kind.value}_sys" if port.kind.is_gre else f"{port.kind.value[:5]}_sys_{port.tunnel.port}"
 
 
-def claim(places: dict[str, int], port: BridgePort, *, dummy: bool) -> None:
+def claim(dp_ports: dict[str, int], port: BridgePort, *, dummy: bool) -> None:
     """Assign a number to a port, unless it shares one."""
     name = datapath_name(port)
-    if port.peer or name in places:
+    if port.peer or name in dp_ports:
         return
-    taken = set(places.values())
+    taken = set(dp_ports.values())
     wanted = _number_in(name) if dummy else 0
-    places[name] = wanted if wanted and wanted not in taken else next(number for number in range(1, MOST_PLACES) if number not in taken)
+    dp_ports[name] = wanted if wanted and wanted not in taken else next(number for number in range(1, MAX_DP_PORTS) if number not in taken)
 
 
 def _number_in(name: str) -> int:
@@ -40,8 +40,8 @@ def _number_in(name: str) -> int:
     return int(found[0]) + (FIRST_OF_BRIDGES if name.startswith("br") else 0)
 
 
-def release(places: dict[str, int], port: BridgePort, others: Iterable[BridgePort]) -> None:
+def release(dp_ports: dict[str, int], port: BridgePort, others: Iterable[BridgePort]) -> None:
     """Release a port's number if no other port has it."""
     name = datapath_name(port)
     if not any(datapath_name(other) == name for other in others if other is not port):
-        places.pop(name, None)
+        dp_ports.pop(name, None)

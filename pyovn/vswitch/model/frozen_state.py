@@ -37,8 +37,8 @@ class Todo(NamedTuple):
     """Of packet-ins by these actions."""
 
 
-class State(NamedTuple):
-    """The pipeline's state at an entrance; equal states share an entrance and its cache."""
+class FrozenState(NamedTuple):
+    """The pipeline's state at a recirculation point; equal states share a recirculation point and its cache."""
 
     bridge: str
     head: tuple[int, ...]
@@ -60,9 +60,9 @@ _NO_HEAD = tuple(ports.UNSET if at == slot.ACTSET_OUTPUT else 0 for at in range(
 _NO_REGISTERS = (0,) * (REGISTERS_END - slot.REG0)
 
 
-def fresh_state(bridge: Bridge, in_port: int, todo: tuple[Todo, ...], *, tunnelled: bool = False) -> State:
+def fresh_state(bridge: Bridge, in_port: int, todo: tuple[Todo, ...], *, tunnelled: bool = False) -> FrozenState:
     """The state of a received packet: all zero except the input port."""
-    return State(bridge.name, (in_port, *_NO_HEAD), _NO_REGISTERS, todo, tunnelled=tunnelled)
+    return FrozenState(bridge.name, (in_port, *_NO_HEAD), _NO_REGISTERS, todo, tunnelled=tunnelled)
 
 
 NO_FLOW = -1

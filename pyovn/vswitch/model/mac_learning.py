@@ -11,7 +11,7 @@ from pyovn.machine import NEVER
 IDLE_S = 300.0
 """Seconds after which an idle address is removed (IEEE 802.1D 7.9.2)."""
 
-MOST_ADDRESSES = 8192
+MAX_ADDRESSES = 8192
 """Maximum size; beyond it, the port with most addresses loses its oldest, so that no port takes others' space."""
 
 HOLD_S = 5.0
@@ -53,7 +53,7 @@ class MacTable:
     held: dict[Key, float] = field(default_factory=dict)
     """The addresses that are not moved behind a bond, with the time until which this holds."""
     idle_s: float = IDLE_S
-    limit: int = MOST_ADDRESSES
+    limit: int = MAX_ADDRESSES
     counts: Counts = field(default_factory=Counts)
 
 

@@ -25,7 +25,7 @@ class Bucket:
 
 
 @dataclass(slots=True, eq=False)
-class Meter:
+class MeterState:
     """One meter of a bridge."""
 
     meter_id: int
@@ -38,16 +38,16 @@ class Meter:
     bytes: int = 0
 
 
-def make(meter_id: int, flags: int, bands: tuple[Band, ...], now: float) -> Meter:
+def make(meter_id: int, flags: int, bands: tuple[Band, ...], now: float) -> MeterState:
     """A new meter with full buckets."""
     buckets = []
     for band in bands:
         capacity = float(band.burst if flags & MeterFlag.BURST and band.burst else band.rate * DEFAULT_BURST_S)
         buckets.append(Bucket(band, capacity, capacity))
-    return Meter(meter_id, flags, buckets, filled=now, created=now)
+    return MeterState(meter_id, flags, buckets, filled=now, created=now)
 
 
-def admits(meter: Meter, length: int, now: float) -> bool:
+def admits(meter: MeterState, length: int, now: float) -> bool:
     """Whether a packet of `length` bytes may pass; counts it in any case."""
     meter.packets += 1
     meter.bytes += length

@@ -1,4 +1,4 @@
-"""The switch's data: bridges with ports and tables, and the entrances of the pipeline."""
+"""The switch's data: bridges with ports and tables, and the recirculation points of the pipeline."""
 
 from __future__ import annotations
 
@@ -7,27 +7,27 @@ from dataclasses import dataclass, field
 
 from pyovn.machine import NEVER
 from pyovn.vswitch.conntrack.entry import Conntrack
-from pyovn.vswitch.datapath.actions import FIRST_BEGINNING, Entrance, Verdict
-from pyovn.vswitch.datapath.megaflow_cache import Cache, every_verdict
+from pyovn.vswitch.datapath.actions import FIRST_BEGINNING, Megaflow, RecircPoint
+from pyovn.vswitch.datapath.megaflow_cache import Cache, every_megaflow
 from pyovn.vswitch.fastpath.course import Courses
 from pyovn.vswitch.fastpath.openings import Openings
 from pyovn.vswitch.fastpath.shortcut import Chain, Shortcut, Shortcuts, Trail, drop
 from pyovn.vswitch.model.bonds import Bonds
 from pyovn.vswitch.model.bridge import Bridge, ports_of
-from pyovn.vswitch.model.changes import Changes, touch
+from pyovn.vswitch.model.changes import Changes, invalidate
 from pyovn.vswitch.model.dp_ports import claim, release
-from pyovn.vswitch.model.frozen_state import FROM_THE_START, State, fresh_state
+from pyovn.vswitch.model.frozen_state import FROM_THE_START, FrozenState, fresh_state
 from pyovn.vswitch.model.liveness import Liveness
 from pyovn.vswitch.model.port import BridgePort, Kind
 from pyovn.vswitch.model.underlay import Underlay
 from pyovn.vswitch.tunnel.arrivals import Arrival
 
-MOST_ENTRANCES = 20_000
-"""Maximum number of remembered entrances; those in use are kept by the megaflows that lead there."""
+MAX_RECIRC_POINTS = 20_000
+"""Maximum number of remembered recirculation points; those in use are kept by the megaflows that lead there."""
 
 
 @dataclass(slots=True, eq=False)
-class Inlet:
+class IngressPort:
     """A port with what is cached for the packets that it receives."""
 
     bridge: Bridge
@@ -36,11 +36,11 @@ class Inlet:
     """By `exact_key`."""
     courses: Courses = field(default_factory=dict)
     """For packets without a shortcut."""
-    entrance: Entrance | None = None
+    point: RecircPoint | None = None
 
 
 @dataclass(slots=True, eq=False)
-class Datapath:
+class Ofproto:
     """All bridges and their shared data."""
 
     bridges: dict[str, Bridge] = field(default_factory=dict)
@@ -49,17 +49,17 @@ class Datapath:
     liveness: Liveness = field(default_factory=Liveness)
     bonds: Bonds = field(default_factory=Bonds)
     changes: Changes[Chain] = field(default_factory=Changes)
-    entrances: dict[State, Entrance] = field(default_factory=dict)
-    side_entrances: dict[State, Cache[Verdict]] = field(default_factory=dict)
+    recirc_points: dict[FrozenState, RecircPoint] = field(default_factory=dict)
+    packet_out_caches: dict[FrozenState, Cache[Megaflow]] = field(default_factory=dict)
     """Megaflows for packets that controllers send."""
-    by_number: dict[int, Entrance] = field(default_factory=dict)
-    unsettled: list[Verdict] = field(default_factory=list)
+    by_number: dict[int, RecircPoint] = field(default_factory=dict)
+    unsettled: list[Megaflow] = field(default_factory=list)
     """Megaflows with hits that their flows have not counted yet."""
     shortcuts: Shortcuts = field(default_factory=Shortcuts)
     openings: Openings = field(default_factory=Openings)
     trail: Trail | None = None
     """The trail of the current packet, if it may become a shortcut."""
-    inlets: dict[str, Inlet] = field(default_factory=dict)
+    ingress_ports: dict[str, IngressPort] = field(default_factory=dict)
     """All ports by name."""
     by_device: dict[str, tuple[Bridge, BridgePort]] = field(default_factory=dict)
     """The ports that are network devices, by name."""
@@ -73,9 +73,9 @@ class Datapath:
     misses: int = 0
     lost: int = 0
     """The number of packets that were dropped on their way from the kernel to the switch."""
-    next_entrance: int = 0
+    next_recirc_id: int = 0
     next_beginning: int = 0
-    places: dict[str, int] = field(default_factory=dict)
+    dp_ports: dict[str, int] = field(default_factory=dict)
     """The datapath port numbers, by datapath port name."""
     vlan_limit: int = 1
     """The number of VLAN tags that are parsed."""
@@ -91,84 +91,84 @@ class Datapath:
     """The underlay of tunnels, if they do not use the kernel's."""
 
 
-def enter_here(datapath: Datapath, state: State) -> Entrance:
-    """The entrance for a state, created if necessary."""
-    entrance = datapath.entrances.get(state)
-    if entrance is None:
-        if len(datapath.by_number) >= MOST_ENTRANCES:
-            forget_entrances(datapath)
+def recirc_point(ofproto: Ofproto, state: FrozenState) -> RecircPoint:
+    """The recirculation point for a state, created if necessary."""
+    point = ofproto.recirc_points.get(state)
+    if point is None:
+        if len(ofproto.by_number) >= MAX_RECIRC_POINTS:
+            forget_recirc_points(ofproto)
         begins = state.todo is FROM_THE_START
-        datapath.next_beginning += begins
-        datapath.next_entrance += not begins
-        number = FIRST_BEGINNING + datapath.next_beginning if begins else datapath.next_entrance
-        entrance = datapath.entrances[state] = Entrance(state, number)
-        datapath.by_number[entrance.number] = entrance
-    return entrance
+        ofproto.next_beginning += begins
+        ofproto.next_recirc_id += not begins
+        number = FIRST_BEGINNING + ofproto.next_beginning if begins else ofproto.next_recirc_id
+        point = ofproto.recirc_points[state] = RecircPoint(state, number)
+        ofproto.by_number[point.number] = point
+    return point
 
 
-def forget_entrances(datapath: Datapath) -> None:
-    """Start a new collection of entrances; megaflows keep those that they refer to."""
-    datapath.entrances.clear()
-    datapath.by_number.clear()
-    for inlet in datapath.inlets.values():
-        inlet.entrance = None
+def forget_recirc_points(ofproto: Ofproto) -> None:
+    """Start a new collection of recirculation points; megaflows keep those that they refer to."""
+    ofproto.recirc_points.clear()
+    ofproto.by_number.clear()
+    for ingress in ofproto.ingress_ports.values():
+        ingress.point = None
 
 
-def port_entrance(datapath: Datapath, inlet: Inlet) -> Entrance:
-    """The entrance for packets received by a port."""
-    if inlet.entrance is None:
-        port = inlet.port
-        inlet.entrance = enter_here(datapath, fresh_state(inlet.bridge, port.number, FROM_THE_START, tunnelled=port.kind.is_tunnel))
-        inlet.entrance.origin = port
-    return inlet.entrance
+def port_recirc_point(ofproto: Ofproto, ingress: IngressPort) -> RecircPoint:
+    """The recirculation point for packets received by a port."""
+    if ingress.point is None:
+        port = ingress.port
+        ingress.point = recirc_point(ofproto, fresh_state(ingress.bridge, port.number, FROM_THE_START, tunnelled=port.kind.is_tunnel))
+        ingress.point.origin = port
+    return ingress.point
 
 
-def every_cached_verdict(datapath: Datapath) -> Iterator[tuple[Entrance, tuple[tuple[int, int], ...], object, Verdict]]:
-    """(entrance, masks, values, verdict) of all megaflows."""
-    for entrance in datapath.entrances.values():
-        for terms, key, verdict in every_verdict(entrance.cache):
-            yield entrance, terms, key, verdict
+def every_cached_megaflow(ofproto: Ofproto) -> Iterator[tuple[RecircPoint, tuple[tuple[int, int], ...], object, Megaflow]]:
+    """(recirculation point, masks, values, verdict) of all megaflows."""
+    for point in ofproto.recirc_points.values():
+        for terms, key, megaflow in every_megaflow(point.cache):
+            yield point, terms, key, megaflow
 
 
-def count_lost(datapath: Datapath, port: str | None, packets: int) -> None:
+def count_lost(ofproto: Ofproto, port: str | None, packets: int) -> None:
     """Count packets that did not reach the switch, also for their port if that is known."""
-    datapath.lost += packets
-    if port in datapath.inlets:
-        datapath.inlets[port].port.rx_dropped += packets
+    ofproto.lost += packets
+    if port in ofproto.ingress_ports:
+        ofproto.ingress_ports[port].port.rx_dropped += packets
 
 
-def add_port(datapath: Datapath, bridge: Bridge, port: BridgePort) -> None:
+def add_port(ofproto: Ofproto, bridge: Bridge, port: BridgePort) -> None:
     """Add a port to a bridge."""
     bridge.ports[port.number] = port
-    datapath.inlets[port.name] = Inlet(bridge, port, datapath.shortcuts.by_port.setdefault(port, {}))
-    claim(datapath.places, port, dummy=datapath.underlay is not None)
+    ofproto.ingress_ports[port.name] = IngressPort(bridge, port, ofproto.shortcuts.by_port.setdefault(port, {}))
+    claim(ofproto.dp_ports, port, dummy=ofproto.underlay is not None)
     if port.kind.is_device:
-        datapath.by_device[port.name] = (bridge, port)
+        ofproto.by_device[port.name] = (bridge, port)
     elif port.kind is Kind.PATCH:
-        datapath.patches[port.name] = (bridge, port)
+        ofproto.patches[port.name] = (bridge, port)
     else:
-        datapath.tunnels.append((bridge, port))
-    _touch_ports(datapath, bridge)
+        ofproto.tunnels.append((bridge, port))
+    _touch_ports(ofproto, bridge)
 
 
-def remove_port(datapath: Datapath, bridge: Bridge, port: BridgePort) -> None:
+def remove_port(ofproto: Ofproto, bridge: Bridge, port: BridgePort) -> None:
     """Remove a port from its bridge."""
-    for shortcut in tuple(datapath.inlets.pop(port.name).shortcuts.values()):
-        drop(datapath.shortcuts, shortcut)
-    del bridge.ports[port.number], datapath.shortcuts.by_port[port]
-    release(datapath.places, port, (other for each in datapath.bridges.values() for other in each.ports.values()))
-    datapath.by_device.pop(port.name, None)
-    datapath.patches.pop(port.name, None)
+    for shortcut in tuple(ofproto.ingress_ports.pop(port.name).shortcuts.values()):
+        drop(ofproto.shortcuts, shortcut)
+    del bridge.ports[port.number], ofproto.shortcuts.by_port[port]
+    release(ofproto.dp_ports, port, (other for each in ofproto.bridges.values() for other in each.ports.values()))
+    ofproto.by_device.pop(port.name, None)
+    ofproto.patches.pop(port.name, None)
     if port.kind.is_tunnel:
-        datapath.tunnels.remove((bridge, port))
-    _touch_ports(datapath, bridge)
+        ofproto.tunnels.remove((bridge, port))
+    _touch_ports(ofproto, bridge)
 
 
-def _touch_ports(datapath: Datapath, bridge: Bridge) -> None:
-    datapath.arrivals.clear()
-    touch(datapath.changes, ports_of(bridge))
+def _touch_ports(ofproto: Ofproto, bridge: Bridge) -> None:
+    ofproto.arrivals.clear()
+    invalidate(ofproto.changes, ports_of(bridge))
     # Megaflows with an output to a patch port also depend on the bridge behind it.
-    touch(datapath.changes, PATCHES)
+    invalidate(ofproto.changes, PATCHES)
 
 
 PATCHES = ("", "patches")

@@ -12,7 +12,7 @@ from pyovn.openflow.messages.ports import PortDesc
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_VLAN
 from pyovn.vswitch.model.bfd_monitor import Monitor
-from pyovn.vswitch.model.meters import Meter
+from pyovn.vswitch.model.meters import MeterState
 from pyovn.vswitch.tunnel.gre import GreConfig
 
 
@@ -148,7 +148,7 @@ class BridgePort:
     tx_packets: int = 0
     tx_bytes: int = 0
     tx_dropped: int = 0
-    policers: tuple[Meter, ...] = ()
+    policers: tuple[MeterState, ...] = ()
     """The meters for received packets."""
     marks: Mapping[int, int] = field(default_factory=dict)
     """The DSCP value for IP packets by queue."""

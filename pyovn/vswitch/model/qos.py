@@ -11,12 +11,12 @@ from pyovn.openflow.message import Band, MeterFlag
 from pyovn.ovsdb.store import Store
 from pyovn.schemas import vswitch as db
 from pyovn.schemas.vswitch_settings import QoSConfig, QueueConfig
-from pyovn.vswitch.model.meters import Meter, make
+from pyovn.vswitch.model.meters import MeterState, make
 
 HTB, NOOP = "linux-htb", "linux-noop"
 TYPES = (HTB, NOOP)
 """The supported values of `QoS.type`."""
-MOST_QUEUES = 0xF000
+MAX_QUEUES = 0xF000
 
 _DEFAULT_BURST_KBIT, _DEFAULT_BURST_KPKTS = 8000, 16
 
@@ -68,7 +68,7 @@ def wanted_service(store: Store, port: db.Port, interface: db.Interface) -> Serv
     if row is None or not row.type:
         return Service(policing=policing)
     rows = {number: store.rows(db.Queue)[uuid] for number, uuid in row.queues.items() if uuid in store.rows(db.Queue)}
-    queues = {0: Queue()} | {number: _queue(queue.other_config) for number, queue in rows.items() if number < MOST_QUEUES}
+    queues = {0: Queue()} | {number: _queue(queue.other_config) for number, queue in rows.items() if number < MAX_QUEUES}
     marks = {number: queue.dscp for number, queue in rows.items() if queue.dscp is not None}
     qos = Qos(row.type, QoSConfig.max_rate(row.other_config), tuple(sorted(queues.items())))
     return Service(qos, marks, policing)
@@ -83,12 +83,12 @@ def _queue(config: Mapping[str, str]) -> Queue:
     )
 
 
-def police(policing: Policing, now: float) -> tuple[Meter, ...]:
+def police(policing: Policing, now: float) -> tuple[MeterState, ...]:
     """The meters for ingress policing."""
     return tuple(_meters(policing, now))
 
 
-def _meters(policing: Policing, now: float) -> Iterator[Meter]:
+def _meters(policing: Policing, now: float) -> Iterator[MeterState]:
     if policing.kbits:
         band = Band(policing.kbits, policing.kbits_burst or _DEFAULT_BURST_KBIT)
         yield make(0, MeterFlag.KBPS | MeterFlag.BURST, (band,), now)

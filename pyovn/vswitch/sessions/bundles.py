@@ -13,7 +13,7 @@ from pyovn.openflow.versions import OF12
 from pyovn.value import replace
 from pyovn.vswitch.effects import SetDevice
 from pyovn.vswitch.model.bridge import TABLES, Bridge
-from pyovn.vswitch.model.changes import touch_all
+from pyovn.vswitch.model.changes import invalidate_all
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.sessions.notices import flows_changed, forward_request, port_changed, tell_packet_ins
 from pyovn.vswitch.sessions.packets import check_packet, send_packet
@@ -38,11 +38,11 @@ def _apply(call: Call, message: Any) -> list[Undo]:
             message = replace(message, actions=check_actions(message.match, message.actions, version, message.table))
         for option in options_of(message.match, message.actions):
             check_option(call.bridge.tlv, *option)
-        return change_flows(call.datapath, call.bridge, message, call.now)
+        return change_flows(call.ofproto, call.bridge, message, call.now)
     if isinstance(message, of.GroupMod):
-        return change_group(call.datapath, call.bridge, message, call.now)
+        return change_group(call.ofproto, call.bridge, message, call.now)
     if isinstance(message, of.MeterMod):
-        return change_meter(call.datapath, call.bridge, message, call.now)
+        return change_meter(call.ofproto, call.bridge, message, call.now)
     if isinstance(message, of.PacketOut):
         check_packet(call.bridge, message)
     elif not isinstance(message, of.PortMod):
@@ -67,9 +67,9 @@ def _complete(call: Call, message: Any) -> None:
 
 def _configure_port(call: Call, port: BridgePort, message: of.PortMod) -> None:
     port.config = port.config & ~int(message.mask) | int(message.config & message.mask)
-    touch_all(call.datapath.changes)
+    invalidate_all(call.ofproto.changes)
     if message.mask & of.PortConfig.DOWN and port.kind.is_device:
-        call.datapath.effects.append(SetDevice(port.name, up=not port.config & of.PortConfig.DOWN))
+        call.ofproto.effects.append(SetDevice(port.name, up=not port.config & of.PortConfig.DOWN))
     port_changed(call.agent, call.bridge, port, of.PortReason.MODIFY)
 
 

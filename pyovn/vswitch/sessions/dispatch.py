@@ -14,7 +14,7 @@ from pyovn.vswitch.sessions.session import Agent, Call, Handlers, Session
 
 log = logging.getLogger("connmgr")
 
-MOST_PACKETS = 4
+MAX_PACKETS = 4
 """The number of a controller's packets that are sent in one turn; packets from ports are processed in between."""
 
 HANDLERS: Handlers = {
@@ -26,7 +26,7 @@ HANDLERS: Handlers = {
 def serve(agent: Agent, now: float) -> bool:
     """Process the messages of all sessions, a limited number at a time; returns whether anything was received or sent."""
     busy = False
-    for bridge in agent.datapath.bridges.values():
+    for bridge in agent.ofproto.bridges.values():
         if bridge.journal or bridge.unused or bridge.with_thresholds:
             busy |= bool(bridge.journal or bridge.unused)
             flows_changed(agent, bridge, now)
@@ -50,8 +50,8 @@ def serve(agent: Agent, now: float) -> bool:
 
 
 def _take_turn(agent: Agent, session: Session, now: float) -> None:
-    bridge, sent = agent.datapath.bridges.get(session.bridge), 0
-    while session.waiting and sent < MOST_PACKETS:
+    bridge, sent = agent.ofproto.bridges.get(session.bridge), 0
+    while session.waiting and sent < MAX_PACKETS:
         xid, message = session.waiting.popleft()
         sent += isinstance(message, PacketOut)
         if bridge is not None:

@@ -8,7 +8,7 @@ from pyovn.value import replace
 from pyovn.vswitch.datapath.actions import EXPLICIT_MISS, IMPLICIT_MISS
 from pyovn.vswitch.datapath.revalidator import settle
 from pyovn.vswitch.model.bridge import Bridge
-from pyovn.vswitch.model.changes import touch_all
+from pyovn.vswitch.model.changes import invalidate_all
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.model.rule import Rule
 from pyovn.vswitch.sessions import monitors
@@ -18,7 +18,7 @@ from pyovn.vswitch.sessions.tables import describe_table
 from pyovn.vswitch.tables.lifetimes import delete_learned
 from pyovn.vswitch.xlate.packet_ins import Punt, packet_in
 
-MOST_WAITING = 100
+MAX_WAITING = 100
 """The number of waiting messages for a controller beyond which it gets no more packet-ins (as in Open vSwitch)."""
 
 
@@ -40,23 +40,23 @@ def _reason_for(session: Session, reason: int) -> int | None:
 
 def follow_listeners(agent: Agent) -> None:
     """Let bridges know what their sessions want to be told."""
-    for bridge in agent.datapath.bridges.values():
+    for bridge in agent.ofproto.bridges.values():
         sessions = agent.sessions_of(bridge)
         bridge.is_monitored = any(session.monitors for session in sessions)
         wants_misses = any(not session.controller_id and _reason_for(session, IMPLICIT_MISS) is not None for session in sessions)
         if wants_misses != bridge.wants_misses:
             bridge.wants_misses = wants_misses
-            touch_all(agent.datapath.changes)
+            invalidate_all(agent.ofproto.changes)
 
 
 def tell_packet_ins(agent: Agent) -> None:
     """Send packet-ins to the sessions that they are for."""
-    punts, agent.datapath.packet_ins = agent.datapath.packet_ins, []
+    punts, agent.ofproto.packet_ins = agent.ofproto.packet_ins, []
     for punt in punts:
         assert isinstance(punt, Punt)
         for session in agent.sessions_of(punt.tell.bridge):
             reason = _reason_for(session, punt.tell.reason)
-            is_behind = len(session.waiting) >= MOST_WAITING or session.is_slow()
+            is_behind = len(session.waiting) >= MAX_WAITING or session.is_slow()
             if reason is not None and session.controller_id == punt.tell.controller_id and not is_behind:
                 session.tell(packet_in(punt, reason))
 
@@ -89,12 +89,12 @@ def forward_request(call: Call, message: of.GroupMod | of.MeterMod) -> None:
 
 def flows_changed(agent: Agent, bridge: Bridge, now: float, cause: Call | None = None) -> None:
     """Complete a change of flows, and report it."""
-    delete_learned(agent.datapath, bridge)
+    delete_learned(agent.ofproto, bridge)
     for number in bridge.with_thresholds:
         _tell_vacancy(agent, bridge, number)
     if not bridge.journal:
         return
-    settle(agent.datapath)
+    settle(agent.ofproto)
     changes, bridge.journal = bridge.journal, []
     removed = [each for each in changes if each.event is of.FlowEvent.DELETED and each.rule.flags & of.FlowFlag.SEND_FLOW_REM]
     for session in agent.sessions_of(bridge):

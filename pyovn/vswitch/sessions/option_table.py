@@ -6,10 +6,10 @@ from pyovn.openflow import message as of
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.references import options_of
 from pyovn.vswitch.model.bridge import every_rule
-from pyovn.vswitch.model.changes import touch_all
+from pyovn.vswitch.model.changes import invalidate_all
 from pyovn.vswitch.sessions.session import Call, Handlers
 
-MOST_BYTES = 256
+MAX_BYTES = 256
 """The length of all options of a Geneve header."""
 
 
@@ -26,7 +26,7 @@ def _change(call: Call, message: of.TlvTableMod) -> None:
     if removed and any(index in removed for rule in every_rule(bridge) for index, _ in options_of(rule.match, rule.actions)):
         raise OpenFlowError(Fault.NXTTMFC_INVALID_TLV_DEL, "a flow uses the option")
     bridge.tlv = dict(sorted(table.items()))
-    touch_all(call.datapath.changes)
+    invalidate_all(call.ofproto.changes)
 
 
 def _add(table: dict[int, of.TlvMapping], new: of.TlvMapping) -> None:
@@ -35,8 +35,8 @@ def _add(table: dict[int, of.TlvMapping], new: of.TlvMapping) -> None:
     if any((old.option_class, old.option_type) == (new.option_class, new.option_type) for old in table.values()):
         raise OpenFlowError(Fault.NXTTMFC_DUP_ENTRY, "the option has a field")
     table[new.index] = new
-    if sum(mapping.length for mapping in table.values()) > MOST_BYTES:
-        raise OpenFlowError(Fault.NXTTMFC_TABLE_FULL, f"the options have more than {MOST_BYTES} bytes")
+    if sum(mapping.length for mapping in table.values()) > MAX_BYTES:
+        raise OpenFlowError(Fault.NXTTMFC_TABLE_FULL, f"the options have more than {MAX_BYTES} bytes")
 
 
 HANDLERS: Handlers = {

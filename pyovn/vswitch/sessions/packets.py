@@ -25,23 +25,23 @@ def check_packet(bridge: Bridge, message: of.PacketOut) -> None:
 def send_packet(call: Call, message: of.PacketOut) -> None:
     """Carry out the actions of a packet-out."""
     state = fresh_state(call.bridge, message.in_port, by_packet_out(message.actions))
-    packet = Packet(message.data, vlan_limit=call.datapath.vlan_limit)
-    userspace.enter_once(call.datapath, state_with(state, message.metadata, packet), packet, call.now)
+    packet = Packet(message.data, vlan_limit=call.ofproto.vlan_limit)
+    userspace.enter_once(call.ofproto, state_with(state, message.metadata, packet), packet, call.now)
 
 
 def _resume(call: Call, message: of.Resume) -> None:
-    found = resumed(call.datapath, message.packet)
+    found = resumed(call.ofproto, message.packet)
     if found is None:
         raise OpenFlowError(Fault.NXR_STALE, "the pause is no longer known")
-    userspace.enter_once(call.datapath, *found, call.now)
+    userspace.enter_once(call.ofproto, *found, call.now)
 
 
 def _flush_zone(call: Call, message: of.CtFlushZone) -> None:
-    conntrack.flush(call.datapath.conntrack, lambda connection: connection.key.zone == message.zone)
+    conntrack.flush(call.ofproto.conntrack, lambda connection: connection.key.zone == message.zone)
 
 
 def _flush(call: Call, message: of.CtFlush) -> None:
-    conntrack.flush(call.datapath.conntrack, meant_by(message))
+    conntrack.flush(call.ofproto.conntrack, meant_by(message))
 
 
 HANDLERS: Handlers = {of.Resume: _resume, of.CtFlushZone: _flush_zone, of.CtFlush: _flush}

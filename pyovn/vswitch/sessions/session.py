@@ -13,7 +13,7 @@ from pyovn.openflow.channel import Channel
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import Message
 from pyovn.vswitch.model.bridge import Bridge
-from pyovn.vswitch.model.ofproto import Datapath
+from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.sessions.flow_mod_log import FlowModLog
 
 
@@ -70,7 +70,7 @@ class Session:
 class Agent:
     """The sessions of all bridges."""
 
-    datapath: Datapath
+    ofproto: Ofproto
     sessions: list[Session] = field(default_factory=list)
     generation_ids: dict[str, int] = field(default_factory=dict)
     """By bridge."""
@@ -96,9 +96,9 @@ class Call(NamedTuple):
     now: float
 
     @property
-    def datapath(self) -> Datapath:
+    def ofproto(self) -> Ofproto:
         """The bridge's datapath."""
-        return self.agent.datapath
+        return self.agent.ofproto
 
     def reply(self, message: Message) -> None:
         """Send an answer."""

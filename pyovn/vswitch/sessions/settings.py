@@ -8,7 +8,7 @@ from pyovn.openflow.message import Message
 from pyovn.openflow.messages.switch import INVALID_TTL_TO_CONTROLLER
 from pyovn.value import replace
 from pyovn.vswitch.model.bridge import FragmentMode
-from pyovn.vswitch.model.changes import touch_all
+from pyovn.vswitch.model.changes import invalidate_all
 from pyovn.vswitch.sessions.descriptions import asked_ports, describe_port
 from pyovn.vswitch.sessions.session import Call, Handlers, Session
 
@@ -49,7 +49,7 @@ def _set_config(call: Call, message: of.SetConfig) -> None:
         raise OpenFlowError(Fault.OFPSCFC_BAD_FLAGS, "only connection tracking reassembles fragments") from None
     if fragments is not call.bridge.fragments and session.role is not of.Role.SLAVE:
         call.bridge.fragments = fragments
-        touch_all(call.datapath.changes)
+        invalidate_all(call.ofproto.changes)
     session.miss_send_len = message.miss_send_len
     asked = _INVALID_TTL if message.flags & INVALID_TTL_TO_CONTROLLER else 0
     master, slave = session.async_config.packet_in

@@ -41,7 +41,7 @@ class RestOfDump(Message, frozen=True):
 
 
 def _flows(call: Call, message: of.FlowStatsRequest) -> None:
-    settle(call.datapath)
+    settle(call.ofproto)
     rules = sorted(_selected(call.bridge, message), key=lambda rule: (rule.table << 16) - rule.priority)
     _some_flows(call, RestOfDump(rules, 0, message.is_plain))
 
@@ -65,19 +65,19 @@ def flow_stats(rule: Rule, now: float) -> of.FlowStats:
 
 
 def _aggregate(call: Call, message: of.AggregateRequest) -> Message:
-    settle(call.datapath)
+    settle(call.ofproto)
     rules = list(_selected(call.bridge, message))
     return of.AggregateReply(sum(rule.packets for rule in rules), sum(rule.bytes for rule in rules), len(rules), message.is_plain)
 
 
 def _port_stats(call: Call, message: of.PortStatsRequest) -> Message:
-    settle(call.datapath)
+    settle(call.ofproto)
     return of.PortStatsReply(tuple(_counters(call, port) for port in asked_ports(call.bridge, message.port)))
 
 
 def _counters(call: Call, port: BridgePort) -> of.PortStats:
     """A port without a device of the kernel has no counters for losses, until the switch itself drops one of its packets."""
-    none = 0 if port.kind.is_device and call.datapath.underlay is None else NOT_COUNTED
+    none = 0 if port.kind.is_device and call.ofproto.underlay is None else NOT_COUNTED
     return of.PortStats(
         port.number, port.rx_packets, port.tx_packets, port.rx_bytes, port.tx_bytes, port.rx_dropped or none, port.tx_dropped or none,
         port.rx_errors or none, none, *lasted(call.now - port.created), none, none, none, none,
@@ -129,7 +129,7 @@ def _group_desc(call: Call, message: of.GroupDescRequest) -> Message:
 
 
 def _group_stats(call: Call, message: of.GroupStatsRequest) -> Message:
-    settle(call.datapath)
+    settle(call.ofproto)
     told = []
     for number in _group_numbers(call.bridge, message.group_id):
         group = call.bridge.groups[number]

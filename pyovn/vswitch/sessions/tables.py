@@ -10,7 +10,7 @@ from pyovn.openflow.message import ALL_TABLES, Message
 from pyovn.openflow.messages.tables import EVICTION, VACANCY_EVENTS
 from pyovn.vswitch.datapath.revalidator import settle
 from pyovn.vswitch.model.bridge import TABLES, Bridge, table_of
-from pyovn.vswitch.model.changes import touch_all
+from pyovn.vswitch.model.changes import invalidate_all
 from pyovn.vswitch.model.flow_table import OpenFlowTable
 from pyovn.vswitch.sessions.session import Call, Handlers
 
@@ -52,11 +52,11 @@ def _configure(call: Call, message: of.TableMod) -> None:
             is_low = table.thresholds and table.vacancy < table.thresholds[1]
             table.next_event = of.TableReason.VACANCY_UP if is_low else of.TableReason.VACANCY_DOWN
     call.bridge.with_thresholds = {number for number, table in call.bridge.tables.items() if table.thresholds}
-    touch_all(call.datapath.changes)
+    invalidate_all(call.ofproto.changes)
 
 
 def _statistics(call: Call, message: object) -> Message:
-    settle(call.datapath)
+    settle(call.ofproto)
     told = []
     for number, table in _every(call.bridge):
         counts = table.count, table.matched.packets + table.missed.packets, table.matched.packets

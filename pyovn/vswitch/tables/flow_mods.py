@@ -17,10 +17,10 @@ from pyovn.value import replace as replace_value
 from pyovn.vswitch.datapath.revalidator import settle
 from pyovn.vswitch.model import classifier
 from pyovn.vswitch.model.bridge import TABLES, Bridge, cookie_of, table_of
-from pyovn.vswitch.model.changes import rule_change, touch
+from pyovn.vswitch.model.changes import invalidate, rule_change
 from pyovn.vswitch.model.flow_table import OpenFlowTable, TableSettings, to_evict
 from pyovn.vswitch.model.frozen_state import is_header
-from pyovn.vswitch.model.ofproto import Datapath
+from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.model.rule import FlowChange, LearnedFlows, Rule, Use, conjunctions_of, leads_to, uses_of
 
 Undo = Callable[[], None]
@@ -28,19 +28,19 @@ Undo = Callable[[], None]
 _SEND_FLOW_REM, _CHECK_OVERLAP = int(FlowFlag.SEND_FLOW_REM), int(FlowFlag.CHECK_OVERLAP)
 
 
-def change_flows(datapath: Datapath, bridge: Bridge, command: FlowMod, now: float) -> list[Undo]:
+def change_flows(ofproto: Ofproto, bridge: Bridge, command: FlowMod, now: float) -> list[Undo]:
     """Carry out a command; returns the functions that undo it, in order. Raises `OpenFlowError` without having changed anything."""
     check_table(command)
     if command.command is FlowCommand.ADD:
-        return _add(datapath, bridge, command, now)
+        return _add(ofproto, bridge, command, now)
     meant = list(_meant(bridge, command))
     if command.command in (FlowCommand.DELETE, FlowCommand.DELETE_STRICT):
-        return [take_out(datapath, bridge, rule, RemovedReason.DELETE) for rule in meant][::-1]
+        return [take_out(ofproto, bridge, rule, RemovedReason.DELETE) for rule in meant][::-1]
     if not meant and command.may_add and not command.cookie_mask:
         table = 0 if command.table == ALL_TABLES else command.table
-        return _add(datapath, bridge, replace_value(command, table=table, cookie=command.new_cookie or command.cookie), now)
+        return _add(ofproto, bridge, replace_value(command, table=table, cookie=command.new_cookie or command.cookie), now)
     uses = checked_uses(bridge, command.actions)
-    return [_modify(datapath, bridge, rule, command, uses, now=now) for rule in meant]
+    return [_modify(ofproto, bridge, rule, command, uses, now=now) for rule in meant]
 
 
 def check_table(command: FlowMod) -> None:
@@ -66,7 +66,7 @@ def checked_uses(bridge: Bridge, actions: Actions) -> tuple[Use, ...]:
     return uses
 
 
-def _add(datapath: Datapath, bridge: Bridge, command: FlowMod, now: float) -> list[Undo]:
+def _add(ofproto: Ofproto, bridge: Bridge, command: FlowMod, now: float) -> list[Undo]:
     table, flags = table_of(bridge, command.table), int(command.flags)
     if flags & _CHECK_OVERLAP and any(classifier.overlapping(table, command.match, command.priority)):
         raise OpenFlowError(Fault.OFPFMFC_OVERLAP, "another flow of that priority overlaps")
@@ -75,44 +75,44 @@ def _add(datapath: Datapath, bridge: Bridge, command: FlowMod, now: float) -> li
         command.idle_timeout, command.hard_timeout, flags, command.importance,
         created=now, modified=now, used=now, conjunctions=conjunctions_of(command.actions), uses=checked_uses(bridge, command.actions),
     )  # fmt: skip
-    undo: list[Undo] = [partial(_discard, datapath, bridge, rule)]
+    undo: list[Undo] = [partial(_discard, ofproto, bridge, rule)]
     old = classifier.find(table, command.match, command.priority)
     if old is not None:
         # A flow that replaces another keeps its counters (OpenFlow 1.3.5, 6.4).
-        settle(datapath)
+        settle(ofproto)
         rule.used = old.used
         if not flags & FlowFlag.RESET_COUNTS:
             rule.packets, rule.bytes, old.heir = old.packets, old.bytes, rule
-        _discard(datapath, bridge, old)
-        undo.append(partial(_put_in, datapath, bridge, old))
+        _discard(ofproto, bridge, old)
+        undo.append(partial(_put_in, ofproto, bridge, old))
     elif table.settings.limit is not None and table.count >= table.settings.limit:
-        undo.append(_evict(datapath, bridge, table))
-    _put_in(datapath, bridge, rule)
+        undo.append(_evict(ofproto, bridge, table))
+    _put_in(ofproto, bridge, rule)
     if bridge.is_monitored:
         bridge.journal.append(FlowChange(FlowEvent.ADDED, rule))
     return undo
 
 
-def _evict(datapath: Datapath, bridge: Bridge, table: OpenFlowTable) -> Undo:
-    settle(datapath)
+def _evict(ofproto: Ofproto, bridge: Bridge, table: OpenFlowTable) -> Undo:
+    settle(ofproto)
     rule = to_evict(table)
     if rule is None:
         raise OpenFlowError(Fault.OFPFMFC_TABLE_FULL, f"the table has {table.count} flows")
-    return take_out(datapath, bridge, rule, RemovedReason.EVICTION)
+    return take_out(ofproto, bridge, rule, RemovedReason.EVICTION)
 
 
-def configure_table(datapath: Datapath, bridge: Bridge, number: int, settings: TableSettings) -> None:
+def configure_table(ofproto: Ofproto, bridge: Bridge, number: int, settings: TableSettings) -> None:
     """Apply a row of `Flow_Table`; flows beyond a new limit are evicted if that is allowed."""
     table = table_of(bridge, number)
     if settings != table.settings:
         table.settings, table.given_name = settings, "" if settings.name else table.given_name
         with suppress(OpenFlowError):
             while settings.limit is not None and table.count > settings.limit:
-                _evict(datapath, bridge, table)
+                _evict(ofproto, bridge, table)
 
 
-def _modify(datapath: Datapath, bridge: Bridge, old: Rule, command: FlowMod, uses: tuple[Use, ...], *, now: float) -> Undo:
-    settle(datapath)
+def _modify(ofproto: Ofproto, bridge: Bridge, old: Rule, command: FlowMod, uses: tuple[Use, ...], *, now: float) -> Undo:
+    settle(ofproto)
     cookie = old.cookie if command.new_cookie is None else command.new_cookie
     new = replace(old, actions=command.actions, conjunctions=conjunctions_of(command.actions), uses=uses, cookie=cookie, modified=now)
     if command.flags & FlowFlag.RESET_COUNTS:
@@ -121,33 +121,33 @@ def _modify(datapath: Datapath, bridge: Bridge, old: Rule, command: FlowMod, use
         old.heir = new
     if bridge.is_monitored and (new.actions, new.cookie) != (old.actions, old.cookie):
         bridge.journal.append(FlowChange(FlowEvent.MODIFIED, new, old_actions=old.actions))
-    _exchange(datapath, bridge, old, new)
-    return partial(_exchange, datapath, bridge, new, old)
+    _exchange(ofproto, bridge, old, new)
+    return partial(_exchange, ofproto, bridge, new, old)
 
 
-def _exchange(datapath: Datapath, bridge: Bridge, old: Rule, new: Rule) -> None:
-    _discard(datapath, bridge, old)
-    _put_in(datapath, bridge, new)
+def _exchange(ofproto: Ofproto, bridge: Bridge, old: Rule, new: Rule) -> None:
+    _discard(ofproto, bridge, old)
+    _put_in(ofproto, bridge, new)
 
 
-def _put_in(datapath: Datapath, bridge: Bridge, rule: Rule) -> None:
+def _put_in(ofproto: Ofproto, bridge: Bridge, rule: Rule) -> None:
     rule.removed, rule.heir = False, None
     classifier.insert(table_of(bridge, rule.table), rule)
     bridge.by_cookie.setdefault(rule.cookie, set()).add(rule)
     for use in rule.uses:
         bridge.users.setdefault(use, set()).add(rule)
     if rule.idle_timeout or rule.hard_timeout:
-        start_timer(datapath, bridge, rule)
-    _touch(datapath, bridge, rule)
+        start_timer(ofproto, bridge, rule)
+    _touch(ofproto, bridge, rule)
 
 
-def start_timer(datapath: Datapath, bridge: Bridge, rule: Rule) -> None:
+def start_timer(ofproto: Ofproto, bridge: Bridge, rule: Rule) -> None:
     """A flow has a new timeout."""
     bridge.timed.add(rule)
-    datapath.rules_at = min(datapath.rules_at, rule.expires)
+    ofproto.rules_at = min(ofproto.rules_at, rule.expires)
 
 
-def _discard(datapath: Datapath, bridge: Bridge, rule: Rule) -> None:
+def _discard(ofproto: Ofproto, bridge: Bridge, rule: Rule) -> None:
     rule.removed = True
     classifier.remove(bridge.tables[rule.table], rule)
     _unlist(bridge.by_cookie, rule.cookie, rule)
@@ -156,7 +156,7 @@ def _discard(datapath: Datapath, bridge: Bridge, rule: Rule) -> None:
         if isinstance(use, LearnedFlows) and use not in bridge.users:
             bridge.unused.add(use)
     bridge.timed.discard(rule)
-    _touch(datapath, bridge, rule)
+    _touch(ofproto, bridge, rule)
 
 
 def _unlist(index: dict[Any, set[Rule]], key: object, rule: Rule) -> None:
@@ -165,18 +165,18 @@ def _unlist(index: dict[Any, set[Rule]], key: object, rule: Rule) -> None:
         del index[key]
 
 
-def _touch(datapath: Datapath, bridge: Bridge, rule: Rule) -> None:
-    touch(datapath.changes, rule_change(bridge.name, rule.table, rule.match))
+def _touch(ofproto: Ofproto, bridge: Bridge, rule: Rule) -> None:
+    invalidate(ofproto.changes, rule_change(bridge.name, rule.table, rule.match))
     if rule.cookie in bridge.counted_cookies:
-        touch(datapath.changes, cookie_of(bridge, rule.cookie))
+        invalidate(ofproto.changes, cookie_of(bridge, rule.cookie))
 
 
-def take_out(datapath: Datapath, bridge: Bridge, rule: Rule, reason: RemovedReason) -> Undo:
+def take_out(ofproto: Ofproto, bridge: Bridge, rule: Rule, reason: RemovedReason) -> Undo:
     """Remove a flow; returns a function that restores it."""
-    _discard(datapath, bridge, rule)
+    _discard(ofproto, bridge, rule)
     if bridge.is_monitored or rule.flags & _SEND_FLOW_REM:
         bridge.journal.append(FlowChange(FlowEvent.DELETED, rule, reason))
-    return partial(_put_in, datapath, bridge, rule)
+    return partial(_put_in, ofproto, bridge, rule)
 
 
 def _meant(bridge: Bridge, command: FlowMod) -> Iterator[Rule]:
@@ -189,9 +189,7 @@ def _meant(bridge: Bridge, command: FlowMod) -> Iterator[Rule]:
             yield rule
 
 
-def select(
-    bridge: Bridge, match: Match, table: int, *, priority: int | None = None, cookie: tuple[int, int] = (0, 0)
-) -> Iterator[Rule]:
+def select(bridge: Bridge, match: Match, table: int, *, priority: int | None = None, cookie: tuple[int, int] = (0, 0)) -> Iterator[Rule]:
     """The flows of one table or all: with a priority, the one with exactly this match; else all that are at least as specific."""
     if priority is None and _ETHERNET in match.terms:
         # A flow that matches on a header implies this packet type.

@@ -12,18 +12,18 @@ from pyovn.vswitch.datapath.revalidator import settle
 from pyovn.vswitch.fastpath import carry
 from pyovn.vswitch.model import classifier
 from pyovn.vswitch.model.bridge import Bridge, table_of
-from pyovn.vswitch.model.ofproto import Datapath
+from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.tables.flow_mods import change_flows, start_timer, take_out
 
 
-def learn_rule(datapath: Datapath, bridge: Bridge, command: FlowMod, *, limit: int, now: float) -> None:
+def learn_rule(ofproto: Ofproto, bridge: Bridge, command: FlowMod, *, limit: int, now: float) -> None:
     """Add or refresh a learned flow, if its limit and that of its table allow it."""
     old = classifier.find(table_of(bridge, command.table), command.match, command.priority)
     if old is not None and old.actions == command.actions and old.cookie == command.cookie:
         old.modified = now
     elif may_learn(bridge, command, limit):
         with suppress(OpenFlowError):
-            change_flows(datapath, bridge, command, now)
+            change_flows(ofproto, bridge, command, now)
 
 
 def may_learn(bridge: Bridge, command: FlowMod, limit: int) -> bool:
@@ -33,32 +33,32 @@ def may_learn(bridge: Bridge, command: FlowMod, limit: int) -> bool:
     return sum(rule.table == command.table for rule in bridge.by_cookie.get(command.cookie, ())) < limit
 
 
-def shorten_timeouts(datapath: Datapath, op: ShortenTimeouts) -> None:
+def shorten_timeouts(ofproto: Ofproto, op: ShortenTimeouts) -> None:
     """Carry out `fin_timeout`."""
     rule = op.rule
     if not rule.removed:
         rule.idle_timeout = min(filter(None, (rule.idle_timeout, op.idle_timeout)), default=0)
         rule.hard_timeout = min(filter(None, (rule.hard_timeout, op.hard_timeout)), default=0)
-        start_timer(datapath, op.bridge, rule)
+        start_timer(ofproto, op.bridge, rule)
 
 
-def expire_rules(datapath: Datapath, now: float) -> None:
+def expire_rules(ofproto: Ofproto, now: float) -> None:
     """Remove the flows whose time has passed."""
-    if any(0 < rule.idle_timeout < 3 and now >= rule.expires for bridge in datapath.bridges.values() for rule in bridge.timed):
+    if any(0 < rule.idle_timeout < 3 and now >= rule.expires for bridge in ofproto.bridges.values() for rule in bridge.timed):
         # The kernel's counters are up to a second old, which is too much for these.
-        carry.collect_all(datapath, now)
-    settle(datapath)
-    for bridge in datapath.bridges.values():
+        carry.collect_all(ofproto, now)
+    settle(ofproto)
+    for bridge in ofproto.bridges.values():
         for rule in [rule for rule in bridge.timed if now >= rule.expires]:
             is_hard = rule.hard_timeout and now >= rule.modified + rule.hard_timeout
-            take_out(datapath, bridge, rule, RemovedReason.HARD_TIMEOUT if is_hard else RemovedReason.IDLE_TIMEOUT)
-    datapath.rules_at = min((rule.expires for bridge in datapath.bridges.values() for rule in bridge.timed), default=NEVER)
+            take_out(ofproto, bridge, rule, RemovedReason.HARD_TIMEOUT if is_hard else RemovedReason.IDLE_TIMEOUT)
+    ofproto.rules_at = min((rule.expires for bridge in ofproto.bridges.values() for rule in bridge.timed), default=NEVER)
 
 
-def delete_learned(datapath: Datapath, bridge: Bridge) -> None:
+def delete_learned(ofproto: Ofproto, bridge: Bridge) -> None:
     """Remove the learned flows whose last `learn(delete_learned)` action is gone."""
     while bridge.unused:
         learned = bridge.unused.pop()
         for rule in () if learned in bridge.users else tuple(bridge.by_cookie.get(learned.cookie, ())):
             if rule.table == learned.table:
-                take_out(datapath, bridge, rule, RemovedReason.DELETE)
+                take_out(ofproto, bridge, rule, RemovedReason.DELETE)

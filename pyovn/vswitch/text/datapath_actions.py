@@ -14,28 +14,28 @@ from pyovn.packet import slot
 from pyovn.packet.flow import ETH_VLAN, TAGS, Flow, labels_of, parse_flow
 from pyovn.vswitch.datapath.actions import (
     FIRST_BEGINNING,
-    Assign,
-    ByLength,
-    Copy,
-    Encapsulate,
-    Entrance,
-    Op,
-    Police,
-    Recirculate,
+    CheckPktLen,
+    Clone,
+    Controller,
+    Ct,
+    CtClear,
+    DpAction,
+    Meter,
+    Nat,
+    Output,
+    Recirc,
+    RecircPoint,
     Reshape,
-    Send,
+    SetFields,
     Shape,
-    Tell,
     ToBfd,
-    Track,
-    Translation,
-    Untrack,
+    TunnelOutput,
 )
 from pyovn.vswitch.datapath.megaflow_cache import WIDTHS
 from pyovn.vswitch.model.dp_ports import datapath_name
-from pyovn.vswitch.model.frozen_state import FROM_THE_START, PIPELINE_END, REGISTERS_END, State, fresh_state
-from pyovn.vswitch.model.meters import Meter
-from pyovn.vswitch.model.ofproto import Datapath, enter_here
+from pyovn.vswitch.model.frozen_state import FROM_THE_START, PIPELINE_END, REGISTERS_END, FrozenState, fresh_state
+from pyovn.vswitch.model.meters import MeterState
+from pyovn.vswitch.model.ofproto import Ofproto, recirc_point
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.text.flow_keys import format_key, label_text, option_text, payload_keys
 from pyovn.vswitch.tunnel.encap import outer_of
@@ -48,7 +48,7 @@ _AROUND_FRAMES = {
     Shape.ADD_MPLS: "add_mpls({},eth_type={:#x}),push_eth(src=00:00:00:00:00:00,dst=00:00:00:00:00:00)",
     Shape.STRIP_MPLS: "pop_eth,pop_mpls(eth_type=0x6558)",
 }
-_IRREVERSIBLE = (Track, Untrack, Police, ByLength)
+_IRREVERSIBLE = (Ct, CtClear, Meter, CheckPktLen)
 """Operations that run on a clone, because they cannot be undone."""
 
 
@@ -56,7 +56,7 @@ _IRREVERSIBLE = (Track, Untrack, Police, ByLength)
 class Words:
     """How ports are printed: by number or by name."""
 
-    datapath: Datapath
+    ofproto: Ofproto
     names: bool = False
     tunnels: tuple[BridgePort, ...] = ()
     """Those whose outer packets are being printed."""
@@ -64,24 +64,24 @@ class Words:
     def port(self, port: BridgePort) -> str:
         """One port."""
         name = datapath_name(port)
-        return name if self.names else str(self.datapath.places.get(name, 0))
+        return name if self.names else str(self.ofproto.dp_ports.get(name, 0))
 
     def names_on(self, bridge: str) -> dict[int, str] | None:
         """The names of a bridge's OpenFlow ports, if names are printed."""
-        return {number: port.name for number, port in self.datapath.bridges[bridge].ports.items()} if self.names else None
+        return {number: port.name for number, port in self.ofproto.bridges[bridge].ports.items()} if self.names else None
 
-    def meter(self, meter: Meter) -> int:
+    def meter(self, meter: MeterState) -> int:
         """The number of a meter among those of all bridges."""
-        every = (other for bridge in self.datapath.bridges.values() for other in bridge.meters.values())
+        every = (other for bridge in self.ofproto.bridges.values() for other in bridge.meters.values())
         return next((number for number, other in enumerate(every) if other is meter), 0)
 
 
-def recirc_id(entrance: Entrance) -> int:
-    """The recirculation id of an entrance; 0 for received packets."""
-    return 0 if entrance.number >= FIRST_BEGINNING else entrance.number
+def recirc_id(point: RecircPoint) -> int:
+    """The recirculation id of a recirculation point; 0 for received packets."""
+    return 0 if point.number >= FIRST_BEGINNING else point.number
 
 
-def datapath_actions(ops: Sequence[Op], flow: Flow, words: Words) -> str:
+def datapath_actions(ops: Sequence[DpAction], flow: Flow, words: Words) -> str:
     """The actions for a packet with these fields; `drop` for none."""
     return _Writer(words, flow.copy(), flow.copy()).text(ops)
 
@@ -97,25 +97,25 @@ class _Writer:
     outer_type: int = ETH_VLAN
     out: list[str] = field(default_factory=list)
 
-    def text(self, ops: Sequence[Op]) -> str:
+    def text(self, ops: Sequence[DpAction]) -> str:
         """The operations, after which nothing follows."""
         self._add(ops)
         if self.out and self.out[-1].startswith(("clone(tnl_push(", "clone(drop")):
             self.out[-1] = self.out[-1][len("clone(") : -1]
         return ",".join(self.out) or "drop"
 
-    def _add(self, ops: Sequence[Op]) -> None:
+    def _add(self, ops: Sequence[DpAction]) -> None:
         for op in ops:
-            if isinstance(op, Assign):
+            if isinstance(op, SetFields):
                 for at, keep, value in op.slots:
                     self.flow[at] = self.flow[at] & keep | value
                     self.written[at] = self.written.get(at, 0) | ~keep & WIDTHS[at]
             elif isinstance(op, Reshape):
                 self._reshape(op)
-            elif isinstance(op, Copy):
+            elif isinstance(op, Clone):
                 self._copy(op)
             elif type(op) in _WRITE:
-                if isinstance(op, Send | Encapsulate):
+                if isinstance(op, Output | TunnelOutput):
                     self.flow[slot.SKB_PRIORITY] = op.queue
                 self._commit()
                 self.out += _WRITE[type(op)](op, self.words, self.flow)
@@ -131,7 +131,7 @@ class _Writer:
             self.out.append(_AROUND_FRAMES[op.shape].format(label_text(self.flow[slot.MPLS_LSE]), op.eth_type))
             self.base = self.flow.copy()
 
-    def _copy(self, op: Copy) -> None:
+    def _copy(self, op: Clone) -> None:
         """Changes to a copy are undone afterwards, or else made within `clone`."""
         if any(isinstance(inner, _IRREVERSIBLE) or (isinstance(inner, Reshape) and inner.shape in _AROUND_FRAMES) for inner in op.ops):
             self._commit()
@@ -178,17 +178,17 @@ def _outer(old: list[int], new: list[int]) -> tuple[list[int], list[int]]:
     return old, new
 
 
-def _send(op: Send, words: Words, flow: Flow) -> list[str]:
-    inside = popped(words.datapath, op.port, flow.__getitem__)
+def _send(op: Output, words: Words, flow: Flow) -> list[str]:
+    inside = popped(words.ofproto, op.port, flow.__getitem__)
     sent = f"tnl_pop({words.port(inside)})" if inside is not None else words.port(op.port)
     return [*([f"trunc({op.max_len})"] if op.max_len else []), sent]
 
 
-def _encapsulate(op: Encapsulate, words: Words, flow: Flow) -> list[str]:
+def _encapsulate(op: TunnelOutput, words: Words, flow: Flow) -> list[str]:
     config = op.port.tunnel
     assert config is not None
     tos, ttl = outer_of(config, flow[slot.NW_TOS], flow[slot.NW_TTL])
-    if is_native(words.datapath):
+    if is_native(words.ofproto):
         return _push(op, words, tos, ttl)
     form, kind = (format_ipv4, "") if op.family == 4 else (format_ipv6, "ipv6_")
     parts = [f"tun_id={op.key:#x}"] if config.has_key else []
@@ -203,22 +203,22 @@ def _encapsulate(op: Encapsulate, words: Words, flow: Flow) -> list[str]:
     return [*([f"trunc({op.max_len})"] if op.max_len else []), f"set(tunnel({','.join(parts)}))", words.port(op.port)]
 
 
-def _push(op: Encapsulate, words: Words, tos: int, ttl: int) -> list[str]:
+def _push(op: TunnelOutput, words: Words, tos: int, ttl: int) -> list[str]:
     """The outer packet goes through the bridge of its output device."""
-    datapath = words.datapath
-    pushed = push(datapath, op, tos, ttl)
-    found = None if pushed is None else datapath.by_device.get(pushed.device)
+    ofproto = words.ofproto
+    pushed = push(ofproto, op, tos, ttl)
+    found = None if pushed is None else ofproto.by_device.get(pushed.device)
     if pushed is None or found is None or op.port in words.tunnels:
         return ["clone(drop)"]
     bridge, device = found
     outer = parse_flow(pushed.frame, device.number)
-    verdict, _ = translate(datapath, fresh_state(bridge, device.number, FROM_THE_START), outer)
-    sent = datapath_actions(verdict.ops, outer, Words(datapath, words.names, (*words.tunnels, op.port)))
+    megaflow, _ = translate(ofproto, fresh_state(bridge, device.number, FROM_THE_START), outer)
+    sent = datapath_actions(megaflow.ops, outer, Words(ofproto, words.names, (*words.tunnels, op.port)))
     inside = f"tnl_push(tnl_port({words.port(op.port)}),{pushed.text},out_port({words.port(device)})),{sent}"
     return [*([f"trunc({op.max_len})"] if op.max_len else []), f"clone({inside})"]
 
 
-def _track(op: Track, words: Words, flow: Flow) -> list[str]:
+def _track(op: Ct, words: Words, flow: Flow) -> list[str]:
     inside = [*(["force_commit" if op.force else "commit"] if op.commit else []), *([f"zone={op.zone}"] if op.zone else [])]
     inside += [f"mark={hexadecimal(op.mark[0])}/{op.mark[1]:#x}"] if op.mark else []
     inside += [f"label={masked_hex(op.label[0], op.label[1] & _LABEL, _LABEL)}"] if op.label else []
@@ -227,7 +227,7 @@ def _track(op: Track, words: Words, flow: Flow) -> list[str]:
     return [f"ct({','.join(inside)})" if inside else "ct", *recirculated]
 
 
-def _translation(nat: Translation) -> str:
+def _translation(nat: Nat) -> str:
     if not nat.kind:
         return "nat"
     if not nat.first:
@@ -239,16 +239,18 @@ def _translation(nat: Translation) -> str:
     return f"nat({nat.kind}={text}{',hash' if nat.hashed else ''}{',random' if nat.random else ''})"
 
 
-def _by_length(op: ByLength, words: Words, flow: Flow) -> list[str]:
+def _by_length(op: CheckPktLen, words: Words, flow: Flow) -> list[str]:
     return [f"check_pkt_len(size={op.length},gt(recirc({recirc_id(op.longer):#x})),le(recirc({recirc_id(op.other):#x})))"]
 
 
-def _tell(op: Tell, words: Words, flow: Flow) -> list[str]:
+def _tell(op: Controller, words: Words, flow: Flow) -> list[str]:
     """The recirculation id stands for the pipeline's fields that the controller gets; `ofproto/trace` shows them for it."""
     fields = [dict(op.state).get(at, 0) for at in range(REGISTERS_END)]
-    entrance = op.resume or enter_here(words.datapath, State(op.bridge.name, tuple(fields[:PIPELINE_END]), tuple(fields[slot.REG0 :]), ()))
+    point = op.resume or recirc_point(
+        words.ofproto, FrozenState(op.bridge.name, tuple(fields[:PIPELINE_END]), tuple(fields[slot.REG0 :]), ())
+    )
     inside = (
-        f"reason={op.reason},dont_send=0,continuation={int(op.resume is not None)},recirc_id={recirc_id(entrance)},"
+        f"reason={op.reason},dont_send=0,continuation={int(op.resume is not None)},recirc_id={recirc_id(point)},"
         f"rule_cookie={hexadecimal(op.cookie)},controller_id={op.controller_id},max_len={op.max_len}"
     )
     text = f"userspace(pid=0,controller({inside}))"
@@ -256,13 +258,13 @@ def _tell(op: Tell, words: Words, flow: Flow) -> list[str]:
 
 
 _WRITE: dict[type[object], Callable[[Any, Words, Flow], list[str]]] = {
-    Send: _send,
-    Encapsulate: _encapsulate,
-    Track: _track,
-    Untrack: lambda op, words, flow: ["ct_clear"],
-    ByLength: _by_length,
-    Recirculate: lambda op, words, flow: [f"recirc({recirc_id(op.then):#x})"],
-    Police: lambda op, words, flow: [f"meter({words.meter(op.meter)})"],
-    Tell: _tell,
+    Output: _send,
+    TunnelOutput: _encapsulate,
+    Ct: _track,
+    CtClear: lambda op, words, flow: ["ct_clear"],
+    CheckPktLen: _by_length,
+    Recirc: lambda op, words, flow: [f"recirc({recirc_id(op.then):#x})"],
+    Meter: lambda op, words, flow: [f"meter({words.meter(op.meter)})"],
+    Controller: _tell,
     ToBfd: lambda op, words, flow: ["userspace(pid=0,slow_path(bfd))"],
 }

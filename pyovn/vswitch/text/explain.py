@@ -16,19 +16,19 @@ from pyovn.openflow.value_text import CT_STATES, format_ipv4, format_ipv6, maske
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TAGS, Flow
 from pyovn.vswitch.conntrack import table as ct
-from pyovn.vswitch.datapath.actions import Assign, ByLength, Copy, Entrance, Op, Reshape, Send, Track, Verdict, is_slow
+from pyovn.vswitch.datapath.actions import CheckPktLen, Clone, Ct, DpAction, Megaflow, Output, RecircPoint, Reshape, SetFields, is_slow
 from pyovn.vswitch.datapath.megaflow_cache import terms_of
-from pyovn.vswitch.model.frozen_state import FROM_THE_START, State
-from pyovn.vswitch.model.ofproto import Datapath
+from pyovn.vswitch.model.frozen_state import FROM_THE_START, FrozenState
+from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.text.datapath_actions import Words, datapath_actions, recirc_id
 from pyovn.vswitch.text.flow_keys import TUNNEL_KEY
 from pyovn.vswitch.text.trace_lines import trace_lines
 from pyovn.vswitch.tunnel.encap import ECN, take_congestion
-from pyovn.vswitch.xlate.context import Remark, Walk, caution, place
+from pyovn.vswitch.xlate.context import Remark, Xlate, caution, place
 from pyovn.vswitch.xlate.tags import reshaped
 from pyovn.vswitch.xlate.translate import translate
 
-MOST_ROUNDS = 32
+MAX_RECIRC_DEPTH = 32
 RULE = "=" * 79
 SLOW_PATH = "This flow is handled by the userspace slow path because it:"
 
@@ -37,69 +37,69 @@ class Round(NamedTuple):
     """One pass through the pipeline, up to recirculation: the flow at its start and end, and what was read and done."""
 
     title: str
-    state: State
+    state: FrozenState
     start: Flow
-    walk: Walk
-    verdict: Verdict
+    xlate: Xlate
+    megaflow: Megaflow
 
 
-def explain(datapath: Datapath, state: State, flow: Flow, ct_next: Sequence[int] = (), *, names: bool = False) -> str:
+def explain(ofproto: Ofproto, state: FrozenState, flow: Flow, ct_next: Sequence[int] = (), *, names: bool = False) -> str:
     """What would happen to a packet that enters in this state; `ct_next`: the ct_state for each pass through connection tracking. `names`:
     ports are printed by name."""
-    return "".join(f"{line}\n" for each in rounds(datapath, state, flow, ct_next) for line in _lines(each, Words(datapath, names)))
+    return "".join(f"{line}\n" for each in passes(ofproto, state, flow, ct_next) for line in _lines(each, Words(ofproto, names)))
 
 
-def rounds(datapath: Datapath, state: State, flow: Flow, ct_next: Sequence[int] = ()) -> Iterator[Round]:
+def passes(ofproto: Ofproto, state: FrozenState, flow: Flow, ct_next: Sequence[int] = ()) -> Iterator[Round]:
     """The passes through the pipeline, in order."""
     states = iter(ct_next)
-    waiting: list[tuple[str, State, Flow]] = [("", state, flow)]
-    for _ in range(MOST_ROUNDS):
+    waiting: list[tuple[str, FrozenState, Flow]] = [("", state, flow)]
+    for _ in range(MAX_RECIRC_DEPTH):
         if not waiting:
             return
         title, here, packet = waiting.pop(0)
-        if here.bridge not in datapath.bridges:
+        if here.bridge not in ofproto.bridges:
             continue
         start = packet.copy()
         place(start, here)
-        verdict, walk = _translate(datapath, here, packet)
-        start[slot.RECIRC_ID] = walk.flow[slot.RECIRC_ID] = packet[slot.RECIRC_ID]
-        yield Round(title, here, start, walk, verdict)
-        waiting += _goes_on(verdict.ops, packet.copy(), states)
+        megaflow, xlate = _translate(ofproto, here, packet)
+        start[slot.RECIRC_ID] = xlate.flow[slot.RECIRC_ID] = packet[slot.RECIRC_ID]
+        yield Round(title, here, start, xlate, megaflow)
+        waiting += _goes_on(megaflow.ops, packet.copy(), states)
 
 
-def _translate(datapath: Datapath, state: State, flow: Flow) -> tuple[Verdict, Walk]:
+def _translate(ofproto: Ofproto, state: FrozenState, flow: Flow) -> tuple[Megaflow, Xlate]:
     """One pass, with what a tunnel port does before it: it copies the outer header's congestion mark, or drops the packet."""
     marked = flow.copy()
     if state.todo is FROM_THE_START and not take_congestion(marked, flow[slot.TUN_TOS]):
-        verdict, walk = translate(datapath, state._replace(todo=()), flow, explain=True)
-        caution(walk, "the tunnel reports congestion, but the packet is not ECN capable, dropping")
-        return verdict, walk
-    verdict, walk = translate(datapath, state, marked, explain=True)
+        megaflow, xlate = translate(ofproto, state._replace(todo=()), flow, explain=True)
+        caution(xlate, "the tunnel reports congestion, but the packet is not ECN capable, dropping")
+        return megaflow, xlate
+    megaflow, xlate = translate(ofproto, state, marked, explain=True)
     if marked != flow:
-        verdict.ops = (Assign(((slot.NW_TOS, ~ECN, marked[slot.NW_TOS] & ECN),), True), *verdict.ops)
-    return verdict, walk
+        megaflow.ops = (SetFields(((slot.NW_TOS, ~ECN, marked[slot.NW_TOS] & ECN),), True), *megaflow.ops)
+    return megaflow, xlate
 
 
-def _goes_on(ops: Sequence[Op], flow: Flow, states: Iterator[int]) -> Iterator[tuple[str, State, Flow]]:
-    """The entrances to which a megaflow leads, with the packets there."""
+def _goes_on(ops: Sequence[DpAction], flow: Flow, states: Iterator[int]) -> Iterator[tuple[str, FrozenState, Flow]]:
+    """The recirculation points to which a megaflow leads, with the packets there."""
     for op in ops:
-        if isinstance(op, Assign):
+        if isinstance(op, SetFields):
             for at, keep, value in op.slots:
                 flow[at] = flow[at] & keep | value
-        elif isinstance(op, Copy):
+        elif isinstance(op, Clone):
             yield from _goes_on(op.ops, flow.copy(), states)
-        elif isinstance(op, Track) and op.then is not None:
+        elif isinstance(op, Ct) and op.then is not None:
             yield _tracked(op, op.then, flow, next(states, None))
-        elif isinstance(op, ByLength):
-            for entrance, found in ((op.other, "not larger"), (op.longer, "larger")):
-                title = f"recirc({recirc_id(entrance):#x}) - resume check_pkt_larger: {found} than {op.length} bytes"
-                yield title, entrance.state, _at(entrance, flow)
+        elif isinstance(op, CheckPktLen):
+            for point, found in ((op.other, "not larger"), (op.longer, "larger")):
+                title = f"recirc({recirc_id(point):#x}) - resume check_pkt_larger: {found} than {op.length} bytes"
+                yield title, point.state, _at(point, flow)
         elif isinstance(op, Reshape):
             for at, value in reshaped(flow, op).items():
                 flow[at] = value
 
 
-def _tracked(op: Track, then: Entrance, flow: Flow, given: int | None) -> tuple[str, State, Flow]:
+def _tracked(op: Ct, then: RecircPoint, flow: Flow, given: int | None) -> tuple[str, FrozenState, Flow]:
     """The packet as it leaves connection tracking, with the first address and port of a NAT range."""
     flow = _at(then, flow)
     flow[slot.CT_STATE], flow[slot.CT_ZONE] = ct.TRACKED | (ct.NEW if given is None else given), op.zone
@@ -123,10 +123,10 @@ def _ends(flow: Flow) -> str:
     return f"{source},tp_src={flow[slot.TP_SRC]},{target},tp_dst={flow[slot.TP_DST]}"
 
 
-def _at(entrance: Entrance, flow: Flow) -> Flow:
-    """A packet's fields at an entrance."""
+def _at(point: RecircPoint, flow: Flow) -> Flow:
+    """A packet's fields at a recirculation point."""
     flow = flow.copy()
-    flow[slot.RECIRC_ID] = recirc_id(entrance)
+    flow[slot.RECIRC_ID] = recirc_id(point)
     return flow
 
 
@@ -142,18 +142,18 @@ def _lines(each: Round, words: Words) -> Iterator[str]:
     if each.title:
         yield from ("", RULE, each.title, RULE, "")
     names = words.names_on(each.state.bridge)
-    start, final = flow_text(each.start, names), flow_text(each.walk.flow, names)
+    start, final = flow_text(each.start, names), flow_text(each.xlate.flow, names)
     yield f"Flow: {start}"
     thaw = ["thaw", *(f"    Resuming from table {todo.table}" for todo in each.state.todo[-1:])] if each.start[slot.RECIRC_ID] else []
-    yield from trace_lines(each.state.bridge, [*(Remark(0, line) for line in thaw), *(each.walk.events or ())], words)
+    yield from trace_lines(each.state.bridge, [*(Remark(0, line) for line in thaw), *(each.xlate.events or ())], words)
     yield ""
     yield f"Final flow: {'unchanged' if final == start else final}"
     yield f"Megaflow: {format_match(_megaflow(each), names=names)}"
-    yield f"Datapath actions: {datapath_actions(each.verdict.ops, each.start, words)}"
-    if is_slow(each.verdict):
+    yield f"Datapath actions: {datapath_actions(each.megaflow.ops, each.start, words)}"
+    if is_slow(each.megaflow):
         yield from (SLOW_PATH, "  - Uses action(s) not supported by datapath.")
-    if each.walk.failed:
-        yield f"Translation failed ({each.walk.failed.value[0]}), packet is dropped."
+    if each.xlate.failed:
+        yield f"Translation failed ({each.xlate.failed.value[0]}), packet is dropped."
 
 
 def flow_text(flow: Flow, names: Mapping[int, str] | None = None) -> str:
@@ -170,8 +170,8 @@ _BEFORE_TYPE = ("pkt_mark=", "recirc_id=", "dp_hash=", "skb_priority=", "ct_")
 
 def _megaflow(each: Round) -> Match:
     """The fields that were read, and those that chose the input port."""
-    start, masks = each.start, each.walk.consulted.copy()
-    if any(isinstance(op, Send) and op.queue for op in each.verdict.ops):
+    start, masks = each.start, each.xlate.wildcards.copy()
+    if any(isinstance(op, Output) and op.queue for op in each.megaflow.ops):
         masks[slot.SKB_PRIORITY] = -1
     masks[slot.TUN_FLAGS] &= start[slot.TUN_FLAGS]
     if start[slot.TUN_DST] or start[slot.TUN_IPV6_DST]:

@@ -5,11 +5,11 @@ from __future__ import annotations
 import logging
 from dataclasses import dataclass
 
-from pyovn.vswitch.model.ofproto import Datapath
+from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.text.datapath_actions import Words
 from pyovn.vswitch.text.explain import explain, flow_text
-from pyovn.vswitch.text.megaflows import Megaflow, actions_text, match_text
-from pyovn.vswitch.xlate.context import Excess, Walk
+from pyovn.vswitch.text.megaflows import DumpedFlow, actions_text, match_text
+from pyovn.vswitch.xlate.context import Excess, Xlate
 
 additions = logging.getLogger("dpif_netdev")
 log, traces = logging.getLogger("ofproto_dpif_xlate"), logging.getLogger("ofproto_dpif_upcall")
@@ -21,21 +21,21 @@ WARNING_INTERVAL_S = 60.0
 class _Addition:
     """A megaflow that is printed only if a destination of the log takes it."""
 
-    datapath: Datapath
-    megaflow: Megaflow
+    ofproto: Ofproto
+    dumped: DumpedFlow
 
     def __str__(self) -> str:
-        words, megaflow = Words(self.datapath), self.megaflow
-        return f"ufid:{megaflow.ufid} {match_text(megaflow, words)}, actions:{actions_text(megaflow, words)}"
+        words, dumped = Words(self.ofproto), self.dumped
+        return f"ufid:{dumped.ufid} {match_text(dumped, words)}, actions:{actions_text(dumped, words)}"
 
 
-def log_upcall(datapath: Datapath, megaflow: Megaflow, walk: Walk, now: float) -> None:
+def log_upcall(ofproto: Ofproto, dumped: DumpedFlow, xlate: Xlate, now: float) -> None:
     """Log a new megaflow for debugging, and warn of mistakes in its flows. A loop is shown by a trace."""
     if additions.isEnabledFor(logging.DEBUG):
-        additions.debug("flow_add: %s", _Addition(datapath, megaflow))
-    if not walk.warning or now < datapath.warn_at:
+        additions.debug("flow_add: %s", _Addition(ofproto, dumped))
+    if not xlate.warning or now < ofproto.warn_at:
         return
-    datapath.warn_at = now + WARNING_INTERVAL_S
-    log.warning("%s while processing %s", walk.warning, flow_text(megaflow.flow))
-    if walk.failed is Excess.DEPTH:
-        traces.warning("%s", explain(datapath, megaflow.entrance.state, megaflow.flow))
+    ofproto.warn_at = now + WARNING_INTERVAL_S
+    log.warning("%s while processing %s", xlate.warning, flow_text(dumped.flow))
+    if xlate.failed is Excess.DEPTH:
+        traces.warning("%s", explain(ofproto, dumped.point.state, dumped.flow))

@@ -44,7 +44,7 @@ class Arrival:
 
 PREFIX_SIZE = 16
 """The length of OVN's tunnel headers; arrivals with longer ones are not cached."""
-MOST_ARRIVALS = 20_000
+MAX_ARRIVALS = 20_000
 
 
 def arrival_of(
@@ -69,7 +69,7 @@ def arrival_of(
             ends = datagram.remote, datagram.local, datagram.family, datagram.tos
             best, arrival = fit, Arrival(bridge, port, got._replace(frame=b""), header, *ends)
     if arrival is not None and arrival.is_steady:
-        if len(known) >= MOST_ARRIVALS:
+        if len(known) >= MAX_ARRIVALS:
             known.clear()
         known[sender] = arrival
     return arrival

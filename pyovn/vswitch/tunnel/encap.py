@@ -11,7 +11,7 @@ from pyovn.openflow.message import TlvMapping
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TCP, UDP, Flow
 from pyovn.packet.malformed import Malformed
-from pyovn.vswitch.datapath.actions import Encapsulate
+from pyovn.vswitch.datapath.actions import TunnelOutput
 from pyovn.vswitch.effects import Udp
 from pyovn.vswitch.model.port import BridgePort, Kind, TunnelConfig
 from pyovn.vswitch.tunnel import gre
@@ -26,7 +26,7 @@ ECN, _NOT_CAPABLE, _CAPABLE_1, _CAPABLE_0, _CONGESTED = 3, 0, 1, 2, 3
 
 DEFAULT_TTL = 64
 FIRST_SOURCE, SOURCES = 32768, 28233
-MOST_SEGMENTS, MOST_BYTES = 64, 65000
+MAX_SEGMENTS, MAX_BYTES = 64, 65000
 """The kernel's limits for UDP segmentation offload."""
 
 
@@ -112,7 +112,7 @@ def source_port(ends: bytes) -> int:
     return FIRST_SOURCE + crc32(ends) % SOURCES
 
 
-def datagrams(op: Encapsulate, frames: list[bytes], now: float = 0.0) -> list[Udp]:
+def datagrams(op: TunnelOutput, frames: list[bytes], now: float = 0.0) -> list[Udp]:
     """The datagrams for a packet's frames, all of one length except the last; the port counts them as sent."""
     port, config = op.port, op.port.tunnel
     assert config is not None
@@ -127,12 +127,12 @@ def datagrams(op: Encapsulate, frames: list[bytes], now: float = 0.0) -> list[Ud
     if len(frames) == 1:
         return [Udp(*to, header + frames[0], *fields, 0, op.queue, checksum, port.name)]
     size = len(header) + len(frames[0])
-    most = max(1, min(MOST_SEGMENTS, MOST_BYTES // size))
+    most = max(1, min(MAX_SEGMENTS, MAX_BYTES // size))
     groups = (frames[at : at + most] for at in range(0, len(frames), most))
     return [Udp(*to, header + header.join(group), *fields, size * (len(group) > 1), op.queue, checksum, port.name) for group in groups]
 
 
-def header_of(op: Encapsulate) -> bytes:
+def header_of(op: TunnelOutput) -> bytes:
     """The tunnel header between UDP and the frame."""
     return _header(op.port.kind is Kind.GENEVE, op.key, op.options, op.oam)
 

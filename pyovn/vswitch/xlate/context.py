@@ -18,34 +18,34 @@ from pyovn.openflow.fields import FIELDS, Field, Subfield, read_bits
 from pyovn.openflow.message import PacketInReason
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, Flow
-from pyovn.vswitch.datapath.actions import Assign, Copy, Entrance, Op, Recirculate, leaves_as_it_is, the_last_itself
+from pyovn.vswitch.datapath.actions import Clone, DpAction, Recirc, RecircPoint, SetFields, leaves_as_it_is, the_last_itself
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.changes import Dependency
 from pyovn.vswitch.model.classifier import Masks
 from pyovn.vswitch.model.flow_table import Tally
-from pyovn.vswitch.model.frozen_state import PIPELINE_END, REGISTERS_END, State, Todo, fresh_state, is_header, is_pipeline
-from pyovn.vswitch.model.ofproto import Datapath, enter_here
+from pyovn.vswitch.model.frozen_state import PIPELINE_END, REGISTERS_END, FrozenState, Todo, fresh_state, is_header, is_pipeline
+from pyovn.vswitch.model.ofproto import Ofproto, recirc_point
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.model.rule import Rule
 
-MOST_DEPTH = 64
-MOST_RESUBMITS = 4096
+MAX_DEPTH = 64
+MAX_RESUBMITS = 4096
 """Maximum depth and number of look-ups for one packet; it is dropped if it exceeds them."""
 
-MOST_PUSHES = 65536 // 5
+MAX_PUSHES = 65536 // 5
 """The number of registers that fit on Open vSwitch's stack."""
 
 
 class Excess(Enum):
     """The limits of the pipeline, as traces name them at their end and where they are exceeded."""
 
-    DEPTH = "Recursion too deep", f"over max translation depth {MOST_DEPTH}"
-    RESUBMITS = "Too many resubmits", f"over {MOST_RESUBMITS} resubmit actions"
+    DEPTH = "Recursion too deep", f"over max translation depth {MAX_DEPTH}"
+    RESUBMITS = "Too many resubmits", f"over {MAX_RESUBMITS} resubmit actions"
     STACK = "Stack too deep", "resubmits yielded over 64 kB of stack"
 
 
 @dataclass(slots=True, eq=False)
-class Frame:
+class ActionFrame:
     """An action list being carried out."""
 
     actions: Actions
@@ -58,9 +58,9 @@ class Frame:
     rule: Rule | None = None
     """The flow that has these actions."""
 
-    def nested(self, actions: Actions) -> Frame:
+    def nested(self, actions: Actions) -> ActionFrame:
         """The frame for an action list within one of these actions."""
-        return Frame(actions, 0, self.table, self.cookie, self.depth + 1, self.explain_depth, self.reason, self.rule)
+        return ActionFrame(actions, 0, self.table, self.cookie, self.depth + 1, self.explain_depth, self.reason, self.rule)
 
 
 class Hit(NamedTuple):
@@ -98,18 +98,18 @@ TraceEvent: TypeAlias = Hit | Did | Remark | Branch
 
 
 @dataclass(slots=True, eq=False)
-class Walk:
+class Xlate:
     """The state of a packet in the pipeline."""
 
-    datapath: Datapath
+    ofproto: Ofproto
     bridge: Bridge
     flow: Flow
     known: Masks
-    consulted: Masks
-    frames: list[Frame] = field(default_factory=list)
+    wildcards: Masks
+    frames: list[ActionFrame] = field(default_factory=list)
     pending: dict[int, int] = field(default_factory=dict)
     """Written bits that are not yet part of an operation, by slot."""
-    ops: list[Op] = field(default_factory=list)
+    ops: list[DpAction] = field(default_factory=list)
     rules: list[Rule] = field(default_factory=list)
     dependencies: set[Dependency] = field(default_factory=set)
     stack: list[tuple[int, int]] = field(default_factory=list)
@@ -136,66 +136,66 @@ class Walk:
     explain_depth: int = 0
 
 
-def begin(datapath: Datapath, state: State, packet_flow: Flow, *, explain: bool = False) -> Walk:
-    """Start at an entrance; `packet_flow` is copied."""
+def begin(ofproto: Ofproto, state: FrozenState, packet_flow: Flow, *, explain: bool = False) -> Xlate:
+    """Start at a recirculation point; `packet_flow` is copied."""
     flow = packet_flow.copy()
     place(flow, state)
     known = _constants(state.tracked, state.tunnelled).copy()
-    walk = Walk(datapath, datapath.bridges[state.bridge], flow, known, [0] * slot.SLOTS)
+    xlate = Xlate(ofproto, ofproto.bridges[state.bridge], flow, known, [0] * slot.SLOTS)
     # The meaning of other slots depends on these.
-    walk.consulted[slot.ETH_TYPE] = 0xFFFF
+    xlate.wildcards[slot.ETH_TYPE] = 0xFFFF
     if flow[slot.ETH_TYPE] in (ETH_IPV4, ETH_IPV6):
-        walk.consulted[slot.NW_FRAG] = -1
-    walk.stack.extend(state.stack)
-    walk.action_set.extend(state.action_set)
-    walk.tracked, walk.tunnelled, walk.mirrored = state.tracked, state.tunnelled, set(state.mirrored)
-    walk.was_tracked = state.tracked
-    walk.frames.extend(Frame(todo.actions, 0, todo.table, todo.cookie, todo.depth, 0, todo.reason) for todo in state.todo)
-    walk.events = [] if explain else None
-    return walk
+        xlate.wildcards[slot.NW_FRAG] = -1
+    xlate.stack.extend(state.stack)
+    xlate.action_set.extend(state.action_set)
+    xlate.tracked, xlate.tunnelled, xlate.mirrored = state.tracked, state.tunnelled, set(state.mirrored)
+    xlate.was_tracked = state.tracked
+    xlate.frames.extend(ActionFrame(todo.actions, 0, todo.table, todo.cookie, todo.depth, 0, todo.reason) for todo in state.todo)
+    xlate.events = [] if explain else None
+    return xlate
 
 
 @cache
 def _constants(tracked: bool, tunnelled: bool) -> Masks:
-    """The bits that are the same for all packets at an entrance."""
+    """The bits that are the same for all packets at a recirculation point."""
     known = [-1 if is_pipeline(at) else 0 for at in range(slot.SLOTS)]
     _know(known, () if tracked else range(slot.CT_STATE, slot.CT_TP_DST + 1))
     _know(known, () if tunnelled else _TUNNEL_SLOTS)
     return known
 
 
-def place(flow: Flow, state: State) -> None:
-    """Set the pipeline fields of an entrance in a flow."""
+def place(flow: Flow, state: FrozenState) -> None:
+    """Set the pipeline fields of a recirculation point in a flow."""
     flow[:PIPELINE_END] = state.head
     flow[slot.REG0 : REGISTERS_END] = state.registers
 
 
-def consult(walk: Walk, at: int, mask: int) -> None:
+def consult(xlate: Xlate, at: int, mask: int) -> None:
     """Record that these bits of a slot were read."""
-    walk.consulted[at] |= mask & ~walk.known[at]
+    xlate.wildcards[at] |= mask & ~xlate.known[at]
 
 
-def peek(walk: Walk, at: int) -> int:
+def peek(xlate: Xlate, at: int) -> int:
     """Read a whole slot."""
-    consult(walk, at, -1)
-    return walk.flow[at]
+    consult(xlate, at, -1)
+    return xlate.flow[at]
 
 
-def read(walk: Walk, source: Subfield) -> int:
+def read(xlate: Xlate, source: Subfield) -> int:
     """Read some bits of a field."""
     for at, mask in slots_of(source):
-        consult(walk, at, mask)
+        consult(xlate, at, mask)
     if source.field in _WIDE_PORTS:
-        return (ports.to_wide(walk.flow[source.field.slot]) & source.mask) >> source.offset
-    return read_bits(walk.flow, source)
+        return (ports.to_wide(xlate.flow[source.field.slot]) & source.mask) >> source.offset
+    return read_bits(xlate.flow, source)
 
 
-def write(walk: Walk, target: Subfield, value: int) -> None:
+def write(xlate: Xlate, target: Subfield, value: int) -> None:
     """Set some bits of a field to a constant."""
-    put(walk, target.field, value << target.offset, target.mask)
+    put(xlate, target.field, value << target.offset, target.mask)
 
 
-def put(walk: Walk, entry: Field, value: int, mask: int) -> None:
+def put(xlate: Xlate, entry: Field, value: int, mask: int) -> None:
     """Set the bits of a field under `mask` to a constant."""
     if entry in _WIDE_PORTS:
         value &= 0xFFFF
@@ -204,21 +204,21 @@ def put(walk: Walk, entry: Field, value: int, mask: int) -> None:
         shift = 32 * (entry.parts - 1 - part)
         bits = (mask & entry.full) >> shift & low
         if bits:
-            store(walk, entry.slot + part, (value >> shift & bits) << entry.shift, bits << entry.shift)
+            store(xlate, entry.slot + part, (value >> shift & bits) << entry.shift, bits << entry.shift)
     if entry.slot == slot.VLAN_TCI and entry.bits < 16:
-        store(walk, slot.VLAN_TCI, slot.VLAN_PRESENT, slot.VLAN_PRESENT)
+        store(xlate, slot.VLAN_TCI, slot.VLAN_PRESENT, slot.VLAN_PRESENT)
 
 
-def store(walk: Walk, at: int, value: int, mask: int) -> None:
+def store(xlate: Xlate, at: int, value: int, mask: int) -> None:
     """Set the bits of a slot under `mask` to a constant. Bits of headers count as read, so that a megaflow knows what it changes."""
     if is_header(at):
-        consult(walk, at, mask)
-    walk.flow[at] = walk.flow[at] & ~mask | value & mask
-    walk.known[at] |= mask
+        consult(xlate, at, mask)
+    xlate.flow[at] = xlate.flow[at] & ~mask | value & mask
+    xlate.known[at] |= mask
     if not is_pipeline(at):
-        walk.pending[at] = walk.pending.get(at, 0) | mask
+        xlate.pending[at] = xlate.pending.get(at, 0) | mask
         if at in _TUNNEL_SLOTS:
-            walk.tunnelled = True
+            xlate.tunnelled = True
 
 
 def slots_of(bits: Subfield) -> Iterable[tuple[int, int]]:
@@ -231,121 +231,121 @@ def slots_of(bits: Subfield) -> Iterable[tuple[int, int]]:
     return tuple((at, part) for at, part in parts if part)
 
 
-def commit(walk: Walk) -> None:
+def commit(xlate: Xlate) -> None:
     """Make an operation of the bits written so far."""
-    if not walk.pending:
+    if not xlate.pending:
         return
-    slots = tuple((at, ~mask, walk.flow[at] & mask) for at, mask in sorted(walk.pending.items()))
-    walk.ops.append(Assign(slots, any(is_header(at) for at in walk.pending)))
-    walk.pending.clear()
+    slots = tuple((at, ~mask, xlate.flow[at] & mask) for at, mask in sorted(xlate.pending.items()))
+    xlate.ops.append(SetFields(slots, any(is_header(at) for at in xlate.pending)))
+    xlate.pending.clear()
 
 
-def depend(walk: Walk, what: Dependency) -> None:
+def depend(xlate: Xlate, what: Dependency) -> None:
     """Record a dependency of the megaflow."""
-    walk.dependencies.add(what)
+    xlate.dependencies.add(what)
 
 
-def freeze(walk: Walk, frames: Iterable[Frame | Todo], *, tracked: bool | None = None) -> Entrance:
-    """The entrance at which a packet continues with these actions after recirculation."""
-    commit(walk)
+def freeze(xlate: Xlate, frames: Iterable[ActionFrame | Todo], *, tracked: bool | None = None) -> RecircPoint:
+    """The recirculation point at which a packet continues with these actions after recirculation."""
+    commit(xlate)
     todo = tuple(entry if isinstance(entry, Todo) else _rest(entry) for entry in frames)
-    state = State(
-        walk.bridge.name,
-        tuple(walk.flow[:PIPELINE_END]),
-        tuple(walk.flow[slot.REG0 : REGISTERS_END]),
+    state = FrozenState(
+        xlate.bridge.name,
+        tuple(xlate.flow[:PIPELINE_END]),
+        tuple(xlate.flow[slot.REG0 : REGISTERS_END]),
         tuple(entry for entry in todo if entry.actions),
-        tuple(walk.stack),
-        tuple(walk.action_set),
-        walk.tracked if tracked is None else tracked,
-        walk.tunnelled,
-        frozenset(walk.mirrored),
+        tuple(xlate.stack),
+        tuple(xlate.action_set),
+        xlate.tracked if tracked is None else tracked,
+        xlate.tunnelled,
+        frozenset(xlate.mirrored),
     )
-    entrance = enter_here(walk.datapath, state)
-    entrance.origin = entrance.origin or walk.origin
-    if walk.tunnelled and not entrance.tunnel:
-        entrance.tunnel = walk.flow[slot.TUN_ID : slot.CT_STATE]
-    return entrance
+    point = recirc_point(xlate.ofproto, state)
+    point.origin = point.origin or xlate.origin
+    if xlate.tunnelled and not point.tunnel:
+        point.tunnel = xlate.flow[slot.TUN_ID : slot.CT_STATE]
+    return point
 
 
-def stop(walk: Walk) -> None:
+def stop(xlate: Xlate) -> None:
     """Skip all remaining actions."""
-    walk.frames.clear()
-    walk.action_set.clear()
+    xlate.frames.clear()
+    xlate.action_set.clear()
 
 
-def recirculate(walk: Walk) -> None:
+def recirculate(xlate: Xlate) -> None:
     """Leave the remaining actions to another pass, for which the packet is parsed again."""
-    then = freeze(walk, walk.frames)
-    walk.ops.append(Recirculate(then))
-    stop(walk)
+    then = freeze(xlate, xlate.frames)
+    xlate.ops.append(Recirc(then))
+    stop(xlate)
 
 
 @contextmanager
-def on_a_copy(walk: Walk) -> Iterator[None]:
+def on_a_copy(xlate: Xlate) -> Iterator[None]:
     """What happens within has no effect on the packet itself."""
-    commit(walk)
-    kept = (walk.flow.copy(), walk.known.copy(), walk.stack.copy(), walk.tracked, walk.tunnelled, walk.bridge, walk.is_unparsed)
-    outer, walk.ops = walk.ops, []
+    commit(xlate)
+    kept = (xlate.flow.copy(), xlate.known.copy(), xlate.stack.copy(), xlate.tracked, xlate.tunnelled, xlate.bridge, xlate.is_unparsed)
+    outer, xlate.ops = xlate.ops, []
     yield
     # Changes after the last output have no effect.
-    walk.pending.clear()
-    inner, walk.ops = walk.ops, outer
-    walk.flow, walk.known, walk.stack, walk.tracked, walk.tunnelled, walk.bridge, walk.is_unparsed = kept
+    xlate.pending.clear()
+    inner, xlate.ops = xlate.ops, outer
+    xlate.flow, xlate.known, xlate.stack, xlate.tracked, xlate.tunnelled, xlate.bridge, xlate.is_unparsed = kept
     if all(map(leaves_as_it_is, inner)):
-        walk.ops.extend(inner)
+        xlate.ops.extend(inner)
     else:
-        walk.ops.append(Copy(the_last_itself(inner)))
+        xlate.ops.append(Clone(the_last_itself(inner)))
 
 
-def pipeline_fields(walk: Walk) -> tuple[tuple[int, int], ...]:
+def pipeline_fields(xlate: Xlate) -> tuple[tuple[int, int], ...]:
     """The pipeline fields for a packet-in: registers, metadata and input port."""
-    flow = walk.flow
+    flow = xlate.flow
     told = (slot.IN_PORT, slot.METADATA, slot.PKT_MARK, *range(slot.REG0, REGISTERS_END))
     return tuple((at, flow[at]) for at in told if flow[at])
 
 
-def remark(walk: Walk, text: str, sign: str = "->") -> None:
+def remark(xlate: Xlate, text: str, sign: str = "->") -> None:
     """Add a comment for traces."""
-    if walk.events is not None:
-        walk.events.append(Remark(walk.explain_depth, f" {sign} {text}"))
+    if xlate.events is not None:
+        xlate.events.append(Remark(xlate.explain_depth, f" {sign} {text}"))
 
 
-def caution(walk: Walk, text: str) -> None:
+def caution(xlate: Xlate, text: str) -> None:
     """Add a comment on an action that does not do what it says."""
-    remark(walk, text, ">>")
+    remark(xlate, text, ">>")
 
 
-def exceed(walk: Walk, excess: Excess) -> None:
+def exceed(xlate: Xlate, excess: Excess) -> None:
     """Drop the packet because of a limit."""
-    if not walk.failed:
-        remark(walk, f"{excess.value[1]} <<<<", ">>>>")
-    walk.failed, walk.warning = excess, f"{excess.value[1]} on bridge {walk.bridge.name}"
+    if not xlate.failed:
+        remark(xlate, f"{excess.value[1]} <<<<", ">>>>")
+    xlate.failed, xlate.warning = excess, f"{excess.value[1]} on bridge {xlate.bridge.name}"
 
 
-def forget_connection(walk: Walk) -> None:
+def forget_connection(xlate: Xlate) -> None:
     """Clear the connection tracking state."""
-    walk.flow[slot.CT_STATE : slot.CT_TP_DST + 1] = [0] * (slot.CT_TP_DST + 1 - slot.CT_STATE)
-    _know(walk.known, range(slot.CT_STATE, slot.CT_TP_DST + 1))
-    walk.tracked = False
+    xlate.flow[slot.CT_STATE : slot.CT_TP_DST + 1] = [0] * (slot.CT_TP_DST + 1 - slot.CT_STATE)
+    _know(xlate.known, range(slot.CT_STATE, slot.CT_TP_DST + 1))
+    xlate.tracked = False
 
 
-def cross_to(walk: Walk, bridge: Bridge, in_port: int) -> None:
+def cross_to(xlate: Xlate, bridge: Bridge, in_port: int) -> None:
     """Enter another bridge, with cleared registers; the frame, its mark and its queue are kept."""
-    if walk.tunnelled:
-        for at in (*range(slot.TUN_ID, slot.CT_STATE), *(slot.TUN_METADATA0 + index for index in walk.bridge.tlv)):
-            store(walk, at, 0, -1)
-    walk.tunnelled = False
-    walk.bridge = bridge
-    kept = {at: walk.flow[at] for at in (slot.PKT_MARK, slot.SKB_PRIORITY)}
-    walk.flow[:PIPELINE_END] = fresh_state(bridge, in_port, ()).head
+    if xlate.tunnelled:
+        for at in (*range(slot.TUN_ID, slot.CT_STATE), *(slot.TUN_METADATA0 + index for index in xlate.bridge.tlv)):
+            store(xlate, at, 0, -1)
+    xlate.tunnelled = False
+    xlate.bridge = bridge
+    kept = {at: xlate.flow[at] for at in (slot.PKT_MARK, slot.SKB_PRIORITY)}
+    xlate.flow[:PIPELINE_END] = fresh_state(bridge, in_port, ()).head
     for at, value in kept.items():
-        walk.flow[at] = value
-    walk.flow[slot.REG0 : REGISTERS_END] = [0] * (REGISTERS_END - slot.REG0)
-    walk.stack.clear()
-    walk.mirrored = set()
+        xlate.flow[at] = value
+    xlate.flow[slot.REG0 : REGISTERS_END] = [0] * (REGISTERS_END - slot.REG0)
+    xlate.stack.clear()
+    xlate.mirrored = set()
 
 
-def _rest(frame: Frame) -> Todo:
+def _rest(frame: ActionFrame) -> Todo:
     return Todo(frame.actions[frame.at :], frame.table, frame.cookie, frame.depth, frame.reason)
 
 

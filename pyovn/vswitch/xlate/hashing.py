@@ -7,31 +7,31 @@ from zlib import crc32
 from pyovn.openflow.fields import Selection, whole
 from pyovn.packet import slot
 from pyovn.packet.flow import SCTP, TCP, UDP
-from pyovn.vswitch.xlate.context import Walk, peek, read
+from pyovn.vswitch.xlate.context import Xlate, peek, read
 from pyovn.vswitch.xlate.prerequisites import has_header
 
 
-def connection_hash(walk: Walk, seed: int) -> int:
+def connection_hash(xlate: Xlate, seed: int) -> int:
     """A hash that is the same for all packets of a connection in both directions."""
     first, second = sorted(
         (
-            (peek(walk, slot.NW_SRC), peek(walk, slot.IPV6_SRC), _port(walk, slot.TP_SRC)),
-            (peek(walk, slot.NW_DST), peek(walk, slot.IPV6_DST), _port(walk, slot.TP_DST)),
+            (peek(xlate, slot.NW_SRC), peek(xlate, slot.IPV6_SRC), _port(xlate, slot.TP_SRC)),
+            (peek(xlate, slot.NW_DST), peek(xlate, slot.IPV6_DST), _port(xlate, slot.TP_DST)),
         )
     )
-    links = sorted((peek(walk, slot.ETH_SRC), peek(walk, slot.ETH_DST)))
-    protocol = peek(walk, slot.NW_PROTO)
-    return crc32(repr((seed, peek(walk, slot.ETH_TYPE), protocol, first, second, links)).encode())
+    links = sorted((peek(xlate, slot.ETH_SRC), peek(xlate, slot.ETH_DST)))
+    protocol = peek(xlate, slot.NW_PROTO)
+    return crc32(repr((seed, peek(xlate, slot.ETH_TYPE), protocol, first, second, links)).encode())
 
 
-def _port(walk: Walk, at: int) -> int:
+def _port(xlate: Xlate, at: int) -> int:
     """Only the first fragment has ports, and all must take the same path."""
-    return peek(walk, at) if peek(walk, slot.NW_PROTO) in (TCP, UDP, SCTP) and not walk.flow[slot.NW_FRAG] else 0
+    return peek(xlate, at) if peek(xlate, slot.NW_PROTO) in (TCP, UDP, SCTP) and not xlate.flow[slot.NW_FRAG] else 0
 
 
-def fields_hash(walk: Walk, fields: Selection, seed: int) -> int:
+def fields_hash(xlate: Xlate, fields: Selection, seed: int) -> int:
     """A hash of those of a group's fields that the packet has."""
-    values = [read(walk, whole(field.name)) & bits for field, bits in fields if has_header(walk, field.need)]
+    values = [read(xlate, whole(field.name)) & bits for field, bits in fields if has_header(xlate, field.need)]
     return crc32(repr((seed, values)).encode())
 
 
@@ -43,8 +43,8 @@ _ADDRESSES = {
 }
 
 
-def named_hash(walk: Walk, fields: str, basis: int) -> int:
+def named_hash(xlate: Xlate, fields: str, basis: int) -> int:
     """The hashes of `multipath` and `bundle`: of addresses, or of the connection."""
     if fields not in _ADDRESSES:
-        return connection_hash(walk, basis)
-    return crc32(repr((basis, sorted(peek(walk, at) for at in _ADDRESSES[fields]))).encode())
+        return connection_hash(xlate, basis)
+    return crc32(repr((basis, sorted(peek(xlate, at) for at in _ADDRESSES[fields]))).encode())

@@ -11,22 +11,22 @@ from pyovn.openflow.message import FlowCommand, FlowMod
 from pyovn.vswitch.datapath.actions import LearnRule
 from pyovn.vswitch.model.bridge import cookie_of
 from pyovn.vswitch.tables.lifetimes import may_learn
-from pyovn.vswitch.xlate.context import Walk, depend, read, remark, write
+from pyovn.vswitch.xlate.context import Xlate, depend, read, remark, write
 
 
-def learn(walk: Walk, action: Learn) -> None:
+def learn(xlate: Xlate, action: Learn) -> None:
     """The flow for this packet, to be added by every packet that matches the megaflow."""
-    bridge, command = walk.bridge, _rule(walk, action)
-    walk.ops.append(LearnRule(bridge, command, action.limit))
-    if walk.events is not None:
-        remark(walk, f"table={command.table} {format_match(command.match, command.priority)} actions={format_actions(command.actions)}")
+    bridge, command = xlate.bridge, _rule(xlate, action)
+    xlate.ops.append(LearnRule(bridge, command, action.limit))
+    if xlate.events is not None:
+        remark(xlate, f"table={command.table} {format_match(command.match, command.priority)} actions={format_actions(command.actions)}")
     if action.result is not None:
         bridge.counted_cookies.add(action.cookie)
-        depend(walk, cookie_of(bridge, action.cookie))
-        write(walk, action.result, may_learn(bridge, command, action.limit))
+        depend(xlate, cookie_of(bridge, action.cookie))
+        write(xlate, action.result, may_learn(bridge, command, action.limit))
 
 
-def _rule(walk: Walk, action: Learn) -> FlowMod:
+def _rule(xlate: Xlate, action: Learn) -> FlowMod:
     asked: dict[Field, tuple[int, int]] = {}
     actions: list[Action] = []
     if action.fin_idle_timeout or action.fin_hard_timeout:
@@ -34,18 +34,18 @@ def _rule(walk: Walk, action: Learn) -> FlowMod:
     for spec in action.specs:
         if isinstance(spec, LearnMatch):
             value, mask = asked.get(spec.target.field, (0, 0))
-            got = _value(walk, spec.source) << spec.target.offset
+            got = _value(xlate, spec.source) << spec.target.offset
             asked[spec.target.field] = (value & ~spec.target.mask | got & spec.target.mask, mask | spec.target.mask)
         elif isinstance(spec, LearnLoad):
-            got = _value(walk, spec.source) << spec.target.offset
+            got = _value(xlate, spec.source) << spec.target.offset
             actions.append(SetField(spec.target.field, got & spec.target.mask, spec.target.mask, load=True))
         else:
-            actions.append(Output(_value(walk, spec.source) & 0xFFFF))
+            actions.append(Output(_value(xlate, spec.source) & 0xFFFF))
     return FlowMod(
         Match.of(asked), tuple(actions), FlowCommand.ADD, action.table, action.priority, action.cookie,
         idle_timeout=action.idle_timeout, hard_timeout=action.hard_timeout, flags=action.flags & 1,
     )  # fmt: skip
 
 
-def _value(walk: Walk, source: Subfield | int) -> int:
-    return source if isinstance(source, int) else read(walk, source)
+def _value(xlate: Xlate, source: Subfield | int) -> int:
+    return source if isinstance(source, int) else read(xlate, source)

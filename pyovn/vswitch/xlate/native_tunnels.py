@@ -13,10 +13,10 @@ from pyovn.openflow.value_text import format_ipv4, format_ipv6, hexadecimal
 from pyovn.packet import ethernet, ipv4, ipv6, slot
 from pyovn.packet.ethernet import TYPE_IPV4, mac_text
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMPV6, UDP
-from pyovn.vswitch.datapath.actions import Encapsulate
+from pyovn.vswitch.datapath.actions import TunnelOutput
 from pyovn.vswitch.effects import Udp
 from pyovn.vswitch.model import underlay as underlays
-from pyovn.vswitch.model.ofproto import Datapath
+from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.model.port import BridgePort, Kind, TunnelConfig
 from pyovn.vswitch.text.flow_keys import option_text
 from pyovn.vswitch.tunnel import gre
@@ -36,15 +36,15 @@ class Pushed(NamedTuple):
     device: str
 
 
-def is_native(datapath: Datapath) -> bool:
+def is_native(ofproto: Ofproto) -> bool:
     """Whether the switch itself sends the outer packets and can show their headers."""
-    return datapath.underlay is not None and datapath.underlay.carries_tunnels
+    return ofproto.underlay is not None and ofproto.underlay.carries_tunnels
 
 
-def describe_way(datapath: Datapath, op: Encapsulate) -> Iterator[str]:
+def describe_way(ofproto: Ofproto, op: TunnelOutput) -> Iterator[str]:
     """How the outer packet leaves, for traces."""
-    underlay, remote = datapath.underlay, underlays.address_of(op.remote, op.family)
-    yield f"output to {'native' if is_native(datapath) else 'kernel'} tunnel"
+    underlay, remote = ofproto.underlay, underlays.address_of(op.remote, op.family)
+    yield f"output to {'native' if is_native(ofproto) else 'kernel'} tunnel"
     if underlay is None or not underlay.carries_tunnels:
         return
     route = underlays.find_route(underlay, remote)
@@ -57,9 +57,9 @@ def describe_way(datapath: Datapath, op: Encapsulate) -> Iterator[str]:
     yield f"neighbor {hop} is unknown" if mac is None else f"tunneling from {mac_text(own)} {local} to {mac_text(mac)} {hop}"
 
 
-def push(datapath: Datapath, op: Encapsulate, tos: int, ttl: int) -> Pushed | None:
+def push(ofproto: Ofproto, op: TunnelOutput, tos: int, ttl: int) -> Pushed | None:
     """The outer headers; None without a route to the endpoint or an entry for its neighbor."""
-    config, underlay = op.port.tunnel, datapath.underlay
+    config, underlay = op.port.tunnel, ofproto.underlay
     assert config is not None and underlay is not None
     header = (gre.encode(config.gre, op.key, b"", 0, 0.0) or b"") if op.port.kind.is_gre else header_of(op)
     sent = underlays.send(underlay, Udp(op.local, op.remote, op.family, config.port, header, 0, tos, ttl), 0.0)
@@ -82,7 +82,7 @@ def push(datapath: Datapath, op: Encapsulate, tos: int, ttl: int) -> Pushed | No
     return Pushed(text, frame, device)
 
 
-def _tunnel_text(op: Encapsulate, config: TunnelConfig, header: bytes) -> str:
+def _tunnel_text(op: TunnelOutput, config: TunnelConfig, header: bytes) -> str:
     if config.gre.version:
         return erspan_text(config.gre, f"sid={op.key:#x},")
     if op.port.kind.is_gre:
@@ -103,9 +103,9 @@ def erspan_text(config: gre.GreConfig, session: str = "") -> str:
     return f"erspan(ver={config.version},{session}{rest})"
 
 
-def popped(datapath: Datapath, device: BridgePort, read: Callable[[int], int]) -> BridgePort | None:
+def popped(ofproto: Ofproto, device: BridgePort, read: Callable[[int], int]) -> BridgePort | None:
     """The tunnel port for a packet that is sent to a device with an address of the underlay; `read` returns a slot of its flow."""
-    underlay, kind = datapath.underlay, read(slot.ETH_TYPE)
+    underlay, kind = ofproto.underlay, read(slot.ETH_TYPE)
     if underlay is None or not underlay.ports or kind not in (ETH_IPV4, ETH_IPV6) or not underlays.has_address(underlay, device.name):
         return None
     if read(slot.NW_PROTO) not in (UDP, underlays.GRE):
@@ -114,4 +114,4 @@ def popped(datapath: Datapath, device: BridgePort, read: Callable[[int], int]) -
     if not underlays.is_own(underlay, own):
         return None
     number = read(slot.TP_DST) if read(slot.NW_PROTO) == UDP else 0
-    return next((port for _, port in datapath.tunnels if port.tunnel is not None and port.tunnel.port == number), None)
+    return next((port for _, port in ofproto.tunnels if port.tunnel is not None and port.tunnel.port == number), None)

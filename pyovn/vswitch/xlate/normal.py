@@ -14,90 +14,90 @@ from pyovn.vswitch.model import bonds, mac_learning
 from pyovn.vswitch.model.bonds import Mode
 from pyovn.vswitch.model.bridge import Bridge, mac_of, macs_of, ports_of
 from pyovn.vswitch.model.port import BridgePort, VlanConfig
-from pyovn.vswitch.xlate.context import Walk, consult, depend, peek, remark
+from pyovn.vswitch.xlate.context import Xlate, consult, depend, peek, remark
 
 _RESERVED = 0x0180C2000000
 _MULTICAST = 1 << 40
 
 
-def forward(walk: Walk) -> tuple[list[BridgePort], int]:
+def forward(xlate: Xlate) -> tuple[list[BridgePort], int]:
     """The output ports of a packet and its VLAN; its source address is learned."""
-    bridge, in_port = walk.bridge, walk.bridge.ports.get(walk.flow[slot.IN_PORT])
-    target, tci = peek(walk, slot.ETH_DST), outer_tag(walk)
+    bridge, in_port = xlate.bridge, xlate.bridge.ports.get(xlate.flow[slot.IN_PORT])
+    target, tci = peek(xlate, slot.ETH_DST), outer_tag(xlate)
     if target & ~0xF == _RESERVED and not bridge.forwards_bpdus:
-        remark(walk, "frame with a reserved multicast address, dropping")
+        remark(xlate, "frame with a reserved multicast address, dropping")
         return [], 0
     if in_port is not None and is_reserved(bridge, in_port):
-        remark(walk, f"dropping packet received on port {in_port.name}, which is reserved exclusively for mirroring")
+        remark(xlate, f"dropping packet received on port {in_port.name}, which is reserved exclusively for mirroring")
         return [], 0
     vlan = (in_port.vlan if in_port else VlanConfig()).vlan_of(tci)
     if vlan is None:
-        remark(walk, "disallowed VLAN VID for this input port, dropping")
+        remark(xlate, "disallowed VLAN VID for this input port, dropping")
         return [], 0
-    depend(walk, macs_of(bridge))
-    if in_port is not None and not _hear(walk, in_port, vlan):
+    depend(xlate, macs_of(bridge))
+    if in_port is not None and not _hear(xlate, in_port, vlan):
         return [], 0
-    chosen = (choose_member(walk, port, vlan) for port in _targets(walk, in_port, vlan))
+    chosen = (choose_member(xlate, port, vlan) for port in _targets(xlate, in_port, vlan))
     return [port for port in chosen if port is not None], vlan
 
 
-def outer_tag(walk: Walk) -> int:
+def outer_tag(xlate: Xlate) -> int:
     """The packet's outer VLAN tag without its priority; 0 if it has none."""
-    consult(walk, slot.VLAN_TCI, 0x1FFF)
-    return walk.flow[slot.VLAN_TCI] & 0x1FFF
+    consult(xlate, slot.VLAN_TCI, 0x1FFF)
+    return xlate.flow[slot.VLAN_TCI] & 0x1FFF
 
 
-def _hear(walk: Walk, in_port: BridgePort, vlan: int) -> bool:
+def _hear(xlate: Xlate, in_port: BridgePort, vlan: int) -> bool:
     """Learn the source address; False for a duplicate that a bond received."""
-    source = peek(walk, slot.ETH_SRC)
-    if in_port in walk.bridge.bonds and not _admits(walk, in_port, vlan, source):
-        remark(walk, "bonding refused admissibility, dropping")
+    source = peek(xlate, slot.ETH_SRC)
+    if in_port in xlate.bridge.bonds and not _admits(xlate, in_port, vlan, source):
+        remark(xlate, "bonding refused admissibility, dropping")
         return False
-    if not source & _MULTICAST and vlan not in walk.bridge.flood_vlans:
-        moved = bool(walk.bridge.bonds) and in_port not in walk.bridge.bonds and _is_gratuitous_arp(walk)
-        depend(walk, mac_of(walk.bridge, vlan, source))
-        walk.ops.append(LearnAddress(walk.bridge, vlan, source, _whole(walk.bridge, in_port).number, moved))
+    if not source & _MULTICAST and vlan not in xlate.bridge.flood_vlans:
+        moved = bool(xlate.bridge.bonds) and in_port not in xlate.bridge.bonds and _is_gratuitous_arp(xlate)
+        depend(xlate, mac_of(xlate.bridge, vlan, source))
+        xlate.ops.append(LearnAddress(xlate.bridge, vlan, source, _whole(xlate.bridge, in_port).number, moved))
     return True
 
 
-def _admits(walk: Walk, port: BridgePort, vlan: int, source: int) -> bool:
+def _admits(xlate: Xlate, port: BridgePort, vlan: int, source: int) -> bool:
     """A bond's partner may send one packet to several members, or return our own: such packets are dropped."""
-    bond = walk.bridge.bonds[port]
+    bond = xlate.bridge.bonds[port]
     if bond.spreads is not Mode.BALANCE_SLB:
         return bond.active is port
-    if bond.active is not port and peek(walk, slot.ETH_DST) & _MULTICAST and not bond.config.all_active:
+    if bond.active is not port and peek(xlate, slot.ETH_DST) & _MULTICAST and not bond.config.all_active:
         return False
-    known = _learned(walk, vlan, source)
-    return known in (None, bond.first) or (not mac_learning.is_held(walk.bridge.macs, vlan, source) and _is_gratuitous_arp(walk))
+    known = _learned(xlate, vlan, source)
+    return known in (None, bond.first) or (not mac_learning.is_held(xlate.bridge.macs, vlan, source) and _is_gratuitous_arp(xlate))
 
 
-def _is_gratuitous_arp(walk: Walk) -> bool:
+def _is_gratuitous_arp(xlate: Xlate) -> bool:
     """Whether it is gratuitous ARP."""
-    if walk.flow[slot.ETH_TYPE] != ETH_ARP or peek(walk, slot.ETH_DST) != BROADCAST:
+    if xlate.flow[slot.ETH_TYPE] != ETH_ARP or peek(xlate, slot.ETH_DST) != BROADCAST:
         return False
-    op = peek(walk, slot.NW_PROTO)
-    return op == REPLY or (op == REQUEST and peek(walk, slot.NW_SRC) == peek(walk, slot.NW_DST))
+    op = peek(xlate, slot.NW_PROTO)
+    return op == REPLY or (op == REQUEST and peek(xlate, slot.NW_SRC) == peek(xlate, slot.NW_DST))
 
 
-def _targets(walk: Walk, in_port: BridgePort | None, vlan: int) -> Iterator[BridgePort]:
+def _targets(xlate: Xlate, in_port: BridgePort | None, vlan: int) -> Iterator[BridgePort]:
     """The ports for the packet: each bond once, and never the input port."""
-    bridge, target = walk.bridge, peek(walk, slot.ETH_DST)
+    bridge, target = xlate.bridge, peek(xlate, slot.ETH_DST)
     came_by = None if in_port is None else _whole(bridge, in_port)
-    known = None if target & _MULTICAST or vlan in bridge.flood_vlans else _learned(walk, vlan, target)
+    known = None if target & _MULTICAST or vlan in bridge.flood_vlans else _learned(xlate, vlan, target)
     if known is not None:
-        remark(walk, "learned port is input port, dropping" if known is came_by else "forwarding to learned port")
+        remark(xlate, "learned port is input port, dropping" if known is came_by else "forwarding to learned port")
         ports = [known]
     else:
-        remark(walk, "no learned MAC for destination, flooding")
+        remark(xlate, "no learned MAC for destination, flooding")
         ports = [port for port in whole_ports(bridge) if not port.config & PortConfig.NO_FLOOD and not is_reserved(bridge, port)]
     is_protected = in_port is not None and in_port.vlan.protected
     return (port for port in ports if port is not came_by and port.vlan.carries(vlan) and not (is_protected and port.vlan.protected))
 
 
-def _learned(walk: Walk, vlan: int, address: int) -> BridgePort | None:
+def _learned(xlate: Xlate, vlan: int, address: int) -> BridgePort | None:
     """The port of an address."""
-    bridge = walk.bridge
-    depend(walk, mac_of(bridge, vlan, address))
+    bridge = xlate.bridge
+    depend(xlate, mac_of(bridge, vlan, address))
     port = bridge.ports.get(mac_learning.find(bridge.macs, vlan, address) or 0)
     return None if port is None else _whole(bridge, port)
 
@@ -117,16 +117,16 @@ def is_reserved(bridge: Bridge, port: BridgePort) -> bool:
     return any(mirror.output == _whole(bridge, port).name for mirror in bridge.mirrors)
 
 
-def choose_member(walk: Walk, port: BridgePort, vlan: int) -> BridgePort | None:
+def choose_member(xlate: Xlate, port: BridgePort, vlan: int) -> BridgePort | None:
     """The member by which a packet leaves a bond, None if all are down; other ports are returned unchanged."""
-    bond = walk.bridge.bonds.get(port)
+    bond = xlate.bridge.bonds.get(port)
     if bond is None:
         return port
-    depend(walk, ports_of(walk.bridge))
+    depend(xlate, ports_of(xlate.bridge))
     if bond.spreads is Mode.BALANCE_SLB:
-        chosen = bonds.member_for(bond, bonds.address_hash(peek(walk, slot.ETH_SRC), vlan, bond.config.basis))
+        chosen = bonds.member_for(bond, bonds.address_hash(peek(xlate, slot.ETH_SRC), vlan, bond.config.basis))
     else:
         chosen = bond.active
     if chosen is None:
-        remark(walk, f"no member of bond {bond.config.name} is enabled, dropping")
+        remark(xlate, f"no member of bond {bond.config.name} is enabled, dropping")
     return chosen

@@ -9,7 +9,7 @@ from pyovn.openflow import ports
 from pyovn.openflow.message import PortConfig
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6
-from pyovn.vswitch.datapath.actions import Count, Encapsulate, Send, ToBfd
+from pyovn.vswitch.datapath.actions import Count, Output, ToBfd, TunnelOutput
 from pyovn.vswitch.model.bfd_monitor import is_control
 from pyovn.vswitch.model.bridge import Bridge, Mirror, ports_of
 from pyovn.vswitch.model.frozen_state import FROM_THE_START
@@ -17,7 +17,20 @@ from pyovn.vswitch.model.ofproto import PATCHES
 from pyovn.vswitch.model.port import BridgePort, Kind, TunnelConfig, VlanConfig
 from pyovn.vswitch.tunnel.encap import ECN
 from pyovn.vswitch.xlate import normal, tags, tracking
-from pyovn.vswitch.xlate.context import Branch, Frame, Walk, caution, commit, consult, cross_to, depend, on_a_copy, peek, remark, store
+from pyovn.vswitch.xlate.context import (
+    ActionFrame,
+    Branch,
+    Xlate,
+    caution,
+    commit,
+    consult,
+    cross_to,
+    depend,
+    on_a_copy,
+    peek,
+    remark,
+    store,
+)
 from pyovn.vswitch.xlate.native_tunnels import describe_way, popped
 from pyovn.vswitch.xlate.pipeline import run_apart
 
@@ -25,91 +38,91 @@ _MUTE = int(PortConfig.DOWN | PortConfig.NO_FWD)
 _DSCP = 0xFC
 
 
-def to_port(walk: Walk, number: int, max_len: int = 0) -> None:
+def to_port(xlate: Xlate, number: int, max_len: int = 0) -> None:
     """The `output` action for all ports except CONTROLLER and TABLE; `max_len` truncates the frame."""
-    in_port = walk.flow[slot.IN_PORT]
-    depend(walk, ports_of(walk.bridge))
+    in_port = xlate.flow[slot.IN_PORT]
+    depend(xlate, ports_of(xlate.bridge))
     if number == ports.NORMAL:
-        _normal(walk)
+        _normal(xlate)
     elif number in (ports.FLOOD, ports.ALL):
-        for port in list(walk.bridge.ports.values()):
+        for port in list(xlate.bridge.ports.values()):
             if port.number != in_port and not (number == ports.FLOOD and port.config & PortConfig.NO_FLOOD):
-                _leave(walk, port)
+                _leave(xlate, port)
     elif number == ports.IN_PORT:
-        _leave_by_number(walk, in_port, max_len)
+        _leave_by_number(xlate, in_port, max_len)
     elif number == in_port:
-        caution(walk, "skipping output to input port")
+        caution(xlate, "skipping output to input port")
     elif number != ports.NONE:
-        _leave_by_number(walk, number, max_len)
+        _leave_by_number(xlate, number, max_len)
 
 
-def _leave_by_number(walk: Walk, number: int, max_len: int) -> None:
-    port = walk.bridge.ports.get(number)
+def _leave_by_number(xlate: Xlate, number: int, max_len: int) -> None:
+    port = xlate.bridge.ports.get(number)
     if port is None:
-        caution(walk, "Nonexistent output port")
+        caution(xlate, "Nonexistent output port")
     elif max_len and port.kind is Kind.PATCH:
-        caution(walk, f"output_trunc does not support patch port {port.name}")
+        caution(xlate, f"output_trunc does not support patch port {port.name}")
     else:
-        _leave(walk, port, max_len)
+        _leave(xlate, port, max_len)
 
 
-def _leave(walk: Walk, port: BridgePort, max_len: int = 0) -> None:
+def _leave(xlate: Xlate, port: BridgePort, max_len: int = 0) -> None:
     if port.config & _MUTE:
-        caution(walk, f"{'port is down' if port.config & PortConfig.DOWN else 'OFPPC_NO_FWD set'}, skipping output")
+        caution(xlate, f"{'port is down' if port.config & PortConfig.DOWN else 'OFPPC_NO_FWD set'}, skipping output")
         return
-    mark = port.marks.get(peek(walk, slot.SKB_PRIORITY)) if port.marks else None
-    tos = _mark(walk, mark) if mark is not None else None
+    mark = port.marks.get(peek(xlate, slot.SKB_PRIORITY)) if port.marks else None
+    tos = _mark(xlate, mark) if mark is not None else None
     if port.kind is Kind.PATCH:
-        _through_patch(walk, port)
+        _through_patch(xlate, port)
     elif port.tunnel is not None:
-        _through_tunnel(walk, port, port.tunnel, max_len)
+        _through_tunnel(xlate, port, port.tunnel, max_len)
     else:
-        if walk.datapath.underlay is not None:
+        if xlate.ofproto.underlay is not None:
             # Packets for a tunnel endpoint and others for the host need different megaflows.
-            popped(walk.datapath, port, partial(peek, walk))
-        commit(walk)
-        walk.ops.append(Send(port, max_len, peek(walk, slot.SKB_PRIORITY)))
+            popped(xlate.ofproto, port, partial(peek, xlate))
+        commit(xlate)
+        xlate.ops.append(Output(port, max_len, peek(xlate, slot.SKB_PRIORITY)))
     if tos is not None:
-        store(walk, slot.NW_TOS, tos, _DSCP)
-    for mirror in walk.bridge.mirrors:
+        store(xlate, slot.NW_TOS, tos, _DSCP)
+    for mirror in xlate.bridge.mirrors:
         if mirror.targets is None or port.name in mirror.targets:
-            _mirror(walk, mirror, port)
+            _mirror(xlate, mirror, port)
 
 
-def _mark(walk: Walk, dscp: int) -> int | None:
+def _mark(xlate: Xlate, dscp: int) -> int | None:
     """Set the DSCP of an IP packet; returns its previous type of service, None if it has none."""
-    if peek(walk, slot.ETH_TYPE) not in (ETH_IPV4, ETH_IPV6):
+    if peek(xlate, slot.ETH_TYPE) not in (ETH_IPV4, ETH_IPV6):
         return None
-    consult(walk, slot.NW_TOS, _DSCP)
-    before = walk.flow[slot.NW_TOS]
-    store(walk, slot.NW_TOS, dscp << 2, _DSCP)
+    consult(xlate, slot.NW_TOS, _DSCP)
+    before = xlate.flow[slot.NW_TOS]
+    store(xlate, slot.NW_TOS, dscp << 2, _DSCP)
     return before
 
 
-def arrive(walk: Walk) -> None:
+def arrive(xlate: Xlate) -> None:
     """A packet enters a bridge: mirrors of its input port get it unchanged."""
-    port = walk.bridge.ports.get(walk.flow[slot.IN_PORT])
-    for mirror in walk.bridge.mirrors:
+    port = xlate.bridge.ports.get(xlate.flow[slot.IN_PORT])
+    for mirror in xlate.bridge.mirrors:
         if port is not None and (mirror.sources is None or port.name in mirror.sources):
-            _mirror(walk, mirror, port)
+            _mirror(xlate, mirror, port)
 
 
-def _mirror(walk: Walk, mirror: Mirror, where: BridgePort) -> None:
+def _mirror(xlate: Xlate, mirror: Mirror, where: BridgePort) -> None:
     """Send a copy to a mirror; each mirror gets one per packet."""
-    depend(walk, ports_of(walk.bridge))
-    vlan = where.vlan.vlan_of(normal.outer_tag(walk))
-    if mirror.uuid in walk.mirrored or vlan is None or (mirror.vlans and vlan not in mirror.vlans):
+    depend(xlate, ports_of(xlate.bridge))
+    vlan = where.vlan.vlan_of(normal.outer_tag(xlate))
+    if mirror.uuid in xlate.mirrored or vlan is None or (mirror.vlans and vlan not in mirror.vlans):
         return
     for at, value, mask in mirror.asks.terms:
-        consult(walk, at, mask)
-        if walk.flow[at] & mask != value:
+        consult(xlate, at, mask)
+        if xlate.flow[at] & mask != value:
             return
-    walk.mirrored.add(mirror.uuid)
-    walk.ops.append(Count(mirror))
-    for port, on_vlan in list(_watchers(walk.bridge, mirror, vlan)):
-        member = normal.choose_member(walk, port, on_vlan)
+    xlate.mirrored.add(mirror.uuid)
+    xlate.ops.append(Count(mirror))
+    for port, on_vlan in list(_watchers(xlate.bridge, mirror, vlan)):
+        member = normal.choose_member(xlate, port, on_vlan)
         if member is not None:
-            _leave_tagged(walk, member, on_vlan, where.vlan, mirror.longest)
+            _leave_tagged(xlate, member, on_vlan, where.vlan, mirror.longest)
 
 
 def _watchers(bridge: Bridge, mirror: Mirror, vlan: int) -> Iterator[tuple[BridgePort, int]]:
@@ -122,110 +135,110 @@ def _watchers(bridge: Bridge, mirror: Mirror, vlan: int) -> Iterator[tuple[Bridg
             yield port, mirror.vlan
 
 
-def _through_patch(walk: Walk, port: BridgePort) -> None:
+def _through_patch(xlate: Xlate, port: BridgePort) -> None:
     """The packet enters the peer's bridge."""
-    depend(walk, PATCHES)
-    found = walk.datapath.patches.get(port.peer)
+    depend(xlate, PATCHES)
+    found = xlate.ofproto.patches.get(port.peer)
     if found is None or found[1].peer != port.name:
-        caution(walk, "Nonexistent patch port peer")
+        caution(xlate, "Nonexistent patch port peer")
         return
     bridge, peer = found
-    depth = walk.frames[-1].depth + 1 if walk.frames else 0
+    depth = xlate.frames[-1].depth + 1 if xlate.frames else 0
     if peer.config & (PortConfig.DOWN | PortConfig.NO_RECV):
-        caution(walk, f"{peer.name} does not receive, dropping")
+        caution(xlate, f"{peer.name} does not receive, dropping")
         return
-    walk.patches.append((port, peer))
-    depend(walk, ports_of(bridge))
-    if peer.monitor is not None and is_control(peer.monitor.config, partial(peek, walk)):
-        remark(walk, f"for the BFD session of {peer.name}")
-        commit(walk)
-        walk.ops.append(ToBfd(peer.monitor))
+    xlate.patches.append((port, peer))
+    depend(xlate, ports_of(bridge))
+    if peer.monitor is not None and is_control(peer.monitor.config, partial(peek, xlate)):
+        remark(xlate, f"for the BFD session of {peer.name}")
+        commit(xlate)
+        xlate.ops.append(ToBfd(peer.monitor))
         return
-    if walk.events is not None:
-        walk.events.append(Branch(walk.explain_depth, bridge.name, is_bridge=True))
-    mirrored = walk.mirrored
-    with on_a_copy(walk):
-        tracking.clear(walk)
-        cross_to(walk, bridge, peer.number)
-        arrive(walk)
-        run_apart(walk, Frame(FROM_THE_START[0].actions, depth=depth, explain_depth=walk.explain_depth + 1))
-    walk.mirrored = mirrored
+    if xlate.events is not None:
+        xlate.events.append(Branch(xlate.explain_depth, bridge.name, is_bridge=True))
+    mirrored = xlate.mirrored
+    with on_a_copy(xlate):
+        tracking.clear(xlate)
+        cross_to(xlate, bridge, peer.number)
+        arrive(xlate)
+        run_apart(xlate, ActionFrame(FROM_THE_START[0].actions, depth=depth, explain_depth=xlate.explain_depth + 1))
+    xlate.mirrored = mirrored
 
 
-def _through_tunnel(walk: Walk, port: BridgePort, config: TunnelConfig, max_len: int = 0) -> None:
-    family, remote, local = _ends(walk, config)
+def _through_tunnel(xlate: Xlate, port: BridgePort, config: TunnelConfig, max_len: int = 0) -> None:
+    family, remote, local = _ends(xlate, config)
     if not remote:
-        caution(walk, "tunnel without destination, dropping")
+        caution(xlate, "tunnel without destination, dropping")
         return
-    key = config.out_key if config.out_key is not None else peek(walk, slot.TUN_ID)
-    options = _options(walk) if port.kind is Kind.GENEVE else ()
+    key = config.out_key if config.out_key is not None else peek(xlate, slot.TUN_ID)
+    options = _options(xlate) if port.kind is Kind.GENEVE else ()
     key &= 0xFFFFFFFF if port.kind.is_gre else 0xFFFFFF
-    if walk.flow[slot.ETH_TYPE] in (ETH_IPV4, ETH_IPV6):
-        consult(walk, slot.NW_TOS, 0xFF if config.tos is None else ECN)
-        consult(walk, slot.NW_TTL, 0 if config.ttl else 0xFF)
-    consult(walk, slot.TUN_FLAGS, 1)
-    oam = bool(walk.flow[slot.TUN_FLAGS] & 1)
-    commit(walk)
-    op = Encapsulate(port, remote, local, family, key, options, oam, max_len, peek(walk, slot.SKB_PRIORITY))
-    walk.ops.append(op)
-    for text in describe_way(walk.datapath, op) if walk.events is not None else ():
-        remark(walk, text)
+    if xlate.flow[slot.ETH_TYPE] in (ETH_IPV4, ETH_IPV6):
+        consult(xlate, slot.NW_TOS, 0xFF if config.tos is None else ECN)
+        consult(xlate, slot.NW_TTL, 0 if config.ttl else 0xFF)
+    consult(xlate, slot.TUN_FLAGS, 1)
+    oam = bool(xlate.flow[slot.TUN_FLAGS] & 1)
+    commit(xlate)
+    op = TunnelOutput(port, remote, local, family, key, options, oam, max_len, peek(xlate, slot.SKB_PRIORITY))
+    xlate.ops.append(op)
+    for text in describe_way(xlate.ofproto, op) if xlate.events is not None else ():
+        remark(xlate, text)
 
 
-def _ends(walk: Walk, config: TunnelConfig) -> tuple[int, int, int]:
+def _ends(xlate: Xlate, config: TunnelConfig) -> tuple[int, int, int]:
     """Address family, remote and local address."""
     family, remote, local = config.family, config.remote, config.local
     if remote is None:
-        remote = peek(walk, slot.TUN_DST)
+        remote = peek(xlate, slot.TUN_DST)
         family = 4
         if not remote:
-            remote, family = peek(walk, slot.TUN_IPV6_DST), 6
+            remote, family = peek(xlate, slot.TUN_IPV6_DST), 6
     if local is None:
-        local = peek(walk, slot.TUN_SRC if family == 4 else slot.TUN_IPV6_SRC)
+        local = peek(xlate, slot.TUN_SRC if family == 4 else slot.TUN_IPV6_SRC)
     return family, remote, local
 
 
-def _options(walk: Walk) -> tuple[tuple[int, int, bytes], ...]:
+def _options(xlate: Xlate) -> tuple[tuple[int, int, bytes], ...]:
     """The packet's tunnel options."""
     options = []
-    for index, mapping in sorted(walk.bridge.tlv.items()):
-        value = peek(walk, slot.TUN_METADATA0 + index) % (1 << 8 * mapping.length)
+    for index, mapping in sorted(xlate.bridge.tlv.items()):
+        value = peek(xlate, slot.TUN_METADATA0 + index) % (1 << 8 * mapping.length)
         if value:
             options.append((mapping.option_class, mapping.option_type, value.to_bytes(mapping.length, "big")))
     return tuple(options)
 
 
-def _normal(walk: Walk) -> None:
+def _normal(xlate: Xlate) -> None:
     """Forward like an ordinary learning switch."""
-    in_port = walk.bridge.ports.get(walk.flow[slot.IN_PORT])
-    peek(walk, slot.VLAN_TCI)
-    targets, vlan = normal.forward(walk)
+    in_port = xlate.bridge.ports.get(xlate.flow[slot.IN_PORT])
+    peek(xlate, slot.VLAN_TCI)
+    targets, vlan = normal.forward(xlate)
     for port in targets:
-        _leave_tagged(walk, port, vlan, in_port.vlan if in_port else VlanConfig())
+        _leave_tagged(xlate, port, vlan, in_port.vlan if in_port else VlanConfig())
 
 
-def _leave_tagged(walk: Walk, port: BridgePort, vlan: int, source: VlanConfig, max_len: int = 0) -> None:
+def _leave_tagged(xlate: Xlate, port: BridgePort, vlan: int, source: VlanConfig, max_len: int = 0) -> None:
     """Send with or without a tag, depending on the VLAN modes of the port and of the packet's source, without changing the packet."""
-    config, outer = port.vlan, normal.outer_tag(walk)
+    config, outer = port.vlan, normal.outer_tag(xlate)
     has_tag = bool(outer) and not source.is_qinq
     if config.mode == "access" or (config.is_qinq and config.cvlans):
-        customer = (peek(walk, slot.VLAN_TCI1) if has_tag else outer) & 0xFFF
+        customer = (peek(xlate, slot.VLAN_TCI1) if has_tag else outer) & 0xFFF
         if customer not in (config.cvlans if config.is_qinq else (0,)):
             return
     vid = 0 if config.strips(vlan) else vlan
     if has_tag and vid and outer & 0xFFF == vid:
-        _leave(walk, port, max_len)
+        _leave(xlate, port, max_len)
         return
-    priority = 0 if source.is_qinq and config.priority_tags == "never" else peek(walk, slot.VLAN_TCI) & 0xE000
+    priority = 0 if source.is_qinq and config.priority_tags == "never" else peek(xlate, slot.VLAN_TCI) & 0xE000
     needs_tag = vid or config.priority_tags == "always" or (priority and has_tag and config.priority_tags != "never")
     if not has_tag and not needs_tag:
-        _leave(walk, port, max_len)
+        _leave(xlate, port, max_len)
         return
-    with on_a_copy(walk):
+    with on_a_copy(xlate):
         if not has_tag:
-            tags.push_vlan(walk, source.outer_type)
+            tags.push_vlan(xlate, source.outer_type)
         if needs_tag:
-            store(walk, slot.VLAN_TCI, priority | slot.VLAN_PRESENT | vid, 0xFFFF)
+            store(xlate, slot.VLAN_TCI, priority | slot.VLAN_PRESENT | vid, 0xFFFF)
         else:
-            tags.pop_vlan(walk)
-        _leave(walk, port, max_len)
+            tags.pop_vlan(xlate)
+        _leave(xlate, port, max_len)

@@ -8,18 +8,18 @@ from pyovn.openflow.match import Match
 from pyovn.openflow.message import PacketIn
 from pyovn.packet import slot
 from pyovn.packet.packet import Packet
-from pyovn.vswitch.datapath.actions import Tell
-from pyovn.vswitch.model.frozen_state import PIPELINE_END, REGISTERS_END, State, is_pipeline
-from pyovn.vswitch.model.ofproto import Datapath
+from pyovn.vswitch.datapath.actions import Controller
+from pyovn.vswitch.model.frozen_state import PIPELINE_END, REGISTERS_END, FrozenState, is_pipeline
+from pyovn.vswitch.model.ofproto import Ofproto
 
 _CONTINUATION = bytes.fromhex("8100 0010 00000000")
-"""The header of a property of 64 bits, with a type that Open vSwitch's tools skip. The number of an entrance follows."""
+"""The header of a property of 64 bits, with a type that Open vSwitch's tools skip. The number of a recirculation point follows."""
 
 
 class Punt(NamedTuple):
     """A packet for the controllers of a bridge."""
 
-    tell: Tell
+    tell: Controller
     frame: bytes
     metadata: Match
 
@@ -34,17 +34,17 @@ def packet_in(punt: Punt, reason: int) -> PacketIn:
     )  # fmt: skip
 
 
-def resumed(datapath: Datapath, message: PacketIn) -> tuple[State, Packet] | None:
-    """The entrance and packet for a resumption; None if its pause is no longer known."""
-    entrance = datapath.by_number.get(int.from_bytes(message.continuation.removeprefix(_CONTINUATION), "big"))
-    if entrance is None:
+def resumed(ofproto: Ofproto, message: PacketIn) -> tuple[FrozenState, Packet] | None:
+    """The recirculation point and packet for a resumption; None if its pause is no longer known."""
+    point = ofproto.by_number.get(int.from_bytes(message.continuation.removeprefix(_CONTINUATION), "big"))
+    if point is None:
         return None
-    state = entrance.state
-    packet = Packet(message.data, vlan_limit=datapath.vlan_limit)
+    state = point.state
+    packet = Packet(message.data, vlan_limit=ofproto.vlan_limit)
     return state_with(state, message.metadata, packet), packet
 
 
-def state_with(state: State, metadata: Match, packet: Packet) -> State:
+def state_with(state: FrozenState, metadata: Match, packet: Packet) -> FrozenState:
     """A state with the pipeline fields that a controller set; header fields are written to the packet."""
     flow = packet.flow.copy()
     flow[:PIPELINE_END] = state.head

@@ -20,10 +20,22 @@ from pyovn.vswitch.model.changes import lookup_dependencies
 from pyovn.vswitch.model.flow_table import OpenFlowTable
 from pyovn.vswitch.model.frozen_state import FROM_THE_START, NO_FLOW
 from pyovn.vswitch.model.rule import Rule
-from pyovn.vswitch.xlate.context import MOST_DEPTH, MOST_RESUBMITS, Branch, Did, Excess, Frame, Hit, Remark, Walk, exceed, recirculate
+from pyovn.vswitch.xlate.context import (
+    MAX_DEPTH,
+    MAX_RESUBMITS,
+    ActionFrame,
+    Branch,
+    Did,
+    Excess,
+    Hit,
+    Remark,
+    Xlate,
+    exceed,
+    recirculate,
+)
 from pyovn.vswitch.xlate.tags import needs_headers
 
-Perform: TypeAlias = Callable[[Walk, Any, Frame], None]
+Perform: TypeAlias = Callable[[Xlate, Any, ActionFrame], None]
 
 PERFORM: dict[type[object], Perform] = {}
 """The function for each class of actions; filled by `actions`."""
@@ -39,78 +51,80 @@ def performs(kind: type[object]) -> Callable[[Perform], Perform]:
     return register
 
 
-def run(walk: Walk) -> None:
+def run(xlate: Xlate) -> None:
     """Carry out the action lists on `walk.frames`, and then the action set."""
-    if not walk.frames and walk.action_set:
-        _run_action_set(walk, Frame(()))
-    while walk.frames and not walk.failed:
-        frame = walk.frames[-1]
+    if not xlate.frames and xlate.action_set:
+        _run_action_set(xlate, ActionFrame(()))
+    while xlate.frames and not xlate.failed:
+        frame = xlate.frames[-1]
         if frame.at < len(frame.actions):
             action = frame.actions[frame.at]
-            if walk.is_unparsed and needs_headers(walk, action):
-                recirculate(walk)
+            if xlate.is_unparsed and needs_headers(xlate, action):
+                recirculate(xlate)
                 return
             frame.at += 1
-            walk.explain_depth = frame.explain_depth
-            if walk.events is not None and frame.depth != NO_FLOW and frame.actions is not FROM_THE_START[0].actions:
-                walk.events.append(Did(frame.explain_depth, action))
-            PERFORM[type(action)](walk, action, frame)
+            xlate.explain_depth = frame.explain_depth
+            if xlate.events is not None and frame.depth != NO_FLOW and frame.actions is not FROM_THE_START[0].actions:
+                xlate.events.append(Did(frame.explain_depth, action))
+            PERFORM[type(action)](xlate, action, frame)
             continue
-        walk.frames.pop()
-        if not walk.frames and walk.action_set:
-            _run_action_set(walk, frame)
+        xlate.frames.pop()
+        if not xlate.frames and xlate.action_set:
+            _run_action_set(xlate, frame)
 
 
-def _run_action_set(walk: Walk, last: Frame) -> None:
-    actions = in_order(walk.action_set)
-    walk.action_set.clear()
-    if walk.events is not None:
-        walk.events.append(Branch(last.explain_depth, "--. Executing action set:"))
-    walk.frames.append(Frame(actions, 0, last.table, last.cookie, last.depth + 1, last.explain_depth + 1, PacketInReason.ACTION_SET))
+def _run_action_set(xlate: Xlate, last: ActionFrame) -> None:
+    actions = in_order(xlate.action_set)
+    xlate.action_set.clear()
+    if xlate.events is not None:
+        xlate.events.append(Branch(last.explain_depth, "--. Executing action set:"))
+    xlate.frames.append(ActionFrame(actions, 0, last.table, last.cookie, last.depth + 1, last.explain_depth + 1, PacketInReason.ACTION_SET))
 
 
-def run_apart(walk: Walk, frame: Frame) -> None:
+def run_apart(xlate: Xlate, frame: ActionFrame) -> None:
     """Carry out `frame` with its effects on the packet, separately from the remaining actions."""
-    outer = walk.frames, walk.action_set, walk.explain_depth
-    walk.frames, walk.action_set = [frame], []
-    run(walk)
-    walk.frames, walk.action_set, walk.explain_depth = outer
+    outer = xlate.frames, xlate.action_set, xlate.explain_depth
+    xlate.frames, xlate.action_set = [frame], []
+    run(xlate)
+    xlate.frames, xlate.action_set, xlate.explain_depth = outer
 
 
-def look_up(walk: Walk, number: int, in_port: int, frame: Frame) -> bool:
+def look_up(xlate: Xlate, number: int, in_port: int, frame: ActionFrame) -> bool:
     """Look up the packet in a table with input port `in_port`, and carry out the flow's actions next; False if no flow matches."""
-    if frame.depth >= MOST_DEPTH or walk.resubmits >= MOST_RESUBMITS:
-        exceed(walk, Excess.DEPTH if frame.depth >= MOST_DEPTH else Excess.RESUBMITS)
+    if frame.depth >= MAX_DEPTH or xlate.resubmits >= MAX_RESUBMITS:
+        exceed(xlate, Excess.DEPTH if frame.depth >= MAX_DEPTH else Excess.RESUBMITS)
         return True
-    walk.resubmits += 1
-    flow, bridge = walk.flow, walk.bridge
+    xlate.resubmits += 1
+    flow, bridge = xlate.flow, xlate.bridge
     if flow[slot.NW_FRAG] and bridge.fragments is FragmentMode.DROP:
-        if walk.events is not None:
-            walk.events.append(Hit(walk.explain_depth, number, None, 'Packets are IP fragments and the fragment handling mode is "drop".'))
+        if xlate.events is not None:
+            xlate.events.append(
+                Hit(xlate.explain_depth, number, None, 'Packets are IP fragments and the fragment handling mode is "drop".')
+            )
         return True
     table = bridge.tables.get(number) or table_of(bridge, number)
-    walk.dependencies.update(lookup_dependencies(bridge.name, number, flow[slot.METADATA]))
+    xlate.dependencies.update(lookup_dependencies(bridge.name, number, flow[slot.METADATA]))
     if in_port != flow[slot.IN_PORT] or flow[slot.NW_FRAG]:
-        flow = _as_tables_see(walk, in_port)
-    rule = ALONE if bridge.is_alone and number == 0 else classifier.lookup(table, flow, walk.known, walk.consulted)
-    if walk.events is not None:
-        walk.events.append(Hit(walk.explain_depth, number, rule))
-        walk.events += (Remark(walk.explain_depth + 1, f" -> conj. {text}") for text in _clauses(table, rule, flow))
+        flow = _as_tables_see(xlate, in_port)
+    rule = ALONE if bridge.is_alone and number == 0 else classifier.lookup(table, flow, xlate.known, xlate.wildcards)
+    if xlate.events is not None:
+        xlate.events.append(Hit(xlate.explain_depth, number, rule))
+        xlate.events += (Remark(xlate.explain_depth + 1, f" -> conj. {text}") for text in _clauses(table, rule, flow))
     if rule is None:
-        walk.tallies.append(table.missed)
+        xlate.tallies.append(table.missed)
         return False
-    walk.tallies.append(table.matched)
-    walk.rules.append(rule)
+    xlate.tallies.append(table.matched)
+    xlate.rules.append(rule)
     # goto_table always ends, so it does not count towards the limit (ovs-actions(7), resubmit).
     deeper = frame.depth + (number <= frame.table or frame.depth == NO_FLOW)
-    walk.frames.append(Frame(rule.actions, 0, number, rule.cookie, deeper, walk.explain_depth + 1, frame.reason, rule))
+    xlate.frames.append(ActionFrame(rule.actions, 0, number, rule.cookie, deeper, xlate.explain_depth + 1, frame.reason, rule))
     return True
 
 
-def _as_tables_see(walk: Walk, in_port: int) -> Flow:
-    flow = walk.flow.copy()
+def _as_tables_see(xlate: Xlate, in_port: int) -> Flow:
+    flow = xlate.flow.copy()
     flow[slot.IN_PORT] = in_port
-    if flow[slot.NW_FRAG] and walk.bridge.fragments is FragmentMode.NORMAL and not walk.was_tracked:
+    if flow[slot.NW_FRAG] and xlate.bridge.fragments is FragmentMode.NORMAL and not xlate.was_tracked:
         flow[slot.TP_SRC] = flow[slot.TP_DST] = 0
     return flow
 
@@ -123,11 +137,11 @@ def _clauses(table: OpenFlowTable, rule: Rule | None, flow: Flow) -> Iterator[st
             yield format_match(part.match, part.priority)
 
 
-def go_to(walk: Walk, first: int, frame: Frame) -> None:
+def go_to(xlate: Xlate, first: int, frame: ActionFrame) -> None:
     """A look-up in which the table's configuration decides about a packet that matches no flow."""
-    in_port, bridge = walk.flow[slot.IN_PORT], walk.bridge
+    in_port, bridge = xlate.flow[slot.IN_PORT], xlate.bridge
     for number in range(first, TABLES):
-        if look_up(walk, number, in_port, frame):
+        if look_up(xlate, number, in_port, frame):
             return
         miss = bridge.tables[number].miss
         if miss is TableMiss.CONTINUE and number < TABLES - 1:
@@ -136,7 +150,7 @@ def go_to(walk: Walk, first: int, frame: Frame) -> None:
         is_wanted = bridge.wants_misses if miss is None else miss is not TableMiss.DROP
         if is_wanted and not (port and port.config & PortConfig.NO_PACKET_IN):
             reason = IMPLICIT_MISS if miss is None else PacketInReason.NO_MATCH
-            walk.frames.append(Frame((Output(ports.CONTROLLER, 0xFFFF),), 0, number, 0, 0, walk.explain_depth + 1, reason))
+            xlate.frames.append(ActionFrame((Output(ports.CONTROLLER, 0xFFFF),), 0, number, 0, 0, xlate.explain_depth + 1, reason))
         return
 
 

@@ -14,7 +14,7 @@ from pyovn.packet import slot
 from pyovn.packet.flow import ICMP, ICMPV6, SCTP, TCP, UDP
 from pyovn.packet.icmp6 import NEIGHBOR_ADVERT, NEIGHBOR_SOLICIT
 from pyovn.packet.packet import MPLS_TYPES
-from pyovn.vswitch.xlate.context import Walk, peek
+from pyovn.vswitch.xlate.context import Xlate, peek
 
 PORTS = (Need.TCP, Need.UDP, Need.SCTP)
 _DISCOVERY = {Need.ND: (NEIGHBOR_SOLICIT, NEIGHBOR_ADVERT), Need.ND_SOLICIT: (NEIGHBOR_SOLICIT,), Need.ND_ADVERT: (NEIGHBOR_ADVERT,)}
@@ -28,10 +28,10 @@ _ETH_TYPES: dict[Need, Collection[int]] = {
 }
 
 
-def has_header(walk: Walk, need: Need) -> bool:
+def has_header(xlate: Xlate, need: Need) -> bool:
     """Whether the packet has the header for fields with this prerequisite."""
-    if need in _ETH_TYPES and walk.flow[slot.ETH_TYPE] not in _ETH_TYPES[need]:
+    if need in _ETH_TYPES and xlate.flow[slot.ETH_TYPE] not in _ETH_TYPES[need]:
         return False
-    if need in _PROTOCOLS and (peek(walk, slot.NW_PROTO) != _PROTOCOLS[need] or walk.flow[slot.NW_FRAG] & slot.FRAG_LATER):
+    if need in _PROTOCOLS and (peek(xlate, slot.NW_PROTO) != _PROTOCOLS[need] or xlate.flow[slot.NW_FRAG] & slot.FRAG_LATER):
         return False
-    return need not in _DISCOVERY or peek(walk, slot.TP_SRC) in _DISCOVERY[need]
+    return need not in _DISCOVERY or peek(xlate, slot.TP_SRC) in _DISCOVERY[need]

@@ -9,7 +9,7 @@ from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ETH_QINQ, ETH_VLAN, LABELS, TAGS, Flow, labels_of
 from pyovn.packet.packet import BOTTOM, DEFAULT_TTL, MPLS_TYPES, new_label
 from pyovn.vswitch.datapath.actions import Reshape, Shape
-from pyovn.vswitch.xlate.context import Walk, commit, consult, peek, store
+from pyovn.vswitch.xlate.context import Xlate, commit, consult, peek, store
 
 VLAN_TYPES = (ETH_VLAN, ETH_QINQ)
 
@@ -26,112 +26,112 @@ def reshaped(flow: Flow, op: Reshape) -> dict[int, int]:
     return {slot.ETH_TYPE: op.eth_type, **dict(zip(LABELS, (*labels, 0, 0, 0)))}
 
 
-def _reshape(walk: Walk, op: Reshape) -> None:
-    commit(walk)
-    walk.ops.append(op)
-    for at, value in reshaped(walk.flow, op).items():
-        walk.flow[at], walk.known[at] = value, -1
+def _reshape(xlate: Xlate, op: Reshape) -> None:
+    commit(xlate)
+    xlate.ops.append(op)
+    for at, value in reshaped(xlate.flow, op).items():
+        xlate.flow[at], xlate.known[at] = value, -1
 
 
-def count_tags(walk: Walk) -> int:
+def count_tags(xlate: Xlate) -> int:
     """The number of parsed VLAN tags."""
     for count, at in enumerate(TAGS):
-        consult(walk, at, slot.VLAN_PRESENT)
-        if not walk.flow[at] & slot.VLAN_PRESENT:
+        consult(xlate, at, slot.VLAN_PRESENT)
+        if not xlate.flow[at] & slot.VLAN_PRESENT:
             return count
     return len(TAGS)
 
 
-def push_vlan(walk: Walk, eth_type: int = ETH_VLAN) -> bool:
+def push_vlan(xlate: Xlate, eth_type: int = ETH_VLAN) -> bool:
     """Add a tag of zeros; returns whether the other fields are still known."""
-    count = count_tags(walk)
+    count = count_tags(xlate)
     if not count and eth_type == ETH_VLAN:
-        store(walk, slot.VLAN_TCI, slot.VLAN_PRESENT, 0xFFFF)
+        store(xlate, slot.VLAN_TCI, slot.VLAN_PRESENT, 0xFFFF)
         return True
-    peek(walk, slot.VLAN_TCI)
-    _reshape(walk, Reshape(Shape.PUSH_VLAN, eth_type))
-    return count < len(TAGS) and walk.flow[slot.ETH_TYPE] not in VLAN_TYPES
+    peek(xlate, slot.VLAN_TCI)
+    _reshape(xlate, Reshape(Shape.PUSH_VLAN, eth_type))
+    return count < len(TAGS) and xlate.flow[slot.ETH_TYPE] not in VLAN_TYPES
 
 
-def pop_vlan(walk: Walk) -> bool:
+def pop_vlan(xlate: Xlate) -> bool:
     """Remove the outer tag, if any; returns whether the other fields are still known."""
-    count, has_more = count_tags(walk), walk.flow[slot.ETH_TYPE] in VLAN_TYPES
+    count, has_more = count_tags(xlate), xlate.flow[slot.ETH_TYPE] in VLAN_TYPES
     if count == 1 and not has_more:
-        store(walk, slot.VLAN_TCI, 0, 0xFFFF)
+        store(xlate, slot.VLAN_TCI, 0, 0xFFFF)
     elif count:
-        peek(walk, slot.VLAN_TCI1)
-        _reshape(walk, Reshape(Shape.POP_VLAN))
+        peek(xlate, slot.VLAN_TCI1)
+        _reshape(xlate, Reshape(Shape.POP_VLAN))
     return not (count and has_more)
 
 
-def push_mpls(walk: Walk, eth_type: int) -> None:
+def push_mpls(xlate: Xlate, eth_type: int) -> None:
     """Add a label, which hides the headers behind it."""
-    for at, _ in zip(LABELS, labels_of(walk.flow)):
-        peek(walk, at)
-    if walk.flow[slot.ETH_TYPE] in (ETH_IPV4, ETH_IPV6):
-        consult(walk, slot.NW_TOS, 0xFC)
-        peek(walk, slot.NW_TTL)
-    _reshape(walk, Reshape(Shape.PUSH_MPLS, eth_type))
+    for at, _ in zip(LABELS, labels_of(xlate.flow)):
+        peek(xlate, at)
+    if xlate.flow[slot.ETH_TYPE] in (ETH_IPV4, ETH_IPV6):
+        consult(xlate, slot.NW_TOS, 0xFC)
+        peek(xlate, slot.NW_TTL)
+    _reshape(xlate, Reshape(Shape.PUSH_MPLS, eth_type))
     for at in range(slot.NW_SRC, slot.REG0):
-        walk.flow[at], walk.known[at] = 0, -1
+        xlate.flow[at], xlate.known[at] = 0, -1
 
 
-def pop_mpls(walk: Walk, eth_type: int) -> None:
+def pop_mpls(xlate: Xlate, eth_type: int) -> None:
     """Remove the outer label, if any."""
-    labels = labels_of(walk.flow)
+    labels = labels_of(xlate.flow)
     if not labels:
         return
-    consult(walk, slot.MPLS_LSE, BOTTOM)
+    consult(xlate, slot.MPLS_LSE, BOTTOM)
     for at in LABELS[1 : len(labels)]:
-        peek(walk, at)
-    _reshape(walk, Reshape(Shape.POP_MPLS, eth_type))
-    walk.is_unparsed = eth_type not in MPLS_TYPES or len(labels) == 1 or not labels[-1] & BOTTOM
+        peek(xlate, at)
+    _reshape(xlate, Reshape(Shape.POP_MPLS, eth_type))
+    xlate.is_unparsed = eth_type not in MPLS_TYPES or len(labels) == 1 or not labels[-1] & BOTTOM
 
 
-def encap(walk: Walk, packet_type: int) -> bool:
+def encap(xlate: Xlate, packet_type: int) -> bool:
     """Add an Ethernet header or a label in front; False if that is not possible.
 
     A packet of another type than Ethernet keeps an Ethernet header without addresses, with which it would also leave.
     """
-    is_ethernet = walk.flow[slot.PACKET_TYPE] == act.ETHERNET
+    is_ethernet = xlate.flow[slot.PACKET_TYPE] == act.ETHERNET
     if packet_type != act.ETHERNET and is_ethernet:
-        _reshape(walk, Reshape(Shape.ADD_MPLS, packet_type & 0xFFFF))
+        _reshape(xlate, Reshape(Shape.ADD_MPLS, packet_type & 0xFFFF))
     elif packet_type != act.ETHERNET:
-        push_mpls(walk, packet_type & 0xFFFF)
+        push_mpls(xlate, packet_type & 0xFFFF)
     elif is_ethernet:
         return False
-    walk.flow[slot.PACKET_TYPE] = packet_type
+    xlate.flow[slot.PACKET_TYPE] = packet_type
     return True
 
 
-def decap(walk: Walk, packet_type: int) -> bool:
+def decap(xlate: Xlate, packet_type: int) -> bool:
     """Remove an Ethernet header without tags, or a label before a packet of this type; False if there is neither."""
-    eth_type = walk.flow[slot.ETH_TYPE]
-    if walk.flow[slot.PACKET_TYPE] == act.ETHERNET:
+    eth_type = xlate.flow[slot.ETH_TYPE]
+    if xlate.flow[slot.PACKET_TYPE] == act.ETHERNET:
         for at in (slot.ETH_SRC, slot.ETH_DST):
-            store(walk, at, 0, -1)
-        walk.flow[slot.PACKET_TYPE] = act.BY_ETH_TYPE | eth_type
-        return not count_tags(walk)
-    consult(walk, slot.MPLS_LSE, BOTTOM)
-    if packet_type == act.ETHERNET and len(labels_of(walk.flow)) == 1:
-        _reshape(walk, Reshape(Shape.STRIP_MPLS))
-        walk.is_unparsed = True
+            store(xlate, at, 0, -1)
+        xlate.flow[slot.PACKET_TYPE] = act.BY_ETH_TYPE | eth_type
+        return not count_tags(xlate)
+    consult(xlate, slot.MPLS_LSE, BOTTOM)
+    if packet_type == act.ETHERNET and len(labels_of(xlate.flow)) == 1:
+        _reshape(xlate, Reshape(Shape.STRIP_MPLS))
+        xlate.is_unparsed = True
     elif packet_type & ~0xFFFF == act.BY_ETH_TYPE and eth_type in MPLS_TYPES:
-        pop_mpls(walk, packet_type & 0xFFFF)
+        pop_mpls(xlate, packet_type & 0xFFFF)
     else:
         return False
-    walk.flow[slot.PACKET_TYPE] = packet_type
+    xlate.flow[slot.PACKET_TYPE] = packet_type
     return True
 
 
-def needs_headers(walk: Walk, action: act.Action) -> bool:
+def needs_headers(xlate: Xlate, action: act.Action) -> bool:
     """Whether an action may read or write what follows the Ethernet header."""
     match action:
         case act.Output(ports.CONTROLLER) | act.Controller() | act.WriteActions() | act.Note():
             return False
         case act.Output(number):
-            port = walk.bridge.ports.get(number)
-            return port is None or bool(port.marks or walk.bridge.mirrors)
+            port = xlate.bridge.ports.get(number)
+            return port is None or bool(port.marks or xlate.bridge.mirrors)
         case act.Group(number):
-            return number in walk.bridge.groups and walk.bridge.groups[number].config.type is GroupType.SELECT
+            return number in xlate.bridge.groups and xlate.bridge.groups[number].config.type is GroupType.SELECT
     return True

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from ipaddress import ip_address
 
-from pyovn.openflow.action import THIS_TABLE, Ct, Nat, SetField
+from pyovn.openflow import action as act
 from pyovn.openflow.fields import Subfield
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4
-from pyovn.vswitch.datapath.actions import Track, Translation, Untrack
+from pyovn.vswitch.datapath.actions import Ct, CtClear, Nat
 from pyovn.vswitch.model.frozen_state import from_table
-from pyovn.vswitch.xlate.context import Frame, Walk, commit, consult, forget_connection, freeze, peek, read
+from pyovn.vswitch.xlate.context import ActionFrame, Xlate, commit, consult, forget_connection, freeze, peek, read
 from pyovn.vswitch.xlate.pipeline import look_up
 
 _SHARED = ((slot.NW_SRC, slot.CT_NW_SRC), (slot.NW_DST, slot.CT_NW_DST), (slot.NW_PROTO, slot.CT_NW_PROTO),
@@ -19,38 +19,38 @@ _SHARED = ((slot.NW_SRC, slot.CT_NW_SRC), (slot.NW_DST, slot.CT_NW_DST), (slot.N
 """The fields that a packet and its connection share."""
 
 
-def through_tracker(walk: Walk, action: Ct) -> None:
+def through_tracker(xlate: Xlate, action: act.Ct) -> None:
     """Send the packet through connection tracking; a tracked copy continues in the given table."""
-    zone = read(walk, action.zone) if isinstance(action.zone, Subfield) else action.zone
-    mark, label = _marks(walk, action)
-    commit(walk)
+    zone = read(xlate, action.zone) if isinstance(action.zone, Subfield) else action.zone
+    mark, label = _marks(xlate, action)
+    commit(xlate)
     then = None
-    if action.table != THIS_TABLE:
-        then = freeze(walk, from_table(action.table), tracked=True)
-    nat = next((translation_of(part) for part in action.actions if isinstance(part, Nat)), None)
-    walk.ops.append(Track(zone & 0xFFFF, action.commit, action.force, mark, label, nat, then))
-    forget_connection(walk)
+    if action.table != act.THIS_TABLE:
+        then = freeze(xlate, from_table(action.table), tracked=True)
+    nat = next((translation_of(part) for part in action.actions if isinstance(part, act.Nat)), None)
+    xlate.ops.append(Ct(zone & 0xFFFF, action.commit, action.force, mark, label, nat, then))
+    forget_connection(xlate)
 
 
-def clear(walk: Walk) -> None:
+def clear(xlate: Xlate) -> None:
     """Clear the packet's connection tracking state."""
-    if walk.tracked:
-        walk.ops.append(Untrack())
-    forget_connection(walk)
+    if xlate.tracked:
+        xlate.ops.append(CtClear())
+    forget_connection(xlate)
 
 
-def _marks(walk: Walk, action: Ct) -> tuple[tuple[int, int] | None, tuple[int, int] | None]:
+def _marks(xlate: Xlate, action: act.Ct) -> tuple[tuple[int, int] | None, tuple[int, int] | None]:
     """The mark and label set by `exec`, as (value, mask)."""
     found: dict[int, tuple[int, int]] = {}
     for part in action.actions:
-        if isinstance(part, SetField):
+        if isinstance(part, act.SetField):
             at, value, mask = part.field.slot, part.value, part.mask
-        elif not isinstance(part, Nat):
+        elif not isinstance(part, act.Nat):
             target = getattr(part, "target", None)
             source = getattr(part, "source", None)
             if target is None or source is None:
                 continue
-            at, value, mask = target.field.slot, read(walk, source) << target.offset, target.mask
+            at, value, mask = target.field.slot, read(xlate, source) << target.offset, target.mask
         else:
             continue
         old_value, old_mask = found.get(at, (0, 0))
@@ -58,23 +58,23 @@ def _marks(walk: Walk, action: Ct) -> tuple[tuple[int, int] | None, tuple[int, i
     return found.get(slot.CT_MARK), found.get(slot.CT_LABEL)
 
 
-def translation_of(action: Nat) -> Translation:
+def translation_of(action: act.Nat) -> Nat:
     """A `nat` action with addresses as numbers."""
     first = int(ip_address(action.address)) if action.address else 0
     last = int(ip_address(action.last_address)) if action.last_address else first
-    return Translation(action.kind, first, last, action.port, action.last_port, action.hash, action.random)
+    return Nat(action.kind, first, last, action.port, action.last_port, action.hash, action.random)
 
 
-def look_up_original(walk: Walk, table: int, in_port: int, frame: Frame) -> None:
+def look_up_original(xlate: Xlate, table: int, in_port: int, frame: ActionFrame) -> None:
     """A look-up with the addresses and ports of the connection's original direction (`resubmit(,N,ct)`)."""
-    if not peek(walk, slot.CT_STATE):
+    if not peek(xlate, slot.CT_STATE):
         return
-    peek(walk, slot.CT_NW_PROTO)
-    swapped = _SHARED[:5] if walk.flow[slot.ETH_TYPE] == ETH_IPV4 else _SHARED[2:]
-    kept = [(own, walk.flow[own], walk.known[own]) for own, _ in swapped]
+    peek(xlate, slot.CT_NW_PROTO)
+    swapped = _SHARED[:5] if xlate.flow[slot.ETH_TYPE] == ETH_IPV4 else _SHARED[2:]
+    kept = [(own, xlate.flow[own], xlate.known[own]) for own, _ in swapped]
     for own, original in swapped:
-        consult(walk, original, -1)
-        walk.flow[own], walk.known[own] = walk.flow[original], -1
-    look_up(walk, table, in_port, frame)
+        consult(xlate, original, -1)
+        xlate.flow[own], xlate.known[own] = xlate.flow[original], -1
+    look_up(xlate, table, in_port, frame)
     for own, value, known in kept:
-        walk.flow[own], walk.known[own] = value, known
+        xlate.flow[own], xlate.known[own] = value, known

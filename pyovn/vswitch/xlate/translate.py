@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from pyovn.packet import slot
 from pyovn.packet.flow import Flow
-from pyovn.vswitch.datapath.actions import Verdict, the_last_itself
+from pyovn.vswitch.datapath.actions import Megaflow, the_last_itself
 from pyovn.vswitch.datapath.megaflow_cache import terms_of
-from pyovn.vswitch.model.frozen_state import FROM_THE_START, State
-from pyovn.vswitch.model.ofproto import Datapath
+from pyovn.vswitch.model.frozen_state import FROM_THE_START, FrozenState
+from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.xlate import actions
-from pyovn.vswitch.xlate.context import Walk, begin
+from pyovn.vswitch.xlate.context import Xlate, begin
 from pyovn.vswitch.xlate.output import arrive
 from pyovn.vswitch.xlate.pipeline import PERFORM, run
 
@@ -18,18 +18,18 @@ assert actions.__name__ and PERFORM, "the actions are registered when their modu
 
 
 def translate(
-    datapath: Datapath, state: State, flow: Flow, origin: BridgePort | None = None, *, explain: bool = False
-) -> tuple[Verdict, Walk]:
+    ofproto: Ofproto, state: FrozenState, flow: Flow, origin: BridgePort | None = None, *, explain: bool = False
+) -> tuple[Megaflow, Xlate]:
     """The megaflow for a packet that enters in `state`, and the walk with its dependencies. `origin`: the port that received it."""
-    walk = begin(datapath, state, flow, explain=explain)
-    walk.origin = origin
-    if not datapath.has_wildcards:
-        walk.consulted = [~known for known in walk.known]
+    xlate = begin(ofproto, state, flow, explain=explain)
+    xlate.origin = origin
+    if not ofproto.has_wildcards:
+        xlate.wildcards = [~known for known in xlate.known]
     if state.todo is FROM_THE_START:
-        arrive(walk)
-    run(walk)
-    verdict = Verdict(
-        () if walk.failed else the_last_itself(walk.ops), tuple(walk.rules), tuple(walk.dependencies), datapath.changes.generation,
-        terms_of(walk.consulted), first=flow[: slot.REG0], tallies=walk.tallies, patches=tuple(walk.patches),
+        arrive(xlate)
+    run(xlate)
+    megaflow = Megaflow(
+        () if xlate.failed else the_last_itself(xlate.ops), tuple(xlate.rules), tuple(xlate.dependencies), ofproto.changes.generation,
+        terms_of(xlate.wildcards), first=flow[: slot.REG0], tallies=xlate.tallies, patches=tuple(xlate.patches),
     )  # fmt: skip
-    return verdict, walk
+    return megaflow, xlate

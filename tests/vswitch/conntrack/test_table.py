@@ -12,7 +12,7 @@ from pyovn.vswitch.conntrack import entry
 from pyovn.vswitch.conntrack import table as ct
 from pyovn.vswitch.conntrack.entry import CommitError, Conntrack
 from pyovn.vswitch.conntrack.table import DNAT, ESTABLISHED, INVALID, NEW, RELATED, REPLY, SNAT, TRACKED
-from pyovn.vswitch.datapath.actions import Track, Translation
+from pyovn.vswitch.datapath.actions import Ct, Nat
 from tests.vswitch.board import address, icmp, ipv4, tcp, udp
 
 A, B, C = "10.0.0.1", "10.0.0.2", "192.0.2.9"
@@ -87,7 +87,7 @@ def test_states(name: str) -> None:
     tracker = Conntrack()
     for number, step in enumerate(SEQUENCES[name]):
         packet = Packet(step.frame)
-        ct.track(tracker, packet, Track(5, step.commit), step.at)
+        ct.track(tracker, packet, Ct(5, step.commit), step.at)
         assert names(packet.flow[slot.CT_STATE]) == step.state, f"packet {number}"
 
 
@@ -102,27 +102,27 @@ def ends(packet: Packet) -> tuple[str, int, str, int]:
     return source, flow[slot.TP_SRC], target, flow[slot.TP_DST]
 
 
-def pass_through(tracker: Conntrack, frame: bytes, want: Translation | None, *, commit: bool = True) -> Packet:
+def pass_through(tracker: Conntrack, frame: bytes, want: Nat | None, *, commit: bool = True) -> Packet:
     packet = Packet(frame)
-    ct.track(tracker, packet, Track(5, commit, nat=want), 0.0)
+    ct.track(tracker, packet, Ct(5, commit, nat=want), 0.0)
     return packet
 
 
 TRANSLATIONS = [
     # what is asked, packet out, answer in, and answer out
-    (Translation("src", number(C)), (C, 1000, B, 53), udp(B, C, 53, 1000), (B, 53, A, 1000), "est rpl dnat"),
-    (Translation("src", number(C), 0, 4000, 4010), (C, 4000, B, 53), udp(B, C, 53, 4000), (B, 53, A, 1000), "est rpl dnat"),
-    (Translation("dst", number(C)), (A, 1000, C, 53), udp(C, A, 53, 1000), (B, 53, A, 1000), "est rpl snat"),
-    (Translation("dst", number(C), 0, 5353), (A, 1000, C, 5353), udp(C, A, 5353, 1000), (B, 53, A, 1000), "est rpl snat"),
-    (Translation("src"), (A, 1000, B, 53), udp(B, A, 53, 1000), (B, 53, A, 1000), "est rpl"),
+    (Nat("src", number(C)), (C, 1000, B, 53), udp(B, C, 53, 1000), (B, 53, A, 1000), "est rpl dnat"),
+    (Nat("src", number(C), 0, 4000, 4010), (C, 4000, B, 53), udp(B, C, 53, 4000), (B, 53, A, 1000), "est rpl dnat"),
+    (Nat("dst", number(C)), (A, 1000, C, 53), udp(C, A, 53, 1000), (B, 53, A, 1000), "est rpl snat"),
+    (Nat("dst", number(C), 0, 5353), (A, 1000, C, 5353), udp(C, A, 5353, 1000), (B, 53, A, 1000), "est rpl snat"),
+    (Nat("src"), (A, 1000, B, 53), udp(B, A, 53, 1000), (B, 53, A, 1000), "est rpl"),
 ]
 
 
 @pytest.mark.parametrize(("want", "out", "reply", "back", "state"), TRANSLATIONS)
-def test_translation(want: Translation, out: tuple[str, int, str, int], reply: bytes, back: tuple[str, int, str, int], state: str) -> None:
+def test_translation(want: Nat, out: tuple[str, int, str, int], reply: bytes, back: tuple[str, int, str, int], state: str) -> None:
     tracker = Conntrack()
     assert ends(pass_through(tracker, OUT, want)) == out
-    returned = pass_through(tracker, reply, Translation(""))
+    returned = pass_through(tracker, reply, Nat(""))
     assert ends(returned) == back
     assert names(returned.flow[slot.CT_STATE]) == state
     # What the connection began with is told as it began.
@@ -130,14 +130,14 @@ def test_translation(want: Translation, out: tuple[str, int, str, int], reply: b
 
 
 @pytest.mark.parametrize(
-    "want", [Translation("src", number(C)), Translation("dst", number(C)), Translation("src", number(C), 0, 4000, 4010)]
+    "want", [Nat("src", number(C)), Nat("dst", number(C)), Nat("src", number(C), 0, 4000, 4010)]
 )
-def test_a_protocol_without_ports_has_its_addresses_translated_and_nothing_else(want: Translation) -> None:
+def test_a_protocol_without_ports_has_its_addresses_translated_and_nothing_else(want: Nat) -> None:
     tracker = Conntrack()
     out = pass_through(tracker, TUNNEL, want).frame
     there = (C, B) if want.kind == "src" else (A, C)
     assert out == ipv4(*there, 47, bytes(12))
-    assert pass_through(tracker, ipv4(*there[::-1], 47, bytes(4)), Translation("")).frame == TUNNEL_BACK
+    assert pass_through(tracker, ipv4(*there[::-1], 47, bytes(4)), Nat("")).frame == TUNNEL_BACK
     # Nobody else can have the same translation: their answers could not be told apart.
     other = ipv4("10.0.0.7", B, 47, bytes(12))
     if want.kind == "src":
@@ -151,18 +151,18 @@ def test_a_protocol_without_ports_has_its_addresses_translated_and_nothing_else(
 
 def test_two_clients_behind_one_address_get_two_ports() -> None:
     tracker = Conntrack()
-    first = ends(pass_through(tracker, udp(A, B, 1000, 53), Translation("src", number(C))))
-    second = ends(pass_through(tracker, udp("10.0.0.7", B, 1000, 53), Translation("src", number(C))))
+    first = ends(pass_through(tracker, udp(A, B, 1000, 53), Nat("src", number(C))))
+    second = ends(pass_through(tracker, udp("10.0.0.7", B, 1000, 53), Nat("src", number(C))))
     assert first == (C, 1000, B, 53)
     assert second[0] == C and second[1] != 1000
-    assert ends(pass_through(tracker, udp(B, C, 53, second[1]), Translation(""))) == (B, 53, "10.0.0.7", 1000)
+    assert ends(pass_through(tracker, udp(B, C, 53, second[1]), Nat(""))) == (B, 53, "10.0.0.7", 1000)
 
 
 def test_an_error_belongs_to_the_connection_that_it_is_about() -> None:
     tracker = Conntrack()
-    sent = pass_through(tracker, OUT, Translation("src", number(C)))
+    sent = pass_through(tracker, OUT, Nat("src", number(C)))
     error = icmp("10.9.9.9", C, 3, 3, bytes(4) + sent.frame[14:42])
-    packet = pass_through(tracker, error, Translation(""), commit=False)
+    packet = pass_through(tracker, error, Nat(""), commit=False)
     assert names(packet.flow[slot.CT_STATE]) == "rel rpl dnat"
     frame = packet.frame
     assert frame[30:34] == address(A)
@@ -173,25 +173,25 @@ def test_an_error_belongs_to_the_connection_that_it_is_about() -> None:
 
 def test_marks_are_written_under_masks_and_found_again() -> None:
     tracker = Conntrack()
-    for how in (Track(5, True, mark=(0xFF, 0xFF)), Track(5, True, mark=(0, 0x0F), label=(1 << 100, 1 << 100))):
+    for how in (Ct(5, True, mark=(0xFF, 0xFF)), Ct(5, True, mark=(0, 0x0F), label=(1 << 100, 1 << 100))):
         ct.track(tracker, Packet(OUT), how, 0.0)
     packet = Packet(BACK)
-    ct.track(tracker, packet, Track(5), 0.0)
+    ct.track(tracker, packet, Ct(5), 0.0)
     assert (packet.flow[slot.CT_MARK], packet.flow[slot.CT_LABEL]) == (0xF0, 1 << 100)
 
 
 def test_zones_know_nothing_of_each_other() -> None:
     tracker = Conntrack()
-    ct.track(tracker, Packet(OUT), Track(5, True), 0.0)
+    ct.track(tracker, Packet(OUT), Ct(5, True), 0.0)
     packet = Packet(BACK)
-    ct.track(tracker, packet, Track(6), 0.0)
+    ct.track(tracker, packet, Ct(6), 0.0)
     assert names(packet.flow[slot.CT_STATE]) == "new"
 
 
 def test_force_turns_a_connection_round() -> None:
     tracker = Conntrack()
-    ct.track(tracker, Packet(OUT), Track(5, True), 0.0)
-    for frame, how, state in ((BACK, Track(5, True, force=True), "new"), (OUT, Track(5), "est rpl")):
+    ct.track(tracker, Packet(OUT), Ct(5, True), 0.0)
+    for frame, how, state in ((BACK, Ct(5, True, force=True), "new"), (OUT, Ct(5), "est rpl")):
         packet = Packet(frame)
         ct.track(tracker, packet, how, 0.0)
         assert names(packet.flow[slot.CT_STATE]) == state
@@ -200,16 +200,16 @@ def test_force_turns_a_connection_round() -> None:
 def test_a_zone_takes_no_more_than_its_limit() -> None:
     tracker = Conntrack(limits={5: 2})
     for port in (1, 2):
-        ct.track(tracker, Packet(udp(A, B, port, 53)), Track(5, True), 0.0)
+        ct.track(tracker, Packet(udp(A, B, port, 53)), Ct(5, True), 0.0)
     with pytest.raises(CommitError):
-        ct.track(tracker, Packet(udp(A, B, 3, 53)), Track(5, True), 0.0)
+        ct.track(tracker, Packet(udp(A, B, 3, 53)), Ct(5, True), 0.0)
     assert entry.flush(tracker, lambda connection: connection.key.sport == 1) == 1
     assert tracker.zone_counts == {5: 1}
 
 
 def test_silence_is_swept() -> None:
     tracker = Conntrack()
-    ct.track(tracker, Packet(OUT), Track(5, True), 0.0)
+    ct.track(tracker, Packet(OUT), Ct(5, True), 0.0)
     entry.tick(tracker, 10.0)
     assert len(list(entry.connections(tracker))) == 1
     entry.tick(tracker, 70.0)
@@ -219,8 +219,8 @@ def test_silence_is_swept() -> None:
 @pytest.mark.parametrize("frame", [OUT, segment(SYN), PING, icmp(C, A, 3, 3, bytes(4) + OUT[14:42])])
 def test_a_packet_cut_anywhere_is_harmless(frame: bytes) -> None:
     tracker = Conntrack()
-    ct.track(tracker, Packet(OUT), Track(5, True, nat=Translation("src", number(C))), 0.0)
+    ct.track(tracker, Packet(OUT), Ct(5, True, nat=Nat("src", number(C))), 0.0)
     for end in range(14, len(frame)):
         packet = Packet(frame[:end])
-        ct.track(tracker, packet, Track(5, True, nat=Translation("")), 0.0)
+        ct.track(tracker, packet, Ct(5, True, nat=Nat("")), 0.0)
         assert packet.flow[slot.CT_STATE] & TRACKED

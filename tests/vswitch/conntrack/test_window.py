@@ -9,7 +9,7 @@ from pyovn.packet.packet import Packet
 from pyovn.vswitch.conntrack import table as conntrack
 from pyovn.vswitch.conntrack.entry import Conntrack, connections
 from pyovn.vswitch.conntrack.table import ESTABLISHED, INVALID
-from pyovn.vswitch.datapath.actions import Track
+from pyovn.vswitch.datapath.actions import Ct
 from tests.vswitch.conntrack.frames import tcp
 
 FIN, SYN, RST, ACK = 1, 2, 4, 16
@@ -21,7 +21,7 @@ ISN, THEIRS = 0xFFFFFFF0, 5000
 def say(tracker: Conntrack, frame: bytes) -> int:
     """What a packet is to its connection."""
     packet = Packet(frame)
-    conntrack.track(tracker, packet, Track(5, True), 0.0)
+    conntrack.track(tracker, packet, Ct(5, True), 0.0)
     return packet.flow[slot.CT_STATE]
 
 

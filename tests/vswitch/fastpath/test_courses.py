@@ -6,7 +6,7 @@ import pytest
 
 from pyovn.vswitch.conntrack.entry import connections
 from pyovn.vswitch.datapath.revalidator import settle
-from pyovn.vswitch.fastpath.course import MOST_MASKS
+from pyovn.vswitch.fastpath.course import MAX_MASKS
 from tests.vswitch.board import Board, ipv6, make_board, parse_rule, tcp, udp
 from tests.vswitch.fastpath.test_shortcuts import counters, make_pair
 
@@ -66,8 +66,8 @@ def random_frame(random: Random) -> tuple[str, bytes]:
 
 def tracked(board: Board) -> list[tuple[object, ...]]:
     """All connections with everything that is known of them."""
-    settle(board.switch.datapath)
-    found = connections(board.switch.datapath.conntrack)
+    settle(board.switch.ofproto)
+    found = connections(board.switch.ofproto.conntrack)
     return sorted((each.key, each.answer, each.replied, each.mark, each.label, each.expires, str(each.progress and each.progress.first),
                    str(each.progress and each.progress.second)) for each in found)  # fmt: skip
 
@@ -98,16 +98,16 @@ def test_courses_change_nothing(seed):
 def test_whoever_begins_like_others_asks_no_table():
     board = make_board("p1", "p2", "p3")
     board.ask(*(parse_rule(rule) for rule in (*FIREWALL, *beginning())))
-    datapath = board.switch.datapath
+    ofproto = board.switch.ofproto
     for client in range(1000, 1003):
-        asked = datapath.hits + datapath.misses
+        asked = ofproto.hits + ofproto.misses
         for port, (src, dst), ports, flags in (
             ("p1", (1, 2), (client, 443), SYN), ("p2", (2, 1), (443, client), SYN_ACK), ("p1", (1, 2), (client, 443), ACK),
             ("p1", (1, 2), (client, 443), FIN_ACK), ("p2", (2, 1), (443, client), FIN_ACK), ("p1", (1, 2), (client, 443), ACK),
         ):  # fmt: skip
             assert len(board.send(port, tcp(HOSTS[src], HOSTS[dst], *ports, flags))) == 1
         if client > 1000:
-            assert datapath.hits + datapath.misses == asked
+            assert ofproto.hits + ofproto.misses == asked
 
 
 def test_courses_of_earlier_flows_do_not_add_up():
@@ -118,7 +118,7 @@ def test_courses_of_earlier_flows_do_not_add_up():
             mask = 0xFFFF << 16 - bits & 0xFFFF if bits <= 16 else 1 << bits - 17
             board.ask(parse_rule(f"table=1,priority=20,tcp,{port}={0x8000 & mask:#x}/{mask:#x} actions=drop"))
             board.send("p1", tcp(HOSTS[1], HOSTS[2], 1000 + bits, 443, SYN))
-    assert 0 < len(board.switch.datapath.inlets["p1"].courses) <= MOST_MASKS
+    assert 0 < len(board.switch.ofproto.ingress_ports["p1"].courses) <= MAX_MASKS
 
 
 @pytest.mark.parametrize("action", ["mod_nw_dst:10.0.0.2", "mod_tp_dst:80"])
@@ -133,9 +133,9 @@ def test_a_field_is_set_although_the_first_packet_had_that_value(action):
 def test_one_port_cannot_take_all_shortcuts():
     board = make_board("p1", "p2", "p3")
     board.ask(parse_rule("actions=output:3"))
-    datapath = board.switch.datapath
-    datapath.shortcuts.limit = 90
+    ofproto = board.switch.ofproto
+    ofproto.shortcuts.limit = 90
     for port, count in (("p1", 200), ("p2", 5)):
         for client in range(count):
             assert board.send(port, udp(HOSTS[1], HOSTS[2], 1000 + client, 53))
-    assert [len(datapath.inlets[port].shortcuts) for port in ("p1", "p2")] == [80, 5]
+    assert [len(ofproto.ingress_ports[port].shortcuts) for port in ("p1", "p2")] == [80, 5]

@@ -8,7 +8,7 @@ import pytest
 
 from pyovn.packet import ipv4
 from pyovn.runtime.linux import bpf
-from pyovn.vswitch.datapath.actions import Encapsulate
+from pyovn.vswitch.datapath.actions import TunnelOutput
 from pyovn.vswitch.fastpath.headers import CONTINUING, FLAGS, read_headers
 from pyovn.vswitch.fastpath.program import PORT
 from pyovn.vswitch.fastpath.rewriting import apply, compare
@@ -36,7 +36,7 @@ def test_the_kernel_does_what_the_tables_say(kernel, seed):
         if random.random() < 0.02:
             board.ask(parse_rule(MARKING))
         out = board.send(port, frame)
-        shortcuts = [each for each in board.switch.datapath.shortcuts.every if each.lane.source.name == port]
+        shortcuts = [each for each in board.switch.ofproto.shortcuts.every if each.lane.source.name == port]
         keys = [kernel.put(each.lane.before, each.lane.after, each.lane.chain.longest, ends=each.key) for each in shortcuts]
         run = bpf.test_run(kernel.program, frame)
         if run.verdict == REDIRECTED and frame[12:14] != b"\x81\x00":
@@ -127,7 +127,7 @@ def test_a_flood_of_misses_ends_at_the_ports_budget(kernel):
     verdicts = [bpf.test_run(kernel.program, udp("10.0.0.1", "10.0.0.2", 80, 81)).verdict for _ in range(9)]
     assert verdicts[:5] == [REDIRECTED] * 5
     dropped = struct.unpack_from("=Q", kernel.ports.get(port), PORT.dropped)[0]
-    assert dropped == verdicts.count(2)
+    assert dropped == megaflows.count(2)
 
 
 OVN_OPTION = (0x0102, 0x80, b"\0\x07\0\x09")
@@ -140,7 +140,7 @@ def into_tunnel(envelope, key=5, csum=False, **config):
     kind, family = ENVELOPES[envelope]
     own, other = ENDS[family]
     port = BridgePort(9, "tun", kind, tunnel=TunnelConfig(remote=other, family=family, out_key=None, in_key=None, csum=csum, **config))
-    return Encapsulate(port, other, own, family, key, (OVN_OPTION,))
+    return TunnelOutput(port, other, own, family, key, (OVN_OPTION,))
 
 
 def sent_by(op, headers):
