@@ -127,7 +127,7 @@ def test_a_flood_of_misses_ends_at_the_ports_budget(kernel):
     verdicts = [bpf.test_run(kernel.program, udp("10.0.0.1", "10.0.0.2", 80, 81)).verdict for _ in range(9)]
     assert verdicts[:5] == [REDIRECTED] * 5
     dropped = struct.unpack_from("=Q", kernel.ports.get(port), PORT.dropped)[0]
-    assert dropped == megaflows.count(2)
+    assert dropped == verdicts.count(2)
 
 
 OVN_OPTION = (0x0102, 0x80, b"\0\x07\0\x09")
