@@ -12,12 +12,12 @@ from typing import Any, Protocol
 import msgspec
 
 from pyovn.ovsdb.change import Change
-from pyovn.ovsdb.condition import VERSION_COLUMN
+from pyovn.ovsdb.condition import VERSION_COLUMN, column_of
 from pyovn.ovsdb.difference import diff_type, patched
 from pyovn.ovsdb.initial import InitialColumn, InitialRows
 from pyovn.ovsdb.operation import Condition
 from pyovn.ovsdb.row import Table, columns_of, make, replaced
-from pyovn.ovsdb.schema import BaseType, DatabaseSchema, Type
+from pyovn.ovsdb.schema import BaseType, DatabaseSchema, TableSchema, Type
 from pyovn.ovsdb.tabledata import TableData, tables_data
 from pyovn.ovsdb.value import PYTHON_TYPES, Reader, from_json, reader, sharing
 from pyovn.ovsdb.wire import condition_to_json
@@ -29,6 +29,11 @@ class Interest:
 
     columns: tuple[str, ...] | None = None
     where: tuple[Condition, ...] | None = None
+
+    def where_for(self, theirs: TableSchema) -> tuple[Condition, ...] | None:
+        """The conditions for a server's table: if that lacks one of their columns, all rows are asked for."""
+        named = {condition.column for condition in self.where or ()} - {""}
+        return self.where if all(column_of(theirs, name) for name in named) else None
 
 
 EVERYTHING = Interest()
@@ -102,8 +107,8 @@ class Copy:
                 continue
             ours = self.tables[name].schema.columns if interest.columns is None else interest.columns
             request: dict[str, Any] = {"columns": [column for column in ours if column in theirs.columns]}
-            if conditional and interest.where is not None:
-                request["where"] = self.conditions(name, interest.where)
+            if conditional and (where := interest.where_for(theirs)) is not None:
+                request["where"] = self.conditions(name, where)
             requests[name] = [request]
         return requests
 

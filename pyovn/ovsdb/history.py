@@ -88,12 +88,17 @@ def merged(commits: Iterable[Committed]) -> list[Change]:
 def merge(net: NetChanges, commits: Iterable[Committed]) -> None:
     """Add later commits to the sum of earlier ones; rows that have come and gone leave nothing."""
     for committed in commits:
-        for change in committed.changes:
-            key = (change.table.__table__, change.uuid)
-            first = net.get(key)
-            if first is None:
-                net[key] = change
-            elif first.old is change.new:
-                del net[key]
-            else:
-                net[key] = first._replace(new=change.new)
+        add_to(net, committed.changes)
+
+
+def add_to(net: NetChanges, changes: Iterable[Change]) -> None:
+    """The same for changes."""
+    for change in changes:
+        key = (change.table.__table__, change.uuid)
+        first = net.get(key)
+        if first is None:
+            net[key] = change
+        elif first.old is change.new:
+            del net[key]
+        else:
+            net[key] = first._replace(new=change.new)

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from dataclasses import replace as with_fields
+from functools import partial
 from operator import attrgetter
 from typing import Any, Literal
 
@@ -16,7 +17,8 @@ import msgspec
 from pyovn.ovsdb.atom import syntax_error
 from pyovn.ovsdb.bulk import BULK, collector_at_rest
 from pyovn.ovsdb.change import Change
-from pyovn.ovsdb.condition import ATTRIBUTE, UUID_COLUMN, VERSION_COLUMN, condition_from_json, test_of
+from pyovn.ovsdb.clauses import EVERY_ROW, Clauses, candidates, clauses_of, meets, without
+from pyovn.ovsdb.condition import ATTRIBUTE, UUID_COLUMN, VERSION_COLUMN, condition_from_json
 from pyovn.ovsdb.database import Database
 from pyovn.ovsdb.difference import difference
 from pyovn.ovsdb.errors import OvsdbError
@@ -61,6 +63,7 @@ class WatchedTable:
     told: Mapping[str, Row2]
     """How a new row is sent, by event."""
     conditions: Sequence[Condition] = ()
+    clauses: Clauses = field(default_factory=lambda: EVERY_ROW)
 
 
 @dataclass(slots=True, eq=False, weakref_slot=True)
@@ -74,13 +77,10 @@ class View:
 
     def initial(self) -> bytes:
         """The initial rows as JSON."""
-        rows = sum(len(table.data.rows) for table in self.tables.values())
-        with collector_at_rest(rows > BULK):
-            return self._initial()
-
-    def _initial(self) -> bytes:
-        tables = ((table, (Change(table.data.table, row.uuid, None, row) for row in _rows(table))) for table in self.tables.values())
-        return encode_json(self._compose(((table, change) for table, rows in tables for change in rows), initial=True))
+        found = [(table, candidates(table.data, table.clauses)) for table in self.tables.values()]
+        with collector_at_rest(sum(len(rows) for _, rows in found) > BULK):
+            changes = ((table, Change(table.data.table, row.uuid, None, row)) for table, rows in found for row in rows)
+            return encode_json(self._compose(changes, initial=True))
 
     def update(self, transaction_id: str, changes: Iterable[Change], position: int = 0) -> bytes:
         """A commit's changes as JSON, b"" if none is visible; cached for all clients that share the view. Its `position` in the history
@@ -137,7 +137,7 @@ def view_with_conditions(view: View, requests: Any) -> View:
         for each in request if type(request) is list else [request]:
             where += _member(each, "where", list, f"table {name}", ("columns", "where")) or []
         conditions = [condition_from_json(table.data.table, given) for given in where]
-        tables[name] = with_fields(table, matches=any_of(table.data, conditions), conditions=conditions)
+        tables[name] = _with_conditions(table, conditions)
     return View(view.database, view.form, tables)
 
 
@@ -157,39 +157,19 @@ def changes_between(old: View, new: View) -> bytes:
 
 
 def _affected(old: WatchedTable, new: WatchedTable) -> Iterable[Table]:
-    """The rows that other conditions may add or remove. If only some of the form `column == value` differ, an index has them."""
-    others = [[condition for condition in table.conditions if not _is_indexed(condition)] for table in (old, new)]
-    if not old.conditions or not new.conditions or others[0] != others[1]:
-        return _rows(new)
-    before, after = ({(each.column, each.value) for each in table.conditions if _is_indexed(each)} for table in (old, new))
-    return [new.data.rows[uuid] for column, value in sorted(before ^ after) for uuid in new.data.find(column, value)]
-
-
-def _is_indexed(condition: Condition) -> bool:
-    return condition.function == "==" and isinstance(condition.value, str) and condition.column not in ATTRIBUTE
+    """The rows that other conditions may add or remove."""
+    yield from candidates(new.data, without(old.clauses, new.clauses))
+    yield from candidates(new.data, without(new.clauses, old.clauses))
 
 
 def any_of(data: TableData, conditions: list[Condition]) -> Match | None:
-    """A test for rows that meet at least one of the conditions; None for no conditions, which match every row. Conditions of the form
-    `column == value`, of which ovn-controller sends thousands, are looked up in a dict."""
-    if not conditions:
-        return None
-    wanted: dict[str, set[Any]] = {}
-    tests: list[Match] = []
-    for condition in conditions:
-        if condition.function == "==" and not isinstance(condition.value, dict):
-            wanted.setdefault(ATTRIBUTE.get(condition.column, condition.column), set()).add(condition.value)
-        else:
-            tests.append(test_of(data.table, condition))
-    pairs = tuple(wanted.items())
+    """A test for rows that meet at least one of the conditions; None for no conditions, which match every row."""
+    return partial(meets, clauses_of(data, conditions)) if conditions else None
 
-    def matches(row: Table) -> bool:
-        for attribute, values in pairs:
-            if getattr(row, attribute) in values:
-                return True
-        return any(test(row) for test in tests)
 
-    return matches
+def _with_conditions(table: WatchedTable, conditions: list[Condition]) -> WatchedTable:
+    clauses = clauses_of(table.data, conditions)
+    return with_fields(table, matches=None if clauses is EVERY_ROW else partial(meets, clauses), conditions=conditions, clauses=clauses)
 
 
 def _watched(data: TableData, requests: list[Any], *, conditional: bool) -> WatchedTable:
@@ -210,7 +190,7 @@ def _watched(data: TableData, requests: list[Any], *, conditional: bool) -> Watc
         conditions += [condition_from_json(data.table, given) for given in _member(request, "where", list, where, allowed) or []]
     watched = tuple(columns.values())
     rows = {event: _row2(watched, event) for event in ("initial", "insert")}
-    return WatchedTable(data, watched, told, any_of(data, conditions), rows, conditions)
+    return _with_conditions(WatchedTable(data, watched, told, None, rows), conditions)
 
 
 def _member(request: Any, name: str, kind: type, where: str, allowed: tuple[str, ...]) -> Any:
@@ -252,10 +232,6 @@ def _column(data: TableData, name: str, events: frozenset[str]) -> WatchedColumn
     column = data.schema.columns.get(name) or (UUID_COLUMN if name == "_uuid" else VERSION_COLUMN)
     write = data.writers.get(name) or writer(column.type)
     return WatchedColumn(name, ATTRIBUTE.get(name, name), column.type, write, default_of(column.type), events)
-
-
-def _rows(table: WatchedTable) -> Iterable[Table]:
-    return table.data.rows.values()
 
 
 def _seen(table: WatchedTable, row: Table | None) -> Table | None:

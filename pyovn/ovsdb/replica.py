@@ -150,17 +150,14 @@ class Replica:
             self._send(Notify("cancel", [ident]))
 
     def set_conditions(self, table: type[Table], where: Sequence[Condition] | None) -> None:
-        """Restrict the copy to rows of `table` that meet any of these conditions (None: all rows, empty: none)."""
+        """Restrict the copy to rows of `table` that meet any of these conditions (None: all rows, empty: none). The changes of
+        all tables until the next `take` are one request."""
         name = table.__table__
         interest = self._copy.interests[name]
         wanted = None if where is None else tuple(where)
         if interest.where != wanted:
             self._copy.interests[name] = with_fields(interest, where=wanted)
             self._unapplied_conditions.add(name)
-            # The last transaction id belongs to other conditions, so the next connection must fetch everything.
-            if not self._watching:
-                self._last_transaction = NO_TRANSACTION
-            self._send_conditions()
 
     def want_lock(self, lock: str | None) -> None:
         """Request this lock from now on (None: none), and release any other."""
@@ -235,6 +232,7 @@ class Replica:
 
     def take(self) -> list[bytes | Open | Close]:
         """See `Machine`."""
+        self._send_conditions()
         effects, self._effects = self._effects, []
         return effects
 
@@ -313,6 +311,9 @@ class Replica:
             self._hang_up(self.refusal)
             return
         params: list[Any] = [self.name, self._monitor, requests]
+        if self._unapplied_conditions:
+            # The last transaction id belongs to other conditions, so everything must be fetched.
+            self._last_transaction = NO_TRANSACTION
         self._unapplied_conditions.clear()
         if method == "monitor_cond_since":
             params.append(self._last_transaction)
@@ -330,7 +331,6 @@ class Replica:
         self._take_first(reply.result, form)
         self.refusal = ""
         self._watching = self.synced = True
-        self._send_conditions()
 
     def _take_first(self, result: Any, form: str) -> None:
         """Apply the reply to a monitor request: a complete copy, or the changes that were missed."""
@@ -445,21 +445,20 @@ class Replica:
     def _send_conditions(self) -> None:
         if not self._watching or self._conditions_under_way or not self._unapplied_conditions or METHODS[self._method] == "monitor":
             return
-        changed = {name: [{"where": self._where(name)}] for name in sorted(self._unapplied_conditions)}
-        self._unapplied_conditions.clear()
-        self._conditions_under_way = True
-        self._ask("monitor_cond_change", [self._monitor, self._monitor, changed], self._on_conditions)
-
-    def _where(self, name: str) -> list[Any]:
-        where = self._copy.interests[name].where
-        return [True] if where is None else self._copy.conditions(name, where)
+        assert self._schema is not None
+        theirs, names, self._unapplied_conditions = self._schema.tables, sorted(self._unapplied_conditions), set()
+        wanted = {name: self._copy.interests[name].where_for(theirs[name]) for name in names if name in theirs}
+        if wanted:
+            changed = {name: [{"where": [True] if where is None else self._copy.conditions(name, where)}] for name, where in wanted.items()}
+            self._conditions_under_way = True
+            self._ask("monitor_cond_change", [self._monitor, self._monitor, changed], self._on_conditions)
 
     def _on_conditions(self, reply: Reply) -> None:
-        self._conditions_under_way = False
-        if reply.error is None or not self._watching:
-            self._send_conditions()
+        if reply.error is None:
+            self._conditions_under_way = False
         else:
-            log.warning("%s: conditions refused: %s", self.name, error_of(reply.error))
+            # Rows would be missing. The next connection asks for them at its start, or for all rows if that is refused too.
+            self._hang_up(f"conditions refused: {error_of(reply.error)}")
 
 
 def _copy_of(schema: ModuleType, tables: Mapping[type[Table], Interest] | None) -> Copy:

@@ -226,6 +226,7 @@ def _watch(server: ServerState, session: Session, request: Request, form: Form) 
     server.flush(session)
     watch = Watch(encode_json(ident), served.name, view_key, view, served.history.end)
     session.watches[key] = watch
+    served.audience.join(watch, session)
     return watch
 
 
@@ -254,22 +255,23 @@ def _monitor_cond_change(server: ServerState, session: Session, request: Request
         raise syntax_error(new_ident, "duplicate monitor ID")
     view = view_with_conditions(watch.view, requests)
     server.flush(session)
-    del session.watches[sorted_json(old_ident)]
+    session.watches[new_key] = session.watches.pop(sorted_json(old_ident))
     # Views with changed conditions are shared by clients that made the same change.
-    key = _digest(watch.key + sorted_json(requests))
-    view = server.views.setdefault(key, view)
-    changed = Watch(encode_json(new_ident), watch.database, key, view, watch.position)
-    session.watches[new_key] = changed
+    watch.ident, watch.key = encode_json(new_ident), _digest(watch.key + sorted_json(requests))
+    served, known = server.databases[watch.database], server.views.setdefault(watch.key, view)
+    view = known if known.database is served.database else view
     told = changes_between(watch.view, view)
+    served.audience.change(watch, view)
     if told:
-        history = server.databases[watch.database].history
-        session.out.append(notification(changed, history.told(view.database.last_transaction_id), told))
+        session.out.append(notification(watch, served.history.told(view.database.last_transaction_id), told))
     return {}
 
 
 def _monitor_cancel(server: ServerState, session: Session, request: Request) -> Any:
-    if len(request.params) != 1 or session.watches.pop(sorted_json(request.params[0]), None) is None:
+    watch = session.watches.pop(sorted_json(request.params[0]), None) if len(request.params) == 1 else None
+    if watch is None:
         raise Refusal("unknown monitor")
+    server.databases[watch.database].audience.leave(watch)
     return {}
 
 

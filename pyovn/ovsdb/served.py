@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 from weakref import WeakValueDictionary
 
 from pyovn.ovsdb.agenda import Agenda
+from pyovn.ovsdb.audience import Audience
 from pyovn.ovsdb.database import Database
 from pyovn.ovsdb.history import History
 from pyovn.ovsdb.jsonrpc import Message, Notify, Reply, encode
@@ -28,6 +29,7 @@ class Served:
     history: History
     read_only: bool = False
     forward: Forward | None = None
+    audience: Audience = field(default_factory=Audience)
 
 
 class ServerState:

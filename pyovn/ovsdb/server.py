@@ -16,7 +16,7 @@ from pyovn.coverage import counter
 from pyovn.machine import Close, Closed, Opened, Progress, Reading, Slow
 from pyovn.ovsdb.bulk import LARGE, collector_at_rest
 from pyovn.ovsdb.database import Committed, Database
-from pyovn.ovsdb.history import History, merge
+from pyovn.ovsdb.history import History
 from pyovn.ovsdb.jsonrpc import Message, Notify, ProtocolError, Reply, Request, decode
 from pyovn.ovsdb.lock import Locks
 from pyovn.ovsdb.rbac import Actor
@@ -66,8 +66,9 @@ class Server(ServerState):
         self._news: set[str] = set()
         self._told: set[str] = set()
         """Databases whose history has grown since it was trimmed."""
-        self._listening: dict[Session, None] = {}
-        """Sessions with monitors or waiting transactions; a commit concerns only these."""
+        self._parking: dict[Session, None] = {}
+        """Sessions with waiting transactions, which are retried after a commit."""
+        self._slow: dict[Session, None] = {}
         self._held: dict[Session, None] = {}
         """Sessions with more waiting requests than one turn answers, in a deterministic order."""
         self._reading: list[tuple[int, Reading]] = []
@@ -136,6 +137,8 @@ class Server(ServerState):
             self._end(session)
         elif isinstance(data, Slow):
             session.slow = data.slow
+            self._slow.pop(session, None)
+            self._slow |= {session: None} if data.slow else {}
             self._busy[session] = None
         elif isinstance(data, Progress):
             session.hear(now)
@@ -203,6 +206,9 @@ class Server(ServerState):
     def committed(self, served: Served, committed: Committed) -> None:
         """Called after every commit, whoever made it."""
         COMMITS.count += 1
+        for watch, share in served.audience.shares(committed.changes).items():
+            watch.shares[served.history.end] = share
+            self._busy[served.audience.sessions[watch]] = None
         served.history.append(committed, trim=False)
         self._news.add(served.name)
         if self.on_commit is not None:
@@ -224,20 +230,14 @@ class Server(ServerState):
         self._busy[session] = None
 
     def _settle(self) -> None:
-        """Send updates and retry waiting transactions until nothing new is committed."""
+        """Retry waiting transactions until nothing new is committed."""
         while self._news:
             news, self._news = self._news, set()
             self._told |= news
-            for session in tuple(self._listening):
-                self._attend(session, self._tell, news)
-
-    def _tell(self, session: Session, news: set[str]) -> None:
-        if session.parked:
-            self._retry(session, news)
-        if session.watches and not session.slow and any(watch.database in news for watch in session.watches.values()):
-            self._busy[session] = None
-        if not session.watches and not session.parked:
-            del self._listening[session]
+            for session in tuple(self._parking):
+                self._attend(session, self._retry, news)
+                if not session.parked:
+                    del self._parking[session]
 
     def _catch_up(self, session: Session, _: None) -> None:
         self.flush(session)
@@ -247,17 +247,16 @@ class Server(ServerState):
 
     def _trim_histories(self) -> None:
         """Once all others are up to date, only slow sessions need commits; each keeps the sum of those that the history drops."""
-        slow = [watch for session in self._listening if session.slow for watch in session.watches.values()] if self._listening else []
+        slow = [watch for session in self._slow for watch in session.watches.values()]
         for name in self._told & self.databases.keys():
             history = self.databases[name].history
             if not slow and not history.kept:
                 history.forget()
                 continue
-            start, dropped = history.start, history.trim()
+            history.trim()
             for watch in slow:
-                if watch.database == name and watch.position < history.start:
-                    merge(watch.missed, dropped[watch.position - start :])
-                    watch.position = history.start
+                if watch.database == name:
+                    watch.sum_up(history.start)
         self._told.clear()
 
     def _arrived(self, session: Session, data: bytes) -> None:
@@ -275,8 +274,8 @@ class Server(ServerState):
             else:
                 self._handle_large(session, frame)
         self._hold(session, bool(session.frames))
-        if session.watches or session.parked:
-            self._listening[session] = None
+        if session.parked:
+            self._parking[session] = None
             self.plan(session)
 
     def _hold(self, session: Session, hold: bool) -> None:
@@ -326,10 +325,9 @@ class Server(ServerState):
             self.send(session, Request("echo", [], "echo"))
 
     def _lose_database(self, session: Session, name: str) -> None:
-        lost = [key for key, watch in session.watches.items() if watch.database == name]
+        lost = [session.watches.pop(key) for key, watch in list(session.watches.items()) if watch.database == name]
         if session.change_aware:
-            for key in lost:
-                watch = session.watches.pop(key)
+            for watch in lost:
                 session.out.append(b'{"id":null,"method":"monitor_canceled","params":[%b]}' % watch.ident)
             for parked in [each for each in session.parked if each.database == name]:
                 session.parked.remove(parked)
@@ -347,7 +345,10 @@ class Server(ServerState):
                 forwarded.cancel()
         self.sessions.pop(session.port, None)
         self._agenda.forget(session.port)
-        self._listening.pop(session, None)
+        for watch in session.watches.values():
+            self.databases[watch.database].audience.leave(watch)
+        self._parking.pop(session, None)
+        self._slow.pop(session, None)
         self._held.pop(session, None)
         for name, heir in self.locks.forget(session):
             self.tell_owner(name, heir)

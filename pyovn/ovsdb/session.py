@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
+from itertools import chain
 from typing import Any, NamedTuple
 
 from pyovn.coverage import counter
 from pyovn.machine import NEVER
-from pyovn.ovsdb.history import History, NetChanges, merge
+from pyovn.ovsdb.change import Change
+from pyovn.ovsdb.history import History, NetChanges, add_to
 from pyovn.ovsdb.jsonrpc import Framer, Reply
 from pyovn.ovsdb.monitor import View
 from pyovn.ovsdb.rbac import ANYBODY, Actor
@@ -20,10 +22,9 @@ LARGEST_REQUEST = 256 * 1024 * 1024
 """Maximum size of a client's message; inserting a few hundred thousand flows takes 100 MB."""
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, eq=False)
 class Watch:
-    """A monitor: its view, its id, and the position up to which the client has been sent changes, except those that it has `missed`
-    because it was too slow for the history."""
+    """A monitor: its view, its id, and the history's position when it was last up to date."""
 
     ident: bytes
     database: str
@@ -31,6 +32,22 @@ class Watch:
     view: View
     position: int
     missed: NetChanges = field(default_factory=dict)
+    """The sum of its shares of commits that the history has dropped while the client was slow."""
+    shares: dict[int, list[list[Change]]] = field(default_factory=dict)
+    """The changes that concern it and that it has not been sent, by their commit's position."""
+
+    def sum_up(self, end: int) -> None:
+        """Add its shares of the commits before a position to what it has missed."""
+        while self.shares and (position := next(iter(self.shares))) < end:
+            add_to(self.missed, _each_once(self.shares.pop(position)))
+
+
+def _each_once(share: list[list[Change]]) -> Iterable[Change]:
+    """The changes of a share, when they are needed."""
+    if len({changes[0].table for changes in share}) == len(share):
+        yield from chain.from_iterable(share)
+    else:
+        yield from {(change.table, change.uuid): change for changes in share for change in changes}.values()
 
 
 class Parked(NamedTuple):
@@ -98,13 +115,13 @@ def flush_watches(session: Session, histories: dict[str, History]) -> None:
     for watch in session.watches.values():
         history = histories[watch.database]
         if watch.missed:
-            merge(watch.missed, history.since(watch.position))
+            watch.sum_up(history.end)
             _queue(session, watch, history.told(watch.view.database.last_transaction_id), watch.view.compose(watch.missed.values()))
             watch.missed.clear()
-        elif watch.position != history.end:
-            for position, committed in enumerate(history.since(watch.position), watch.position):
-                ident = committed.transaction_id
-                _queue(session, watch, history.told(ident), watch.view.update(ident, committed.changes, position))
+        for position, share in watch.shares.items():
+            ident = history.commits[position - history.start].transaction_id
+            _queue(session, watch, history.told(ident), watch.view.update(ident, _each_once(share), position))
+        watch.shares.clear()
         watch.position = history.end
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from random import Random
 from typing import Any
 
 import pytest
@@ -433,3 +434,77 @@ def test_commits_of_a_copy_with_the_same_id_are_told_apart():
         database.apply([(data, uuid, after)], uuid)
     deliver(session.server, session)
     assert [params[1]["Logical_Switch"][uuid] for _, params in session.updates()] == [{"delete": None}, {"insert": {"name": "a"}}]
+
+
+def random_where(random):
+    name, key = random.choice("abcd"), random.choice("xy")
+    choices = [
+        ["name", "==", name], ["name", "==", name], ["name", "!=", name], ["addresses", "includes", name], False,
+        ["addresses", "includes", ["set", ["a", "b"]]], ["addresses", "==", ["set", []]], ["addresses", "excludes", name],
+        ["external_ids", "includes", ["map", [[key, name]]]], ["external_ids", "==", ["map", [[key, name]]]],
+    ]  # fmt: skip
+    return random.sample(choices, random.randrange(4))
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_each_client_has_the_rows_that_meet_its_conditions(seed):
+    random, server = Random(seed), new_server(empty_database())
+    writer, clients = Client(server, 0), [Client(server, port) for port in range(1, 7)]
+    wheres, copies = {}, {each.port: set() for each in clients}
+
+    def apply(port, update):
+        for uuid, said in update.get("Address_Set", {}).items():
+            assert (uuid in copies[port]) == ("delete" in said or "modify" in said)
+            copies[port] ^= set() if "modify" in said else {uuid}
+
+    def call(session, method, *params):
+        session.send(Request(method, list(params), "id"))
+        deliver(server, writer, *clients)
+        return next(message for message in reversed(session.heard) if isinstance(message, Reply)).result
+
+    def selected(where):
+        selects = [{"op": "select", "table": "Address_Set", "where": [each], "columns": ["_uuid"]} for each in where or [True]]
+        return {row["_uuid"][1] for result in call(writer, "transact", NB, *selects) for row in result["rows"]}
+
+    for each in clients:
+        wheres[each.port] = random_where(random)
+        apply(each.port, call(each, "monitor_cond", NB, "m", {"Address_Set": [{"where": wheres[each.port]}]}))
+    for _ in range(60):
+        row = {"addresses": ["set", random.sample("abcd", random.randrange(3))], "name": random.choice("abcdef")}
+        row["external_ids"] = ["map", [[random.choice("xy"), random.choice("abcd")]]]
+        where = {"where": [["name", "==", random.choice("abcdef")]]}
+        operation = random.choice([{"op": "insert", "row": row}, {"op": "update", "row": row, **where}, {"op": "delete", **where}])
+        call(writer, "transact", NB, {"table": "Address_Set", **operation})
+        changing = random.choice(clients)
+        wheres[changing.port] = random_where(random)
+        call(changing, "monitor_cond_change", "m", "m", {"Address_Set": [{"where": wheres[changing.port]}]})
+        for each in clients:
+            for _, (_, update) in each.updates():
+                apply(each.port, update)
+            assert copies[each.port] == selected(wheres[each.port])
+    for each in clients:
+        server.receive(each.port, Closed(""), 0.0)
+    assert server.databases[NB].audience.sessions == {}
+
+
+def test_a_commit_is_looked_at_only_for_the_clients_that_it_concerns():
+    server = new_server(empty_database())
+    for port in range(1, 101):
+        Client(server, port).call("monitor_cond", NB, "m", {"Logical_Switch": [{"where": [["name", "==", str(port)]]}]})
+    Client(server, 0).call("transact", NB, {**INSERT, "row": {"name": "7"}})
+    assert [port for port, session in server.sessions.items() if any(watch.view.updates for watch in session.watches.values())] == [7]
+
+
+def test_a_client_that_stops_reading_costs_no_more_than_the_history_and_its_rows():
+    server = new_server(empty_database())
+    writer, stuck, other = Client(server, 1), Client(server, 2), Client(server, 3)
+    for each in (stuck, other):
+        each.call("monitor_cond", NB, "m", NAMES)
+    server.receive(2, Slow(True), 0.0)
+    writer.call("transact", NB, INSERT)
+    for number in range(2 * MOST_COMMITS):
+        writer.send(Request("transact", [NB, {"op": "update", "table": "Logical_Switch", "where": [], "row": {"name": f"n{number}"}}], 1))
+        deliver(server, stuck, other)
+    (watch,) = server.sessions[2].watches.values()
+    assert (len(watch.shares), len(watch.missed), server.sessions[2].out) == (MOST_COMMITS, 1, [])
+    assert (len(other.updates()), stuck.updates()) == (2 * MOST_COMMITS, [])
