@@ -75,13 +75,13 @@ class Controller:
         self.allocators = Allocators()
         self.switch = Switch(switch, partial(group_mod, self.allocators), partial(meter_mod, self.db, self.allocators))
         self.desk = Desk(self.db)
-        self.interest = Interest(self.db, sb_store)
+        self.interest = Interest(sb_store, process)
         self.zones = CtZones(self.db)
         self._vteps = PortKeys(self.db)
         self.paused = False
         self.progress = Progress(self.db, self.switch, wall_ms)
         self._whole = False
-        """Whether all rows about this host have been received. Only then may unknown flows be removed from the switch."""
+        """Whether the southbound rows have come. Only then may unknown flows and ports be removed from the switch."""
         self._claims = Claims(self.db)
         self._leaving = False
         self._bridge = ""
@@ -115,7 +115,7 @@ class Controller:
         # The switch keeps its flows while the agent cannot follow the network, so VMs keep their services.
         self.desk.take_all(self.switch.take_packets(), now, has_rows=self._whole)
         self.desk.count(self.switch.take_counts())
-        if is_following and self._whole:
+        if is_following:
             self._assign_zones()
             self._program(now)
         self._serve(now)
@@ -131,16 +131,12 @@ class Controller:
             return False
         self._complain()
         if foreign_version(self.db) is not None:
-            if self.sb.ready(now):
+            if self._may_write_network(now):
                 self.sb.send([problem_operations(self.db)], now)
             return False
         if self.ovs.store.synced and self._write_host(now):
             self._feed()
-        if not (self.sb.store.synced and self.ovs.store.synced and integration_bridge(self.db)):
-            return False
-        self.interest.follow()
-        self._whole = self._whole or self.interest.met
-        return True
+        return self._whole and integration_bridge(self.db) is not None
 
     def due(self) -> float:
         """When the next timer expires."""
@@ -176,7 +172,8 @@ class Controller:
     @property
     def left(self) -> bool:
         """Whether all rows of this host have been removed."""
-        return self._leaving and self.idle and not self._farewell() and not self._take_down()
+        knows_rows = self.interest.is_complete or not self.sb.store.connected
+        return self._leaving and self.idle and knows_rows and not self._farewell() and not self._take_down()
 
     def know(self, table: type, name: str, fact: object) -> None:
         """Store a fact that is in no database, or remove it with None; see `facts`."""
@@ -187,8 +184,10 @@ class Controller:
     # Steps
 
     def _feed(self) -> None:
-        self.db.feed(self.sb.store.take_changes())
-        self.db.feed(self.ovs.store.take_changes())
+        host_changes = self.ovs.store.take_changes()
+        self.db.feed(self.interest.take_changes(host_changes))
+        self.db.feed(host_changes)
+        self._whole = self._whole or self.interest.is_complete
         if (schema := self.ovs.store.schema) is not self._host_schema:
             self._host_schema = schema
             self.know(HostDatabase, HOST_DATABASE, HostDatabase(most_prefixes(schema)))
@@ -222,7 +221,7 @@ class Controller:
         if not self.ovs.ready(now):
             return False
         units: list[Unit] = [self._unit(bridge_operations)]
-        if integration_bridge(self.db) and self.sb.store.synced:
+        if integration_bridge(self.db) and self._whole:
             units += [self._unit(query) for query in HOST_QUERIES]
             units += [[operation] for operation in self._unit(bfd_operations)]
             units += [[self._mark(marked)] for marked in self.db.items(UNMARKED)]
@@ -285,7 +284,7 @@ class Controller:
                 take_back(self.allocators.meters, number)
             else:
                 take_back(self.allocators.groups, number)
-        self.progress.follow(*self.db.take(CLAIMED), self.interest.met)
+        self.progress.follow(*self.db.take(CLAIMED), self.sb.store.connected and self.interest.is_complete)
         if self.switch.connected:
             wanted = next((row.nb_cfg for row in self.sb.store.rows(sb.SBGlobal).values()), 0)
             self.progress.confirm(wanted if self.interest.met else None, now)
@@ -297,9 +296,13 @@ class Controller:
         for message in self.desk.messages():
             self.switch.send(message)
 
+    def _may_write_network(self, now: float) -> bool:
+        """While changes are held back, the queries do not see what has been written, and would write it again."""
+        return self.sb.ready(now) and self.interest.is_complete
+
     def _write_network(self, now: float) -> None:
         """Write this host's rows in the southbound database, unless a copy is behind: a port may have left the host meanwhile."""
-        if not (self.sb.ready(now) and self.sb.store.connected and self.ovs.store.connected):
+        if not (self._may_write_network(now) and self.sb.store.connected and self.ovs.store.connected):
             return
         units: list[Unit] = [self._unit(chassis_operations)]
         if chassis_ref(self.db):
@@ -347,7 +350,7 @@ class Controller:
     # Leaving
 
     def _leave(self) -> None:
-        if self.sb.ready(self._now):
+        if self._may_write_network(self._now):
             self.sb.send([self._farewell()], self._now)
         if self.ovs.ready(self._now):
             self.ovs.send([self._take_down()], self._now)

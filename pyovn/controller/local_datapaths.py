@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.controller.binding import is_seed, serves
-from pyovn.query import Engine, index, query
+from pyovn.controller.binding import VIF, is_seed, serves
+from pyovn.controller.facts import Process
+from pyovn.controller.interfaces import INTERFACES
+from pyovn.query import Engine, index, query, some
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import DatapathIds, PortOptions
 
@@ -16,10 +18,24 @@ def _seed(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
         yield "here", row.datapath
 
 
-SEEDS = index((sb.PortBinding, _seed))
+def _plugged_seed(db: Engine, name: str) -> Iterator[tuple[str, str]]:
+    for ref in db.find(sb.PortBinding, "logical_port", name):
+        yield from _seed(db, ref)
+
+
+def _needs_no_interface(row: sb.PortBinding) -> bool:
+    return row.type not in (VIF, "patch") or bool(row.parent_port)
+
+
+SEEDS = index((INTERFACES, _plugged_seed), (some(sb.PortBinding, _needs_no_interface), _seed))
 """The datapaths with a port here, in one bucket."""
 
 PEERED = ("patch", "l3gateway")
+
+
+def is_peered(row: sb.PortBinding) -> bool:
+    """Whether the port is of a type that links two datapaths."""
+    return row.type in PEERED
 
 
 @query
@@ -32,7 +48,7 @@ def port_ref(db: Engine, logical_port: str) -> str | None:
 def peer_of(db: Engine, ref: str) -> str | None:
     """The Port_Binding at the other end of a patch or l3gateway port."""
     row = db.get(sb.PortBinding, ref)
-    name = row.options.get(PortOptions.peer) if row and row.type in PEERED else None
+    name = row.options.get(PortOptions.peer) if row and is_peered(row) else None
     return port_ref(db, name) if name else None
 
 
@@ -75,7 +91,7 @@ def _neighbors(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
         yield row.datapath, other.datapath
 
 
-NEIGHBORS = index((sb.PortBinding, _neighbors))
+NEIGHBORS = index((some(sb.PortBinding, is_peered), _neighbors))
 """Datapaths by neighboring datapath."""
 
 
@@ -92,13 +108,19 @@ def local_datapaths(db: Engine) -> frozenset[str]:
     return frozenset(reached)
 
 
-def _local(db: Engine, ref: str) -> Iterator[tuple[str, bool]]:
-    if ref in local_datapaths(db):
-        yield ref, True
+def _local(db: Engine, _: str) -> list[tuple[str, bool]]:
+    return [(datapath, True) for datapath in sorted(local_datapaths(db))]
 
 
-LOCAL = index((sb.DatapathBinding, _local))
+LOCAL = index((Process, _local))
 """The same one by one, so that a new datapath does not affect queries about others."""
+
+
+@query
+def local_members(db: Engine, group: str) -> tuple[str, ...]:
+    """The datapaths of a datapath group that are in use here."""
+    row, local = db.get(sb.LogicalDPGroup, group), local_datapaths(db)
+    return tuple(filter(local.__contains__, row.datapaths)) if row else ()
 
 
 def is_local(db: Engine, datapath: str) -> bool:

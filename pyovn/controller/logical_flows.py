@@ -16,7 +16,7 @@ from pyovn.controller.address_sets import SET_NAMES, RulePattern, member_rule, p
 from pyovn.controller.facts import Allocators, allocators
 from pyovn.controller.host import has_capability
 from pyovn.controller.interfaces import TUNNELS_TO
-from pyovn.controller.local_datapaths import datapath_key, is_local, port_ref
+from pyovn.controller.local_datapaths import datapath_key, is_local, local_members, port_ref
 from pyovn.controller.names import (
     FIRST_GROUP,
     PORTS_BY_KEY,
@@ -108,8 +108,7 @@ Kind = tuple[str, bool]
 
 
 def _members(db: Engine, ref: str) -> Iterator[tuple[Kind, LocalDatapath]]:
-    row = db.get(sb.LogicalDPGroup, ref)
-    for datapath in row.datapaths if row else ():
+    for datapath in local_members(db, ref):
         found = place(db, datapath)
         if found:
             yield (ref, found.is_switch), found

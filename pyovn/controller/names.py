@@ -14,7 +14,7 @@ from pyovn.query import Engine, index, query
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import DatapathIds
 
-_PORT_GROUPS = re.compile(r"@([\w.:-]+)")
+PORT_GROUP_NAMES = re.compile(r"@([\w.:-]+)")
 
 
 @query
@@ -97,7 +97,7 @@ def _group_at(db: Engine, datapath: int | None, name: str) -> tuple[str, ...] | 
 
 def scope_of(db: Engine, match: str, datapath: str, given: Iterable[StandIn] = ()) -> Scope:
     """Resolves address sets and port groups in matches; the southbound database has a port group for each datapath, named after both."""
-    sets, groups = SET_NAMES.findall(match), _PORT_GROUPS.findall(match)
+    sets, groups = SET_NAMES.findall(match), PORT_GROUP_NAMES.findall(match)
     if not sets and not groups:
         return NO_SCOPE
     key = datapath_key(db, datapath) if groups else None
@@ -123,7 +123,7 @@ POPULATED = index((sb.PortGroup, _populated))
 
 def _needed_groups(match: str) -> list[str]:
     """The port groups that a match needs: all that it names, if its terms are only joined by `&&`."""
-    return [] if "@" not in match or "|" in match or "!" in match else _PORT_GROUPS.findall(match)
+    return [] if "@" not in match or "|" in match or "!" in match else PORT_GROUP_NAMES.findall(match)
 
 
 def is_about_nobody(db: Engine, match: str, datapath: str) -> bool:

@@ -6,7 +6,7 @@ from collections.abc import Container, Iterator
 
 from pyovn.controller.addresses import first_mac
 from pyovn.controller.binding import VIF
-from pyovn.controller.local_datapaths import datapath_key
+from pyovn.controller.local_datapaths import datapath_key, is_local
 from pyovn.controller.rule import Rule, put
 from pyovn.controller.tables import OUTPORT
 from pyovn.logical.actions.nested import NESTED_VERSION
@@ -27,7 +27,7 @@ def _is_unbound(row: sb.PortBinding) -> bool:
 
 def _dead_ends(db: Engine, ref: str) -> Iterator[DeadEnd]:
     row = db.get(sb.PortBinding, ref)
-    key = datapath_key(db, row.datapath) if row else None
+    key = datapath_key(db, row.datapath) if row and is_local(db, row.datapath) else None
     if row is None or key is None:
         return
     yield key, put(OUTPORT, row.tunnel_key)
