@@ -31,7 +31,7 @@ MISSING: Any = object()
 class Row:
     """A row: `row["name"]` reads a column, `row["name"] = value` replaces its value."""
 
-    __slots__ = ("base", "gone", "inserted", "mutations", "rows", "table", "uuid", "written")
+    __slots__ = ("applied", "base", "gone", "inserted", "mutations", "rows", "table", "uuid", "written")
 
     def __init__(self, rows: Rows, table: Table, uuid: str, inserted: bool = False) -> None:
         self.rows = rows
@@ -45,6 +45,8 @@ class Row:
         """Replaced columns."""
         self.mutations: dict[str, list[tuple[str, Any]]] = {}
         """Members added to or removed from columns that were not replaced."""
+        self.applied: dict[str, tuple[int, Any]] = {}
+        """By column: how many of its mutations have been read, and the value after them."""
 
     def __getitem__(self, column: str) -> Any:
         if column in self.written:
@@ -54,9 +56,12 @@ class Row:
                 self.base[column] = default(self.table.column(column))
             else:
                 self.rows.fetch([self], (column,))
-        value = self.base[column]
-        for mutator, member in self.mutations.get(column, ()):
+        if column not in self.mutations:
+            return self.base[column]
+        done, value = self.applied.get(column) or (0, self.base[column])
+        for mutator, member in self.mutations[column][done:]:
             value = mutated(self.table.column(column), value, mutator, member)
+        self.applied[column] = len(self.mutations[column]), value
         return value
 
     def __setitem__(self, column: str, value: Any) -> None:
@@ -97,6 +102,39 @@ def mutated(column: Column, value: Any, mutator: str, members: Any) -> Any:
     return of_keys(column, [atom for atom in keys(column, value) if atom not in members])
 
 
+class Changed:
+    """The changed rows of a table by the values of a column, or by its members. A row also stays under those that it had before."""
+
+    __slots__ = ("by_key", "column", "function", "stale")
+
+    def __init__(self, column: str, function: str, rows: Iterable[Row]) -> None:
+        self.column = column
+        self.function = function
+        self.by_key: dict[Any, dict[Row, None]] = {}
+        self.stale = dict.fromkeys(rows)
+        """Rows that have changed since the last look-up."""
+
+    def candidates(self, value: Any) -> Iterable[Row]:
+        """The rows to which this transaction may have given the value."""
+        for row in self.stale:
+            if not row.gone and (row.inserted or self.column in row.written or self.column in row.mutations):
+                has = row[self.column]
+                for key in (first_of(has),) if self.function == "==" else members_of(row.table.column(self.column), has):
+                    self.by_key.setdefault(key, {})[row] = None
+        self.stale.clear()
+        return self.by_key.get(first_of(value), ())
+
+
+def members_of(column: Column, value: Any) -> Iterable[Any]:
+    """The pairs of a map, or the elements of another value."""
+    return value.items() if isinstance(value, dict) else keys(column, value)
+
+
+def first_of(value: Any) -> Any:
+    """An atom, or the first member of a set or map."""
+    return next(iter(value.items() if isinstance(value, dict) else value), None) if isinstance(value, dict | list) else value
+
+
 class Rows:
     """A database as one transaction sees it."""
 
@@ -120,6 +158,13 @@ class Rows:
         self._known: dict[tuple[str, str], Row] = {}
         self._touched: dict[str, dict[str, Row]] = {}
         self._lookups: dict[tuple[str, str, str, Any], list[Row]] = {}
+        self._foreseen: dict[tuple[str, str, str, Any], list[Row]] = {}
+        """Look-ups that went along with another, and that no command has made yet."""
+        self.foresee: Callable[[Any], Sequence[str]] = lambda value: ()
+        """Given a value that the running command looks up: those that later commands will probably look up in the same way."""
+        self._changed: dict[str, dict[tuple[str, str], Changed]] = {}
+        self._order: dict[Row, int] = {}
+        """The changed rows in the order of their first changes."""
         self._scans: dict[str, list[Row]] = {}
         self._absent: set[str] = set()
         """Tables that were empty and whose single row is created here."""
@@ -215,6 +260,9 @@ class Rows:
     def touch(self, row: Row) -> None:
         """Mark a row as changed."""
         self._touched.setdefault(row.table.name, {})[row.uuid] = row
+        self._order.setdefault(row, len(self._order))
+        for changed in self._changed.get(row.table.name, {}).values():
+            changed.stale[row] = None
 
     # Committing
 
@@ -300,19 +348,28 @@ class Rows:
         description = self.schema.tables[table]
         hashable = tuple(value.items()) if isinstance(value, dict) else value
         key = (table, column, function, hashable)
-        if key not in self._lookups:
-            if self._is_own(description.column(column), value):
-                found = []
-            else:
-                where = [[column, function, self._condition(description.column(column), hashable)]]
-                found = [self._absorb(description, wire) for wire in self._select(description, where, fetch)[0]]
-                self._lookups[key] = found
-        else:
-            found = self._lookups[key]
-        touched = self._touched.get(table, {})
-        known = [row for row in found if row.uuid not in touched]
-        own = [row for row in touched.values() if not row.gone and self._matches(row, column, function, value, row in found)]
-        return known + own
+        if key not in self._lookups and not self._is_own(description.column(column), value):
+            if key not in self._foreseen:
+                self._ask(description, column, function, [hashable, *self.foresee(value)], fetch)
+            self._lookups[key] = self._foreseen.pop(key)
+        found, touched = self._lookups.get(key, []), self._touched.get(table)
+        if not touched:
+            return list(found)
+        indexes = self._changed.setdefault(table, {})
+        if (column, function) not in indexes:
+            indexes[column, function] = Changed(column, function, touched.values())
+        changed = {*indexes[column, function].candidates(value), *(row for row in found if row.uuid in touched)}
+        own = [row for row in changed if not row.gone and self._matches(row, column, function, value, row in found)]
+        return [row for row in found if row.uuid not in touched] + sorted(own, key=self._order.__getitem__)
+
+    def _ask(self, table: Table, column: str, function: str, values: list[Any], fetch: Sequence[str]) -> None:
+        """Make look-ups in one round trip. Those of later commands go along only for names, since no command has checked them."""
+        described, wanted = table.column(column), list(dict.fromkeys(["_uuid", *fetch]))
+        values = list(dict.fromkeys(values if column == "name" else values[:1]))
+        select = {"op": "select", "table": table.name, "columns": wanted}
+        answers = self._transact([{**select, "where": [[column, function, self._condition(described, value)]]} for value in values])
+        for value, answer in zip(values, answers):
+            self._foreseen[table.name, column, function, value] = [self._absorb(table, wire) for wire in answer]
 
     def _is_own(self, column: Column, value: Any) -> bool:
         """Whether only rows of this transaction can have this value, because it names one of them."""

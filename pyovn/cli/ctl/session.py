@@ -25,6 +25,9 @@ if TYPE_CHECKING:
 SIGALRM_STATUS = 142
 """The exit status of a process ended by SIGALRM, as shells show it."""
 
+MAX_FORESEEN = 1000
+"""Among so many commands, look-ups of names share a round trip."""
+
 
 class Session:
     """The program, environment and streams of one run."""
@@ -192,7 +195,20 @@ def run_commands(session: Session, db: Rows) -> list[Any]:
             from pyovn.cli.ctl.database import look_ahead
 
             look_ahead(db, call.command.name, call.arguments, call.options)
-    return [call.command.function(db, *call.arguments, **call.options) for call in session.calls]
+    printed: list[Any] = []
+    db.foresee = lambda value: later_arguments(session.calls, len(printed), value)
+    for call in session.calls:
+        printed.append(call.command.function(db, *call.arguments, **call.options))
+    return printed
+
+
+def later_arguments(calls: list[Call], running: int, value: Any) -> list[str]:
+    """What the next calls of the running command have in the place of one of its arguments."""
+    if running >= len(calls) or value not in calls[running].arguments:
+        return []
+    command, place = calls[running].command, calls[running].arguments.index(value)
+    later = calls[running + 1 : running + MAX_FORESEEN]
+    return [call.arguments[place] for call in later if call.command is command and place < len(call.arguments)]
 
 
 def shell_word(word: str) -> str:
