@@ -1,0 +1,216 @@
+"""A cloud of tenants on separate daemons: all ours, beside all the reference's in the same run where `PYOVN_REFERENCE` names it.
+
+    python bench/cloud.py [--of MAKER] [--hosts N] [--clients N] [--relays] [TENANTS]
+
+Each tenant has a router, a switch, 20 ports with port security, and a port group with two ACLs. Each host has an agent, a switch with dummy
+devices, and one VM of five tenants. Then the southbound server is restarted under the light clients of `crowd.py`, while ports are added
+for the hosts. With `--relays` that is repeated with two relays in front of a RAFT cluster, whose servers are the reference's for both.
+`--of` measures one maker (`ours` or `reference`); `--hosts 0` ends after the compiler, `--clients 0` after the hosts.
+"""
+
+from __future__ import annotations
+
+import argparse
+import compileall
+import os
+import resource
+import statistics
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, closing
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from crowd import Crowd, requests
+from host import OURS
+from reference import resident_megabytes, transact
+from tenants import PORTS, VMS, Central, Host, Node, await_row, commands, port_operations, vms_of
+
+import pyovn
+from pyovn.schemas import nb, sb
+
+TENANTS_A_CALL = 50
+MORE_PORTS = 40
+REST_S = 0.05
+
+Figures = Iterator[tuple[str, float]]
+
+
+def children_cpu_s() -> float:
+    """The processor time of the commands that have ended."""
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return usage.ru_utime + usage.ru_stime
+
+
+def rest(cpu_s: Callable[[], float]) -> float:
+    """Wait until some daemons are idle; their processor time."""
+    before = -1.0
+    while (spent := cpu_s()) - before > 0.002:
+        before = spent
+        time.sleep(0.3)
+    return spent
+
+
+def written(central: Central, tenants: int) -> Figures:
+    """Write the northbound."""
+    start, cpu = time.perf_counter(), children_cpu_s() + central.cpu_s("nb")
+    for first in range(0, tenants, TENANTS_A_CALL):
+        some = range(first, min(first + TENANTS_A_CALL, tenants))
+        central.nbctl(*(word for tenant in some for command in commands(tenant) for word in ("--", *command)))
+    yield "writing it all by ovn-nbctl, s", time.perf_counter() - start
+    yield "  CPU of the commands and the server, s", children_cpu_s() + central.cpu_s("nb") - cpu
+
+
+def compiled(central: Central) -> Figures:
+    """Fill the southbound."""
+    start, servers = time.perf_counter(), central.cpu_s("nb", "sb")
+    central.compile()
+    yield "from an empty southbound until --wait=sb returns, s", time.perf_counter() - start
+    yield "  CPU of ovn-northd, s", central.cpu_s("northd")
+    yield "  CPU of both servers, s", central.cpu_s("nb", "sb") - servers
+    rest(lambda: central.cpu_s(*central.running))
+    yield "ovn-northd's memory, MB", resident_megabytes(central.running["northd"].pid)
+    yield "the southbound server's memory, MB", resident_megabytes(central.running["sb"].pid)
+
+
+def started(central: Central, hosts: Sequence[Host], tenants: int) -> Figures:
+    """Start all agents at once."""
+    ports = [[f"p{tenant}-{vm}" for tenant, vm in vms_of(number, tenants)] for number in range(len(hosts))]
+    for number, host in enumerate(hosts):
+        host.begin(number, central.remote("sb"), ports[number])
+    start, server = time.perf_counter(), central.cpu_s("sb")
+    for host in hosts:
+        host.daemon("agent", "ovn-controller", host.remote("db"))
+    for host, names in zip(hosts, ports):
+        for name in names:
+            host.await_installed(name)
+    yield "until all hosts have their ports up, s", time.perf_counter() - start
+    yield "  CPU of the southbound server, s", central.cpu_s("sb") - server
+    yield "an agent's start, CPU, s", rest(lambda: agents_cpu_s(hosts))
+    yield "an agent's memory, MB", statistics.mean(resident_megabytes(host.running["agent"].pid) for host in hosts)
+
+
+def agents_cpu_s(hosts: Sequence[Host]) -> float:
+    """The mean processor time of the agents."""
+    return statistics.mean(host.cpu_s("agent") for host in hosts)
+
+
+def elsewhere(central: Central, hosts: Sequence[Host], tenants: int) -> Figures:
+    """Add ports to a tenant that has no VM on any host."""
+    rest(lambda: central.cpu_s(*central.running))
+    for number in range(PORTS, PORTS + MORE_PORTS + 1):
+        if number == PORTS + 1:
+            # The first one may have made indexes.
+            agents, server = agents_cpu_s(hosts), central.cpu_s("sb")
+        transact(central.nb, nb.SCHEMA, port_operations(tenants - 1, number))
+        time.sleep(REST_S)
+    await_row(central.sb, sb.SCHEMA, "Port_Binding", [["logical_port", "==", f"p{tenants - 1}-{number}"]])
+    yield "an agent's CPU for a port of another tenant, ms", 1e3 * (agents_cpu_s(hosts) - agents) / MORE_PORTS
+    yield "the southbound server's CPU for that port, ms", 1e3 * (central.cpu_s("sb") - server) / MORE_PORTS
+
+
+class Storm:
+    """Restarts of servers under the light clients, while each host gets more VMs of its first tenant."""
+
+    def __init__(self, central: Central, hosts: Sequence[Host], tenants: int, clients: int) -> None:
+        self._central, self._hosts = central, hosts
+        self._asked = list(requests(central.sb, clients, tenants))
+        self._tenants = [vms_of(number, tenants)[0][0] for number in range(len(hosts))]
+        self._next = PORTS + MORE_PORTS + 1
+
+    def restart(self, title: str, node: Node, servers: dict[str, str]) -> Figures:
+        """Restart servers, given with their databases."""
+        numbers, self._next = range(self._next, self._next + VMS), self._next + VMS
+        for host, tenant in zip(self._hosts, self._tenants):
+            host.plug([f"p{tenant}-{number}" for number in numbers])
+        for name in servers:
+            node.stop(name)
+        start = time.perf_counter()
+        for name, database in servers.items():
+            node.serve(name, database)
+        with closing(Crowd([node.remote(name).removeprefix("unix:") for name in servers], self._asked)) as crowd:
+            crowd.start()
+            spent = sorted(self._add(host, tenant, number) for number in numbers for host, tenant in zip(self._hosts, self._tenants))
+            crowd.in_step.wait()
+            yield f"{len(self._asked)} clients {title}: in step after a restart, s", crowd.in_step_at - start
+            yield "  CPU of the servers, s", node.cpu_s(*servers)
+            yield "  their memory, MB", sum(resident_megabytes(node.running[name].pid) for name in servers)
+        yield "  from a new port to ovn-installed meanwhile, p50, ms", 1e3 * statistics.median(spent)
+        yield "  p99, ms", 1e3 * spent[int(0.99 * len(spent))]
+
+    def _add(self, host: Host, tenant: int, number: int) -> float:
+        start = time.perf_counter()
+        transact(self._central.nb, nb.SCHEMA, port_operations(tenant, number))
+        host.await_installed(f"p{tenant}-{number}")
+        return time.perf_counter() - start
+
+
+def clustered(central: Central, hosts: Sequence[Host], cluster: Node) -> dict[str, str]:
+    """Move the southbound to three members with two relays; returns the relays with their databases."""
+    central.stop("northd")
+    central.stop("sb")
+    raft = [f"unix:{cluster.path}/{number}.raft" for number in range(3)]
+    cluster.run("ovsdb-tool", "create-cluster", cluster.path / "sb0.db", central.path / "sb.db", raft[0])
+    for number in (1, 2):
+        cluster.run("ovsdb-tool", "join-cluster", cluster.path / f"sb{number}.db", sb.SCHEMA, raft[number], raft[0])
+    members = [f"sb{number}" for number in range(3)]
+    for name in members:
+        cluster.serve(name)
+        cluster.run("ovsdb-client", "-vconsole:off", "wait", cluster.remote(name), sb.SCHEMA, "connected")
+        if name == members[0]:
+            # A member that is busy with all rows must not be voted out.
+            for timer_ms in (2000, 4000, 8000, 16000):
+                words = ("cluster/change-election-timer", sb.SCHEMA, str(timer_ms))
+                cluster.run("ovs-appctl", "-t", cluster.path / f"{name}.ctl", *words)
+    remotes = ",".join(map(cluster.remote, members))
+    relays = {f"relay{number}": f"relay:{sb.SCHEMA}:{remotes}" for number in range(2)}
+    for name, database in relays.items():
+        cluster.serve(name, database)
+    for number, host in enumerate(hosts):
+        host.point_to(cluster.remote(f"relay{number % len(relays)}"))
+    central.compile(remotes)
+    central.nbctl("--wait=hv", "sync")
+    return relays
+
+
+def measured(programs: Path, asked: argparse.Namespace) -> Figures:
+    """All figures of one maker."""
+    with TemporaryDirectory(prefix="cloud") as work, ExitStack() as nodes:
+        central = nodes.enter_context(closing(Central(Path(work, "central"), programs)))
+        central.begin()
+        yield from written(central, asked.tenants)
+        yield from compiled(central)
+        hosts = [nodes.enter_context(closing(Host(Path(work, f"host{number}"), programs))) for number in range(asked.hosts)]
+        if hosts:
+            yield from started(central, hosts, asked.tenants)
+            yield from elsewhere(central, hosts, asked.tenants)
+        if hosts and asked.clients:
+            storm = Storm(central, hosts, asked.tenants, asked.clients)
+            yield from storm.restart("directly", central, {"sb": ""})
+            if asked.relays:
+                cluster = nodes.enter_context(closing(Node(Path(work, "cluster"), Path(os.environ["PYOVN_REFERENCE"]))))
+                yield from storm.restart("by relays", cluster, clustered(central, hosts, cluster))
+
+
+def main() -> None:
+    """Measure each maker, and print."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--of", default="", metavar="MAKER")
+    parser.add_argument("--hosts", type=int, default=10)
+    parser.add_argument("--clients", type=int, default=1000)
+    parser.add_argument("--relays", action="store_true")
+    parser.add_argument("tenants", type=int, nargs="?", default=1000)
+    asked = parser.parse_args()
+    # As an installation does.
+    compileall.compile_dir(Path(pyovn.__file__).parent, quiet=1)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    makers = {"ours": OURS} | ({"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {})
+    columns = {name: list(measured(programs, asked)) for name, programs in makers.items() if asked.of in name}
+    print(f"{f'{asked.tenants} tenants':60}" + "".join(f"{name:>11}" for name in columns))
+    for line in zip(*columns.values()):
+        ratio = f"{line[0][1] / line[1][1]:9.2f} ×" if len(line) > 1 and line[1][1] else ""
+        print(f"{line[0][0]:60}" + "".join(f"{figure:11.2f}" for _, figure in line) + ratio)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,169 @@
+"""A cloud of tenants, as OpenStack and Incus make them, on daemons of one maker; `cloud.py` measures it."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from types import ModuleType
+from typing import Any
+
+from host import TIMEOUT_MS, Folder, await_file, cpu_s
+from reference import transact
+from startup import found, reached
+
+from pyovn.ovsdb.row import schema_of
+from pyovn.runtime.blocking import BlockingClient
+from pyovn.schemas import nb, sb, vswitch
+
+PORTS = 20
+"""Of each tenant."""
+VMS = 5
+"""On each host, each of another tenant."""
+QUIET = ("-vconsole:off", "--no-chdir")
+
+
+def addresses(tenant: int, number: int) -> str:
+    """The MAC and IP address of a port; every tenant has its own subnet."""
+    high, low = divmod(tenant, 256)
+    return f"0a:00:{high:02x}:{low:02x}:00:{number + 2:02x} 10.{high}.{low}.{number + 2}"
+
+
+def commands(tenant: int) -> Iterator[list[str]]:
+    """The 67 commands of `ovn-nbctl` for a router, a switch, its ports with port security, and a port group with two ACLs."""
+    router, switch, group = f"r{tenant}", f"s{tenant}", f"g{tenant}"
+    mac, ip = addresses(tenant, -1).split()
+    yield from (["lr-add", router], ["ls-add", switch], ["lrp-add", router, f"{router}-s", mac, f"{ip}/24"])
+    yield ["lsp-add-router-port", switch, f"{switch}-r", f"{router}-s"]
+    ports = [f"p{tenant}-{number}" for number in range(PORTS)]
+    for number, port in enumerate(ports):
+        yield ["lsp-add", switch, port]
+        yield from ([command, port, addresses(tenant, number)] for command in ("lsp-set-addresses", "lsp-set-port-security"))
+    yield ["pg-add", group, *ports]
+    yield ["acl-add", group, "to-lport", "1001", f"outport == @{group} && ip4.src == ${group}_ip4", "allow-related"]
+    yield ["acl-add", group, "to-lport", "1000", f"outport == @{group} && ip", "drop"]
+
+
+def vms_of(host: int, tenants: int) -> list[tuple[int, int]]:
+    """The tenant and number of each VM of a host. Ten hosts leave the last tenant without any, if there are more than 50."""
+    return [((host * VMS + vm) % tenants, (host * VMS + vm) // tenants % PORTS) for vm in range(VMS)]
+
+
+def port_operations(tenant: int, number: int) -> list[dict[str, Any]]:
+    """One more port of a tenant, in its port group."""
+    row = {"name": f"p{tenant}-{number}", "addresses": addresses(tenant, number), "port_security": addresses(tenant, number)}
+    joins = {"op": "mutate", "mutations": [["ports", "insert", ["named-uuid", "p"]]]}
+    return [
+        {"op": "insert", "table": "Logical_Switch_Port", "row": row, "uuid-name": "p"},
+        joins | {"table": "Logical_Switch", "where": [["name", "==", f"s{tenant}"]]},
+        joins | {"table": "Port_Group", "where": [["name", "==", f"g{tenant}"]]},
+    ]
+
+
+def await_row(client: BlockingClient, database: str, table: str, where: list[Any]) -> None:
+    """Return once there is such a row."""
+    wait = {"op": "wait", "table": table, "where": where, "columns": ["_uuid"], "until": "!=", "rows": [], "timeout": TIMEOUT_MS}
+    transact(client, database, [wait])
+
+
+class Node(Folder):
+    """A machine with the programs of one maker."""
+
+    def __init__(self, path: Path, programs: Path) -> None:
+        path.mkdir()
+        super().__init__(path)
+        self.programs = programs
+
+    def daemon(self, name: str, program: str, *words: str | Path) -> None:
+        """Start a daemon."""
+        logged = (f"--unixctl={self.path}/{name}.ctl", f"--log-file={self.path}/{name}.log")
+        self.start(name, found(self.programs, program), *QUIET, *logged, *words)
+
+    def run(self, program: str, *words: str | Path) -> None:
+        """Run a command."""
+        environment = {**os.environ, "OVS_RUNDIR": str(self.path), "OVN_RUNDIR": str(self.path)}
+        subprocess.run([found(self.programs, program), *words], check=True, env=environment, stdout=subprocess.DEVNULL)
+
+    def create(self, name: str, module: ModuleType) -> None:
+        """Make an empty database."""
+        schema = self.path / f"{name}.schema"
+        schema.write_text(json.dumps(schema_of(module).to_json()))
+        self.run("ovsdb-tool", "create", self.path / f"{name}.db", schema)
+
+    def remote(self, name: str) -> str:
+        """Where a server listens."""
+        return f"unix:{self.path}/{name}.sock"
+
+    def serve(self, name: str, database: str = "") -> None:
+        """Start a server, by default of the file with its name."""
+        self.daemon(name, "ovsdb-server", f"--remote=p{self.remote(name)}", database or self.path / f"{name}.db")
+
+    def client(self, name: str) -> BlockingClient:
+        """A connection to a server."""
+        await_file(self.path / f"{name}.sock")
+        return reached(self.remote(name))
+
+    def cpu_s(self, *names: str) -> float:
+        """The processor time of some daemons."""
+        return sum(cpu_s(self.running[name].pid) for name in names)
+
+    def close(self) -> None:
+        """End all daemons."""
+        for name in reversed(list(self.running)):
+            self.stop(name)
+
+
+class Central(Node):
+    """Two servers and a compiler, as `ovn-ctl start_northd` runs them."""
+
+    def begin(self) -> None:
+        """Start the servers."""
+        for name, module in (("nb", nb), ("sb", sb)):
+            self.create(name, module)
+            self.serve(name)
+        self.nb, self.sb = self.client("nb"), self.client("sb")
+
+    def nbctl(self, *words: str) -> None:
+        """Run `ovn-nbctl`."""
+        self.run("ovn-nbctl", f"--db={self.remote('nb')}", *words)
+
+    def compile(self, southbound: str = "") -> None:
+        """Start the compiler, and wait until the southbound has everything."""
+        self.daemon("northd", "ovn-northd", f"--ovnnb-db={self.remote('nb')}", f"--ovnsb-db={southbound or self.remote('sb')}")
+        self.nbctl("--wait=sb", "sync")
+
+
+class Host(Node):
+    """A database, a switch with dummy devices, and an agent."""
+
+    def begin(self, number: int, southbound: str, ports: Sequence[str]) -> None:
+        """Start all but the agent."""
+        self.create("db", vswitch)
+        self.serve("db")
+        self.db = self.client("db")
+        settings = {"system-id": f"host{number}", "ovn-encap-type": "geneve", "ovn-encap-ip": f"192.0.2.{number + 1}"}
+        self.vsctl("--no-wait", "init", "--", "set", "Open_vSwitch", ".", *(f"external_ids:{key}={settings[key]}" for key in settings))
+        self.point_to(southbound)
+        self.daemon("switch", "ovs-vswitchd", "--enable-dummy=override", "--disable-system", self.remote("db"))
+        self.vsctl("add-br", "br-int", "--", "set", "Bridge", "br-int", "fail_mode=secure")
+        self.plug(ports)
+
+    def vsctl(self, *words: str) -> None:
+        """Run `ovs-vsctl`."""
+        self.run("ovs-vsctl", f"--db={self.remote('db')}", *words)
+
+    def point_to(self, southbound: str) -> None:
+        """Set the southbound's remote."""
+        self.vsctl("--no-wait", "set", "Open_vSwitch", ".", f'external_ids:ovn-remote="{southbound}"')
+
+    def plug(self, ports: Sequence[str]) -> None:
+        """Add an interface for each port."""
+        each = "-- add-port br-int {0} -- set Interface {0} type=dummy external_ids:iface-id={0}"
+        self.vsctl(*(word for port in ports for word in each.format(port).split()))
+
+    def await_installed(self, port: str) -> None:
+        """Return once the agent says that the switch has a port's flows."""
+        installed = ["external_ids", "includes", ["map", [["ovn-installed", "true"]]]]
+        await_row(self.db, vswitch.SCHEMA, "Interface", [["name", "==", port], installed])
