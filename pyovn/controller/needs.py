@@ -132,7 +132,7 @@ def _of_link(db: Engine, ref: str) -> Iterator[Need]:
     is_ours = is_local(db, row.datapath)
     if not is_ours:
         yield _equal(Step.CONTENTS, sb.DatapathBinding, "_uuid", row.datapath)
-    for name in filter(None, (row.options.get(PortOptions.chassis_redirect_port), is_ours and row.options.get(PortOptions.peer))):
+    for name in filter(None, (row.options.get(PortOptions.chassis_redirect_port), row.options.get(PortOptions.peer) if is_ours else None)):
         other = db.get(sb.PortBinding, port_ref(db, name) or "")
         if other is None or not is_local(db, other.datapath):
             yield _equal(Step.LINKS, sb.PortBinding, "logical_port", name)
