@@ -76,9 +76,8 @@ class Audience:
                 continue
             found: dict[Any, list[Change]] = {}
             for change in changes:
-                for key in _keys(probe, change):
-                    if key in by_key:
-                        found.setdefault(key, []).append(change)
+                for key in filter(by_key.__contains__, _keys(probe, change)):
+                    found.setdefault(key, []).append(change)
             yield from ((by_key[key], share) for key, share in found.items())
 
 
