@@ -28,7 +28,7 @@ FIELDS = {
 }
 """The header fields of every response."""
 
-MOST_STREAMS, IDLE_S, LOOK_S, BEAT_S = 200, 60.0, 1.0, 20.0
+MAX_STREAMS, IDLE_S, LOOK_S, BEAT_S = 200, 60.0, 1.0, 20.0
 """How many browsers there can be, when a silent one is left, and how often watchers are told of changes, or that there are none."""
 
 Then = Callable[[bytes], None]
@@ -75,7 +75,7 @@ class Site:
     def receive(self, port: int, data: Any, now: float) -> None:
         """Take what a browser sends."""
         if isinstance(data, Opened):
-            if len(self._streams) >= MOST_STREAMS:
+            if len(self._streams) >= MAX_STREAMS:
                 self._effects.append((port, Close("there are too many connections")))
             else:
                 self._streams[port] = _Stream(now)
@@ -129,7 +129,7 @@ class Site:
                 if request is None:
                     return
                 self._answer(port, stream, request)
-            if len(stream.buffer) > MOST_WAITING:
+            if len(stream.buffer) > MAX_WAITING:
                 raise BadRequest(400, "too many requests at once")
         except BadRequest as error:
             allowed = {"Allow": "GET, HEAD"} if error.status == 405 else {}
@@ -197,7 +197,7 @@ class Site:
         return True
 
 
-MOST_WAITING = 64 * 1024
+MAX_WAITING = 64 * 1024
 """How many bytes of further requests may wait for an answer."""
 
 

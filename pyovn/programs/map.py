@@ -48,7 +48,7 @@ OPTIONS = (
     Option("listen", "required", help=f"the address to listen on (default: {LOOPBACK}, for browsers on this machine only)"),
     Option("name", "required", help="a host name in the page's address, such as ovn.example.org; can be given several times"),
 )
-MOST_QUESTIONS = 16
+MAX_QUESTIONS = 16
 """How many questions may wait."""
 
 
@@ -73,7 +73,7 @@ class Questions:
 
     def ask(self, source: str, destination: str, traffic: str, then: Then) -> bool:
         """See `pyovn.map.site.Ask`."""
-        if self._waiting >= MOST_QUESTIONS:
+        if self._waiting >= MAX_QUESTIONS:
             return False
         self._waiting += 1
         self._threads.submit(self._work, [source, destination, traffic], then)

@@ -38,6 +38,10 @@ class LogicalTable:
         self.is_idle = not self.indexes and [(flow["match"], flow["actions"]) for flow in self.few[:1]] == [("1", "next;")]
         """Whether all packets just go on to the next table."""
 
+    def any_uuid(self) -> str:
+        """The uuid of one of the flows; empty if there is none."""
+        return str(self.few[0]["_uuid"]) if self.few else next((uuid for index in self.indexes for uuid in index.flows), "")
+
 
 class LogicalTables:
     """The tables of all datapaths that packets have come to."""

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pyovn.reach.memory import remembered
 from pyovn.reach.network import ANY_HOST, NO_HOST, ReadNetwork, bridge_mappings
+from pyovn.schemas.sb_settings import ChassisReports, PortOptions
 from pyovn.trace.network import LogicalPort, Row, as_list
 
-TUNNELS_DOWN = "ovn-tunnels-down"
-"""The key in `Chassis_Private.external_ids` where our agent lists the chassis that BFD does not hear."""
+_TUNNELS_DOWN = ChassisReports.ovn_tunnels_down
 
 
 def _private(network: ReadNetwork, chassis: Row) -> Row:
@@ -17,13 +17,13 @@ def _private(network: ReadNetwork, chassis: Row) -> Row:
 
 def reported(private: Row) -> list[str]:
     """The problems that our agent lists in its row of `Chassis_Private`."""
-    return str(private["external_ids"].get("ovn-problems", "")).splitlines()
+    return ChassisReports.ovn_problems(private["external_ids"]).splitlines()
 
 
 @remembered
 def is_mapped(network: ReadNetwork, host: int, localnet: LogicalPort) -> bool:
     """Whether a host has a bridge for a port's physical network."""
-    chassis, name = network.chassis(host), localnet.options.get("network_name", "")
+    chassis, name = network.chassis(host), PortOptions.network_name(localnet.options)
     if chassis is None or name not in bridge_mappings(chassis):
         return host == ANY_HOST
     return not any(line.endswith(f"not found for network '{name}'") for line in reported(_private(network, chassis)))
@@ -38,7 +38,7 @@ def share_zone(near: Row, far: Row) -> bool:
 def is_unheard(network: ReadNetwork, near: Row, far: Row) -> bool:
     """Whether one of two chassis says that BFD is down on the tunnel between them."""
     both = (near, far), (far, near)
-    return any(other["name"] in _private(network, one)["external_ids"].get(TUNNELS_DOWN, "").split(",") for one, other in both)
+    return any(other["name"] in _TUNNELS_DOWN(_private(network, one)["external_ids"]).split(",") for one, other in both)
 
 
 def is_linked(network: ReadNetwork, datapath: str, near: int, far: int) -> bool:

@@ -28,6 +28,8 @@ _IN_GROUP = re.compile(r"(in|out)port == @([A-Za-z_][\w.]*)")
 _IN_SET = re.compile(r"ip([46])\.(src|dst) == \$([A-Za-z_][\w.]*)")
 _SET = re.compile(r"([$@])([A-Za-z_][\w.]*)")
 _STRUCTURE = re.compile(r'"(?:[^"\\]|\\.)*"|[()]|&&|\|\||/[/*]')
+_IN_LABEL = re.compile(r"\bct_label\.(blocked|natted|skip_snat|force_snat|ecmp_reply_port)\b")
+"""Bits that releases up to 24.03 may keep in a connection's label, and later ones keep in its mark."""
 KEPT = 1 << 15
 
 
@@ -57,7 +59,7 @@ def conjuncts(match: str) -> Iterator[str]:
 @lru_cache(maxsize=KEPT)
 def match_sieve(match: str) -> Sieve:
     """What a match asks for. One that the agents cannot read matches nothing."""
-    parts = sorted(conjuncts(match), key=_cost)
+    parts = sorted(conjuncts(_IN_LABEL.sub(r"ct_mark.\1", match)), key=_cost)
     later = [partial(_sift_named if "$" in part or "@" in part else _sift_plain, part) for part in parts]
     return every([_plain(parts[0]), *later[1:]] if later[0].func is _sift_plain else later)
 
@@ -118,7 +120,7 @@ def _in_addresses(version: str, side: str, texts: tuple[str, ...]) -> Sieve | No
 def actions_of(text: str, pipeline: Pipeline, table: int) -> tuple[tuple[Action, ...], Sieve]:
     """A flow's actions, and what they require of packets. Those that the agents cannot read apply to none."""
     try:
-        actions, needs = parse_actions(text, ActionContext(pipeline, table))
+        actions, needs = parse_actions(_IN_LABEL.sub(r"ct_mark.\1", text), ActionContext(pipeline, table))
         return actions, ALWAYS if needs is None else sieve_of(annotate(needs))
     except LogicalError:
         return (), NEVER

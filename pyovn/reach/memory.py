@@ -78,8 +78,8 @@ def remembered(function: F) -> F:
 class KeptFromRows:
     """What was lately made of long lists of rows, for later questions: it serves as long as the rows are the same."""
 
-    def __init__(self, most_rows: int = 0) -> None:
-        self._room = most_rows
+    def __init__(self, max_rows: int = 0) -> None:
+        self._room = max_rows
         self._made: dict[Hashable, tuple[Sequence[Any], Any]] = {}
 
     def get(self, key: Hashable, rows: Sequence[Any], make: Callable[[], T]) -> T:

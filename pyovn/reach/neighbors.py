@@ -17,6 +17,7 @@ from pyovn.reach.packets import PacketSet, entering
 from pyovn.reach.space import Box, subtract, tidy
 from pyovn.reach.values import HOST, INPORT, OUTPORT, Bits, cases, cut, equal, join, read, write
 from pyovn.reach.walk import Scene, SetWalk, effect
+from pyovn.schemas.sb_settings import PortOptions
 
 BROADCAST, GROUPS, SOLICITED_NODE = 0xFFFFFFFFFFFF, 0x3333FF, 0xFF0200000000000000000001FF
 SOLICIT, ADVERT, REQUEST, REPLY = 135, 136, 1, 2
@@ -144,7 +145,7 @@ def get_mac(walk: SetWalk, packets: PacketSet, action: neighbors.GetMac) -> Sequ
     peer, own = network.peer(port), next((each for each in addresses_in(port.addresses) if each.ipv6 == ipv6), None)
     if left and peer is not None and own is not None:
         # A distributed gateway port asks on its gateway chassis.
-        gateway = network.port(port.options.get("chassis-redirect-port", "")) or port
+        gateway = network.port(PortOptions.chassis_redirect_port(port.options)) or port
         host = network.host_of(gateway) or packets.fields[HOST]
         asker = entering(network.datapath(peer.datapath), network.port_number(peer.name), host, left)
         asker.fields[slot.ETH_SRC], asker.fields[slot.ETH_TYPE], asker.hops = own.mac, ETH_IPV6 if ipv6 else 0, packets.hops + 1

@@ -9,6 +9,8 @@ from pyovn.reach.addresses import PortAddress, addresses_in, parse_address
 from pyovn.reach.flows import LogicalTables
 from pyovn.reach.memory import KeptFromRows, ResultCache, remembered
 from pyovn.reach.rows import NORTHBOUND, SOUTHBOUND, Fetch, FetchedRows
+from pyovn.schemas.nb_settings import GlobalOptions
+from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
 from pyovn.trace.network import Datapath, LogicalPort, Row, as_list, datapath_of, port_of
 
 PAIRED = ("patch", "l3gateway")
@@ -25,8 +27,8 @@ EVERYWHERE = ("patch", "localnet", "localport", "external")
 ANY_HOST, NO_HOST = 0, 1
 """Where packets from a physical network are, and where those of a port without a chassis are."""
 STEPS_BETWEEN_CHORES = 10_000
-TRANSLATED = "acl_ct_translation"
-MAPPINGS = "ovn-bridge-mappings"
+TRANSLATED = GlobalOptions.acl_ct_translation
+MAPPINGS = ChassisConfig.ovn_bridge_mappings
 
 
 class Numbering:
@@ -98,7 +100,7 @@ class ReadNetwork:
 
     def peer(self, port: LogicalPort) -> LogicalPort | None:
         """The other end of a link between datapaths."""
-        return self.port(port.options.get("peer", "")) if port.kind in PAIRED else None
+        return self.port(PortOptions.peer(port.options)) if port.kind in PAIRED else None
 
     @remembered
     def ports(self, datapath: str) -> list[LogicalPort]:
@@ -111,8 +113,8 @@ class ReadNetwork:
 
     def peers(self, datapath: str) -> list[LogicalPort]:
         """The ports of other datapaths that are linked to this one."""
-        sides = [port for port in self.ports(datapath) if "peer" in port.options]
-        self.southbound.prefetch("Port_Binding", "logical_port", [port.options["peer"] for port in sides])
+        sides = [port for port in self.ports(datapath) if PortOptions.peer in port.options]
+        self.southbound.prefetch("Port_Binding", "logical_port", [PortOptions.peer(port.options) for port in sides])
         return list(filter(None, map(self.peer, sides)))
 
     @remembered
@@ -133,7 +135,7 @@ class ReadNetwork:
     def segment(self, localnet: LogicalPort) -> tuple[str, int]:
         """The physical network of a port, and its VLAN or 0."""
         row = self.southbound.one("Port_Binding", "logical_port", localnet.name)
-        return localnet.options.get("network_name", ""), sum(as_list(row["tag"])) if row else 0
+        return PortOptions.network_name(localnet.options), sum(as_list(row["tag"])) if row else 0
 
     @remembered
     def multicast_group(self, datapath: str, name: str) -> list[LogicalPort]:
@@ -159,7 +161,7 @@ class ReadNetwork:
     @remembered
     def translates_acls(self) -> bool:
         """Whether stateful ACLs match the ports of a connection's first packet."""
-        return any(row["options"].get(TRANSLATED) == "true" for row in self.northbound.where("NB_Global", columns="options"))
+        return any(TRANSLATED(row["options"]) for row in self.northbound.where("NB_Global", columns="options"))
 
     def is_translated(self, flow: Row) -> bool:
         """Whether a flow is of such an ACL."""
@@ -193,5 +195,5 @@ def is_dynamic(binding: Row) -> bool:
 
 def bridge_mappings(chassis: Row | None) -> dict[str, str]:
     """The bridge of each physical network of a host."""
-    told = str(chassis["other_config"].get(MAPPINGS, "")) if chassis else ""
+    told = MAPPINGS(chassis["other_config"]) if chassis else ""
     return {name: bridge for name, _, bridge in (each.partition(":") for each in told.split(",")) if name}

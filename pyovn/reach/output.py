@@ -18,6 +18,7 @@ from pyovn.reach.parties import on_segments
 from pyovn.reach.space import Box, Divided, divide, subtract, tidy
 from pyovn.reach.values import FLAGS, HOST, INPORT, OUTPORT, Bits, cases, cut, equal, same_host, write
 from pyovn.reach.walk import Scene, SetWalk, effect
+from pyovn.schemas.sb_settings import PortOptions
 from pyovn.trace.network import LogicalPort
 
 
@@ -75,8 +76,8 @@ def _to_outport(walk: SetWalk, packets: PacketSet) -> None:
         return
     port = network.port_at(outport)
     if port is not None and port.datapath == packets.datapath.uuid:
-        name = port.options.get("distributed-port", "none") if port.kind == "chassisredirect" else port.name
-        if name != port.name and port.options.get("redirect-type") == "bridged":
+        name = PortOptions.distributed_port(port.options) if port.kind == "chassisredirect" else port.name
+        if name != port.name and PortOptions.redirect_type(port.options) == "bridged":
             _bridge(walk, packets, network.port(name), network.host_of(port))
         _to_egress(walk, packets, network.port_number(name), network.host_of(port), is_redirected=name != port.name)
         return

@@ -12,8 +12,9 @@ from pyovn.reach.space import Box
 from pyovn.reach.values import HOST, INPORT, Bits
 from pyovn.trace.network import Datapath, Row
 
-Trail: TypeAlias = "tuple[Trail, Datapath, Row | None, list[Bits]] | None"
-"""The tables before, and the last one: its datapath, the flow that matched, and the fields before its actions."""
+Trail: TypeAlias = "tuple[Trail, Datapath, Row, list[Bits]] | None"
+"""The tables before, and the last one: its datapath, the flow that matched, and the fields before its actions. If none
+matched, the flow is only the `_uuid` of any flow of the table."""
 
 
 class PacketSet:

@@ -25,7 +25,7 @@ from pyovn.reach.values import HOST, Bits, cases, cut
 from pyovn.trace.network import Row
 from pyovn.value import Value
 
-MOST_HOPS = 40
+MAX_HOPS = 40
 """Packets that pass more datapaths go round in circles."""
 MULTICAST_BIT = 40
 RESIDENT = re.compile(r'(?<!!)is_chassis_resident\("([^"]+)"\)')
@@ -91,7 +91,7 @@ class SetWalk:
     def send(self, packets: PacketSet) -> None:
         """Let packets continue at their place."""
         place = packets.hops, packets.pipeline + packets.table, packets.datapath.uuid
-        if packets.hops > MOST_HOPS:
+        if packets.hops > MAX_HOPS:
             self.lost.append(packets)
         elif place in self._waiting:
             self._waiting[place].append(packets)
@@ -126,7 +126,7 @@ class SetWalk:
             left = self._try_template(flow, packets, left) if is_template else self._try(flow, packets, left)
             if not left:
                 return
-        self.lost.append(self._matched(None, packets, left))
+        self.lost.append(self._matched({"_uuid": table.any_uuid()}, packets, left))
 
     def _try(self, flow: Row, packets: PacketSet, boxes: list[Box]) -> list[Box]:
         """Run a flow on the packets that it matches; returns the others."""
@@ -164,7 +164,7 @@ class SetWalk:
             left += self._try(flow | filled, packets, some)
         return tidy(left)
 
-    def _matched(self, flow: Row | None, packets: PacketSet, boxes: list[Box]) -> PacketSet:
+    def _matched(self, flow: Row, packets: PacketSet, boxes: list[Box]) -> PacketSet:
         matched = packets.copy(boxes if boxes is packets.boxes else tidy(boxes))
         if self.scene.tracing:
             matched.trail = packets.trail, packets.datapath, flow, packets.fields

@@ -11,17 +11,17 @@ from pyovn.reach.space import PORT, PROTOCOL, SENDER, TARGET, Box
 from pyovn.reach.traffic import BadTraffic, parse_traffic
 from pyovn.reach.walk import Scene
 from pyovn.value import replace
-from pyovn.why.causes import causes
+from pyovn.why.causes.ordered import causes
 from pyovn.why.depends import depends
-from pyovn.why.ends import check_sender, find_end, member_of, unknown_name
+from pyovn.why.endpoints import check_sender, find_end, member_of, unknown_name
 from pyovn.why.entry import aliases, entry_of, seen_from_outside
-from pyovn.why.journey import journeys
 from pyovn.why.notes import notes
+from pyovn.why.packet_trace import packet_traces
 from pyovn.why.question import Question, kind_of
 from pyovn.why.result import Answer, Cause, Unclear
 from pyovn.why.way import hops
 
-MOST_ADDRESSES = 8
+MAX_ADDRESSES = 8
 
 
 def answer(northbound: Fetch, southbound: Fetch, source: str, destination: str, traffic: str = "icmp") -> Answer:
@@ -56,7 +56,7 @@ def decide(question: Question) -> Answer:
     if found.reached:
         return found
     others = [goal.at(each) for each in goal.addresses[1:] if goal.port] if start.port else aliases(question.network, goal)
-    answers = (explain(replace(question, goal=other)) for other in others[:MOST_ADDRESSES] if goal.name not in goal.addresses)
+    answers = (explain(replace(question, goal=other)) for other in others[:MAX_ADDRESSES] if goal.name not in goal.addresses)
     working = next((each for each in answers if each.reached), None)
     return replace(found, notes=(*found.notes, working.sentence)) if working and start.port else working or found
 
@@ -85,7 +85,7 @@ def _sent(question: Question) -> list[Question]:
     sender = member_of(question.start, question.start.family(ipv6=ipv6)[0], question.entry)
     target = member_of(question.goal, question.goal.family(ipv6=ipv6)[0], question.goal.port)
     scene = Scene(network, Party(network, SENDER, {0: sender}), Party(network, TARGET, {1: target}), tracing=True)
-    ways = journeys(scene, question.traffic.box(ipv6=ipv6))
+    ways = packet_traces(scene, question.traffic.box(ipv6=ipv6))
     return [replace(question, there=there, back=back, later=later) for there, back, later in ways]
 
 

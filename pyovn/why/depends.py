@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.northd.pipeline import Stage
 from pyovn.reach.network import MACHINES, OUTWARD, PHYSICAL
 from pyovn.trace.network import LogicalPort
-from pyovn.why.ends import ips_of
-from pyovn.why.hosts import tunnels
-from pyovn.why.journey import Leg, Passed
+from pyovn.why.causes.hosts import tunnels
+from pyovn.why.causes.permissions import acl_behind
+from pyovn.why.endpoints import ips_of
 from pyovn.why.notes import machine_mtu, overhead
-from pyovn.why.permissions import acl_behind
+from pyovn.why.packet_trace import Leg, Passed
 from pyovn.why.question import Question
 from pyovn.why.way import host_name
 from pyovn.why.words import called
@@ -23,13 +24,13 @@ TOLD = {
 }
 """How a row of each table is told."""
 
-DECIDING = {
-    "ls_in_lb": ("Load_Balancer",),
-    "lr_in_dnat": ("Load_Balancer", "NAT"),
-    "lr_in_ip_routing": ("Logical_Router_Static_Route",),
-    "lr_in_ip_routing_ecmp": ("Logical_Router_Static_Route",),
-    "lr_in_policy": ("Logical_Router_Policy",),
-    "lr_out_snat": ("NAT",),
+DECIDING: dict[Stage | None, tuple[str, ...]] = {
+    Stage.LS_IN_LB: ("Load_Balancer",),
+    Stage.LR_IN_DNAT: ("Load_Balancer", "NAT"),
+    Stage.LR_IN_IP_ROUTING: ("Logical_Router_Static_Route",),
+    Stage.LR_IN_IP_ROUTING_ECMP: ("Logical_Router_Static_Route",),
+    Stage.LR_IN_POLICY: ("Logical_Router_Policy",),
+    Stage.LR_OUT_SNAT: ("NAT",),
 }
 """For the stages in which one of several rows decides: their tables."""
 

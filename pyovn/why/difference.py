@@ -11,14 +11,15 @@ from pyovn.reach.network import PHYSICAL, ReadNetwork
 from pyovn.reach.space import Box, subtract
 from pyovn.reach.traffic import ALL
 from pyovn.schemas import sb
+from pyovn.schemas.sb_settings import FlowIds
 from pyovn.trace.network import as_list
-from pyovn.why.ends import End, plain_address
+from pyovn.why.endpoints import End, plain_address
 from pyovn.why.entry import balanced, external_addresses, links
 from pyovn.why.groups import OUTSIDE, EndGroup, EndSet, ends_in, everybody
 from pyovn.why.listing import TrafficLine, lines
 from pyovn.why.survey import Reachability, SurveyTerms
 
-MOST_STEPS = 600_000
+MAX_STEPS = 600_000
 """After so much work no more pairs are followed, unless all are asked for."""
 AT_ONCE = 10
 """To so many switches or addresses traffic is followed in one go."""
@@ -47,7 +48,7 @@ def flow_difference(networks: tuple[ReadNetwork, ReadNetwork], changes: list[Cha
     for network, found in zip(networks, sides):
         for row in (row for rows in network.southbound.fetch("Logical_Flow", asked, columns) for row in rows):
             ids, place = row["external_ids"], (row["pipeline"] == "egress", row["table_id"], row["priority"])
-            flow = FlowText(*place, ids.get("stage-name", ""), row["match"], row["actions"], "stage-hint" in ids)
+            flow = FlowText(*place, FlowIds.stage_name(ids), row["match"], row["actions"], FlowIds.stage_hint in ids)
             groups = network.southbound.among("Logical_DP_Group", "_uuid", as_list(row["logical_dp_group"]))
             found.setdefault(flow, set()).update(as_list(row["logical_datapath"]), *(group["datapaths"] for group in groups))
     both = (before, after), (after, before)
@@ -80,11 +81,11 @@ class Comparison:
         self._named |= set(map(plain_address, old ^ new))
 
     def follow(self, *, everything: bool) -> None:
-        """Follow the pairs, all or as many as `MOST_STEPS` allow."""
+        """Follow the pairs, all or as many as `MAX_STEPS` allow."""
         for senders, targets in self._tasks() if self._touched or self._is_anywhere else ():
             pairs = max(len(some) * len(others) - len(some & others) for some, others in zip(senders, targets))
             self.pairs += pairs
-            if pairs and (everything or sum(network.steps for network in self._networks) < MOST_STEPS):
+            if pairs and (everything or sum(network.steps for network in self._networks) < MAX_STEPS):
                 self.followed += pairs
                 for ipv6 in (False, True):
                     terms = SurveyTerms(ALL, on_hosts=False, families=(ipv6,))

@@ -7,8 +7,9 @@ from functools import lru_cache
 from pyovn.reach.addresses import PortAddress, parse_address
 from pyovn.reach.memory import remembered
 from pyovn.reach.network import PHYSICAL, ReadNetwork
+from pyovn.schemas.sb_settings import DatapathIds, PortOptions
 from pyovn.trace.network import LogicalPort, Row, as_list
-from pyovn.why.ends import End, plain_address
+from pyovn.why.endpoints import End, plain_address
 
 
 def entry_of(network: ReadNetwork, goal: End) -> LogicalPort | None:
@@ -32,7 +33,7 @@ def external_addresses(network: ReadNetwork) -> dict[str, list[str]]:
     rules = {row["_uuid"]: row for rows in _inward_rules(network).values() for row in rows}
     routers = {row["_uuid"]: as_list(row["nat"]) for row in network.northbound.where("Logical_Router", columns="nat")} if rules else {}
     for row in network.southbound.where("Datapath_Binding") if rules else ():
-        for uuid in rules.keys() & routers.get(row["external_ids"].get("logical-router"), ()):
+        for uuid in rules.keys() & routers.get(DatapathIds.logical_router(row["external_ids"]), ()):
             found.setdefault(plain_address(rules[uuid]["external_ip"]), []).append(row["_uuid"])
     return found
 
@@ -60,8 +61,8 @@ def links(network: ReadNetwork) -> dict[str, set[str]]:
     rows = network.southbound.among("Port_Binding", "type", ("patch", "l3gateway"), columns="logical_port datapath options")
     homes = {row["logical_port"]: row["datapath"] for row in rows}
     found: dict[str, set[str]] = {}
-    for row in (row for row in rows if row["options"].get("peer") in homes):
-        found.setdefault(row["datapath"], set()).add(homes[row["options"]["peer"]])
+    for row in (row for row in rows if PortOptions.peer(row["options"]) in homes):
+        found.setdefault(row["datapath"], set()).add(homes[PortOptions.peer(row["options"])])
     return found
 
 

@@ -12,7 +12,7 @@ from pyovn.reach.network import ReadNetwork
 from pyovn.reach.space import Box, is_to_itself, subtract
 from pyovn.value import Value, replace
 from pyovn.why.answer import traffic_of
-from pyovn.why.ends import INTERNET, End
+from pyovn.why.endpoints import INTERNET, End
 from pyovn.why.groups import OUTSIDE, find_group
 from pyovn.why.listing import TrafficLine, explained, lines
 from pyovn.why.result import Answer, Unclear

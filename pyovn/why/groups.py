@@ -9,7 +9,7 @@ from pyovn.reach.addresses import is_within, parse_address
 from pyovn.reach.memory import remembered
 from pyovn.reach.network import MACHINES, ReadNetwork
 from pyovn.trace.network import as_list
-from pyovn.why.ends import INTERNET, End, end_of, find_end, plain_address, unknown_name
+from pyovn.why.endpoints import INTERNET, End, end_of, find_end, plain_address, unknown_name
 from pyovn.why.result import Unclear
 from pyovn.why.words import some_of
 

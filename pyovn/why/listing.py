@@ -11,7 +11,7 @@ from pyovn.reach.space import PROTOCOL, SENDER, TARGET, Box, is_to_itself, membe
 from pyovn.reach.traffic import ALL, describe
 from pyovn.value import Value
 from pyovn.why.answer import explain
-from pyovn.why.ends import End
+from pyovn.why.endpoints import End
 from pyovn.why.groups import find_group, grouped, machines_on
 from pyovn.why.question import PacketKind, Question, kind_of
 from pyovn.why.result import Answer

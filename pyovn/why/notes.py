@@ -8,9 +8,10 @@ from pyovn.number import whole_number
 from pyovn.reach.hosts import reported
 from pyovn.reach.rows import only
 from pyovn.reach.values import INPORT, OUTPORT
+from pyovn.schemas.nb_settings import RouterPortOptions
 from pyovn.trace.network import LogicalPort, Row
-from pyovn.why.ends import INTERNET
-from pyovn.why.hosts import own_tunnel, tunnels
+from pyovn.why.causes.hosts import own_tunnel, tunnels
+from pyovn.why.endpoints import INTERNET
 from pyovn.why.question import Question
 from pyovn.why.way import host_name
 from pyovn.why.words import nbctl
@@ -89,7 +90,7 @@ def _narrow_gateways(question: Question) -> Iterator[str]:
     for table in (table for leg in question.legs for table in leg.tables if "check_pkt_larger" in table.actions):
         port = question.network.port_at(table.packet[OUTPORT] or table.packet[INPORT])
         row = question.northbound.named("Logical_Router_Port", port.name) if port else None
-        most = whole_number(row["options"].get("gateway_mtu", "")) if row else 0
+        most = RouterPortOptions.gateway_mtu(row["options"]) if row else 0
         yield from _too_long(question, most, f"router port {port and port.name} has options:gateway_mtu={most}")
 
 

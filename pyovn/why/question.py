@@ -14,8 +14,8 @@ from pyovn.reach.space import PORT, PROTOCOL, SOURCE_PORT, Box, lowest
 from pyovn.reach.traffic import CLIENT_PORT, NAMES, as_echo, with_ports
 from pyovn.trace.network import Datapath, LogicalPort, Row, as_list
 from pyovn.value import Value
-from pyovn.why.ends import End, ips_of, owners
-from pyovn.why.journey import Leg, Passed
+from pyovn.why.endpoints import End, ips_of, owners
+from pyovn.why.packet_trace import Leg, Passed
 
 
 class PacketKind(Value, frozen=True):

@@ -15,12 +15,12 @@ from pyovn.reach.passage import Passage
 from pyovn.reach.space import PROTOCOL, SENDER, TARGET, Box, is_to_itself, subtract, tidy
 from pyovn.reach.walk import Scene
 from pyovn.trace.network import LogicalPort
-from pyovn.why.ends import End, check_sender, member_of
+from pyovn.why.endpoints import End, check_sender, member_of
 from pyovn.why.entry import aliases, balanced, entry_of, seen_from_outside
 from pyovn.why.groups import OUTSIDE, EndGroup, EndSet, ends_in
 from pyovn.why.question import PacketKind
 
-MOST_PARTS = 1000
+MAX_PARTS = 1000
 """While watching, up to so many pairs of switches are followed one by one, so that a change touches few of them."""
 
 
@@ -98,7 +98,7 @@ def survey(network: ReadNetwork, senders: EndGroup, targets: EndGroup, terms: Su
     """What passes from one group to another, in parts."""
     for end in senders.get(OUTSIDE, ()):
         check_sender(network, end)
-    is_fine = network.memory.watching and len(senders) * len(targets) <= MOST_PARTS
+    is_fine = network.memory.watching and len(senders) * len(targets) <= MAX_PARTS
     parts = list(targets.values()) if is_fine else [ends_in(targets)]
     return [_part(network, some, others, terms) for some in senders.values() for others in parts]
 

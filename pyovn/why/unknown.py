@@ -14,7 +14,7 @@ from pyovn.reach.traffic import as_traffic
 from pyovn.reach.values import OUTPORT, cases
 from pyovn.reach.walk import Scene
 from pyovn.why.answer import explain
-from pyovn.why.ends import INTERNET, End
+from pyovn.why.endpoints import INTERNET, End
 from pyovn.why.entry import balanced, external_addresses
 from pyovn.why.question import Question, kind_of
 from pyovn.why.result import Answer

@@ -6,8 +6,9 @@ from itertools import groupby
 
 from pyovn.reach.network import MACHINES
 from pyovn.reach.values import INPORT, OUTPORT
+from pyovn.schemas.sb_settings import PortOptions
 from pyovn.trace.network import LogicalPort
-from pyovn.why.journey import Leg, Passed
+from pyovn.why.packet_trace import Leg, Passed
 from pyovn.why.question import Question
 from pyovn.why.result import Hop
 from pyovn.why.words import called
@@ -37,7 +38,7 @@ def _end(question: Question, port: LogicalPort, host: int) -> Hop:
     """A machine at a port, or the physical network behind it."""
     if port.kind in MACHINES:
         return Hop("port", port.friendly or port.name, host_name(question, host))
-    return Hop("outside", str(port.options.get("network_name", port.name)), host_name(question, host))
+    return Hop("outside", PortOptions.network_name(port.options) or port.name, host_name(question, host))
 
 
 def host_name(question: Question, host: int) -> str:

@@ -17,7 +17,7 @@ from pyovn.packet import slot
 from pyovn.reach.space import PROTOCOL, Box, holds, members, ranges_of, subtract
 from pyovn.reach.traffic import parse_traffic
 from pyovn.why.answer import explain
-from pyovn.why.ends import End
+from pyovn.why.endpoints import End
 from pyovn.why.groups import grouped
 from pyovn.why.question import PacketKind, Question
 from pyovn.why.survey import Reachability, SurveyTerms, survey
@@ -29,7 +29,7 @@ NETWORKS = int(os.environ.get("PYOVN_LAB_NETWORKS", "4"))
 TRAFFIC = parse_traffic(["icmp", "tcp", "udp", "ip/47"])
 HARD_SEEDS = (11, 21, 31)
 """A reply from another address; a stateless ACL after a commit on the same host; NAT back to the sender."""
-MOST_REMEDIES = 10
+MAX_REMEDIES = 10
 BOXES = 3
 """Of so many boxes of each verdict a packet is sent, for each switch and family."""
 
@@ -67,7 +67,7 @@ def mend(wires: Wires, start: End, goal: End, kind: PacketKind) -> None:
         # A new router needs a route in the machines, too.
         if not found.remedy or re.search("NEXTHOP|IP:PORT|MAC|lrp-add| networks ", found.remedy[0]):
             break
-        assert found.remedy[0] not in typed and len(typed) < MOST_REMEDIES, (found.sentence, typed)
+        assert found.remedy[0] not in typed and len(typed) < MAX_REMEDIES, (found.sentence, typed)
         typed += found.remedy
         lab.must(NODES[0], f"{found.remedy[0]} && ovn-nbctl --wait=hv sync")
     if found.reached and not found.notes:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyovn.why.answer import explain
-from pyovn.why.ends import INTERNET, find_end
+from pyovn.why.endpoints import INTERNET, find_end
 from pyovn.why.question import PacketKind, Question
 from tests.reach.networks import read
 from tests.why.small_network import type_in

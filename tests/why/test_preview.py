@@ -55,6 +55,6 @@ def test_mistakes_show(net):
 
 
 def test_it_says_when_it_has_not_followed_everything(net, monkeypatch):
-    monkeypatch.setattr(difference, "MOST_STEPS", 1)
+    monkeypatch.setattr(difference, "MAX_STEPS", 1)
     assert "nearest to the change were followed" in net.must("node1", "ovn-nbctl --preview lr-route-del r1")
     assert reachability(net.must("node1", "ovn-nbctl --preview=all lr-route-del r1"))[0] == "lost for 3 pairs"

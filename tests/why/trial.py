@@ -17,7 +17,7 @@ from tests.why.small_network import build, restore, rows_of, type_in
 
 ALL_MISTAKES = MISTAKES + RARE_MISTAKES
 UUID = re.compile(r"[0-9a-f]{8}-[0-9a-f-]{27}")
-MOST_REMEDIES = 3
+MAX_REMEDIES = 3
 """How many remedies a mistake with several parts needs at most."""
 PATIENCE_S = 40
 """How long health checks, BFD and busy machines may take to notice something."""
@@ -50,7 +50,7 @@ def diagnose(net: Cloud, mistake: Mistake) -> dict:
 
 def mend(net: Cloud, mistake: Mistake, found: dict) -> None:
     """Type one remedy after the other, each on the host that it names, until the answer is yes."""
-    for _ in range(MOST_REMEDIES):
+    for _ in range(MAX_REMEDIES):
         command, _, host = found["remedy"][0].partition("  # on ")
         type_in(net, f"{host or 'node1'}# {command}")
         found = ask(net, mistake, lambda new, old=found: new["reached"] or (new["remedy"] != old["remedy"] and new["row"] == old["row"]))

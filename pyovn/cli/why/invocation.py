@@ -145,9 +145,9 @@ class QuestionRun:
         reach_packages()
         from pyovn.cli.copies import scratch
         from pyovn.schemas import nb, sb
-        from pyovn.why.rehearsal import Rehearsal
+        from pyovn.why.preview import Preview
 
-        return Rehearsal(self.host.database(nb, self.remote(NORTHBOUND)), scratch(sb)).fetches
+        return Preview(self.host.database(nb, self.remote(NORTHBOUND)), scratch(sb)).fetches
 
 
 def is_file(remote: str) -> bool:

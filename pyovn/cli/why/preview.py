@@ -9,13 +9,13 @@ from pyovn.cli.copies import scratch, selected, whole_tables
 from pyovn.cli.ctl.rows import Rows
 from pyovn.cli.nbctl.problems import southbound_rows
 from pyovn.cli.row_changes import change_lines
-from pyovn.cli.why.text import MOST_LINES, as_text, limit_lines, traffic_lines
+from pyovn.cli.why.text import MAX_LINES, as_text, limit_lines, traffic_lines
 from pyovn.ovsdb.row import tables_of
 from pyovn.reach.network import ReadNetwork
 from pyovn.schemas import nb, sb
 from pyovn.why.difference import Comparison, FlowText, flow_difference
 from pyovn.why.listing import TrafficLine
-from pyovn.why.rehearsal import Rehearsal
+from pyovn.why.preview import Preview
 from pyovn.why.words import counted, in_order, place, some_of
 
 LONGEST = 150
@@ -36,19 +36,19 @@ def consequences(db: Rows, *, everything: bool) -> str:
     northbound = scratch(nb, selected(db.client, nb, whole_tables(db.client, nb)))
     prefix = next((row.options.get("mac_prefix") for row in northbound.rows(nb.NBGlobal).values()), None)
     hosts = southbound_rows(db, prefix, tables_of(sb).keys() - {"Logical_Flow"})
-    rehearsal = Rehearsal(northbound, scratch(sb, hosts))
-    known = set(rehearsal.compiler.problems)
-    error = rehearsal.transact(operations)
+    preview = Preview(northbound, scratch(sb, hosts))
+    known = set(preview.compiler.problems)
+    error = preview.transact(operations)
     if error is not None:
         raise ServerError(error)
-    networks = rehearsal.networks()
-    flows = flow_difference(networks, rehearsal.southbound)
-    comparison = Comparison(networks, rehearsal.southbound, flows)
+    networks = preview.networks()
+    flows = flow_difference(networks, preview.southbound)
+    comparison = Comparison(networks, preview.southbound, flows)
     comparison.follow(everything=everything)
-    problems = [problem.text for problem in rehearsal.compiler.problems if problem not in known]
+    problems = [problem.text for problem in preview.compiler.problems if problem not in known]
     listed = list(map(_flow_lines, "-+", networks, flows))
     return as_text([
-        *_section(f"Rows: {len(rehearsal.rows)}", [list(change_lines(rehearsal.rows))], everything),
+        *_section(f"Rows: {len(preview.rows)}", [list(change_lines(preview.rows))], everything),
         *_section(f"Logical flows: {len(flows[1]):,} gained, {len(flows[0]):,} lost", listed, everything),
         *(_section(f"New problems: {len(problems)}", [problems], everything) if problems else ()),
         *_reach_lines(comparison, everything),
@@ -61,7 +61,7 @@ def consequences(db: Rows, *, everything: bool) -> str:
 def _section(title: str, parts: list[list[str]], everything: bool) -> Iterator[str]:
     yield title
     for lines in parts:
-        most = len(lines) if everything else MOST_LINES // len(parts)
+        most = len(lines) if everything else MAX_LINES // len(parts)
         yield from (f"  {line}" if everything or len(line) <= LONGEST else f"  {line[:LONGEST]}…" for line in lines[:most])
         yield from [f"  … and {len(lines) - most:,} more; {MORE} shows them"] if len(lines) > most else []
 

@@ -11,7 +11,7 @@ from pyovn.why.listing import TrafficLine, TrafficTable
 from pyovn.why.result import Answer, Hop
 from pyovn.why.words import counted, some_of
 
-MOST_NAMES, MOST_LINES, WIDEST_COLUMN = 4, 12, 48
+MAX_NAMES, MAX_LINES, WIDEST_COLUMN = 4, 12, 48
 
 
 def as_text(lines: Iterable[str]) -> str:
@@ -84,7 +84,7 @@ def limit_lines(title: str, limits: Collection[str]) -> list[str]:
 
 def traffic_lines(kinds: Mapping[str, Sequence[TrafficLine]], more: str, *, packets: bool = False) -> Iterator[str]:
     """Lines of several kinds in columns. Unless `more`, the option that shows all, is empty, long lists are cut short."""
-    cells = {kind: [_cells(kind, line, more) for line in lines[: MOST_LINES if more else None]] for kind, lines in kinds.items()}
+    cells = {kind: [_cells(kind, line, more) for line in lines[: MAX_LINES if more else None]] for kind, lines in kinds.items()}
     widths = [min(max(map(len, column)), WIDEST_COLUMN) for column in zip(*(row for rows in cells.values() for row in rows))]
     for kind, rows in cells.items():
         for row, line in zip(rows, kinds[kind]):
@@ -95,6 +95,6 @@ def traffic_lines(kinds: Mapping[str, Sequence[TrafficLine]], more: str, *, pack
 
 
 def _cells(kind: str, line: TrafficLine, more: str) -> list[str]:
-    sides = (some_of(names, MOST_NAMES if more else len(names)) for names in (line.senders_briefly, line.targets_briefly))
+    sides = (some_of(names, MAX_NAMES if more else len(names)) for names in (line.senders_briefly, line.targets_briefly))
     senders, targets = map(printable, sides)
     return [kind, senders, f"→ {targets}", line.traffic]

@@ -5,13 +5,15 @@ from __future__ import annotations
 from ipaddress import ip_address
 
 from pyovn.logical.constants import format_ethernet
+from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 from pyovn.reach.addresses import SOMEBODY, mac_in
 from pyovn.reach.values import INPORT, OUTPORT
+from pyovn.schemas.sb_settings import PortOptions
 from pyovn.trace.network import Datapath, LogicalPort
-from pyovn.why.attachments import lacks_localnet, silent_router, subnet_of, unattached, without_localnet, without_router
-from pyovn.why.ends import ips_of
-from pyovn.why.journey import Leg, Passed
+from pyovn.why.causes.attachments import lacks_localnet, silent_router, subnet_of, unattached, without_localnet, without_router
+from pyovn.why.endpoints import ips_of
+from pyovn.why.packet_trace import Leg, Passed
 from pyovn.why.question import Question
 from pyovn.why.result import Cause, Row
 from pyovn.why.words import called, nbctl, place, some_of
@@ -63,13 +65,13 @@ def nobody(question: Question, switch: Datapath, address: str) -> Cause:
 
 def closed_port(question: Question, leg: Leg, last: Passed) -> Cause:
     """A router that takes nothing in by a port, or sends nothing out by it."""
-    port = question.network.port_at(last.packet[INPORT if last.stage == "lr_in_admission" else OUTPORT])
+    port = question.network.port_at(last.packet[INPORT if last.stage == Stage.LR_IN_ADMISSION else OUTPORT])
     row = question.northbound.named("Logical_Router_Port", port.name) if port else None
     found = silent_router(question, row) or unattached(question, leg, port) if port and row else None
-    if found is None and port is not None and "chassis-redirect-port" in port.options and last.stage == "lr_in_admission":
+    if found is None and port is not None and PortOptions.chassis_redirect_port in port.options and last.stage == Stage.LR_IN_ADMISSION:
         fact = f"{port.name} is a gateway port, which takes packets only on its gateway's host"
         return Cause(fact, Row("Logical_Router_Port", port.name, "gateway_chassis"))
-    direction = "in" if last.stage == "lr_in_admission" else "out"
+    direction = "in" if last.stage == Stage.LR_IN_ADMISSION else "out"
     return found or Cause(f"{place(last.datapath)} lets nothing {direction} by {port and port.name}")
 
 

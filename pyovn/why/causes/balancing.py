@@ -4,20 +4,22 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.northd.pipeline import Stage
 from pyovn.reach.network import PHYSICAL
 from pyovn.reach.rows import only
 from pyovn.trace.network import Datapath, as_list
 from pyovn.trace.network import Row as Columns
-from pyovn.why.ends import plain_address
+from pyovn.why.causes.outside import by_nat, without_gateway
+from pyovn.why.causes.permissions import by_stateless
+from pyovn.why.endpoints import plain_address
 from pyovn.why.entry import without_port
-from pyovn.why.journey import Leg, Passed
-from pyovn.why.outside import by_nat, without_gateway
-from pyovn.why.permissions import by_stateless
+from pyovn.why.packet_trace import Leg, Passed
 from pyovn.why.question import Question
 from pyovn.why.result import Cause, Row
+from pyovn.why.stages import REFUSING
 from pyovn.why.words import called, nbctl, place
 
-STAGES = ("ls_in_lb", "lr_in_dnat")
+STAGES = (Stage.LS_IN_LB, Stage.LR_IN_DNAT)
 """Where backends are chosen."""
 
 
@@ -76,7 +78,7 @@ def bypassed(question: Question, leg: Leg) -> Iterator[Cause]:
     if leg.seen_destination != leg.destination if leg.resolved else leg.next_hop != leg.destination:
         # NAT has the address, too; or the packet did not get to a router.
         return
-    if not leg.departed and leg.tables and leg.tables[-1].stage.endswith(("_action", "_port_sec")):
+    if not leg.departed and leg.tables and leg.tables[-1].stage in REFUSING:
         # It was refused before it could meet one.
         return
     traffic, address = question.traffic, question.goal.addresses[0]

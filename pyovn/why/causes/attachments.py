@@ -8,11 +8,13 @@ from ipaddress import IPv4Network, IPv6Network, ip_address, ip_interface, ip_net
 from pyovn.reach.addresses import is_within
 from pyovn.reach.network import bridge_mappings
 from pyovn.reach.rows import only
+from pyovn.schemas.nb_settings import SwitchPortOptions
+from pyovn.schemas.sb_settings import PortOptions
 from pyovn.trace.network import Datapath, LogicalPort, as_list
 from pyovn.trace.network import Row as Columns
-from pyovn.why.ends import ips_of
-from pyovn.why.journey import Leg
-from pyovn.why.machines import absent
+from pyovn.why.causes.machines import absent
+from pyovn.why.endpoints import ips_of
+from pyovn.why.packet_trace import Leg
 from pyovn.why.question import Question
 from pyovn.why.result import Cause, Row
 from pyovn.why.words import atom, called, nbctl, nearest, set_port
@@ -60,10 +62,10 @@ def without_router(question: Question, port: LogicalPort, address: str) -> Cause
     name = called(switch)
     subnet, taken = subnet_of(address), {ip for each in question.network.ports(switch.uuid) for ip in ips_of(each)}
     own = f"{next((each for each in subnet.hosts() if str(each) not in taken), subnet[1])}/{subnet.prefixlen}"
-    if found := _faulty(question, switch, "router-port"):
+    if found := _faulty(question, switch, SwitchPortOptions.router_port):
         return found
     for side in _sides(question, port):
-        peer = side["options"].get("router-port", "")
+        peer = SwitchPortOptions.router_port(side["options"])
         row = question.northbound.named("Logical_Router_Port", peer) if peer else None
         if row is None:
             return _dangling(question, side, peer)
@@ -97,7 +99,7 @@ def _sides(question: Question, port: LogicalPort) -> Iterator[Columns]:
 def _free_ports(question: Question) -> list[Columns]:
     """Router ports that no switch names."""
     sides = question.northbound.where("Logical_Switch_Port", "type", "router")
-    taken = {row["options"].get("router-port") for row in sides}
+    taken = {SwitchPortOptions.router_port(row["options"]) for row in sides}
     return [row for row in question.northbound.where("Logical_Router_Port") if row["name"] not in taken and not as_list(row["peer"])]
 
 
@@ -144,13 +146,13 @@ def lacks_localnet(question: Question, switch: Datapath) -> bool:
     if ports:
         return not any("unknown" in port.addresses and not any(absent(question, port)) for port in ports)
     others = [port for port in question.network.ports(switch.uuid) if port.kind not in ("localport", "chassisredirect")]
-    are_gateways = all((peer := question.network.peer(port)) and "chassis-redirect-port" in peer.options for port in others)
+    are_gateways = all((peer := question.network.peer(port)) and PortOptions.chassis_redirect_port in peer.options for port in others)
     return not switch.is_router and (len(others) == 1 or are_gateways)
 
 
 def without_localnet(question: Question, switch: Datapath) -> Cause:
     """A switch that should lead outside."""
-    if found := _faulty(question, switch, "network_name"):
+    if found := _faulty(question, switch, SwitchPortOptions.network_name):
         return found
     for port in question.network.localnets(switch.uuid):
         fact = f"{port.name} does not have the address unknown, so its switch sends nothing to the physical network"

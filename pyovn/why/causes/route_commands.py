@@ -10,11 +10,12 @@ from pyovn.packet.flow import ETH_IPV6
 from pyovn.reach.addresses import is_within, text_of
 from pyovn.reach.rows import only
 from pyovn.reach.values import INPORT
+from pyovn.schemas.nb_settings import RouterPortOptions
 from pyovn.trace.network import Datapath, as_list
 from pyovn.trace.network import Row as Columns
-from pyovn.why.ends import ips_of
+from pyovn.why.endpoints import ips_of
 from pyovn.why.entry import distances
-from pyovn.why.journey import Leg, Passed
+from pyovn.why.packet_trace import Leg, Passed
 from pyovn.why.question import Question
 from pyovn.why.words import nbctl
 
@@ -64,7 +65,7 @@ def route_table(question: Question, table: Passed) -> str:
     """The table of routes for the port by which a packet has come."""
     port = question.network.port_at(table.packet[INPORT])
     row = question.northbound.named("Logical_Router_Port", port.name) if port else None
-    return str(row["options"].get("route_table", "")) if row else ""
+    return RouterPortOptions.route_table(row["options"]) if row else ""
 
 
 def routes_for(question: Question, last: Passed) -> list[Columns]:

@@ -4,16 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
-from pyovn.why.balancing import without_backend
-from pyovn.why.ends import ips_of
-from pyovn.why.journey import Leg, Passed
-from pyovn.why.machines import disabled
-from pyovn.why.neighbors import closed_port, no_router, unanswered, unknown
-from pyovn.why.permissions import by_acl, by_port_security
+from pyovn.schemas.sb_settings import PortOptions
+from pyovn.why.causes.balancing import without_backend
+from pyovn.why.causes.machines import disabled
+from pyovn.why.causes.neighbors import closed_port, no_router, unanswered, unknown
+from pyovn.why.causes.permissions import by_acl, by_port_security
+from pyovn.why.causes.routes import by_policy, looping, strayed, unresolved, unrouted
+from pyovn.why.endpoints import ips_of
+from pyovn.why.packet_trace import Leg, Passed
 from pyovn.why.question import Question
 from pyovn.why.result import Cause, Row
-from pyovn.why.routes import by_policy, looping, strayed, unresolved, unrouted
+from pyovn.why.stages import ACL_ACTION, ACL_EVAL, PORT_SECURITY, REFUSING
 from pyovn.why.words import place
 
 
@@ -30,27 +33,24 @@ def _for_router(question: Question, leg: Leg, last: Passed) -> Cause:
     port = next((port for port in question.network.ports(last.datapath.uuid) if leg.destination in ips_of(port)), None)
     if port is None or leg is question.back:
         return _unexplained(last)
-    row = Row("Logical_Router_Port", port.options.get("distributed-port", port.name), "networks")
+    row = Row("Logical_Router_Port", PortOptions.distributed_port(port.options) or port.name, "networks")
     return Cause(f"{leg.destination} is {place(last.datapath)} itself, which answers only ping", row)
 
 
-STAGES: dict[str, Callable[[Question, Leg, Passed], Cause]] = {
-    "ls_in_apply_port_sec": by_port_security,
-    "ls_in_acl_action": by_acl,
-    "ls_in_acl_after_lb_action": by_acl,
-    "ls_in_lb": without_backend,
-    "ls_in_l2_lkup": _by_switch,
-    "ls_in_l2_unknown": unknown,
-    "ls_out_acl_action": by_acl,
-    "ls_out_apply_port_sec": by_port_security,
-    "lr_in_admission": closed_port,
-    "lr_in_dnat": without_backend,
-    "lr_in_ip_input": _for_router,
-    "lr_in_arp_resolve": _for_router,
-    "lr_in_ip_routing": unrouted,
-    "lr_in_ip_routing_ecmp": unrouted,
-    "lr_in_policy": by_policy,
-    "lr_out_delivery": closed_port,
+STAGES: dict[Stage | None, Callable[[Question, Leg, Passed], Cause]] = {
+    **dict.fromkeys(PORT_SECURITY, by_port_security),
+    **dict.fromkeys((*ACL_EVAL, *ACL_ACTION), by_acl),
+    Stage.LS_IN_LB: without_backend,
+    Stage.LS_IN_L2_LKUP: _by_switch,
+    Stage.LS_IN_L2_UNKNOWN: unknown,
+    Stage.LR_IN_ADMISSION: closed_port,
+    Stage.LR_IN_DNAT: without_backend,
+    Stage.LR_IN_IP_INPUT: _for_router,
+    Stage.LR_IN_ARP_RESOLVE: _for_router,
+    Stage.LR_IN_IP_ROUTING: unrouted,
+    Stage.LR_IN_IP_ROUTING_ECMP: unrouted,
+    Stage.LR_IN_POLICY: by_policy,
+    Stage.LR_OUT_DELIVERY: closed_port,
 }
 """For the stages that drop packets, who finds the row that wants it."""
 
@@ -62,12 +62,12 @@ def dropped(question: Question, leg: Leg) -> Cause:
         return no_router(question, leg)
     if leg.is_looping:
         return looping(question, leg)
-    asking = next((table for table in leg.tables if table.stage == "lr_in_arp_request" and not table.packet[slot.ETH_DST]), None)
+    asking = next((table for table in leg.tables if table.stage == Stage.LR_IN_ARP_REQUEST and not table.packet[slot.ETH_DST]), None)
     if leg.resolved and asking is not None:
         return unresolved(question, leg, asking)
     if leg.resolved and leg.departed:
         return strayed(question, leg, leg.departed)
-    is_refused = last is not None and not leg.departed and last.stage.endswith(("_action", "_port_sec"))
+    is_refused = last is not None and not leg.departed and last.stage in REFUSING
     if last is not None and last.stage in STAGES and (leg.resolved or is_refused):
         return STAGES[last.stage](question, leg, last)
     return unanswered(question, leg) if last is None or not leg.resolved else _unexplained(last)
@@ -77,4 +77,6 @@ def _unexplained(last: Passed) -> Cause:
     """The logical flow itself, where no row is known that wants it."""
     if not last.uuid:
         return Cause(f"{place(last.datapath)} has no flow for it")
-    return Cause(f"{place(last.datapath)} drops it in {last.stage}: {last.match}", Row("Logical_Flow", last.stage, "match", last.uuid))
+    reason = f"{last.description} ({last.match})" if last.description else last.match
+    row = Row("Logical_Flow", last.stage_name, "match", last.uuid)
+    return Cause(f"{place(last.datapath)} drops it in {last.stage_name}: {reason}", row)

@@ -5,16 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterator
 from ipaddress import ip_address
 
+from pyovn.northd.pipeline import Stage
 from pyovn.reach.addresses import is_private, is_within, text_of
 from pyovn.reach.network import PHYSICAL, bridge_mappings
+from pyovn.schemas.sb_settings import PortOptions
 from pyovn.trace.network import LogicalPort, as_list
 from pyovn.trace.network import Row as Columns
-from pyovn.why.ends import INTERNET, ips_of
+from pyovn.why.causes.route_commands import network_of
+from pyovn.why.endpoints import INTERNET, ips_of
 from pyovn.why.entry import balanced, distances, external_addresses
-from pyovn.why.journey import Leg
+from pyovn.why.packet_trace import Leg
 from pyovn.why.question import Question
 from pyovn.why.result import Cause, Row
-from pyovn.why.route_commands import network_of
 from pyovn.why.words import atom, called, nbctl, some_of
 
 
@@ -59,16 +61,16 @@ def untranslated(question: Question, leg: Leg) -> Iterator[Cause]:
 def without_gateway(question: Question, router: str, switch: str, fact: str) -> Cause | None:
     """A router whose port to a switch is on all hosts, so that none of them translates addresses there."""
     ports = [port for port, _ in question.network.routers(switch) if port.datapath == router]
-    if not ports or any(port.kind == "l3gateway" or "chassis-redirect-port" in port.options for port in ports):
+    if not ports or any(port.kind == "l3gateway" or PortOptions.chassis_redirect_port in port.options for port in ports):
         return None
-    networks = {port.options.get("network_name") for port in question.network.localnets(switch)}
+    networks = {PortOptions.network_name(port.options) for port in question.network.localnets(switch)}
     hosts = sorted((networks.isdisjoint(bridge_mappings(row)), row["name"]) for row in question.southbound.where("Chassis"))
     remedy = nbctl("lrp-set-gateway-chassis", ports[0].name, hosts[0][1] if hosts else "HOST")
     decided = Row("Logical_Router_Port", ports[0].name, "gateway_chassis")
     return Cause(f"{fact}, but no port with a gateway chassis, where it would apply", decided, (remedy,))
 
 
-def _applied(question: Question, leg: Leg, stage: str) -> Columns | None:
+def _applied(question: Question, leg: Leg, stage: Stage) -> Columns | None:
     """The last NAT rule that a packet has met in a stage."""
     return next(filter(None, (question.of_router(table, "NAT", "nat") for table in reversed(leg.tables) if table.stage == stage)), None)
 
@@ -79,9 +81,9 @@ def _rule(row: Columns, column: str) -> Row:
 
 def by_nat(question: Question, there: Leg, fact: str) -> Cause:
     """A NAT rule that translates only the request, or only the reply."""
-    if rule := _applied(question, there, "lr_in_dnat"):
+    if rule := _applied(question, there, Stage.LR_IN_DNAT):
         return Cause(f"{fact}: the {rule['type']} rule for {rule['logical_ip']} translates only the request", _rule(rule, "logical_ip"))
-    if question.back and (rule := _applied(question, question.back, "lr_out_snat")):
+    if question.back and (rule := _applied(question, question.back, Stage.LR_OUT_SNAT)):
         return Cause(f"{fact}: the {rule['type']} rule for {rule['logical_ip']} translates only the reply", _rule(rule, "logical_ip"))
     return Cause(fact)
 
@@ -101,7 +103,7 @@ def unanswerable(question: Question, leg: Leg) -> Iterator[Cause]:
     told = f"it leaves with its own address {source}, to which nobody outside can reply"
     rules = _sources(question, router.northbound)
     fitting = next((rule for rule in rules if is_within(source, rule["logical_ip"])), None)
-    if (applied := _applied(question, leg, "lr_out_snat")) and applied in rules and source != leg.source:
+    if (applied := _applied(question, leg, Stage.LR_OUT_SNAT)) and applied in rules and source != leg.source:
         fact = f"it leaves with the address {source}, to which nobody outside can reply: {port.name} is on {own.network}"
         yield Cause(fact, _rule(applied, "external_ip"), (nbctl("set", "NAT", applied["_uuid"], f"external_ip={atom(str(own.ip))}"),))
     elif fitting is not None:

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.northd.pipeline import Stage
 from pyovn.reach.values import OUTPORT
-from pyovn.why.balancing import bypassed, misunderstood
-from pyovn.why.dropped import dropped
-from pyovn.why.ends import INTERNET
-from pyovn.why.hosts import on_way
-from pyovn.why.machines import absent
-from pyovn.why.outside import by_nat, unanswerable, unknown_outside, untranslated
+from pyovn.why.causes.balancing import bypassed, misunderstood
+from pyovn.why.causes.dropped import dropped
+from pyovn.why.causes.hosts import on_way
+from pyovn.why.causes.machines import absent
+from pyovn.why.causes.outside import by_nat, unanswerable, unknown_outside, untranslated
+from pyovn.why.endpoints import INTERNET
 from pyovn.why.question import Question
 from pyovn.why.result import Cause, Row
 from pyovn.why.words import nbctl
@@ -27,7 +28,7 @@ def causes(question: Question) -> Iterator[Cause]:
         yield from on_way(question, there)
         if not there.arrived:
             # What is wrong with the receiver explains why its switch cannot deliver.
-            is_undelivered = there.tables and there.tables[-1].stage.startswith("ls_in_l2")
+            is_undelivered = there.tables and there.tables[-1].stage in (Stage.LS_IN_L2_LKUP, Stage.LS_IN_L2_UNKNOWN)
             is_unanswered = not there.resolved and there.next_hop == there.destination
             yield from absent(question, question.goal.port or question.receiver(there)) if is_undelivered or is_unanswered else ()
             yield from untranslated(question, there)
@@ -42,7 +43,8 @@ def causes(question: Question) -> Iterator[Cause]:
         yield from on_way(question, back)
         # Stateful ACLs drop a reply from another address at the last port; without them the machine does.
         is_home = back.resolved and question.network.port_at(back.tables[-1].packet[OUTPORT]) is question.entry
-        yield from misunderstood(question, back) if back.arrived or (is_home and back.tables[-1].stage == "ls_out_acl_action") else ()
+        if back.arrived or (is_home and back.tables[-1].stage in (Stage.LS_OUT_ACL_EVAL, Stage.LS_OUT_ACL_ACTION)):
+            yield from misunderstood(question, back)
         yield from () if back.arrived else [dropped(question, back)]
     if question.later is not None and not question.later.arrived:
         yield dropped(question, question.later)

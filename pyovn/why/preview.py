@@ -18,7 +18,7 @@ from pyovn.schemas import nb, sb
 from pyovn.trace.network import Row, as_list
 
 
-class Rehearsal:
+class Preview:
     """Two databases of this process; the southbound one is compiled at once."""
 
     def __init__(self, northbound: Local, southbound: Local) -> None:

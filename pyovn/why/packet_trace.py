@@ -3,20 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any, cast
+from typing import cast
 
+from pyovn.northd.pipeline import Stage
 from pyovn.packet.flow import Flow
 from pyovn.reach.addresses import text_of
 from pyovn.reach.exchange import Sending, acknowledgment, replies, requests, understood
 from pyovn.reach.network import NO_HOST, ReadNetwork
 from pyovn.reach.packets import PacketSet
+from pyovn.reach.rows import only
 from pyovn.reach.space import Box
 from pyovn.reach.values import HOST, INPORT, OUTPORT, Bits, number_at
-from pyovn.reach.walk import MOST_HOPS, Scene
+from pyovn.reach.walk import MAX_HOPS, Scene
+from pyovn.schemas.sb_settings import FlowIds
 from pyovn.trace.network import Datapath, LogicalPort, Row
 from pyovn.value import Value
+from pyovn.why.stages import stage_named
 
-MOST_CHOICES = 16
+MAX_CHOICES = 16
 """How many of several backends or routes are looked at."""
 
 
@@ -29,9 +33,21 @@ class Passed(Value, frozen=True):
     priority: int = 0
     match: str = ""
     actions: str = ""
-    stage: str = ""
+    stage_name: str = ""
     hint: str = ""
     """The first eight digits of the uuid of the flow's northbound row."""
+    description: str = ""
+    """What the compiler says of a flow that drops."""
+
+    @property
+    def stage(self) -> Stage | None:
+        """None for a stage that this release does not know."""
+        return stage_named(self.stage_name)
+
+    @property
+    def is_ingress(self) -> bool:
+        """Whether the table is in the ingress pipeline."""
+        return self.stage is not None and self.stage.pipeline == "ingress"
 
     @property
     def host(self) -> int:
@@ -66,7 +82,7 @@ class Leg(Value, frozen=True):
     """Addresses that somebody is assumed to have, with the port that leads there."""
 
 
-def journeys(scene: Scene, packet: Box) -> Iterator[tuple[Leg, Leg | None, Leg | None]]:
+def packet_traces(scene: Scene, packet: Box) -> Iterator[tuple[Leg, Leg | None, Leg | None]]:
     """The ways of the packet, its reply, and the next packet if that may fare otherwise; for each backend or route."""
     sending = _best(requests(scene, [packet]))
     for last in _ends(sending):
@@ -91,10 +107,10 @@ def _ends(sending: Sending) -> list[PacketSet]:
     others = [*sending.walk.lost, *sending.walk.delivered] if sending.walk else []
     found = {each.choices: each for each in (*sorted(others, key=lambda each: len(_steps(each))), *sending.arrivals)}
     begun = {choices[:length] for choices in found for length in range(len(choices))}
-    return [found[choices] for choices in sorted(found.keys() - begun)[:MOST_CHOICES]] or [sending.packets]
+    return [found[choices] for choices in sorted(found.keys() - begun)[:MAX_CHOICES]] or [sending.packets]
 
 
-def _steps(packets: PacketSet) -> list[tuple[Datapath, Row | None, list[Bits]]]:
+def _steps(packets: PacketSet) -> list[tuple[Datapath, Row, list[Bits]]]:
     found, trail = [], packets.trail
     while trail is not None:
         found.append(trail[1:])
@@ -116,7 +132,7 @@ def _leg(network: ReadNetwork, sending: Sending, last: PacketSet, request: Packe
     departed = network.port_at(number_at(last.fields[OUTPORT], 0)) if arrived or last in sending.walk.delivered else None
     return Leg(
         port, text(sent.source), text(sent.destination), text(sending.next_hop), sending.is_resolved, _tables(network, last), departed,
-        arrived, text(last.source), text(last.destination), bool(understood(request, last)[0]), last.hops > MOST_HOPS,
+        arrived, text(last.source), text(last.destination), bool(understood(request, last)[0]), last.hops > MAX_HOPS,
         tuple((text(address), name) for address, name in last.assumed),
     )  # fmt: skip
 
@@ -124,12 +140,16 @@ def _leg(network: ReadNetwork, sending: Sending, last: PacketSet, request: Packe
 def _tables(network: ReadNetwork, last: PacketSet) -> tuple[Passed, ...]:
     """The trail with what the flows say of their origin, which is fetched only now."""
     steps = _steps(last)
-    conditions = [["_uuid", "==", ["uuid", uuid]] for uuid in {flow["_uuid"] for _, flow, _ in steps if flow}]
-    fetched = network.southbound.fetch("Logical_Flow", conditions, ("_uuid", "external_ids"))
-    notes = {row["_uuid"]: row["external_ids"] for rows in fetched for row in rows}
+    conditions = [["_uuid", "==", ["uuid", uuid]] for uuid in {flow["_uuid"] for _, flow, _ in steps if flow["_uuid"]}]
+    fetched = network.southbound.fetch("Logical_Flow", conditions, ("_uuid", "external_ids", "flow_desc"))
+    notes = {row["_uuid"]: row for rows in fetched for row in rows}
     found = []
     for datapath, flow, fields in steps:
-        ids = notes.get(flow["_uuid"], {}) if flow else {}
-        told: list[Any] = [flow[column] for column in ("_uuid", "priority", "match", "actions")] if flow else ["", 0, "", ""]
-        found.append(Passed(datapath, cast("Flow", fields), *[*told, ids.get("stage-name", ""), ids.get("stage-hint", "")]))
+        row, packet = notes.get(flow["_uuid"], {"external_ids": {}, "flow_desc": []}), cast("Flow", fields)
+        stage, hint = FlowIds.stage_name(row["external_ids"]), FlowIds.stage_hint(row["external_ids"])
+        if "match" in flow:
+            told = flow["_uuid"], flow["priority"], flow["match"], flow["actions"]
+            found.append(Passed(datapath, packet, *told, stage, hint, only(row["flow_desc"]) or ""))
+        else:
+            found.append(Passed(datapath, packet, stage_name=stage))
     return tuple(found)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pyovn.logical.constants import format_ethernet
 from pyovn.logical.lexer import quote
+from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_ARP, ETH_IPV6, ICMP, ICMPV6, Flow
 from pyovn.reach.addresses import text_of
@@ -11,13 +12,15 @@ from pyovn.reach.network import MACHINES
 from pyovn.reach.rows import only
 from pyovn.reach.traffic import NAMES
 from pyovn.reach.values import INPORT, OUTPORT
+from pyovn.schemas.nb_settings import ACLOptions
 from pyovn.trace.network import Datapath
 from pyovn.trace.network import Row as Columns
 from pyovn.value import Value
-from pyovn.why.journey import Leg, Passed
-from pyovn.why.machines import disabled
+from pyovn.why.causes.machines import disabled
+from pyovn.why.packet_trace import Leg, Passed
 from pyovn.why.question import Question
 from pyovn.why.result import Cause, Row
+from pyovn.why.stages import ACL_EVAL
 from pyovn.why.words import called, nbctl, place
 
 ALIKE = ("priority", "direction", "action", "tier")
@@ -43,9 +46,9 @@ class HeldAcl(Value, frozen=True):
 def acl_behind(question: Question, table: Passed) -> HeldAcl | None:
     """The ACL whose flow a packet has matched. Equal flows of several switches are one, which names the ACL of any of them."""
     nb, switch = question.northbound, table.datapath
-    if not table.hint or not table.stage.endswith(("_eval", "_pre_acl")):
+    if not table.hint or table.stage not in (*ACL_EVAL, Stage.LS_IN_PRE_ACL, Stage.LS_OUT_PRE_ACL):
         return None
-    row, direction = nb.hinted("ACL", table.hint), "from-lport" if "_in_" in table.stage else "to-lport"
+    row, direction = nb.hinted("ACL", table.hint), "from-lport" if table.is_ingress else "to-lport"
     if row is not None:
         alike = [each for each in nb.where("ACL", "match", row["match"]) if all(each[column] == row[column] for column in ALIKE)]
     else:
@@ -63,7 +66,7 @@ def acl_behind(question: Question, table: Passed) -> HeldAcl | None:
 
 def by_acl(question: Question, leg: Leg, last: Passed) -> Cause:
     """An ACL, or that none allows the packet."""
-    chosen = next((table for table in reversed(leg.tables) if table.stage.endswith("_eval")), last)
+    chosen = next((table for table in reversed(leg.tables) if table.stage in ACL_EVAL), last)
     acl = acl_behind(question, chosen)
     is_invalid = acl is None and "ct.inv" in chosen.match
     who = f"{acl.title} {acl.row['action']}s" if acl else f"{place(last.datapath)} drops"
@@ -116,7 +119,7 @@ def _allow(question: Question, leg: Leg, last: Passed, held: HeldAcl) -> str:
     is_reply, is_tracked = leg is question.back and leg.resolved, port.kind in MACHINES
     is_turned = is_reply and is_tracked
     direction = OPPOSITE[acl["direction"]] if is_turned else acl["direction"]
-    options += ["--apply-after-lb"] if acl["options"].get("apply-after-lb") == "true" and not is_turned else []
+    options += ["--apply-after-lb"] if ACLOptions.apply_after_lb(acl["options"]) and not is_turned else []
     side, far = ("inport", "dst") if direction == "from-lport" else ("outport", "src")
     packet = last.packet.copy()
     if not is_reply and packet[slot.CT_MARK] and question.network.translates_acls():
@@ -144,7 +147,7 @@ def _traffic(packet: Flow, sides: tuple[str, ...], *, is_reply: bool, is_turned:
 
 def by_port_security(question: Question, leg: Leg, last: Passed) -> Cause:
     """A disabled port, or addresses that a port may not use."""
-    sends = "_in_" in last.stage
+    sends = last.is_ingress
     port = question.network.port_at(last.packet[INPORT if sends else OUTPORT]) or leg.port
     row = question.northbound.named("Logical_Switch_Port", port.name)
     if row is not None and only(row["enabled"]) is False:

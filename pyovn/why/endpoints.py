@@ -10,6 +10,7 @@ from pyovn.reach.memory import remembered
 from pyovn.reach.network import MACHINES, PAIRED, ReadNetwork, is_dynamic
 from pyovn.reach.parties import PartyMember
 from pyovn.reach.rows import only
+from pyovn.schemas.nb_settings import SwitchPortOptions
 from pyovn.trace.network import LogicalPort, Row, as_list
 from pyovn.why.result import Unclear
 from pyovn.why.words import nearest, some_of
@@ -145,7 +146,7 @@ def _machine_names(network: ReadNetwork) -> dict[str, list[str]]:
 
 def _names(row: Row) -> Iterator[str]:
     """What people may call a port's machine: names that cloud systems note, and the one that DHCP gives it."""
-    for key, value in (*row["external_ids"].items(), ("hostname", row["options"].get("hostname"))):
+    for key, value in (*row["external_ids"].items(), ("hostname", SwitchPortOptions.hostname(row["options"]))):
         if value and key.endswith(("name", "pod", "vm")) and not key.endswith("network_name") and value != "true":
             yield value
 

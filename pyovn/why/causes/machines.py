@@ -7,14 +7,15 @@ from collections.abc import Iterator
 from pyovn.logical.constants import format_ethernet, parse_ethernet
 from pyovn.reach.addresses import SOMEBODY, addresses_in, mac_in, parse_address
 from pyovn.reach.rows import only
+from pyovn.schemas.nb_settings import SwitchPortOptions
 from pyovn.trace.network import LogicalPort, as_list
 from pyovn.trace.network import Row as Columns
-from pyovn.why.ends import ips_of
+from pyovn.why.endpoints import ips_of
 from pyovn.why.question import Question
 from pyovn.why.result import Cause, Row
 from pyovn.why.words import atom, called, nbctl, nearest, on_host, set_port, some_of, vsctl
 
-REQUESTED = "requested-chassis"
+REQUESTED = SwitchPortOptions.requested_chassis
 
 
 def absent(question: Question, port: LogicalPort | None) -> Iterator[Cause]:
@@ -54,7 +55,7 @@ def nameless(question: Question, port: LogicalPort, row: Columns) -> Iterator[Ca
 
 def untyped(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
     """A port with the options of a type that it does not have."""
-    for option, kind in (("network_name", "localnet"), ("router-port", "router")):
+    for option, kind in ((SwitchPortOptions.network_name, "localnet"), (SwitchPortOptions.router_port, "router")):
         if option in row["options"] and not row["type"] and not port.chassis:
             remedy = nbctl("lsp-set-type", port.name, kind)
             yield Cause(f"{port.name} has options:{option}, but not the type {kind}", _of(row, "type"), (remedy,))
@@ -83,16 +84,16 @@ def homeless(question: Question, port: LogicalPort, row: Columns) -> Iterator[Ca
     if port.kind not in ("", "virtual") or port.chassis or not question.on_hosts:
         return
     if port.kind == "virtual":
-        parents = row["options"].get("virtual-parents", "none")
+        parents = SwitchPortOptions.virtual_parents(row["options"]) or "none"
         fact = f"{port.name} is a virtual port, and none of its parents has announced its address yet: {parents}"
-        yield Cause(fact, _of(row, "options"), certain="virtual-parents" not in row["options"])
+        yield Cause(fact, _of(row, "options"), certain=SwitchPortOptions.virtual_parents not in row["options"])
         return
     parent = only(row["parent_name"])
     if parent:
         yield from _in_vm(question, row, parent)
         return
     hosts = {str(name) for each in question.southbound.where("Chassis") for name in (each["name"], each["hostname"])}
-    wanted = row["options"].get(REQUESTED, "")
+    wanted = REQUESTED(row["options"])
     remedy = nbctl("remove", "Logical_Switch_Port", port.name, "options", REQUESTED)
     if wanted and hosts.isdisjoint(wanted.split(",")):
         fact = f"{port.name} may only be on host {wanted}, which is not there; there are {some_of(sorted(hosts - {''}))}"

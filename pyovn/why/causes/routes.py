@@ -2,23 +2,26 @@
 
 from __future__ import annotations
 
+from pyovn.northd.pipeline import Stage
 from pyovn.reach.addresses import is_within
 from pyovn.reach.network import PHYSICAL
 from pyovn.reach.rows import only
 from pyovn.reach.values import OUTPORT
+from pyovn.schemas.sb_settings import PortOptions
 from pyovn.trace.network import Datapath, LogicalPort, as_list
 from pyovn.trace.network import Row as Columns
 from pyovn.value import replace
-from pyovn.why import route_commands as commands
-from pyovn.why.attachments import cut_off, lacks_localnet, unattached, without_localnet
-from pyovn.why.balancing import nowhere_balanced
-from pyovn.why.ends import ips_of
-from pyovn.why.journey import Leg, Passed
-from pyovn.why.machines import absent
-from pyovn.why.neighbors import nobody
+from pyovn.why.causes import route_commands as commands
+from pyovn.why.causes.attachments import cut_off, lacks_localnet, unattached, without_localnet
+from pyovn.why.causes.balancing import nowhere_balanced
+from pyovn.why.causes.machines import absent
+from pyovn.why.causes.neighbors import nobody
+from pyovn.why.causes.route_commands import destination_of, network_of
+from pyovn.why.endpoints import ips_of
+from pyovn.why.packet_trace import Leg, Passed
 from pyovn.why.question import Question
 from pyovn.why.result import Cause, Row
-from pyovn.why.route_commands import destination_of, network_of
+from pyovn.why.stages import ROUTING
 from pyovn.why.words import called, nbctl, some_of
 
 ROUTE, POLICY = "Logical_Router_Static_Route", "Logical_Router_Policy"
@@ -83,7 +86,7 @@ def unresolved(question: Question, leg: Leg, last: Passed) -> Cause:
     """A next hop whose MAC address nobody tells."""
     address, network = destination_of(last), question.network
     port = network.port_at(last.packet[OUTPORT])
-    port = network.port(port.options.get("distributed-port", port.name)) if port else None
+    port = network.port(PortOptions.distributed_port(port.options) or port.name) if port else None
     side = network.peer(port) if port else None
     if port is not None and (found := unattached(question, leg, port)):
         return found
@@ -100,10 +103,10 @@ def unresolved(question: Question, leg: Leg, last: Passed) -> Cause:
 
 def strayed(question: Question, leg: Leg, port: LogicalPort) -> Cause:
     """A packet that has left the network at another port than its receiver's."""
-    receiver, routed = question.receiver(leg), [table for table in leg.tables if table.stage == "lr_in_ip_routing"]
+    receiver, routed = question.receiver(leg), [table for table in leg.tables if table.stage == Stage.LR_IN_IP_ROUTING]
     if found := next(absent(question, receiver), None):
         return found
-    where = f"the physical network {port.options.get('network_name')}" if port.kind == "localnet" else port.name
+    where = f"the physical network {PortOptions.network_name(port.options)}" if port.kind == "localnet" else port.name
     decided = Row("Logical_Switch_Port", port.name, "addresses")
     if port.kind in PHYSICAL and receiver is not None and question.network.localnets(receiver.datapath):
         return Cause(f"it leaves by {where}, and no database tells whether that leads to the one of {receiver.name}", certain=False)
@@ -123,7 +126,7 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Cause:
 
 def _nowhere_translated(question: Question, tables: list[Passed], address: str) -> Cause | None:
     """A NAT rule for a machine that is not there."""
-    hint = next((table.hint for table in tables if table.stage == "lr_in_dnat"), "")
+    hint = next((table.hint for table in tables if table.stage == Stage.LR_IN_DNAT), "")
     row = question.northbound.hinted("NAT", hint)
     if row is None:
         return None
@@ -137,12 +140,12 @@ def _chosen(question: Question, leg: Leg, tables: list[Passed]) -> Cause | None:
     """The route or policy that has chosen the next hop in a router's tables; the sentence lacks its beginning."""
     for table in reversed(tables):
         router, name = table.datapath, called(table.datapath)
-        policy = question.of_router(table, POLICY, "policies") if table.stage.startswith("lr_in_policy") else None
+        policy = question.of_router(table, POLICY, "policies") if table.stage in (Stage.LR_IN_POLICY, Stage.LR_IN_POLICY_ECMP) else None
         if policy is not None and policy["action"] == "reroute":
             fact = f"{', '.join(as_list(policy['nexthops']))}, to which policy {policy['priority']} of {name} reroutes it"
             decided = Row(POLICY, f"{name} {policy['priority']}", "nexthops", policy["_uuid"])
             return Cause(fact, decided, (commands.policy_removal(question, router, policy),))
-        if table.stage.startswith("lr_in_ip_routing") and (route := question.of_router(table, ROUTE, "static_routes")):
+        if table.stage in ROUTING and (route := question.of_router(table, ROUTE, "static_routes")):
             fact = f"{route['nexthop']}, the next hop of {name}'s route {route['ip_prefix']}"
             return Cause(fact, _route(router, route), (commands.route_change(question, leg, table, route),))
     return None
@@ -150,7 +153,7 @@ def _chosen(question: Question, leg: Leg, tables: list[Passed]) -> Cause | None:
 
 def looping(question: Question, leg: Leg) -> Cause:
     """Routers that send a packet to each other until its time to live is over."""
-    circle = {table.datapath: table for table in leg.tables[len(leg.tables) // 2 :] if table.stage == "lr_in_ip_routing"}
+    circle = {table.datapath: table for table in leg.tables[len(leg.tables) // 2 :] if table.stage == Stage.LR_IN_IP_ROUTING}
     fact = f"it goes round in circles between {some_of(sorted(map(called, circle)))}"
     routes = [(row, each) for each in circle if (row := question.of_router(circle[each], ROUTE, "static_routes"))]
     if not routes:

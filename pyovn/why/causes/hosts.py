@@ -9,10 +9,11 @@ from pyovn.reach.hosts import is_mapped, is_unheard, share_zone
 from pyovn.reach.network import ANY_HOST, MAPPINGS, bridge_mappings
 from pyovn.reach.values import HOST, OUTPORT
 from pyovn.reach.walk import RESIDENT
+from pyovn.schemas.sb_settings import PortOptions
 from pyovn.trace.network import LogicalPort, as_list
 from pyovn.trace.network import Row as Columns
-from pyovn.why.ends import owners
-from pyovn.why.journey import Leg
+from pyovn.why.endpoints import owners
+from pyovn.why.packet_trace import Leg
 from pyovn.why.question import Question
 from pyovn.why.result import Cause, Row
 from pyovn.why.way import host_name
@@ -49,11 +50,11 @@ def _no_gateway(question: Question, port: LogicalPort) -> Cause:
     hosts, nb = sorted(row["name"] for row in question.southbound.where("Chassis")), question.northbound
     if port.kind == "l3gateway":
         both = [question.network.datapath(each.datapath) for each in (port, question.network.peer(port)) if each]
-        router, wanted = max(both, key=lambda each: each.is_router), [port.options.get("l3gateway-chassis", "")]
+        router, wanted = max(both, key=lambda each: each.is_router), [PortOptions.l3gateway_chassis(port.options)]
         remedy = nbctl("set", "Logical_Router", question.record(router), f"options:chassis={_other(hosts, wanted)}")
         fact = f"gateway router {called(router)} is for host {wanted[0]}, {_but(hosts, wanted)}"
         return Cause(fact, Row("Logical_Router", called(router), "options", router.northbound), (remedy,))
-    name = port.options.get("distributed-port", port.name)
+    name = PortOptions.distributed_port(port.options) or port.name
     row = nb.named("Logical_Router_Port", name) or {"gateway_chassis": [], "ha_chassis_group": [], "_uuid": ""}
     groups = nb.among("HA_Chassis_Group", "_uuid", as_list(row["ha_chassis_group"]))
     table, uuids = ("HA_Chassis", groups[0]["ha_chassis"]) if groups else ("Gateway_Chassis", row["gateway_chassis"])
@@ -97,7 +98,7 @@ def _physical(question: Question, leg: Leg) -> Iterator[Cause]:
 
 def _has_bridge(question: Question, host: int, port: LogicalPort) -> bool:
     """The reference's agent does not report a missing bridge, but this host's bridges have an interface each."""
-    bridge = bridge_mappings(question.network.chassis(host)).get(port.options.get("network_name", ""))
+    bridge = bridge_mappings(question.network.chassis(host)).get(PortOptions.network_name(port.options))
     is_missing = _is_here(question, host) and all(row["name"] != bridge for row in question.interfaces)
     return is_mapped(question.network, host, port) and not is_missing
 
@@ -109,7 +110,7 @@ def _is_here(question: Question, host: int) -> bool:
 
 
 def _unmapped(question: Question, port: LogicalPort, host: str, mapped: dict[str, str]) -> Cause:
-    network, decided = port.options.get("network_name", ""), Row("Chassis", host, "other_config")
+    network, decided = PortOptions.network_name(port.options), Row("Chassis", host, "other_config")
     if network in mapped:
         remedy = vsctl("add-br", mapped[network], "--", "add-port", mapped[network], "DEVICE")
         return Cause(f"{host} has no bridge {mapped[network]} for the physical network {network}", decided, (on_host(remedy, host),))

@@ -1,0 +1,25 @@
+"""The stages that tell why a packet fares as it does, by the names that OVN 22.03 to 26.03 give them."""
+
+from __future__ import annotations
+
+from pyovn.northd.pipeline import Stage
+
+ACL_EVAL = (Stage.LS_IN_ACL_EVAL, Stage.LS_IN_ACL_AFTER_LB_EVAL, Stage.LS_OUT_ACL_EVAL)
+ACL_ACTION = (Stage.LS_IN_ACL_ACTION, Stage.LS_IN_ACL_AFTER_LB_ACTION, Stage.LS_OUT_ACL_ACTION)
+PORT_SECURITY = (Stage.LS_IN_APPLY_PORT_SEC, Stage.LS_OUT_APPLY_PORT_SEC)
+REFUSING = (*ACL_EVAL, *ACL_ACTION, *PORT_SECURITY)
+"""Where packets are dropped on purpose. Before 23.06 the stage that evaluates ACLs also drops."""
+ROUTING = (Stage.LR_IN_IP_ROUTING, Stage.LR_IN_IP_ROUTING_ECMP)
+
+_BY_NAME = {stage.stage_name: stage for stage in Stage} | {
+    "ls_in_acl": Stage.LS_IN_ACL_EVAL,
+    "ls_in_acl_after_lb": Stage.LS_IN_ACL_AFTER_LB_EVAL,
+    "ls_out_acl": Stage.LS_OUT_ACL_EVAL,
+    **dict.fromkeys(("ls_in_port_sec_l2", "ls_in_port_sec_ip", "ls_in_port_sec_nd"), Stage.LS_IN_APPLY_PORT_SEC),
+    **dict.fromkeys(("ls_out_port_sec_ip", "ls_out_port_sec_l2"), Stage.LS_OUT_APPLY_PORT_SEC),
+}
+
+
+def stage_named(name: str) -> Stage | None:
+    """The stage that does today what the one of this name does in its release."""
+    return _BY_NAME.get(name)
