@@ -31,8 +31,8 @@ COMPILED = [
         "query": ("cell", "engine", "live"),
         "northd": ("addresses", "keys"),
         "northd/southbound": ("flow_table", "reconcile"),
-        "runtime/io": ("link", "loop", "storage", "stream"),
-        "runtime/ovsdb": ("endpoints",),
+        "daemons": ("endpoints", "link"),
+        "runtime/io": ("loop", "storage", "stream"),
     }.items()
     for module in modules
 ]  # fmt: skip

@@ -24,7 +24,7 @@ ROOMS = (
     ("packet",), ("ovsdb",), ("schemas",), ("query",), ("edits",),
     ("openflow",), ("logical",),
     ("northd", "controller", "vswitch", "trace", "interconnect", "vtep"), ("reach",), ("why", "picture"), ("map",),
-    ("cli",), ("lab",), ("runtime",), ("programs",), ("forwards", "manual", "pytest_plugin"),
+    ("cli",), ("daemons",), ("lab",), ("runtime",), ("programs",), ("forwards", "manual", "pytest_plugin"),
 )  # fmt: skip
 """From the ground up; a room imports those of earlier rows and itself. Programs of one row never meet.
 The one exception: `pyovn.forward` and `forwards/modules.py` name earlier import paths' targets in any row, and import them when used."""

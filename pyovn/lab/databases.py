@@ -1,4 +1,4 @@
-"""Database servers of the lab, for machines in the same world and for command lines that connect as if over a socket."""
+"""The database servers of simulated hosts, and the sessions of command lines with them."""
 
 from __future__ import annotations
 
@@ -6,147 +6,154 @@ import json
 import re
 from collections.abc import Callable
 from functools import cache
-from hashlib import blake2b
-from itertools import count
 from types import ModuleType
 from typing import Any
 
 from pyovn.cli.client import ServerError, TimedOut
-from pyovn.lab.world import World
-from pyovn.machine import Closed, Opened
-from pyovn.ovsdb.database import Database
+from pyovn.daemons import ovsdb_server
+from pyovn.daemons.dbserver import DatabaseServer
+from pyovn.daemons.remote import OVSDB_PORT
+from pyovn.daemons.transport import ByteStream
+from pyovn.lab.daemons.process import Host, LabDaemon, stored_world
+from pyovn.lab.daemons.streams import LabListener, LabStream, Way
+from pyovn.ovsdb.database import Committed, Database
+from pyovn.ovsdb.database_file import create_file
 from pyovn.ovsdb.jsonrpc import Framer
-from pyovn.ovsdb.local import Local
-from pyovn.ovsdb.row import schema_of, tables_of
-from pyovn.ovsdb.schema import DatabaseSchema
+from pyovn.ovsdb.row import schema_of
 from pyovn.ovsdb.server import Server
-from pyovn.schemas import server as server_schema
 
-OVSDB_PORT = 6640
 _PASSIVE = re.compile(r"p(?:tcp|ssl):([0-9]{0,5})(?::|$)")
 PATIENCE_S = 60.0
 """How long a command line waits for an answer."""
 
-
-def uuid_source(seed: str) -> Callable[[], str]:
-    """Uuids that depend only on the seed."""
-    numbers = count()
-
-    def draw() -> str:
-        digits = blake2b(f"{seed} {next(numbers)}".encode(), digest_size=16).hexdigest()
-        return f"{digits[:8]}-{digits[8:12]}-4{digits[13:16]}-a{digits[17:20]}-{digits[20:]}"
-
-    return draw
-
-
-@cache
-def _declared(module: ModuleType) -> tuple[DatabaseSchema, dict[str, Any]]:
-    """A schema, also as JSON. All networks share them."""
-    schema = schema_of(module)
-    return schema, schema.to_json()
+PLACES = {
+    "Open_vSwitch": ("/etc/openvswitch/conf.db", "db.sock", "Open_vSwitch,manager_options"),
+    "hardware_vtep": ("/etc/openvswitch/vtep.db", "db.sock", "Global,managers"),
+    "OVN_Northbound": ("/var/lib/ovn/ovnnb_db.db", "ovnnb_db.sock", "NB_Global,connections"),
+    "OVN_Southbound": ("/var/lib/ovn/ovnsb_db.db", "ovnsb_db.sock", "SB_Global,connections"),
+    "OVN_IC_Northbound": ("/var/lib/ovn/ovn_ic_nb_db.db", "ovn_ic_nb_db.sock", "IC_NB_Global,connections"),
+    "OVN_IC_Southbound": ("/var/lib/ovn/ovn_ic_sb_db.db", "ovn_ic_sb_db.sock", "IC_SB_Global,connections"),
+}
+"""For each database: its file, its socket, and the column that names further remotes."""
 
 
-def new_database(module: ModuleType, new_uuid: Callable[[], str]) -> Database:
-    """An empty database of a schema, in memory."""
-    return Database(_declared(module)[0], tables_of(module), new_uuid)
+class Databases(LabDaemon[DatabaseServer]):
+    """An ovsdb-server, whose files are on its host's disk."""
 
+    def __init__(self, host: Host, *modules: ModuleType) -> None:
+        super().__init__(host, "ovsdb-server", ovsdb_server.setup, ovsdb_server.OPTIONS)
+        self.world = host.world
+        self.watchers: list[Callable[[Committed], None]] = []
+        """Are told of the commits to the databases that each process starts with."""
+        for module in modules:
+            self.add(module)
 
-class Databases:
-    """A server with its databases; `local` returns a store for a machine, `connect` a client for a command line."""
+    def start(self) -> None:
+        """See `LabDaemon`."""
+        if not self.running:
+            super().start()
+            for file in self.machine.files.values():
+                file.database.listeners.append(self._tell)
 
-    def __init__(self, world: World, name: str) -> None:
-        self.world = world
-        self.new_uuid = uuid_source(name)
-        self.server = Server(new_database(server_schema, self.new_uuid), self.new_uuid)
-        self.bell = world.join(self.server, self._carry)
-        self._sessions: dict[int, Callable[[Any], None]] = {}
-        self._bells: dict[Local, Callable[[object], None]] = {}
-        self._ports = count(1)
-        self.schemas: dict[str, dict[str, Any]] = {}
+    def _tell(self, committed: Committed) -> None:
+        for watcher in self.watchers:
+            watcher(committed)
 
-    def add(self, module: ModuleType) -> Database:
+    @property
+    def server(self) -> Server:
+        """The machine that serves the databases."""
+        return self.machine.server
+
+    def add(self, module: ModuleType) -> None:
         """Serve a new database of a schema, unless there is one."""
-        if module.SCHEMA in self.server.databases:
-            return self.named(module.SCHEMA)
-        database = new_database(module, self.new_uuid)
-        self.schemas[module.SCHEMA] = _declared(module)[1]
-        self.server.add_database(database)
-        database.listeners.append(lambda committed: self.bell())
-        return database
+        file, socket, column = PLACES[module.SCHEMA]
+        if file in self.words:
+            return
+        create_file(stored_world(self.host), file, schema_of(module))
+        remotes = f"punix:{socket}", f"db:{module.SCHEMA},{column}"
+        self.words += [file, *(f"--remote={remote}" for remote in remotes)]
+        if self.running:
+            self.machine.add_file(file)
+            for remote in remotes:
+                self.machine.add_remote(remote)
+            self.ring()
 
     def named(self, name: str) -> Database:
-        """A database by the name of its schema."""
+        """A database by the name of its schema. Whoever changes it calls `ring`."""
         return self.server.databases[name].database
 
-    def tcp_ports(self) -> dict[int, str]:
-        """The ports that rows of Connection or Manager ask for, each with the database of the row."""
-        found = {}
+    @property
+    def listeners(self) -> dict[str | int, LabListener]:
+        """Its sockets by name or port."""
+        return self.process.loop.listeners if self.running else {}
+
+    def database_at(self, port: int) -> str | None:
+        """The database whose row of Connection or Manager asks for this port."""
         for name, served in self.server.databases.items():
             table = served.database.tables.get("Connection") or served.database.tables.get("Manager")
-            for row in table.rows.values() if table is not None else ():
-                if passive := _PASSIVE.match(getattr(row, "target", "")):
-                    found[int(passive[1] or OVSDB_PORT)] = name
-        return found
-
-    def local(self, database: Database, bell: Callable[[], None], lock: str | None = None) -> Local:
-        """A store for a machine, which is woken after each commit."""
-        store = Local(database, self.server.locks, lock)
-
-        def tell(committed: object) -> None:
-            bell()
-
-        database.listeners.append(tell)
-        self._bells[store] = tell
-        return store
-
-    def release(self, store: Local) -> None:
-        """End a machine's store."""
-        store.close()
-        store.database.listeners.remove(self._bells.pop(store))
+            targets = (_PASSIVE.match(getattr(row, "target", "")) for row in (table.rows.values() if table is not None else ()))
+            if any(passive and int(passive[1] or OVSDB_PORT) == port for passive in targets):
+                return name
+        return None
 
     def connect(self, peer: str) -> LabClient:
         """Open a session for a command line."""
         return LabClient(self, peer)
 
-    def open_session(self, peer: str, hear: Callable[[Any], None]) -> int:
-        """Open a session; returns its number. `hear` gets what the server sends: bytes, or an effect on the stream."""
-        port = next(self._ports)
-        self._sessions[port] = hear
-        self.server.receive(port, Opened(peer), self.world.now)
-        return port
 
-    def say(self, port: int, data: bytes) -> None:
+class Session:
+    """A client outside any simulated process, on the server's first socket. It hears of events at once."""
+
+    def __init__(self, databases: Databases, peer: str) -> None:
+        self.streams: dict[LabStream, None] = {}
+        self.stream = LabStream(self, Way(databases.world), peer, self)
+        if databases.running:
+            next(iter(databases.listeners.values())).connect(self.stream, "unix")
+        else:
+            self.stream.hear("Connection refused")
+
+    @property
+    def is_open(self) -> bool:
+        """Whether neither end has closed it."""
+        return bool(self.streams)
+
+    def post(self, call: Callable[[], None]) -> None:
+        """See `Owner`."""
+        call()
+
+    def say(self, data: bytes) -> None:
         """Send bytes to the server."""
-        self.server.receive(port, data, self.world.now)
-        self.bell()
+        self.stream.send(data)
+        self.stream.flush()
 
-    def disconnect(self, port: int) -> None:
-        """End a session."""
-        self._sessions.pop(port, None)
-        self.server.receive(port, Closed(""), self.world.now)
-        self.bell()
+    def close(self) -> None:
+        """End the session."""
+        self.stream.close()
 
-    def _carry(self, effects: list[Any]) -> None:
-        for port, data in effects:
-            hear = self._sessions.get(port)
-            if hear is not None:
-                hear(data)
+    def opened(self, stream: ByteStream) -> None:
+        """See `StreamUser`."""
+
+    def arrived(self, stream: ByteStream, data: bytes) -> None:
+        """See `StreamUser`."""
+
+    def closed(self, stream: ByteStream, reason: str) -> None:
+        """See `StreamUser`."""
 
 
-class LabClient:
+class LabClient(Session):
     """A command line's session with a server; while it waits, virtual time passes."""
 
     def __init__(self, databases: Databases, peer: str) -> None:
+        super().__init__(databases, peer)
         self._databases = databases
-        self._port = databases.open_session(peer, self.hear)
         self._framer = Framer()
         self._next_id = 0
         self._replies: dict[int, dict[str, Any]] = {}
         self.notifications: list[tuple[str, object]] = []
 
-    def hear(self, data: object) -> None:
-        """Receive bytes from the server."""
-        for text in self._framer.feed(data) if isinstance(data, bytes) else ():
+    def arrived(self, stream: ByteStream, data: bytes) -> None:
+        """See `StreamUser`."""
+        for text in self._framer.feed(data):
             message = json.loads(text)
             if message.get("method") == "echo":
                 self._say({"id": message["id"], "result": message["params"], "error": None})
@@ -156,10 +163,10 @@ class LabClient:
                 self._replies[message["id"]] = message
 
     def call(self, method: str, params: list[Any], /) -> Any:
-        """The result of a request. `get_schema` bypasses the server, because encoding the schema would dominate every command's time."""
-        if method == "get_schema" and params[0] in self._databases.schemas:
+        """The result of a request. `get_schema` bypasses the server, because decoding the schema would dominate every command's time."""
+        if method == "get_schema" and params[0] in self._databases.server.databases:
             self._databases.world.run(0)
-            return self._databases.schemas[params[0]]
+            return _schema_json(self._databases.named(params[0]).schema.text)
         return self.answer(self.ask(method, params))
 
     def ask(self, method: str, params: list[Any], /) -> int:
@@ -171,7 +178,8 @@ class LabClient:
     def answer(self, ident: int, /) -> Any:
         """Wait for the result of a request."""
         world = self._databases.world
-        if not world.run_until(lambda: ident in self._replies, world.now + PATIENCE_S):
+        world.run_until(lambda: ident in self._replies or not self.is_open, world.now + PATIENCE_S)
+        if ident not in self._replies:
             raise TimedOut
         reply = self._replies.pop(ident)
         if reply.get("error") is not None:
@@ -187,9 +195,10 @@ class LabClient:
         taken, self.notifications = self.notifications, []
         return taken
 
-    def close(self) -> None:
-        """End the session."""
-        self._databases.disconnect(self._port)
-
     def _say(self, message: dict[str, Any]) -> None:
-        self._databases.say(self._port, json.dumps(message).encode())
+        self.say(json.dumps(message).encode())
+
+
+@cache
+def _schema_json(text: str) -> Any:
+    return json.loads(text)

@@ -45,22 +45,15 @@ class Network(Cloud):
     def node(self, name: str, address: str, *, central: bool = False, shared: bool = False, uplink: str = UPLINK) -> Node:
         """Add a node. One node of each availability zone is central, and one central node has the interconnection databases. `uplink` is
         the device that has the address."""
-        services = Central(self.world, name, shared=shared) if central else None
-        node = self.nodes[name] = Node(name, address, self.underlay, services, uplink=uplink)
+        node = self.nodes[name] = Node(name, address, self.underlay, uplink=uplink)
+        if central:
+            node.central = Central(node, shared=shared)
         self.addresses[name] = address
         node.shell.programs |= ovn_tools(node)
-        if services is not None:
-            services.sb.listeners.append(lambda committed: self._reconnect())
         for other in self.nodes.values():
             for here, there in dict.fromkeys([(node, other), (other, node)]):
                 here.shell.files.write("/etc/hosts", f"{self.addresses[there.name]} {there.name}\n", append=True)
         return node
-
-    def _reconnect(self) -> None:
-        """Retry connections after a server started to listen."""
-        for node in self.nodes.values():
-            if node.ovn_controller.sb.local is None:
-                node.connect_southbound()
 
     def machine(self, name: str) -> Machine:
         """Add a machine outside the overlay."""

@@ -3,37 +3,42 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
 from ipaddress import IPv4Address, IPv4Interface
 from posixpath import basename
 from typing import Any
 
 from pyovn.cli.client import Target, Unreachable
 from pyovn.controller.controller import Controller
-from pyovn.controller.facts import Process
+from pyovn.daemons.remote import Remote, RemoteError, parse_remote
+from pyovn.daemons.transport import StreamUser
 from pyovn.lab.central import Central
-from pyovn.lab.daemons.database_daemon import DatabaseDaemon
+from pyovn.lab.daemons.bridge_session import BridgeSession
 from pyovn.lab.daemons.ovn_controller import OvnController
 from pyovn.lab.daemons.ovs_vswitchd import Vswitchd
-from pyovn.lab.databases import OVSDB_PORT, Databases, LabClient
+from pyovn.lab.daemons.process import LabDaemon, LabLoop
+from pyovn.lab.daemons.streams import LabStream, Way
+from pyovn.lab.databases import Databases, LabClient
+from pyovn.lab.disk import Disk
 from pyovn.lab.guest.guest import Guest
 from pyovn.lab.guest.resolver import hosts
 from pyovn.lab.machine import Machine
 from pyovn.lab.mistake import Mistake
 from pyovn.lab.underlay import JUMBO, UPLINK, Underlay
-from pyovn.number import whole_number
+from pyovn.lab.world import uuid_source
+from pyovn.ovsdb.database import Database
 from pyovn.ovsdb.operation import Insert
 from pyovn.ovsdb.store import Store
-from pyovn.packet.ethernet import mac_text
-from pyovn.schemas import ic_nb, ic_sb, nb, sb, vswitch
+from pyovn.schemas import vswitch
 from pyovn.vswitch.effects import Datagram
 from pyovn.vswitch.switch import Switch
 
 IPV4 = 4
-SOCKETS = {"ovnnb_db.sock": nb.SCHEMA, "ovnsb_db.sock": sb.SCHEMA, "ovn_ic_nb_db.sock": ic_nb.SCHEMA, "ovn_ic_sb_db.sock": ic_sb.SCHEMA}
-"""The database at each socket of a central node."""
-REFUSED, MISSING = "Connection refused", "No such file or directory"
-
-Daemon = Vswitchd | OvnController | DatabaseDaemon[Any]
+SYSTEM_ID = 5
+"""Which uuid of a host's name is its system id. Pages show tunnel ports that are named after it."""
+REFUSED, MISSING, NO_ROUTE = "Connection refused", "No such file or directory", "No route to host"
 
 
 class Node(Machine):
@@ -45,20 +50,19 @@ class Node(Machine):
         self.underlay = underlay
         self.central = central
         self.running = True
-        self.uplink = self._connect_uplink(uplink)
-        self.databases = Databases(self.world, name)
-        self.ovs = self.databases.add(vswitch)
-        # As the system's start script does.
-        external_ids = {"hostname": name, "rundir": "/var/run/openvswitch", "system-id": self.databases.new_uuid()}
-        self.ovs.transact([Insert(vswitch.OpenvSwitch, {"external_ids": external_ids})])
-        self.vswitchd = Vswitchd(self.devices, self.databases, underlay, self.address, self._bridge_changed)
-        process = Process("", name, 0, mac_text(0x0200_0000_0000 | self.address))
-        self.ovn_controller = OvnController(process, self.vswitchd, self.server)
-        self.other_daemons: dict[str, DatabaseDaemon[Any]] = {}
+        self.disk = Disk()
+        """The files of its databases."""
+        self.new_uuid = uuid_source(f"{name} {self.world.seed}")
+        self.databases = Databases(self, vswitch)
+        self.ovn_controller = OvnController(self, self.databases)
+        self.vswitchd = Vswitchd(self, self.devices, underlay, self.address, self.ovn_controller.ring)
+        self.other_daemons: dict[str, LabDaemon[Any]] = {}
         """Daemons that only some hosts run, such as ovn-ic."""
-        self.vswitchd.start()
-        self.ovn_controller.start()
-        self.ovs.listeners.append(lambda committed: self.ovn_controller.follow())
+        self.uplink = self._connect_uplink(uplink)
+        self.start()
+        # As the system's start script does.
+        external_ids = {"hostname": name, "rundir": "/var/run/openvswitch", "system-id": uuid_source(name, SYSTEM_ID)()}
+        self.ovs.transact([Insert(vswitch.OpenvSwitch, {"external_ids": external_ids})])
 
     def _connect_uplink(self, name: str) -> Guest:
         """Connect the host to the underlay, with its address."""
@@ -69,6 +73,11 @@ class Node(Machine):
         self.underlay.uplinks.append(device)
         self.underlay.hosts.append((self.devices, self))
         return device
+
+    @property
+    def ovs(self) -> Database:
+        """The host's database."""
+        return self.databases.named(vswitch.SCHEMA)
 
     @property
     def switch(self) -> Switch:
@@ -88,7 +97,7 @@ class Node(Machine):
     @property
     def sb(self) -> Store:
         """The agent's view of the southbound database."""
-        return self.ovn_controller.sb
+        return self.agent.sb.store
 
     def agent_bell(self) -> None:
         """Wake the agent after a change from outside."""
@@ -101,27 +110,28 @@ class Node(Machine):
     # Stopping and starting
 
     @property
-    def daemons(self) -> dict[str, Daemon]:
-        """The daemons by name, running or not, in the order in which they start."""
+    def daemons(self) -> dict[str, LabDaemon[Any]]:
+        """The daemons besides the database servers by name, running or not, in the order in which they start."""
         northd = {"ovn-northd": self.central.ovn_northd} if self.central else {}
         return {**northd, "ovs-vswitchd": self.vswitchd, "ovn-controller": self.ovn_controller, **self.other_daemons}
 
     def stop(self, daemon: str = "") -> None:
         """Stop the whole host, as by a power cut, or kill one of its daemons. What is stored stays, and so do the guests' settings."""
         for each in reversed(self._chosen(daemon)):
-            each.stop()
-        self.ovn_controller.follow()
+            each.stop(abruptly=not daemon)
         if not daemon:
             self._set_power(on=False)
 
     def start(self, daemon: str = "") -> None:
         """Start what `stop` has stopped."""
         if not daemon:
-            self._set_power(on=True)
+            self.power_on()
         for each in self._chosen(daemon):
-            if not each.running:
-                each.start()
-        self.ovn_controller.follow()
+            each.start()
+
+    def power_on(self) -> None:
+        """Switch the host on, without starting its daemons."""
+        self._set_power(on=True)
 
     def _set_power(self, *, on: bool) -> None:
         if on != self.running:
@@ -129,42 +139,68 @@ class Node(Machine):
             for device in self.guests.values():
                 device.link.up = on
 
-    def _chosen(self, name: str) -> list[Daemon]:
+    def _chosen(self, name: str) -> list[LabDaemon[Any]]:
         if name and name not in self.daemons:
             raise Mistake(f"{name}: not a daemon of {self.name}; there are {', '.join(self.daemons)}")
-        return [daemon for key, daemon in self.daemons.items() if name in ("", key)]
+        return [self.daemons[name]] if name else [each for each in (*self.servers, *self.daemons.values()) if each.host is self]
 
     # Connections
 
-    def _bridge_changed(self, bridge: str, is_open: bool) -> None:
-        if is_open:
-            self.ovn_controller.follow()
-        else:
-            self.ovn_controller.bridge_closed(bridge)
+    def dial(self, process: LabLoop, remote: Remote, name: str, user: StreamUser) -> LabStream:
+        """Open a daemon's stream. The host's certificate has the name of its chassis."""
+        server, way = self._find(remote)
+        stream = LabStream(process, way, name, user)
+        peer = "unix" if remote.file else f"{remote.scheme}:{IPv4Address(self.address)}"
+        certified = self.ovn_controller.settings.get("system-id", "") if remote.scheme == "ssl" else ""
+        server.listeners[basename(remote.file) or remote.port].connect(stream, peer, certified)
+        return stream
+
+    def switch_session(self, process: LabLoop) -> BridgeSession:
+        """An agent's session with a bridge."""
+        return BridgeSession(process, self.vswitchd)
+
+    def announce_listener(self) -> None:
+        """Let the daemons of all hosts try their connections again, because a server has begun to listen."""
+        for _, node in self.underlay.hosts:
+            node.connect_southbound()
 
     def connect_southbound(self) -> None:
-        """Let the agent retry its connection after a server started to listen."""
-        self.ovn_controller.connect_southbound()
+        """Let the agent, and the other daemons, retry their connections now."""
+        for daemon in self.daemons.values():
+            if daemon.running:
+                daemon.process.retry()
 
     def server(self, remotes: str) -> Databases | None:
         """The first reachable server in a list of `unix:FILE` or `tcp:HOST:PORT` remotes. Certificates are not checked."""
-        return next(filter(None, map(self._server, remotes.replace(" ", "").split(","))), None)
+        for remote in remotes.replace(" ", "").split(","):
+            with suppress(RemoteError):
+                return self._find(parse_remote(remote))[0]
+        return None
 
-    def _server(self, remote: str) -> Databases | None:
-        kind, _, rest = remote.partition(":")
-        if kind == "unix":
-            if basename(rest) == "db.sock":
-                return self.databases
-            return next((each for each in self.servers if SOCKETS.get(basename(rest)) in each.server.databases), None)
-        host, _, port = rest.partition(":")
+    def _find(self, remote: Remote) -> tuple[Databases, Way]:
+        """The server that listens at a remote, and the way there; `RemoteError` if there is none."""
+        way = Way(self.world, latency=self.underlay.latency)
+        if remote.passive:
+            raise RemoteError(REFUSED)
+        if remote.file:
+            server = next((each for each in self.servers if basename(remote.file) in each.listeners), None)
+        elif (address := self._resolve(remote.host)).is_loopback:
+            server = self.listening(remote.port)
+        else:
+            way = replace(way, is_open=partial(self.underlay.connects, self.address, int(address), remote.port))
+            node = self.underlay.endpoint(int(address))
+            if node is None or not way.is_open():
+                raise RemoteError(NO_ROUTE)
+            server = node.listening(remote.port)
+        if server is None:
+            raise RemoteError(MISSING if remote.file else REFUSED)
+        return server, way
+
+    def _resolve(self, host: str) -> IPv4Address:
         try:
-            found = IPv4Address(next(iter(hosts(self.shell.files.texts.get("/etc/hosts", ""), host)), host) if host[:1].isalpha() else host)
+            return IPv4Address(next(iter(hosts(self.shell.files.texts.get("/etc/hosts", ""), host)), host) if host[:1].isalpha() else host)
         except ValueError:
-            return None
-        if kind not in ("tcp", "ssl"):
-            return None
-        number = whole_number(port, OVSDB_PORT)
-        return self.listening(number) if found.is_loopback else self.underlay.server(self.address, int(found), number)
+            raise RemoteError(NO_ROUTE) from None
 
     def reach(self, remotes: str, database: str = "") -> Databases:
         """Like `server`, but the server must have the database, if one is named; `Unreachable` if there is none."""
@@ -189,11 +225,11 @@ class Node(Machine):
 
     def listening(self, port: int) -> Databases | None:
         """The server that listens on a TCP port."""
-        return next((each for each in self.servers if self.running and port in each.tcp_ports()), None)
+        return next((each for each in self.servers if self.running and port in each.listeners), None)
 
     def tcp_ports(self) -> list[int]:
         """Where databases listen."""
-        return [port for each in self.servers for port in each.tcp_ports()]
+        return [port for each in self.servers for port in each.listeners if isinstance(port, int)]
 
     def inject(self, device: str, frame: bytes) -> None:
         """Send a frame to the switch as if it came from behind a device."""

@@ -34,6 +34,9 @@ class Endpoint(Protocol):
     def listening(self, port: int) -> Databases | None:
         """The server that listens on a TCP port."""
 
+    def connect_southbound(self) -> None:
+        """Let its daemons retry their connections now."""
+
 
 @dataclass(frozen=True, slots=True)
 class Parcel:
@@ -70,6 +73,10 @@ class Underlay:
     """Each node's devices, to find addresses that are added later on any device."""
     cut: set[frozenset[int]] = field(default_factory=set)
     """Pairs of addresses that cannot reach each other."""
+    filtered: set[tuple[int, int]] = field(default_factory=set)
+    """Addresses, each with a TCP port to which its connections do not get through."""
+    latency: Callable[[], float] = lambda: 0.0
+    """The delay of a segment between two daemons, in seconds. Streams that are open keep the function that they began with."""
     packets: int = 0
     """The number of datagrams delivered."""
     lan: Lan = field(init=False)
@@ -117,10 +124,9 @@ class Underlay:
         if sender is None or parcel.size - 14 <= sender.mtu or parcel.may_fragment:
             _pass(sender, parcel.size, frame, lambda: self.world.after(LATENCY_S, enter), outwards=True)
 
-    def server(self, source: int, destination: int, port: int) -> Databases | None:
-        """The database server at an address, as far as it can be reached."""
-        node = self.endpoint(destination)
-        return node.listening(port) if node and self.reaches(source, destination) else None
+    def connects(self, source: int, destination: int, port: int) -> bool:
+        """Whether the segments of a TCP connection get through."""
+        return (source, port) not in self.filtered and self.reaches(source, destination)
 
 
 def _pass(device: Device | None, size: int, frame: Callable[[], bytes], then: Callable[[], None], *, outwards: bool) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import heapq
 from collections.abc import Callable
 from dataclasses import dataclass
+from hashlib import blake2b
 from itertools import count
 
 from pyovn.machine import NEVER, Machine
@@ -25,6 +26,17 @@ class Resident:
     awake: bool = False
     due: float = NEVER
     gone: bool = False
+
+
+def uuid_source(seed: str, first: int = 0) -> Callable[[], str]:
+    """Uuids that depend only on the seed, from the one with the number `first` on."""
+    numbers = count(first)
+
+    def draw() -> str:
+        digits = blake2b(f"{seed} {next(numbers)}".encode(), digest_size=16).hexdigest()
+        return f"{digits[:8]}-{digits[8:12]}-4{digits[13:16]}-a{digits[17:20]}-{digits[20:]}"
+
+    return draw
 
 
 class Stalled(Exception):

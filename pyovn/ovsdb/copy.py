@@ -7,6 +7,7 @@ import contextlib
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from dataclasses import replace as with_fields
+from functools import lru_cache
 from typing import Any, Protocol
 
 import msgspec
@@ -16,7 +17,7 @@ from pyovn.ovsdb.condition import VERSION_COLUMN, column_of
 from pyovn.ovsdb.difference import diff_type, patched
 from pyovn.ovsdb.initial import InitialColumn, InitialRows
 from pyovn.ovsdb.operation import Condition
-from pyovn.ovsdb.row import Table, columns_of, make, replaced
+from pyovn.ovsdb.row import Table, columns_of, make, replaced, table_schema
 from pyovn.ovsdb.schema import BaseType, DatabaseSchema, TableSchema, Type
 from pyovn.ovsdb.tabledata import TableData, tables_data
 from pyovn.ovsdb.value import PYTHON_TYPES, Reader, from_json, reader, sharing
@@ -95,7 +96,7 @@ class Copy:
             # The server guarantees integrity, so no references are counted; the schema's indexes exist from the start.
             data.links.clear()
             data.indexes[:] = data.unique.values()
-            columns = self._columns[name] = {column.name: _copied(column.type) for column in data.schema.columns.values()}
+            columns = self._columns[name] = _copied_columns(data.table)
             self._read_row[name] = _row_reader(data, columns)
 
     def requests(self, schema: DatabaseSchema, *, conditional: bool) -> dict[str, list[dict[str, Any]]]:
@@ -204,6 +205,11 @@ class Copy:
 
 def _of_tables(updates: msgspec.Raw) -> dict[str, msgspec.Raw]:
     return msgspec.json.decode(updates, type=dict[str, msgspec.Raw])
+
+
+@lru_cache(maxsize=512)
+def _copied_columns(table: type[Table]) -> dict[str, CopiedColumn]:
+    return {column.name: _copied(column.type) for column in table_schema(table).columns.values()}
 
 
 def _copied(type_: Type) -> CopiedColumn:

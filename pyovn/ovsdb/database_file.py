@@ -160,7 +160,7 @@ def open_file(world: World, path: str) -> DatabaseFile:
 
 def create_file(world: World, path: str, schema: DatabaseSchema) -> None:
     """Create an empty database; `OvsdbError` if the file exists."""
-    write_new(world.storage, path, encode(schema.to_json()))
+    write_new(world.storage, path, encode(msgspec.Raw(schema.text)))
 
 
 def load(world: World, path: str) -> tuple[Database, Contents]:

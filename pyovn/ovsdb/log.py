@@ -89,7 +89,7 @@ class Contents:
     warning: str | None = None
 
 
-def encode(record: dict[str, Any], magic: bytes = MAGIC) -> bytes:
+def encode(record: dict[str, Any] | msgspec.Raw, magic: bytes = MAGIC) -> bytes:
     """A record in the file's format."""
     body = _encode_json(record) + b"\n"
     return b"%b%d %b\n%b" % (magic, len(body), hashlib.sha1(body).hexdigest().encode(), body)

@@ -122,7 +122,7 @@ def _list_dbs(server: ServerState, session: Session, request: Request) -> Any:
 
 
 def _get_schema(server: ServerState, session: Session, request: Request) -> Any:
-    return _served(server, session, request).database.schema.to_json()
+    return Encoded(_served(server, session, request).database.schema.text.encode())
 
 
 def _get_server_id(server: ServerState, session: Session, request: Request) -> Any:

@@ -17,6 +17,7 @@ import types
 import typing
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cache
 from operator import attrgetter
 from types import ModuleType
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Generic, Self, TypeVar, cast
@@ -222,6 +223,7 @@ IMMUTABLE = Mark("IMMUTABLE")
 KIND = {int: "integer", float: "real", bool: "boolean", str: "string"}
 
 
+@cache
 def schema_of(module: ModuleType) -> DatabaseSchema:
     """The schema that a module of tables declares."""
     tables = {name: table_schema(table) for name, table in tables_of(module).items()}

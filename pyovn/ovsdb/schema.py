@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Any
 
 KINDS = ("integer", "real", "boolean", "string", "uuid")
@@ -160,7 +161,7 @@ class TableSchema:
         return said
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class DatabaseSchema:
     """A whole schema (RFC 7047 3.2)."""
 
@@ -180,7 +181,16 @@ class DatabaseSchema:
         said["tables"] = {name: table.to_json(all_roots=all_roots) for name, table in self.tables.items()}
         return said
 
+    @cached_property
+    def text(self) -> str:
+        """`to_json` as text without white space."""
+        return json.dumps(self.to_json(), separators=(",", ":"))
+
+    @cached_property
+    def _canonical(self) -> str:
+        return json.dumps(self.to_json(), sort_keys=True, separators=(",", ":"))
+
 
 def canonical(schema: DatabaseSchema) -> str:
     """The text by which schemas are compared: JSON with sorted keys and no white space."""
-    return json.dumps(schema.to_json(), sort_keys=True, separators=(",", ":"))
+    return schema._canonical

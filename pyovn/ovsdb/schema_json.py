@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import json
 import re
 from dataclasses import replace as with_fields
+from functools import lru_cache
 from typing import Any
+
+import msgspec
 
 from pyovn.ovsdb.atom import syntax_error
 from pyovn.ovsdb.errors import OvsdbError
@@ -18,7 +22,13 @@ LIMITS = {"integer": "Integer", "real": "Real", "string": "Length"}
 
 
 def schema_from_json(given: Any) -> DatabaseSchema:
-    """A <database-schema>."""
+    """A <database-schema>. The latest ones are remembered, because every connection and every file begins with one."""
+    return _parsed(msgspec.json.encode(given))
+
+
+@lru_cache(maxsize=8)
+def _parsed(text: bytes) -> DatabaseSchema:
+    given = json.loads(text)
     check_members(given, "database schema", {"name": "id", "tables": "object"}, {"version": "string", "cksum": "string"})
     version = given.get("version", "")
     if "version" in given and not VERSION.match(version):

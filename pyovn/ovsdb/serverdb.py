@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import json
-
 from pyovn.ovsdb.database import Database
 from pyovn.ovsdb.operation import Condition, Delete, Insert, Operation, Update
 from pyovn.ovsdb.schema import DatabaseSchema
@@ -18,7 +16,7 @@ def record(own: Database, name: str, schema: DatabaseSchema | None, *, model: st
         "model": model,
         "connected": connected,
         "leader": model != "relay",
-        "schema": None if schema is None else json.dumps(schema.to_json(), separators=(",", ":")),
+        "schema": None if schema is None else schema.text,
     }
     known = any(getattr(each, "name", "") == name for each in own.tables["Database"].rows.values())
     where, table = [Condition("name", "==", name)], own.classes["Database"]

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import lru_cache
 from itertools import chain
 from operator import attrgetter
 from typing import Any, NamedTuple
@@ -198,23 +199,12 @@ class Link:
 def tables_data(tables: Mapping[str, type[Table]]) -> dict[str, TableData]:
     """Empty tables, linked by their references."""
     loosened: set[tuple[TableData, str]] = set()
-    made = {name: TableData(table, table_schema(table), loosened=loosened) for name, table in tables.items()}
+    made = {name: _like(_prototype(table), loosened) for name, table in tables.items()}
     for data in made.values():
         for columns in data.schema.indexes:
             data.unique[columns] = data._index(keys_of_columns(columns))
         for name, column in data.schema.columns.items():
-            data.readers[name] = sharing(column.type)
-            data.settlers[name] = settler(column.type)
-            data.writers[name] = writer(column.type)
-            _note_default(data, name, column.type)
-            if column.type.is_scalar and is_free(column.type.key):
-                data.plain[name] = PYTHON_TYPES[column.type.key.kind]
-            if not column.mutable:
-                data.immutable.add(name)
-            if not column.ephemeral:
-                data.kept.append(_kept(data, name, column.type))
             _link(made, data, name, column.type)
-        data.fetch_kept = fetcher([each.name for each in data.kept])
     return made
 
 
@@ -222,6 +212,33 @@ def _kept(data: TableData, name: str, type_: Type) -> KeptColumn:
     as_is = type_.is_scalar and type_.key.kind in ("integer", "boolean", "string")
     write = None if as_is else data.writers[name]
     return KeptColumn(name, data.defaults[name], write, type_, write if type_.max == 1 else writer(diff_type(type_)))
+
+
+@lru_cache(maxsize=512)
+def _prototype(table: type[Table]) -> TableData:
+    """What follows from a table's columns alone, which all its databases and copies in this process share."""
+    data = TableData(table, table_schema(table))
+    for name, column in data.schema.columns.items():
+        data.readers[name] = sharing(column.type)
+        data.settlers[name] = settler(column.type)
+        data.writers[name] = writer(column.type)
+        _note_default(data, name, column.type)
+        if column.type.is_scalar and is_free(column.type.key):
+            data.plain[name] = PYTHON_TYPES[column.type.key.kind]
+        if not column.mutable:
+            data.immutable.add(name)
+        if not column.ephemeral:
+            data.kept.append(_kept(data, name, column.type))
+    data.fetch_kept = fetcher([each.name for each in data.kept])
+    return data
+
+
+def _like(other: TableData, loosened: set[tuple[TableData, str]]) -> TableData:
+    return TableData(
+        other.table, other.schema, loosened=loosened, readers=other.readers, settlers=other.settlers, writers=other.writers,
+        defaults=other.defaults, plain=other.plain, immutable=other.immutable, kept=other.kept, fetch_kept=other.fetch_kept,
+        unfit_defaults=other.unfit_defaults,
+    )  # fmt: skip
 
 
 def _note_default(data: TableData, name: str, type_: Type) -> None:

@@ -45,8 +45,8 @@ def socket_of(name: str, target: str, env: Mapping[str, str]) -> str:
     """The control socket of a daemon, found by its pid file; or the socket itself if given as a path."""
     if target.startswith("/"):
         return target
+    from pyovn.daemons.paths import ovn_paths, ovs_paths
     from pyovn.runtime.daemon.pidfile import DaemonError, read_pidfile
-    from pyovn.runtime.io.paths import ovn_paths, ovs_paths
 
     rundir = (ovn_paths(env) if name == "ovn-appctl" else ovs_paths(env)).rundir
     pidfile = f"{rundir}/{target}.pid"

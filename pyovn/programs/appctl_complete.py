@@ -6,8 +6,8 @@ import os
 
 from pyovn.cli.ctl.shell_words import replies, split
 from pyovn.cli.options import OptionError, parse_options
+from pyovn.daemons.paths import paths_of
 from pyovn.programs.appctl import AppctlError, ask, default_target, known_options, socket_of
-from pyovn.runtime.io.paths import paths_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -8,11 +8,12 @@ from collections.abc import Sequence
 
 from pyovn.cli.graph import NAME, OPTIONS, PARTS, drawn, wanted_part
 from pyovn.cli.options import COMMON, TLS, OptionError, Options, parse_options
+from pyovn.daemons.paths import default_nb_db, default_sb_db
+from pyovn.daemons.tls_settings import settings_from
 from pyovn.northd.problems.finder import SB_TABLES
 from pyovn.runtime.client.database_copy import CopyError, fetch, is_remote, only
 from pyovn.runtime.daemon.program import shown
-from pyovn.runtime.io.paths import default_nb_db, default_sb_db
-from pyovn.runtime.io.tls import Tls, settings_from
+from pyovn.runtime.io.tls import Tls
 from pyovn.schemas import nb, sb
 
 

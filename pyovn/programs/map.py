@@ -13,6 +13,10 @@ from typing import TYPE_CHECKING
 from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
 from pyovn.cli.options import COMMON, TLS, Option, OptionError, Options, parse_options
 from pyovn.cli.why.servers import fetch_through
+from pyovn.daemons.link import Link, Service, listen_on, remotes_of
+from pyovn.daemons.paths import default_nb_db, default_ovs_db, default_sb_db, ovs_paths
+from pyovn.daemons.remote import RemoteError, format_address
+from pyovn.daemons.tls_settings import settings_from
 from pyovn.map.metrics import metrics
 from pyovn.map.site import Site, Then
 from pyovn.map.view import View, refusal
@@ -26,11 +30,10 @@ from pyovn.reach.rows import Fetch
 from pyovn.reach.store import fetch_in
 from pyovn.runtime.client.database_copy import CopyError, is_remote, only, read_database
 from pyovn.runtime.daemon.program import shown
-from pyovn.runtime.io.link import Link, Network, Service, listen_on, remotes_of
 from pyovn.runtime.io.loop import Loop
-from pyovn.runtime.io.paths import default_nb_db, default_ovs_db, default_sb_db, ovs_paths
-from pyovn.runtime.io.remote import RemoteError, format_address
-from pyovn.runtime.io.tls import Tls, settings_from
+from pyovn.runtime.io.network import Network
+from pyovn.runtime.io.storage import new_uuid
+from pyovn.runtime.io.tls import Tls
 from pyovn.schemas import nb, sb, vswitch
 from pyovn.why.answer import answer
 from pyovn.why.result import Answer, Unclear
@@ -163,6 +166,6 @@ def _store(network: Network, module: ModuleType, where: str, tables: Mapping[typ
     """The database in a file, or a copy of a server's that follows it."""
     if not is_remote(where):
         return read_database(module, where)
-    replica = Replica(module, remotes_of(where), tables=tables)
+    replica = Replica(module, remotes_of(where, new_uuid()), tables=tables)
     network.loop.add(Link(network, replica))
     return replica

@@ -12,9 +12,10 @@ from pyovn.cli.client import Unreachable
 from pyovn.cli.ofctl.options import DAEMON_OPTIONS, LOG_OPTIONS
 from pyovn.cli.ofctl.program import NAME
 from pyovn.cli.options import LOGGING, parse_options
+from pyovn.daemons.paths import ovs_paths
+from pyovn.daemons.process import ProgramError
 from pyovn.runtime.daemon import logging as vlog
-from pyovn.runtime.daemon.program import Process, Program, ProgramError, configure_log, run_program
-from pyovn.runtime.io.paths import ovs_paths
+from pyovn.runtime.daemon.program import Process, Program, configure_log, run_program
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -8,19 +8,20 @@ from dataclasses import dataclass
 
 from pyovn import schemas
 from pyovn.cli.options import Option
+from pyovn.daemons import ovn_northd, ovsdb_server_commands
+from pyovn.daemons.dbserver import DatabaseServer
+from pyovn.daemons.process import ProgramError
 from pyovn.machine import NEVER
-from pyovn.northd.northd import LOCK, Northd
+from pyovn.northd.northd import LOCK
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.local import Local
 from pyovn.ovsdb.remotes import RemoteSpecError
 from pyovn.ovsdb.row import schema_of
 from pyovn.ovsdb.server import Server
-from pyovn.programs import ovn_northd, ovsdb_server_commands
-from pyovn.runtime.daemon.program import Process, Program, ProgramError, run_program
-from pyovn.runtime.daemon.restart_state import Memory
+from pyovn.runtime.daemon.collector import Collector
+from pyovn.runtime.daemon.program import Process, Program, run_program
 from pyovn.runtime.io import replay
-from pyovn.runtime.io.loop import wall_s
-from pyovn.runtime.ovsdb.dbserver import DatabaseServer
+from pyovn.runtime.io.storage import disk_world
 from pyovn.schemas import nb, sb
 
 OPTIONS = (
@@ -61,7 +62,7 @@ class _Writable:
 def setup(process: Process) -> None:
     """Open both files, serve them, and start compiling."""
     # Clients that reconnect then need not receive hundreds of thousands of flows again.
-    databases = DatabaseServer(process.network, schemas.classes_for, remembers=True)
+    databases = DatabaseServer(process.network, disk_world(schemas.classes_for), remembers=True, trim=process.trim)
     process.at_exit.append(databases.close)
     # The compiler needs exactly these schemas.
     databases.server.convert = None
@@ -79,8 +80,6 @@ def setup(process: Process) -> None:
     sb_store = Local(southbound, locks, LOCK)
     nb_store = Local(northbound, locks)
     process.loop.add(_Writable(databases.server, (nb_store, sb_store)))
-    machine = Northd(nb_store, sb_store, wall_s() - process.loop.now())
-    machine.paused = "dry-run" in process.options
 
     def want_lock(lock: str | None) -> None:
         if lock is None:
@@ -88,9 +87,10 @@ def setup(process: Process) -> None:
         elif locks.owner(lock) is not sb_store:
             locks.request(lock, sb_store)
 
-    ovn_northd.drive(process, machine, want_lock)
+    machine = ovn_northd.drive(process, nb_store, sb_store, want_lock)
+    process.loop.add(Collector())
     ovn_northd.offer_why(process, machine, [remote.format(rundir=rundir).removeprefix("p") for remote in REMOTES[:2]])
-    ovsdb_server_commands.register(process.commands, ovsdb_server_commands.Desk(databases, Memory(), reserved=(nb.SCHEMA, sb.SCHEMA)))
+    ovsdb_server_commands.register(process.commands, ovsdb_server_commands.Desk(process, databases, reserved=(nb.SCHEMA, sb.SCHEMA)))
 
 
 def _must_listen(databases: DatabaseServer, remote: str) -> None:

@@ -2,83 +2,12 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Sequence
-from functools import partial
 
-from pyovn.cli.options import Option
-from pyovn.cli.standby import connection, offer_cluster_reset, offer_left_out
-from pyovn.logical.version import INTERNAL_VERSION
-from pyovn.ovsdb.copy import EVERYTHING
-from pyovn.ovsdb.replica import Replica
-from pyovn.runtime.daemon.program import Process, Program, run_program
-from pyovn.runtime.io.link import remotes_of
-from pyovn.runtime.io.paths import default_ovs_db, default_sb_db
-from pyovn.schemas import sb, vtep
-from pyovn.vtep.gateway import TABLES, Gateway
+from pyovn.daemons import ovn_controller_vtep
+from pyovn.runtime.daemon.program import Program, run_program
 
-OPTIONS = (
-    Option("vtep-db", "required", "D", help="remotes of the VTEP's database, separated by commas"),
-    Option("ovnsb-db", "required", "d", help="remotes of the southbound database"),
-)
-
-log = logging.getLogger("main")
-
-
-class Connecting:
-    """Runs the machine after each wait, logs what has no effect, and ends the program once the machine has removed its rows."""
-
-    def __init__(self, process: Process, machine: Gateway, southbound: Replica) -> None:
-        self._process = process
-        self._machine = machine
-        self._southbound = southbound
-        self._told: set[str] = set()
-
-    def turn(self, now: float) -> bool:
-        """See `Task`."""
-        before = self._machine.transactions
-        self._machine.tick(now)
-        self._southbound.reconnect.probe_every(self._machine.setting("ovn-remote-probe-interval"))
-        complaints = set(self._machine.complaints) if self._machine.is_active else set()
-        for text in sorted(complaints - self._told):
-            log.warning("%s", text)
-        self._told = complaints
-        if self._machine.has_left:
-            self._process.exit()
-        return self._machine.transactions != before
-
-    def due(self) -> float:
-        """See `Task`."""
-        return self._machine.due()
-
-
-def setup(process: Process) -> None:
-    """Connect to both databases and start."""
-    log.info("OVN internal version is : [%s]", INTERNAL_VERSION)
-    found = {}
-    for schema, option, default in ((sb, "ovnsb-db", default_sb_db), (vtep, "vtep-db", default_ovs_db)):
-        remotes = remotes_of(process.options.last(option, default(process.env)))
-        found[schema] = Replica(schema, remotes, tables=dict.fromkeys(TABLES[schema.__name__], EVERYTHING))
-        process.link(found[schema])
-    machine = Gateway(found[vtep], found[sb])
-    process.loop.add(Connecting(process, machine, found[sb]))
-
-    def leave(_words: Sequence[str]) -> str:
-        # Without both databases nothing can be removed.
-        if machine.is_active:
-            machine.leave()
-        else:
-            process.exit()
-        return ""
-
-    process.commands.register("exit", leave)
-    offer_left_out(process.commands, lambda: machine.left_out)
-    for name, schema in (("sb", sb), ("vtep", vtep)):
-        process.commands.register(f"{name}-connection-status", partial(connection, found[schema]))
-    offer_cluster_reset(process.commands, {"sb": found[sb]})
-
-
-PROGRAM = Program("ovn-controller-vtep", "connects a hardware VTEP to the network", setup, OPTIONS)
+PROGRAM = Program("ovn-controller-vtep", "connects a hardware VTEP to the network", ovn_controller_vtep.setup, ovn_controller_vtep.OPTIONS)
 
 
 def main(argv: Sequence[str] | None = None) -> int:

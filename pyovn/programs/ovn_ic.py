@@ -3,106 +3,12 @@
 
 from __future__ import annotations
 
-import logging
-from collections.abc import Callable, Mapping, Sequence
-from types import ModuleType
+from collections.abc import Sequence
 
-from pyovn.cli.options import Option
-from pyovn.cli.standby import offer_left_out, offer_standby
-from pyovn.interconnect.contents import TABLES
-from pyovn.interconnect.interconnect import LOCK, Interconnect
-from pyovn.interconnect.zone import probe_interval
-from pyovn.ovsdb.copy import EVERYTHING
-from pyovn.ovsdb.replica import Replica
-from pyovn.runtime.daemon.program import Process, Program, run_program
-from pyovn.runtime.daemon.stopwatch import Stopwatches
-from pyovn.runtime.io.link import remotes_of
-from pyovn.runtime.io.paths import default_ic_nb_db, default_ic_sb_db, default_nb_db, default_sb_db
-from pyovn.schemas import ic_nb, ic_sb, nb, sb
+from pyovn.daemons import ovn_ic
+from pyovn.runtime.daemon.program import Program, run_program
 
-OPTIONS = (
-    Option("ovnnb-db", "required", "D", help="remotes of the zone's northbound database, separated by commas"),
-    Option("ovnsb-db", "required", "d", help="remotes of its southbound database"),
-    Option("ic-nb-db", "required", "I", help="remotes of the interconnection's northbound database"),
-    Option("ic-sb-db", "required", "i", help="remotes of its southbound database"),
-)
-
-GlobalTable = type[nb.NBGlobal] | type[ic_nb.ICNBGlobal]
-
-log = logging.getLogger("ovn_ic")
-
-
-LOOP = "ovn-ic-loop"
-"""The name of the stopwatch for one iteration."""
-
-
-class Joining:
-    """Runs the machine after each wait, logs status changes, and applies connection settings. `replicas`: for each global row with such
-    settings, the connections they apply to."""
-
-    def __init__(self, machine: Interconnect, replicas: Mapping[GlobalTable, Sequence[Replica]], stopwatches: Stopwatches) -> None:
-        self._machine = machine
-        self._replicas = replicas
-        self._stopwatches = stopwatches
-        self._was_active = False
-        self._told: set[str] = set()
-
-    def turn(self, now: float) -> bool:
-        """See `Task`."""
-        before = self._machine.transactions
-        with self._stopwatches.timed(LOOP):
-            self._machine.tick(now)
-        self._follow_settings()
-        self._tell()
-        return self._machine.transactions != before
-
-    def due(self) -> float:
-        """See `Task`."""
-        return self._machine.due()
-
-    def _follow_settings(self) -> None:
-        for table, replicas in self._replicas.items():
-            for replica in replicas:
-                replica.reconnect.probe_every(probe_interval(self._machine.db, table))
-
-    def _tell(self) -> None:
-        if self._machine.is_active is not self._was_active:
-            self._was_active = self._machine.is_active
-            words = ("acquired", "active") if self._was_active else ("lost", "on standby")
-            log.info("ovn-ic lock %s. This ovn-ic instance is now %s.", *words)
-        complaints = self._machine.complaints if self._was_active else []
-        for text in complaints:
-            if text not in self._told:
-                log.warning("%s", text)
-        self._told = set(complaints)
-
-
-def setup(process: Process) -> None:
-    """Connect to the four databases and start."""
-
-    def replica(schema: ModuleType, option: str, default: Callable[[Mapping[str, str]], str], lock: str | None = None) -> Replica:
-        remotes = remotes_of(process.options.last(option, default(process.env)))
-        made = Replica(schema, remotes, tables=dict.fromkeys(TABLES[schema.__name__], EVERYTHING), leader_only=True, lock=lock)
-        process.link(made)
-        return made
-
-    northbound = replica(nb, "ovnnb-db", default_nb_db)
-    southbound = replica(sb, "ovnsb-db", default_sb_db, LOCK)
-    shared = replica(ic_nb, "ic-nb-db", default_ic_nb_db), replica(ic_sb, "ic-sb-db", default_ic_sb_db)
-    machine, stopwatches = Interconnect(northbound, southbound, *shared), Stopwatches(LOOP)
-    stopwatches.offer(process.commands)
-    process.loop.add(Joining(machine, {nb.NBGlobal: (northbound, southbound), ic_nb.ICNBGlobal: shared}, stopwatches))
-    register(process, machine, southbound.want_lock)
-
-
-def register(process: Process, machine: Interconnect, want_lock: Callable[[str | None], None]) -> None:
-    """Register the daemon's own commands; `want_lock` requests the southbound database's lock, or (None) releases it."""
-    stores = {"nb": machine.nb, "sb": machine.sb, "ic-nb": machine.ic_nb, "ic-sb": machine.ic_sb}
-    offer_standby(process.commands, machine, LOCK, want_lock, stores)
-    offer_left_out(process.commands, lambda: machine.left_out)
-
-
-PROGRAM = Program("ovn-ic", "joins availability zones by switches, routers and routes that they share", setup, OPTIONS)
+PROGRAM = Program("ovn-ic", "joins availability zones by switches, routers and routes that they share", ovn_ic.setup, ovn_ic.OPTIONS)
 
 
 def main(argv: Sequence[str] | None = None) -> int:

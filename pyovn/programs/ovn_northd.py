@@ -2,148 +2,20 @@
 
 from __future__ import annotations
 
-import logging
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
-from pyovn.cli.options import Option
-from pyovn.cli.standby import offer_left_out, offer_standby
-from pyovn.failure import LeftOut
-from pyovn.logical.version import INTERNAL_VERSION
-from pyovn.management import CommandError
-from pyovn.northd import chassis_features
-from pyovn.northd.global_options import global_option
-from pyovn.northd.northd import LOCK, Northd
-from pyovn.northd.statistics import Statistics
-from pyovn.ovsdb.replica import Replica
+from pyovn.daemons import ovn_northd
 from pyovn.runtime.daemon.collector import Collector
 from pyovn.runtime.daemon.program import Process, Program, run_program
-from pyovn.runtime.daemon.stopwatch import Stopwatches
-from pyovn.runtime.io.link import remotes_of
-from pyovn.runtime.io.loop import wall_s
-from pyovn.runtime.io.paths import default_nb_db, default_sb_db
-from pyovn.schemas import nb, sb
-from pyovn.schemas.nb_settings import GlobalOptions
-
-OPTIONS = (
-    Option("ovnnb-db", "required", help="remotes of the northbound database, separated by commas"),
-    Option("ovnsb-db", "required", help="remotes of the southbound database"),
-    Option("dry-run", help="start paused, and write nothing until told to resume"),
-)
-
-LOOP = "ovn-northd-loop"
-"""The name of the stopwatch for one iteration."""
-
-log = logging.getLogger("ovn_northd")
-
-
-class Compiling:
-    """Runs the compiler after each wait, logs status changes, and applies connection settings."""
-
-    def __init__(self, machine: Northd, replicas: Sequence[Replica], stopwatches: Stopwatches) -> None:
-        self._machine = machine
-        self._replicas = replicas
-        self._stopwatches = stopwatches
-        self._was_active = False
-        self._told: set[object] = set()
-
-    def turn(self, now: float) -> bool:
-        """See `Task`."""
-        machine = self._machine
-        transactions, rounds, is_new = machine.transactions, machine.rounds, False
-        with self._stopwatches.timed(LOOP):
-            machine.tick(now)
-        if machine.rounds != rounds or machine.is_active is not self._was_active:
-            is_new = self._tell()
-            for replica in self._replicas:
-                replica.reconnect.probe_every(global_option(machine.db, GlobalOptions.northd_probe_interval))
-        return machine.transactions != transactions or is_new
-
-    def due(self) -> float:
-        """See `Task`."""
-        return self._machine.due()
-
-    def _tell(self) -> bool:
-        """Log changes; returns whether the number of problems has changed, which the next turn writes."""
-        if self._machine.is_active is not self._was_active:
-            self._was_active = self._machine.is_active
-            words = ("acquired", "active") if self._was_active else ("lost", "on standby")
-            log.info("ovn-northd lock %s. This ovn-northd instance is now %s.", *words)
-        problems = self._machine.problems if self._was_active else []
-        for problem in problems:
-            if problem not in self._told:
-                log.warning("%s%s", problem.text, f"; {problem.remedy}" if problem.remedy else "")
-        if problems and not self._told:
-            log.warning("`ovn-nbctl problems` prints what is wrong and the commands that change it")
-        self._told = set(problems)
-        return self._was_active and self._machine.count_problems(len(problems))
 
 
 def setup(process: Process) -> None:
-    """Connect to both databases and start compiling."""
-    northbound = process.options.last("ovnnb-db", default_nb_db(process.env))
-    southbound = process.options.last("ovnsb-db", default_sb_db(process.env))
-    nb_replica = Replica(nb, remotes_of(northbound), leader_only=True)
-    sb_replica = Replica(sb, remotes_of(southbound), leader_only=True, lock=LOCK)
-    machine = Northd(nb_replica, sb_replica, wall_s() - process.loop.now())
-    machine.paused = "dry-run" in process.options
-    process.link(nb_replica)
-    process.link(sb_replica)
-    drive(process, machine, sb_replica.want_lock, (nb_replica, sb_replica))
-    offer_why(process, machine, (northbound, southbound))
-
-
-def offer_why(process: Process, machine: Northd, remotes: Sequence[str]) -> None:
-    """Answer `pyovn why` about the databases at these remotes. Its modules are loaded at the first question."""
-
-    def answer(words: Sequence[str]) -> str:
-        with LeftOut(lambda: "the answer to pyovn why"):
-            from pyovn.cli.why.resident import reply
-
-            return reply(machine.nb, machine.sb, remotes, words[0])
-        return ""
-
-    process.commands.register("pyovn/why", answer, least=1, most=1, usage="REQUEST")
-
-
-def drive(process: Process, machine: Northd, want_lock: Callable[[str | None], None], replicas: Sequence[Replica] = ()) -> None:
-    """Run the compiler whenever something changed; `want_lock` as for `register`, `replicas` are the connections of its stores."""
-    stopwatches = Stopwatches(LOOP)
-    stopwatches.offer(process.commands)
-    process.loop.add(Compiling(machine, replicas, stopwatches))
+    """Set the daemon up, with the collector of its process."""
+    ovn_northd.setup(process)
     process.loop.add(Collector())
-    # Log this only once the loop runs: console output during start-up is taken for an error.
-    process.loop.post(lambda: log.info("OVN internal version is : [%s]", INTERNAL_VERSION))
-    register(process, machine, want_lock)
 
 
-def register(process: Process, machine: Northd, want_lock: Callable[[str | None], None]) -> None:
-    """Register the daemon's own commands; `want_lock` requests the southbound database's lock, or (None) releases it."""
-    statistics = Statistics(machine.db)
-    machine.on_round = statistics.close_round
-    offer = process.commands.register
-    offer_standby(process.commands, machine, LOCK, want_lock, {"nb": machine.nb, "sb": machine.sb})
-    offer("inc-engine/show-stats", lambda words: _show(statistics, words), most=2, usage="[NODE [COUNTER]]")
-    offer("inc-engine/clear-stats", lambda _: statistics.clear())
-    offer("inc-engine/recompute", lambda _: _recompute(machine))
-    offer("debug/chassis-features-list", lambda _: chassis_features.shown(machine.db))
-    offer("parallel-build/get-n-threads", lambda _: "1\n")
-    offer_left_out(process.commands, lambda: machine.left_out)
-    offer("debug/problems", lambda _: "".join(f"{item.text}\n" for item in machine.problems))
-
-
-def _recompute(machine: Northd) -> str:
-    machine.compare_everything()
-    return ""
-
-
-def _show(statistics: Statistics, words: Sequence[str]) -> str:
-    try:
-        return statistics.show(words)
-    except ValueError as error:
-        raise CommandError(str(error)) from None
-
-
-PROGRAM = Program("ovn-northd", "compiles the northbound database into the southbound database", setup, OPTIONS)
+PROGRAM = Program("ovn-northd", "compiles the northbound database into the southbound database", setup, ovn_northd.OPTIONS)
 
 
 def main(argv: Sequence[str] | None = None) -> int:

@@ -36,8 +36,8 @@ class _Outside:
         return self._daemon
 
     def dial(self, switch: str, suffix: str) -> ByteStream:
+        from pyovn.daemons.paths import ovs_paths
         from pyovn.runtime.client.openflow_client import dial_switch
-        from pyovn.runtime.io.paths import ovs_paths
 
         rundir = ovs_paths(os.environ).rundir
         if switch.startswith("unix:") or ":" not in switch:

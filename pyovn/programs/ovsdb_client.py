@@ -15,18 +15,20 @@ from pyovn.cli.ovsdb_client.job import Asked, ClientConsole, Heard
 from pyovn.cli.ovsdb_client.program import NAME, carry_out, command_of, refusal, unsuitable, usage
 from pyovn.cli.ovsdb_client.program import OPTIONS as OWN_OPTIONS
 from pyovn.cli.version import version_text
+from pyovn.daemons.link import remotes_of
+from pyovn.daemons.paths import default_ovs_db, paths_of
+from pyovn.daemons.process import ProgramError
+from pyovn.daemons.remote import WORD_OF_UNKNOWN
 from pyovn.programs.ctl import end
 from pyovn.runtime.client.blocking import BlockingClient, CallError, ConnectError, connect, end_after
 from pyovn.runtime.client.follow import Killed, die_of, follow, pause
 from pyovn.runtime.daemon import logging as vlog
 from pyovn.runtime.daemon.daemonize import Daemon, complete, finish, start
 from pyovn.runtime.daemon.pidfile import DaemonError
-from pyovn.runtime.daemon.program import ProgramError, configure_log, daemon_of
+from pyovn.runtime.daemon.program import configure_log, daemon_of
 from pyovn.runtime.io import replay
-from pyovn.runtime.io.link import remotes_of
 from pyovn.runtime.io.loop import wall_s
-from pyovn.runtime.io.paths import default_ovs_db, paths_of
-from pyovn.runtime.io.remote import WORD_OF_UNKNOWN
+from pyovn.runtime.io.storage import new_uuid
 
 if TYPE_CHECKING:
     from pyovn.runtime.client.blocking import Secure
@@ -157,7 +159,7 @@ def _connect(remote: str, options: Options) -> BlockingClient:
 
 def _first_suitable(remote: str, options: Options, secure: Secure | None) -> BlockingClient:
     """A connection to the only server, or to any of several that suits the command."""
-    remotes = remotes_of(remote)
+    remotes = remotes_of(remote, new_uuid())
     if len(remotes) < 2:
         return connect(remote, secure=secure)
     for each in remotes:

@@ -10,8 +10,9 @@ from pyovn import schemas
 from pyovn.cli.options import OptionError, listing, parse_options
 from pyovn.cli.ovsdb_tool import OPTIONS, PROGRAM, Invocation, run
 from pyovn.cli.version import version_text
+from pyovn.daemons import paths
 from pyovn.runtime.daemon import logging as vlog
-from pyovn.runtime.io import paths
+from pyovn.runtime.io.folders import make_folders
 from pyovn.runtime.io.storage import disk_world
 
 
@@ -29,7 +30,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     folders = paths.ovs_paths(os.environ)
     data = os.environ.get("OVS_PKGDATADIR") or "/usr/share/openvswitch"
     if [*given.operands] == ["create"]:
-        paths.make_folders(folders.dbdir)
+        make_folders(folders.dbdir)
     default_db, default_schema = f"{folders.dbdir}/conf.db", f"{data}/vswitch.ovsschema"
     invocation = Invocation(
         disk_world(schemas.classes_for), sys.stdout, default_db, default_schema, schemas.schema_of_file, len(given.all("more")),

@@ -9,8 +9,9 @@ from pyovn.cli import without_effect
 from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, parse
 from pyovn.cli.version import version_text
+from pyovn.daemons.paths import ovn_paths, ovs_paths
 from pyovn.runtime import service
-from pyovn.runtime.io.paths import make_folders, ovn_paths, ovs_paths
+from pyovn.runtime.io.folders import make_folders
 from pyovn.runtime.service import ServiceError
 
 

@@ -9,10 +9,10 @@ from collections.abc import Sequence
 from pyovn.cli.client import CommandError, ServerError, Unreachable
 from pyovn.cli.options import COMMON, TLS, OptionError, Options, parse_options
 from pyovn.cli.undo import DESCRIPTION, NAME, OPTIONS, carry_out
+from pyovn.daemons.paths import default_nb_db, ovn_paths
 from pyovn.programs.ctl import connect
 from pyovn.runtime.client.database_copy import CopyError, read_records
 from pyovn.runtime.daemon.program import shown
-from pyovn.runtime.io.paths import default_nb_db, ovn_paths
 from pyovn.schemas import nb
 
 

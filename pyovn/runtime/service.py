@@ -21,7 +21,7 @@ from pyovn.runtime.client.blocking import CallError, ConnectError, connect
 from pyovn.runtime.daemon.notify import notify
 from pyovn.runtime.daemon.pidfile import DaemonError, read_pidfile
 from pyovn.runtime.daemon.privileges import ids_of, raise_open_files_limit
-from pyovn.runtime.io.paths import make_folders
+from pyovn.runtime.io.folders import make_folders
 
 STEP_S = 0.05
 EXIT_S, TERM_S, KILL_S = 5.0, 8.0, 10.0

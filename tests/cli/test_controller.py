@@ -7,10 +7,14 @@ from typing import Any
 
 import pytest
 
+from pyovn.cli.options import Options
+from pyovn.daemons.ovn_controller import identity, interests, overriding_name
+from pyovn.daemons.tls_settings import TlsSettings
 from pyovn.ovsdb.change import Change
-from pyovn.programs.ovn_controller import identity, interests, overriding_name
 from pyovn.query import Engine
-from pyovn.runtime.io.tls import TlsSettings
+from pyovn.runtime.daemon.program import Process
+from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.io.network import Network
 from pyovn.schemas import vswitch
 
 GIVEN = TlsSettings(private_key="k", certificate="c", ca_cert="a", ssl_protocols="TLSv1.3")
@@ -41,6 +45,9 @@ def test_it_is_copied() -> None:
 
 
 def test_a_file_may_name_the_chassis(tmp_path: Path) -> None:
-    assert overriding_name(str(tmp_path)) == ""
+    loop = Loop()
+    process = Process("ovn-controller", Options({}), {"OVN_SYSCONFDIR": str(tmp_path)}, Network(loop, ""), None)
+    loop.close()
+    assert overriding_name(process) == ""
     (tmp_path / "system-id-override").write_text("hv7\n")
-    assert overriding_name(str(tmp_path)) == "hv7"
+    assert overriding_name(process) == "hv7"

@@ -7,9 +7,11 @@ import zlib
 from contextlib import contextmanager
 from functools import cache
 from random import Random
-from unittest.mock import patch
 
 from pyovn import schemas
+from pyovn.daemons.dbserver import DatabaseServer
+from pyovn.daemons.ovn_northd import Compiling
+from pyovn.lab.disk import Disk
 from pyovn.northd.faults import by_subject
 from pyovn.northd.northd import LOCK, Northd
 from pyovn.ovsdb.copy import EVERYTHING, Copy
@@ -17,11 +19,7 @@ from pyovn.ovsdb.database_file import create_file, write_new
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.replica import Replica
 from pyovn.ovsdb.row import make, schema_of, table_schema, tables_of, values_of
-from pyovn.programs.ovn_northd import Compiling
-from pyovn.runtime.daemon.stopwatch import Stopwatches
-from pyovn.runtime.ovsdb.dbserver import DatabaseServer
 from pyovn.schemas import nb, sb
-from tests.histories.disk import Disk
 from tests.histories.network import Wires
 from tests.histories.simulation import Process, Simulation
 
@@ -62,17 +60,12 @@ def _empty_copy(host, module, seed):
 
 @contextmanager
 def hurried():
-    """Saves a third of a history's time: garbage is collected only at its end, and each schema is parsed once."""
-
-    def parsed(schema):
-        return schema_of(next(module for module in MODULES.values() if schema["name"] == module.SCHEMA))
-
-    with patch("pyovn.ovsdb.replica.schema_from_json", parsed), patch("pyovn.ovsdb.database_file.schema_from_json", parsed):
-        gc.disable()
-        try:
-            yield
-        finally:
-            gc.enable()
+    """Saves time: garbage is collected only at a history's end."""
+    gc.disable()
+    try:
+        yield
+    finally:
+        gc.enable()
 
 
 class Connection(Replica):
@@ -103,7 +96,7 @@ class Compiler:
         self.nb = site.wires.link(self.process, Connection(_empty_copy(host, nb, seed), ["tcp:nb:6641"]))
         self.sb = site.wires.link(self.process, Connection(_empty_copy(host, sb, seed), ["tcp:sb:6641"], lock=LOCK))
         self.machine = Northd(self.nb, self.sb)
-        self.process.add(Compiling(self.machine, (self.nb, self.sb), Stopwatches("ovn-northd-loop")))
+        self.process.add(Compiling(self.machine, (self.nb, self.sb)))
 
     def pause(self, paused):
         self.machine.paused = paused
@@ -117,7 +110,7 @@ class Server:
     def __init__(self, site, name, file, on_commit):
         self._site, self.name, self._on_commit = site, name, on_commit
         self.disk = Disk()
-        self._world = self.disk.world(site.simulation, schemas.classes_for)
+        self._world = site.simulation.world(self.disk, schemas.classes_for)
         write_new(self.disk, name, file) if file else create_file(self._world, name, schema_of(MODULES[name]))
         self.refused = {}
         """By table: one in how many of its rows the compilers cannot change, and whether the error names the row."""

@@ -6,13 +6,13 @@ from pyovn.cli.client import ServerError
 from pyovn.cli.options import parse_options
 from pyovn.cli.ovsdb_client.job import ClientConsole
 from pyovn.cli.ovsdb_client.program import OPTIONS, carry_out
+from pyovn.daemons.dbserver import DatabaseServer
+from pyovn.lab.disk import Disk
 from pyovn.machine import NEVER, Close, Closed, Open, Opened
 from pyovn.ovsdb.copy import EVERYTHING, Copy
 from pyovn.ovsdb.jsonrpc import Framer, Reply, Request, encode, messages
 from pyovn.ovsdb.replica import Replica
-from pyovn.runtime.ovsdb.dbserver import DatabaseServer
 from tests.histories.database_rows import FIXED_PORT, NAME, NEW, classes_for
-from tests.histories.disk import Disk
 from tests.histories.simulation import Process
 
 PATIENCE_S = 40
@@ -43,7 +43,7 @@ class ServerHost(Host):
     def __init__(self, wires, name, databases, *, remembers):
         super().__init__(wires, name)
         self.disk = Disk()
-        self.world = self.disk.world(wires.simulation, classes_for)
+        self.world = wires.simulation.world(self.disk, classes_for)
         self.databases, self._remembers = databases, remembers
         self.daemon = None
 

@@ -199,7 +199,7 @@ class Site:
             host.process.kill(silently=is_power_cut)
             self.rules.ended(host, "power cut" if is_power_cut else "crash")
         if is_power_cut and name in self.servers:
-            host.disk.cut_power(self.simulation.random)
+            host.disk.cut_power(self.simulation.random.randint)
             self._has_lost_power |= host is self.source
         if starts_again:
             self.start(name)

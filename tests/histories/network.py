@@ -9,9 +9,10 @@ from __future__ import annotations
 from collections import defaultdict, deque
 from dataclasses import dataclass
 
+from pyovn.daemons.link import Link
+from pyovn.daemons.remote import RemoteError
 from pyovn.machine import NEVER
-from pyovn.runtime.io.link import Link, Network
-from pyovn.runtime.io.remote import RemoteError
+from pyovn.runtime.io.network import Network
 from pyovn.runtime.io.stream import Stream
 
 BUFFER_SIZE = 64 * 1024

@@ -6,6 +6,7 @@ import uuid
 from random import Random
 
 from pyovn.machine import NEVER
+from pyovn.ovsdb.database_file import World
 
 TURN_S = 0.001
 """How long an iteration of a loop takes, so that work in many steps overlaps with other events."""
@@ -26,6 +27,10 @@ class Simulation:
     def new_uuid(self):
         """A random uuid."""
         return str(uuid.UUID(int=self.random.getrandbits(128), version=4))
+
+    def world(self, disk, classes):
+        """What the databases of a process with this disk are given."""
+        return World(disk, self.new_uuid, lambda: int(self.now * 1000), classes)
 
     def run(self, seconds, until=None):
         """Let time pass, at most until `until()` holds; returns whether it did. Exceptions of processes pass through."""

@@ -7,13 +7,13 @@ import logging
 import pytest
 
 from pyovn import schemas
+from pyovn.daemons.dbserver import DatabaseServer
+from pyovn.lab.disk import Disk
 from pyovn.ovsdb.database_file import create_file
 from pyovn.ovsdb.operation import Insert
 from pyovn.ovsdb.replica import Replica
 from pyovn.ovsdb.row import schema_of
-from pyovn.runtime.ovsdb.dbserver import DatabaseServer
 from pyovn.schemas import nb
-from tests.histories.disk import Disk
 from tests.histories.network import Wires
 from tests.histories.seeds import Histories, shrunk
 from tests.histories.simulation import Process, Simulation
@@ -25,7 +25,7 @@ class Site:
     def __init__(self):
         self.simulation = Simulation(1)
         self.wires = Wires(self.simulation)
-        self.world = Disk().world(self.simulation, schemas.classes_for)
+        self.world = self.simulation.world(Disk(), schemas.classes_for)
         create_file(self.world, "nb.db", schema_of(nb))
         self.start()
 

@@ -13,11 +13,12 @@ from pathlib import Path
 
 import pytest
 
+from pyovn.daemons.link import Link
 from pyovn.ovsdb.operation import Insert
 from pyovn.ovsdb.replica import Replica
 from pyovn.ovsdb.store import Pending
-from pyovn.runtime.io.link import Link, Network
 from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.io.network import Network
 from pyovn.schemas import nb
 from tests.runtime.processes import Place, command
 from tests.waiting import PATIENCE_S

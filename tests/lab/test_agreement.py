@@ -16,6 +16,7 @@ import pytest
 from pyovn.cli.trace import select_through
 from pyovn.lab import Network
 from pyovn.northd.northd import Northd
+from pyovn.ovsdb.local import Local
 from pyovn.packet import slot
 from pyovn.packet.flow import Flow, parse_flow
 from pyovn.trace import network as traced
@@ -129,6 +130,6 @@ def test_a_compiler_that_starts_anew_writes_nothing(seed: int) -> None:
     network.must(NODES[0], "ovn-nbctl --wait=hv sync")
     written: list[object] = []
     central.sb.listeners.append(written.append)
-    again = Northd(central.databases.local(central.nb, lambda: None), central.databases.local(central.sb, lambda: None))
+    again = Northd(Local(central.nb), Local(central.sb))
     again.tick(network.world.now)
     assert written == []

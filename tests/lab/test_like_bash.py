@@ -142,7 +142,7 @@ ip route get 10.9.0.1 from 10.9.0.2
 ip neighbor get 10.9.0.1 dev ens3
 ovn-ctl --db-nb-cluster-local-addr=10.9.0.1 start_northd
 ovn-ctl stop_ovsdb
-ovn-northd --ovnnb-db=tcp:10.9.0.1:6641
+ovn-northd --unixctl=/tmp/northd.ctl
 ovsdb-server --remote=ptcp:6640
 ovs-ctl --delete-bridges start
 """.strip().splitlines()

@@ -6,10 +6,11 @@ import threading
 
 import pytest
 
+from pyovn.daemons.link import Service, listen_on
 from pyovn.map.site import Site
 from pyovn.map.view import View
-from pyovn.runtime.io.link import Network, Service, listen_on
 from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.io.network import Network
 from pyovn.why.result import Answer, Hop
 from tests.map.browser import PROGRAM, Page
 from tests.picture.networks import ROUTED, Databases

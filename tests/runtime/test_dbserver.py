@@ -9,16 +9,16 @@ from pathlib import Path
 
 import pytest
 
+from pyovn.daemons.dbserver import DatabaseServer
+from pyovn.daemons.remote import parse_remote
 from pyovn.ovsdb.database_file import create_file, load
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import EVERY, Insert, Named, Update
 from pyovn.ovsdb.row import schema_of, tables_for
-from pyovn.runtime.io.link import Network
 from pyovn.runtime.io.loop import Loop
-from pyovn.runtime.io.remote import parse_remote
+from pyovn.runtime.io.network import Network
 from pyovn.runtime.io.storage import disk_world
 from pyovn.runtime.io.stream import open_stream
-from pyovn.runtime.ovsdb.dbserver import DatabaseServer
 from pyovn.schemas import nb
 from tests.runtime.processes import Place
 from tests.runtime.test_stream import Ear
@@ -27,7 +27,7 @@ from tests.runtime.test_stream import Ear
 @pytest.fixture
 def server(tmp_path: Path) -> Iterator[DatabaseServer]:
     loop = Loop()
-    made = DatabaseServer(Network(loop, str(tmp_path)))
+    made = DatabaseServer(Network(loop, str(tmp_path)), disk_world(tables_for))
     create_file(made.world, str(tmp_path / "nb.db"), schema_of(nb))
     made.add_file(str(tmp_path / "nb.db"))
     yield made

@@ -11,14 +11,16 @@ from typing import Any
 
 import pytest
 
+from pyovn.daemons.dbserver import DatabaseServer
+from pyovn.daemons.link import Link
 from pyovn.ovsdb.copy import Interest
 from pyovn.ovsdb.operation import EVERY, Condition, Delete, Insert, Named, Update
 from pyovn.ovsdb.replica import Replica
-from pyovn.ovsdb.row import schema_of
-from pyovn.runtime.io.link import Link, Network, remotes_of
+from pyovn.ovsdb.row import schema_of, tables_for
 from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.io.network import Network
+from pyovn.runtime.io.storage import disk_world
 from pyovn.runtime.io.stream import BACKLOG_LIMIT
-from pyovn.runtime.ovsdb.dbserver import DatabaseServer
 from pyovn.schemas import nb
 from tests.ovsdb.reference import program
 from tests.runtime.processes import Place
@@ -66,7 +68,7 @@ class Users:
 
     def add(self, **how: Any) -> Replica:
         """One more, synced."""
-        replica = Replica(nb, remotes_of(self.remote), **how)
+        replica = Replica(nb, [self.remote], **how)
         self.loop.add(Link(self.network, replica))
         assert self.loop.run(until=lambda: replica.synced, timeout_s=120)
         return replica
@@ -114,7 +116,7 @@ def test_leaders_only(loop: Loop, remote: str) -> None:
 @pytest.fixture
 def server(loop: Loop, place: Place) -> Iterator[DatabaseServer]:
     """A server in this process."""
-    made = DatabaseServer(Network(loop, str(place.folder)))
+    made = DatabaseServer(Network(loop, str(place.folder)), disk_world(tables_for))
     made.add_file(str(place.folder / "nb.db"))
     made.add_remote("punix:db.sock")
     yield made

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.runtime.io import paths
+from pyovn.daemons import paths
 
 CASES = [
     ({}, "ovs-vswitchd", ("/var/run/openvswitch", "/etc/openvswitch", "/var/log/openvswitch")),

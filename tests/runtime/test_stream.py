@@ -13,8 +13,8 @@ from pathlib import Path
 
 import pytest
 
+from pyovn.daemons.remote import Remote, RemoteError, parse_remote
 from pyovn.runtime.io.loop import Loop
-from pyovn.runtime.io.remote import Remote, RemoteError, parse_remote
 from pyovn.runtime.io.stream import Listener, Stream, listen, open_stream
 
 

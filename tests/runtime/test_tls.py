@@ -16,10 +16,11 @@ from typing import Any
 
 import pytest
 
+from pyovn.daemons.remote import Remote
+from pyovn.daemons.tls_settings import TlsSettings
 from pyovn.runtime.io.loop import Loop
-from pyovn.runtime.io.remote import Remote
 from pyovn.runtime.io.stream import Listener, Stream, listen, open_stream
-from pyovn.runtime.io.tls import EVERY_VERSION, Tls, TlsSettings, protocol_range
+from pyovn.runtime.io.tls import EVERY_VERSION, Tls, protocol_range
 from tests.runtime.test_stream import Ear
 
 pytestmark = pytest.mark.skipif(shutil.which("openssl") is None, reason="no openssl to make certificates with")

@@ -12,8 +12,8 @@ from pyovn.machine import Close, Opened
 from pyovn.management import CommandError, Commands
 from pyovn.runtime.client.blocking import BlockingClient, CallError, connect
 from pyovn.runtime.daemon.unixctl import ControlServer, serve_commands, socket_file
-from pyovn.runtime.io.link import Network
 from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.io.network import Network
 
 
 def commands() -> Commands:

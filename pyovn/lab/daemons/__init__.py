@@ -1,1 +1,1 @@
-"""The daemons of a simulated host: the real machines, connected to its devices and databases."""
+"""The daemons of a simulated host: the setups of `pyovn.daemons`, on simulated processes, streams and devices."""

@@ -6,15 +6,17 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from pyovn.lab.databases import Databases
+from pyovn.daemons import ovs_vswitchd
+from pyovn.lab.daemons.process import Host, LabDaemon, LabProcess
 from pyovn.lab.devices import Devices
 from pyovn.lab.guest.guest import Guest
 from pyovn.lab.underlay import Parcel, Underlay
+from pyovn.openflow.channel import Channel, LocalChannel
 from pyovn.packet.ethernet import mac_text
-from pyovn.schemas import vswitch
 from pyovn.vswitch.effects import (
     CloseBridge,
     CloseDevice,
+    Datagram,
     DeviceChanged,
     DeviceFailed,
     DeviceOpened,
@@ -25,50 +27,85 @@ from pyovn.vswitch.effects import (
     Transmit,
     Udp,
 )
+from pyovn.vswitch.sessions.session import Session
 from pyovn.vswitch.switch import Switch
 
 SYSTEM = "system"
 """The kind of devices that exist without the switch."""
 
 
-class Vswitchd:
-    """The switch, and the devices that it has opened. `bridges_changed` is called when a bridge comes or goes."""
+class Vswitchd(LabDaemon[Switch]):
+    """The switch, and the task that runs it on the host's devices. `wake_agent` is called when a bridge comes or goes."""
 
-    def __init__(
-        self, devices: Devices, databases: Databases, underlay: Underlay, address: int, bridges_changed: Callable[[str, bool], None]
-    ) -> None:
-        self.devices, self.databases, self.underlay, self.address = devices, databases, underlay, address
+    def __init__(self, host: Host, devices: Devices, underlay: Underlay, address: int, wake_agent: Callable[[], None]) -> None:
+        super().__init__(host, "ovs-vswitchd", self._set_up)
+        self.devices, self.underlay, self.address = devices, underlay, address
         self.world = devices.world
         self.taps: list[Callable[[str, bytes], None]] = []
         """Functions that see every frame the switch sends to a device."""
-        self._bridges_changed = bridges_changed
+        self.snoopers: dict[object, tuple[str, Callable[[bytes], None]]] = {}
+        """The receivers of `ovs-ofctl snoop`, each with its bridge; they get copies of the agent's session with that bridge."""
+        self._wake_agent = wake_agent
+        self._agents: dict[str, tuple[LocalChannel, Session]] = {}
+        """The latest session of an agent with each bridge."""
         self._opened: dict[str, Guest] = {}
         self._made: dict[str, Guest] = {}
         """The internal devices by interface, wherever they were moved and however they were renamed."""
-        self.ring: Callable[[], None] = lambda: None
-        self.running = False
 
-    def start(self) -> None:
-        """Start the daemon."""
-        store = self.databases.local(self.databases.named(vswitch.SCHEMA), lambda: self.ring())
-        self.switch = Switch(store)
-        self.ring = self.world.join(self.switch, self._carry)
-        self._close = partial(self.databases.release, store)
-        self.running = True
+    def _set_up(self, process: LabProcess) -> Switch:
+        process.at_exit.append(self._let_go)
+        process.commands.register("exit", process.leave, usage="[--cleanup]", most=1)
+        return ovs_vswitchd.setup(process, lambda switch: self)
 
-    def stop(self) -> None:
-        """End the daemon, as if killed."""
-        if self.running:
-            self.running = False
-            self.world.leave(self.switch)
-            self._close()
-            self._opened.clear()
+    @property
+    def switch(self) -> Switch:
+        """The switch of the latest process."""
+        return self.machine
+
+    def stop(self, *, abruptly: bool = False) -> None:
+        """See `LabDaemon`."""
+        super().stop(abruptly=abruptly)
+        self._let_go()
+
+    def _let_go(self) -> None:
+        self._opened.clear()
+        for bridge in tuple(self._agents):
+            self._end_session(bridge)
+
+    def has_bridge(self, name: str) -> bool:
+        """Whether a bridge takes sessions."""
+        return self.running and name in self.switch.ofproto.bridges
+
+    def attach_agent(self, bridge: str, end: LocalChannel, channel: Channel) -> None:
+        """Serve the agent's session, in place of an earlier one; `channel` sends by `end`."""
+        self._end_session(bridge)
+        self._agents[bridge] = end, self.switch.attach(bridge, channel)
+        self.ring()
+
+    def _end_session(self, bridge: str) -> None:
+        if bridge in self._agents:
+            end, session = self._agents.pop(bridge)
+            end.close()
+            self.switch.detach(session)
+        self._wake_agent()
 
     def receive(self, port: str | None, data: Any) -> None:
-        """Pass something to the switch: a frame or news from a device, or a datagram."""
-        if self.running:
+        """Pass something to the switch: a frame or news from a device, or a datagram. A frozen switch loses frames and datagrams."""
+        if self.running and not (self.process.loop.is_frozen and isinstance(data, bytes | Datagram)):
             self.switch.receive(port, data, self.world.now)
-            self.ring()
+            self.process.loop.ring()
+
+    def turn(self, now: float) -> bool:
+        """See `Task`."""
+        switch = self.switch
+        switch.tick(now)
+        self._carry(switch.take())
+        said, switch.said = switch.said, False
+        return said
+
+    def due(self) -> float:
+        """See `Task`."""
+        return self.switch.due()
 
     def _carry(self, effects: list[Any]) -> None:
         for effect in effects:
@@ -85,8 +122,10 @@ class Vswitchd:
                 self._set(effect)
             elif isinstance(effect, CloseDevice):
                 self._give_back(effect.interface)
-            elif isinstance(effect, OpenBridge | CloseBridge):
-                self._bridges_changed(effect.bridge, isinstance(effect, OpenBridge))
+            elif isinstance(effect, OpenBridge):
+                self._wake_agent()
+            elif isinstance(effect, CloseBridge):
+                self._end_session(effect.bridge)
 
     def _transmit(self, interface: str, frame: bytes) -> None:
         for tap in self.taps:

@@ -4,29 +4,21 @@ from __future__ import annotations
 
 import json
 from dataclasses import replace
-from functools import partial
 from posixpath import basename
+from typing import Any
 
 from pyovn.cli.options import COMMON, Option, parse_options
-from pyovn.cli.standby import connection, offer_cluster_reset, offer_standby
-from pyovn.cli.version import version_text
-from pyovn.cli.without_effect import offer_without_effect
-from pyovn.controller.commands import register
-from pyovn.controller.injection import injected
-from pyovn.lab.daemons.ovn_controller import OvnController
-from pyovn.lab.daemons.ovs_vswitchd import Vswitchd
-from pyovn.lab.node import Daemon, Node
+from pyovn.lab.daemons.process import LabDaemon
+from pyovn.lab.databases import PATIENCE_S
+from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.run import NodeRun
 from pyovn.lab.shell.arguments import ToolError
-from pyovn.logical.lexer import LogicalError
-from pyovn.management import CommandError, Commands
-from pyovn.vswitch.commands.command import Command, CommandRefused
-from pyovn.vtep.gateway import Gateway
+from pyovn.management import CommandError, Later, Structured
 
 OPTIONS = (*COMMON, Option("pretty"), *(Option(name, "required", short) for name, short in zip(("target", "timeout", "format"), "tTf")))
 USAGE = "usage: {} [-t DAEMON] COMMAND [ARG...]\n`list-commands` lists the commands of a daemon.\n"
-OF_PROCESSES = ("vlog/", "coverage/", "memory/", "stopwatch/", "cluster/", "ovsdb-server/")
-NO_PROCESS = "simulated daemons have no logs, counters, files or clusters of their own"
+OF_PROCESSES = ("vlog/", "coverage/", "memory/", "stopwatch/", "cluster/")
+NO_PROCESS = "simulated daemons have no logs, counters or clusters of their own"
 
 
 def appctl(run: NodeRun) -> int:
@@ -38,18 +30,17 @@ def appctl(run: NodeRun) -> int:
     if not options.operands:
         raise ToolError("at least one non-option argument is required (use --help for help)")
     target = basename(options.last("target", "ovn-controller" if run.name == "ovn-appctl" else "ovs-vswitchd")).partition(".")[0]
-    commands, (name, *arguments) = _commands(run.node, target), options.operands
-    if name not in commands.by_name and name.startswith(OF_PROCESSES):
+    daemon, (name, *arguments) = _daemon(run.node, target), options.operands
+    if name not in daemon.process.commands.by_name and name.startswith(OF_PROCESSES):
         raise ToolError(NO_PROCESS, 2, absent=NO_PROCESS)
     try:
-        reply = str(commands.call(name, arguments))
-    except (CommandError, CommandRefused, LogicalError) as error:
+        reply = _call(daemon, name, arguments)
+    except CommandError as error:
         run.err.write(f"{str(error).rstrip()}\n")
         raise ToolError(f"{target}: server returned an error", 2) from None
-    if target in run.node.daemons:
-        run.node.daemons[target].ring()
     if options.last("format", "text") == "json":
-        reply = json.dumps({"reply": reply, "reply-format": "plain"}, indent=2 if "pretty" in options else None)
+        value = reply.value if isinstance(reply, Structured) else {"reply": reply, "reply-format": "plain"}
+        reply = json.dumps(value, indent=2 if "pretty" in options else None)
     run.out.write(reply if not reply or reply.endswith("\n") else f"{reply}\n")
     return 0
 
@@ -61,54 +52,24 @@ def dpctl(run: NodeRun) -> int:
     return appctl(replace(run, words=[f"dpctl/{operands[0]}", *options, *operands[1:]] if operands else options))
 
 
-def _commands(node: Node, target: str) -> Commands:
-    commands = Commands()
-    commands.register("list-commands", lambda _: commands.listing())
-    commands.register("version", lambda _: version_text(target))
-    daemon, server = node.daemons.get(target), node.databases if target == "ovsdb-server" else node.server(f"unix:{target}.sock")
-    if server is not None:
-        commands.register("ovsdb-server/list-dbs", lambda _: "\n".join(sorted(server.server.databases)))
-    elif daemon is not None and daemon.running:
-        offer_without_effect(commands, target)
-        _offer(commands, daemon)
-        commands.register("exit", partial(_exit, node, target), most=1)
-    else:
+def _daemon(node: Node, target: str) -> LabDaemon[Any]:
+    server = node.databases if target == "ovsdb-server" else node.server(f"unix:{target}.sock")
+    daemon = server or node.daemons.get(target)
+    if daemon is None or not daemon.running:
         folder = "ovn" if target.startswith("ovn") else "openvswitch"
         raise ToolError(f'cannot read pidfile "/var/run/{folder}/{target}.pid" (No such file or directory)')
-    return commands
+    return daemon
 
 
-def _offer(commands: Commands, daemon: Daemon) -> None:
-    """Register the daemon's own commands."""
-    if isinstance(daemon, Vswitchd):
-        # Imported late, because most networks never need it.
-        from pyovn.vswitch.commands.contents import COMMANDS
-
-        for command in COMMANDS:
-            commands.register(command.name, partial(_answer, daemon, command), usage=command.usage, least=command.least, most=command.most)
-    elif isinstance(daemon, OvnController):
-        register(commands, daemon.machine, lambda: daemon.sb.connected, daemon.stop)
-        offer_cluster_reset(commands, {"sb": daemon.sb})
-        commands.register("inject-pkt", partial(_inject, daemon), usage="MICROFLOW", least=1, most=1)
-    elif isinstance(daemon.machine, Gateway):
-        for name, store in daemon.stores.items():
-            commands.register(f"{name}-connection-status", partial(connection, store))
-    else:
-        # No second instance waits for the lock.
-        offer_standby(commands, daemon.machine, "", lambda lock: None, daemon.stores)
-
-
-def _answer(daemon: Vswitchd, command: Command, words: list[str]) -> str:
-    return command.answer(daemon.switch, words, daemon.world.now)
-
-
-def _inject(daemon: OvnController, words: list[str]) -> str:
-    daemon.machine.switch.send(injected(daemon.machine.db, words[0]))
-    return ""
-
-
-def _exit(node: Node, target: str, words: list[str]) -> str:
-    if target == "ovn-controller" and "--restart" not in words:
-        node.ovn_controller.leave()
-    node.stop(target)
-    return ""
+def _call(daemon: LabDaemon[Any], name: str, arguments: list[str]) -> str:
+    """A command's output. The daemons first do what is due, and afterwards what the command has asked for."""
+    world = daemon.host.world
+    world.run(0)
+    reply = daemon.process.commands.call(name, arguments)
+    daemon.freeze(frozen=False) if name == "exit" else daemon.ring()
+    world.run(0)
+    if not isinstance(reply, Later):
+        return reply
+    if not world.run_until(lambda: reply.done, world.now + PATIENCE_S) or reply.problem:
+        raise CommandError(reply.problem or "no answer came in time")
+    return reply.text

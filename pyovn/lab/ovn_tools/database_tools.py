@@ -12,8 +12,8 @@ from pyovn.cli.client import ServerError
 from pyovn.cli.options import COMMON, parse_options
 from pyovn.cli.ovsdb_client.job import Asked, ClientConsole, Heard
 from pyovn.cli.ovsdb_client.program import OPTIONS, carry_out, command_of, refusal, usage
-from pyovn.lab.databases import LabClient
-from pyovn.lab.node import SOCKETS, Node
+from pyovn.lab.databases import PLACES, LabClient
+from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.node_storage import NodeStorage
 from pyovn.lab.ovn_tools.run import NodeRun, outcome_of
 from pyovn.lab.shell.arguments import ToolError
@@ -26,6 +26,8 @@ from pyovn.schemas import nb, sb
 
 FIXED = "the databases of simulated daemons keep their schemas"
 HINT = "ovsdb-client: goes on in the background; `fg` ends it and shows the changes\n"
+SOCKETS = {socket: name for name, (_, socket, _) in PLACES.items() if socket != "db.sock"}
+"""The database at each socket of a central node."""
 
 
 class _OneDatabase(LabClient):
@@ -49,7 +51,7 @@ def ovsdb_client(run: NodeRun) -> int:
         raise ToolError(FIXED, absent=FIXED)
     server = run.node.reach(remote)
     client = _OneDatabase(server, remote)
-    client.only = SOCKETS.get(basename(remote)) or server.tcp_ports().get(whole_number(remote.rpartition(":")[2]))
+    client.only = SOCKETS.get(basename(remote.removeprefix("unix:"))) or server.database_at(whole_number(remote.rpartition(":")[2]))
 
     def follow(heard: Heard, asked: Asked) -> None:
         def end(run: NodeRun) -> int:
@@ -120,4 +122,4 @@ def undo(run: NodeRun) -> int:
 
 
 def _stored(node: Node) -> World:
-    return World(NodeStorage(node), node.databases.new_uuid, lambda: int(node.world.now * 1000), schemas.classes_for)
+    return World(NodeStorage(node), node.new_uuid, lambda: int(node.world.now * 1000), schemas.classes_for)

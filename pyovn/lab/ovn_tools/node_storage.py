@@ -1,4 +1,4 @@
-"""A node's files as the storage of databases. The usual files of its running databases can be read; the northbound has a history."""
+"""A node's files as the storage of databases. The usual files of its running databases can be read."""
 
 from __future__ import annotations
 
@@ -7,13 +7,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from posixpath import basename
 
+from pyovn.lab.disk import DiskFile
 from pyovn.lab.files import Files
-from pyovn.lab.node import SOCKETS, Node
-from pyovn.ovsdb.database import Database
-from pyovn.ovsdb.record import snapshot
-from pyovn.schemas import vswitch
-
-RUNNING = {"conf.db": vswitch.SCHEMA, **{socket.replace(".sock", ".db"): name for socket, name in SOCKETS.items()}}
+from pyovn.lab.node import Node
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,9 +48,7 @@ class NodeStorage:
     def read(self, path: str) -> bytes:
         if self.real_path(path) in self._files.texts:
             return self._files.read_bytes(path)
-        if self._node.central and self._running(path) is self._node.central.nb:
-            return self._node.central.northbound_file()
-        return snapshot(self._running(path), int(self._node.world.now * 1000), "snapshot of a simulated database")
+        return bytes(self._running(path).data)
 
     def open(self, path: str) -> NodeFile:
         if self.real_path(path) not in self._files.texts:
@@ -77,9 +71,9 @@ class NodeStorage:
     def remove(self, path: str) -> None:
         self._files.texts.pop(self.real_path(path), None)
 
-    def _running(self, path: str) -> Database:
-        name = RUNNING.get(basename(path), "")
+    def _running(self, path: str) -> DiskFile:
         for server in self._node.servers:
-            if name in server.server.databases:
-                return server.named(name)
+            for name, file in server.host.disk.files.items():
+                if basename(name) == basename(path) and name in server.words:
+                    return file
         raise OSError(errno.ENOENT, "No such file or directory")

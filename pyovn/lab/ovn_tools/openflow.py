@@ -30,7 +30,7 @@ class BridgeSocket:
 
     def __init__(self, node: Node, name: str, suffix: str = "mgmt") -> None:
         bridge, daemon = basename(name.removeprefix("unix:")).removesuffix(f".{suffix}"), node.vswitchd
-        if not daemon.running or bridge not in daemon.switch.ofproto.bridges:
+        if not daemon.has_bridge(bridge):
             raise CommandError(f"{name} is not a bridge or a socket")
         self._daemon, self._world, self._opened = daemon, node.world, ExitStack()
         self._received = bytearray()
@@ -39,8 +39,8 @@ class BridgeSocket:
         self._ring = self._world.join(self._connection, self._keep)
         self._opened.callback(self._world.leave, self._connection)
         if isinstance(self._connection, SnoopConnection):
-            node.ovn_controller.snoopers[self] = bridge, partial(self._copy, self._connection)
-            self._opened.callback(node.ovn_controller.snoopers.pop, self)
+            daemon.snoopers[self] = bridge, partial(self._copy, self._connection)
+            self._opened.callback(daemon.snoopers.pop, self)
         else:
             self._opened.callback(daemon.switch.detach, daemon.switch.attach(bridge, RungChannel(self._connection.channel, self._ring)))
         self._connection.receive(None, Opened(name), self._world.now)

@@ -3,19 +3,19 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Sequence
+from importlib import import_module
 from ipaddress import IPv4Address
-from typing import Any
 
+from pyovn.cli.options import Option
 from pyovn.cli.version import version_text
-from pyovn.interconnect.interconnect import LOCK, Interconnect
+from pyovn.daemons import ovn_northd
 from pyovn.lab.central import Central
-from pyovn.lab.daemons.database_daemon import DatabaseDaemon, UsedDatabase
+from pyovn.lab.daemons.process import LabDaemon
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.run import NodeRun
 from pyovn.lab.shell.arguments import ToolError, unsupported
-from pyovn.schemas import ic_nb, ic_sb, nb, sb, vtep
-from pyovn.vtep.gateway import Gateway
+from pyovn.schemas import vtep
 
 DAEMONS = ("ovn-central", "ovn-controller", "ovn-controller-vtep", "ovn-ic", "ovn-northd", "ovs-vswitchd", "ovsdb-server")
 SERVICES = {"northd": "ovn-northd", "controller": "ovn-controller", "ic": "ovn-ic", "controller_vtep": "ovn-controller-vtep"}
@@ -23,16 +23,14 @@ SERVICES = {"northd": "ovn-northd", "controller": "ovn-controller", "ic": "ovn-i
 DATABASES = ("ovsdb", "nb_ovsdb", "sb_ovsdb", "ovnnb", "ovnsb", "ic_ovsdb", "ic_nb_ovsdb", "ic_sb_ovsdb")
 ACTIONS = ("start", "stop", "restart", "status")
 PORTS = {"nb": 6641, "sb": 6642, "ic-nb": 6645, "ic-sb": 6646}
-REMOTES = {
-    "nb": (nb, "ovnnb_db", "ovnnb-db ovn-northd-nb-db"), "sb": (sb, "ovnsb_db", "ovnsb-db ovn-northd-sb-db"),
-    "vtep": (vtep, "db", "vtep-db"),
-    "ic-nb": (ic_nb, "ovn_ic_nb_db", "ic-nb-db ovn-ic-nb-db"), "ic-sb": (ic_sb, "ovn_ic_sb_db", "ic-sb-db ovn-ic-sb-db"),
-}  # fmt: skip
-"""For each database: its schema, its usual socket, and the options that name another remote."""
+REMOTES = {"ovn-northd-nb-db": "ovnnb-db", "ovn-northd-sb-db": "ovnsb-db", "ovn-ic-nb-db": "ic-nb-db", "ovn-ic-sb-db": "ic-sb-db"}
+"""The options of `ovn-ctl` that name a database, each with the daemons' option."""
 SOUTHBOUND = "unix:/var/run/ovn/ovnsb_db.sock"
 JOINING_S = 2.0
-OBEYED = re.compile(r"db-(?:ic-)?[ns]b-(?:create-insecure-remote|port)|system-id|restart|encap-(?:ip|type)|(?:ovn-)?ic-[ns]b-db|vtep-db")
-"""The options that have an effect, besides those that name the compiler's databases."""
+LEAVING_S = 10.0
+"""How long an agent may take to remove its host from the network."""
+OBEYED = re.compile(r"db-(?:ic-)?[ns]b-(?:create-insecure-remote|port)|system-id|restart|encap-(?:ip|type)|(?:ovn|ic-)[ns]b-db|vtep-db")
+"""The options that have an effect."""
 NEEDLESS = re.compile(
     r"(?:no-)?(?:detach|chdir|monitor|mlockall|self-confinement)|overwrite-pidfile|verbose|enable|(?:ov[ns]-)?user|[\w-]*(?:pidfile|log|"
     r"log-?file|logdir|priority|ssl-[\w-]+)|private-key|certificate|(?:bootstrap-)?ca-cert|db-(?:ic-)?[ns]b-addr"
@@ -41,9 +39,11 @@ NEEDLESS = re.compile(
 
 
 def daemon(run: NodeRun) -> int:
-    """A daemon by its own name; it goes to the background. The host's database is always there."""
+    """A daemon by its own name; it goes to the background. `ovsdb-server` is that of the host's database."""
     _check_options(run)
-    if run.name != "ovsdb-server":
+    if run.name == "ovsdb-server":
+        run.node.databases.start()
+    else:
         _start(run, run.name.replace("central", "northd"))
     return 0
 
@@ -84,7 +84,7 @@ def ovs_ctl(run: NodeRun) -> int:
     if action == "version":
         run.out.write(version_text("ovsdb-server") + version_text("ovs-vswitchd"))
     elif action == "status":
-        _say_status(run, "ovsdb-server", running=True)
+        _say_status(run, "ovsdb-server", running=run.node.databases.running)
     elif action not in (*ACTIONS, "load-kmod", "enable-protocol"):
         raise ToolError(f'unknown command "{action}"')
     if name != "random":
@@ -97,18 +97,14 @@ def _operands(run: NodeRun) -> list[str]:
 
 
 def _options(run: NodeRun) -> dict[str, str]:
-    return {name[2:]: value or "yes" for name, _, value in (word.partition("=") for word in run.words) if name.startswith("--")}
+    given = (word[2:].partition("=") for word in run.words if word.startswith("--"))
+    return {REMOTES.get(name, name): value or "yes" for name, _, value in given}
 
 
 def _check_options(run: NodeRun) -> None:
-    """Refuse what a simulated daemon would not obey. The compiler and the agent use the databases of their own host."""
-    is_movable = run.name in ("ovn-ic", "ovn-controller-vtep") or _operands(run)[0].endswith(("_ic", "_vtep"))
+    """Refuse what a simulated daemon would not obey."""
     for name, value in _options(run).items():
-        if any(name in REMOTES[key][2].split() for key in ("nb", "sb")):
-            is_fine = is_movable or value.startswith("unix:") or run.node.server(value) in run.node.servers
-        else:
-            is_fine = bool(OBEYED.fullmatch(name) or NEEDLESS.fullmatch(name)) or (name == "remote" and value.startswith(("punix:", "db:")))
-        if not is_fine:
+        if not (OBEYED.fullmatch(name) or NEEDLESS.fullmatch(name) or (name == "remote" and value.startswith(("punix:", "db:")))):
             raise unsupported(f"--{name}={value}")
     for word in (word for word in run.words if re.match("-[^-v]", word)):
         raise unsupported(word)
@@ -118,8 +114,9 @@ def _act(run: NodeRun, action: str, name: str) -> int:
     node = run.node
     if action == "status":
         return _say_status(run, name, running=name in node.daemons and node.daemons[name].running)
-    if action == "stop" and name == "ovn-controller" and "--restart" not in run.words:
-        node.ovn_controller.leave()
+    if action == "stop" and name == "ovn-controller" and "--restart" not in run.words and node.ovn_controller.running:
+        run.call("ovn-appctl", "-t", name, "exit")
+        node.world.run_until(lambda: not node.ovn_controller.running, node.world.now + LEAVING_S)
     if action in ("stop", "restart") and name in node.daemons:
         node.stop(name)
     if action in ("start", "restart"):
@@ -133,32 +130,38 @@ def _say_status(run: NodeRun, name: str, *, running: bool) -> int:
 
 
 def _start(run: NodeRun, name: str) -> None:
-    if name == "ovn-northd":
-        _central(run.node)
-    elif name == "ovn-ic":
-        _add(run, name, Interconnect, {"nb": None, "sb": LOCK, "ic-nb": None, "ic-sb": None})
-    elif name == "ovn-controller-vtep":
-        run.node.databases.add(vtep)
-        _add(run, name, Gateway, {"vtep": None, "sb": None})
-    run.node.start(name)
+    """A compiler whose databases are both on other hosts runs alone; any other makes its host a central node."""
+    node, options = run.node, _options(run)
+    is_remote = all(not options.get(option, "unix:").startswith("unix:") for option in ("ovnnb-db", "ovnsb-db"))
+    if name == "ovn-northd" and (node.central or not is_remote):
+        compiler = _central(node).ovn_northd
+        if not compiler.running:
+            compiler.words = _words(options, ovn_northd.OPTIONS)
+    elif name in ("ovn-northd", "ovn-ic", "ovn-controller-vtep"):
+        _replace(node, name, options)
+    node.databases.start()
+    node.start(name)
 
 
 def _central(node: Node) -> Central:
     """Any node becomes a central one when its databases are started."""
-    node.central = node.central or Central(node.world, node.name)
+    node.central = node.central or Central(node)
+    node.central.databases.start()
     return node.central
 
 
-def _add(run: NodeRun, name: str, make: Callable[..., Any], locks: dict[str, str | None]) -> None:
-    """Start a daemon that has a store for each database of `locks`, in place of one that has run before."""
-    node, options, used = run.node, _options(run), {}
-    for key, lock in locks.items():
-        schema, socket, names = REMOTES[key]
-        remote = next((options[option] for option in names.split() if option in options), f"unix:/var/run/ovn/{socket}.sock")
-        used[key] = UsedDatabase(node.reach(remote, schema.SCHEMA), schema.SCHEMA, lock)
+def _replace(node: Node, name: str, options: dict[str, str]) -> None:
+    """Add a daemon that only some hosts run, in place of one that has run before."""
+    if name == "ovn-controller-vtep":
+        node.databases.add(vtep)
     if name in node.other_daemons:
         node.stop(name)
-    node.other_daemons[name] = DatabaseDaemon(node.world, make, used)
+    module = import_module(f"pyovn.daemons.{name.replace('-', '_')}")
+    node.other_daemons[name] = LabDaemon(node, name, module.setup, module.OPTIONS, *_words(options, module.OPTIONS))
+
+
+def _words(options: dict[str, str], known: Sequence[Option]) -> list[str]:
+    return [f"--{option.name}={options[option.name]}" for option in known if option.name in options]
 
 
 def _join(run: NodeRun, remote: str) -> int:

@@ -7,10 +7,10 @@ from collections.abc import Callable
 from fnmatch import fnmatchcase
 
 from pyovn.cli.version import OVS_VERSION
-from pyovn.lab.databases import uuid_source
 from pyovn.lab.shell import Outcome, Program, Shell
 from pyovn.lab.shell.arguments import ToolArguments, ToolError, parse, unsupported
 from pyovn.lab.system_tools.absent import NO_PROCESSES
+from pyovn.lab.world import uuid_source
 
 PACKAGES = re.compile(
     r"(?:openvswitch|ovn|python3?-(?:openvswitch|ovs)|iproute|iputils|isc-dhcp|dhcp-client|curl|tcpdump|net-tools|traceroute|netcat|nmap-ncat"

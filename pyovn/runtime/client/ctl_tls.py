@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, Any
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.options import Options
+from pyovn.daemons.tls_settings import settings_from
 from pyovn.runtime.client.blocking import ConnectError
-from pyovn.runtime.io.tls import Tls, settings_from
+from pyovn.runtime.io.tls import Tls
 
 if TYPE_CHECKING:
     import socket as sockets

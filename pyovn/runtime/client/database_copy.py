@@ -8,6 +8,8 @@ from types import ModuleType
 
 import msgspec
 
+from pyovn.daemons.link import Link, remotes_of
+from pyovn.daemons.paths import ovs_paths
 from pyovn.ovsdb.cluster_file import standalone_file
 from pyovn.ovsdb.copy import EVERYTHING, Interest
 from pyovn.ovsdb.database import Database
@@ -18,10 +20,9 @@ from pyovn.ovsdb.log import CLUSTER_MAGIC, Contents, decode
 from pyovn.ovsdb.replica import Replica
 from pyovn.ovsdb.row import Table, schema_of, tables_for, tables_of
 from pyovn.ovsdb.store import Store
-from pyovn.runtime.io.link import Link, Network, remotes_of
 from pyovn.runtime.io.loop import Loop
-from pyovn.runtime.io.paths import ovs_paths
-from pyovn.runtime.io.storage import disk_world
+from pyovn.runtime.io.network import Network
+from pyovn.runtime.io.storage import disk_world, new_uuid
 from pyovn.runtime.io.tls import Tls
 
 SCHEMES = ("unix:", "tcp:", "ssl:")
@@ -71,7 +72,7 @@ def fetch(module: ModuleType, where: str, tables: Mapping[type[Table], Interest]
     """A copy of these tables (None: all) from a file or from the first server that answers; `CopyError` if there is none."""
     if not is_remote(where):
         return read_database(module, where)
-    loop, replica = Loop(), Replica(module, remotes_of(where), tables=tables)
+    loop, replica = Loop(), Replica(module, remotes_of(where, new_uuid()), tables=tables)
     link = Link(Network(loop, ovs_paths(os.environ).rundir, tls), replica)
     loop.add(link)
     loop.run(lambda: replica.synced or bool(replica.refusal) or replica.reconnect.failures >= len(replica.reconnect.remotes), PATIENCE_S)

@@ -8,13 +8,13 @@ import time
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from pyovn.daemons.paths import ovs_paths
+from pyovn.daemons.remote import RemoteError
 from pyovn.management import Commands
 from pyovn.runtime.client.blocking import BlockingClient, ConnectError
 from pyovn.runtime.daemon.unixctl import serve_commands, socket_file
-from pyovn.runtime.io.link import Network
 from pyovn.runtime.io.loop import Loop
-from pyovn.runtime.io.paths import ovs_paths
-from pyovn.runtime.io.remote import RemoteError
+from pyovn.runtime.io.network import Network
 
 Heard = Callable[[str, Any], None]
 Ask = Callable[[list[str]], str]

@@ -14,44 +14,49 @@ import sys
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from itertools import chain
-from types import ModuleType
 from typing import Any
 
 from pyovn.cli import without_effect
 from pyovn.cli.options import COMMON, DAEMON, LOGGING, TLS, Option, OptionError, Options, parse_options
 from pyovn.cli.version import version_text
+from pyovn.daemons.link import Link, listen_on
+from pyovn.daemons.loop import Task
+from pyovn.daemons.paths import Paths, in_folder, ovs_paths, paths_of
+from pyovn.daemons.process import DaemonProcess, ProgramError, SwitchSession
+from pyovn.daemons.remote import OVSDB_PORT, RemoteError
+from pyovn.daemons.tls_settings import settings_from
+from pyovn.daemons.transport import ByteStream, StreamListener
 from pyovn.machine import Machine
-from pyovn.management import Commands
-from pyovn.ovsdb.replica import Replica
+from pyovn.openflow.versions import OF15
+from pyovn.ovsdb.reconnect import Reconnect
+from pyovn.ovsdb.row import tables_for
 from pyovn.runtime.daemon import daemonize as daemons
 from pyovn.runtime.daemon import logging as vlog
+from pyovn.runtime.daemon.collector import trim
 from pyovn.runtime.daemon.coverage import offer_coverage
 from pyovn.runtime.daemon.notify import Watchdog, notify, watchdog_s
 from pyovn.runtime.daemon.pidfile import DaemonError
 from pyovn.runtime.daemon.privileges import CAP_NET_BIND_SERVICE, ids_of
+from pyovn.runtime.daemon.stopwatch import Stopwatches, TimedTask
 from pyovn.runtime.daemon.unixctl import serve_commands, socket_file
 from pyovn.runtime.daemon.vlog_commands import offer_log_commands
-from pyovn.runtime.io.link import Link, Network, listen_on, remotes_of
+from pyovn.runtime.io.folders import make_folders
 from pyovn.runtime.io.loop import Drive, Loop
-from pyovn.runtime.io.paths import Paths, in_folder, make_folders, ovs_paths, paths_of
-from pyovn.runtime.io.remote import OVSDB_PORT, RemoteError
+from pyovn.runtime.io.network import Network
 from pyovn.runtime.io.replay import TapeError, tape_of
-from pyovn.runtime.io.storage import seed_uuids
-from pyovn.runtime.io.stream import Listener, Stream
-from pyovn.runtime.io.tls import Tls, settings_from
+from pyovn.runtime.io.storage import disk_world, seed_uuids
+from pyovn.runtime.io.tls import Tls
 
 MANY = 1000
 """Any number of operands or arguments."""
 
 COUNTS = {0: "zero non-option arguments", 1: "one non-option argument", MANY: f"{MANY} non-option arguments"}
 
+SWITCH_BACKOFF_S = 1.0
+
 WITHOUT_EFFECT = "Options without effect"
-
-
-class ProgramError(Exception):
-    """The program cannot start; the text goes to stderr after the program's name, with exit status 1."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +66,7 @@ class Program:
     name: str
     summary: str
     """One sentence for `--help`."""
-    setup: Callable[[Process], None]
+    setup: Callable[[Process], object]
     options: tuple[Option, ...] = ()
     """In addition to those of every daemon."""
     operands: str = ""
@@ -73,43 +78,65 @@ class Program:
     """What it keeps with `--user`."""
 
 
-@dataclass(slots=True)
-class Process:
-    """A running daemon, as its `setup` sees it."""
+class Process(DaemonProcess):
+    """A daemon's process in the operating system."""
 
-    name: str
-    options: Options
-    env: Mapping[str, str]
-    paths: Paths
     loop: Loop
     network: Network
-    log: vlog.Log
-    commands: Commands = field(default_factory=Commands)
-    daemon: daemons.Daemon = field(default_factory=daemons.Daemon)
-    status: int = 0
-    is_ready: bool = False
-    at_exit: list[Callable[[], None]] = field(default_factory=list)
+
+    def __init__(self, name: str, options: Options, env: Mapping[str, str], network: Network, log: vlog.Log) -> None:
+        super().__init__(name, options, env, network, disk_world(tables_for))
+        self.hostname, self.pid = os.uname().nodename, os.getpid()
+        self.log = log
+        self.daemon = daemons.Daemon()
+        self.status = 0
+        self.is_ready = False
+
+    def absolute(self, path: str) -> str:
+        """See `DaemonProcess`."""
+        return os.path.abspath(path)
 
     def drive(self, machine: Machine, carry: Callable[[Any], None]) -> None:
         """Tick `machine` when it is due and pass its effects to `carry`."""
         self.loop.add(Drive(machine, carry))
 
-    def link(self, machine: Machine, carry: Callable[[Any], None] | None = None) -> Link:
-        """Run a machine with one stream that it opens itself (`Open`, `Close`, bytes): a replica or an OpenFlow session."""
-        link = Link(self.network, machine, carry)
-        self.loop.add(link)
-        return link
+    def add_timed(self, name: str, task: Task) -> None:
+        """See `DaemonProcess`."""
+        stopwatches = Stopwatches(name)
+        stopwatches.offer(self.commands)
+        self.loop.add(TimedTask(task, stopwatches, name))
 
-    def replica(self, schema: ModuleType, remotes: str, **how: Any) -> Replica:
-        """A live copy of the database at `remotes` (comma-separated); `how` as in `Replica`."""
-        replica = Replica(schema, remotes_of(remotes), **how)
-        self.link(replica)
-        return replica
+    def switch_session(self) -> SwitchSession:
+        """See `DaemonProcess`. Few daemons need OpenFlow's modules."""
+        from pyovn.openflow.connection import Connection
 
-    def listen(self, remote: str, new_machine: Callable[[], Machine]) -> Listener:
+        session = Connection(Reconnect((), probe_interval_s=0.0, max_backoff_s=SWITCH_BACKOFF_S), (OF15,))
+        self.link(session)
+        return session
+
+    def read_text(self, path: str) -> str:
+        """See `DaemonProcess`."""
+        with open(path, encoding="utf-8-sig", errors="replace") as file:
+            return file.read()
+
+    def is_running(self, name: str) -> bool:
+        """See `DaemonProcess`."""
+        try:
+            os.kill(int(self.read_text(f"{self.network.rundir}/{name}.pid")), 0)
+        except PermissionError:
+            return True
+        except (OSError, ValueError):
+            return False
+        return True
+
+    def trim(self) -> None:
+        """See `DaemonProcess`."""
+        trim()
+
+    def listen(self, remote: str, new_machine: Callable[[], Machine]) -> StreamListener:
         """Listen on `remote` (`punix:FILE`, `ptcp:PORT[:IP]`) and run a new machine for every connection; `RemoteError` if that fails."""
 
-        def accept(stream: Stream) -> None:
+        def accept(stream: ByteStream) -> None:
             link = Link(self.network, new_machine())
             link.on_end = lambda: self.loop.remove(link)
             self.loop.add(link)
@@ -132,11 +159,6 @@ class Process:
         """End the program after this iteration with `status`."""
         self.status = status
         self.loop.stop()
-
-    def leave(self, words: list[str]) -> str:
-        """The command `exit`."""
-        self.exit()
-        return ""
 
 
 def run_program(program: Program, arguments: Sequence[str] | None = None, env: Mapping[str, str] | None = None) -> int:
@@ -206,7 +228,8 @@ def _run(program: Program, options: Options, env: Mapping[str, str]) -> int:
     loop = Loop(tape)
     loop.catch_signals()
     network = Network(loop, ovs_paths(env).rundir, Tls(settings_from(options)), OVSDB_PORT)
-    process = Process(program.name, options, env, paths, loop, network, log, daemon=daemon)
+    process = Process(program.name, options, env, network, log)
+    process.daemon = daemon
     try:
         _serve_commands(process)
         program.setup(process)
@@ -288,15 +311,11 @@ def daemon_of(name: str, options: Options, paths: Paths) -> daemons.Daemon:
 
 
 def _serve_commands(process: Process) -> None:
-    """Serve the commands of every daemon; `setup` registers further ones."""
+    """Serve the commands, with those that only real processes have; `setup` registers further ones."""
     register = process.commands.register
-    register("list-commands", lambda _: process.commands.listing())
-    register("version", lambda _: version_text(process.name).rstrip("\n"))
-    register("exit", process.leave)
     register("set-options", lambda _: "", most=2, usage="[--format text|json]")
     offer_log_commands(process.commands, process.log)
     register("memory/show", lambda _: _memory())
-    without_effect.offer_without_effect(process.commands, process.name)
     offer_coverage(process.commands, process.loop)
     file = socket_file(process.paths.rundir, process.name, process.options.last("unixctl", ""))
     if file:

@@ -6,7 +6,9 @@ import time
 from collections import deque
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from dataclasses import dataclass
 
+from pyovn.daemons.loop import Task
 from pyovn.management import CommandError, Commands
 
 WINDOW = 1000
@@ -77,3 +79,21 @@ class Stopwatches:
         if words and words[0] not in self._by_name:
             raise CommandError("No such stopwatch")
         return list(words) or list(self._by_name)
+
+
+@dataclass(frozen=True, slots=True)
+class TimedTask:
+    """A task whose turns are measured by one of the stopwatches."""
+
+    task: Task
+    stopwatches: Stopwatches
+    name: str
+
+    def turn(self, now: float) -> bool:
+        """See `Task`."""
+        with self.stopwatches.timed(self.name):
+            return self.task.turn(now)
+
+    def due(self) -> float:
+        """See `Task`."""
+        return self.task.due()

@@ -8,11 +8,12 @@ import os
 from collections.abc import Sequence
 
 from pyovn.coverage import counter
+from pyovn.daemons.link import Service, listen_on
+from pyovn.daemons.transport import StreamListener
 from pyovn.machine import NEVER, Close, Closed, Opened
 from pyovn.management import CommandError, Commands, Later, Structured
 from pyovn.ovsdb.jsonrpc import Framer, Message, ProtocolError, Reply, Request, encode, messages
-from pyovn.runtime.io.link import Network, Service, listen_on
-from pyovn.runtime.io.stream import Listener
+from pyovn.runtime.io.network import Network
 
 log = logging.getLogger("unixctl")
 
@@ -107,7 +108,7 @@ class ControlServer:
         (self._in_json.add if arguments[1] == "json" else self._in_json.discard)(port)
 
 
-def serve_commands(network: Network, commands: Commands, file: str) -> tuple[Service, Listener]:
+def serve_commands(network: Network, commands: Commands, file: str) -> tuple[Service, StreamListener]:
     """Serve commands on the socket `file`; `RemoteError` if that fails. The caller adds the task to its loop."""
     service = Service(network, ControlServer(commands))
     return service, listen_on(network, f"punix:{file}", service.accept)

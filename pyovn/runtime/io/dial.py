@@ -12,8 +12,8 @@ from collections.abc import Callable, Iterator, Sequence
 from ipaddress import ip_address
 from itertools import count
 
+from pyovn.daemons.remote import Remote, RemoteError
 from pyovn.runtime.io.loop import Loop
-from pyovn.runtime.io.remote import Remote, RemoteError
 from pyovn.runtime.io.unixsocket import connect_unix
 
 _silences = count(1)

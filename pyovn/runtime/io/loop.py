@@ -11,9 +11,10 @@ import select
 import signal
 import time
 from collections.abc import Callable
-from typing import Any, Protocol
+from typing import Any
 
 from pyovn.coverage import counter
+from pyovn.daemons.loop import Task
 from pyovn.machine import NEVER, Machine
 from pyovn.runtime.io.replay import Player, Recorder
 
@@ -21,16 +22,6 @@ WAKEUPS, ZERO_TIMEOUTS = counter("poll_wakeup"), counter("poll_zero_timeout")
 
 LONGEST_WAIT_S = 3600.0
 FATAL_SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGALRM)
-
-
-class Task(Protocol):
-    """Something that the loop runs."""
-
-    def turn(self, now: float) -> bool:
-        """Do what can be done at `now` without waiting; returns True if other tasks may have new work."""
-
-    def due(self) -> float:
-        """When a turn is needed even if nothing happens, in seconds of the loop's clock."""
 
 
 class Loop:

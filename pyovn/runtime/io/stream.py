@@ -12,13 +12,13 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import Protocol
 
 from pyovn.coverage import counter
+from pyovn.daemons.remote import Remote, RemoteError, format_address
+from pyovn.daemons.transport import StreamUser
 from pyovn.machine import NEVER
 from pyovn.runtime.io.dial import closed_on_failure, dial, is_numeric, look_up, new_socket, note_silence, reason_of
 from pyovn.runtime.io.loop import Loop
-from pyovn.runtime.io.remote import Remote, RemoteError, format_address
 from pyovn.runtime.io.replay import Player
 from pyovn.runtime.io.tls import Tls
 from pyovn.runtime.io.unixsocket import bind_unix
@@ -38,19 +38,6 @@ LISTEN_BACKLOG = 1024
 ACCEPT_AGAIN_S = 1.0
 """Seconds to wait after the system refused to accept a connection because of too many open files."""
 WORD_OF_NO_TLS = os.strerror(errno.ENOPROTOOPT)
-
-
-class StreamUser(Protocol):
-    """Is notified of a stream's events; never called from within `Stream.send`."""
-
-    def opened(self, stream: Stream) -> None:
-        """The connection is established."""
-
-    def arrived(self, stream: Stream, data: bytes) -> None:
-        """`data`, never empty, arrived."""
-
-    def closed(self, stream: Stream, reason: str) -> None:
-        """The connection ended; `reason` is "" if the peer closed it."""
 
 
 class Stream:

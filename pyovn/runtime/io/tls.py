@@ -11,9 +11,10 @@ import logging
 import os
 import ssl
 from collections.abc import Iterator
-from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Any
+
+from pyovn.daemons.tls_settings import Identity, TlsSettings
 
 log = logging.getLogger("stream_ssl")
 
@@ -25,49 +26,11 @@ Range = tuple[ssl.TLSVersion, ssl.TLSVersion]
 EVERY_VERSION: Range = (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.MAXIMUM_SUPPORTED)
 
 
-class GivenOptions(Protocol):
-    """The part of a parsed command line that is needed here."""
-
-    def last(self, name: str, default: str) -> str:
-        """The last argument of `--name`."""
-
-
-@dataclass(frozen=True, slots=True)
-class TlsSettings:
-    """TLS settings; "" if not given. With `ca_cert` "none", all peers are accepted."""
-
-    private_key: str = ""
-    certificate: str = ""
-    ca_cert: str = ""
-    bootstrap_ca_cert: str = ""
-    peer_ca_cert: str = ""
-    ssl_protocols: str = ""
-    ssl_ciphers: str = ""
-    ssl_ciphersuites: str = ""
-    ssl_server_name: str = ""
-
-    @property
-    def authority(self) -> str:
-        """The file with the CA certificate for peers."""
-        return self.ca_cert or self.bootstrap_ca_cert
-
-    @property
-    def files(self) -> tuple[str, ...]:
-        """All files."""
-        named = (self.private_key, self.certificate, self.authority, self.peer_ca_cert)
-        return tuple(name for name in named if name and name != "none")
-
-
-def settings_from(options: GivenOptions) -> TlsSettings:
-    """The settings from a command line."""
-    return TlsSettings(**{name: options.last(name.replace("_", "-"), "") for name in TlsSettings.__dataclass_fields__})
-
-
-class Tls:
+class Tls(Identity):
     """The SSL contexts of a process; `settings` can be replaced at run time."""
 
     def __init__(self, settings: TlsSettings | None = None) -> None:
-        self.settings = settings or TlsSettings()
+        super().__init__(settings)
         self._contexts: tuple[ssl.SSLContext | None, ssl.SSLContext | None] = (None, None)
         self._made_of: object = None
         self._version = 0

@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from pyovn.lab.databases import Databases
+from pyovn.daemons.transport import ByteStream
+from pyovn.lab.databases import Databases, Session
 from pyovn.lab.network import Network
-from pyovn.machine import Close
 from pyovn.runtime.io.unixsocket import bind_unix
 
 STEP_S = 0.01
@@ -32,15 +32,17 @@ class Sockets:
     """Each host's Open_vSwitch database."""
 
 
-@dataclass(slots=True, eq=False)
-class Client:
+class Client(Session):
     """A connection with the bytes that wait to be sent."""
 
-    sock: socket.socket
-    databases: Databases
-    session: int = 0
-    waiting: bytes = b""
-    ends: bool = False
+    def __init__(self, sock: socket.socket, databases: Databases) -> None:
+        super().__init__(databases, "unix")
+        self.sock = sock
+        self.waiting = b""
+
+    def arrived(self, stream: ByteStream, data: bytes) -> None:
+        """Keep what the server sends until the client reads it."""
+        self.waiting += data
 
 
 @contextlib.contextmanager
@@ -107,7 +109,6 @@ class Doors:
             accepted, _ = sock.accept()
             accepted.setblocking(False)
             client = Client(accepted, user)
-            client.session = user.open_session("unix", lambda data: self._keep(client, data))
             self._clients.add(client)
             self._selector.register(accepted, selectors.EVENT_READ, client)
         elif isinstance(user, Client):
@@ -118,16 +119,9 @@ class Doors:
             except OSError:
                 data = b""
             if data:
-                user.databases.say(user.session, data)
+                user.say(data)
             else:
                 self._end(user)
-
-    def _keep(self, client: Client, data: object) -> None:
-        """Keep what the server sends until the client reads it."""
-        if isinstance(data, bytes):
-            client.waiting += data
-        elif isinstance(data, Close):
-            client.ends = True
 
     def _send(self, client: Client) -> None:
         try:
@@ -136,8 +130,8 @@ class Doors:
         except BlockingIOError:
             return
         except OSError:
-            client.ends = True
-        if client.ends:
+            client.close()
+        if not client.is_open:
             self._end(client)
 
     def _end(self, client: Client) -> None:
@@ -145,4 +139,4 @@ class Doors:
             self._clients.remove(client)
             self._selector.unregister(client.sock)
             client.sock.close()
-            client.databases.disconnect(client.session)
+            client.close()

@@ -5,11 +5,11 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable
 
+from pyovn.daemons.link import Link, listen_on
+from pyovn.daemons.remote import OPENFLOW_PORT, RemoteError, is_passive, with_port
+from pyovn.daemons.transport import ByteStream, StreamListener
 from pyovn.openflow.connection import Connection, SnoopConnection
 from pyovn.runtime.daemon.program import Process
-from pyovn.runtime.io.link import Link, listen_on
-from pyovn.runtime.io.remote import OPENFLOW_PORT, RemoteError, is_passive, with_port
-from pyovn.runtime.io.stream import Listener, Stream
 from pyovn.vswitch.effects import Connect
 from pyovn.vswitch.sessions.session import Session
 from pyovn.vswitch.switch import Switch
@@ -26,7 +26,7 @@ class Sessions:
     def __init__(self, process: Process, switch: Switch) -> None:
         self._process = process
         self._switch = switch
-        self._listeners: dict[tuple[str, str], Listener] = {}
+        self._listeners: dict[tuple[str, str], StreamListener] = {}
         """The listening sockets, by bridge and target; "" for the management socket."""
         self._sessions: dict[tuple[str, str], tuple[Link, Session]] = {}
         self._snoopers: dict[str, list[SnoopConnection]] = {}
@@ -51,7 +51,7 @@ class Sessions:
         else:
             self._listeners[bridge, target] = listener
 
-    def _accept(self, bridge: str, stream: Stream) -> None:
+    def _accept(self, bridge: str, stream: ByteStream) -> None:
         connection = Connection.accepted(self._switch.versions(bridge))
         link = Link(self._process.network, connection)
         session = self._switch.attach(bridge, connection.channel)
@@ -65,7 +65,7 @@ class Sessions:
         self._serve(bridge, link, stream, end)
         session.peer = connection.peer
 
-    def _accept_snooper(self, bridge: str, stream: Stream) -> None:
+    def _accept_snooper(self, bridge: str, stream: ByteStream) -> None:
         connection, snoopers = SnoopConnection(), self._snoopers.setdefault(bridge, [])
         snoopers.append(connection)
         self._serve(bridge, Link(self._process.network, connection), stream, lambda: snoopers.remove(connection))
@@ -76,7 +76,7 @@ class Sessions:
             if of_controller or all(name != bridge for name, _ in self._sessions):
                 snooper.copy(data)
 
-    def _serve(self, bridge: str, link: Link, stream: Stream, forget: Callable[[], None]) -> None:
+    def _serve(self, bridge: str, link: Link, stream: ByteStream, forget: Callable[[], None]) -> None:
         served = self._served.setdefault(bridge, {})
 
         def end() -> None:

@@ -8,14 +8,14 @@ import os
 from collections.abc import Callable
 from typing import NamedTuple
 
+from pyovn.daemons.link import Link, listen_on
+from pyovn.daemons.remote import RemoteError
+from pyovn.daemons.transport import ByteStream, StreamListener
 from pyovn.machine import Close, Closed, Open, Opened
 from pyovn.ovsdb.reconnect import Action, Reconnect
 from pyovn.packet import pcap
 from pyovn.runtime.daemon.program import Process
-from pyovn.runtime.io.link import Link, listen_on
 from pyovn.runtime.io.loop import wall_s
-from pyovn.runtime.io.remote import RemoteError
-from pyovn.runtime.io.stream import Listener, Stream
 
 log = logging.getLogger("netdev_dummy")
 
@@ -97,7 +97,7 @@ class Wire:
         self._process = process
         self._hear = hear
         self._links: dict[FrameStream, Link] = {}
-        self._listener: Listener | None = None
+        self._listener: StreamListener | None = None
         if stream and pstream:
             log.warning("Open failed: both %s and %s are configured", pstream, stream)
         elif stream:
@@ -131,7 +131,7 @@ class Wire:
         self._process.loop.add(link)
         return link
 
-    def _accept(self, stream: Stream) -> None:
+    def _accept(self, stream: ByteStream) -> None:
         machine = FrameStream()
         link = self._add(machine)
 

@@ -12,10 +12,10 @@ from functools import cache
 from pathlib import Path
 
 from pyovn import schemas
+from pyovn.lab.disk import Disk
 from pyovn.ovsdb.database_file import open_file, write_new
 from pyovn.ovsdb.row import schema_of
 from pyovn.schemas import nb, sb
-from tests.histories.disk import Disk
 from tests.histories.simulation import Simulation
 
 FOLDER = Path(__file__).parent
@@ -28,5 +28,5 @@ def converted(version, name):
     disk = Disk()
     with tarfile.open(FOLDER / f"{version}.tar.xz") as archive:
         write_new(disk, name, archive.extractfile(f"{name}.db").read())
-    open_file(disk.world(Simulation(0), schemas.classes_for), name).convert(schema_of({"nb": nb, "sb": sb}[name]))
+    open_file(Simulation(0).world(disk, schemas.classes_for), name).convert(schema_of({"nb": nb, "sb": sb}[name]))
     return disk.read(name)

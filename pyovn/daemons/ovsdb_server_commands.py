@@ -7,9 +7,10 @@ import logging
 from collections.abc import Iterable
 from dataclasses import asdict, dataclass, field
 from operator import attrgetter
-from pathlib import Path
-from typing import Any
+from typing import Any, Protocol
 
+from pyovn.daemons.dbserver import DatabaseServer, Offer
+from pyovn.daemons.process import DaemonProcess
 from pyovn.management import CommandError, Commands, Later
 from pyovn.ovsdb.condition import ATTRIBUTE
 from pyovn.ovsdb.configuration import (
@@ -26,8 +27,6 @@ from pyovn.ovsdb.database import Committed
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.remotes import RemoteOptions, RemoteSpecError
 from pyovn.ovsdb.tabledata import TableData
-from pyovn.runtime.daemon.restart_state import Memory
-from pyovn.runtime.ovsdb.dbserver import DatabaseServer, Offer
 
 log = logging.getLogger("ovsdb_server")
 
@@ -35,6 +34,16 @@ HIDDEN_COLUMNS = 2
 """`_uuid` and `_version`."""
 
 UNSUPPORTED_COUNTERS = "performance counter is not supported on this platform\n"
+
+
+class RestartState(Protocol):
+    """A text that outlasts a crash of the process, for the one that its monitor starts."""
+
+    def read(self) -> str:
+        """The text written last, or ""."""
+
+    def write(self, text: str) -> None:
+        """Replace the text."""
 
 
 @dataclass(slots=True)
@@ -60,8 +69,9 @@ class Sync:
 class Desk:
     """A server with the state of its commands; `file` is its configuration file, "" if configured by the command line."""
 
+    process: DaemonProcess
     databases: DatabaseServer
-    memory: Memory
+    memory: RestartState | None = None
     file: str = ""
     sync: Sync = field(default_factory=Sync)
     logged: set[tuple[str, str]] = field(default_factory=set)
@@ -71,7 +81,7 @@ class Desk:
     def reload(self) -> str:
         """Apply the configuration file; returns "" or the errors."""
         try:
-            wanted = parse_configuration(Path(self.file).read_text(encoding="utf-8-sig"), lambda line: log.warning("%s", line))
+            wanted = parse_configuration(self.process.read_text(self.file), lambda line: log.warning("%s", line))
         except OSError as error:
             log.warning("failed to read configuration file '%s': %s", self.file, error.strerror)
             return f"failed to load configuration from {self.file}"
@@ -91,11 +101,12 @@ class Desk:
 
     def remember(self) -> None:
         """Store the configuration for the process that replaces this one after a crash."""
-        self.memory.write(json.dumps([configuration_to_json(self.databases.configuration), asdict(self.sync)]))
+        if self.memory is not None:
+            self.memory.write(json.dumps([configuration_to_json(self.databases.configuration), asdict(self.sync)]))
 
     def recall(self) -> bool:
         """Restore the configuration of the previous process; False if there was none."""
-        text = self.memory.read()
+        text = "" if self.memory is None else self.memory.read()
         if not text:
             return False
         configuration, sync = json.loads(text)

@@ -1,58 +1,35 @@
 """Runs machines on byte streams: carries out `Open`, `Close` and bytes, and reports what happens on the stream.
 
-When more than `BACKLOG_LIMIT` bytes wait to be sent, nothing more is read from the peer and the machine is told with `Slow`, until the
+When too many bytes wait to be sent, nothing more is read from the peer and the machine is told with `Slow`, until the
 peer has caught up.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
-from functools import cache
 from typing import Any, Protocol
 
+from pyovn.daemons.paths import in_folder
+from pyovn.daemons.remote import Remote, RemoteError, parse_remote
+from pyovn.daemons.transport import ByteStream, StreamListener, Transport
 from pyovn.machine import Close, Closed, Machine, Open, Opened, Progress, Reading, Slow
 from pyovn.ovsdb.reconnect import shuffled
-from pyovn.runtime.io.loop import Loop
-from pyovn.runtime.io.paths import in_folder
-from pyovn.runtime.io.remote import OVSDB_PORT, Remote, RemoteError, parse_remote
-from pyovn.runtime.io.storage import new_uuid
-from pyovn.runtime.io.stream import Listener, Stream, StreamUser, listen, open_stream
-from pyovn.runtime.io.tls import Tls
-
-
-@dataclass(frozen=True, slots=True)
-class Network:
-    """What connections need: the loop, the directory of relative socket names, the TLS identity, the default port."""
-
-    loop: Loop
-    rundir: str
-    tls: Tls = field(default_factory=Tls)
-    default_port: int = OVSDB_PORT
-
-    def open_stream(self, remote: Remote, name: str, user: StreamUser) -> Stream:
-        """Connect by a socket; a simulated network overrides this."""
-        return open_stream(self.loop, remote, name, user, tls=self.tls)
-
-    def listen(self, remote: Remote, accept: Callable[[Stream], object]) -> Listener:
-        """Listen on a socket; a simulated network overrides this."""
-        return listen(self.loop, remote, accept, tls=self.tls)
 
 
 class Link:
     """A task that runs a machine with one stream, which it opens with `Open`; other effects go to `carry`. A machine that does not open a
     stream gets an accepted one; `on_end` is called when that ends."""
 
-    def __init__(self, network: Network, machine: Machine, carry: Callable[[Any], None] | None = None) -> None:
+    def __init__(self, network: Transport, machine: Machine, carry: Callable[[Any], None] | None = None) -> None:
         self.machine = machine
-        self.stream: Stream | None = None
+        self.stream: ByteStream | None = None
         self.on_end: Callable[[], None] | None = None
         self._network = network
         self._carry = carry
         self._slow = False
         self._news = False
 
-    def serve(self, stream: Stream) -> None:
+    def serve(self, stream: ByteStream) -> None:
         """Use an accepted stream."""
         self.stream = stream
         stream.user = self
@@ -81,16 +58,16 @@ class Link:
         """See `Task`."""
         return self.machine.due()
 
-    def opened(self, stream: Stream) -> None:
+    def opened(self, stream: ByteStream) -> None:
         """See `StreamUser`."""
         stream.on_progress = lambda: self._tell(Progress())
         self._tell(Opened(stream.name, stream.certified_name))
 
-    def arrived(self, stream: Stream, data: bytes) -> None:
+    def arrived(self, stream: ByteStream, data: bytes) -> None:
         """See `StreamUser`."""
         self._tell(data)
 
-    def closed(self, stream: Stream, reason: str) -> None:
+    def closed(self, stream: ByteStream, reason: str) -> None:
         """See `StreamUser`."""
         self.stream = None
         self._slow = False
@@ -159,11 +136,11 @@ class Sessions(Protocol):
 class Service:
     """A task that runs a machine with many sessions, numbered from 1."""
 
-    def __init__(self, network: Network, machine: Sessions) -> None:
+    def __init__(self, network: Transport, machine: Sessions) -> None:
         self.machine = machine
         self._network = network
-        self._streams: dict[int, Stream] = {}
-        self._numbers: dict[Stream, int] = {}
+        self._streams: dict[int, ByteStream] = {}
+        self._numbers: dict[ByteStream, int] = {}
         self._slow: set[int] = set()
         self._held: set[int] = set()
         """Sessions from which the machine wants no more input at present."""
@@ -173,7 +150,7 @@ class Service:
         self.on_closed: Callable[[int], None] | None = None
         """Called with the number of a session that ended because of its peer or an error."""
 
-    def accept(self, stream: Stream) -> int:
+    def accept(self, stream: ByteStream) -> int:
         """Start a session on an accepted stream; returns its number."""
         stream.user = self
         number = self._enter(stream)
@@ -184,7 +161,7 @@ class Service:
         """Open a stream and start a session on it; returns its number. `RemoteError` if it fails immediately."""
         return self._enter(dial(self._network, remote, self))
 
-    def _enter(self, stream: Stream) -> int:
+    def _enter(self, stream: ByteStream) -> int:
         self._count += 1
         self._streams[self._count] = stream
         self._numbers[stream] = self._count
@@ -238,16 +215,16 @@ class Service:
         """See `Task`."""
         return self.machine.due()
 
-    def opened(self, stream: Stream) -> None:
+    def opened(self, stream: ByteStream) -> None:
         """See `StreamUser`."""
         stream.on_progress = lambda: self._tell(stream, Progress())
         self._tell(stream, Opened(stream.name, stream.certified_name))
 
-    def arrived(self, stream: Stream, data: bytes) -> None:
+    def arrived(self, stream: ByteStream, data: bytes) -> None:
         """See `StreamUser`."""
         self._tell(stream, data)
 
-    def closed(self, stream: Stream, reason: str) -> None:
+    def closed(self, stream: ByteStream, reason: str) -> None:
         """See `StreamUser`."""
         number = self._numbers.pop(stream)
         del self._streams[number]
@@ -260,11 +237,11 @@ class Service:
         if self.on_closed is not None:
             self.on_closed(number)
 
-    def _tell(self, stream: Stream, what: object) -> None:
+    def _tell(self, stream: ByteStream, what: object) -> None:
         self.machine.receive(self._numbers[stream], what, self._network.loop.now())
         self._news = True
 
-    def _choose_reading(self, number: int, stream: Stream) -> None:
+    def _choose_reading(self, number: int, stream: ByteStream) -> None:
         stream.want_reading(number not in self._slow and number not in self._held)
 
     def _watch_backlogs(self, now: float) -> None:
@@ -281,7 +258,7 @@ class Service:
                 self._watched.discard(number)
 
 
-def dial(network: Network, remote: str, user: Link | Service) -> Stream:
+def dial(network: Transport, remote: str, user: Link | Service) -> ByteStream:
     """Connect to an active `remote`; `RemoteError` if it fails immediately."""
     parsed = _locate(network, parse_remote(remote, default_port=network.default_port))
     if parsed.passive:
@@ -289,23 +266,17 @@ def dial(network: Network, remote: str, user: Link | Service) -> Stream:
     return network.open_stream(parsed, remote, user)
 
 
-def listen_on(network: Network, remote: str, accept: Callable[[Stream], object]) -> Listener:
+def listen_on(network: Transport, remote: str, accept: Callable[[ByteStream], object]) -> StreamListener:
     """Listen on a passive `remote`; `RemoteError` if that fails."""
     parsed = _locate(network, parse_remote(remote, default_port=network.default_port))
     return network.listen(parsed, accept)
 
 
-def _locate(network: Network, remote: Remote) -> Remote:
+def _locate(network: Transport, remote: Remote) -> Remote:
     return Remote(remote.scheme, file=in_folder(network.rundir, remote.file)) if remote.file else remote
 
 
-def remotes_of(text: str, salt: str = "") -> Sequence[str]:
-    """The remotes in a comma-separated list, shuffled by `salt`, or else in the same way whenever this process asks."""
+def remotes_of(text: str, salt: str) -> Sequence[str]:
+    """The remotes in a comma-separated list, shuffled by `salt`, so that clients with random salts spread over the servers."""
     remotes = [part for part in text.split(",") if part]
-    return tuple(shuffled(remotes, salt or _salt()) if len(remotes) > 1 else remotes)
-
-
-@cache
-def _salt() -> str:
-    """A uuid, because a replay draws the same ones."""
-    return new_uuid()
+    return tuple(shuffled(remotes, salt) if len(remotes) > 1 else remotes)

@@ -3,27 +3,25 @@
 from __future__ import annotations
 
 import logging
-import os
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from dataclasses import replace as with_fields
 
+from pyovn.daemons.endpoints import Endpoints
+from pyovn.daemons.link import Link, remotes_of
+from pyovn.daemons.transport import Transport
 from pyovn.machine import NEVER
 from pyovn.ovsdb.bulk import LARGE
 from pyovn.ovsdb.configuration import CLUSTERED, RELAY, Configuration, DatabaseConfig
 from pyovn.ovsdb.database import Database
-from pyovn.ovsdb.database_file import DatabaseFile, FindClasses, World, create_file, open_file
+from pyovn.ovsdb.database_file import DatabaseFile, World, create_file, open_file
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.remotes import PLAIN, RemoteOptions, RemoteSpecError, check_spec, first_text
-from pyovn.ovsdb.row import schema_of, tables_for, tables_of
+from pyovn.ovsdb.row import schema_of, tables_of
 from pyovn.ovsdb.schema import DatabaseSchema, canonical
 from pyovn.ovsdb.schema_json import schema_from_json
 from pyovn.ovsdb.server import Server
 from pyovn.ovsdb.source import Backup, Relay, Source
-from pyovn.runtime.daemon.collector import trim
-from pyovn.runtime.io.link import Link, Network, remotes_of
-from pyovn.runtime.io.storage import disk_world
-from pyovn.runtime.ovsdb.endpoints import Endpoints
 from pyovn.schemas import server as server_schema
 
 log = logging.getLogger("ovsdb_server")
@@ -61,10 +59,9 @@ class Offer:
 class DatabaseServer:
     """A task that serves the configured databases and compacts their files."""
 
-    def __init__(self, network: Network, classes: FindClasses = tables_for, *, remembers: bool = False, world: World | None = None) -> None:
-        """`classes` returns the row classes for a schema; a compiler in this process needs the declared ones. `remembers` as in
-        `Server`. `world` replaces this machine's disk, clock and uuids, and `classes`."""
-        self.world = world or disk_world(classes)
+    def __init__(self, network: Transport, world: World, *, remembers: bool = False, trim: Callable[[], None] = lambda: None) -> None:
+        """`remembers` as in `Server`. `trim` is called after work that has left much free memory."""
+        self.world, self._trim = world, trim
         own = Database(schema_of(server_schema), tables_of(server_schema), self.world.new_uuid)
         self.server = Server(own, self.world.new_uuid, remembers=remembers)
         self.server.convert = self._convert
@@ -162,7 +159,7 @@ class DatabaseServer:
 
     def add_file_of(self, path: str, schema: DatabaseSchema) -> Database:
         """Serve the database in a file, which is created if it is missing, and converted if its schema is older."""
-        if not os.path.exists(path):
+        if not exists(self.world, path):
             create_file(self.world, path, schema)
         name = self.add_file(path)
         found = self.databases()[name].schema
@@ -299,7 +296,7 @@ class DatabaseServer:
             self._read_identity()
         if self.server.had_bulk:
             self.server.had_bulk = False
-            trim()
+            self._trim()
         has_ended = self._compact_some()
         if now >= self._next_compaction:
             self._next_compaction = now + COMPACT_INTERVAL_S
@@ -312,6 +309,15 @@ class DatabaseServer:
         if self._compactions:
             return self._network.loop.now()
         return self._next_compaction if self.files else NEVER
+
+
+def exists(world: World, path: str) -> bool:
+    """Whether there is such a file."""
+    try:
+        world.storage.open(path).close()
+    except OSError as error:
+        return not isinstance(error, FileNotFoundError)
+    return True
 
 
 def _texts(settings: object) -> list[str]:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import os
-
 from pyovn.value import Value
 
 TYPE_CHECKING = False
@@ -70,15 +68,6 @@ def default_ic_sb_db(env: Mapping[str, str]) -> str:
 def default_ovs_db(env: Mapping[str, str]) -> str:
     """The default remote of the host's Open_vSwitch database."""
     return f"unix:{ovs_paths(env).rundir}/db.sock"
-
-
-def make_folders(*folders: str) -> None:
-    """Create missing directories, as when the programs run for the first time. Errors show when a directory is used."""
-    import contextlib
-
-    for folder in folders:
-        with contextlib.suppress(OSError):
-            os.makedirs(folder, exist_ok=True)
 
 
 def in_folder(folder: str, name: str) -> str:

@@ -8,15 +8,15 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from dataclasses import replace as with_fields
 
+from pyovn.daemons.link import Service, listen_on
+from pyovn.daemons.remote import RemoteError, is_passive
+from pyovn.daemons.transport import ByteStream, StreamListener, Transport
 from pyovn.machine import NEVER
 from pyovn.ovsdb.database import Database
 from pyovn.ovsdb.reconnect import MAX_BACKOFF_S, Action, Reconnect, State
 from pyovn.ovsdb.remotes import RemoteOptions, databases_of, status_updates, wanted_remotes
 from pyovn.ovsdb.server import Server, default_probe_interval_s
 from pyovn.ovsdb.session import Session
-from pyovn.runtime.io.link import Network, Service, listen_on
-from pyovn.runtime.io.remote import RemoteError, is_passive
-from pyovn.runtime.io.stream import Listener, Stream
 
 log = logging.getLogger("ovsdb_jsonrpc_server")
 
@@ -32,7 +32,7 @@ class Endpoint:
     remote: str
     options: RemoteOptions
     life: Reconnect
-    listener: Listener | None = None
+    listener: StreamListener | None = None
     error: str = ""
     since: dict[int, float] = field(default_factory=dict)
     lost: float | None = None
@@ -46,7 +46,7 @@ class Endpoint:
 class Endpoints:
     """A task beside the `Service` of a `Server`; `remotes` are the wanted ones, applied by `update`."""
 
-    def __init__(self, network: Network, server: Server, databases: Callable[[], Mapping[str, Database]]) -> None:
+    def __init__(self, network: Transport, server: Server, databases: Callable[[], Mapping[str, Database]]) -> None:
         self.remotes: dict[str, RemoteOptions] = {}
         self.open: dict[str, Endpoint] = {}
         self.service = Service(network, server)
@@ -156,7 +156,7 @@ class Endpoints:
         else:
             endpoint.error = ""
 
-    def _accept(self, endpoint: Endpoint, stream: Stream) -> None:
+    def _accept(self, endpoint: Endpoint, stream: ByteStream) -> None:
         self._adopt(endpoint, self.service.accept(stream))
 
     def _adopt(self, endpoint: Endpoint, number: int) -> None:

@@ -3,8 +3,6 @@ listen."""
 
 from __future__ import annotations
 
-import errno
-import os
 from dataclasses import dataclass
 from ipaddress import ip_address
 from typing import Literal, cast
@@ -13,7 +11,7 @@ Scheme = Literal["unix", "tcp", "ssl", "punix", "ptcp", "pssl"]
 
 OVSDB_PORT = 6640
 OPENFLOW_PORT = 6653
-WORD_OF_UNKNOWN = os.strerror(errno.EAFNOSUPPORT)
+WORD_OF_UNKNOWN = "Address family not supported by protocol"
 
 
 class RemoteError(Exception):
@@ -42,7 +40,7 @@ def parse_remote(text: str, *, default_port: int = OVSDB_PORT) -> Remote:
         raise RemoteError(WORD_OF_UNKNOWN)
     if scheme.endswith("unix"):
         if not rest:
-            raise RemoteError(os.strerror(errno.EINVAL))
+            raise RemoteError("Invalid argument")
         return Remote(cast(Scheme, scheme), file=rest)
     first, second = _split_brackets(rest)
     if scheme.startswith("p"):

@@ -1,0 +1,32 @@
+"""What a daemon needs of an event loop: a clock, and a turn for each of its tasks after every event."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Protocol
+
+
+class Task(Protocol):
+    """Something that a loop runs."""
+
+    def turn(self, now: float) -> bool:
+        """Do what can be done at `now` without waiting; returns True if other tasks may have new work."""
+
+    def due(self) -> float:
+        """When a turn is needed even if nothing happens, in seconds of the loop's clock."""
+
+
+class TaskLoop(Protocol):
+    """Runs tasks in the order in which they were added."""
+
+    def now(self) -> float:
+        """The time in seconds, monotonic."""
+
+    def add(self, task: Task) -> None:
+        """Add a task."""
+
+    def remove(self, task: Task) -> None:
+        """Remove a task, if it was added."""
+
+    def post(self, call: Callable[[], None]) -> None:
+        """Call `call` from the loop."""

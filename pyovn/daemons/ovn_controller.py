@@ -1,0 +1,157 @@
+"""The setup of `ovn-controller`: the host's agent as a daemon between two databases and a switch (ovn-controller(8))."""
+
+from __future__ import annotations
+
+import logging
+from dataclasses import replace as with_fields
+
+from pyovn.cli.options import Option
+from pyovn.controller.commands import register
+from pyovn.controller.controller import Controller
+from pyovn.controller.facts import IPSEC_MONITOR, IpsecMonitor
+from pyovn.controller.facts import Process as Facts
+from pyovn.controller.host import bridge_name, integration_bridge, setting
+from pyovn.controller.injection import injected
+from pyovn.controller.network import is_encrypted
+from pyovn.daemons.process import DaemonProcess, SwitchSession
+from pyovn.daemons.standby import offer_cluster_reset, offer_left_out
+from pyovn.daemons.tls_settings import TlsSettings
+from pyovn.logical.lexer import LogicalError
+from pyovn.logical.version import INTERNAL_VERSION
+from pyovn.machine import NEVER
+from pyovn.management import CommandError
+from pyovn.ovsdb.copy import Interest
+from pyovn.ovsdb.replica import Replica
+from pyovn.packet.ethernet import mac_text
+from pyovn.query import Engine
+from pyovn.schemas import sb, vswitch
+from pyovn.schemas.vswitch_settings import HostIds
+
+OPTIONS = (
+    Option("chassis", "required", "n", help="the chassis' name, instead of the file system-id-override or external_ids:system-id"),
+)
+LOOK_AGAIN_S = 5.0
+MOVING = frozenset({"statistics", "rstp_statistics", "rstp_status", "duplex"})
+"""Columns of the host's database that change often and are not needed here."""
+
+log = logging.getLogger("main")
+
+
+class Agent:
+    """A task that runs the agent after each wait, and applies connection settings."""
+
+    def __init__(self, process: DaemonProcess, machine: Controller, southbound: Replica, switch: SwitchSession) -> None:
+        self.machine = machine
+        self._process = process
+        self._southbound = southbound
+        self._switch = switch
+        self._bridge_remote = ""
+        """The OpenFlow remote of the integration bridge."""
+        self._given = process.network.tls.settings
+        """The TLS options of the command line."""
+        self._tls_version = 0
+        self._look_again_at = 0.0
+        self._monitor_at = 0.0
+
+    def turn(self, now: float) -> bool:
+        """See `Task`."""
+        before = self.machine.spoken, self._southbound.reconnect.remotes, self._bridge_remote
+        if now >= self._monitor_at:
+            self._monitor_at = now + LOOK_AGAIN_S
+            self.machine.know(IpsecMonitor, IPSEC_MONITOR, IpsecMonitor(self._process.is_running("ovs-monitor-ipsec")))
+        self.machine.tick(now)
+        self._follow_identity(now)
+        self._southbound.set_remotes(self._process.remotes(setting(self.machine.db, HostIds.ovn_remote) or ""))
+        self._southbound.reconnect.probe_every(setting(self.machine.db, HostIds.ovn_remote_probe_interval) or "")
+        # The switch is on this host, so there are no inactivity probes unless they are set.
+        self._switch.probe_every(setting(self.machine.db, HostIds.ovn_bridge_remote_probe_interval) or "0")
+        self._follow_bridge()
+        if self.machine.left:
+            self._process.exit()
+        return before != (self.machine.spoken, self._southbound.reconnect.remotes, self._bridge_remote)
+
+    def due(self) -> float:
+        """See `Task`."""
+        watched = self._monitor_at if is_encrypted(self.machine.db) else NEVER
+        return min(self.machine.due(), self._look_again_at, watched)
+
+    def _follow_identity(self, now: float) -> None:
+        """Apply the TLS settings. If the certificate changes or is deleted, reconnect to the southbound database."""
+        tls = self._process.network.tls
+        tls.settings = identity(self.machine.db, self._given, tls.settings)
+        self._look_again_at = now + LOOK_AGAIN_S if tls.settings.files else NEVER
+        if self._tls_version != tls.version:
+            if self._tls_version and any(remote.startswith("ssl:") for remote in self._southbound.reconnect.remotes):
+                self._southbound.force_reconnect()
+            self._tls_version = tls.version
+
+    def _follow_bridge(self) -> None:
+        """Follow the integration bridge: its management socket is named after it, and exists once it has a datapath."""
+        db = self.machine.db
+        ref = integration_bridge(db)
+        bridge = db.get(vswitch.Bridge, ref) if ref else None
+        before, self._bridge_remote = self._bridge_remote, ""
+        if bridge is not None and bridge.datapath_id:
+            self._bridge_remote = setting(db, HostIds.ovn_bridge_remote) or f"unix:{self._process.network.rundir}/{bridge_name(db)}.mgmt"
+        if self._bridge_remote not in ("", before):
+            logging.getLogger("ofctrl").info('connecting to switch: "%s"', self._bridge_remote)
+        self._switch.set_remotes((self._bridge_remote,) if self._bridge_remote else ())
+
+
+def identity(db: Engine, given: TlsSettings, current: TlsSettings) -> TlsSettings:
+    """The TLS settings from the host's database (`ovs-vsctl set-ssl`), else those of the command line, else the current ones."""
+    for row in (db.get(vswitch.SSL, ref) for ref in db.every(vswitch.SSL)):
+        if row is not None:
+            ca_cert, bootstrap = ("", row.ca_cert) if row.bootstrap_ca_cert else (row.ca_cert, "")
+            files = {"private_key": row.private_key, "certificate": row.certificate, "ca_cert": ca_cert, "bootstrap_ca_cert": bootstrap}
+            return with_fields(given, **files)
+    return given if given.files else current
+
+
+def interests() -> dict[type, Interest]:
+    """The tables and columns of the host's database that the agent needs."""
+    tables = (
+        vswitch.OpenvSwitch, vswitch.Bridge, vswitch.Port, vswitch.Interface, vswitch.Mirror, vswitch.QoS, vswitch.Queue,
+        vswitch.FlowTable, vswitch.Datapath, vswitch.CTZone, vswitch.FlowSampleCollectorSet, vswitch.SSL,
+    )  # fmt: skip
+    return {table: Interest(columns=tuple(name for name in table.__columns__ if name not in MOVING)) for table in tables}
+
+
+def setup(process: DaemonProcess) -> Controller:
+    """Connect to the host's database, which has the addresses of the southbound database and the bridge."""
+    log.info("OVN internal version is : [%s]", INTERNAL_VERSION)
+    local = process.options.operands[0] if process.options.operands else f"unix:{process.network.rundir}/db.sock"
+    switchdb = process.replica(vswitch, local, tables=interests(), probe_interval_s=0)
+    southbound, switch = process.replica(sb, ""), process.switch_session()
+    name, world = process.options.last("chassis", "") or overriding_name(process), process.world
+    facts = Facts(name, process.hostname, world.now_ms(), _local_mac(world.new_uuid()))
+    machine = Controller(southbound, switchdb, switch.channel, facts, world.now_ms)
+    process.loop.add(Agent(process, machine, southbound, switch))
+    register(process.commands, machine, lambda: southbound.connected, process.exit)
+    offer_cluster_reset(process.commands, {"sb": southbound})
+    offer_left_out(process.commands, lambda: (*machine.sb.left_out, *machine.ovs.left_out))
+    process.commands.register("inject-pkt", lambda words: _inject(machine, words[0]), least=1, most=1, usage="MICROFLOW")
+    return machine
+
+
+def overriding_name(process: DaemonProcess) -> str:
+    """The chassis name in the file `system-id-override`; empty without one."""
+    try:
+        return process.read_text(f"{process.paths.sysconfdir}/system-id-override").partition("\n")[0].strip()
+    except OSError:
+        return ""
+
+
+def _inject(machine: Controller, microflow: str) -> str:
+    if not machine.switch.connected:
+        raise CommandError("OpenFlow channel not ready.")
+    try:
+        machine.switch.send(injected(machine.db, microflow))
+    except LogicalError as error:
+        raise CommandError(str(error)) from None
+    return ""
+
+
+def _local_mac(uuid: str) -> str:
+    """A unicast MAC address, marked as locally administered, from the random end of a uuid."""
+    return mac_text(int(uuid[-12:], 16) & 0xFCFF_FFFF_FFFF | 0x0200_0000_0000)

@@ -1,0 +1,96 @@
+"""The setup of `ovn-ic`: the interconnection daemon of an availability zone, between the zone's two databases and the two that all
+zones share (ovn-ic(8))."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Mapping, Sequence
+from types import ModuleType
+
+from pyovn.cli.options import Option
+from pyovn.daemons.paths import default_ic_nb_db, default_ic_sb_db, default_nb_db, default_sb_db
+from pyovn.daemons.process import DaemonProcess
+from pyovn.daemons.standby import offer_left_out, offer_standby
+from pyovn.interconnect.contents import TABLES
+from pyovn.interconnect.interconnect import LOCK, Interconnect
+from pyovn.interconnect.zone import probe_interval
+from pyovn.ovsdb.copy import EVERYTHING
+from pyovn.ovsdb.replica import Replica
+from pyovn.schemas import ic_nb, ic_sb, nb, sb
+
+OPTIONS = (
+    Option("ovnnb-db", "required", "D", help="remotes of the zone's northbound database, separated by commas"),
+    Option("ovnsb-db", "required", "d", help="remotes of its southbound database"),
+    Option("ic-nb-db", "required", "I", help="remotes of the interconnection's northbound database"),
+    Option("ic-sb-db", "required", "i", help="remotes of its southbound database"),
+)
+
+GlobalTable = type[nb.NBGlobal] | type[ic_nb.ICNBGlobal]
+
+log = logging.getLogger("ovn_ic")
+
+
+LOOP = "ovn-ic-loop"
+"""The name of the stopwatch for one iteration."""
+
+
+class Joining:
+    """Runs the machine after each wait, logs status changes, and applies connection settings. `replicas`: for each global row with such
+    settings, the connections they apply to."""
+
+    def __init__(self, machine: Interconnect, replicas: Mapping[GlobalTable, Sequence[Replica]]) -> None:
+        self._machine = machine
+        self._replicas = replicas
+        self._was_active = False
+        self._told: set[str] = set()
+
+    def turn(self, now: float) -> bool:
+        """See `Task`."""
+        before = self._machine.transactions
+        self._machine.tick(now)
+        self._follow_settings()
+        self._tell()
+        return self._machine.transactions != before
+
+    def due(self) -> float:
+        """See `Task`."""
+        return self._machine.due()
+
+    def _follow_settings(self) -> None:
+        for table, replicas in self._replicas.items():
+            for replica in replicas:
+                replica.reconnect.probe_every(probe_interval(self._machine.db, table))
+
+    def _tell(self) -> None:
+        if self._machine.is_active is not self._was_active:
+            self._was_active = self._machine.is_active
+            words = ("acquired", "active") if self._was_active else ("lost", "on standby")
+            log.info("ovn-ic lock %s. This ovn-ic instance is now %s.", *words)
+        complaints = self._machine.complaints if self._was_active else []
+        for text in complaints:
+            if text not in self._told:
+                log.warning("%s", text)
+        self._told = set(complaints)
+
+
+def setup(process: DaemonProcess) -> Interconnect:
+    """Connect to the four databases and start."""
+
+    def replica(schema: ModuleType, option: str, default: Callable[[Mapping[str, str]], str], lock: str | None = None) -> Replica:
+        remotes, tables = process.options.last(option, default(process.env)), dict.fromkeys(TABLES[schema.__name__], EVERYTHING)
+        return process.replica(schema, remotes, tables=tables, leader_only=True, lock=lock)
+
+    northbound = replica(nb, "ovnnb-db", default_nb_db)
+    southbound = replica(sb, "ovnsb-db", default_sb_db, LOCK)
+    shared = replica(ic_nb, "ic-nb-db", default_ic_nb_db), replica(ic_sb, "ic-sb-db", default_ic_sb_db)
+    machine = Interconnect(northbound, southbound, *shared)
+    process.add_timed(LOOP, Joining(machine, {nb.NBGlobal: (northbound, southbound), ic_nb.ICNBGlobal: shared}))
+    register(process, machine, southbound.want_lock)
+    return machine
+
+
+def register(process: DaemonProcess, machine: Interconnect, want_lock: Callable[[str | None], None]) -> None:
+    """Register the daemon's own commands; `want_lock` requests the southbound database's lock, or (None) releases it."""
+    stores = {"nb": machine.nb, "sb": machine.sb, "ic-nb": machine.ic_nb, "ic-sb": machine.ic_sb}
+    offer_standby(process.commands, machine, LOCK, want_lock, stores)
+    offer_left_out(process.commands, lambda: machine.left_out)

@@ -1,0 +1,78 @@
+"""The setup of `ovs-vswitchd`: the switch, driven by an Open_vSwitch database. Its devices come from the caller."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+from functools import partial
+
+from pyovn.daemons.loop import Task
+from pyovn.daemons.process import DaemonProcess
+from pyovn.failure import tell_left_out
+from pyovn.machine import NEVER
+from pyovn.management import CommandError
+from pyovn.schemas import vswitch
+from pyovn.vswitch.commands.command import Command, CommandRefused
+from pyovn.vswitch.commands.contents import COMMANDS
+from pyovn.vswitch.switch import Switch
+
+LOCK = "ovs_vswitchd"
+"""The database lock of the host's active switch."""
+
+PATIENCE_S = 30.0
+"""How long `--detach` waits for the bridges. The reference waits without a limit if the database is not reachable."""
+
+log = logging.getLogger("bridge")
+
+
+def setup(process: DaemonProcess, attach: Callable[[Switch], Task]) -> Switch:
+    """Connect to the database. `attach` returns the task that runs the switch and carries out its effects."""
+    remote = process.options.operands[0] if process.options.operands else f"unix:{process.paths.rundir}/db.sock"
+    replica = process.replica(vswitch, remote, lock=LOCK)
+    replica.reconnect.probe_every("")
+    switch = Switch(replica)
+    process.loop.add(attach(switch))
+    process.loop.add(Starting(process, switch))
+    for command in COMMANDS:
+        run = partial(_answer, process, switch, command)
+        process.commands.register(command.name, run, usage=command.usage, least=command.least, most=command.most)
+    return switch
+
+
+class Starting:
+    """A task that completes the start of a detached daemon once the bridges exist, and logs if another switch has the lock."""
+
+    def __init__(self, process: DaemonProcess, switch: Switch) -> None:
+        self._process, self._switch = process, switch
+        self._ends = process.loop.now() + PATIENCE_S
+        self._is_locked_out = False
+
+    def turn(self, now: float) -> bool:
+        """See `Task`."""
+        store = self._switch.store
+        is_locked_out = store.connected and not (store.has_lock and self._switch.may_lead)
+        if is_locked_out and not self._is_locked_out:
+            log.error("another ovs-vswitchd process is running, disabling this process (pid %d) until it goes away", self._process.pid)
+        self._is_locked_out = is_locked_out
+        if self._ends is not NEVER and (is_locked_out or self._switch.is_settled or now >= self._ends):
+            if now >= self._ends:
+                log.warning("not everything that the database asks for is there after %g s; going on in the background", PATIENCE_S)
+            self._ends = NEVER
+            self._process.ready()
+        return False
+
+    def due(self) -> float:
+        """See `Task`."""
+        return self._ends
+
+
+def _answer(process: DaemonProcess, switch: Switch, command: Command, words: list[str]) -> str:
+    try:
+        return command.answer(switch, words, process.loop.now())
+    except CommandRefused as error:
+        # The same commands as in ovs-dpctl, with a prefix.
+        speaker = f"{process.name}: " if command.name.startswith("dpctl/") else ""
+        raise CommandError(f"{speaker}{error}") from None
+    except Exception as error:
+        tell_left_out(f"the command {command.name}", error)
+        raise CommandError(f"{command.name} failed by a bug of the switch; its log has the details") from None

@@ -1,0 +1,116 @@
+"""The interface against which every daemon is set up. The operating system's processes provide it, and so do the lab's."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Mapping, Sequence
+from types import ModuleType
+from typing import Any, Protocol
+
+from pyovn.cli.options import Options
+from pyovn.cli.version import version_text
+from pyovn.cli.without_effect import offer_without_effect
+from pyovn.daemons.link import Link, remotes_of
+from pyovn.daemons.loop import Task, TaskLoop
+from pyovn.daemons.paths import paths_of
+from pyovn.daemons.transport import Transport
+from pyovn.machine import Machine
+from pyovn.management import Commands
+from pyovn.openflow.channel import Channel
+from pyovn.ovsdb.database_file import World
+from pyovn.ovsdb.replica import Replica
+
+
+class ProgramError(Exception):
+    """The program cannot start; the text goes to stderr after the program's name, with exit status 1."""
+
+
+class SwitchSession(Protocol):
+    """An OpenFlow session with a bridge, which is opened again whenever it ends."""
+
+    @property
+    def channel(self) -> Channel:
+        """Its messages."""
+
+    def set_remotes(self, remotes: Sequence[str]) -> None:
+        """Replace the remotes; does nothing if they are the same."""
+
+    def probe_every(self, setting: str) -> None:
+        """Set the inactivity probe from an option in milliseconds."""
+
+
+class DaemonProcess(ABC):
+    """A running daemon, as its `setup` sees it. `world` has its files, its uuids and the time of day."""
+
+    hostname: str
+    pid: int
+
+    def __init__(self, name: str, options: Options, env: Mapping[str, str], network: Transport, world: World) -> None:
+        self.name, self.options, self.env, self.world = name, options, env, world
+        self.paths = paths_of(name, env)
+        self.network = network
+        self.loop: TaskLoop = network.loop
+        self.at_exit: list[Callable[[], None]] = []
+        """Called in reverse order when the process ends, unless it is killed."""
+        self._salt = ""
+        self.commands = Commands()
+        self.commands.register("list-commands", lambda _: self.commands.listing())
+        self.commands.register("version", lambda _: version_text(name).rstrip("\n"))
+        self.commands.register("exit", self.leave)
+        offer_without_effect(self.commands, name)
+
+    def link(self, machine: Machine, carry: Callable[[Any], None] | None = None) -> Link:
+        """Run a machine with one stream that it opens itself (`Open`, `Close`, bytes): a replica or an OpenFlow session."""
+        link = Link(self.network, machine, carry)
+        self.loop.add(link)
+        return link
+
+    def remotes(self, text: str) -> Sequence[str]:
+        """The remotes in a comma-separated list, in an order that is random but the same whenever this process asks."""
+        # A uuid, because a replay draws the same ones.
+        if "," in text and not self._salt:
+            self._salt = self.world.new_uuid()
+        return remotes_of(text, self._salt)
+
+    def replica(self, schema: ModuleType, remotes: str, **how: Any) -> Replica:
+        """A live copy of the database at `remotes` (comma-separated); `how` as in `Replica`."""
+        replica = Replica(schema, self.remotes(remotes), **how)
+        self.link(replica)
+        return replica
+
+    def leave(self, words: list[str]) -> str:
+        """The command `exit`."""
+        self.exit()
+        return ""
+
+    @abstractmethod
+    def add_timed(self, name: str, task: Task) -> None:
+        """Add a task whose turns `stopwatch/show` reports under this name, if they take time."""
+
+    @abstractmethod
+    def switch_session(self) -> SwitchSession:
+        """A session in OpenFlow 1.5 that has no remote yet."""
+
+    @abstractmethod
+    def absolute(self, path: str) -> str:
+        """A name for a file that stays right when the daemon changes its directory."""
+
+    @abstractmethod
+    def read_text(self, path: str) -> str:
+        """A file that an operator writes; `OSError` if it cannot be read."""
+
+    @abstractmethod
+    def is_running(self, name: str) -> bool:
+        """Whether a daemon of Open vSwitch runs on this host."""
+
+    @abstractmethod
+    def trim(self) -> None:
+        """Return free memory to the system."""
+
+    @abstractmethod
+    def ready(self) -> None:
+        """Tell whoever has started the daemon that it is ready; does nothing if called again."""
+
+    @abstractmethod
+    def exit(self, status: int = 0) -> None:
+        """End the daemon after this iteration."""

@@ -1,0 +1,56 @@
+"""The TLS settings of a process: `--private-key`, `--certificate`, `--ca-cert` and others."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Protocol
+
+
+class GivenOptions(Protocol):
+    """The part of a parsed command line that is needed here."""
+
+    def last(self, name: str, default: str) -> str:
+        """The last argument of `--name`."""
+
+
+@dataclass(frozen=True, slots=True)
+class TlsSettings:
+    """TLS settings; "" if not given. With `ca_cert` "none", all peers are accepted."""
+
+    private_key: str = ""
+    certificate: str = ""
+    ca_cert: str = ""
+    bootstrap_ca_cert: str = ""
+    peer_ca_cert: str = ""
+    ssl_protocols: str = ""
+    ssl_ciphers: str = ""
+    ssl_ciphersuites: str = ""
+    ssl_server_name: str = ""
+
+    @property
+    def authority(self) -> str:
+        """The file with the CA certificate for peers."""
+        return self.ca_cert or self.bootstrap_ca_cert
+
+    @property
+    def files(self) -> tuple[str, ...]:
+        """All files."""
+        named = (self.private_key, self.certificate, self.authority, self.peer_ca_cert)
+        return tuple(name for name in named if name and name != "none")
+
+
+def settings_from(options: GivenOptions) -> TlsSettings:
+    """The settings from a command line."""
+    return TlsSettings(**{name: options.last(name.replace("_", "-"), "") for name in TlsSettings.__dataclass_fields__})
+
+
+class Identity:
+    """What a process shows to its peers; `settings` can be replaced at run time."""
+
+    def __init__(self, settings: TlsSettings | None = None) -> None:
+        self.settings = settings or TlsSettings()
+
+    @property
+    def version(self) -> int:
+        """A number that grows when existing connections use an old certificate or CA."""
+        return 0

@@ -1,0 +1,54 @@
+"""The OpenFlow session of a simulated agent with its switch, which passes messages without encoding them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from posixpath import basename
+
+from pyovn.lab.daemons.channel import RungChannel
+from pyovn.lab.daemons.ovs_vswitchd import Vswitchd
+from pyovn.lab.daemons.process import LabLoop
+from pyovn.machine import NEVER
+from pyovn.openflow.channel import LocalChannel
+from pyovn.openflow.message import Message
+from pyovn.openflow.message_registry import encode
+from pyovn.openflow.versions import OF15
+
+
+class BridgeSession:
+    """A `SwitchSession`, and the task that opens it as soon as its bridge exists."""
+
+    def __init__(self, loop: LabLoop, vswitchd: Vswitchd) -> None:
+        self._loop, self._vswitchd = loop, vswitchd
+        self._near = LocalChannel()
+        self._near.close()
+        self._bridge = ""
+        self.channel = RungChannel(self._near, vswitchd.ring, self._copy)
+        loop.add(self)
+
+    def set_remotes(self, remotes: Sequence[str]) -> None:
+        """Use the bridge whose management socket this is."""
+        bridge = basename(remotes[0].removeprefix("unix:")).removesuffix(".mgmt") if remotes else ""
+        if bridge != self._bridge:
+            self._bridge = bridge
+            self._near.close()
+
+    def probe_every(self, setting: str) -> None:
+        """No effect: the session cannot fail silently."""
+
+    def turn(self, now: float) -> bool:
+        """See `Task`."""
+        if not self._near.connected and self._vswitchd.has_bridge(self._bridge):
+            far = LocalChannel()
+            self._vswitchd.attach_agent(self._bridge, far, RungChannel(far, self._loop.ring, self._copy))
+            self._near.join(far)
+        return False
+
+    def due(self) -> float:
+        """See `Task`."""
+        return NEVER
+
+    def _copy(self, message: Message, xid: int) -> None:
+        for bridge, hear in self._vswitchd.snoopers.values():
+            if bridge == self._bridge:
+                hear(encode(message, OF15, xid))

@@ -1,0 +1,232 @@
+"""Processes on a simulated host: the lab's side of `DaemonProcess`, and a daemon that can be started again and again."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from posixpath import basename
+from types import ModuleType
+from typing import Any, Generic, Protocol, TypeVar
+
+from pyovn import schemas
+from pyovn.cli.options import Option, Options, parse_options
+from pyovn.daemons.loop import Task
+from pyovn.daemons.paths import ovs_paths
+from pyovn.daemons.process import DaemonProcess, SwitchSession
+from pyovn.daemons.remote import OVSDB_PORT, Remote, RemoteError
+from pyovn.daemons.tls_settings import Identity
+from pyovn.daemons.transport import ByteStream, StreamUser
+from pyovn.lab.daemons.streams import LabListener, LabStream
+from pyovn.lab.disk import Disk
+from pyovn.lab.files import FileError
+from pyovn.lab.shell import Shell
+from pyovn.lab.world import World
+from pyovn.machine import NEVER
+from pyovn.ovsdb import database_file
+from pyovn.ovsdb.reconnect import State
+from pyovn.ovsdb.replica import Replica
+
+M = TypeVar("M", covariant=True)
+
+
+class Host(Protocol):
+    """What processes need of their host."""
+
+    name: str
+    world: World
+    disk: Disk
+    shell: Shell
+    new_uuid: Callable[[], str]
+
+    def dial(self, process: LabLoop, remote: Remote, name: str, user: StreamUser) -> LabStream:
+        """Open a stream; `RemoteError` if nobody listens there, or there is no way."""
+
+    def switch_session(self, process: LabLoop) -> SwitchSession:
+        """A session with a bridge of this host."""
+
+    def announce_listener(self) -> None:
+        """A process has begun to listen."""
+
+
+def stored_world(host: Host) -> database_file.World:
+    """What the databases of a host are given."""
+    return database_file.World(host.disk, host.new_uuid, lambda: int(host.world.now * 1000), schemas.classes_for)
+
+
+class LabLoop:
+    """The `TaskLoop` and the `Transport` of a process, as a machine of the world. An iteration takes no time."""
+
+    rundir = ovs_paths({}).rundir
+    default_port = OVSDB_PORT
+
+    def __init__(self, host: Host) -> None:
+        self.loop, self.tls = self, Identity()
+        self.streams: dict[LabStream, None] = {}
+        self.listeners: dict[str | int, LabListener] = {}
+        """By the name of the socket's file without its directory, or by port."""
+        self.is_frozen = False
+        """While it is, as after SIGSTOP, the process does nothing, but its sockets take data."""
+        self._host = host
+        self._tasks: tuple[Task, ...] = ()
+        self._posted: list[Callable[[], None]] = []
+        self.ring = host.world.join(self, lambda effects: None)
+        """Asks for an iteration."""
+
+    def now(self) -> float:
+        return self._host.world.now
+
+    def add(self, task: Task) -> None:
+        self._tasks += (task,)
+
+    def remove(self, task: Task) -> None:
+        self._tasks = tuple(each for each in self._tasks if each is not task)
+
+    def post(self, call: Callable[[], None]) -> None:
+        self._posted.append(call)
+        self.ring()
+
+    def open_stream(self, remote: Remote, name: str, user: StreamUser) -> LabStream:
+        return self._host.dial(self, remote, name, user)
+
+    def listen(self, remote: Remote, accept: Callable[[ByteStream], object]) -> LabListener:
+        """Listen on all of the host's addresses."""
+        key = basename(remote.file) or remote.port
+
+        def close() -> None:
+            self.listeners.pop(key, None)
+
+        if key in self.listeners:
+            raise RemoteError("Address already in use")
+        self.listeners[key] = LabListener(self, remote.port, accept, close)
+        self._host.announce_listener()
+        return self.listeners[key]
+
+    def end(self, *, abruptly: bool = False) -> None:
+        """Run no more, and close all sockets; `abruptly` as in a power cut, which loses what they have not delivered."""
+        self._host.world.leave(self)
+        self.listeners.clear()
+        for stream in tuple(self.streams):
+            stream.abort() if abruptly else stream.close()
+
+    # The machine
+
+    def receive(self, port: object, data: object, now: float) -> None:
+        """Unused: events are posted."""
+
+    def tick(self, now: float) -> None:
+        """One iteration: the posted calls, then a turn for each task."""
+        if self.is_frozen:
+            return
+        if self._posted:
+            posted, self._posted = self._posted, []
+            for call in posted:
+                call()
+        for task in self._tasks:
+            if task.turn(now):
+                self.ring()
+
+    def due(self) -> float:
+        """See `Machine`."""
+        return NEVER if self.is_frozen else min([task.due() for task in self._tasks], default=NEVER)
+
+    def take(self) -> list[object]:
+        """Unused: the tasks carry out effects."""
+        return []
+
+
+class LabProcess(DaemonProcess):
+    """A daemon's process on a simulated host."""
+
+    loop: LabLoop
+    pid = 0
+
+    def __init__(self, host: Host, name: str, options: Options) -> None:
+        super().__init__(name, options, {}, LabLoop(host), stored_world(host))
+        self.hostname, self.is_alive = host.name, True
+        self.replicas: list[Replica] = []
+        self._host = host
+
+    def replica(self, schema: ModuleType, remotes: str, **how: Any) -> Replica:
+        self.replicas.append(super().replica(schema, remotes, **how))
+        return self.replicas[-1]
+
+    def retry(self) -> None:
+        """End the pauses between attempts to connect: whoever types the next command would take longer than they do."""
+        for life in (replica.reconnect for replica in self.replicas):
+            if life.state is State.BACKOFF and life.backoff_s:
+                life.backoff_s = 0.0
+                self.loop.ring()
+
+    def add_timed(self, name: str, task: Task) -> None:
+        self.loop.add(task)
+
+    def switch_session(self) -> SwitchSession:
+        return self._host.switch_session(self.loop)
+
+    def absolute(self, path: str) -> str:
+        return self._host.shell.files.path(path)
+
+    def read_text(self, path: str) -> str:
+        try:
+            return self._host.shell.files.read(path)
+        except FileError as error:
+            raise OSError(0, str(error)) from None
+
+    def is_running(self, name: str) -> bool:
+        """Simulated hosts have only the daemons of this package."""
+        return False
+
+    def trim(self) -> None:
+        """The memory is the lab's."""
+
+    def ready(self) -> None:
+        """Nobody waits for it."""
+
+    def exit(self, status: int = 0) -> None:
+        self._host.world.after(0, self._finish)
+
+    def _finish(self) -> None:
+        while self.is_alive and self.at_exit:
+            self.at_exit.pop()()
+        self.kill()
+
+    def kill(self, *, abruptly: bool = False) -> None:
+        """End it as SIGKILL does, or `abruptly` as a power cut does."""
+        self.is_alive = False
+        self.loop.end(abruptly=abruptly)
+
+
+class LabDaemon(Generic[M]):
+    """A daemon of a host, running or not. `machine` is what its `setup` has returned for the latest process."""
+
+    process: LabProcess
+
+    def __init__(self, host: Host, name: str, setup: Callable[[LabProcess], M], known: Sequence[Option] = (), *words: str) -> None:
+        """`words` are its command line, with the options that are `known`."""
+        self.host, self.name, self.words = host, name, list(words)
+        self._setup, self._known = setup, known
+
+    @property
+    def running(self) -> bool:
+        """Whether it has a process."""
+        return hasattr(self, "process") and self.process.is_alive
+
+    def start(self) -> None:
+        """Start it, unless it runs."""
+        if not self.running:
+            self.process = LabProcess(self.host, self.name, parse_options(self.words, self._known))
+            self.machine: M = self._setup(self.process)
+
+    def stop(self, *, abruptly: bool = False) -> None:
+        """Kill it, if it runs."""
+        if self.running:
+            self.process.kill(abruptly=abruptly)
+
+    def freeze(self, *, frozen: bool = True) -> None:
+        """Hold it as SIGSTOP does, or let it go on."""
+        self.process.loop.is_frozen = frozen
+        self.ring()
+
+    def ring(self) -> None:
+        """Give its tasks a turn, after a change from outside."""
+        if self.running:
+            self.process.loop.ring()

@@ -1,0 +1,145 @@
+"""Byte streams between simulated processes. Like TCP, a stream keeps its order, and holds data back while there is no way."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
+from typing import Protocol
+
+from pyovn.daemons.transport import ByteStream, StreamUser
+from pyovn.lab.world import World
+
+RETRANSMIT_S = 1.0
+RESET = "Connection reset by peer"
+
+
+@dataclass(frozen=True, slots=True)
+class Way:
+    """The path of a connection: whether it works now, and the delay of the next segment in seconds."""
+
+    world: World
+    is_open: Callable[[], bool] = lambda: True
+    latency: Callable[[], float] = lambda: 0.0
+
+
+class Owner(Protocol):
+    """The process that has one end of a stream."""
+
+    streams: dict[LabStream, None]
+    """Its open streams, as an ordered set."""
+
+    def post(self, call: Callable[[], None]) -> None:
+        """Call `call` when the process runs next."""
+
+
+@dataclass(slots=True, eq=False)
+class LabListener:
+    """A socket on which a process listens; see `StreamListener`."""
+
+    owner: Owner
+    port: int
+    accept: Callable[[ByteStream], object]
+    close: Callable[[], None]
+
+    def connect(self, near: LabStream, peer: str, certified_name: str = "") -> None:
+        """Give a client's stream its other end, which knows the client as `peer`."""
+        far = LabStream(self.owner, near.way, peer)
+        near.peer, far.peer, far.certified_name = far, near, certified_name
+        self.owner.post(lambda: far.call_if_open(partial(self.accept, far)))
+        near.owner.post(lambda: near.call_if_open(near.begin))
+
+
+class LabStream:
+    """One end of a connection; see `ByteStream`. Its buffers have no limit, so no peer is ever slow."""
+
+    def __init__(self, owner: Owner, way: Way, name: str, user: StreamUser | None = None) -> None:
+        self.owner, self.way, self.name, self.user = owner, way, name, user
+        self.peer: LabStream | None = None
+        self.backlog = 0
+        self.certified_name = ""
+        self.on_progress: Callable[[], None] | None = None
+        self._unsent: list[bytes] = []
+        self._under_way: deque[tuple[float, bytes | str]] = deque()
+        """Segments with the time of their arrival. A text is the end, with its reason."""
+        self._unread: deque[bytes | str] = deque()
+        self._is_reading = True
+        self._is_delivering = False
+        owner.streams[self] = None
+
+    def call_if_open(self, call: Callable[[], object]) -> None:
+        """Call `call` unless this end has been closed."""
+        if self in self.owner.streams:
+            call()
+
+    def begin(self) -> None:
+        if self.user is not None:
+            self.user.opened(self)
+
+    def send(self, data: bytes) -> None:
+        self._unsent.append(data)
+
+    def flush(self) -> None:
+        if self._unsent and self.peer is not None:
+            self._transmit(b"".join(self._unsent))
+            self._unsent.clear()
+
+    def is_slow(self, *, was_slow: bool) -> bool:
+        return False
+
+    def want_reading(self, wanted: bool) -> None:
+        self._is_reading = wanted
+        self.owner.post(self._read)
+
+    def close(self) -> None:
+        self.flush()
+        self._end("")
+
+    def abort(self) -> None:
+        """Close, and lose what has not arrived."""
+        self._under_way.clear()
+        self._end(RESET)
+
+    def reset(self) -> None:
+        """Break the connection, as a firewall that has forgotten it does: both ends are told, and lose what has not arrived."""
+        for end in filter(None, (self, self.peer)):
+            end._under_way.clear()
+            end.hear(RESET)
+
+    def hear(self, segment: bytes | str) -> None:
+        """Take bytes, or the reason why the connection has ended."""
+        self._unread.append(segment)
+        self.owner.post(self._read)
+
+    def _end(self, reason: str) -> None:
+        if self in self.owner.streams:
+            del self.owner.streams[self]
+            self.user = self.on_progress = None
+            if self.peer is not None:
+                self._transmit(reason)
+
+    def _transmit(self, segment: bytes | str) -> None:
+        world = self.way.world
+        self._under_way.append((world.now + self.way.latency(), segment))
+        if not self._is_delivering:
+            self._is_delivering = True
+            world.at(self._under_way[0][0], self._deliver)
+
+    def _deliver(self) -> None:
+        assert self.peer is not None
+        world, is_open = self.way.world, self.way.is_open()
+        while is_open and self._under_way and self._under_way[0][0] <= world.now:
+            self.peer.hear(self._under_way.popleft()[1])
+        self._is_delivering = bool(self._under_way) and self.peer in self.peer.owner.streams
+        if self._is_delivering:
+            world.at(self._under_way[0][0] if is_open else world.now + RETRANSMIT_S, self._deliver)
+
+    def _read(self) -> None:
+        while self._unread and self._is_reading and (user := self.user) is not None:
+            segment = self._unread.popleft()
+            if isinstance(segment, bytes):
+                user.arrived(self, segment)
+            else:
+                self._end("")
+                user.closed(self, segment)

@@ -1,0 +1,82 @@
+"""A simulated host's disk (`pyovn.ovsdb.log.Storage`), which can be full, and can lose in a power cut what was not synced."""
+
+from __future__ import annotations
+
+import errno
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+
+@dataclass(slots=True, eq=False)
+class DiskFile:
+    """The bytes of a file, of which `synced` are on disk for certain; see `ovsdb.log.File`."""
+
+    disk: Disk
+    data: bytearray = field(default_factory=bytearray)
+    synced: int = 0
+
+    def append(self, data: bytes) -> None:
+        """Write at the end; on a full disk, only half of it."""
+        self.data += data[: len(data) // 2] if self.disk.is_full else data
+        if self.disk.is_full:
+            raise OSError(errno.ENOSPC, "No space left on device")
+
+    def sync(self) -> None:
+        """Make the bytes certain."""
+        self.synced = len(self.data)
+
+    def truncate(self, length: int) -> None:
+        """Cut the file."""
+        del self.data[length:]
+        self.synced = min(self.synced, length)
+
+    def close(self) -> None:
+        """Nothing is held."""
+
+
+class Disk:
+    """Files by name. There are no links, and no locks."""
+
+    def __init__(self) -> None:
+        self.files: dict[str, DiskFile] = {}
+        self.is_full = False
+        self._synced_names: dict[str, DiskFile] = {}
+
+    def real_path(self, path: str) -> str:
+        return path
+
+    def lock(self, path: str) -> Callable[[], None]:
+        return lambda: None
+
+    def read(self, path: str) -> bytes:
+        return bytes(self.open(path).data)
+
+    def open(self, path: str) -> DiskFile:
+        if path not in self.files:
+            raise FileNotFoundError(errno.ENOENT, "No such file or directory")
+        return self.files[path]
+
+    def create(self, path: str) -> DiskFile:
+        if path in self.files:
+            raise FileExistsError(errno.EEXIST, "File exists")
+        self.files[path] = DiskFile(self)
+        return self.files[path]
+
+    def replace(self, path: str, by: str) -> None:
+        self.files[path] = self.files.pop(by)
+
+    def sync_folder(self, path: str) -> None:
+        self._synced_names = dict(self.files)
+
+    def remove(self, path: str) -> None:
+        self.files.pop(path, None)
+
+    def cut_power(self, choose: Callable[[int, int], int]) -> None:
+        """Keep the old names or the new ones, and a beginning of what was not synced, after which a file may keep its length with zeros.
+        `choose` returns a number between two others, which it includes."""
+        files = {}
+        for path, file in (self._synced_names, self.files)[choose(0, 1)].items():
+            data = file.data[: choose(file.synced, len(file.data))]
+            data += bytes(choose(0, 1) * (len(file.data) - len(data)))
+            files[path] = DiskFile(self, data, len(data))
+        self.files, self._synced_names = files, dict(files)

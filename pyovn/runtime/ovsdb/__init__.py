@@ -1,1 +1,0 @@
-"""The database server of a process."""

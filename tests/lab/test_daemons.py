@@ -1,0 +1,79 @@
+"""The lab's daemons are set up as the programs are: they obey the same settings and commands, and keep their databases in files."""
+
+from __future__ import annotations
+
+import pytest
+
+from pyovn.lab import load
+from pyovn.schemas import nb, sb
+
+
+@pytest.fixture
+def net():
+    return load('hosts = 2\n[switch.web]\nsubnet = "10.0.1.0/24"\nvms = ["vm1", "vm2"]\n')
+
+
+@pytest.mark.parametrize(("cleanup", "left"), [("true", ["node1"]), ("false", ["node1", "node2"])])
+def test_an_agent_that_exits_cleans_up_as_its_setting_says(net, cleanup, left):
+    net.must("node2", f"ovs-vsctl set open . external_ids:ovn-cleanup-on-exit={cleanup} && ovn-appctl exit")
+    assert sorted(row.name for row in net.rows(sb.Chassis)) == left
+    assert net.sh("node2", "ovn-ctl status_controller").status == 1
+
+
+def test_a_setting_for_one_chassis_names_the_southbound_database(net):
+    remote = net.must("node2", "ovs-vsctl get open . external_ids:ovn-remote").strip()
+    net.must("node2", "ovs-vsctl remove open . external_ids ovn-remote")
+    assert net.must("node2", "ovn-appctl connection-status") == "not connected\n"
+    net.must("node2", f"ovs-vsctl set open . external_ids:ovn-remote-node2={remote}")
+    assert net.must("node2", "ovn-appctl connection-status") == "connected\n"
+
+
+def test_an_agent_copies_only_the_flows_of_its_datapaths(net):
+    net.must("node1", "ovn-nbctl --wait=hv lr-add elsewhere -- lrp-add elsewhere p 02:00:00:00:00:01 10.9.0.1/24")
+    assert 0 < len(net.nodes["node2"].sb.rows(sb.LogicalFlow)) < len(net.rows(sb.LogicalFlow))
+
+
+def test_a_standby_compiler_on_another_host_takes_over(net):
+    net.must("node1", "ovn-nbctl set-connection ptcp:6641")
+    net.must("node2", "ovn-northd --ovnnb-db=tcp:node1:6641 --ovnsb-db=tcp:node1:6642")
+    assert net.must("node2", "ovn-appctl -t ovn-northd status") == "Status: standby\n"
+    net.stop("node1", "ovn-northd")
+    assert net.must("node2", "ovn-appctl -t ovn-northd status") == "Status: active\n"
+    net.must("node2", "ovn-appctl -t ovn-northd inc-engine/recompute")
+    assert net.sync()
+
+
+def test_a_server_compacts_its_file_and_starts_from_it(net):
+    disk = net.nodes["node1"].disk
+    net.must("node1", "ovn-appctl -t ovnnb_db ovsdb-server/compact")
+    assert disk.read("/var/lib/ovn/ovnnb_db.db").count(b"OVSDB JSON") == 2
+    net.must("node1", "ovn-appctl -t ovnnb_db exit")
+    assert "database connection failed" in net.sh("node1", "ovn-nbctl show").err
+    net.must("node1", "ovn-ctl start_northd")
+    assert net.vms["vm1"].ping(net.vms["vm2"])
+
+
+def test_a_power_cut_can_lose_what_was_not_synced(net):
+    durable = '["OVN_Northbound", {"op": "commit", "durable": true}]'
+    net.must("node1", f"ovn-nbctl ls-add kept; ovsdb-client transact unix:ovnnb_db.sock '{durable}'; ovn-nbctl ls-add lost")
+    net.stop("node1")
+    net.nodes["node1"].disk.cut_power(min)
+    net.start("node1")
+    assert sorted(row.name for row in net.rows(nb.LogicalSwitch)) == ["kept", "web"]
+
+
+def test_a_full_disk_refuses_a_change(net):
+    net.nodes["node1"].disk.is_full = True
+    assert "No space left on device" in net.sh("node1", "ovn-nbctl ls-add more").err
+    net.nodes["node1"].disk.is_full = False
+    net.nbctl("ls-add", "more")
+
+
+def test_a_frozen_agent_is_dropped_and_catches_up(net):
+    agent = net.nodes["node2"].ovn_controller
+    agent.freeze()
+    assert not net.sync()
+    net.wait(5)
+    assert "n_connections" not in net.rows(sb.Connection)[0].status
+    agent.freeze(frozen=False)
+    assert net.sync()
