@@ -12,7 +12,7 @@ from pyovn.ovsdb.row import tables_of
 from pyovn.reach.condition import NEVER
 from pyovn.reach.matches import actions_of
 from pyovn.reach.store import fetch_in
-from pyovn.runtime.database_copy import read_database
+from pyovn.runtime.client.database_copy import read_database
 from pyovn.schemas import nb, sb
 from pyovn.why.answer import answer
 from pyovn.why.causes.dropped import STAGES
