@@ -97,8 +97,8 @@ def test_an_agent_exchanges_routes_until_its_host_leaves_the_network(kernel):
     task = KernelTask(Loop(), lab.agent, TABLES, KernelTable, RouteTables)
     task.turn(0.0)
     lab.agent.leave()
-    for _ in range(3):
-        lab.agent.tick(lab.net.world.now)
+    lab.net.nodes["node1"].agent_bell()
+    lab.net.wait(1)
     assert lab.agent.left
     task.close()
     assert len(shown()) == 2
