@@ -25,6 +25,8 @@ if TYPE_CHECKING:
 SIGALRM_STATUS = 142
 """The exit status of a process ended by SIGALRM, as shells show it."""
 
+QUOTED = frozenset(' "\\\n')
+
 MAX_FORESEEN = 1000
 """Among so many commands, look-ups of names share a round trip."""
 
@@ -213,7 +215,7 @@ def later_arguments(calls: list[Call], running: int, value: Any) -> list[str]:
 
 def shell_word(word: str) -> str:
     """A word of the command line as the log quotes it."""
-    return word if word and not any(c in ' "\\\n' for c in word) else json_text(word)
+    return word if word and QUOTED.isdisjoint(word) else json_text(word)
 
 
 def forced(session: Session) -> bool:

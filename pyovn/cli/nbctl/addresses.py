@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
 from ipaddress import IPv4Address, IPv4Interface, IPv4Network, IPv6Address, IPv6Interface, IPv6Network, ip_address, ip_interface
 
 from pyovn.cli.ctl.atom import HEX
@@ -15,7 +16,7 @@ if TYPE_CHECKING:
 def is_mac(text: str) -> bool:
     """Whether this is an Ethernet address: six groups of one or two hexadecimal digits."""
     groups = text.split(":")
-    return len(groups) == 6 and all(1 <= len(group) <= 2 and all(c in HEX for c in group) for group in groups)
+    return len(groups) == 6 and all(1 <= len(group) <= 2 and not group.strip(HEX) for group in groups)
 
 
 def mac_text(text: str) -> str:
@@ -58,13 +59,14 @@ def prefix_text(network: IPv4Network | IPv6Network) -> str:
     return str(network.network_address) if network.prefixlen == network.max_prefixlen else str(network)
 
 
-def static_addresses(text: str) -> set[str]:
-    """The IP addresses of an `addresses` element that begins with an Ethernet address."""
+@lru_cache(65536)
+def static_addresses(text: str) -> frozenset[str]:
+    """The IP addresses of an `addresses` element that begins with an Ethernet address. Each new port is compared with all of its switch."""
     words = text.split()
     if not words or not is_mac(words[0]):
-        return set()
-    found = (parse_interface(word) for word in words[1:])
-    return {str(interface.ip) for interface in found if interface is not None}
+        return frozenset()
+    found = (parse_address(word) if "/" not in word else (interface := parse_interface(word)) and interface.ip for word in words[1:])
+    return frozenset(str(address) for address in found if address is not None)
 
 
 def is_version_4(text: str) -> bool:
