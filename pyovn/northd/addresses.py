@@ -16,6 +16,7 @@ _PLAIN_MAC = re.compile(r"(?:[0-9a-f]{2}:){5}[0-9a-f]{2}")
 
 _OCTET = r"(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])"
 _IPV4 = re.compile(rf"(?:{_OCTET}\.){{3}}{_OCTET}")
+_LENGTHS = frozenset(map(str, range(33)))
 
 
 class Network(NamedTuple):
@@ -76,6 +77,10 @@ def parse_network(text: str) -> Network | None:
     if _IPV4.fullmatch(text):
         # Most are addresses of VMs, and there are very many.
         return Network(text, 32, text, "255.255.255.255", text)
+    address, _, length = text.partition("/")
+    if length in _LENGTHS and _IPV4.fullmatch(address):
+        number, host = number_of(address), 0xFFFFFFFF >> int(length)
+        return Network(address, int(length), _dotted(number & ~host), _dotted(0xFFFFFFFF ^ host), _dotted(number | host))
     try:
         interface = ip_interface(text)
     except ValueError:
@@ -88,7 +93,11 @@ def parse_network(text: str) -> Network | None:
 @lru_cache(maxsize=65536)
 def number_of(address: str) -> int:
     """An address of either family as a number."""
-    return int(ip_address(address))
+    return int.from_bytes(bytes(map(int, address.split(".")))) if _IPV4.fullmatch(address) else int(ip_address(address))
+
+
+def _dotted(number: int) -> str:
+    return ".".join(map(str, number.to_bytes(4)))
 
 
 def parse_networks(texts: tuple[str, ...]) -> tuple[tuple[Network, ...], tuple[Network, ...]]:

@@ -15,7 +15,7 @@ from pyovn.northd import dhcp_relay, load_balancers, topology
 from pyovn.northd.drops import sampled
 from pyovn.northd.flow import DROP, Flow
 from pyovn.northd.multicast import GROUPS, SnoopedGroup
-from pyovn.northd.places import Placed
+from pyovn.northd.places import Placed, all_placed
 from pyovn.northd.port_groups import GROUPS_ON_SWITCHES
 from pyovn.northd.router import (
     admission,
@@ -206,9 +206,7 @@ I = TypeVar("I")  # noqa: E741 - item
 def _of_switch(generator: Callable[[Engine, Switch], Iterator[Flow]]) -> Callable[[Engine, str], Iterator[Placed]]:
     def flows(db: Engine, ref: str) -> Iterator[Placed]:
         switch = topology.switch(db, ref)
-        if switch is not None:
-            for flow in generator(db, switch):
-                yield Placed(ref, flow)
+        return all_placed(ref, () if switch is None else generator(db, switch))
 
     flows.__name__ = generator.__name__
     return flows
@@ -217,9 +215,7 @@ def _of_switch(generator: Callable[[Engine, Switch], Iterator[Flow]]) -> Callabl
 def _of_router(generator: Callable[[Engine, Router], Iterator[Flow]]) -> Callable[[Engine, str], Iterator[Placed]]:
     def flows(db: Engine, ref: str) -> Iterator[Placed]:
         router = topology.router(db, ref)
-        if router is not None and router.enabled:
-            for flow in generator(db, router):
-                yield Placed(ref, flow)
+        return all_placed(ref, generator(db, router) if router is not None and router.enabled else ())
 
     flows.__name__ = generator.__name__
     return flows
@@ -229,18 +225,14 @@ def switch_port_flows(db: Engine, ref: str) -> Iterator[Placed]:
     """All that a switch port's generators yield."""
     port = topology.switch_port(db, ref)
     if port is not None:
-        for generator in SWITCH_PORT:
-            for flow in generator(db, port):
-                yield Placed(port.switch, flow)
+        yield from all_placed(port.switch, [flow for generator in SWITCH_PORT for flow in generator(db, port)])
 
 
 def router_port_flows(db: Engine, ref: str) -> Iterator[Placed]:
     """All that a router port's generators yield."""
     port = topology.router_port(db, ref)
     if port is not None and _enabled(db, port.router):
-        for generator in ROUTER_PORT:
-            for flow in generator(db, port):
-                yield Placed(port.router, flow)
+        yield from all_placed(port.router, [flow for generator in ROUTER_PORT for flow in generator(db, port)])
 
 
 def neighbor_flows(db: Engine, ref: str) -> Iterator[Placed]:

@@ -33,8 +33,8 @@ class _FlowFields(NamedTuple):
     """The file and line that made the flow, as in `external_ids:source`: `arp_responder.py:58`."""
 
 
-_SOURCES: dict[tuple[str, int], str] = {}
-"""One string for all flows of a line."""
+_SOURCES: dict[tuple[int, int], str] = {}
+"""One string for all flows of a call, by its function and instruction: finding the line takes as long as making the flow."""
 
 
 class Flow(_FlowFields):
@@ -48,8 +48,8 @@ class Flow(_FlowFields):
     ) -> Flow:  # fmt: skip
         """A flow whose `source` is the line of this call."""
         caller = _getframe(1)
-        line = caller.f_code.co_filename, caller.f_lineno
-        source = _SOURCES.get(line) or _SOURCES.setdefault(line, f"{line[0].rpartition('/')[2]}:{line[1]}")
+        call = id(caller.f_code), caller.f_lasti
+        source = _SOURCES.get(call) or _SOURCES.setdefault(call, f"{caller.f_code.co_filename.rpartition('/')[2]}:{caller.f_lineno}")
         return tuple.__new__(cls, (stage, priority, match, actions, meter, port, desc, tracked, hint, source))
 
 
@@ -82,7 +82,8 @@ def nbctl(*words: str) -> str:
 
 def quoted(name: str) -> str:
     """A string in the syntax of matches and actions."""
-    return '"' + name.translate(_ESCAPES) + '"'
+    is_plain = name.isprintable() and '"' not in name and "\\" not in name
+    return f'"{name if is_plain else name.translate(_ESCAPES)}"'
 
 
 _ESCAPES = str.maketrans({

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable
+from collections.abc import Hashable, Iterable, Iterator
+from itertools import repeat
 from typing import NamedTuple
 
 from pyovn.northd.flow import Flow
@@ -33,3 +34,8 @@ class Placed(NamedTuple):
 
     where: Somewhere
     flow: Flow
+
+
+def all_placed(where: Somewhere, flows: Iterable[Flow]) -> Iterator[Placed]:
+    """Flows in one place, in half the time of making each `Placed`."""
+    return map(tuple.__new__, repeat(Placed), zip(repeat(where), flows))  # type: ignore[arg-type]

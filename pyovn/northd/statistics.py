@@ -6,7 +6,7 @@ that the node depends on had changed.
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from functools import cache
 from itertools import chain
@@ -83,7 +83,7 @@ class Statistics:
     """Counts the work of an engine."""
 
     def __init__(self, db: Engine) -> None:
-        self._ran: Counter[Function] = Counter()
+        self._ran: defaultdict[Function, int] = defaultdict(int)
         """How often each query ran in this round."""
         self._lost: set[Function] = set()
         """The queries that lost units in this round."""

@@ -6,11 +6,12 @@ Unknown keys are not reported, because a CMS stores its own in the same columns.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from functools import lru_cache
+from functools import lru_cache, partial
 
 from pyovn.northd.flow import Problem, nbctl
 from pyovn.ovsdb.row import Table, tables_of
-from pyovn.query import Engine
+from pyovn.query import Engine, some
+from pyovn.query.declared import Some
 from pyovn.schemas import nb, nb_settings
 from pyovn.schemas.nb_settings import RouterAdvertisements, RouterOptions, RouterPortOptions, SwitchConfig
 from pyovn.schemas.setting import fault, nearest, settings_of
@@ -53,11 +54,15 @@ def _looking_at(table: type[Table], columns: Sequence[str]) -> Callable[[Engine,
     return problems
 
 
-def _parts() -> Iterator[tuple[type[Table], Callable[[Engine, str], Iterator[Problem]]]]:
+def _has_any(columns: Sequence[str], row: Table) -> bool:
+    return any(getattr(row, column) for column in columns)
+
+
+def _parts() -> Iterator[tuple[Some, Callable[[Engine, str], Iterator[Problem]]]]:
     for name, table in tables_of(nb).items():
         columns = [column for column in table.__columns__ if f"{name}.{column}" in _DECLARED and column != "external_ids"]
         if columns:
-            yield table, _looking_at(table, columns)
+            yield some(table, partial(_has_any, columns)), _looking_at(table, columns)
 
 
 PARTS = tuple(_parts())

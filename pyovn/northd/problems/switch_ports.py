@@ -42,7 +42,8 @@ def switch_port(db: Engine, ref: str) -> Iterator[Problem]:
     if len(holders) > 1:
         fact = f"duplicate logical port {row.name}: is in {len(holders)} switches; all but the first ignore it"
         yield Problem(PORT, row.name, fact, nbctl("remove", "Logical_Switch", holders[-1], "ports", ref))
-    yield from _ends(db, row)
+    if row.type or row.options:
+        yield from _ends(db, row)
 
 
 def _is_whole(text: str) -> bool:
@@ -93,7 +94,7 @@ def forbidden_address(db: Engine, ref: str) -> Iterator[Problem]:
 def _is_allowed(network: Network, rules: Sequence[Addresses]) -> bool:
     """Whether one of the rules, which are for the sender's MAC, allows its IP address."""
     listed = [other for rule in rules for other in (rule.ipv6 if network.is_ipv6 else rule.ipv4)]
-    return bool(rules) and (not listed or any(is_within(network, other) for other in listed))
+    return bool(rules) and (not listed or any(network == other or is_within(network, other) for other in listed))
 
 
 def forwarding_group(db: Engine, ref: str) -> Iterator[Problem]:
@@ -135,7 +136,8 @@ def _joints(db: Engine, ref: str) -> Iterator[tuple[str, tuple[str, str]]]:
             yield port.switch, (there.switch, port.name)
 
 
-_JOINTS = index((LogicalSwitchPort, _joints))
+_JOINING = some(LogicalSwitchPort, lambda row: row.type == "switch")
+_JOINTS = index((_JOINING, _joints))
 
 
 def loop(db: Engine, ref: str) -> Iterator[Problem]:
@@ -153,7 +155,7 @@ def loop(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
-    (LogicalSwitchPort, switch_port), (LogicalSwitchPort, shared_address), (LogicalSwitchPort, loop),
+    (LogicalSwitchPort, switch_port), (LogicalSwitchPort, shared_address), (_JOINING, loop),
     (some(LogicalSwitchPort, lambda row: bool(row.port_security)), forbidden_address), (ForwardingGroup, forwarding_group),
 )  # fmt: skip
 """Which rows are checked, and how."""
