@@ -12,15 +12,16 @@ from typing import Any, Protocol
 
 import msgspec
 
+from pyovn.ovsdb.batch import ReadColumn, encoded_values, in_batches
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.condition import VERSION_COLUMN, column_of
 from pyovn.ovsdb.difference import diff_type, patched
-from pyovn.ovsdb.initial import InitialColumn, InitialRows
-from pyovn.ovsdb.operation import Condition
+from pyovn.ovsdb.initial import InitialRows
+from pyovn.ovsdb.operation import Condition, InsertRows
 from pyovn.ovsdb.row import Table, columns_of, make, replaced, table_schema
 from pyovn.ovsdb.schema import BaseType, DatabaseSchema, TableSchema, Type
 from pyovn.ovsdb.tabledata import TableData, tables_data
-from pyovn.ovsdb.value import PYTHON_TYPES, Reader, from_json, reader, sharing
+from pyovn.ovsdb.value import AS_IS, PYTHON_TYPES, Reader, from_json, reader, sharing
 from pyovn.ovsdb.wire import condition_to_json
 
 
@@ -157,12 +158,30 @@ class Copy:
 
     def _initial_rows(self, name: str) -> InitialRows:
         data, columns = self.tables[name], self._columns[name]
-        how = [InitialColumn(each, columns[each].plain, columns[each].read, default) for each, default in data.defaults.items()]
+        how = [ReadColumn(each, columns[each].plain, columns[each].read, default) for each, default in data.defaults.items()]
         return InitialRows(data.table, how)
 
     def apply(self, updates: Updates, *, form: str, transaction_id: str = "") -> list[Change]:
         """Apply an `update` or `update2`. Where it contradicts the copy, the server is right."""
         return self._all_or_none(self._applying(updates, form))
+
+    def apply_encoded(self, updates: msgspec.Raw, inserting: Sequence[InsertRows]) -> list[Change]:
+        """The same for a long `update2`. New rows that are, byte for byte, those which this client is `inserting` are not decoded."""
+        return self._all_or_none(self._applying_encoded(_of_tables(updates), inserting))
+
+    def _applying_encoded(self, tables: Mapping[str, msgspec.Raw], inserting: Sequence[InsertRows]) -> Iterator[Change]:
+        for name in [name for name in tables if name in self.tables]:
+            data, told = self.tables[name], _decode_updates(tables[name])
+            new = {uuid: update.insert for uuid, update in told.items() if update.insert and uuid not in data.rows}
+            made: dict[str, Table] = {}
+            for operation in inserting:
+                made.update(_recognized(operation, new) if operation.table is data.table else ())
+            with contextlib.suppress(msgspec.DecodeError):
+                made |= self._initial_rows(name).inserted({uuid: text for uuid, text in new.items() if uuid not in made})
+            data.add(made)
+            yield from [Change(data.table, uuid, None, row) for uuid, row in made.items()]
+            for uuid in [uuid for uuid in told if uuid not in made]:
+                yield from self._new_form(name, uuid, told[uuid].decoded())
 
     def _applying(self, updates: Updates, form: str) -> Iterator[Change]:
         one = self._old_form if form == "update" else self._new_form
@@ -203,6 +222,29 @@ class Copy:
         return replaced(known, values, _version(told) or known.version)
 
 
+class _Update(msgspec.Struct, gc=False):
+    """A <row-update2>, still encoded."""
+
+    initial: msgspec.Raw = msgspec.Raw()
+    insert: msgspec.Raw = msgspec.Raw()
+    modify: msgspec.Raw = msgspec.Raw()
+    delete: msgspec.Raw = msgspec.Raw()
+
+    def decoded(self) -> dict[str, Any]:
+        return {event: msgspec.json.decode(text) for event, text in msgspec.structs.asdict(self).items() if text}
+
+
+_decode_updates = msgspec.json.Decoder(dict[str, _Update]).decode
+
+
+def _recognized(operation: InsertRows, told: Mapping[str, msgspec.Raw]) -> Iterator[tuple[str, Table]]:
+    """The operation's rows that a server reports as they were sent. They share their values with the sender, which halves its memory."""
+    table = operation.table
+    for rows in in_batches(operation.rows):
+        texts = encoded_values(table, [values for _, values in rows])
+        yield from [(uuid, make(table, uuid, values)) for (uuid, values), text in zip(rows, texts) if bytes(told.get(uuid, b"")) == text]
+
+
 def _of_tables(updates: msgspec.Raw) -> dict[str, msgspec.Raw]:
     return msgspec.json.decode(updates, type=dict[str, msgspec.Raw])
 
@@ -219,9 +261,6 @@ def _copied(type_: Type) -> CopiedColumn:
     is_as_is = type_.is_scalar and type_.key.kind in AS_IS and type_.key.enum is None
     return CopiedColumn(type_, PYTHON_TYPES[type_.key.kind] if is_as_is else None, sharing(free), reader(diff_type(free)))
 
-
-AS_IS = ("string", "integer", "boolean")
-"""Kinds of atoms whose JSON form equals the Python value (JSON integers beyond 64 bits were decoded as floats)."""
 
 REMEMBERED = 1024
 

@@ -102,6 +102,13 @@ class Database:
             transaction.undo()
             raise
 
+    def fill(self, tables: Mapping[str, dict[str, Table]]) -> None:
+        """Store the rows of a file, by table and uuid, in an empty database; raises like `apply`, and leaves it useless then."""
+        transaction = Transaction(self.tables, self.new_uuid, self.new_uuid())
+        for name, rows in tables.items():
+            transaction.add(self.tables[name], rows)
+        self._finish(transaction)
+
     def _finish(self, transaction: Transaction) -> None:
         settle(transaction)
         changes: list[Change] = []

@@ -11,9 +11,11 @@ from typing import Any
 import msgspec
 
 from pyovn.ovsdb.atom import UUID
+from pyovn.ovsdb.batch import UNUSUAL
 from pyovn.ovsdb.bulk import collector_at_rest
 from pyovn.ovsdb.database import Committed, Database
 from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.insertions import checking_reader
 from pyovn.ovsdb.log import Contents, File, Log, Storage, Total, decode, encode, records
 from pyovn.ovsdb.record import pieces_of_file, record_of, row_from_json, snapshot, snapshot_pieces
 from pyovn.ovsdb.row import Table, make, tables_for
@@ -28,6 +30,9 @@ FindClasses = Callable[[DatabaseSchema], Classes]
 
 LATE_RECORDS = 100
 """How many records that were committed during a compaction are copied in one step."""
+
+BATCH = 100
+"""More rows of a table in one record are worth a reader of batches."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,7 +69,7 @@ class DatabaseFile:
         self.database.journal = self._append
 
     def _append(self, committed: Committed) -> None:
-        record = record_of(self.database, committed)
+        record = record_of(self.database, committed, encoded=True)
         if record:
             # Scripts remove the time stamps from records with text tools, which expect them before the tables.
             stamped = {"_date": self._world.now_ms(), "_is_diff": True, **record}
@@ -310,8 +315,21 @@ def _replay(database: Database, rows: dict[str, dict[str, Table]], record: dict[
         if name not in database.tables:
             raise OvsdbError("unknown table", f"No table named {name}.")
         data, table = database.tables[name], rows[name]
-        for uuid, columns in msgspec.json.decode(changes, type=dict[str, msgspec.Raw]).items():
-            _replay_row(data, table, uuid, msgspec.json.decode(columns), (is_diff, version))
+        texts = msgspec.json.decode(changes, type=dict[str, msgspec.Raw])
+        made = _new_rows(data, {uuid: text for uuid, text in texts.items() if uuid not in table}, version) if len(texts) > BATCH else {}
+        table |= made
+        for uuid, columns in texts.items():
+            if uuid not in made:
+                _replay_row(data, table, uuid, msgspec.json.decode(columns), (is_diff, version))
+
+
+def _new_rows(data: TableData, texts: dict[str, msgspec.Raw], version: str) -> dict[str, Table]:
+    """Many insertions at once; none if one is unusual."""
+    with contextlib.suppress(*UNUSUAL):
+        if all(map(UUID.match, texts)):
+            values = checking_reader(data).read(list(texts.values()))
+            return {uuid: make(data.table, uuid, row, version) for uuid, row in zip(texts, values)}
+    return {}
 
 
 def _replay_row(data: TableData, table: dict[str, Table], uuid: str, columns: Any, how: tuple[bool, str]) -> None:
@@ -345,8 +363,7 @@ def _empty(contents: Contents, path: str, classes: FindClasses, new_uuid: Callab
 
 
 def _filled(database: Database, contents: Contents, path: str) -> Database:
-    rows = _replayed(database, contents.records[1:], path)
-    database.apply((database.tables[name], uuid, row) for name, table in rows.items() for uuid, row in table.items())
+    database.fill(_replayed(database, contents.records[1:], path))
     return database
 
 

@@ -26,6 +26,13 @@ class Index:
         """Add a row."""
         self._add(row.uuid, self.keys(row))
 
+    def add_all(self, rows: Iterable[Any]) -> None:
+        """Add rows."""
+        keys = self.keys
+        for row in rows:
+            if found := keys(row):
+                self._add(row.uuid, found)
+
     def remove(self, row: Any) -> None:
         """Remove a row."""
         self._remove(row.uuid, self.keys(row))

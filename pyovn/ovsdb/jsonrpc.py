@@ -53,7 +53,8 @@ _BLANK = b" \t\r\n"
 _NO_MARKS = bytes(set(range(256)) - set(b'"{}'))
 
 USUALLY_WHOLE = 65536
-WORTH_A_GLANCE = 4096
+WORTH_A_GLANCE = 1024
+GLANCE = 16384
 USUAL_DEPTH = 6
 
 FIRST_CHECK = 65536
@@ -106,8 +107,7 @@ class Framer:
         self._buffer += data
         start = 0
         whole: list[bytes] = []
-        goes_on = self._depth > 0 and len(data) >= WORTH_A_GLANCE and self._glance()
-        end = None if goes_on else self._find_end(start)
+        end = self._find_end(start)
         while end is not None:
             whole.append(bytes(memoryview(self._buffer)[start:end]))
             start = self._scanned = end
@@ -130,11 +130,23 @@ class Framer:
             return None
         size = len(buffer)
         while self._scanned < size:
-            if self._in_string and not self._leave_string():
-                return None
-            if self._step_over():
+            is_long = self._scanned - start >= WORTH_A_GLANCE <= size - self._scanned
+            if is_long and self._glance():
+                continue
+            if self._step_to(min(size, self._scanned + (GLANCE if is_long else WORTH_A_GLANCE))):
                 return self._scanned
+            if self._in_string:
+                return None
         return None
+
+    def _step_to(self, stop: int) -> bool:
+        """Scan until the object ends (True), or beyond a position; a string is left unless its end has not arrived."""
+        while not self._in_string or self._leave_string():
+            if self._scanned >= stop:
+                break
+            if self._step_over(stop):
+                return True
+        return False
 
     def _leave_string(self) -> bool:
         """Skip to after the closing quote, if it has arrived; an incomplete escape is examined again later."""
@@ -147,10 +159,10 @@ class Framer:
         self._scanned = len(buffer) - _is_escaped(buffer, len(buffer))
         return False
 
-    def _step_over(self) -> bool:
-        """Skip to the end of the object, to a string with escapes, or to the end of the data; True for the first."""
+    def _step_over(self, stop: int) -> bool:
+        """Skip to the end of the object, to a string with escapes, or to a position; True for the first."""
         buffer = self._buffer
-        for found in _TOKEN.finditer(buffer, self._scanned):
+        for found in _TOKEN.finditer(buffer, self._scanned, stop):
             at, end = found.span()
             if buffer[at] == _OPEN:
                 self._depth += 1
@@ -161,13 +173,13 @@ class Framer:
             if self._in_string or not self._depth:
                 self._scanned = end
                 return not self._depth
-        self._scanned = len(buffer)
+        self._scanned = stop
         return False
 
     def _glance(self) -> bool:
-        """Skip everything that arrived if the object cannot end in it, as for most of a long message; several times as fast as scanning.
+        """Skip the next piece if the object cannot end in it, as for most of a long message; several times as fast as scanning.
         Text outside strings is reduced to braces, and these to the unmatched ones: some `}`, then some `{`."""
-        text = bytes(memoryview(self._buffer)[self._scanned :])
+        text = bytes(memoryview(self._buffer)[self._scanned : self._scanned + GLANCE])
         if text.endswith(b"\\"):
             return False
         braces, in_string = _braces(text, self._in_string)
@@ -178,7 +190,7 @@ class Framer:
             return False
         self._depth += len(braces) - 2 * closing
         self._in_string = in_string
-        self._scanned = len(self._buffer)
+        self._scanned += len(text)
         return True
 
     def _enter(self, start: int) -> bool:

@@ -9,12 +9,14 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from dataclasses import replace as with_fields
 from functools import partial
-from operator import attrgetter
+from itertools import groupby
+from operator import attrgetter, itemgetter
 from typing import Any, Literal
 
 import msgspec
 
 from pyovn.ovsdb.atom import syntax_error
+from pyovn.ovsdb.batch import MIN_ROWS, encoded_rows
 from pyovn.ovsdb.bulk import BULK, collector_at_rest
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.clauses import EVERY_ROW, Clauses, candidates, clauses_of, meets, without
@@ -77,10 +79,9 @@ class View:
 
     def initial(self) -> bytes:
         """The initial rows as JSON."""
-        found = [(table, candidates(table.data, table.clauses)) for table in self.tables.values()]
+        found = [(table, _rows_of(table, table.clauses)) for table in self.tables.values() if "initial" in table.events]
         with collector_at_rest(sum(len(rows) for _, rows in found) > BULK):
-            changes = ((table, Change(table.data.table, row.uuid, None, row)) for table, rows in found for row in rows)
-            return encode_json(self._compose(changes, initial=True))
+            return encode_json({table.data.schema.name: _new_rows(self.form, table, "initial", rows) for table, rows in found if rows})
 
     def update(self, transaction_id: str, changes: Iterable[Change], position: int = 0) -> bytes:
         """A commit's changes as JSON, b"" if none is visible; cached for all clients that share the view. Its `position` in the history
@@ -94,21 +95,40 @@ class View:
 
     def compose(self, changes: Iterable[Change]) -> bytes:
         """Changes as JSON, b"" if none is visible."""
-        tables = self.tables
-        told = self._compose(
-            ((table, change) for change in changes if (table := tables.get(change.table.__table__)) is not None), initial=False
-        )
+        told: dict[str, dict[str, Any]] = {}
+        for kind, run in groupby(changes, itemgetter(0)):
+            table = self.tables.get(kind.__table__)
+            if table is not None and (rows := self._compose(table, run)):
+                told.setdefault(kind.__table__, {}).update(rows)
         return encode_json(told) if told else b""
 
-    def _compose(self, changes: Iterable[tuple[WatchedTable, Change]], *, initial: bool) -> dict[str, dict[str, Any]]:
+    def _compose(self, table: WatchedTable, changes: Iterable[Change]) -> dict[str, Any]:
         tell = _tell if self.form == "update" else _tell2
-        told: dict[str, dict[str, Any]] = {}
-        for table, change in changes:
-            old, new = _seen(table, change.old), _seen(table, change.new)
-            event = "initial" if initial and new is not None else _event(old, new)
-            if event in table.events and (said := tell(table, event, old, new)) is not None:
-                told.setdefault(table.data.schema.name, {})[change.uuid] = said
-        return told
+        told: dict[str, Any] = {}
+        inserted = []
+        for _, uuid, old, new in changes:
+            if table.matches is not None:
+                old, new = _seen(table, old), _seen(table, new)
+            if old is None:
+                inserted.append(new)
+            elif (event := "delete" if new is None else "modify") in table.events and (said := tell(table, event, old, new)) is not None:
+                told[uuid] = said
+        return _new_rows(self.form, table, "insert", [*filter(None, inserted)]) | told if "insert" in table.events else told
+
+
+def _new_rows(form: Form, table: WatchedTable, event: str, rows: Sequence[Table]) -> dict[str, Any]:
+    """The updates for rows that the client does not have."""
+    if form == "update" or len(rows) < MIN_ROWS:
+        tell = _tell if form == "update" else _tell2
+        return {row.uuid: tell(table, event, None, row) for row in rows}
+    texts = encoded_rows(rows, tuple(column.name for column in table.columns if event in column.events))
+    update = b'{"%b":%%b}' % event.encode()
+    return {row.uuid: msgspec.Raw(update % text) for row, text in zip(rows, texts)}
+
+
+def _rows_of(table: WatchedTable, clauses: Clauses) -> list[Table]:
+    rows = candidates(table.data, clauses)
+    return list(rows) if clauses is EVERY_ROW else [row for row in rows if meets(clauses, row)]
 
 
 def view_of(database: Database, form: Form, requests: Any, syntax: Any) -> View:
@@ -148,18 +168,11 @@ def changes_between(old: View, new: View) -> bytes:
         before = old.tables[name]
         if before is table:
             continue
-        for row in _affected(before, table):
-            was, is_ = _seen(before, row), _seen(table, row)
-            if (was is None) != (is_ is None):
-                said = _tell2(table, "delete" if is_ is None else "insert", was, is_)
-                told.setdefault(name, {})[row.uuid] = said
+        gone = [row for row in _rows_of(before, without(before.clauses, table.clauses)) if not meets(table.clauses, row)]
+        come = [row for row in _rows_of(table, without(table.clauses, before.clauses)) if not meets(before.clauses, row)]
+        if gone or come:
+            told[name] = {row.uuid: {"delete": None} for row in gone} | _new_rows(new.form, table, "insert", come)
     return encode_json(told) if told else b""
-
-
-def _affected(old: WatchedTable, new: WatchedTable) -> Iterable[Table]:
-    """The rows that other conditions may add or remove."""
-    yield from candidates(new.data, without(old.clauses, new.clauses))
-    yield from candidates(new.data, without(new.clauses, old.clauses))
 
 
 def any_of(data: TableData, conditions: list[Condition]) -> Match | None:
@@ -237,12 +250,6 @@ def _column(data: TableData, name: str, events: frozenset[str]) -> WatchedColumn
 def _seen(table: WatchedTable, row: Table | None) -> Table | None:
     """The row, if the view includes it."""
     return row if row is None or table.matches is None or table.matches(row) else None
-
-
-def _event(old: Table | None, new: Table | None) -> str:
-    if old is None:
-        return "insert" if new is not None else "nothing"
-    return "delete" if new is None else "modify"
 
 
 def _tell(table: WatchedTable, event: str, old: Table | None, new: Table | None) -> dict[str, Any] | None:

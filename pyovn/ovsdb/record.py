@@ -4,10 +4,13 @@ vSwitch does since 2.15."""
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from itertools import groupby
+from operator import itemgetter
 from typing import Any
 
 import msgspec
 
+from pyovn.ovsdb.batch import MIN_ROWS, encoded_rows
 from pyovn.ovsdb.database import Committed, Database
 from pyovn.ovsdb.difference import diff_type, difference, patched
 from pyovn.ovsdb.log import Total, encode
@@ -22,17 +25,27 @@ WRITTEN_PIECES = 8
 """Pieces that are written and synced together."""
 
 
-def record_of(database: Database, committed: Committed) -> dict[str, Any]:
-    """A commit as a record without a date; empty if no stored column changed."""
+def record_of(database: Database, committed: Committed, *, encoded: bool = False) -> dict[str, Any]:
+    """A commit as a record without a date; empty if no stored column changed. If `encoded`, new rows may be JSON already."""
     record: dict[str, Any] = {}
-    for change in committed.changes:
-        name = change.table.__table__
-        columns = None if change.new is None else _written(database.tables[name], change.old, change.new)
-        if columns is None or columns or change.old is None:
-            record.setdefault(name, {})[change.uuid] = columns
+    for table, run in groupby(committed.changes, itemgetter(0)):
+        data, changes = database.tables[table.__table__], list(run)
+        new = [change.new for change in changes if change.old is None and change.new is not None] if encoded else []
+        if len(new) >= MIN_ROWS:
+            record.setdefault(data.schema.name, {}).update(_inserted(data, new))
+            changes = [change for change in changes if change.old is not None]
+        for change in changes:
+            columns = None if change.new is None else _written(data, change.old, change.new)
+            if columns is None or columns or change.old is None:
+                record.setdefault(data.schema.name, {})[change.uuid] = columns
     if record and committed.comment:
         record["_comment"] = committed.comment
     return record
+
+
+def _inserted(data: TableData, rows: Sequence[Table]) -> dict[str, msgspec.Raw]:
+    texts = encoded_rows(rows, tuple(column.name for column in data.kept))
+    return {row.uuid: msgspec.Raw(text) for row, text in zip(rows, texts)}
 
 
 def _written(data: TableData, old: Table | None, new: Table) -> dict[str, Any]:
@@ -80,8 +93,7 @@ def snapshot_pieces(database: Database, now_ms: int, comment: str) -> Iterator[b
     for data, rows in tables:
         before = b",%b:{" % msgspec.json.encode(data.schema.name)
         for first in range(0, len(rows), PIECE_ROWS):
-            piece = {row.uuid: _written(data, None, row) for row in rows[first : first + PIECE_ROWS]}
-            yield before + msgspec.json.encode(piece)[1:-1]
+            yield before + msgspec.json.encode(_inserted(data, rows[first : first + PIECE_ROWS]))[1:-1]
             before = b","
         yield b"}"
     yield b"}\n"

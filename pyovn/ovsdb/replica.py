@@ -20,7 +20,7 @@ from pyovn.ovsdb.copy import EVERYTHING, Copy, Copying, Interest
 from pyovn.ovsdb.errors import OvsdbError, error_from_json
 from pyovn.ovsdb.history import NO_TRANSACTION
 from pyovn.ovsdb.jsonrpc import Framer, Message, Notify, ProtocolError, Reply, Request, decode
-from pyovn.ovsdb.operation import Assert, Condition, Operation
+from pyovn.ovsdb.operation import Assert, Condition, InsertRows, Operation
 from pyovn.ovsdb.reconnect import PROBE_INTERVAL_S, Action, Reconnect
 from pyovn.ovsdb.row import Ref, Table, tables_of
 from pyovn.ovsdb.schema import DatabaseSchema, canonical
@@ -28,7 +28,7 @@ from pyovn.ovsdb.schema_json import schema_from_json
 from pyovn.ovsdb.store import Pending
 from pyovn.ovsdb.traffic import received, sent
 from pyovn.ovsdb.undecoded import Undecoded, decode_long
-from pyovn.ovsdb.wire import operations_to_json, outcome_from_json
+from pyovn.ovsdb.wire import encodable_operations, outcome_from_json
 
 T = TypeVar("T", bound=Table)
 Then = Callable[[Reply], None]
@@ -134,7 +134,7 @@ class Replica:
             return pending
         guarded = list(operations) if self.lock is None else [Assert(self.lock), *operations]
         self._under_way[self._next_id] = (pending, guarded, len(guarded) - len(operations))
-        self._request("transact", [self.name, *operations_to_json(guarded)])
+        self._request("transact", [self.name, *encodable_operations(guarded)])
         return pending
 
     def forward(self, method: str, params: list[Any], then: Then) -> int:
@@ -436,11 +436,19 @@ class Replica:
             if params[0] == SERVER_MONITOR:
                 self._hear_of_servers(params[-1])
             elif params[0] == self._monitor:
-                self._apply(params[-1], message.method, params[1] if message.method == "update3" else NO_TRANSACTION)
+                transaction_id = params[1] if message.method == "update3" else NO_TRANSACTION
+                if isinstance(params, Undecoded) and isinstance(self._copy, Copy):
+                    self._changes += self._copy.apply_encoded(params.part(-1), self._inserting())
+                    self._last_transaction = transaction_id
+                else:
+                    self._apply(params[-1], message.method, transaction_id)
         elif message.method in ("locked", "stolen") and params == [self.lock]:
             self._owns_lock = message.method == "locked"
         elif message.method == "monitor_canceled" and params == [self._monitor]:
             self._hang_up("the server has canceled the monitor")
+
+    def _inserting(self) -> list[InsertRows]:
+        return [each for _, operations, _ in self._under_way.values() for each in operations if isinstance(each, InsertRows)]
 
     def _send_conditions(self) -> None:
         if not self._watching or self._conditions_under_way or not self._unapplied_conditions or METHODS[self._method] == "monitor":

@@ -13,6 +13,7 @@ from pyovn.ovsdb.database import Outcome
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.guards import Guarded
 from pyovn.ovsdb.history import NO_TRANSACTION, merged
+from pyovn.ovsdb.insertions import transact_in_batches
 from pyovn.ovsdb.jsonrpc import Reply, Request, encode_json
 from pyovn.ovsdb.monitor import Form, View, changes_between, sorted_json, view_of, view_with_conditions
 from pyovn.ovsdb.operation import Comment, Operation, Wait
@@ -21,6 +22,7 @@ from pyovn.ovsdb.rights import DENIALS, check_operation, is_restricted, may_conv
 from pyovn.ovsdb.served import Served, ServerState
 from pyovn.ovsdb.session import Forwarded, Parked, Session, Watch, notification
 from pyovn.ovsdb.transaction import Transaction
+from pyovn.ovsdb.undecoded import Undecoded
 from pyovn.ovsdb.wire import operation_from_json, outcome_to_json
 
 REQUESTS, TRANSACTIONS = counter("jsonrpc_request"), counter("ovsdb_transaction")
@@ -75,6 +77,10 @@ def run_transaction(server: ServerState, session: Session, asked: Parked) -> Any
     TRANSACTIONS.count += 1
     served = server.databases[asked.database]
     elapsed_ms = (server.now() - asked.since) * 1000
+    if isinstance(asked.operations, Undecoded) and not is_restricted(served, session):
+        results = transact_in_batches(served.database, asked.operations, elapsed_ms=elapsed_ms, holds_lock=server.holds(session))
+        if results is not None:
+            return results
     outcome = _run(server, session, served, asked.operations, elapsed_ms)
     if outcome is None and is_restricted(served, session):
         failure = _failure_of_trial(server, session, served, asked.operations)

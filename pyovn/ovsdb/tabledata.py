@@ -20,7 +20,7 @@ from pyovn.ovsdb.index import Index, Keys, hashable, keys_of_columns
 from pyovn.ovsdb.operation import Condition
 from pyovn.ovsdb.row import Table, default_of, fetcher, table_schema
 from pyovn.ovsdb.schema import TableSchema, Type
-from pyovn.ovsdb.value import PYTHON_TYPES, Reader, is_free, settler, sharing, writer
+from pyovn.ovsdb.value import AS_IS, PYTHON_TYPES, Reader, is_free, settler, sharing, writer
 
 WORTH_AN_INDEX = 32
 """Smaller tables are scanned; larger ones get an index on a column at its first look-up."""
@@ -70,8 +70,7 @@ class TableData:
         """Insert new rows by their uuids."""
         self.rows.update(made)
         for index in self.indexes:
-            for row in made.values():
-                index.add(row)
+            index.add_all(made.values())
         for link in self.links:
             link.count(made.values())
 
@@ -93,8 +92,7 @@ class TableData:
 
     def _index(self, keys: Keys) -> Index:
         index = Index(keys)
-        for row in self.rows.values():
-            index.add(row)
+        index.add_all(self.rows.values())
         self.indexes.append(index)
         return index
 
@@ -209,7 +207,7 @@ def tables_data(tables: Mapping[str, type[Table]]) -> dict[str, TableData]:
 
 
 def _kept(data: TableData, name: str, type_: Type) -> KeptColumn:
-    as_is = type_.is_scalar and type_.key.kind in ("integer", "boolean", "string")
+    as_is = type_.is_scalar and type_.key.kind in AS_IS
     write = None if as_is else data.writers[name]
     return KeptColumn(name, data.defaults[name], write, type_, write if type_.max == 1 else writer(diff_type(type_)))
 

@@ -89,6 +89,11 @@ class Transaction:
         else:
             touched[uuid] = old
 
+    def add(self, data: TableData, made: dict[str, Table]) -> None:
+        """Insert rows whose uuids are new."""
+        data.add(made)
+        self.before.setdefault(data.schema.name, {}).update(dict.fromkeys(made))
+
     def undo(self) -> None:
         """Roll back: restore every touched row."""
         for name, rows in reversed(self.before.items()):
@@ -140,12 +145,11 @@ def _must_be_new(transaction: Transaction, data: TableData, uuid: str) -> None:
 def _insert_rows(transaction: Transaction, operation: InsertRows) -> Result:
     table, version = operation.table, transaction.version
     data = transaction.data(table)
-    for uuid, _ in operation.rows:
-        _must_be_new(transaction, data, uuid)
     made = {uuid: make(table, uuid, values, version) for uuid, values in operation.rows}
+    for uuid in sorted(made.keys() & data.rows.keys() | made.keys() & transaction.before.get(data.schema.name, {}).keys()):
+        _must_be_new(transaction, data, uuid)
     assert len(made) == len(operation.rows), "each row has a uuid of its own"
-    data.add(made)
-    transaction.before.setdefault(data.schema.name, {}).update(dict.fromkeys(made))
+    transaction.add(data, made)
     return Result(count=len(made))
 
 

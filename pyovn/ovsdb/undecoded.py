@@ -8,7 +8,7 @@ from typing import Any, overload
 
 import msgspec
 
-from pyovn.ovsdb.jsonrpc import Message, Reply, Request, decode, may_have_zero
+from pyovn.ovsdb.jsonrpc import Message, Notify, Reply, Request, decode, may_have_zero
 
 
 class Undecoded(Sequence[Any]):
@@ -42,7 +42,7 @@ class Undecoded(Sequence[Any]):
 
 
 class _Long(msgspec.Struct):
-    id: int | str | list[Any] | dict[str, Any]
+    id: int | str | list[Any] | dict[str, Any] | None
     method: str | None = None
     params: list[msgspec.Raw] | None = None
     result: list[msgspec.Raw] | None = None
@@ -54,7 +54,7 @@ _decode_long = msgspec.json.Decoder(_Long).decode
 
 
 def decode_long(frame: bytes) -> Message:
-    """Like `jsonrpc.decode`, but a transaction's parameters and results that are arrays are `Undecoded`."""
+    """Like `jsonrpc.decode`, but the parameters of transactions and updates, and results that are arrays are `Undecoded`."""
     # Undecoded parts are checked for everything but their characters' encoding.
     if not frame.isascii() or may_have_zero(frame):
         return decode(frame)
@@ -62,6 +62,9 @@ def decode_long(frame: bytes) -> Message:
         message = _decode_long(frame)
     except (msgspec.DecodeError, RecursionError):
         return decode(frame)
+    if message.id is None:
+        is_update = message.method in ("update2", "update3") and message.params is not None and message.result is None
+        return Notify(str(message.method), Undecoded(message.params or [])) if is_update else decode(frame)
     if message.method == "transact" and message.params is not None and message.result is None:
         return Request(message.method, Undecoded(message.params), message.id)
     if message.method is None and message.result is not None:

@@ -26,6 +26,9 @@ NO_LIMIT = 2**32 - 1
 REMEMBERED = 1024
 """How many decoded values of a column are cached."""
 
+AS_IS = ("string", "integer", "boolean")
+"""Kinds of atoms whose JSON form equals the Python value (JSON integers beyond 64 bits were decoded as floats)."""
+
 PYTHON_TYPES: dict[str, type] = {"integer": int, "real": float, "boolean": bool, "string": str, "uuid": str}
 
 
@@ -200,9 +203,11 @@ def from_json(type_: Type, given: Any, resolve: Resolve = None) -> Any:
 def writer(type_: Type) -> Callable[[Any], Any]:
     """A function from a typed value to JSON."""
     kind = type_.key.kind
-    as_is = kind in ("integer", "boolean", "string")
+    as_is = kind in AS_IS
     if type_.value is not None:
         value_kind = type_.value.kind
+        if as_is and value_kind in AS_IS:
+            return lambda pairs: ["map", [*map(list, pairs.items())]]
         return lambda pairs: ["map", [[atom_to_json(kind, key), atom_to_json(value_kind, value)] for key, value in pairs.items()]]
     if type_.is_scalar:
         return (lambda atom: atom) if as_is else (lambda atom: atom_to_json(kind, atom))

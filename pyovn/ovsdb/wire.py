@@ -4,10 +4,14 @@ reverse."""
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import lru_cache
 from typing import Any
 
-from pyovn.ovsdb.atom import UUID, Resolve, syntax_error
-from pyovn.ovsdb.condition import ALWAYS, NEVER, UUID_COLUMN, column_of, compared_type, condition_from_json
+import msgspec
+
+from pyovn.ovsdb.atom import IDENTIFIER, UUID, Resolve, syntax_error
+from pyovn.ovsdb.batch import encoded_values, in_batches
+from pyovn.ovsdb.condition import ALWAYS, EVERYWHERE, NEVER, UUID_COLUMN, column_of, compared_type, condition_from_json
 from pyovn.ovsdb.database import Database, Outcome
 from pyovn.ovsdb.errors import error_from_json
 from pyovn.ovsdb.members import check_members, refused
@@ -33,7 +37,7 @@ from pyovn.ovsdb.row import Table, table_schema
 from pyovn.ovsdb.schema import Type
 from pyovn.ovsdb.tabledata import TableData
 from pyovn.ovsdb.transaction import Transaction
-from pyovn.ovsdb.value import from_json, to_json
+from pyovn.ovsdb.value import from_json, to_json, writer
 
 MEMBERS: dict[str, tuple[dict[str, str], dict[str, str]]] = {
     "insert": ({"table": "id", "row": "object"}, {"uuid-name": "id", "uuid": "string"}),
@@ -54,8 +58,11 @@ USUAL: dict[str, dict[str, type]] = {
     "update": {"table": str, "where": list, "row": dict},
     "mutate": {"table": str, "where": list, "mutations": list},
     "delete": {"table": str, "where": list},
+    "select": {"table": str, "where": list, "columns": list},
+    "wait": {"table": str, "where": list, "until": str, "rows": list, "columns": list, "timeout": int},
 }
-"""Operations with exactly their required members, the usual case, are recognized several times as fast as they are checked."""
+"""Operations with exactly these members, and insertions with a uuid or a name, are recognized several times as fast as they are checked."""
+
 
 def transact_json(database: Database, operations: Sequence[Any], **session: Any) -> list[Any] | None:
     """Run the operations of a `transact` request (without the database's name) and return the result; None if it has to wait. `session` has
@@ -108,7 +115,14 @@ def operation_from_json(tables: Mapping[str, TableData], given: Any, resolve: Re
 
 
 def _is_usual(given: dict[str, Any], members: dict[str, type]) -> bool:
-    return len(given) == len(members) + 1 and all(type(given.get(name)) is type_ for name, type_ in members.items())
+    for name, type_ in members.items():
+        if type(given.get(name)) is not type_:
+            return False
+    if len(given) == len(members) + 1:
+        return True
+    label = given.get("uuid-name")
+    is_named = type(given.get("uuid")) is str or (type(label) is str and IDENTIFIER.match(label) is not None)
+    return is_named and given["op"] == "insert" and len(given) == len(members) + 2
 
 
 def _checked_operation(tables: Mapping[str, TableData], given: Any, resolve: Resolve, what: str) -> Operation:
@@ -232,6 +246,20 @@ def operations_to_json(operations: Iterable[Operation]) -> list[dict[str, Any]]:
     ]
 
 
+def encodable_operations(operations: Iterable[Operation]) -> list[Any]:
+    """The same for an encoder: the rows of an `InsertRows` are JSON already."""
+    found: list[Any] = []
+    for operation in operations:
+        if not isinstance(operation, InsertRows):
+            found.append(operation_to_json(operation))
+            continue
+        insertion = b'{"op":"insert","table":"%b","uuid":"%%b","row":%%b}' % operation.table.__table__.encode()
+        for rows in in_batches(operation.rows):
+            texts = encoded_values(operation.table, [values for _, values in rows])
+            found += [msgspec.Raw(insertion % (uuid.encode(), text)) for (uuid, _), text in zip(rows, texts)]
+    return found
+
+
 def operation_to_json(operation: Operation) -> dict[str, Any]:
     """One <operation> as a client sends it; a `Named` value becomes `["named-uuid", …]`."""
     match operation:
@@ -272,8 +300,13 @@ def _wait_to_json(operation: Wait) -> dict[str, Any]:
 
 
 def _columns_to_json(table: type[Table], row: Mapping[str, Any]) -> dict[str, Any]:
-    schema = table_schema(table)
-    return {name: to_json(_type_of(schema, name), value) for name, value in row.items()}
+    writers = _writers(table)
+    return {name: writers[name](value) for name, value in row.items()}
+
+
+@lru_cache(1024)
+def _writers(table: type[Table]) -> dict[str, Callable[[Any], Any]]:
+    return {name: writer(column.type) for name, column in (table_schema(table).columns | EVERYWHERE).items()}
 
 
 def _type_of(schema: Any, name: str) -> Type:
@@ -290,12 +323,19 @@ def condition_to_json(table: type[Table], condition: Condition) -> Any:
     """One <condition>."""
     if condition in (ALWAYS, NEVER):
         return condition == ALWAYS
+    if type(condition.value) is str and condition.function == "==":
+        return [condition.column, "==", _atom_writer(table, condition.column)(condition.value)]
     column = column_of(table_schema(table), condition.column)
     assert column is not None, f"no column {condition.column} in {table.__table__}"
     type_, value = compared_type(column, condition.function), condition.value
     if type_.is_set and not isinstance(value, tuple | list | set | frozenset):
         value = () if value is None else (value,)
     return [condition.column, condition.function, to_json(type_, tuple(value) if type_.is_set else value)]
+
+
+@lru_cache(1024)
+def _atom_writer(table: type[Table], column: str) -> Callable[[Any], Any]:
+    return writer(Type(_type_of(table_schema(table), column).key))
 
 
 def _mutation_to_json(table: type[Table], mutation: Mutation) -> list[Any]:

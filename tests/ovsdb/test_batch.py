@@ -1,0 +1,109 @@
+"""Many rows at once give the same as one by one: in a server, its file, and a copy."""
+
+from __future__ import annotations
+
+import json
+from random import Random
+
+import msgspec
+import pytest
+
+from pyovn.ovsdb import batch, replica, server
+from pyovn.ovsdb.database_file import database_of_records
+from pyovn.ovsdb.jsonrpc import Framer
+from pyovn.ovsdb.log import decode
+from pyovn.ovsdb.operation import Insert, InsertRows
+from pyovn.ovsdb.record import snapshot
+from pyovn.ovsdb.replica import Replica
+from pyovn.ovsdb.row import columns_of, tables_of
+from pyovn.ovsdb.wire import operation_to_json, transact_json
+from pyovn.schemas import sb
+from tests.ovsdb.wires import Client, Wire, empty_database, new_server, uuids
+
+DATAPATH = "dddddddd-0000-4000-8000-000000000000"
+COUNT = 150
+
+
+@pytest.fixture(autouse=True)
+def every_message_is_long(monkeypatch):
+    monkeypatch.setattr(batch, "MAX_ROWS", 40)
+    monkeypatch.setattr(Framer, "take", Framer.feed)
+    for module in (server, replica):
+        monkeypatch.setattr(module, "LARGE", 1000)
+
+
+def insertions():
+    random = Random(1)
+    yield Insert(sb.DatapathBinding, {"tunnel_key": 1}, uuid=DATAPATH)
+    for number in range(COUNT):
+        flow = {
+            "logical_datapath": DATAPATH, "priority": number, "match": f'inport == "{number}%b"', "controller_meter": "",
+            "external_ids": {"b": "x", "a": str(number)}, "tags": {},
+        }  # fmt: skip
+        some = {name: value for name, value in flow.items() if random.random() < 0.7}
+        yield Insert(sb.LogicalFlow, {**some, "pipeline": "egress"}, uuid=f"{number:08x}-1111-4000-8000-000000000000")
+    for number in range(1, COUNT):
+        port = {"logical_port": str(number), "datapath": DATAPATH, "tunnel_key": number, "mac": ("a", "b")[: number % 3], "up": False}
+        yield Insert(sb.PortBinding, port, uuid=f"{number:08x}-2222-4000-8000-000000000000")
+
+
+def contents(tables):
+    return {name: {uuid: repr(columns_of(row)) for uuid, row in data.rows.items()} for name, data in tables.items()}
+
+
+FLAWS = [
+    {}, {"uuid": "00000003-1111-4000-8000-000000000000"}, {"uuid": "nonsense"}, {"uuid": "ABCDEF03-1111-4000-8000-000000000000"},
+    {"uuid": DATAPATH}, {"more": 1}, {"row": 5}, {"row": {}}, {"table": "Nothing"}, {"uuid-name": "x"},
+    *({"row": {"pipeline": "ingress", name: value}} for name, value in (
+        ("priority", 1 << 20), ("priority", "1"), ("priority", 1.0), ("priority", ["set", [1]]), ("match", 5), ("match", ["set", ["a"]]),
+        ("nothing", 1), ("pipeline", "sideways"), ("tags", ["map", [["a", "1"], ["a", "2"]]]), ("_uuid", ["uuid", DATAPATH]),
+        ("logical_datapath", ["named-uuid", "x"]), ("logical_datapath", ["uuid", DATAPATH.replace("d", "e")]),
+    )),
+]  # fmt: skip
+
+
+@pytest.mark.parametrize("flaw", FLAWS, ids=str)
+def test_a_long_transaction_has_the_results_of_its_operations_one_by_one(flaw):
+    operations = [operation_to_json(each) for each in insertions()]
+    operations[50] |= flaw
+    operations.append({"op": "select", "table": "Datapath_Binding", "where": [], "columns": ["tunnel_key"]})
+    plain, batched = (empty_database(sb, lambda: DATAPATH.replace("d", "a")) for _ in range(2))
+    assert Client(new_server(batched), 1).call("transact", sb.SCHEMA, *operations) == transact_json(plain, operations)
+    assert contents(batched.tables) == contents(plain.tables)
+
+
+def test_a_file_gives_back_the_rows():
+    database = empty_database(sb)
+    assert database.transact(list(insertions())).error is None
+    records = decode(snapshot(database, 0, ""), "file", members=msgspec.Raw)
+    assert contents(database_of_records(records, "file", uuids(), lambda _: tables_of(sb)).tables) == contents(database.tables)
+
+
+def test_copies_get_the_rows_and_the_sender_does_not_decode_its_own():
+    source, database = empty_database(sb), empty_database(sb)
+    source.transact(list(insertions()))
+    flows = InsertRows(sb.LogicalFlow, [(uuid, columns_of(row)) for uuid, row in source.tables["Logical_Flow"].rows.items()])
+    servers = {"tcp:a": new_server(database)}
+    sender, late = (Wire(Replica(sb, ["tcp:a"]), servers, port=port) for port in (10, 20))
+    sender.run(1)
+    pending = sender.replica.transact([flows, *(each for each in insertions() if each.table is not sb.LogicalFlow)])
+    sender.run(1)
+    late.run(1)
+    assert (pending.error, len(pending.results)) == (None, 2 * COUNT)
+    for table in (sb.LogicalFlow, sb.PortBinding):
+        wanted = contents(source.tables)[table.__table__]
+        assert all({uuid: repr(columns_of(row)) for uuid, row in wire.replica.rows(table).items()} == wanted for wire in (sender, late))
+    assert all(row.tags is source.tables["Logical_Flow"].rows[uuid].tags for uuid, row in sender.replica.rows(sb.LogicalFlow).items())
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_long_messages_are_framed_wherever_they_are_cut(seed):
+    random = Random(seed)
+    words = ["}", "{", '"', "\\", '\\"}', "x" * 3000, "y"]
+    values = [{"a": [{"b": "".join(random.choices(words, k=3))} for _ in range(random.choice([0, 5, 100]))]} for _ in range(6)]
+    stream, framer, frames = "".join(map(json.dumps, values)).encode(), Framer(), []
+    while stream:
+        size = random.choice([1, 700, 5000, 100_000])
+        frames += framer.feed(stream[:size])
+        stream = stream[size:]
+    assert list(map(json.loads, frames)) == values
