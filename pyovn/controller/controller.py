@@ -1,7 +1,8 @@
 """The host's agent as one machine.
 
 It turns changes of the databases into flows and rows, and packets from the switch into rows. Each tick reads the changes, updates the
-queries, and sends at most one transaction to each database and one bundle to the switch.
+queries, and sends at most one transaction to each database and one bundle to the switch. Many flows are computed and sent over several
+ticks, in each of which packets are answered.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ from pyovn.controller.problems import complain, problem_operations
 from pyovn.controller.progress import Progress
 from pyovn.controller.qos import qos_operations
 from pyovn.controller.routing import route_operations
-from pyovn.controller.rules import take_rules
+from pyovn.controller.rules import take_some_rules
 from pyovn.controller.services.desk import Desk
 from pyovn.controller.unbound import DEAD_ENDS, leads_nowhere
 from pyovn.edits.writer import OPERATIONS, Unit, Writer
@@ -56,6 +57,9 @@ binding_log = logging.getLogger("binding")
 
 MOST_ROUNDS = 100
 """How often a tick repeats because of changes from its own transactions."""
+
+UNITS_A_TURN = 400
+"""How many rows are compiled to flows in one tick."""
 
 HOST_QUERIES: tuple[Callable[[Engine], Iterable[Operation]], ...] = (
     flow_table_operations, tunnel_operations, evpn_tunnel_operations, patch_operations, mirror_operations, qos_operations,
@@ -90,6 +94,10 @@ class Controller:
         """The bridge had another fail mode, so the switch may have installed a flow with the action NORMAL."""
         self._host_schema: DatabaseSchema | None = None
         self._nameless = False
+        self._is_computing = False
+        """Whether the next tick has more flows to compute or to send."""
+        self._has_gained = False
+        """Whether flows were added since the last update."""
         self._now = 0.0
         self.db.feed([Fact(Process, PROCESS, None, process), Fact(Allocators, ALLOCATORS, None, self.allocators)])
 
@@ -105,10 +113,11 @@ class Controller:
             before = self.written
             self._round(now)
             # A database in this process replies at once, and there may be new changes.
-            if self.written == before or not (self.sb.answered or self.ovs.answered):
+            if self._is_computing or self.written == before or not (self.sb.answered or self.ovs.answered):
                 return
 
     def _round(self, now: float) -> None:
+        self._is_computing = False
         self.switch.listen(now)
         self.progress.watch(now)
         is_following = not self.paused and self._follow(now)
@@ -116,7 +125,6 @@ class Controller:
         self.desk.take_all(self.switch.take_packets(), now, has_rows=self._whole)
         self.desk.count(self.switch.take_counts())
         if is_following:
-            self._assign_zones()
             self._program(now)
         self._serve(now)
         if is_following:
@@ -140,6 +148,8 @@ class Controller:
 
     def due(self) -> float:
         """When the next timer expires."""
+        if self._is_computing:
+            return self._now
         desk = self.desk.due() if self.switch.connected else NEVER
         others = (self.progress, self._claims, self.sb, self.ovs)
         return min(self.switch.due(), desk, *(other.due(self._now) for other in others))
@@ -269,25 +279,43 @@ class Controller:
 
     def _program(self, now: float) -> None:
         """Send flows to the switch, then report which configuration is in effect."""
-        if not chassis_ref(self.db):
+        was_busy, wanted = self.switch.is_busy, None
+        if not was_busy:
+            self._assign_zones()
+        if not chassis_ref(self.db) and not was_busy:
             return
-        rules = take_rules(self.db)
-        self.switch.want(*rules)
-        if self.switch.desired.shared and (any(self.db.take(DEAD_ENDS)) or rules.gained):
-            put_last(self.switch.desired, partial(leads_nowhere, self.db.items(DEAD_ENDS)))
-        adjusted = {said.name for said in chain(*self.db.take(METERS))}
-        self.switch.adjust(self.allocators.meters.of[name] for name in adjusted & self.allocators.meters.of.keys())
-        self.switch.end(self.db.take(LET_THROUGH).lost + self.db.take(BY_NEXT_HOP).lost)
-        self.switch.flush(now)
+        if was_busy or self._compute():
+            self.switch.flush(now)
+            self._take_back_numbers()
+            # What has changed while the switch was busy is computed next.
+            self._is_computing = self.switch.is_sending or (was_busy and not self.switch.is_busy)
+            if not was_busy:
+                self.progress.follow(*self.db.take(CLAIMED), self.sb.store.connected and self.interest.is_complete)
+                wanted = next((row.nb_cfg for row in self.sb.store.rows(sb.SBGlobal).values()), 0) if self.interest.met else None
+        if self.switch.connected:
+            self.progress.confirm(wanted, now)
+
+    def _take_back_numbers(self) -> None:
         for kind, number in self.switch.take_unnamed():
             if kind:
                 take_back(self.allocators.meters, number)
             else:
                 take_back(self.allocators.groups, number)
-        self.progress.follow(*self.db.take(CLAIMED), self.sb.store.connected and self.interest.is_complete)
-        if self.switch.connected:
-            wanted = next((row.nb_cfg for row in self.sb.store.rows(sb.SBGlobal).values()), 0)
-            self.progress.confirm(wanted if self.interest.met else None, now)
+
+    def _compute(self) -> bool:
+        """Compute a turn's share of the flows; returns whether that was all, and the next update is ready."""
+        rules, is_all = take_some_rules(self.db, UNITS_A_TURN)
+        self.switch.want(*rules)
+        self._is_computing, self._has_gained = not is_all, self._has_gained or bool(rules.gained)
+        if not is_all:
+            return False
+        if self.switch.desired.shared and (any(self.db.take(DEAD_ENDS)) or self._has_gained):
+            put_last(self.switch.desired, partial(leads_nowhere, self.db.items(DEAD_ENDS)))
+        self._has_gained = False
+        adjusted = {said.name for said in chain(*self.db.take(METERS))}
+        self.switch.adjust(self.allocators.meters.of[name] for name in adjusted & self.allocators.meters.of.keys())
+        self.switch.end(self.db.take(LET_THROUGH).lost + self.db.take(BY_NEXT_HOP).lost)
+        return True
 
     def _serve(self, now: float) -> None:
         """Send messages that follow from received packets and timers, after the flows that they need."""

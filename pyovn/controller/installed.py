@@ -1,18 +1,21 @@
 """The OpenFlow session with the switch: sends differences between installed and wanted flows, in atomic bundles.
 
-A new session begins with one bundle that replaces all flows. So a restart of the agent or the switch loses no packets.
+A new session begins with one bundle of all that the switch lacks or has too much (`survey.py`). So a restart of the agent or the switch
+loses no packets. A large bundle is sent over several turns.
 """
 
 from __future__ import annotations
 
 import logging
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from enum import Enum
+from itertools import chain, islice
 
 from pyovn.controller.desired import Content, Desired, content_of, contents_of, take_changed, update
 from pyovn.controller.groups import in_parts
 from pyovn.controller.rule import Rule, RuleKey
+from pyovn.controller.survey import Survey
 from pyovn.controller.tables import GENEVE_CLASS, GENEVE_TYPE
 from pyovn.coverage import counter
 from pyovn.failure import tell_left_out
@@ -22,6 +25,8 @@ from pyovn.openflow.connection import Channel
 from pyovn.openflow.message import (
     ALL_GROUPS,
     ALL_TABLES,
+    AggregateReply,
+    AggregateRequest,
     BarrierReply,
     BarrierRequest,
     BundleAdd,
@@ -55,12 +60,13 @@ from pyovn.value import replace
 log, packet_log = logging.getLogger("ofctrl"), logging.getLogger("pinctrl")
 
 REPLACED = counter("lflow_run")
-"""How often all flows were sent, instead of changes."""
+"""How often all flows were sent or compared, instead of changes."""
 
 ALL_METERS = 0xFFFFFFFF
 RETRY_S = 1.0
 """The delay before a bundle that was refused is sent again; it doubles each time."""
 RETRY_MAX_S = 32.0
+FLOWS_A_TURN = 2000
 OPTION = TlvMapping(GENEVE_CLASS, GENEVE_TYPE, 4, 0)
 
 
@@ -77,6 +83,7 @@ class Phase(Enum):
     DOWN = "down"
     OPTIONS = "waiting for the table of tunnel options"
     READY = "ready to be told everything"
+    SURVEY = "telling what it has"
     SYNCED = "told everything"
 
 
@@ -110,16 +117,37 @@ class Switch:
         self._groups: dict[int, int] = {}
         """The number of flows that use each installed group."""
         self._meters: dict[int, int] = {}
+        self._idle: tuple[set[int], set[int]] = (set(), set())
+        """The groups and the meters that have lost their last flow during this update; a later flow of it may use them."""
         self._limiting: set[int] = set()
         """The meters that the switch has."""
         self._bundle = 0
+        self._sending: Iterator[None] | None = None
+        """The remaining turns of the update that is being sent."""
+        self._is_first = False
+        """Whether that update is the one with all flows."""
+        self._repeats = False
+        self._has_flows = False
+        """Whether the switch had flows when the session began, which have not been looked at."""
+        self._survey: Survey | None = None
+        self._skipped = 0
         self._retry_at = NEVER
         self._retry_s = RETRY_S
 
     @property
     def connected(self) -> bool:
         """Whether the session exists and all flows have been sent."""
-        return self.phase is Phase.SYNCED
+        return self.phase is Phase.SYNCED and not self._is_first
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether the wanted flows are being compared or sent, and must not change."""
+        return self.is_sending or self.phase is Phase.SURVEY
+
+    @property
+    def is_sending(self) -> bool:
+        """Whether `flush` has more to do at once."""
+        return self._sending is not None
 
     def want(self, gained: Iterable[Rule], lost: Iterable[Rule]) -> None:
         """Apply changes of the wanted flows."""
@@ -175,26 +203,23 @@ class Switch:
 
     def mark(self) -> int:
         """The number of the update that contains all flows wanted now; it is done when `confirmed` reaches it."""
-        return self._sent + (self.phase is not Phase.SYNCED)
+        return self._sent + (self.phase is not Phase.SYNCED or self.is_sending)
 
     def say_everything_again(self) -> None:
         """Replace all installed flows."""
-        if self.phase is Phase.SYNCED:
+        if self.phase in (Phase.SYNCED, Phase.SURVEY):
             self.phase = Phase.READY
 
     def repeat(self) -> None:
-        """Send all flows and groups again, and delete nothing: flows that the switch has learned, and counters, stay."""
-        if self.phase is Phase.SYNCED:
-            REPLACED.count += 1
-            groups: list[FlowMod | GroupMod] = [replace(self._group(each), command=GroupCommand.ADD_OR_MODIFY) for each in self._groups]
-            self._commit(groups, [(place, content, content) for place, content in self._accepted()])
+        """Send all flows and groups with the next update, and delete nothing: flows that the switch has learned, and counters, stay."""
+        self._repeats = True
 
     def _accepted(self) -> Iterator[tuple[RuleKey, Content]]:
         return (flow for flow in contents_of(self.desired) if self._refused.get(flow[0]) != flow[1])
 
     def abandon(self) -> None:
         """Stop using this session, because it belongs to another bridge than the integration bridge."""
-        self.phase, self._epoch = Phase.DOWN, self.channel.epoch
+        self.phase, self._epoch, self._sending = Phase.DOWN, self.channel.epoch, None
 
     def _say(self, message: Message) -> int:
         """Send a message; returns its transaction id, or 0 if it cannot be encoded, such as a flow with too many actions."""
@@ -227,7 +252,7 @@ class Switch:
     def listen(self, now: float) -> None:
         """Process messages from the switch."""
         if not self.channel.connected:
-            self.phase, self._epoch = Phase.DOWN, 0
+            self.phase, self._epoch, self._sending = Phase.DOWN, 0, None
         elif self.channel.epoch != self._epoch:
             self._begin()
         elif self.phase is Phase.DOWN:
@@ -236,31 +261,51 @@ class Switch:
             self._hear(xid, message, now)
 
     def flush(self, now: float) -> None:
-        """Send changes, or all flows in a new session or after a refusal."""
-        if self.phase is Phase.READY and not now < self._wait_until():
-            self._replace()
-        elif self.phase is Phase.SYNCED:
-            changed = take_changed(self.desired)
-            changes = self._differences((place, self._taken(place, before)) for place, before in changed.items())
-            if changes or self.ended or None in self.stale.values():
-                self._commit([], changes)
+        """Send changes, or all flows in a new session or after a refusal; of very many, the next part."""
+        self._sending = self._sending or self._next_update(now)
+        if self._sending is not None and next(self._sending, "done"):
+            self._sending, self._is_first = None, False
+
+    def _next_update(self, now: float) -> Iterator[None] | None:
+        if self.phase is Phase.READY and self._has_flows:
+            self.phase, self._has_flows, self._skipped = Phase.SURVEY, False, self.channel.skipped
+            self._survey = Survey(self.desired, self._say)
+        elif self.phase is Phase.READY and not now < self._wait_until():
+            return self._replace(None)
+        elif self.phase is Phase.SURVEY and self._survey is not None:
+            if self._survey.has_failed or self.channel.skipped != self._skipped:
+                log.info("cannot read all that the switch has")
+                self._survey = self._survey if self._survey.asked else None
+                return self._replace(None)
+            return None if self._survey.asked else self._replace(self._survey)
+        elif self.phase is Phase.SYNCED and (self.desired.changed or self._repeats or self.ended or None in self.stale.values()):
+            return self._update()
+        return None
 
     def _wait_until(self) -> float:
         return 0.0 if self._retry_at == NEVER else self._retry_at
 
     def _begin(self) -> None:
         self.phase, self._epoch = Phase.OPTIONS, self.channel.epoch
+        self._sending, self._survey, self._has_flows = None, None, False
         self._barriers, self._unconfirmed, self._refused = {}, {}, {}
         self._retry_at, self._retry_s = NEVER, RETRY_S
         packet_log.info("connected to the switch")
         # Without these settings, no packet-ins arrive, or they lack userdata.
         self._say(SetConfig(miss_send_len=0xFFFF))
         self._say(SetPacketInFormat(PacketInFormat.NXT_PACKET_IN2))
+        self._say(AggregateRequest())
         self._say(TlvTableRequest())
 
     def _hear(self, xid: int, message: Message, now: float) -> None:
         if isinstance(message, PacketIn):
             self.packets.append(message)
+        elif self._survey is not None and xid in self._survey.asked:
+            self._survey.hear(xid, message)
+            if self.phase is not Phase.SURVEY and not self._survey.asked:
+                self._survey = None
+        elif isinstance(message, AggregateReply):
+            self._has_flows = self.phase is Phase.OPTIONS and message.flows > 0
         elif isinstance(message, FlowStatsReply):
             self.counts.extend(message.flows)
         elif isinstance(message, TlvTableReply) and self.phase is Phase.OPTIONS:
@@ -281,7 +326,7 @@ class Switch:
         if not failed:
             return
         # Later bundles may fail only because this one has, so their errors say nothing about their flows.
-        is_first, self.phase, self._unconfirmed, self._barriers = self.connected, Phase.READY, failed, {}
+        is_first, self.phase, self._unconfirmed, self._barriers = self.phase is Phase.SYNCED, Phase.READY, failed, {}
         if difference := next(iter(failed.values()))[xid]:
             place, _, content = difference
             log.warning("rule left out: table=%d,priority=%d,%s", place.table, place.priority, place.match)
@@ -289,56 +334,94 @@ class Switch:
         elif is_first:
             self._retry_at, self._retry_s = now + self._retry_s, min(2 * self._retry_s, RETRY_MAX_S)
 
-    def _replace(self) -> None:
-        """Replace all flows, groups and meters in one bundle."""
-        log.debug("clearing all flows")
+    def _update(self) -> Iterator[None]:
+        changed = take_changed(self.desired).items()
+        changes = ((place, self._taken(place, before), self._taken(place, content_of(self.desired, place))) for place, before in changed)
+        if not self._repeats:
+            return self._commit([], changes, lambda change: change[1] != change[2])
+        REPLACED.count += 1
+        self._repeats = False
+        groups: list[FlowMod | GroupMod] = [replace(self._group(each), command=GroupCommand.ADD_OR_MODIFY) for each in self._groups]
+        again = ((place, content, content) for place, content in self._accepted())
+        return self._commit(groups, chain(changes, again), lambda change: change[1] != change[2] or change[2] is not None)
+
+    def _replace(self, found: Survey | None) -> Iterator[None]:
+        """Make flows, groups and meters the wanted ones in one bundle: those that differ from what was found, or else all."""
         REPLACED.count += 1
         take_changed(self.desired)
         self._groups, self._meters, self._limiting, self._unconfirmed = {}, {}, set(), {}
         self.stale = dict.fromkeys(self.stale)
-        self._retry_at = NEVER
-        self._say(MeterMod(MeterCommand.DELETE, ALL_METERS))
-        clear: list[FlowMod | GroupMod] = [
-            FlowMod(command=FlowCommand.DELETE, table=ALL_TABLES),
-            GroupMod(GroupCommand.DELETE, ALL_GROUPS),
-        ]
-        self._commit(clear, [(place, None, content) for place, content in self._accepted()])
-        self.phase = Phase.SYNCED
+        self.phase, self._retry_at, self._is_first, self._repeats = Phase.SYNCED, NEVER, True, False
+        wanted = ((place, None, content) for place, content in self._accepted())
+        if found is None:
+            log.debug("clearing all flows")
+            self._say(MeterMod(MeterCommand.DELETE, ALL_METERS))
+            clear = [FlowMod(command=FlowCommand.DELETE, table=ALL_TABLES), GroupMod(GroupCommand.DELETE, ALL_GROUPS)]
+            return self._commit(clear, wanted, lambda change: True)
+        log.info("the switch lacks %d of %d flows, and has %d others", len(found.missing), len(self.desired.rules), len(found.surplus))
+        self._survey, self._limiting = None, set(found.meters)
+        # Deletions come first: the switch may report a wanted match in another form.
+        changes: Iterable[Difference] = chain(((place, None, None) for place in found.surplus), wanted)
+        return self._commit([], changes, lambda change: change[2] is None or change[0] in found.missing, found)
 
-    def _commit(self, first: list[FlowMod | GroupMod], changes: list[Difference]) -> None:
-        """Send one bundle with these changes, then a barrier."""
-        gained, lost = self._count(changes)
-        for number in gained[1]:
-            self._put_meter(number)
-        if first or changes:
-            first = [*first, *_unlearned(changes), *map(self._group, gained[0])]
-            self._unconfirmed[self._sent + 1] = self._say_bundle(first, changes, lost[0])
-        for number in lost[1]:
-            self._drop_meter(number)
-        self._finish()
-
-    def _say_bundle(self, first: list[FlowMod | GroupMod], changes: list[Difference], lost_groups: list[int]) -> Bundled:
-        self._bundle = self._bundle % 0x7FFFFFFF + 1
-        bundled: Bundled = {self._say(BundleControl(self._bundle, BundleKind.OPEN_REQUEST)): None}
-        for message in first:
-            for part in in_parts(message) if isinstance(message, GroupMod) else (message,):
-                bundled[self._say(BundleAdd(self._bundle, part))] = None
-        self._say_flows(changes, bundled)
-        for number in lost_groups:
-            bundled[self._say(BundleAdd(self._bundle, GroupMod(GroupCommand.DELETE, number)))] = None
-        for kind in (BundleKind.CLOSE_REQUEST, BundleKind.COMMIT_REQUEST):
+    def _commit(
+        self, first: Sequence[FlowMod | GroupMod], changes: Iterable[Difference], is_needed: Callable[[Difference], bool],
+        found: Survey | None = None,
+    ) -> Iterator[None]:  # fmt: skip
+        """Send one bundle with the changes that are needed, then a barrier; pauses after each turn's share."""
+        said, left = self.said, iter(changes)
+        bundled: Bundled = {}
+        is_owed = self._is_first
+        self._bundle_all(first, bundled)
+        while portion := list(islice(left, FLOWS_A_TURN)):
+            self._say_portion(portion, list(filter(is_needed, portion)), bundled, found)
+            if len(portion) == FLOWS_A_TURN:
+                # `mark` has promised this update, even if nothing turns out to differ.
+                is_owed = True
+                yield
+        groups, meters = self._take_unused(self._groups, 0), self._take_unused(self._meters, 1)
+        if found is not None:
+            groups, meters = sorted(found.groups.keys() - self._groups.keys()), sorted(found.meters - self._meters.keys())
+        self._bundle_all([GroupMod(GroupCommand.DELETE, number) for number in groups], bundled)
+        for kind in (BundleKind.CLOSE_REQUEST, BundleKind.COMMIT_REQUEST) if bundled else ():
             bundled[self._say(BundleControl(self._bundle, kind))] = None
-        return bundled
+        for number in meters:
+            self._drop_meter(number)
+        if self.phase is Phase.SYNCED and (is_owed or self.said != said or self.ended or None in self.stale.values()):
+            self._finish()
 
-    def _say_flows(self, changes: list[Difference], bundled: Bundled) -> None:
+    def _say_portion(self, changes: list[Difference], needed: list[Difference], bundled: Bundled, found: Survey | None) -> None:
+        """Some flows, after the meters and groups that they are the first to use."""
+        groups, meters = self._count(changes)
+        for number in meters:
+            self._put_meter(number)
+        new = [self._group(number) for number in groups]
+        if found is not None:
+            new = [replace(group, command=GroupCommand.ADD_OR_MODIFY) for group in new if not found.has_group(group)]
+        self._bundle_all([*_unlearned(needed), *new], bundled)
+        if needed:
+            self._open(bundled)
         add, delete = FlowCommand.ADD, FlowCommand.DELETE_STRICT
-        for change in changes:
+        for change in needed:
             place, _, content = change
             if content is None:
                 flow = FlowMod(place.match, (), delete, place.table, place.priority)
             else:
                 flow = FlowMod(place.match, content.actions, add, place.table, place.priority, content.cookie)
             bundled[self._say(BundleAdd(self._bundle, flow))] = change
+
+    def _open(self, bundled: Bundled) -> None:
+        """Open the bundle, unless it has a message already."""
+        if not bundled:
+            self._bundle = self._bundle % 0x7FFFFFFF + 1
+            bundled[self._say(BundleControl(self._bundle, BundleKind.OPEN_REQUEST))] = None
+            self._unconfirmed[self._sent + 1] = bundled
+
+    def _bundle_all(self, messages: Iterable[FlowMod | GroupMod], bundled: Bundled) -> None:
+        for message in messages:
+            self._open(bundled)
+            for part in in_parts(message) if isinstance(message, GroupMod) else (message,):
+                bundled[self._say(BundleAdd(self._bundle, part))] = None
 
     def _finish(self) -> None:
         """Flush conntrack zones and connections, after the flows that used them are removed, and request a confirmation."""
@@ -351,19 +434,13 @@ class Switch:
             self.stale[zone] = self._sent
         self._barriers[self._say(BarrierRequest())] = self._sent
 
-    def _differences(self, standing: Iterable[tuple[RuleKey, Content | None]]) -> list[Difference]:
-        """The places whose installed content differs from the wanted one. Refused contents are not wanted."""
-        found = [(place, before, self._taken(place, content_of(self.desired, place))) for place, before in standing]
-        return [difference for difference in found if difference[1] != difference[2]]
-
     def _taken(self, place: RuleKey, content: Content | None) -> Content | None:
         """The content that the switch has in a place after this was sent; None if it was refused."""
         return None if self._refused and place in self._refused and self._refused[place] == content else content
 
-    def _count(self, changes: list[Difference]) -> tuple[tuple[list[int], list[int]], tuple[list[int], list[int]]]:
-        """Count uses of groups and meters; returns new and unused ones."""
+    def _count(self, changes: list[Difference]) -> tuple[list[int], list[int]]:
+        """Count uses of groups and meters; returns the new ones."""
         gained: tuple[list[int], list[int]] = ([], [])
-        lost: tuple[list[int], list[int]] = ([], [])
         uses = _uses([content.actions for _, _, content in changes if content])
         uses.subtract(_uses([content.actions for _, content, _ in changes if content]))
         for (kind, number), more in sorted(uses.items()):
@@ -372,10 +449,16 @@ class Switch:
                 gained[kind].append(number)
             counts[number] = counts.get(number, 0) + more
             if not counts[number]:
-                del counts[number]
-                lost[kind].append(number)
-                self.unnamed.append((kind, number))
-        return gained, lost
+                self._idle[kind].add(number)
+        return gained
+
+    def _take_unused(self, counts: dict[int, int], kind: int) -> list[int]:
+        unused = sorted(number for number in self._idle[kind] if counts.get(number) == 0)
+        self._idle[kind].clear()
+        for number in unused:
+            del counts[number]
+            self.unnamed.append((kind, number))
+        return unused
 
 
 def _unlearned(changes: list[Difference]) -> list[FlowMod]:

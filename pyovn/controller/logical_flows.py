@@ -49,7 +49,7 @@ from pyovn.openflow.action import Actions, Conjunction
 from pyovn.openflow.fields import FIELDS
 from pyovn.openflow.match import Match
 from pyovn.packet import slot
-from pyovn.query import Engine, cross, each, index, query, some
+from pyovn.query import Engine, cross, deferred, each, index, query, some
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import DatapathIds
 from pyovn.value import replace
@@ -143,7 +143,7 @@ def _items(db: Engine, ref: str) -> list[Item]:
     return [Item(ref, found.datapath) for found in _datapaths_of(db, row)] if row else []
 
 
-ITEMS = each((some(sb.LogicalFlow, _is_particular), _items))
+ITEMS = deferred(each((some(sb.LogicalFlow, _is_particular), _items)))
 """Flows of groups that differ between datapaths."""
 
 
@@ -282,7 +282,7 @@ def _on_datapath(rule: Rule, where: LocalDatapath) -> tuple[Rule]:
     return (Rule(rule.table, rule.priority, Match((where.metadata, *rule.match.terms)), rule.actions, rule.cookie),)
 
 
-GROUPED = cross(index((some(sb.LogicalFlow, _is_shared), _shared_rules)), MEMBERS, _on_datapath)
+GROUPED = deferred(cross(deferred(index((some(sb.LogicalFlow, _is_shared), _shared_rules))), MEMBERS, _on_datapath))
 """The OpenFlow flows of logical flows that are the same on all datapaths of a group."""
 
 
@@ -305,8 +305,8 @@ def _patterns(db: Engine, ref: str) -> Iterator[tuple[str, RulePattern]]:
                 yield name, RulePattern(*_on_datapath(rule, where), gap)
 
 
-PATTERNS = index((some(sb.LogicalFlow, _may_name_sets), _patterns))
-OF_MEMBERS = cross(PATTERNS, index((PATTERNS, set_members)), member_rule)
+PATTERNS = deferred(index((some(sb.LogicalFlow, _may_name_sets), _patterns)))
+OF_MEMBERS = deferred(cross(PATTERNS, deferred(index((PATTERNS, set_members))), member_rule))
 """The OpenFlow flows for the members of large address sets."""
 
 OWN = some(sb.LogicalFlow, _is_own)

@@ -22,7 +22,7 @@ from pyovn.controller.physical.ports import port_rules
 from pyovn.controller.physical.tunnels import arrival_rules
 from pyovn.controller.physical.zones import hearing_rules, telling_rules
 from pyovn.controller.rule import Rule
-from pyovn.query import Difference, Engine, bag
+from pyovn.query import Difference, Engine, bag, deferred
 from pyovn.schemas import sb
 
 
@@ -30,7 +30,7 @@ def _fixed(db: Engine, _: str) -> Iterator[Rule]:
     return fixed_rules(db)
 
 
-RULES = bag(
+_SINGLE = bag(
     (Process, _fixed),
     (TUNNEL_PORTS, arrival_rules),
     (TUNNEL_PORTS, hearing_rules),
@@ -56,8 +56,20 @@ RULES = bag(
 )
 """All flows except those that many datapaths have in common, and those for members of address sets."""
 
+RULES = (deferred(_SINGLE), GROUPED, OF_MEMBERS)
+"""All flows. One that several rows produce is there as often."""
+
 
 def take_rules(db: Engine) -> Difference[Rule]:
-    """The flows that were added and removed since the last call; one that several rows produce is listed as often."""
-    single, grouped, members = db.take(RULES), db.take(GROUPED), db.take(OF_MEMBERS)
-    return Difference(single.gained + grouped.gained + members.gained, single.lost + grouped.lost + members.lost)
+    """The flows that were added and removed since the last call."""
+    return _joined([db.take(collection) for collection in RULES])
+
+
+def take_some_rules(db: Engine, units: int) -> tuple[Difference[Rule], bool]:
+    """The same as far as so many units get, and whether that is all."""
+    is_all = db.advance(RULES, units)
+    return _joined([db.take_so_far(collection) for collection in RULES]), is_all
+
+
+def _joined(parts: list[Difference[Rule]]) -> Difference[Rule]:
+    return Difference(sum((part.gained for part in parts), ()), sum((part.lost for part in parts), ()))

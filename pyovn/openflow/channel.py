@@ -25,6 +25,10 @@ class Channel(Protocol):
     def version(self) -> int:
         """The OpenFlow version of the session."""
 
+    @property
+    def skipped(self) -> int:
+        """How many messages from the peer could not be decoded."""
+
     def send(self, message: Message, xid: int | None = None) -> int:
         """Send a message; returns its transaction id, which is generated if not given. Without a session, the message is dropped."""
 
@@ -39,6 +43,7 @@ class LocalChannel:
         self.connected = True
         self.epoch = 1
         self.version = OF15
+        self.skipped = 0
         self._peer: LocalChannel = self
         self._inbox: list[tuple[int, Message]] = []
         self._next_xid = 1

@@ -223,6 +223,7 @@ class Connection:
             if not self.version:
                 self._hang_up(str(problem))
             elif data[1] != _ERROR:
+                self.channel.skipped += 1
                 reply = encode(Error.of(problem.fault, data[:QUOTED]), data[0] if data[0] in VERSIONS else self.version, xid)
                 self._effects.append(reply)
                 self._show("sent (Success)", reply)
@@ -308,6 +309,7 @@ class StreamChannel:
 
     def __init__(self, connection: Connection) -> None:
         self.connected = False
+        self.skipped = 0
         self.epoch = 0
         self.version = 0
         self.inbox: list[tuple[int, Message]] = []

@@ -14,6 +14,10 @@ Source = Any
 """A table (a row class: items are the references of its rows), `some` of its rows, an `Each` (its answers) or an `Index` (its keys)."""
 
 
+DEFERRED = 1 << 32
+"""What is added to the order of a deferred collection."""
+
+
 class Buckets(Protocol):
     """The part of the engine's interface that reads indexes."""
 

@@ -7,11 +7,12 @@ or whose reads changed. An `Each` is a set of answers, an `Index` a set of (key,
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable
+from dataclasses import replace
 from itertools import count
 from typing import Any, TypeVar
 
 from pyovn import forward
-from pyovn.query.declared import Cross, Each, Index, Some, Source
+from pyovn.query.declared import DEFERRED, Cross, Each, Index, Some, Source
 from pyovn.query.engine import Engine
 
 T = TypeVar("T")
@@ -19,6 +20,7 @@ I = TypeVar("I")  # noqa: E741 - item
 K = TypeVar("K", bound=Hashable)
 V = TypeVar("V", bound=Hashable)
 W = TypeVar("W", bound=Hashable)
+D = TypeVar("D", Each[Any], Index[Any, Any], Cross[Any])
 
 _orders = count()
 
@@ -46,6 +48,12 @@ def bag(*parts: tuple[Source, Callable[[Engine, Any], Iterable[I]]]) -> Each[I]:
 def index(*parts: tuple[Source, Callable[[Engine, Any], Iterable[tuple[K, V]]]]) -> Index[K, V]:
     """Declare the index of all (key, value) pairs that `query` yields for every item of `source`, for each (source, query) given."""
     return Index(parts, next(_orders))
+
+
+def deferred(declared: D) -> D:
+    """Declare a collection that the answers of queries do not wait for, so that `Engine.advance` can compute it a little at a time. Only
+    deferred collections may read it."""
+    return replace(declared, order=declared.order + DEFERRED)
 
 
 forward(__name__, Difference="pyovn.query.declared:Difference")

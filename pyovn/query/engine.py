@@ -32,7 +32,7 @@ from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, over
 
 from pyovn.failure import place_of, tell_left_out
 from pyovn.query.cell import CLEAN, DEAD, DIRTY, FAILED, STAINED, Cell, stain
-from pyovn.query.declared import Cross, Declared, Difference, Each, Index, Some
+from pyovn.query.declared import DEFERRED, Cross, Declared, Difference, Each, Index, Some
 from pyovn.query.live import Live
 
 T = TypeVar("T")
@@ -43,6 +43,9 @@ P = ParamSpec("P")
 R = TypeVar("R")
 
 IDLE = float("inf")
+
+PAIRS_A_UNIT = 16
+"""About so many pairs of a cross product take as long as a unit."""
 
 
 class Change(Protocol):
@@ -299,7 +302,7 @@ class Engine:
     def answer(self, function: Callable[..., Any], args: tuple[Any, ...]) -> Any:
         """The answer of a query."""
         if self.reading is None:
-            self.settle()
+            self._settle_all(DEFERRED - 1)
         key = (function, *args)
         cell = self.cells.get(key)
         if cell is None:
@@ -430,17 +433,38 @@ class Engine:
         assert self.reading is None, "a query reads collections by key, not whole"
         if declared not in self._live_of:
             self._live(declared)
-        if self._restless or self._projected or self._unread:
-            self._project()
-            self._settle(declared.order)
-            self.collect()
+        self._settle_all(declared.order)
 
     def settle(self) -> None:
         """Brings every collection up to date and forgets what nobody reads."""
+        self._settle_all(IDLE)
+
+    def _settle_all(self, upto: float) -> None:
         if self._restless or self._projected or self._unread:
             self._project()
-            self._settle(IDLE)
+            self._settle(upto)
             self.collect()
+
+    def advance(self, collections: Iterable[Declared], units: int) -> bool:
+        """Works on deferred collections, these among them, for about so many units; returns whether all are up to date."""
+        for declared in collections:
+            self._live(declared)
+        self._settle_all(DEFERRED - 1)
+        while self._restless and units > 0:
+            _, live = heappop(self._restless)
+            live.stirred = False
+            units -= live.multiply(units * PAIRS_A_UNIT) // PAIRS_A_UNIT
+            pending, live.pending = live.pending[:units], live.pending[units:]
+            units -= len(pending)
+            self._drain(live, pending)
+            if live.pending or live.news:
+                live.stir()
+        self.collect()
+        return not self._restless
+
+    def take_so_far(self, declared: Each[I] | Cross[I]) -> Difference[I]:
+        """Like `take`, but only what `advance` has computed."""
+        return self._live(declared).take()
 
     def _live(self, declared: Declared) -> Live:
         live = self._live_of.get(declared)
@@ -480,13 +504,13 @@ class Engine:
         while self._restless and self._restless[0][0] <= upto:
             _, live = heappop(self._restless)
             live.stirred = False
-            self._drain(live)
+            live.multiply()
+            pending, live.pending = live.pending, []
+            self._drain(live, pending)
 
-    def _drain(self, live: Live) -> None:
+    def _drain(self, live: Live, pending: list[Cell]) -> None:
         assert not live.draining, "a collection that reads itself, or one declared after it"
         live.draining = True
-        live.multiply()
-        pending, live.pending = live.pending, []
         self.looks += len(pending)
         for unit in pending:
             if unit.state == DIRTY and unit.value is None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Callable, Collection, Iterable, Sequence
 from functools import partial
 from heapq import heappush
@@ -69,7 +69,7 @@ class Live:
         """Since the last `take`: True for an answer gained, False for one lost; None before the first `take`."""
         self.crossings: list[tuple[Live, int]] = []
         """For an index: the cross products that have it as their left (0) or right (1) side."""
-        self.news: list[tuple[int, Any, Any, bool]] = []
+        self.news: deque[tuple[int, Any, Any, bool]] = deque()
         """For a cross product: the pending changes of its sides, as (side, key, value, was added)."""
         self.sides: tuple[dict[Any, dict[Any, None]], dict[Any, dict[Any, None]]] = ({}, {})
         """For a cross product: the values of its left and right side, by key."""
@@ -151,13 +151,15 @@ class Live:
         self.news.append((side, key, value, came))
         self.stir()
 
-    def multiply(self) -> None:
-        """Update a cross product: add the answers for new values, and withdraw those for removed values."""
+    def multiply(self, limit: float = float("inf")) -> int:
+        """Update a cross product: add the answers for new values, and withdraw those for removed values. Stops after the value with which
+        the number of pairs reaches a limit; returns that number."""
         if not isinstance(self.declared, Cross):
-            return
-        news, self.news = self.news, []
+            return 0
+        pairs = 0
         meet = partial(pair_answers, self.declared.function)
-        for side, key, value, came in news:
+        while self.news and pairs < limit:
+            side, key, value, came = self.news.popleft()
             mine = self.sides[side].setdefault(key, {})
             if came:
                 mine[value] = None
@@ -166,8 +168,11 @@ class Live:
                 if not mine:
                     del self.sides[side][key]
             answers = self.gained if came else self.lost
-            for other in self.sides[1 - side].get(key, ()):
+            others = self.sides[1 - side].get(key, ())
+            for other in others:
                 answers += meet(other, value) if side else meet(value, other)
+            pairs += len(others) or 1
+        return pairs
 
     def items(self) -> Collection[Any]:
         """All answers."""

@@ -4,22 +4,35 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.controller.installed import OPTION, Switch
+from pyovn.controller.installed import FLOWS_A_TURN, OPTION, Switch
 from pyovn.controller.rule import Rule, resubmit
 from pyovn.openflow.action import DELETE_LEARNED, Clone, Controller, Ct, Group, Learn, Meter, WriteActions
 from pyovn.openflow.connection import channel_pair
 from pyovn.openflow.match import Match
 from pyovn.openflow.message import (
+    AggregateReply,
+    AggregateRequest,
     Band,
     BarrierReply,
     BarrierRequest,
     BundleAdd,
+    BundleControl,
+    BundleKind,
     Error,
     FlowCommand,
     FlowMod,
+    FlowStats,
+    FlowStatsReply,
+    FlowStatsRequest,
     GroupCommand,
+    GroupDesc,
+    GroupDescReply,
+    GroupDescRequest,
     GroupMod,
     MeterCommand,
+    MeterConfig,
+    MeterConfigReply,
+    MeterConfigRequest,
     MeterMod,
     PacketOut,
     TlvTableMod,
@@ -34,6 +47,8 @@ class Bench:
     def __init__(self) -> None:
         ours, self.peer = channel_pair()
         self.bands = (Band(5),)
+        self.has: dict[type, list[object]] = {}
+        """The replies to requests about what the switch has."""
         self.switch = Switch(ours, lambda number: GroupMod(GroupCommand.ADD, number), self.meter)
 
     def meter(self, number: int) -> MeterMod:
@@ -53,6 +68,8 @@ class Bench:
                 self.peer.send(TlvTableReply((OPTION,) if known_options else ()), xid)
             elif isinstance(message, BarrierRequest):
                 self.peer.send(BarrierReply(), xid)
+            for reply in self.has.get(type(message), ()):
+                self.peer.send(reply, xid)
         self.switch.listen(now)
         return [message.message if isinstance(message, BundleAdd) else message for _, message in heard]
 
@@ -184,3 +201,80 @@ def test_learned_flows_are_deleted_when_something_else_is_to_be_learned():
     assert flows(bench.step()) == [(FlowCommand.DELETE, 9), (FlowCommand.ADD, 1), (FlowCommand.ADD, 2)]
     bench.switch.want([rule(1, *new[0].actions, resubmit(9))], new[:1])
     assert flows(bench.step()) == [(FlowCommand.ADD, 1)]
+
+
+def restarted(had, wanted, groups=(), meters=(), **odd):
+    """A new session with a switch that has flows, up to its replies about them."""
+    bench = Bench()
+    dumped = [FlowStats(each.match, each.actions, each.table, each.priority, each.cookie, **odd) for each in had]
+    bench.has = {
+        AggregateRequest: [AggregateReply(0, 0, len(had))],
+        FlowStatsRequest: [FlowStatsReply(tuple(dumped[:1]), more=True), FlowStatsReply(tuple(dumped[1:]))],
+        GroupDescRequest: [GroupDescReply(tuple(groups))],
+        MeterConfigRequest: [MeterConfigReply(tuple(MeterConfig(number, 0) for number in meters))],
+    }
+    bench.switch.want(wanted, ())
+    bench.step()
+    return bench
+
+
+def test_a_switch_that_has_all_flows_is_sent_none():
+    rules = [rule(1), rule(2, Group(5))]
+    bench = restarted(rules, rules, [GroupDesc(5, GroupMod(GroupCommand.ADD, 5).type)])
+    bench.step()
+    update = bench.switch.mark()
+    assert bench.switch.confirmed < update
+    assert (bench.step(), bench.switch.confirmed, bench.switch.connected) == ([BarrierRequest()], update, True)
+    bench.switch.want((), rules)
+    assert GroupMod(GroupCommand.DELETE, 5) in bench.step()
+
+
+def test_a_switch_with_other_flows_is_sent_the_differences():
+    had = [rule(1), rule(2, Group(6), Meter(8)), rule(3, resubmit(10)), rule(5, Group(5), Meter(7))]
+    bench = restarted(had, [rule(1), rule(3), rule(4), had[3]], [GroupDesc(number, 3) for number in (5, 6)], (7, 8))
+    bench.step()
+    told = bench.step()
+    assert flows(told) == [(FlowCommand.DELETE_STRICT, 0), (FlowCommand.ADD, 3), (FlowCommand.ADD, 4)]
+    groups = [(each.command, each.group_id) for each in told if isinstance(each, GroupMod)]
+    assert groups == [(GroupCommand.ADD_OR_MODIFY, 5), (GroupCommand.DELETE, 6)]
+    meters = [(each.command, each.meter_id) for each in told if isinstance(each, MeterMod)]
+    assert meters == [(MeterCommand.MODIFY, 7), (MeterCommand.DELETE, 8)]
+
+
+def test_a_flow_that_would_expire_is_sent_again():
+    bench = restarted([rule(1)], [rule(1)], hard_timeout=5)
+    bench.step()
+    assert flows(bench.step()) == [(FlowCommand.ADD, 1)]
+
+
+@pytest.mark.parametrize("is_refused", [True, False])
+def test_all_flows_are_replaced_if_those_of_the_switch_cannot_be_read(is_refused):
+    bench = restarted([rule(1), rule(2)], [rule(1)])
+    bench.has[FlowStatsRequest] = [Error(1, 2)] if is_refused else []
+    bench.step()
+    bench.switch.channel.skipped += not is_refused
+    assert flows(bench.step()) == [(FlowCommand.DELETE, 0), (FlowCommand.ADD, 1)]
+
+
+def test_many_flows_are_one_bundle_over_several_turns():
+    bench = synced(rule(0, Group(5)))
+    bench.switch.want([*map(rule, range(1, 2 * FLOWS_A_TURN + 1)), rule(1 << 20, Group(5))], [rule(0, Group(5))])
+    turns = [bench.step()]
+    update = bench.switch.mark()
+    while bench.switch.is_busy:
+        assert bench.switch.confirmed < update and bench.switch.connected
+        turns.append(bench.step())
+    assert [len(flows(told)) for told in turns] == [FLOWS_A_TURN, FLOWS_A_TURN, 2]
+    others = [getattr(each, "kind", each) for told in turns for each in told if isinstance(each, BundleControl | GroupMod)]
+    assert (others, bench.switch.confirmed) == ([BundleKind.OPEN_REQUEST, BundleKind.CLOSE_REQUEST, BundleKind.COMMIT_REQUEST], update)
+
+
+def test_a_bundle_that_is_refused_while_it_is_sent_is_not_confirmed():
+    bench = synced(rule(0))
+    bench.switch.want(map(rule, range(1, FLOWS_A_TURN + 2)), ())
+    bench.step(refuse=(0,))
+    update = bench.switch.mark()
+    bench.step()
+    assert bench.switch.confirmed < update
+    told = [*flows(bench.step()), *flows(bench.step())]
+    assert (len(told), (FlowCommand.ADD, 1) in told, bench.switch.confirmed) == (FLOWS_A_TURN + 2, False, update)
