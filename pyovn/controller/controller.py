@@ -17,7 +17,7 @@ from pyovn.controller.binding import CLAIMED, UNBOUND, UNMARKED, Binding, Marked
 from pyovn.controller.bridge import SECURE, bridge_operations, release_index
 from pyovn.controller.chassis import acknowledge, chassis_operations, chassis_ref, farewell, private_ref, set_keys
 from pyovn.controller.claims import Claims
-from pyovn.controller.conntrack import BY_NEXT_HOP, LET_THROUGH, CtZones, limit_operations
+from pyovn.controller.conntrack import BY_NEXT_HOP, LET_THROUGH, USERS, CtZones, limit_operations
 from pyovn.controller.desired import put_last
 from pyovn.controller.encaps import HELD, tunnel_operations
 from pyovn.controller.evpn.tunnels import evpn_tunnel_operations, held_tunnels
@@ -29,15 +29,18 @@ from pyovn.controller.ha import bfd_operations
 from pyovn.controller.host import bridge_name, chassis_name, integration_bridge, open_vswitch
 from pyovn.controller.installed import Switch
 from pyovn.controller.interest import Interest
+from pyovn.controller.interfaces import TUNNEL_PORTS
 from pyovn.controller.mirrors import mirror_operations
+from pyovn.controller.names import PORTS_BY_KEY
 from pyovn.controller.network import foreign_version, is_enabled
 from pyovn.controller.numbers import take_back
 from pyovn.controller.patch import patch_operations
-from pyovn.controller.problems import complain, problem_operations
+from pyovn.controller.problems import PROBLEMS, complain, problem_operations
 from pyovn.controller.progress import Progress
 from pyovn.controller.qos import qos_operations
 from pyovn.controller.routing import route_operations
 from pyovn.controller.rules import take_some_rules
+from pyovn.controller.services.announce import ANNOUNCED
 from pyovn.controller.services.desk import Desk
 from pyovn.controller.unbound import DEAD_ENDS, leads_nowhere
 from pyovn.edits.writer import OPERATIONS, Unit, Writer
@@ -48,6 +51,7 @@ from pyovn.ovsdb.operation import Mutate, Mutation, Operation, by_uuid
 from pyovn.ovsdb.schema import DatabaseSchema
 from pyovn.ovsdb.store import Store
 from pyovn.query import Engine
+from pyovn.query.declared import Declared
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import GlobalOptions
 from pyovn.schemas.vswitch_settings import BridgeIds, InterfaceIds
@@ -58,8 +62,12 @@ binding_log = logging.getLogger("binding")
 MOST_ROUNDS = 100
 """How often a tick repeats because of changes from its own transactions."""
 
-UNITS_A_TURN = 400
+UNITS_A_TURN = 100
 """How many rows are compiled to flows in one tick."""
+
+LARGE: tuple[Declared, ...] = (PROBLEMS, TUNNEL_PORTS, HELD, UNBOUND, UNMARKED, CLAIMED, USERS, PORTS_BY_KEY, ANNOUNCED)
+"""Collections with work for each port or tunnel. The first tick would otherwise compute all of them."""
+WARMED_A_TURN = 1000
 
 HOST_QUERIES: tuple[Callable[[Engine], Iterable[Operation]], ...] = (
     flow_table_operations, tunnel_operations, evpn_tunnel_operations, patch_operations, mirror_operations, qos_operations,
@@ -96,6 +104,7 @@ class Controller:
         self._nameless = False
         self._is_computing = False
         """Whether the next tick has more flows to compute or to send."""
+        self._cold = list(LARGE)
         self._has_gained = False
         """Whether flows were added since the last update."""
         self._now = 0.0
@@ -133,6 +142,9 @@ class Controller:
     def _follow(self, now: float) -> bool:
         """Read changes and set up the host; returns whether flows and southbound rows may be changed."""
         self._feed()
+        if self._whole and not self._warm_up():
+            self._is_computing = True
+            return False
         self._follow_bridge()
         if self._leaving:
             self._leave()
@@ -201,6 +213,13 @@ class Controller:
         if (schema := self.ovs.store.schema) is not self._host_schema:
             self._host_schema = schema
             self.know(HostDatabase, HOST_DATABASE, HostDatabase(most_prefixes(schema)))
+
+    def _warm_up(self) -> bool:
+        """At the start, compute a turn's share of the large collections; returns whether that has left time for more."""
+        start = self.db.looks
+        while self._cold and self.db.looks - start < WARMED_A_TURN:
+            self.db.settle_with(self._cold.pop(0))
+        return self.db.looks - start < WARMED_A_TURN
 
     def _follow_bridge(self) -> None:
         """Handle a new integration bridge, whose port numbers differ, and a changed fail mode, after which the flows must be replaced."""

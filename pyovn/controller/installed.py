@@ -66,7 +66,7 @@ ALL_METERS = 0xFFFFFFFF
 RETRY_S = 1.0
 """The delay before a bundle that was refused is sent again; it doubles each time."""
 RETRY_MAX_S = 32.0
-FLOWS_A_TURN = 2000
+FLOWS_A_TURN = 1000
 OPTION = TlvMapping(GENEVE_CLASS, GENEVE_TYPE, 4, 0)
 
 
@@ -74,7 +74,7 @@ Difference = tuple[RuleKey, Content | None, Content | None]
 """A place, its installed content, and its wanted content."""
 
 Bundled = dict[int, Difference | None]
-"""The messages of a bundle by transaction id; None for those that are no flows."""
+"""The messages of a bundle by transaction id; None for those that add no flow."""
 
 
 class Phase(Enum):
@@ -335,7 +335,7 @@ class Switch:
             self._retry_at, self._retry_s = now + self._retry_s, min(2 * self._retry_s, RETRY_MAX_S)
 
     def _update(self) -> Iterator[None]:
-        changed = take_changed(self.desired).items()
+        changed = _consumed(take_changed(self.desired))
         changes = ((place, self._taken(place, before), self._taken(place, content_of(self.desired, place))) for place, before in changed)
         if not self._repeats:
             return self._commit([], changes, lambda change: change[1] != change[2])
@@ -408,7 +408,7 @@ class Switch:
                 flow = FlowMod(place.match, (), delete, place.table, place.priority)
             else:
                 flow = FlowMod(place.match, content.actions, add, place.table, place.priority, content.cookie)
-            bundled[self._say(BundleAdd(self._bundle, flow))] = change
+            bundled[self._say(BundleAdd(self._bundle, flow))] = None if content is None else change
 
     def _open(self, bundled: Bundled) -> None:
         """Open the bundle, unless it has a message already."""
@@ -459,6 +459,14 @@ class Switch:
             del counts[number]
             self.unnamed.append((kind, number))
         return unused
+
+
+def _consumed(changed: dict[RuleKey, Content | None]) -> Iterator[tuple[RuleKey, Content | None]]:
+    """The items, each of which is freed in its turn: freeing all at the end would take long."""
+    places = list(reversed(changed))
+    while places:
+        place = places.pop()
+        yield place, changed.pop(place)
 
 
 def _unlearned(changes: list[Difference]) -> list[FlowMod]:
