@@ -356,7 +356,7 @@ class Switch:
         if found is None:
             log.debug("clearing all flows")
             self._say(MeterMod(MeterCommand.DELETE, ALL_METERS))
-            clear = [FlowMod(command=FlowCommand.DELETE, table=ALL_TABLES), GroupMod(GroupCommand.DELETE, ALL_GROUPS)]
+            clear = FlowMod(command=FlowCommand.DELETE, table=ALL_TABLES), GroupMod(GroupCommand.DELETE, ALL_GROUPS)
             return self._commit(clear, wanted, lambda change: True)
         log.info("the switch lacks %d of %d flows, and has %d others", len(found.missing), len(self.desired.rules), len(found.surplus))
         self._survey, self._limiting = None, set(found.meters)

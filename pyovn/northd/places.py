@@ -38,4 +38,4 @@ class Placed(NamedTuple):
 
 def all_placed(where: Somewhere, flows: Iterable[Flow]) -> Iterator[Placed]:
     """Flows in one place, in half the time of making each `Placed`."""
-    return map(tuple.__new__, repeat(Placed), zip(repeat(where), flows))  # type: ignore[arg-type]
+    return map(tuple.__new__, repeat(Placed), zip(repeat(where), flows))

@@ -306,7 +306,7 @@ def _columns_to_json(table: type[Table], row: Mapping[str, Any]) -> dict[str, An
 
 @lru_cache(1024)
 def _writers(table: type[Table]) -> dict[str, Callable[[Any], Any]]:
-    return {name: writer(column.type) for name, column in (table_schema(table).columns | EVERYWHERE).items()}
+    return {name: writer(column.type) for name, column in {**table_schema(table).columns, **EVERYWHERE}.items()}
 
 
 def _type_of(schema: Any, name: str) -> Type:

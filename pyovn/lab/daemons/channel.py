@@ -31,6 +31,11 @@ class RungChannel:
         """The OpenFlow version of the session."""
         return self._inner.version
 
+    @property
+    def skipped(self) -> int:
+        """How many messages from the peer could not be decoded."""
+        return self._inner.skipped
+
     def send(self, message: Message, xid: int | None = None) -> int:
         """Send messages and wake the peer."""
         self._bell()
