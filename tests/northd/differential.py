@@ -251,7 +251,7 @@ class Ours:
 
     def outcome(self) -> list[str]:
         """All that a compiler is answerable for, as normal rows; with the reference's faults, to be compared with its rows."""
-        return sorted(as_released(outcome(dump_of(self.nb), dump_of(self.sb)), self.past))
+        return [row for row in sorted(as_released(outcome(dump_of(self.nb), dump_of(self.sb)), self.past)) if not is_refusal_with_group(row, self.past)]
 
 
 MADE = ("max_tunid", "northd_internal_version")

@@ -14,7 +14,7 @@ from pyovn.northd.router.networks import EVERY_ROUTER, ports_towards
 from pyovn.northd.settings import flag
 from pyovn.northd.topology import router_port
 from pyovn.query import Engine
-from pyovn.schemas.nb import NAT, LogicalRouter, LogicalRouterPolicy, LogicalRouterPort, LogicalRouterStaticRoute, LogicalSwitch
+from pyovn.schemas.nb import ACL, NAT, LogicalRouter, LogicalRouterPolicy, LogicalRouterPort, LogicalRouterStaticRoute, LogicalSwitch
 
 Words = tuple[str, int, str, str]
 """A flow's stage, priority, match, actions."""
@@ -77,6 +77,15 @@ def inexcusable(lines: Iterable[str], past: Past, excuses: Excuses | None = None
         counterpart = next((other for other in ours if _is_excused(line, other, past, excuses)), None)
         (left.append(line) if counterpart is None else ours.remove(counterpart))
     return [line for line in left if not has_leftover_match(line, past)] + ours
+
+
+def is_refusal_with_group(row: str, past: Past) -> bool:
+    """The reference ignores an ACL that drops or rejects and names a network function group, and so lets its packets pass."""
+    table, text = row.split(" ", 1)
+    if table != "Logical_Flow" or "_acl_" not in text:
+        return False
+    refusals = (acl for acl in past.rows(ACL) if acl.network_function_group and acl.action in ("drop", "reject"))
+    return _hint(json.loads(text)) in {acl.uuid[:8] for acl in refusals}
 
 
 def has_leftover_match(line: str, past: Past) -> bool:

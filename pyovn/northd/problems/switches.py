@@ -11,7 +11,7 @@ from pyovn.northd.flow import Problem, nbctl, quoted
 from pyovn.northd.function_health import active, fallback, port_name, probe_addresses
 from pyovn.northd.ipam import good_prefix, good_subnet
 from pyovn.northd.load_balancers import balancer
-from pyovn.northd.switch.acl import REDIRECTING
+from pyovn.northd.switch.acl import REDIRECTING, REFUSING
 from pyovn.northd.switch.acl_policy import policy, redirections
 from pyovn.northd.switch.network_functions import pair_on
 from pyovn.northd.switch.qos import MAX_DSCP
@@ -82,7 +82,8 @@ def acl(db: Engine, ref: str) -> Iterator[Problem]:
         fact = f'meter "{row.meter}" does not exist; its logs are not limited until meter-add makes it'
         yield Problem("ACL", row.name or ref, fact, nbctl("meter-add", row.meter, "drop", "RATE", "pktps"))
     if row is not None and row.network_function_group is not None and row.action not in REDIRECTING:
-        fact = f"ACL action {row.action} does not support network-function-group; the ACL is ignored"
+        ignored = "group" if row.action in REFUSING else "ACL"
+        fact = f"ACL action {row.action} does not support network-function-group; the {ignored} is ignored"
         yield Problem("ACL", row.name or ref, fact, nbctl("clear", "ACL", ref, "network_function_group"))
 
 

@@ -47,6 +47,9 @@ VERDICTS = {"drop": f"{ACL_DROP} = 1; ", "reject": f"{ACL_REJECT} = 1; ", "pass"
 REDIRECTING = ("allow", "allow-related")
 """Actions that may redirect to network functions."""
 
+REFUSING = ("drop", "reject")
+"""Actions that leave nothing to redirect, and apply whether the ACL names a group or not."""
+
 
 def acl_flows(db: Engine, applied: Applied) -> Iterator[Flow]:
     """All flows of an ACL where it applies."""
@@ -74,7 +77,7 @@ def _evaluated(db: Engine, row: ACL, asked: Policy) -> Iterator[Flow]:
     verdict = log(db, row) + VERDICTS.get(row.action, f"{ACL_ALLOW} = 1; ")
     new, established = _observed(db, row, both=False), _observed(db, row, both=True)
     tracked = is_on(db, GlobalOptions.acl_ct_translation)
-    if row.network_function_group and not (asked.is_stateful and row.action in REDIRECTING):
+    if row.network_function_group and row.action not in REFUSING and not (asked.is_stateful and row.action in REDIRECTING):
         # Without conntrack, replies could not be redirected to the network function.
         return
     if not asked.is_stateful or row.action in ("pass", "allow-stateless"):

@@ -83,7 +83,8 @@ def test_requests_and_answers_pass_the_member_in_use(direction: str, choose: Sta
             "1001 reg0[8] == 1 && (ip4) -> reg8[16] = 1; reg0[1] = 1; reg8[21] = 1; reg8[22] = 1; reg0[22..29] = 7; next;",
         ]),
         ("allow", []),
-        ("drop", []),
+        ("drop", ["1001 (ip4) -> reg8[17] = 1; next;"]),
+        ("reject", ["1001 (ip4) -> reg8[18] = 1; next;"]),
     ],
 )  # fmt: skip
 def test_only_what_is_allowed_and_tracked_is_sent(action: str, expected: list[str]) -> None:
