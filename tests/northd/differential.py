@@ -27,7 +27,7 @@ from pyovn.ovsdb.local import Local
 from pyovn.ovsdb.row import Table, replace, schema_of, table_schema, tables_of, values_of
 from pyovn.ovsdb.value import to_json
 from pyovn.schemas import nb, sb
-from tests.northd.leeway import Past, as_released, inexcusable
+from tests.northd.leeway import Past, as_released, inexcusable, is_refusal_with_group
 from tests.northd.networks import NETWORKS, commands
 from tests.northd.reference import Dump, Fault, central
 from tests.northd.rows import NB_TABLES, SB_TABLES, fingerprint, normal, row_from_json
@@ -251,7 +251,8 @@ class Ours:
 
     def outcome(self) -> list[str]:
         """All that a compiler is answerable for, as normal rows; with the reference's faults, to be compared with its rows."""
-        return [row for row in sorted(as_released(outcome(dump_of(self.nb), dump_of(self.sb)), self.past)) if not is_refusal_with_group(row, self.past)]
+        rows = as_released(outcome(dump_of(self.nb), dump_of(self.sb)), self.past)
+        return sorted(row for row in rows if not is_refusal_with_group(row, self.past))
 
 
 MADE = ("max_tunid", "northd_internal_version")
