@@ -21,7 +21,7 @@ MAX_POSITIONAL = 5
 
 ROOMS = (
     ("plain_value",), ("machine", "coverage", "failure", "management", "number", "printable", "value"),
-    ("packet",), ("ovsdb",), ("schemas",), ("query",), ("edits",),
+    ("packet", "ebpf"), ("kernel_datapath",), ("ovsdb",), ("schemas",), ("query",), ("edits",),
     ("openflow",), ("logical",),
     ("northd", "controller", "vswitch", "trace", "interconnect", "vtep"), ("reach",), ("why", "picture"), ("map",),
     ("cli",), ("daemons",), ("lab",), ("runtime",), ("programs",), ("forwards", "manual", "pytest_plugin"),
@@ -42,6 +42,8 @@ AROUND_THE_MACHINES = ("runtime", "programs", "manual", "pytest_plugin")
 USES_OF_THE_SYSTEM = {
     "pyovn/cli/ctl/session.py": "the time of day, for log lines and the times that `--wait` measures",
     "pyovn/cli/ctl/vlog.py": "the host's name and the process id, for log lines",
+    "pyovn/ebpf/compiler.py": "ctypes, for the layout of structures; reads the source of the functions that it compiles",
+    "pyovn/ebpf/language.py": "ctypes, for the layout of structures",
     "pyovn/lab/network.py": "the path of the package's tutorials",
     "pyovn/lab/topology_file.py": "reads the file that `load` is given",
     "pyovn/map/files.py": "reads the package's own page",

@@ -19,7 +19,9 @@ _SYSCALL = {"x86_64": 321, "aarch64": 280, "ppc64le": 361, "s390x": 351, "riscv6
 _ATTRIBUTES_SIZE = 144
 _MAP_CREATE, _MAP_LOOKUP, _MAP_UPDATE, _MAP_DELETE, _, _PROG_LOAD, _, _, _PROG_ATTACH, _PROG_DETACH, _TEST_RUN = range(11)
 _PROG_BY_ID, _MAP_BY_ID, _OBJ_INFO, _PROG_QUERY, _LOOKUP_BATCH, _UPDATE_BATCH, _DELETE_BATCH = 13, 14, 15, 16, 24, 26, 27
-HASH, ARRAY = 1, 2
+_BTF_LOAD = 18
+HASH, ARRAY, PER_CPU_ARRAY = 1, 2, 6
+MAX_NAME = 15
 _SCHED_CLS, _TCX_INGRESS = 3, 46
 _MAPPABLE = 1 << 10
 _BATCH = struct.Struct("=16xQQII16x")
@@ -57,19 +59,25 @@ def _buffer(content: bytes) -> Buffer:
     return ctypes.create_string_buffer(content, max(1, len(content)))
 
 
-def load_program(code: bytes, name: str) -> int:
-    """Load a program; returns its descriptor. The verifier's log is slow, so it is requested only after a failure."""
-    layout = "IIQQIIQII16sII"
+def load_program(code: bytes, name: str, btf: bytes = b"", functions: bytes = b"") -> int:
+    """Load a program, with the signatures of its `functions` in `btf`; returns its descriptor. The verifier's log is slow, so it is
+    requested only after a failure."""
+    layout = "IIQQIIQII16sIIIIQI"
     given = _SCHED_CLS, len(code) // 8, _buffer(code), _buffer(b"Apache-2.0\0")
-    named = 0, 0, name.encode()[:15], 0, _TCX_INGRESS
-    result, _ = _call(_PROG_LOAD, layout, *given, 0, 0, None, *named)
-    if result >= 0:
-        return result
-    if result not in (-errno.EACCES, -errno.EINVAL):
-        raise _failure(_PROG_LOAD, result)
-    log = _buffer(bytes(1 << 20))
-    result, _ = _call(_PROG_LOAD, layout, *given, 1, len(log), log, *named)
-    raise BpfError(-result, log.value.decode(errors="replace")[-3000:])
+    types = _must(_BTF_LOAD, "QQI", _buffer(btf), None, len(btf)) if btf else 0
+    rest = 0, 0, name.encode()[:MAX_NAME], 0, 0, types, 8, _buffer(functions), len(functions) // 8
+    try:
+        result, _ = _call(_PROG_LOAD, layout, *given, 0, 0, None, *rest)
+        if result >= 0:
+            return result
+        if result not in (-errno.EACCES, -errno.EINVAL, -errno.E2BIG, -errno.EFAULT):
+            raise _failure(_PROG_LOAD, result)
+        log = _buffer(bytes(1 << 24))
+        _call(_PROG_LOAD, layout, *given, 1, len(log), log, *rest)
+        raise BpfError(-result, log.value.decode(errors="replace")[-3000:])
+    finally:
+        if btf:
+            os.close(types)
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,6 +107,7 @@ class Map:
     descriptor: int
     key_size: int
     value_size: int
+    entries: int
 
     def put(self, key: bytes, value: bytes) -> None:
         """Add or replace an entry; `BpfError` with E2BIG if the map is full."""
@@ -153,6 +162,12 @@ class Map:
             yield keys.raw[: count * self.key_size], values.raw[: count * self.value_size]
             here = after
 
+    def items(self) -> Iterator[tuple[bytes, bytes]]:
+        """All keys, with their values."""
+        for keys, values in self.portions():
+            for key_at, at in zip(range(0, len(keys), self.key_size), range(0, len(values), self.value_size)):
+                yield keys[key_at : key_at + self.key_size], values[at : at + self.value_size]
+
     def _there(self, command: int, key: bytes, value: Buffer | None) -> bool:
         result, _ = _call(command, "IIQQQ", self.descriptor, 0, _buffer(key), value, 0)
         if result not in (0, -errno.ENOENT):
@@ -163,8 +178,8 @@ class Map:
 def create_map(kind: int, key_size: int, value_size: int, entries: int, name: str) -> Map:
     """Create a map with preallocated memory."""
     flags = _MAPPABLE if kind == ARRAY else 0
-    descriptor = _must(_MAP_CREATE, "IIIIIII16s", kind, key_size, value_size, entries, flags, 0, 0, name.encode()[:15])
-    return Map(descriptor, key_size, value_size)
+    descriptor = _must(_MAP_CREATE, "IIIIIII16s", kind, key_size, value_size, entries, flags, 0, 0, name.encode()[:MAX_NAME])
+    return Map(descriptor, key_size, value_size, entries)
 
 
 def attach(program: int, ifindex: int) -> None:
@@ -202,12 +217,12 @@ def maps_of(program: int) -> dict[str, Map]:
     found = {}
     for number in struct.unpack_from(f"={count}I", ids.raw):
         descriptor = _must(_MAP_BY_ID, "III", number, 0, 0)
-        _, _, key_size, value_size, _, _, name = struct.unpack_from("=IIIIII16s", _info(descriptor, bytes(_INFO_SIZE)))
-        found[name.rstrip(b"\0").decode()] = Map(descriptor, key_size, value_size)
+        _, _, key_size, value_size, entries, _, name = struct.unpack_from("=IIIIII16s", _info(descriptor, bytes(_INFO_SIZE)))
+        found[name.rstrip(b"\0").decode()] = Map(descriptor, key_size, value_size, entries)
     return found
 
 
-_INFO_SIZE, _MAP_COUNT_AT, _MAX_MAPS, _MAX_PROGRAMS = 240, 52, 16, 64
+_INFO_SIZE, _MAP_COUNT_AT, _MAX_MAPS, _MAX_PROGRAMS = 240, 52, 64, 64
 
 
 def _info(descriptor: int, asked: bytes) -> bytes:

@@ -1,0 +1,188 @@
+"""What programs are written with. A function that uses neither maps nor helpers gives the same result under CPython.
+
+* Numbers have 64 bits and a sign. `wrap` marks where they may overflow. `//` and `%` are for numbers that are not negative.
+* A `Struct` is passed by reference, and copied when it is assigned to a field. Calling its class makes one on the stack; in a loop it is
+  the same memory each time.
+* Any other object is a constant, with its attributes: maps, modules, enumerations.
+* There are assignments, `if`, `for … in range(constant)`, `break`, `continue`, `return`, calls, `min` and `max`.
+* A call is expanded in place, unless the function is `@separate`.
+* Where CPython raises IndexError, the enclosing separate function returns 0, and a program the result that it was compiled with.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import inspect
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Generic, TypeVar, get_args, get_origin
+
+u8 = Annotated[int, ctypes.c_uint8]
+u16 = Annotated[int, ctypes.c_uint16]
+u32 = Annotated[int, ctypes.c_uint32]
+i64 = Annotated[int, ctypes.c_int64]
+be16 = Annotated[int, ctypes.c_uint16.__ctype_be__]
+be32 = Annotated[int, ctypes.c_uint32.__ctype_be__]
+
+
+def _c_type(annotation: Any) -> Any:
+    """A field is a number, a Struct, or an array: `Annotated[list[u8], 6]`."""
+    if isinstance(annotation, type):
+        return annotation
+    plain, detail = get_args(annotation)
+    return _c_type(get_args(plain)[0]) * detail if isinstance(detail, int) else detail
+
+
+if TYPE_CHECKING:
+    Struct = ctypes.Structure
+else:
+
+    class _Layout(type(ctypes.Structure)):
+        def __init__(cls, *arguments):
+            super().__init__(*arguments)
+            fields = inspect.get_annotations(cls, eval_str=True).items()
+            cls._fields_ = [(name, _c_type(kind)) for name, kind in fields if get_origin(kind) is not ClassVar]
+
+    class Struct(ctypes.Structure, metaclass=_Layout):
+        """Memory whose fields are the class's annotations, laid out as in C."""
+
+        def __eq__(self, other):
+            return bytes(self) == bytes(other)
+
+
+class Context(Struct):
+    """What the kernel passes to a program."""
+
+    kernel_name: ClassVar[str]
+    """The name of the kernel's structure."""
+
+
+Function = TypeVar("Function", bound=Callable[..., Any])
+Key = TypeVar("Key", bound=Struct)
+Value = TypeVar("Value", bound=Struct)
+SEPARATE: set[object] = set()
+HELPERS: dict[object, int] = {}
+
+
+def separate(function: Function) -> Function:
+    """The verifier checks this function once, whoever calls it. It takes up to five numbers or Structs, and returns a number. Such calls
+    nest at most eight deep, and share 512 bytes of stack."""
+    SEPARATE.add(function)
+    return function
+
+
+def helper(number: int) -> Callable[[Function], Function]:
+    """This function is the kernel's helper with that number (bpf-helpers(7))."""
+
+    def register(function: Function) -> Function:
+        HELPERS[function] = number
+        return function
+
+    return register
+
+
+def sizeof(memory: Struct | type[Struct]) -> int:
+    """The size in bytes."""
+    return ctypes.sizeof(memory)
+
+
+def wrap(number: int) -> int:
+    """The low 64 bits, with a sign."""
+    return ctypes.c_int64(number).value
+
+
+def swap16(number: int) -> int:
+    """The low two bytes in the other order."""
+    return (number & 0xFF) << 8 | number >> 8 & 0xFF
+
+
+def below(number: int, limit: int) -> int:
+    """The number, of which the verifier then knows that it is in `range(limit)`; IndexError if it is not."""
+    if not 0 <= number < limit:
+        raise IndexError(number)
+    return number
+
+
+def view(memory: Struct, kind: type[Value]) -> Value:
+    """The same memory as another type."""
+    return kind.from_buffer(memory)
+
+
+def clear(memory: Struct) -> None:
+    """Fill with zeros."""
+    ctypes.memset(ctypes.byref(memory), 0, ctypes.sizeof(memory))
+
+
+@helper(5)
+def monotonic_ns() -> int:
+    """CLOCK_MONOTONIC."""
+    raise NotImplementedError
+
+
+@helper(160)
+def coarse_ns() -> int:
+    """CLOCK_MONOTONIC as of the last tick, which is faster to read."""
+    raise NotImplementedError
+
+
+@helper(7)
+def random32() -> int:
+    """A pseudo-random number."""
+    raise NotImplementedError
+
+
+@helper(8)
+def cpu() -> int:
+    """The number of the processor."""
+    raise NotImplementedError
+
+
+class Atomic(Struct):
+    """A number that several processors change. Under CPython, its methods are not atomic."""
+
+    value: i64
+
+    def add(self, amount: int) -> None:
+        """Add to the number."""
+        self.value += amount
+
+    def compare_exchange(self, old: int, new: int) -> int:
+        """Store `new` if the number is `old`; returns what it was."""
+        found = self.value
+        if found == old:
+            self.value = new
+        return found
+
+    def change(self, old: int, new: int) -> bool:
+        """The same; False if somebody else was faster."""
+        return self.compare_exchange(old, new) == old
+
+
+class Map(Generic[Value]):
+    """The declaration of memory that outlasts a run of a program. Whoever loads the program creates the map."""
+
+    def __init__(self, name: str, value: type[Value], length: int) -> None:
+        self.name, self.value, self.length = name, value, length
+
+
+class Array(Map[Value]):
+    """An array that the loader can map into its own memory."""
+
+    def __getitem__(self, index: int) -> Value:
+        raise NotImplementedError
+
+
+class PerCpu(Array[Value]):
+    """An array of which each processor has its own."""
+
+
+class Hash(Map[Value], Generic[Key, Value]):
+    """A hash table that the loader fills. The kernel reuses a removed value's memory at once, even while a program reads it."""
+
+    def __init__(self, name: str, key: type[Key], value: type[Value], length: int) -> None:
+        super().__init__(name, value, length)
+        self.key = key
+
+    @helper(1)
+    def get(self, key: Key) -> Value | None:
+        """The value, if there is one."""
+        raise NotImplementedError

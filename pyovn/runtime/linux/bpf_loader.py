@@ -1,0 +1,90 @@
+"""Loads what `pyovn.ebpf` has compiled, and gives access to its maps."""
+
+from __future__ import annotations
+
+import mmap
+import os
+import re
+from collections.abc import Iterator, Mapping
+from typing import Any, Generic
+
+from pyovn.ebpf.language import Array, Hash, Key, Map, PerCpu, Value, sizeof
+from pyovn.ebpf.linking import Image
+from pyovn.runtime.linux import bpf
+
+
+class SharedArray(Generic[Value]):
+    """An array in memory that this process shares with the kernel."""
+
+    def __init__(self, kernel: bpf.Map, value: type[Value]) -> None:
+        self.value, self.length = value, kernel.entries
+        self.stride = sizeof(value) + 7 & ~7
+        self.memory = mmap.mmap(kernel.descriptor, self.length * self.stride)
+        self.words = memoryview(self.memory).cast("q")
+        """A program sees all of a word that is written here, or nothing of it."""
+
+    def __getitem__(self, index: int) -> Value:
+        return self.value.from_buffer(self.memory, index * self.stride)
+
+    def __setitem__(self, index: int, value: Value | bytes) -> None:
+        content, at = bytes(value), index * self.stride
+        self.memory[at : at + len(content)] = content
+
+
+class SharedHash(Generic[Key, Value]):
+    """A hash table of the kernel."""
+
+    def __init__(self, kernel: bpf.Map, declared: Hash[Key, Value]) -> None:
+        self._kernel, self._declared = kernel, declared
+
+    def put(self, key: Key, value: Value) -> None:
+        """Add or replace an entry; `BpfError` if there is no room."""
+        self._kernel.put(bytes(key), bytes(value))
+
+    def remove(self, key: Key) -> None:
+        """Remove an entry, if it exists."""
+        self._kernel.remove(bytes(key))
+
+    def items(self) -> Iterator[tuple[Key, Value]]:
+        """Copies of all entries."""
+        for key, value in self._kernel.items():
+            yield self._declared.key.from_buffer_copy(key), self._declared.value.from_buffer_copy(value)
+
+
+class Maps:
+    """One instance of each declared map, created when it is first needed."""
+
+    def __init__(self, prefix: str, inherited: Mapping[str, bpf.Map] = {}, lengths: Mapping[Map[Any], int] = {}) -> None:
+        """The kernel's name of a map is `prefix` and the declared one. Maps in `inherited` are used by that name, and closed with the
+        others. `lengths` replaces declared ones."""
+        self._prefix, self._lengths, self._open = prefix, lengths, dict(inherited)
+
+    def _kernel_map(self, declared: Map[Any]) -> bpf.Map:
+        name = (self._prefix + declared.name)[: bpf.MAX_NAME]
+        if name not in self._open:
+            kind = bpf.HASH if isinstance(declared, Hash) else bpf.PER_CPU_ARRAY if isinstance(declared, PerCpu) else bpf.ARRAY
+            key_size = sizeof(declared.key) if isinstance(declared, Hash) else 4
+            self._open[name] = bpf.create_map(kind, key_size, sizeof(declared.value), self._lengths.get(declared, declared.length), name)
+        return self._open[name]
+
+    def array(self, declared: Array[Value]) -> SharedArray[Value]:
+        """An array."""
+        return SharedArray(self._kernel_map(declared), declared.value)
+
+    def hash(self, declared: Hash[Key, Value]) -> SharedHash[Key, Value]:
+        """A hash table."""
+        return SharedHash(self._kernel_map(declared), declared)
+
+    def load(self, image: Image) -> int:
+        """Load a program for tc that uses these maps; returns its descriptor. The verifier's refusal begins with the source's line."""
+        code = image.relocated(lambda declared: self._kernel_map(declared).descriptor)
+        try:
+            return bpf.load_program(code, self._prefix + image.name, image.btf, image.functions)
+        except bpf.BpfError as error:
+            visited = re.findall(r"^(\d+): \(", str(error.strerror), re.MULTILINE)
+            raise bpf.BpfError(error.errno, f"{image.places[int(visited[-1])]}: {error.strerror}") if visited else error from None
+
+    def close(self) -> None:
+        """Maps stay while a program uses them."""
+        while self._open:
+            os.close(self._open.popitem()[1].descriptor)
