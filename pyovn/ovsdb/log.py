@@ -1,8 +1,8 @@
 """The file format of a standalone database: records of `OVSDB JSON <length> <sha1>` and a line of JSON (ovsdb(5)).
 
 The first record is the schema, each further one a transaction. What a crash leaves of an unfinished write, a beginning with or without
-zeros for what did not reach the disk, is dropped with a warning. Any other damage is an error that names the offset, and the file is left
-as it is.
+zeros or stale blocks for what did not reach the disk, is dropped with a warning. Any other damage is an error that names the offset, and
+the file is left as it is.
 """
 
 from __future__ import annotations
@@ -30,6 +30,7 @@ SMALLEST_RECORD = len(MAGIC) + len("3 ") + 40 + len("\n{}\n")
 CUT_HEADER = re.compile(rb"OVSDB (?:JSON|CLUSTER) [0-9]{0,19}( [0-9a-f]{0,40})?\Z")
 ZEROS = re.compile(rb"\0+")
 SECTOR = 512
+RECORD_END = re.compile(rb"[ -~]{3}\}\n")
 
 SNAPSHOT = re.compile(HEADER.pattern + rb'\{"_date":[0-9]+,"_comment":"(?:compacting |compacted |converted|created from |produced by )')
 """How a record with all rows begins. It is never appended to a file in use, so no crash cuts it short, and without it nothing is left."""
@@ -127,7 +128,7 @@ def decode(data: bytes, name: str, *, members: type = object) -> Contents:
             last, offset = offset, end
     except OvsdbError as error:
         # A tail shorter than the shortest record was never acknowledged, whatever it is.
-        if offset == 0 or len(data) - offset >= SMALLEST_RECORD:
+        if offset == 0 or (len(data) - offset >= SMALLEST_RECORD and not _is_stale(data[offset:])):
             raise
         refusal = error
     if len(found) == 1 and SNAPSHOT.match(data, offset):
@@ -188,6 +189,18 @@ def _is_torn(data: bytes, offset: int) -> bool:
         return False
     later = HEADER.finditer(data, hole.end())
     return not any(hashlib.sha1(data[each.end() : each.end() + int(each[1])]).hexdigest().encode() == each[2] for each in later)
+
+
+def _is_stale(tail: bytes) -> bool:
+    """Whether the file has grown by blocks that still hold something else, as a file system without ordered data leaves them. Nothing in
+    them may look like the end or the header of a record, so a record that was written whole and damaged later never passes for this."""
+    if RECORD_END.search(tail) or HEADER.search(tail, 1):
+        return False
+    header = HEADER.match(tail)
+    if header is None:
+        return True
+    body = tail[header.end() : header.end() + int(header[1])]
+    return not body.endswith(b"}\n") and not _is_whole(body[:-2] + b"}\n", header[2])
 
 
 def _is_cut(tail: bytes) -> bool:

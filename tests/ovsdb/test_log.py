@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import hashlib
+from random import Random
 from typing import Any
 
 import pytest
@@ -50,6 +51,19 @@ def test_sectors_that_were_not_written_are_a_torn_tail_unless_a_whole_record_fol
         decode(torn + DATA[LAST:], "f")
 
 
+@pytest.mark.parametrize("stale", [b"x" * 300, b"a line of a log\n" * 40, Random(1).randbytes(4096)], ids=["letters", "lines", "random"])
+def test_a_tail_of_stale_blocks_is_dropped_wherever_they_begin(stale):
+    for cut in (*range(LAST, len(DATA) - 2), len(DATA)):
+        contents = decode(DATA[:cut] + stale, "f")
+        assert contents.records == RECORDS[: 2 + (cut == len(DATA))] and contents.warning, cut
+
+
+def test_stale_blocks_do_not_excuse_damage_before_them():
+    for position in range(LAST, len(DATA)):
+        with pytest.raises(OvsdbError):
+            decode(DATA[:position] + b"?" + DATA[position + 1 :] + b"x" * 300, "f")
+
+
 def test_zeros_do_not_excuse_damage_before_them():
     with pytest.raises(OvsdbError, match="SHA-1"):
         decode(DATA.replace(b'"y"', b'"z"') + bytes(300), "f")
@@ -71,7 +85,7 @@ def test_a_flipped_bit_anywhere_is_refused_or_harmless() -> None:
 @pytest.mark.parametrize(
     ("data", "complaint"),
     [
-        (DATA + b"x" * 60 + b"\n", f'syntax error: f: parse error at offset {len(DATA)} in header line "{"x" * 60}"'),
+        (DATA + b"x" * 60 + b"\n" + DATA, f'syntax error: f: parse error at offset {len(DATA)} in header line "{"x" * 60}"'),
         (b"OVSDB JSON x\n", 'syntax error: f: parse error at offset 0 in header line "OVSDB JSON x"'),
         (
             encode({"x": 0}).replace(b'"x":0', b'"x":1'),
