@@ -19,6 +19,12 @@ def test_aliases_that_multiply():
         load(f"a: &a [{'x,' * 400}]\nb: &b [{'*a,' * 400}]\nc: [{'*b,' * 400}]\n")
 
 
+@pytest.mark.parametrize("form", ['[switch.s]\nsubnet = "10.0.0.0/8"\nvms = [{}]\n', "switch:\n  s: {{subnet: 10.0.0.0/8, vms: [{}]}}\n"])
+def test_too_many_vms(form):
+    with pytest.raises(TopologyFileError, match="line 1: a network has at most 1,000 VMs, not 1,001"):
+        load(form.format(", ".join(f'"v{number}"' for number in range(1001))))
+
+
 def test_expectations_without_end(tmp_path):
     done = Place(tmp_path).program([sys.executable, "-m", pyovn.__name__, "check", "/dev/zero"])
     assert (done.returncode, done.stderr) == (2, "pyovn check: /dev/zero is larger than 4 MiB\n")

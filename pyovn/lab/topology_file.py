@@ -22,6 +22,8 @@ from pyovn.lab.topology_formats import KeyLines, TopologyFileError, parse
 SUFFIXES = (".toml", ".yaml", ".yml")
 IMAGE = re.compile(r"(?:\w[\w./:@-]*)?", re.ASCII)
 MAX_HOSTS = 250
+MAX_PARTS = 1000
+"""Of switches, of routers, and of VMs."""
 SMALL = """\
 hosts = 2
 
@@ -114,8 +116,17 @@ def read(text: str) -> Topology:
         _typed(lines, ("cable",), content.get("cable", {}), dict[str, str]),
         _typed(lines, ("commands",), content.get("commands", []), list[str]),
     )
+    _check_size(topology)
     build(topology, Paper())
     return topology
+
+
+def _check_size(topology: Topology) -> None:
+    vms = {*topology.vms, *(name for switch in topology.switches.values() for name in switch.vms)}
+    for what, count in (("switches", len(topology.switches)), ("routers", len(topology.routers)), ("VMs", len(vms))):
+        with _at(topology.lines, "router" if what == "routers" else "switch"):
+            if count > MAX_PARTS:
+                raise Mistake(f"a network has at most {MAX_PARTS:,} {what}, not {count:,}")
 
 
 def _hosts(lines: KeyLines, value: Any) -> list[str]:
