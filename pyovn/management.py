@@ -7,6 +7,9 @@ from dataclasses import dataclass, field
 
 MANY = 1000
 
+LEFT_OUT, REMOTE_ERRORS = "debug/left-out", "ovsdb-server/remote-errors"
+"""The commands by which `ovn-ctl status_…` learns what keeps a daemon from its work."""
+
 
 class CommandError(Exception):
     """The command failed; the text is the message for the user."""

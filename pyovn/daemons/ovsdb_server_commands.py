@@ -11,7 +11,7 @@ from typing import Any, Protocol
 
 from pyovn.daemons.dbserver import DatabaseServer, Offer
 from pyovn.daemons.process import DaemonProcess
-from pyovn.management import CommandError, Commands, Later
+from pyovn.management import REMOTE_ERRORS, CommandError, Commands, Later
 from pyovn.ovsdb.condition import ATTRIBUTE
 from pyovn.ovsdb.configuration import (
     ACTIVE_BACKUP,
@@ -340,7 +340,7 @@ def register(commands: Commands, desk: Desk) -> None:
     if not desk.file:
         _register_changes(commands, desk)
     offer("ovsdb-server/list-remotes", desk.list_remotes)
-    offer("ovsdb-server/remote-errors", desk.remote_errors)
+    offer(REMOTE_ERRORS, desk.remote_errors)
     offer("ovsdb-server/list-dbs", desk.list_dbs)
     offer("ovsdb-server/reload", desk.reload_file)
     offer("ovsdb-server/compact", desk.compact, usage="", most=1)

@@ -70,6 +70,12 @@ def default_ovs_db(env: Mapping[str, str]) -> str:
     return f"unix:{ovs_paths(env).rundir}/db.sock"
 
 
+def lock_file_of(path: str) -> str:
+    """The file whose POSIX lock protects a database file, as Open vSwitch names it."""
+    folder, slash, name = path.rpartition("/")
+    return f"{folder}{slash}.{name}.~lock~"
+
+
 def in_folder(folder: str, name: str) -> str:
     """`name` itself if it is absolute, otherwise in `folder`."""
     return name if name.startswith("/") else f"{folder.rstrip('/')}/{name}"

@@ -13,8 +13,8 @@ from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, ovn_defaults
 from pyovn.cli.services.units import MEMBERS, options_file, units, with_options
 from pyovn.programs.services import folders, own_folders, run_command, say, start
-from pyovn.runtime import service
-from pyovn.runtime.service import ServiceError
+from pyovn.runtime.services import commands, service
+from pyovn.runtime.services.commands import ServiceError
 
 NAME = "ovn-ctl"
 
@@ -157,7 +157,7 @@ class Control:
         """A hint to run `ovn-nbctl problems`, if ovn-northd has found mistakes."""
         try:
             found = service.ask(self.daemons("northd")[-1], "debug/problems").splitlines()
-        except service.ServiceError:
+        except ServiceError:
             # ovn-northd is not running, or is the C implementation.
             return ""
         return f"{len(found)} problem{'s' if len(found) > 1 else ''}: `ovn-nbctl problems` tells more\n" if found else ""
@@ -184,22 +184,22 @@ class Control:
         """Make this machine a host, or change its settings."""
         if self.settings.is_on("enable"):
             enable("openvswitch-switch", self._given(FOR_THE_SWITCH))
-        service.run("ovs-ctl", "start", *self._given(FOR_THE_SWITCH))
+        commands.run("ovs-ctl", "start", *self._given(FOR_THE_SWITCH))
         database = ("ovs-vsctl", f"--db=unix:{self.settings['db-sock']}", "--no-wait")
 
         def before(key: str) -> str:
-            return service.run(*database, "--if-exists", "get", "Open_vSwitch", ".", f"external_ids:{key}").strip().strip('"')
+            return commands.run(*database, "--if-exists", "get", "Open_vSwitch", ".", f"external_ids:{key}").strip().strip('"')
 
         remote = "".join(self.settings.words[1:2]) or before("ovn-remote") or self.settings["ovn-northd-sb-db"]
         kept = before("ovn-encap-ip") if remote == before("ovn-remote") else ""
         address = self.settings["encap-ip"] or kept or service.own_address(remote)
         kind = self.settings["encap-type"] or before("ovn-encap-type") or "geneve"
         ids = {"ovn-remote": remote, "ovn-encap-type": kind, "ovn-encap-ip": address}
-        service.run(*database, "set", "Open_vSwitch", ".", *(f'external_ids:{key}="{value}"' for key, value in ids.items()))
+        commands.run(*database, "set", "Open_vSwitch", ".", *(f'external_ids:{key}="{value}"' for key, value in ids.items()))
         say(f"This host follows {remote}, and tunnels come to {address}.")
         self.start("controller")
         bridge = before("ovn-bridge") or "br-int"
-        service.run(*database, f"--timeout={PATIENCE_S}", "wait-until", "bridge", bridge)
+        commands.run(*database, f"--timeout={PATIENCE_S}", "wait-until", "bridge", bridge)
         say(f"VMs can be added to {bridge}.")
         return 0
 
@@ -222,15 +222,15 @@ def enable(unit: str, options: Sequence[str]) -> None:
         file = Path(options_file(unit))
         file.write_text(with_options(file.read_text() if file.exists() else "", unit, options))
         say(f"Wrote {file}.")
-    service.run("systemctl", "daemon-reload")
-    service.run("systemctl", "enable", unit)
-    service.run("systemctl", "restart" if is_running_there else "reload-or-restart" if options else "start", unit)
+    commands.run("systemctl", "daemon-reload")
+    commands.run("systemctl", "enable", unit)
+    commands.run("systemctl", "restart" if is_running_there else "reload-or-restart" if options else "start", unit)
     say(f"{unit} starts with the machine.")
 
 
 def install_units(folder: Path) -> list[Path]:
     """Write the units for systemd; returns their files."""
-    programs = os.path.dirname(service.program("ovn-ctl"))
+    programs = os.path.dirname(commands.program("ovn-ctl"))
     found = dict(units(programs))
     others = [name for name in found if (folder / name).exists() and "ovn-ctl install-units" not in (folder / name).read_text()]
     if others:

@@ -13,8 +13,8 @@ from pyovn.cli.services import ovs
 from pyovn.cli.services.settings import Folders, Settings, ovs_defaults
 from pyovn.cli.version import OVS_VERSION, version_text
 from pyovn.programs.services import folders, run_command, say, start
-from pyovn.runtime import service
-from pyovn.runtime.service import ServiceError
+from pyovn.runtime.services import commands, service
+from pyovn.runtime.services.commands import ServiceError
 
 NAME = "ovs-ctl"
 
@@ -56,7 +56,7 @@ class Control:
         self.server, self.switch = named.get("ovsdb-server"), named.get("ovs-vswitchd")
 
     def _vsctl(self, *words: str) -> str:
-        return service.run("ovs-vsctl", "--no-wait", f"--db=unix:{self.settings['db-sock']}", *words)
+        return commands.run("ovs-vsctl", "--no-wait", f"--db=unix:{self.settings['db-sock']}", *words)
 
     def start(self) -> None:
         """Start the database and the switch."""
@@ -75,7 +75,7 @@ class Control:
         """The columns that identify this host."""
         release = _os_release()
         yield f"ovs-version={OVS_VERSION}"
-        yield f"db-version={service.run('ovsdb-tool', 'db-version', self.settings['db-file']).strip()}"
+        yield f"db-version={commands.run('ovsdb-tool', 'db-version', self.settings['db-file']).strip()}"
         yield f'system-type="{self.settings["system-type"] or release.get("ID", "unknown")}"'
         yield f'system-version="{self.settings["system-version"] or release.get("VERSION_ID", "unknown")}"'
         yield f'external-ids:rundir="{self.place.run}"'

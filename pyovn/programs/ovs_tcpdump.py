@@ -15,10 +15,10 @@ from zlib import crc32
 
 from pyovn.cli.version import version_text
 from pyovn.openflow.match_text import parse_match
-from pyovn.runtime import service
 from pyovn.runtime.linux import netdev
 from pyovn.runtime.linux.devices import open_tap
-from pyovn.runtime.service import ServiceError
+from pyovn.runtime.services import commands
+from pyovn.runtime.services.commands import ServiceError
 from pyovn.schemas.vswitch_settings import PortIds
 
 NAME = "ovs-tcpdump"
@@ -80,7 +80,7 @@ class PortMirror:
 
     def _vsctl(self, *words: str) -> str:
         database = [f"--db={self._options['--db-sock']}"] if "--db-sock" in self._options else []
-        return service.run("ovs-vsctl", f"--timeout={PATIENCE_S}", *database, "--", *words).strip()
+        return commands.run("ovs-vsctl", f"--timeout={PATIENCE_S}", *database, "--", *words).strip()
 
     def _get(self, table: str, row: str, column: str = "_uuid") -> str:
         return self._vsctl("--if-exists", "get", table, row, column)
@@ -136,7 +136,7 @@ def run(words: Sequence[str]) -> int:
     command = shlex.split(options.get("--dump-cmd", "tcpdump"))
     mirror = PortMirror(options)
     with mirror.running():
-        return service.run_in_foreground(*command, "-i", mirror.device, *others)
+        return commands.run_in_foreground(*command, "-i", mirror.device, *others)
 
 
 def main() -> int:

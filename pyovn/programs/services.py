@@ -10,9 +10,9 @@ from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, parse
 from pyovn.cli.version import version_text
 from pyovn.daemons.paths import ovn_paths, ovs_paths
-from pyovn.runtime import service
 from pyovn.runtime.io.folders import make_folders
-from pyovn.runtime.service import ServiceError
+from pyovn.runtime.services import service
+from pyovn.runtime.services.commands import ServiceError
 
 
 def folders(env: Mapping[str, str]) -> tuple[Folders, Folders]:

@@ -13,6 +13,7 @@ import random
 import time
 from collections.abc import Callable
 
+from pyovn.daemons.paths import lock_file_of
 from pyovn.ovsdb.database_file import FindClasses, World
 
 MODE = 0o640
@@ -68,8 +69,7 @@ class Disk:
 
     def lock(self, path: str) -> Callable[[], None]:
         """Lock a file against other writers; returns a function that unlocks it."""
-        directory, name = os.path.split(path)
-        lock_path = os.path.join(directory, f".{name}.~lock~")
+        lock_path = lock_file_of(path)
         # Closing any descriptor of a file releases all of a process's locks on it, so a locked file is not opened again.
         if os.path.exists(lock_path) and _identity(os.stat(lock_path)) in _held:
             raise BlockingIOError(errno.EAGAIN, os.strerror(errno.EAGAIN))

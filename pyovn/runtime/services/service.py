@@ -6,33 +6,28 @@ import contextlib
 import os
 import re
 import select
-import shutil
 import signal
 import socket
-import subprocess
-import sys
 import time
 from collections.abc import Callable, Iterator
-from itertools import chain, count
 
-from pyovn.cli.services.daemon import Daemon, File
+from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.units import WATCHDOG_S
+from pyovn.daemons.paths import lock_file_of
+from pyovn.management import LEFT_OUT, REMOTE_ERRORS
 from pyovn.runtime.client.blocking import CallError, ConnectError, connect
 from pyovn.runtime.daemon.notify import notify
 from pyovn.runtime.daemon.pidfile import DaemonError, read_pidfile
 from pyovn.runtime.daemon.privileges import ids_of, raise_open_files_limit
 from pyovn.runtime.io.folders import make_folders
+from pyovn.runtime.services.commands import ServiceError, program, run
+from pyovn.runtime.services.database_files import prepare_file, upgrade_cluster
 
 STEP_S = 0.05
 EXIT_S, TERM_S, KILL_S = 5.0, 8.0, 10.0
 """How long a daemon may take to end after its exit command, SIGTERM and SIGKILL."""
 LISTEN_S = 30.0
-REMOTE_ERRORS, LEFT_OUT = "ovsdb-server/remote-errors", "debug/left-out"
 TAIL = 1 << 16
-
-
-class ServiceError(Exception):
-    """A step that failed, in words."""
 
 
 def pid_of(daemon: Daemon) -> int:
@@ -41,37 +36,6 @@ def pid_of(daemon: Daemon) -> int:
         return read_pidfile(daemon.pidfile)
     except DaemonError:
         return 0
-
-
-def program(name: str) -> str:
-    """The file of a program: beside this one's Python if this package is installed there, otherwise by PATH."""
-    folder = os.path.dirname(sys.executable)
-    is_ours = os.path.exists(f"{folder}/ovn-central") and os.path.exists(f"{folder}/{name}")
-    return f"{folder}/{name}" if is_ours and "/" not in name else shutil.which(name) or name
-
-
-def run(*command: str, umask: int = -1) -> str:
-    """Run a command; returns its output. `ServiceError` has the last line that it wrote if it fails."""
-    try:
-        done = subprocess.run([program(command[0]), *command[1:]], capture_output=True, text=True, check=False, umask=umask)
-    except OSError as error:
-        raise ServiceError(f"{command[0]}: {error.strerror}") from None
-    if done.returncode:
-        lines = (done.stderr or done.stdout).strip().splitlines()
-        raise ServiceError(lines[-1] if lines else f"{command[0]} ended with status {done.returncode}")
-    return done.stdout
-
-
-def run_in_foreground(*command: str) -> int:
-    """Run a command on this process's streams; returns its exit status. Signals that would end this process end the command instead."""
-    try:
-        child = subprocess.Popen(command)
-    except OSError as error:
-        raise ServiceError(f"{command[0]}: {error.strerror}") from None
-    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, lambda number, _: child.send_signal(number))
-    status = child.wait()
-    return status if status >= 0 else 128 - status
 
 
 def hand_over(user: str, *paths: str) -> None:
@@ -124,7 +88,7 @@ def _umask(text: str) -> int:
 def _complete(daemon: Daemon, say: Callable[[str], object]) -> None:
     """What is left to do once a daemon runs."""
     if daemon.file and daemon.file.upgrade_at:
-        _upgrade_cluster(daemon.file, say)
+        upgrade_cluster(daemon.file, say)
     if daemon.init:
         run(*daemon.init)
 
@@ -164,78 +128,9 @@ def _prepare(daemon: Daemon, say: Callable[[str], object]) -> None:
         raise ServiceError(f"{daemon.command[0]} is missing: clusters need Open vSwitch's own ovsdb-server")
     make_folders(os.path.dirname(daemon.pidfile), os.path.dirname(daemon.log))
     if file := daemon.file:
-        make_folders(os.path.dirname(file.path))
-        if not os.path.exists(file.path):
-            say(f"Creating {file.path}.")
-            run("ovsdb-tool", *(file.cluster or ("create", file.path, file.schema)))
-        elif not file.cluster:
-            _convert(file, say)
-        elif _is_standalone(file.path):
-            _make_clustered(file, say)
-        folder, name = os.path.split(file.path)
-        hand_over(daemon.user, file.path, os.path.join(folder, f".{name}.~lock~"))
+        prepare_file(file, say)
+        hand_over(daemon.user, file.path, lock_file_of(file.path))
     raise_open_files_limit()
-
-
-def _is_standalone(path: str) -> bool:
-    return subprocess.run([program("ovsdb-tool"), "db-is-standalone", path], capture_output=True, check=False).returncode == 0
-
-
-def _convert(file: File, say: Callable[[str], object]) -> None:
-    if run("ovsdb-tool", "needs-conversion", file.path, file.schema).strip() != "yes":
-        return
-    old, new = run("ovsdb-tool", "db-version", file.path).strip(), run("ovsdb-tool", "schema-version", file.schema).strip()
-    if _numbers(old) > _numbers(new):
-        say(f"{file.path} has schema {old}, which is later than {new}; it stays as it is.")
-        return
-    backup = _unused(f"{file.path}.backup{old}")
-    say(f"Converting {file.path} from schema {old} to {new}; {backup} keeps the old file.")
-    shutil.copy2(file.path, backup)
-    run("ovsdb-tool", "convert", file.path, file.schema)
-
-
-def _numbers(version: str) -> list[int]:
-    return [int(part) for part in version.split(".")]
-
-
-def _unused(path: str) -> str:
-    """This name, or the first with a number after it that no file has: a backup never replaces another."""
-    return next(name for name in chain([path], (f"{path}.{number}" for number in count(1))) if not os.path.exists(name))
-
-
-def _make_clustered(file: File, say: Callable[[str], object]) -> None:
-    """Replace a standalone file: the first member of a cluster begins with its rows, and one that joins gets the cluster's."""
-    backup, made = _unused(f"{file.path}.standalone"), _unused(f"{file.path}.clustered")
-    names = {file.path: made, file.schema: file.path}
-    rows = "its rows" if file.schema in file.cluster else "the cluster's rows"
-    say(f"Making {file.path} the file of a cluster, with {rows}; {backup} keeps the old file.")
-    run("ovsdb-tool", *(names.get(word, word) for word in file.cluster))
-    os.link(file.path, backup)
-    os.replace(made, file.path)
-
-
-def _upgrade_cluster(file: File, say: Callable[[str], object]) -> None:
-    """Convert a cluster's database to the current schema, if it has an earlier one."""
-    name, new = (run("ovsdb-tool", f"schema-{what}", file.schema).strip() for what in ("name", "version"))
-
-    def client(command: str, *words: str) -> str:
-        return run("ovsdb-client", f"--timeout={LISTEN_S:.0f}", command, file.upgrade_at, *words).strip()
-
-    def is_earlier() -> bool:
-        return _numbers(client("get-schema-version", name)) < _numbers(new)
-
-    # A member that knows the schema to be current need not wait for the others.
-    with contextlib.suppress(ServiceError):
-        if not is_earlier():
-            return
-    try:
-        client("wait", name, "connected")
-    except ServiceError:
-        say(f"This server has not reached its cluster in {LISTEN_S:.0f} s. It keeps trying; the schema of {name} was not upgraded.")
-        return
-    if is_earlier():
-        say(f"Converting the cluster's {name} to schema {new}.")
-        client("convert", file.schema)
 
 
 @contextlib.contextmanager
@@ -342,4 +237,3 @@ def own_address(remote: str) -> str:
         except OSError as error:
             raise ServiceError(f"{host}: {error.strerror}") from None
         return str(probe.getsockname()[0])
-

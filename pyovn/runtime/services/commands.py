@@ -1,0 +1,44 @@
+"""Finds and runs other programs."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import signal
+import subprocess
+import sys
+
+
+class ServiceError(Exception):
+    """A step that failed, in words."""
+
+
+def program(name: str) -> str:
+    """The file of a program: beside this one's Python if this package is installed there, otherwise by PATH."""
+    folder = os.path.dirname(sys.executable)
+    is_ours = os.path.exists(f"{folder}/ovn-central") and os.path.exists(f"{folder}/{name}")
+    return f"{folder}/{name}" if is_ours and "/" not in name else shutil.which(name) or name
+
+
+def run(*command: str, umask: int = -1) -> str:
+    """Run a command; returns its output. `ServiceError` has the last line that it wrote if it fails."""
+    try:
+        done = subprocess.run([program(command[0]), *command[1:]], capture_output=True, text=True, check=False, umask=umask)
+    except OSError as error:
+        raise ServiceError(f"{command[0]}: {error.strerror}") from None
+    if done.returncode:
+        lines = (done.stderr or done.stdout).strip().splitlines()
+        raise ServiceError(lines[-1] if lines else f"{command[0]} ended with status {done.returncode}")
+    return done.stdout
+
+
+def run_in_foreground(*command: str) -> int:
+    """Run a command on this process's streams; returns its exit status. Signals that would end this process end the command instead."""
+    try:
+        child = subprocess.Popen(command)
+    except OSError as error:
+        raise ServiceError(f"{command[0]}: {error.strerror}") from None
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, lambda number, _: child.send_signal(number))
+    status = child.wait()
+    return status if status >= 0 else 128 - status
