@@ -10,7 +10,7 @@ from types import ModuleType
 from pyovn.cli.options import Option
 from pyovn.daemons.paths import default_ic_nb_db, default_ic_sb_db, default_nb_db, default_sb_db
 from pyovn.daemons.process import DaemonProcess
-from pyovn.daemons.standby import offer_left_out, offer_standby
+from pyovn.daemons.standby import follow_lock, offer_left_out, offer_standby
 from pyovn.interconnect.contents import TABLES
 from pyovn.interconnect.interconnect import LOCK, Interconnect
 from pyovn.interconnect.zone import probe_interval
@@ -36,7 +36,7 @@ LOOP = "ovn-ic-loop"
 
 class Joining:
     """Runs the machine after each wait, logs status changes, and applies connection settings. `replicas`: for each global row with such
-    settings, the connections they apply to."""
+    settings, the northbound and the southbound connection that they apply to."""
 
     def __init__(self, machine: Interconnect, replicas: Mapping[GlobalTable, Sequence[Replica]]) -> None:
         self._machine = machine
@@ -46,11 +46,12 @@ class Joining:
 
     def turn(self, now: float) -> bool:
         """See `Task`."""
-        before = self._machine.transactions
+        machine, before = self._machine, self._machine.transactions
+        asks = follow_lock(machine, LOCK, self._replicas[nb.NBGlobal][1], (machine.nb, machine.ic_nb, machine.ic_sb))
         self._machine.tick(now)
         self._follow_settings()
         self._tell()
-        return self._machine.transactions != before
+        return self._machine.transactions != before or asks
 
     def due(self) -> float:
         """See `Task`."""

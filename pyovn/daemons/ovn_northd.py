@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from pyovn.cli.options import Option
 from pyovn.daemons.paths import default_nb_db, default_sb_db
 from pyovn.daemons.process import DaemonProcess
-from pyovn.daemons.standby import offer_left_out, offer_standby
+from pyovn.daemons.standby import follow_lock, offer_left_out, offer_standby
 from pyovn.failure import LeftOut
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.management import CommandError
@@ -34,7 +34,7 @@ log = logging.getLogger("ovn_northd")
 
 
 class Compiling:
-    """Runs the compiler after each wait, logs status changes, and applies connection settings."""
+    """Runs the compiler after each wait, logs status changes, and applies the settings of `replicas`: both, or none."""
 
     def __init__(self, machine: Northd, replicas: Sequence[Replica]) -> None:
         self._machine = machine
@@ -45,13 +45,14 @@ class Compiling:
     def turn(self, now: float) -> bool:
         """See `Task`."""
         machine = self._machine
+        asks = bool(self._replicas) and follow_lock(machine, LOCK, self._replicas[1], [machine.nb])
         transactions, rounds, is_new = machine.transactions, machine.rounds, False
         machine.tick(now)
         if machine.rounds != rounds or machine.is_active is not self._was_active:
             is_new = self._tell()
             for replica in self._replicas:
                 replica.reconnect.probe_every(global_option(machine.db, GlobalOptions.northd_probe_interval))
-        return machine.transactions != transactions or is_new
+        return machine.transactions != transactions or is_new or asks
 
     def due(self) -> float:
         """See `Task`."""

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Protocol
 
-from pyovn.management import Commands
+from pyovn.management import LEFT_OUT, Commands
 from pyovn.ovsdb.replica import Replica
 from pyovn.ovsdb.store import Store
 
@@ -41,9 +41,17 @@ def offer_standby(
     offer_cluster_reset(commands, stores)
 
 
+def follow_lock(machine: Daemon, lock: str, southbound: Replica, others: Iterable[Store]) -> bool:
+    """Hold the lock only while the daemon can work, so that a standby takes over from one that has lost another of its databases.
+    Returns whether there is a request to send."""
+    before = southbound.lock
+    southbound.want_lock(lock if not machine.paused and all(store.connected for store in others) else None)
+    return southbound.lock != before
+
+
 def offer_left_out(commands: Commands, lines: Callable[[], Iterable[str]]) -> None:
     """Register the command that names the rows which databases refuse; `ovn-ctl status_…` prints them."""
-    commands.register("debug/left-out", lambda _: "".join(f"{line}\n" for line in lines()))
+    commands.register(LEFT_OUT, lambda _: "".join(f"{line}\n" for line in lines()))
 
 
 def offer_cluster_reset(commands: Commands, stores: Mapping[str, object]) -> None:

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple
 
 from pyovn.northd import allotted, ipam
-from pyovn.northd.allotted import DatapathKey, DynamicAddresses, LeftOut, Numbered
+from pyovn.northd.allotted import DatapathKey, DynamicAddresses, LeftOut, Numbered, RetiredKeys
 from pyovn.northd.flow import Problem
 from pyovn.northd.keys import Keys
 from pyovn.northd.router import route_tables, routing_numbers
@@ -25,6 +25,7 @@ from pyovn.number import whole_number
 from pyovn.query import Each, Engine
 from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import SwitchPortOptions
+from pyovn.schemas.sb_settings import GlobalOptions
 
 
 class Fed(NamedTuple):
@@ -155,12 +156,29 @@ class Allotments:
             return
         rows: dict[str, Numbered | None] = dict.fromkeys(request.owner for request in kind.keys.release(lost))
         gone = set(rows)
+        if kind.row is DatapathKey:
+            self._retire(kind.keys, gained, highest)
         for request, key in kind.keys.allot(gained, highest):
             gone.discard(request.owner)
             rows[request.owner] = None if key is None else kind.row(request.owner, key, request.scope)
         self._feed(kind.row, rows)
         if kind.row is DatapathKey:
             self._feed(LeftOut, {owner: None if row or owner in gone else LeftOut(owner) for owner, row in rows.items()})
+            self._feed(RetiredKeys, {"": RetiredKeys("", kind.keys.retired) if kind.keys.retired else None})
+
+    def _retire(self, keys: Keys, requests: Iterable[KeyRequest], highest: int) -> None:
+        """A host whose agent is down still sends with the keys of deleted datapaths, so no other datapath may get them. A new compiler
+        finds them in SB_Global, and in the rows of datapaths that were deleted while none was active."""
+        db = self._db
+        keys.retires = any(db.every(sb.Chassis))
+        if not self._is_new:
+            return
+        tops = filter(None, (db.get(sb.SBGlobal, ref) for ref in db.every(sb.SBGlobal)))
+        keys.retired = max((GlobalOptions.retired_tunid(row.options) for row in tops), default=0)
+        if keys.retires:
+            there = {row.tunnel_key for ref in db.every(sb.DatapathBinding) if (row := db.get(sb.DatapathBinding, ref))}
+            left = there - {self._stored.datapath_key(request) for request in requests}
+            keys.retired = max((keys.retired, *(key for key in left if key <= highest)))
 
     def _feed(self, table: type[Any], rows: Mapping[str, Any]) -> None:
         """Give the engine those rows that differ; None deletes. The first time, all other rows of the table are deleted."""

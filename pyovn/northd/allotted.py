@@ -20,6 +20,12 @@ class DatapathKey(Numbered):
     __slots__ = ()
 
 
+class RetiredKeys(Numbered):
+    """The highest tunnel key of a datapath that was deleted while there were hosts; there is at most one such row."""
+
+    __slots__ = ()
+
+
 class PortKey(Numbered):
     """The tunnel key of a port within its switch or router, by name: chassis-redirect ports have no northbound row."""
 

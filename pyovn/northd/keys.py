@@ -28,10 +28,10 @@ class Scope:
 class Keys:
     """Assigns keys that are unique within a scope: all datapaths are one scope, and the ports of each datapath are another.
 
-    An owner keeps the key that it has in the database, also if that is above the limit for new keys. A new datapath gets the lowest free
-    key, as a container's VLAN tag does. A new port gets the first free key above the highest in use. A key freed in the same round is not
-    reused, because packets for its port may still be in flight. An owner with `requested-tnl-key` takes the key from a holder that did not
-    request it. If the holder requested it too, the owner gets another key until the holder releases it.
+    An owner keeps the key that it has in the database, also if that is above the limit for new keys. A container's VLAN tag is the lowest
+    free one, and so is a new datapath's key above `retired`. A new port gets the first free key above the highest in use. A key freed in
+    the same round is not reused, because packets for its port may still be in flight. An owner with `requested-tnl-key` takes the key from
+    a holder that did not request it. If the holder requested it too, the owner gets another key until the holder releases it.
     """
 
     def __init__(
@@ -59,6 +59,10 @@ class Keys:
         """A key was freed since the last assignment."""
         self._freed: dict[str, dict[str, int]] = {}
         """Keys freed in a scope since the last assignment there, by owner."""
+        self.retires = False
+        """Whether keys that are freed raise `retired`."""
+        self.retired = 0
+        """Keys up to this one are given out again only when no higher one is free: a host that is behind may still use them."""
         self.highest = 0
         """The limit at the last assignment."""
         self.problems: dict[tuple[str, str], Problem] = {}
@@ -90,6 +94,8 @@ class Keys:
                 self._reset(holder)
                 waiting.append(holder)
             yield request, self._give(request, key)
+        if self.retires:
+            self._retire()
         for request in sorted(waiting, key=_age):
             free = self._next_free(request)
             if free is None:
@@ -99,6 +105,11 @@ class Keys:
             yield request, self._give(request, free) if free else None
         self._freed.clear()
         self._has_room = False
+
+    def _retire(self) -> None:
+        for name, freed in self._freed.items():
+            taken = self._scopes[name].taken if name in self._scopes else {}
+            self.retired = max((self.retired, *(key for key in freed.values() if key <= self.highest and key not in taken)))
 
     def _one_for_each_owner(self, known: dict[KeyRequest, int]) -> Iterator[KeyRequest]:
         """Requests for a key come first, and among them those that already have the requested key; then those that have any. Of several
@@ -180,12 +191,15 @@ class Keys:
         if self._lowest:
             while scope.gapless + 1 in scope.taken:
                 scope.gapless += 1
-            last = scope.gapless
+            last = max(scope.gapless, self.retired)
         else:
             scope.last = scope.last or max(scope.taken, default=0)
             last = max((scope.last, *freed))
         candidates = chain(range(last + 1, self.highest + 1), range(1, min(last, self.highest) + 1))
-        return next((key for key in candidates if key not in scope.taken and not (self._patient and key in freed)), None)
+        free = next((key for key in candidates if key not in scope.taken and not (self._patient and key in freed)), None)
+        if free is not None and free <= self.retired:
+            self.retired = free - 1
+        return free
 
 
 def _age(request: KeyRequest) -> tuple[bool, bool, str, int]:

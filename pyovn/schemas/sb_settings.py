@@ -44,6 +44,10 @@ class GlobalOptions(Settings, of="SB_Global.options"):
     arp_ns_explicit_output = Flag("arp_ns_explicit_output", readers=())
     """Tells the C implementation's ovn-controller that logical flows with `arp` and `nd_ns` end in `output` themselves."""
 
+    retired_tunid = Number("retired_tunid", 0, (1 << 24) - 1, readers=(), only_here=True)
+    """The highest tunnel key of a deleted switch or router. New ones get higher keys as long as there are any, because a host that is
+    behind may still use the old ones. The compiler sets it."""
+
     register_consolidation = Flag("register_consolidation", readers=())
     """Tells the C implementation's ovn-controller which registers the logical flows of load balancers use."""
 

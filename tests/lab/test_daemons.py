@@ -43,6 +43,38 @@ def test_a_standby_compiler_on_another_host_takes_over(net):
     assert net.sync()
 
 
+def test_a_compiler_that_loses_its_northbound_database_gives_up_the_lock(net):
+    net.must("node1", "ovn-nbctl set-connection ptcp:6641")
+    net.must("node2", "ovn-northd --ovnnb-db=tcp:node1:6641 --ovnsb-db=tcp:node1:6642")
+    net.must("node1", "ovn-ctl restart_northd")
+    assert net.must("node2", "ovn-appctl -t ovn-northd status") == "Status: active\n"
+    net.underlay.filtered.add((net.nodes["node2"].address, 6641))
+    net.nbctl("--timeout=15", "--wait=sb", "sync")
+    assert net.must("node1", "ovn-appctl -t ovn-northd status") == "Status: active\n"
+
+
+@pytest.mark.parametrize("deletion", ["{}", "{}; ovn-ctl restart_northd", "ovn-ctl stop_northd; {}; ovn-ctl start_northd"])
+def test_a_host_whose_agent_is_down_does_not_reach_the_switch_that_is_created_next(net, deletion):
+    sender = net.vms["vm2"]
+    assert sender.ping(net.vms["vm1"])
+    net.stop(sender.host, "ovn-controller")
+    net.must("node1", deletion.format("ovs-vsctl del-port vm1; ovn-nbctl ls-del web"))
+    net.switch("blue", "10.0.1.0/24")
+    with net.vm("blue1", "blue", host="node1").capture("udp") as frames:
+        sender.send("udp.dst == 9", to=net.vms["vm1"])
+    assert not frames
+    assert [row.tunnel_key for row in net.rows(sb.DatapathBinding)] == [2]
+
+
+def test_agents_spread_over_the_servers_of_a_list():
+    net = load("hosts = 12")
+    net.must("node1", "ovn-sbctl set-connection ptcp:7001 ptcp:7002 ptcp:7003")
+    for host in net.hosts():
+        net.must(host, 'ovs-vsctl set open . external_ids:ovn-remote=\'"tcp:node1:7001,tcp:node1:7002,tcp:node1:7003"\'')
+    assert net.sync()
+    assert all(row.is_connected for row in net.rows(sb.Connection))
+
+
 def test_a_server_compacts_its_file_and_starts_from_it(net):
     disk = net.nodes["node1"].disk
     net.must("node1", "ovn-appctl -t ovnnb_db ovsdb-server/compact")

@@ -32,6 +32,15 @@ def test_a_datapath_gets_the_lowest_free_key() -> None:
     assert allot(keys, ask("d", scope="")) == {"d": 2}
 
 
+def test_retired_keys_are_given_last() -> None:
+    keys = Keys(nothing_known, lowest=True)
+    keys.retires = True
+    assert allot(keys, ask("a"), ask("b"), ask("c"), highest=4) == {"a": 1, "b": 2, "c": 3}
+    list(keys.release((ask("a"), ask("c"))))
+    assert allot(keys, ask("d"), highest=4) == {"d": 4}
+    assert allot(keys, ask("e"), ask("f"), ask("g"), highest=4) == {"e": 1, "f": 3, "g": None}
+
+
 def test_keys_that_are_there_stay() -> None:
     keys = Keys(lambda request: 5 if request.owner == "old" else None)
     assert allot(keys, ask("new"), ask("old")) == {"old": 5, "new": 6}

@@ -6,6 +6,7 @@ import hashlib
 from collections.abc import Iterator
 
 from pyovn.logical.version import INTERNAL_VERSION
+from pyovn.northd.allotted import RetiredKeys
 from pyovn.northd.global_options import is_on
 from pyovn.northd.southbound.wanted import Wanted, wanted
 from pyovn.ovsdb.operation import EVERY, Update, by_uuid
@@ -96,6 +97,8 @@ def sb_global(db: Engine, ref: str) -> Iterator[Wanted]:
         sb_settings.GlobalOptions.arp_ns_explicit_output: "true",
         sb_settings.GlobalOptions.register_consolidation: "true",
     }
+    if retired := db.get(RetiredKeys, ""):
+        options[sb_settings.GlobalOptions.retired_tunid] = str(retired.key)
     yield wanted(sb.SBGlobal, "", options=options, ipsec=row.ipsec)
 
 
