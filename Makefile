@@ -8,7 +8,7 @@ TESTS ?= tests
 COMPILED_TESTS := tests/ovsdb tests/query tests/northd tests/runtime
 WORKERS ?= 2
 
-.PHONY: demo test check check-compiled compiled pure lint tidy system bench clean
+.PHONY: demo test check check-compiled compiled pure lint tidy system bench simulate clean
 
 # The demo needs only msgspec, so the first time it plays while the package is installed.
 demo:
@@ -46,6 +46,10 @@ tidy: $(VENV)/.developing
 
 bench: $(VENV)/.developing
 	for file in bench/*.py; do $(BIN)/python $$file || exit 1; done
+
+# Seeded histories of a whole cloud under faults; a failure is shrunk and printed as a command that replays it.
+simulate: $(VENV)/.developing
+	$(BIN)/python -m tests.histories.cloud $(or $(SEEDS),0:100)
 
 # Installs the system packages for the integration tests; without them, these tests are skipped with the reason.
 system:

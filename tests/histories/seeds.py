@@ -7,6 +7,7 @@ apply, such as a crash of what is not running, does nothing. A history depends o
 from __future__ import annotations
 
 import argparse
+import gc
 import json
 import logging
 import os
@@ -19,6 +20,10 @@ from random import Random
 from pyovn.failure import forget_told
 
 VARIABLE = "PYOVN_HISTORIES"
+
+
+class Broken(AssertionError):
+    """A rule does not hold; the arguments are the rule and the details. While a failure shrinks, the rule stays the same."""
 
 
 def seeds(default):
@@ -75,12 +80,12 @@ class Histories:
         if not shrink:
             error = self.failure(seed, self.draw(Random(seed)))
             if error is not None:
-                print(f"seed {seed}: {error!r:.300}", flush=True)
+                print(f"seed {seed}: {error!r:.900}", flush=True)
             return error is not None
         try:
             self.check(seed)
         except AssertionError as error:
-            print(f"{error}\n    {error.__cause__!r:.300}", flush=True)
+            print(f"{error}\n    {error.__cause__!r:.900}", flush=True)
             return True
         return False
 
@@ -101,7 +106,40 @@ def shrunk(steps, fails):
 
 def _kind(error):
     """What must stay the same while a failure shrinks: the exception's class and the line that raised it."""
+    if isinstance(error, Broken):
+        return error.args[0]
     return error and (type(error), [(frame.filename, frame.lineno) for frame in traceback.extract_tb(error.__traceback__)[-1:]])
+
+
+def forked(play):
+    """The result of `play()` in a copy of this process, so that many histories begin with one costly start. A failure there is `Broken`."""
+    reader, writer = os.pipe()
+    child = os.fork()
+    if not child:
+        try:
+            gc.disable()
+            with os.fdopen(writer, "w") as pipe:
+                json.dump(_outcome(play), pipe)
+        finally:
+            os._exit(0)
+    os.close(writer)
+    with os.fdopen(reader) as pipe:
+        text = pipe.read()
+    os.waitpid(child, 0)
+    result, failure = json.loads(text)
+    if failure:
+        raise Broken(*failure)
+    return result
+
+
+def _outcome(play):
+    try:
+        with _no_logged_exceptions():
+            return play(), None
+    except Broken as error:
+        return None, error.args
+    except Exception as error:
+        return None, (f"no exception, but {_kind(error)}", f"{error}\n" + "".join(traceback.format_tb(error.__traceback__, limit=-6)))
 
 
 class _Ear(logging.Handler):

@@ -1,0 +1,203 @@
+"""Seeded histories of a whole cloud in the lab: two tenants change their networks while daemons, hosts, cables and disks fail.
+
+    python -m tests.histories.cloud 0:500
+
+`cloud_rules.py` has what must hold always. After healing, ports are up where they are plugged, packets agree with `cloud_model.py`, the
+databases go quiet, and daemons that start afresh change no row and no flow.
+"""
+
+from __future__ import annotations
+
+from functools import cache
+from hashlib import sha256
+from random import Random
+
+from pyovn.schemas import nb, sb
+from tests.histories.cloud_flows import Tables
+from tests.histories.cloud_model import expected
+from tests.histories.cloud_plan import CENTRAL, HEALTHY, HOSTS, STANDBY, VMS, draw, exists
+from tests.histories.cloud_rules import Rules
+from tests.histories.cloud_site import Site
+from tests.histories.seeds import Histories, forked
+
+PATIENCE_S = 60
+QUIET_S = 4
+PROBES = 24
+"""How many of the model's probes are sent after healing, besides those that are wrong most often: of addresses that are translated."""
+SERVER = f"databases {CENTRAL}"
+
+
+class History:
+    """A site under its rules. Each event of a plan is a method."""
+
+    def __init__(self):
+        self.rules = Rules()
+        self.site = Site(self.rules)
+        self.net, self.plan, self.random = self.site.net, self.site.plan, Random(0)
+        self.require = self.rules.require
+        self._backups = {}
+        self.rules.watch(self.site)
+        self.step("heal", "")
+        self.site.make_durable(self.site.central.databases, sb.SCHEMA)
+        for database in ("nb", "sb"):
+            self.back_up(database)
+
+    def step(self, key, value):
+        """Change a setting of the plan, or let something happen; raises the first violation of a rule."""
+        if key in self.plan:
+            self.plan[key] = value
+            self.site.follow()
+        else:
+            getattr(self, key.replace("-", "_"))(value)
+        if self.rules.broken:
+            raise self.rules.broken
+
+    # Events
+
+    def wait(self, seconds):
+        self.net.wait(seconds)
+
+    def traffic(self, vm):
+        """Datagrams from a VM, which leave connections, neighbors and cached flows behind."""
+        self.site.send([probe for probe in expected(self.plan) if probe.source == vm and probe.kind in ("old", "udp")], 0.05)
+
+    def reset(self, host):
+        """Break the connections of a host's daemons."""
+        for daemon in self.site.daemons.values():
+            for stream in tuple(daemon.process.loop.streams) if daemon.host.name == host else ():
+                stream.reset()
+
+    def chassis_del(self, host):
+        self._run(SERVER, f"ovn-sbctl chassis-del {host}")
+
+    def del_flows(self, host):
+        self._run(f"ovs-vswitchd {host}", "ovs-appctl dpctl/del-flows")
+
+    def compact(self, host):
+        server, target = (SERVER, "ovnnb_db") if host == CENTRAL else (f"ovsdb-server {host}", "ovsdb-server")
+        self._run(server, f"ovs-appctl -t {target} ovsdb-server/compact")
+
+    def back_up(self, database):
+        if self._run(SERVER, f"ovsdb-client backup unix:ovn{database}_db.sock >{database}.backup"):
+            self._backups[database] = self.site.pieces
+
+    def restore(self, database):
+        """Go back to the latest backup. The operator then makes again what the northbound database has lost."""
+        if self.plan[f"full {CENTRAL}"] or not self.site.is_serving(SERVER):
+            return
+        self.net.wait(0)
+        self.rules.went_back()
+        self.net.must(CENTRAL, f"ovsdb-client restore unix:ovn{database}_db.sock <{database}.backup")
+        if database == "nb":
+            self.site.restored(self._backups[database])
+        self.site.follow()
+
+    def hand_over(self, _):
+        """Let the other compiler have the lock."""
+        for host in (CENTRAL, STANDBY):
+            if self.site.daemons[f"ovn-northd {host}"].machine.is_active:
+                self._run(f"ovn-northd {host}", "ovn-appctl -t ovn-northd pause; ovn-appctl -t ovn-northd resume")
+                return
+
+    def sync(self, _):
+        """A change reaches the southbound database as long as one compiler is well. A frozen one on a unix socket is never probed, so it
+        keeps its lock."""
+        plan, site = self.plan, self.site
+        apart = (f"cable {CENTRAL}", f"cable {STANDBY}", f"cut {CENTRAL} {STANDBY}", f"filter {STANDBY} 6641", f"filter {STANDBY} 6642")
+        is_well = site.is_serving(f"ovn-northd {CENTRAL}") or (site.is_serving(f"ovn-northd {STANDBY}") and not any(map(plan.get, apart)))
+        if is_well and site.is_serving(SERVER) and not plan[f"full {CENTRAL}"] and not plan[f"freeze ovn-northd {CENTRAL}"]:
+            self._arrives("sb", "a compiler that is well takes over")
+
+    def _run(self, daemon, line):
+        """Run a command line on a daemon's host if that daemon serves; returns whether it has succeeded."""
+        return self.site.is_serving(daemon) and self.net.sh(daemon.split()[1], line).status == 0
+
+    def _arrives(self, where, rule):
+        outcome = self.net.sh(CENTRAL, f"ovn-nbctl --timeout={PATIENCE_S} --wait={where} sync")
+        self.require(rule, not outcome.status, outcome.err)
+
+    # After healing
+
+    def heal(self, _):
+        """End all faults, and check the network."""
+        plan, site = self.plan, self.site
+        plan.update(HEALTHY)
+        site.follow()
+        self._arrives("sb", "a compiler that is well takes over")
+        # VMs get their dynamic addresses.
+        site.follow()
+        self._settle()
+        ports = {row.name: row for row in self.net.rows(nb.LogicalSwitchPort)}
+        for vm in (vm for vm in VMS if exists(plan, vm) and not plan[f"disabled {vm}"]):
+            self.require("ports are up where they are plugged", bool(ports[vm].up) == bool(plan[f"host {vm}"]), vm)
+        self.rules.healed()
+        self._check_packets()
+
+    def _settle(self):
+        """Wait until all hosts are in step and nothing is written, except what gratuitous ARP still teaches."""
+        commits, agents = self.rules.commits, [self.net.nodes[host].agent for host in HOSTS]
+        self.net.world.run_until(lambda: all(agent.sb.store.connected for agent in agents), self.net.now + PATIENCE_S)
+        self._arrives("hv", "hosts follow")
+        for _ in range(PATIENCE_S // QUIET_S):
+            commits.clear()
+            self.net.wait(QUIET_S)
+            if len(commits) <= 4 and all(change.table is sb.MACBinding for _, change in commits):
+                return
+        self.require("the databases go quiet", False, commits[-2:])
+
+    def _check_packets(self):
+        # A port that was created again has another MAC address.
+        for place in self.site.guests:
+            self.net.nodes[place.host].shell.call(["ip", "-n", place.vm, "neigh", "flush", "all"])
+        right = expected(self.plan)
+        private = [probe for probe in right if probe.to.startswith(("10.0.", "fd00"))]
+        probes = [*self.random.sample(private, min(PROBES, len(private))), *(probe for probe in right if probe not in private)]
+        answers = self.site.send(probes, 0.9)
+        wrong = [f"{' '.join(probe)}: {got!r}, not {sorted(right[probe])}" for probe, got in answers.items() if got not in right[probe]]
+        self.require("packets agree with the model", not wrong, wrong)
+
+    def start_afresh(self, _):
+        """History has left no trace: a new compiler writes nothing, and a new agent on a new switch makes the same flows."""
+        host = self.random.choice(HOSTS)
+        node, commits = self.net.nodes[host], self.rules.commits
+        self._arrives("hv", "hosts follow")
+        before = Tables(node)
+        commits.clear()
+        self.site.daemons[f"ovn-northd {STANDBY}"].stop()
+        self.net.must(CENTRAL, "ovn-ctl restart_northd")
+        self.net.wait(0.5)
+        written = [change for where, change in commits if where == CENTRAL and change.table is not sb.MACBinding]
+        self.require("a new compiler changes no row", not written, written[:2])
+        self.net.must(host, "ovn-ctl restart_controller")
+        self.net.wait(0.5)
+        self._arrives("hv", "hosts follow")
+        after = Tables(node)
+        lost, new = before.missing_from(after), after.missing_from(before)
+        self.require("flows are those of a fresh start", not lost and not new, {"host": host, "lost": lost[:3], "new": new[:3]})
+
+
+@cache
+def start():
+    """The healthy cloud with which every history begins."""
+    return History()
+
+
+def play(seed, steps):
+    """Play steps on a copy of the start, then heal and check. Returns the time at the end, and a digest of all database files."""
+    history = start()
+
+    def on_copy():
+        history.random.seed(seed)
+        history.site.random.seed(seed)
+        for step in (*steps, ["heal", ""], ["start-afresh", ""]):
+            history.step(*step)
+        files = b"".join(file.data for node in history.net.nodes.values() for file in node.disk.files.values())
+        return f"{history.net.now} {sha256(files).hexdigest()}"
+
+    return forked(on_copy)
+
+
+HISTORIES = Histories("tests.histories.cloud", draw, play)
+
+if __name__ == "__main__":
+    raise SystemExit(HISTORIES.main())

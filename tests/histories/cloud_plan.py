@@ -1,0 +1,147 @@
+"""The state of a simulated cloud as a plan, and the random steps that change it.
+
+A plan has settings such as "host a0" or "cut node1 node2". A step changes one, and the site then makes the network so. Any list of steps is
+therefore playable. A new feature gets a line in `CHANGES`, its commands in `cloud_config.py`, and its meaning in `cloud_model.py`.
+"""
+
+from __future__ import annotations
+
+from itertools import combinations, permutations
+
+CENTRAL, HOSTS, STANDBY = "central", ("node1", "node2", "node3"), "node1"
+"""`STANDBY` also runs a second compiler."""
+TENANTS = "ab"
+VMS = [f"{tenant}{number}" for tenant in TENANTS for number in range(4)]
+FLAG = ("", "on")
+
+_OF_VMS = {
+    "port": ("", *"123"), "host": ("", *HOSTS, *HOSTS), "subnet": "01", "member": FLAG, "backend": FLAG, "secure": FLAG, "pinned": FLAG,
+    "disabled": ("", "", "on"), "dynamic": FLAG,
+}  # fmt: skip
+_OF_TENANTS = {
+    "switch0": ("", *"123"), "switch1": ("", *"123"), "router": ("", *"123"), "snat": FLAG, "balancer": FLAG, "ipv6": FLAG,
+    "policy": ("", "members", "tcp", "udp", "strangers"),
+    "gateways": [*map(" ".join, (*permutations(HOSTS, 1), *permutations(HOSTS, 2), *permutations(HOSTS))), *(f"only {h}" for h in HOSTS)],
+}  # fmt: skip
+CHANGES = {
+    **{f"{kind} {vm}": values for vm in VMS for kind, values in _OF_VMS.items()},
+    **{f"{kind} {tenant}": values for tenant in TENANTS for kind, values in _OF_TENANTS.items()},
+    **{f"floating {number}": ("", "a central", "a distributed", "b central", "b distributed") for number in range(4)},
+    **{f"monitor-all {host}": FLAG for host in HOSTS},
+}
+"""The values of each setting. A switch, router or port with another number is deleted and created again."""
+
+DAEMONS = [
+    *(f"{daemon} {host}" for host in HOSTS for daemon in ("ovsdb-server", "ovs-vswitchd", "ovn-controller")),
+    f"databases {CENTRAL}", f"ovn-northd {CENTRAL}", f"ovn-northd {STANDBY}",
+]  # fmt: skip
+FAULTS = {
+    "kill": DAEMONS,
+    "freeze": DAEMONS,
+    "off": (CENTRAL, *HOSTS),
+    "full": (CENTRAL, *HOSTS),
+    "cable": (CENTRAL, *HOSTS),
+    "cut": [" ".join(pair) for pair in combinations((CENTRAL, *HOSTS), 2)],
+    "filter": (f"{STANDBY} 6641", *(f"{host} 6642" for host in HOSTS)),
+}
+"""What lasts until it is switched off: each kind with what it befalls."""
+HEALTHY = {f"{kind} {victim}": "" for kind, victims in FAULTS.items() for victim in victims}
+
+EVENTS = {
+    "reset": (CENTRAL, *HOSTS), "chassis-del": HOSTS, "del-flows": HOSTS, "compact": (CENTRAL, *HOSTS), "back-up": ("nb", "sb"),
+    "restore": ("nb", "sb"), "hand-over": ("",), "sync": ("",),
+}  # fmt: skip
+"""What happens at one moment, each a method of the history, with its arguments."""
+
+START = {
+    **dict.fromkeys(CHANGES, ""), **HEALTHY,
+    **{f"{kind} {vm}": value for n, vm in enumerate(VMS) for kind, value in {
+        "port": "1", "host": HOSTS[n // 2 % 3], "subnet": str(n // 2 % 2), "member": FLAG[n % 2], "backend": FLAG[n % 4 == 3],
+        "dynamic": FLAG[n % 4 == 2],
+    }.items()},
+    **{f"{kind} {tenant}": "1" for tenant in TENANTS for kind in ("switch0", "switch1", "router", "snat", "balancer")},
+    "gateways a": "node2 node3", "gateways b": "node3", "policy a": "members", "policy b": "strangers", "ipv6 a": "on",
+    "floating 0": "a distributed",
+}  # fmt: skip
+
+PAUSES_S = (0.003, 0.003, 0.03, 0.03, 0.3, 0.3, 3, 12)
+
+
+def draw(random, length=100):
+    """Random steps. Each seed uses only some kinds of changes and faults, so that rare combinations come up."""
+    kinds = ["host", *_some(random, sorted({key.split()[0] for key in CHANGES}))]
+    faults, events = _some(random, sorted(HEALTHY)), _some(random, sorted(EVENTS))
+    steps, active = [], []
+    for dice in (random.random() for _ in range(length)):
+        if dice < 0.42:
+            kind = random.choice(kinds)
+            key = random.choice([key for key in CHANGES if key.split()[0] == kind])
+            steps.append([key, random.choice(CHANGES[key])])
+        elif dice < 0.64 and len(active) > random.randrange(3):
+            steps.append([active.pop(random.randrange(len(active))), ""])
+        elif dice < 0.64:
+            active.append(random.choice(faults))
+            steps.append([active[-1], "on"])
+        elif dice < 0.7:
+            event = random.choice(events)
+            steps.append([event, random.choice(EVENTS[event])])
+        elif dice < 0.705:
+            steps.append(["heal", ""])
+            active.clear()
+        else:
+            steps.append(["traffic", random.choice(VMS)] if dice < 0.78 else ["wait", random.choice(PAUSES_S)])
+    return steps
+
+
+def _some(random, things):
+    return random.sample(things, random.randint(2, len(things)))
+
+
+# What follows from a plan
+
+OUTSIDE, VIP, PORT = "172.16.0.1", "10.9.9.9", 80
+
+
+def exists(plan, vm):
+    """Whether the VM has a logical port."""
+    return bool(plan[f"port {vm}"] and plan[f"switch{plan[f'subnet {vm}']} {vm[0]}"])
+
+
+def incarnation(plan, vm):
+    """What a VM's port is created again for."""
+    subnet = plan[f"subnet {vm}"]
+    return subnet, plan[f"switch{subnet} {vm[0]}"], plan[f"port {vm}"], plan[f"dynamic {vm}"]
+
+
+def mac(plan, vm):
+    """Both tenants have the same MAC and IP addresses. A new port has a new MAC address."""
+    return f"02:00:00:00:0{plan[f'port {vm}'] or 1}:1{vm[1]}"
+
+
+def address(plan, vm):
+    """Its IPv4 address; a dynamic one is noted in the plan once it is assigned."""
+    static = f"10.0.{plan[f'subnet {vm}']}.1{vm[1]}"
+    return plan.get(f"assigned {vm}", static) if plan[f"dynamic {vm}"] else static
+
+
+def address6(plan, vm):
+    return f"fd00:a{plan[f'subnet {vm}']}::1{vm[1]}"
+
+
+def public(tenant, offset=0):
+    """The address of a tenant's router on the physical network; the next one is balanced."""
+    return f"172.16.0.{10 + 10 * TENANTS.index(tenant) + offset}"
+
+
+def floating(plan, vm):
+    """Its address on the physical network, if it has one. These move between the tenants."""
+    return f"172.16.0.10{vm[1]}" if plan[f"floating {vm[1]}"].startswith(vm[0]) and not plan[f"dynamic {vm}"] else ""
+
+
+def backends(plan, tenant):
+    chosen = [vm for vm in VMS if vm[0] == tenant and plan[f"backend {vm}"] and not plan[f"dynamic {vm}"]]
+    return chosen if plan[f"balancer {tenant}"] else []
+
+
+def has_ipv6(plan, vm):
+    return bool(plan[f"ipv6 {vm[0]}"] and not plan[f"dynamic {vm}"])

@@ -1,0 +1,158 @@
+"""What must hold at every moment of a cloud's history, whatever has failed."""
+
+from __future__ import annotations
+
+import re
+from functools import partial
+
+from pyovn.openflow.fields import FIELDS
+from pyovn.openflow.message import BundleAdd, FlowCommand, FlowMod
+from pyovn.schemas import nb, sb, vswitch
+from tests.histories.cloud_config import DENY
+from tests.histories.cloud_flows import flows_of
+from tests.histories.cloud_plan import CENTRAL, HOSTS, VMS, exists
+from tests.histories.seeds import Broken
+
+PRIVATE = re.compile(rb"from ([ab])\d to (10\.|fd00)")
+SETS = re.compile(r"([$@])(\w+)")
+ACL_PRIORITY = 1000 + DENY
+
+
+class Rules:
+    """The observer of a `Site`. It sees every commit, every frame that reaches a VM, and every flow that an agent sends."""
+
+    def __init__(self):
+        self.site = None
+        self.broken = None
+        """The first violation. It is not raised at once, because daemons isolate exceptions."""
+        self.commits = []
+        """What has been written since somebody cleared the list."""
+        self._keys, self._guarded, self._sets = {}, {}, {}
+        self._switches = {}
+        """The switch of each VM's host at the time when it was plugged."""
+        self._acknowledged = None
+        self._has_lost_keys = False
+
+    def watch(self, site):
+        """Begin."""
+        self.site = site
+        site.central.databases.watchers.append(partial(self._committed, CENTRAL))
+        for host in HOSTS:
+            site.net.nodes[host].databases.watchers.append(partial(self._committed, host))
+            self.started(f"ovn-controller {host}")
+
+    def require(self, rule, holds, detail):
+        """Note a violation."""
+        if not holds and self.broken is None:
+            self.broken = Broken(rule, f"at {self.site.net.now:.3f} s: {detail!s:.1500}")
+
+    # What the site and the history tell
+
+    def started(self, name):
+        daemon, host = name.split()
+        if daemon == "ovn-controller":
+            agent = self.site.net.nodes[host].agent
+            agent.switch.channel.send = partial(self._sent, agent, agent.switch.channel.send)
+        elif daemon == "databases":
+            found = self._northbound()
+            self.require("nothing acknowledged is lost", found == self._acknowledged, (found[0], self._acknowledged[0]))
+
+    def lost_power(self, host):
+        if host == CENTRAL:
+            self.went_back()
+
+    def went_back(self):
+        """A database has lost its latest commits. Keys may be given anew then, while hosts still use the earlier ones."""
+        self._keys.clear()
+        self._guarded.clear()
+        self._has_lost_keys = True
+
+    def configured(self):
+        """The northbound database has acknowledged the plan."""
+        plan, self._acknowledged = self.site.plan, self._northbound()
+        for vm in VMS:
+            guard = self._guard(vm)
+            if guard and guard[0] == str(self.site.version) and not self._has_lost_keys:
+                self._guarded[vm] = guard
+            elif not exists(plan, vm) or self._guarded.get(vm) != guard:
+                self._guarded.pop(vm, None)
+
+    def restored(self):
+        """The northbound database has acknowledged a backup."""
+        self._acknowledged = self._northbound()
+
+    def healed(self):
+        """Every host is in step."""
+        self._has_lost_keys = False
+        self._guarded = {vm: guard for vm in VMS if (guard := self._guard(vm))}
+
+    def plugged(self, place, guest):
+        self._switches[place.host, place.vm] = self.site.net.nodes[place.host].switch
+        guest.taps.append(partial(self._seen, place))
+
+    def _northbound(self):
+        tables = self.site.central.nb.tables
+        (top,) = tables["NB_Global"].rows.values()
+        return top.external_ids.get("version"), {name: set(data.rows) for name, data in tables.items()}
+
+    def _guard(self, vm):
+        """When a VM's port was created, and the policy that protects it; None without one."""
+        plan = self.site.plan
+        if not (exists(plan, vm) and plan[f"member {vm}"] and plan[f"policy {vm[0]}"]):
+            return None
+        (port,) = (row for row in self.site.central.nb.tables["Logical_Switch_Port"].rows.values() if row.name == vm)
+        return port.external_ids["born"], plan[f"policy {vm[0]}"]
+
+    # Frames, flows and commits
+
+    def _seen(self, place, seen):
+        if (sender := PRIVATE.search(seen.frame)) and not self._has_lost_keys:
+            self.require("no frame crosses tenants", sender[1].decode() == place.vm[0], f"{place} got {sender[0]!r}")
+
+    def _sent(self, agent, send, message, xid=None):
+        flow = message.message if type(message) is BundleAdd else message
+        if type(flow) is FlowMod and flow.cookie in self._sets and flow.command is FlowCommand.ADD:
+            row = agent.sb.store.rows(sb.LogicalFlow).get(self._sets[flow.cookie])
+            for sign, name in SETS.findall(row.match) if row else ():
+                table = sb.AddressSet if sign == "$" else sb.PortGroup
+                names = [row.name for row in agent.sb.store.rows(table).values()]
+                self.require("a flow waits for its sets", any(each.endswith(name) for each in names), f"{sign}{name} is not among {names}")
+        return send(message, xid)
+
+    def _committed(self, host, committed):
+        for change in committed.changes:
+            old, new = change.old, change.new
+            if not (type(new) is vswitch.Interface and old is not None and old.statistics != new.statistics):
+                self.commits.append((host, change))
+            if type(new) is sb.LogicalFlow:
+                if SETS.search(new.match):
+                    self._sets[int(new.uuid[:8], 16)] = new.uuid
+            elif type(new) is sb.DatapathBinding:
+                self._keeps(new.nb_uuid, new.tunnel_key)
+            elif type(new) is sb.PortBinding and "born" in new.external_ids:
+                self._keeps((new.logical_port, new.external_ids["born"], new.datapath), new.tunnel_key)
+            elif type(new) is nb.LogicalSwitchPort and old is not None and old.dynamic_addresses:
+                self.require("a port keeps its address", old.dynamic_addresses == new.dynamic_addresses, (old, new))
+            elif type(new) is vswitch.Interface and _is_installed(new) and not _is_installed(old):
+                self._installed(host, new.name)
+
+    def _keeps(self, owner, key):
+        self.require("a port or datapath keeps its key", self._keys.setdefault(owner, key) == key, (owner, self._keys[owner], key))
+
+    def _installed(self, host, vm):
+        """A port that has been protected since its host could know of it must have the flows of its ACL. A switch that has been
+        restarted since the VM came has lost them."""
+        node, guard = self.site.net.nodes[host], self._guarded.get(vm)
+        port = next((row for row in node.sb.rows(sb.PortBinding).values() if row.logical_port == vm), None)
+        if not (guard and port and port.external_ids["born"] == guard[0] and self._switches[host, vm] is node.switch):
+            return
+        datapath = node.sb.rows(sb.DatapathBinding).get(port.datapath)
+        if datapath and self.site.is_serving(f"ovs-vswitchd {host}") and self.site.plan[f"host {vm}"] == host:
+            keys = datapath.tunnel_key, port.tunnel_key
+            acls = (flow.match for flow in flows_of(node) if flow.priority == ACL_PRIORITY)
+            found = {(match.get(FIELDS["metadata"])[0], match.get(FIELDS["reg15"])[0]) for match in acls}
+            self.require("a port is installed only with its ACLs", keys in found, f"{vm} on {host} has {keys}, the ACL {found}")
+
+
+def _is_installed(interface):
+    return interface is not None and "ovn-installed" in interface.external_ids

@@ -1,0 +1,188 @@
+"""A network of the lab that follows a plan: its faults, its configuration and its VMs."""
+
+from __future__ import annotations
+
+from ipaddress import ip_address
+from itertools import cycle
+from random import Random
+from typing import NamedTuple
+
+from pyovn.lab import Network
+from pyovn.schemas import nb
+from tests.histories.cloud_config import changes, pieces
+from tests.histories.cloud_plan import CENTRAL, DAEMONS, FAULTS, HOSTS, OUTSIDE, PORT, STANDBY, START, VMS, address, address6, mac
+
+LATENCIES_S = (0.0, 0.0, 0.0002, 0.002, 0.002, 0.02)
+OLD_PORT = 5000
+
+
+class Place(NamedTuple):
+    """A VM on a host. With another address, it is another guest."""
+
+    host: str
+    vm: str
+    mac: str
+    address: str
+    address6: str
+
+
+class Site:
+    """The central node with a compiler, three hosts of which one has a standby compiler, and a machine outside.
+
+    `observer` is told of what the site does: `started(name)`, `lost_power(host)`, `configured()`, `restored()` and `plugged(place, guest)`.
+    """
+
+    def __init__(self, observer):
+        self.plan, self.observer, self.random = dict(START), observer, Random(0)
+        self.net = net = Network()
+        net.underlay.latency = lambda: self.random.choice(LATENCIES_S)
+        for number, host in enumerate(HOSTS, 1):
+            net.node(host, f"192.168.0.{number}")
+        net.connect_outside(f"{OUTSIDE}/24")
+        self.central = net.node(CENTRAL, "192.168.0.9", central=True).central
+        # Remotes in rows would have their status written every few seconds.
+        self.central.databases.stop()
+        self.central.databases.words += ["--remote=ptcp:6641", "--remote=ptcp:6642"]
+        self.central.databases.start()
+        for daemon in ("ovn-controller", "ovs-vswitchd"):
+            net.stop(CENTRAL, daemon)
+        net.must(STANDBY, f"ovn-northd --ovnnb-db=tcp:{CENTRAL}:6641 --ovnsb-db=tcp:{CENTRAL}:6642")
+        for host in HOSTS:
+            net.join(host, host)
+        net.wait(1)
+        self.daemons = {name: self._daemon(*name.split()) for name in DAEMONS}
+        self.outside = _serving("outside", net.machines["outside"].guests["eth0"])
+        self.guests = {}
+        """By place. A VM whose old host cannot be told to remove it is in two places."""
+        self.pieces, self.version = [], 0
+        """The configuration that the northbound database has acknowledged, and how many changes it has seen."""
+        self._monitors_all = dict.fromkeys(HOSTS, "")
+        self._ports = cycle(range(10000, 60000))
+
+    def _daemon(self, name, host):
+        node = self.net.nodes[host]
+        return {"databases": self.central.databases, "ovsdb-server": node.databases, **node.daemons}[name]
+
+    def is_serving(self, name):
+        """Whether a daemon runs and is not frozen."""
+        return self.daemons[name].running and not self.plan[f"freeze {name}"]
+
+    def follow(self):
+        """Make the network like the plan. What needs a server that does not serve waits for it."""
+        self._follow_faults()
+        if self.is_serving(f"databases {CENTRAL}"):
+            self._configure()
+        for host in HOSTS:
+            if self.is_serving(f"ovsdb-server {host}") and not self.plan[f"full {host}"]:
+                self._follow_host(host)
+
+    def _follow_faults(self):
+        net, plan = self.net, self.plan
+        for host, node in net.nodes.items():
+            if node.running and plan[f"off {host}"]:
+                net.stop(host)
+                node.disk.cut_power(self.random.randint)
+                self.observer.lost_power(host)
+            elif not node.running and not plan[f"off {host}"]:
+                node.power_on()
+            node.uplink.link.up = node.running and not plan[f"cable {host}"]
+            node.disk.is_full = bool(plan[f"full {host}"])
+        for name, daemon in self.daemons.items():
+            if plan[f"kill {name}"]:
+                daemon.stop()
+            elif not daemon.running and daemon.host.running:
+                daemon.start()
+                self.observer.started(name)
+            if daemon.process.loop.is_frozen != bool(plan[f"freeze {name}"]):
+                daemon.freeze(frozen=bool(plan[f"freeze {name}"]))
+        cuts, filters = ([victim.split() for victim in FAULTS[kind] if plan[f"{kind} {victim}"]] for kind in ("cut", "filter"))
+        net.underlay.cut = {frozenset(net.nodes[host].address for host in pair) for pair in cuts}
+        net.underlay.filtered = {(net.nodes[host].address, int(port)) for host, port in filters}
+
+    def _configure(self):
+        wanted = pieces(self.plan)
+        commands = changes(self.pieces, wanted)
+        if commands and not self.plan[f"full {CENTRAL}"]:
+            line = " -- ".join(["ovn-nbctl", *commands, "set nb_global . external_ids:version=BORN"])
+            self.net.must(CENTRAL, line.replace("BORN", str(self.version + 1)))
+            self.make_durable(self.central.databases, nb.SCHEMA)
+            self.pieces, self.version = wanted, self.version + 1
+            self.observer.configured()
+        for row in self.central.nb.tables["Logical_Switch_Port"].rows.values():
+            if row.dynamic_addresses:
+                self.plan[f"assigned {row.name}"] = row.dynamic_addresses.split()[1]
+            else:
+                self.plan.pop(f"assigned {row.name}", None)
+
+    def restored(self, backup):
+        """The northbound database has been restored from a backup with these pieces."""
+        self.make_durable(self.central.databases, nb.SCHEMA)
+        self.pieces = backup
+        self.observer.restored()
+
+    def make_durable(self, server, database):
+        """Have a database's file synced, as a client that relies on its changes does."""
+        client = server.connect("operator")
+        assert client.call("transact", [database, {"op": "commit", "durable": True}]) == [{}]
+        client.close()
+
+    def _follow_host(self, host):
+        plan, node, commands = self.plan, self.net.nodes[host], []
+        wanted = [Place(host, vm, mac(plan, vm), address(plan, vm), address6(plan, vm)) for vm in VMS if plan[f"host {vm}"] == host]
+        for place in [place for place in self.guests if place.host == host and place not in wanted]:
+            node.devices.remove(self.guests.pop(place))
+            self.net.must(host, f"ip netns del {place.vm}; ovs-vsctl --no-wait del-port {place.vm}")
+            commands.append("comment")
+        for place in (place for place in wanted if place not in self.guests):
+            self.guests[place] = self._boot(place)
+            commands.append(f"add-port br-int {place.vm} -- set interface {place.vm} external_ids:iface-id={place.vm}")
+            self.observer.plugged(place, self.guests[place])
+        if self._monitors_all[host] != plan[f"monitor-all {host}"]:
+            self._monitors_all[host] = plan[f"monitor-all {host}"]
+            commands.append(f"set open . external_ids:ovn-monitor-all={'true' if self._monitors_all[host] else 'false'}")
+        if commands:
+            self.net.must(host, " -- ".join(["ovs-vsctl --no-wait", *commands]))
+            self.make_durable(node.databases, "Open_vSwitch")
+
+    def _boot(self, place):
+        vm, gateway, gateway6 = place.vm, f"{place.address.rpartition('.')[0]}.1", f"{place.address6[:-2]}1"
+        lines = (
+            f"netns add {vm}", f"link add {vm} type veth peer name eth0 netns {vm}", f"link set {vm} up",
+            f"-n {vm} link set eth0 address {place.mac} up", f"-n {vm} addr add {place.address}/24 dev eth0",
+            f"-n {vm} addr add {place.address6}/64 dev eth0 nodad",
+            *(f"-n {vm} route add default via {via}" for via in (gateway, gateway6)),
+        )  # fmt: skip
+        node = self.net.nodes[place.host]
+        for line in lines:
+            assert not (outcome := node.shell.call(["ip", *line.split()])).status, outcome
+        (guest,) = node.devices.within(vm)
+        # Not the ports of an earlier guest, which peers may still know.
+        guest.stack.tcp.opened = int(self.net.now) * 10
+        return _serving(vm, guest)
+
+    def send(self, probes, seconds):
+        """Send probes at once; returns the answers that have come after some time."""
+        guests = {"outside": self.outside, **{place.vm: guest for place, guest in self.guests.items()}}
+        streams, sockets, answers = {}, {}, {}
+        for probe in (probe for probe in probes if probe.source in guests):
+            guest, to, text = guests[probe.source], ip_address(probe.to), f"from {probe.source} to {probe.to}".encode()
+            if probe.kind == "tcp":
+                streams[probe] = guest.open_tcp(to, PORT)
+                streams[probe].send(text, self.net.now)
+            else:
+                sockets[probe] = guest.stack.udp.open(OLD_PORT + int(to) % 65536 % 4096 if probe.kind == "old" else next(self._ports))
+                guest.send_udp(sockets[probe], (to, PORT), text)
+        self.net.wait(seconds)
+        for probe, stream in streams.items():
+            answers[probe] = bytes(stream.received).decode()
+            guests[probe.source].close_tcp(stream)
+        for probe, socket in sockets.items():
+            answers[probe] = " and ".join(datagram.payload.decode().partition(",")[0] for datagram in socket.heard)
+            guests[probe.source].stack.udp.close(socket)
+        return answers
+
+
+def _serving(name, guest):
+    guest.serve_tcp(PORT, lambda said: name.encode() if said else None)
+    guest.serve_udp(PORT, lambda datagram: f"{name} {datagram.source},".encode() + datagram.payload)
+    return guest
