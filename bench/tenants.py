@@ -127,7 +127,7 @@ class Central(Node):
 
     def nbctl(self, *words: str) -> None:
         """Run `ovn-nbctl`."""
-        self.run("ovn-nbctl", f"--db={self.remote('nb')}", *words)
+        self.run("ovn-nbctl", "-vconsole:err", f"--db={self.remote('nb')}", *words)
 
     def compile(self, southbound: str = "") -> None:
         """Start the compiler, and wait until the southbound has everything."""

@@ -5,7 +5,7 @@ A row is an object without the columns that hold their defaults, as in an `inser
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 from operator import attrgetter
@@ -16,7 +16,8 @@ from msgspec import UNSET
 
 from pyovn.ovsdb.condition import ATTRIBUTE, column_of
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.row import Table, default_of, table_schema
+from pyovn.ovsdb.operation import InsertRows
+from pyovn.ovsdb.row import Table, default_of, make, table_schema
 from pyovn.ovsdb.schema import Type
 from pyovn.ovsdb.value import AS_IS, Reader, writer
 
@@ -51,6 +52,14 @@ def encoded_rows(rows: Sequence[Table], names: tuple[str, ...]) -> list[bytes]:
         return [b"{}"] * len(rows)
     getters = [attrgetter(ATTRIBUTE.get(name, name)) for name in names]
     return [text for some in in_batches(rows) for text in _encoded(type(some[0]), names, [map(get, some) for get in getters])]
+
+
+def recognized(operation: InsertRows, told: Mapping[str, msgspec.Raw]) -> Iterator[tuple[str, Table]]:
+    """The operation's rows that a server reports as they were sent. They share their values with the sender, which saves memory."""
+    table = operation.table
+    for rows in in_batches(operation.rows):
+        texts = encoded_values(table, [values for _, values in rows])
+        yield from [(uuid, make(table, uuid, values)) for (uuid, values), text in zip(rows, texts) if bytes(told.get(uuid, b"")) == text]
 
 
 def _encoded(table: type[Table], names: tuple[str, ...], columns: Iterable[Iterable[Any]]) -> Iterator[bytes]:

@@ -12,7 +12,7 @@ from typing import Any, Protocol
 
 import msgspec
 
-from pyovn.ovsdb.batch import ReadColumn, encoded_values, in_batches
+from pyovn.ovsdb.batch import ReadColumn, recognized
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.condition import VERSION_COLUMN, column_of
 from pyovn.ovsdb.difference import diff_type, patched
@@ -175,7 +175,7 @@ class Copy:
             new = {uuid: update.insert for uuid, update in told.items() if update.insert and uuid not in data.rows}
             made: dict[str, Table] = {}
             for operation in inserting:
-                made.update(_recognized(operation, new) if operation.table is data.table else ())
+                made.update(recognized(operation, new) if operation.table is data.table else ())
             with contextlib.suppress(msgspec.DecodeError):
                 made |= self._initial_rows(name).inserted({uuid: text for uuid, text in new.items() if uuid not in made})
             data.add(made)
@@ -235,14 +235,6 @@ class _Update(msgspec.Struct, gc=False):
 
 
 _decode_updates = msgspec.json.Decoder(dict[str, _Update]).decode
-
-
-def _recognized(operation: InsertRows, told: Mapping[str, msgspec.Raw]) -> Iterator[tuple[str, Table]]:
-    """The operation's rows that a server reports as they were sent. They share their values with the sender, which halves its memory."""
-    table = operation.table
-    for rows in in_batches(operation.rows):
-        texts = encoded_values(table, [values for _, values in rows])
-        yield from [(uuid, make(table, uuid, values)) for (uuid, values), text in zip(rows, texts) if bytes(told.get(uuid, b"")) == text]
 
 
 def _of_tables(updates: msgspec.Raw) -> dict[str, msgspec.Raw]:
