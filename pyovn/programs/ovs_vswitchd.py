@@ -58,7 +58,7 @@ def _dummies(process: Process, switch: Switch) -> Dummies:
 
     dummies = Dummies(process, switch)
     # Tests rely on TCP sequence checks. With real devices they are off by default, as they keep connections from the fast path.
-    switch.ofproto.conntrack.checks_sequence = True
+    switch.userspace.conntrack.checks_sequence = True
     offer_dummies(process.commands, dummies)
     offer_time(process.commands, process.loop)
     return dummies

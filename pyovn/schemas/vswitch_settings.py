@@ -131,7 +131,11 @@ class SwitchSettings(Settings, of="Open_vSwitch.other_config"):
     """Settings of `ovs-vswitchd`."""
 
     fast_path = Flag("fast-path", True, readers=(SWITCH,), only_here=True)
-    """Let the kernel carry established connections, by eBPF programs."""
+    """Let the kernel forward packets. False is the same as `datapath-provider=python`."""
+
+    datapath_provider = Choice("datapath-provider", "auto", "module", "ebpf", "python", default="auto", readers=(SWITCH,), only_here=True)
+    """What forwards packets: Linux's openvswitch module, eBPF programs, or the daemon itself. `auto` takes the first that the host has,
+    but a host that already runs without the module stays so until it is rebooted."""
 
     flow_restore_wait = Flag("flow-restore-wait", readers=(AGENT,))
     """No effect on this switch. Open vSwitch forwards nothing while it is set, so that a controller can restore its flows."""
@@ -140,7 +144,10 @@ class SwitchSettings(Settings, of="Open_vSwitch.other_config"):
     """The number of VLAN tags that flows can match; 0 means the maximum, 2."""
 
     max_idle = Number("max-idle", 500, _UINT32, 10000, readers=(SWITCH,))
-    """Milliseconds after which `dpctl/dump-flows` no longer lists an unused megaflow."""
+    """Milliseconds after which an unused megaflow is removed."""
+
+    flow_limit = Number("flow-limit", 0, _UINT32, 200_000, readers=(SWITCH,))
+    """The maximum number of megaflows. Beyond it, each packet without one is translated."""
 
     bundle_idle_timeout = Number("bundle-idle-timeout", 1, _UINT32, 10, readers=(SWITCH,))
     """Seconds after which an OpenFlow bundle without new messages is discarded."""

@@ -75,10 +75,14 @@ class CloseDevice(NamedTuple):
     interface: str
 
 
-class UseFastPath(NamedTuple):
-    """Enable or disable the kernel fast path."""
+class UseDatapath(NamedTuple):
+    """Choose a datapath provider, for `Switch.use_datapath`."""
 
-    wanted: bool
+    provider: str
+    """auto, module, ebpf or python; "" leaves the host's datapath to another switch."""
+    reason: str = ""
+    """The setting that rules out the module, if one does."""
+    bridges: tuple[str, ...] = ()
 
 
 class OpenUdp(NamedTuple):
@@ -123,7 +127,7 @@ class Disconnect(NamedTuple):
 Effect: TypeAlias = (
     Transmit
     | Udp
-    | UseFastPath
+    | UseDatapath
     | OpenDevice
     | SetDevice
     | ShapeDevice

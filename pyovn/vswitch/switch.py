@@ -1,7 +1,7 @@
 """The switch as a machine, configured by a database and controlled by OpenFlow sessions.
 
-The ports of `receive` are: an interface's name with a frame (bytes, or `Unfinished`) or news of its device, and None with a datagram
-or what could not be sent.
+The ports of `receive` are: an interface's name with a frame (bytes, or `Unfinished`), an upcall (`DpPacket`) or news of its
+device, and None with a datagram, a tunnel's upcall, or what could not be sent.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ from pyovn.schemas.vswitch import OpenvSwitch
 from pyovn.vswitch.config import bridges, ct_zones, fail_open, interfaces
 from pyovn.vswitch.config.applied import AppliedConfig
 from pyovn.vswitch.config.report import report
-from pyovn.vswitch.config.wanted import wanted_bridges, wants_fast_path
-from pyovn.vswitch.conntrack import entry as conntrack
-from pyovn.vswitch.datapath.revalidator import settle
-from pyovn.vswitch.datapath.unsent import take_back
-from pyovn.vswitch.datapath.userspace import receive_alike, receive_datagram, receive_frame, receive_outgoing, send_own
+from pyovn.vswitch.config.wanted import wanted_bridges, wanted_datapath
+from pyovn.vswitch.datapath import revalidator
+from pyovn.vswitch.datapath.counters import settle
+from pyovn.vswitch.datapath.interface import Datapath, DpPacket
+from pyovn.vswitch.datapath.upcalls import handle_upcall, send_own
 from pyovn.vswitch.effects import (
     Datagram,
     DeviceChanged,
@@ -37,9 +37,8 @@ from pyovn.vswitch.effects import (
     Outgoing,
     Unfinished,
     Unsent,
-    UseFastPath,
+    UseDatapath,
 )
-from pyovn.vswitch.fastpath import carry
 from pyovn.vswitch.model import bonds, liveness, mac_learning
 from pyovn.vswitch.model.bonds import Bond
 from pyovn.vswitch.model.bridge import mac_of, ports_of
@@ -49,6 +48,9 @@ from pyovn.vswitch.sessions import dispatch as agents
 from pyovn.vswitch.sessions.notices import follow_listeners, tell_packet_ins
 from pyovn.vswitch.sessions.session import Agent, Session
 from pyovn.vswitch.tables.lifetimes import expire_rules
+from pyovn.vswitch.userspace.forward import receive_alike, receive_datagram, receive_frame, receive_outgoing
+from pyovn.vswitch.userspace.provider import UserspaceDatapath
+from pyovn.vswitch.userspace.unsent import take_back
 
 COUNTERS_INTERVAL_S = 5.0
 """The interval at which changed interface counters are written to the database."""
@@ -60,6 +62,8 @@ class Switch:
     def __init__(self, store: Store) -> None:
         self.store = store
         self.ofproto = Ofproto()
+        self.userspace = self.ofproto.datapath = UserspaceDatapath(self.ofproto)
+        """The Python datapath, which is in use until `use_datapath`."""
         self.agent = Agent(self.ofproto)
         self.applied = AppliedConfig(self.ofproto, self.agent)
         self._silence = fail_open.Silence()
@@ -73,7 +77,7 @@ class Switch:
         """The number of packet-ins that received packets have caused."""
         self._pending: Pending | None = None
         self._news = True
-        self._fast_path: bool | None = None
+        self._wanted_datapath = UseDatapath("")
         self._counters_at = 0.0
         self._sent: list[object] | None = None
         self._macs_at = NEVER
@@ -81,23 +85,27 @@ class Switch:
     def receive(self, port: str | None, data: Any, now: float) -> None:
         """Receive a frame, a datagram, or news of a device (see `effects`)."""
         try:
-            if isinstance(data, Unfinished):
+            if self.ofproto.changes.invalidated:
+                revalidator.revalidate(self.ofproto)
+            if isinstance(data, DpPacket):
+                handle_upcall(self.ofproto, data, now)
+            elif isinstance(data, Unfinished):
                 assert port is not None
-                receive_frame(self.ofproto, port, data.frame, now, data.offload)
+                receive_frame(self.userspace, port, data.frame, now, data.offload)
             elif isinstance(data, (bytes, bytearray)):
                 assert port is not None
-                receive_frame(self.ofproto, port, bytes(data), now)
+                receive_frame(self.userspace, port, bytes(data), now)
             elif isinstance(data, Outgoing):
                 assert port is not None
-                receive_outgoing(self.ofproto, port, data.frame, now)
+                receive_outgoing(self.userspace, port, data.frame, now)
             elif isinstance(data, Datagram):
-                receive_datagram(self.ofproto, data, now)
+                receive_datagram(self.userspace, data, now)
             elif isinstance(data, Unsent):
-                take_back(self.ofproto, data, now)
+                take_back(self.userspace, data, now)
             else:
                 self._device_news(port or "", data, now)
         except Exception as error:
-            if not isinstance(data, (bytes, bytearray, Unfinished, Outgoing, Datagram, Unsent)):
+            if not isinstance(data, (bytes, bytearray, DpPacket, Unfinished, Outgoing, Datagram, Unsent)):
                 raise
             self._lose_packet(port, error)
         if self.ofproto.packet_ins:
@@ -107,14 +115,14 @@ class Switch:
     def receive_alike(self, port: str, frames: Sequence[bytes | Unfinished], now: float) -> int:
         """Receive the first of several frames as far as that is faster together; returns their number."""
         try:
-            return receive_alike(self.ofproto, port, frames, now)
+            return receive_alike(self.userspace, port, frames, now)
         except Exception as error:
             self._lose_packet(port, error)
             return 1
 
     def _lose_packet(self, port: str | None, error: Exception) -> None:
         """An exception drops only the packet that caused it."""
-        self.ofproto.trail = None
+        self.userspace.trail = None
         tell_left_out(f"a packet from {port or 'a tunnel'}", error)
         if port in self.ofproto.by_device:
             self.ofproto.by_device[port][1].rx_errors += 1
@@ -145,12 +153,13 @@ class Switch:
         fail_open.tick(self._silence, self.applied, now)
         self._expire(now)
         if self.ofproto.liveness.looks_for_data(now):
-            settle(self.ofproto)
+            self._count(now)
         liveness.tick(self.ofproto.liveness, partial(send_own, self.ofproto, now), now)
         bonds.tick(self.ofproto.bonds, self._bond_changed, partial(send_own, self.ofproto, now), now)
         if agents.serve(self.agent, now):
             self._news = self.said = True
-        carry.sweep(self.ofproto)
+        revalidator.revalidate(self.ofproto)
+        self.userspace.tick(now)
         if self.ofproto.packet_ins:
             tell_packet_ins(self.agent)
             self.said = True
@@ -165,14 +174,27 @@ class Switch:
             self.leads, is_news = not self.leads, True
         if not is_news:
             return
-        fast_path = wants_fast_path(self.store) if self.leads else None
-        if self._fast_path != fast_path:
-            self._fast_path = fast_path
-            self.ofproto.effects.append(UseFastPath(bool(fast_path)))
+        wanted = wanted_datapath(self.store) if self.leads else UseDatapath("")
+        if self._wanted_datapath != wanted:
+            self._wanted_datapath = wanted
+            self.ofproto.effects.append(wanted)
         for top in self.store.rows(OpenvSwitch).values():
             bridges.apply_settings(self.applied, top.other_config)
         bridges.configure(self.applied, wanted_bridges(self.store) if self.leads else {}, now)
-        ct_zones.configure(self.ofproto.conntrack, self.store)
+        if self.leads:
+            ct_zones.configure(self.applied, self.store)
+        self._news = True
+
+    def use_datapath(self, datapath: Datapath) -> None:
+        """Go on with another provider, which has the ports' devices open. Flows stay; megaflows and connections do not."""
+        ofproto = self.ofproto
+        revalidator.forget_points(ofproto)
+        revalidator.revalidate(ofproto)
+        ofproto.rounds.dump = None
+        interfaces.move_ports(self.applied, datapath)
+        self.applied.ct_limits, self.applied.ct_timeouts = {}, None
+        if self.leads:
+            ct_zones.configure(self.applied, self.store)
         self._news = True
 
     def versions(self, bridge: str) -> tuple[int, ...]:
@@ -189,9 +211,9 @@ class Switch:
     def due(self) -> float:
         """When flows, connections, addresses, BFD sessions, controllers or counters need attention next."""
         ofproto = self.ofproto
-        if self.agent.is_behind:
+        if self.agent.is_behind or ofproto.changes.invalidated:
             return 0.0
-        parts = (ofproto.shortcuts.look_at, ofproto.conntrack.sweep_at, ofproto.liveness.at, ofproto.bonds.at)
+        parts = (self.userspace.due(), ofproto.rounds.at, ofproto.liveness.at, ofproto.bonds.at)
         return min(ofproto.rules_at, self._macs_at, self._silence.at, self._counters_at, *parts)
 
     def _bond_changed(self, bond: Bond) -> None:
@@ -225,22 +247,27 @@ class Switch:
         return theirs
 
     def _expire(self, now: float) -> None:
-        carry.tick(self.ofproto, now)
+        revalidator.tick(self.ofproto, now)
         if now >= self.ofproto.rules_at:
+            revalidator.refresh(self.ofproto, now)
             expire_rules(self.ofproto, now)
-        conntrack.tick(self.ofproto.conntrack, now)
         self._macs_at = NEVER
         for bridge in self.ofproto.bridges.values():
             for gone_key in mac_learning.expire(bridge.macs, now):
                 invalidate(self.ofproto.changes, mac_of(bridge, *gone_key))
             self._macs_at = min(self._macs_at, mac_learning.next_expiry(bridge.macs))
 
+    def _count(self, now: float) -> None:
+        """Bring the counters of ports and mirrors up to date, as far as the last round has those of megaflows."""
+        settle(self.ofproto)
+        self.ofproto.datapath.count_ports()
+
     def _report(self, now: float) -> None:
         """Write to the database; while a transaction is in progress, its copy is outdated and is not compared."""
         counters = now >= self._counters_at
         if counters:
             self._counters_at = now + COUNTERS_INTERVAL_S
-            settle(self.ofproto)
+            self._count(now)
         if self._pending is not None and not self._pending.done:
             self._news = True
             return

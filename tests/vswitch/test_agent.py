@@ -329,9 +329,9 @@ def test_a_zone_is_flushed() -> None:
     board = make_board("p1", "p2")
     board.ask(FlowMod(actions=(Ct(commit=True, zone=5), Ct(commit=True, zone=6))))
     board.send("p1", FRAME)
-    assert board.switch.ofproto.conntrack.zone_counts == {5: 1, 6: 1}
+    assert board.switch.userspace.conntrack.zone_counts == {5: 1, 6: 1}
     board.ask(CtFlushZone(5))
-    assert board.switch.ofproto.conntrack.zone_counts == {6: 1}
+    assert board.switch.userspace.conntrack.zone_counts == {6: 1}
 
 
 def test_an_option_has_one_place() -> None:

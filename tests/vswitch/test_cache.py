@@ -28,8 +28,7 @@ from pyovn.openflow.fields import whole
 from pyovn.openflow.match import Match
 from pyovn.openflow.message import FlowCommand, FlowMod
 from pyovn.value import replace
-from pyovn.vswitch.datapath import megaflow_cache
-from pyovn.vswitch.model.ofproto import Ofproto
+from pyovn.vswitch.datapath.revalidator import purge
 from tests.vswitch.board import Board, ethernet, icmp, make_board, parse_rule, tcp, udp
 
 MACS = st.sampled_from([2, 4, 0x0100000000FF])
@@ -161,11 +160,6 @@ EVERYTHING = [
 """What happens to packets that no other rule wants."""
 
 
-def forget_verdicts(ofproto: Ofproto) -> None:
-    for point in ofproto.recirc_points.values():
-        megaflow_cache.clear(point.cache)
-
-
 def check(tables: list[FlowMod], steps: list[object]) -> None:
     warm, cold = make_board("p1", "p2", "p3"), make_board("p1", "p2", "p3")
     for board in (warm, cold):
@@ -176,16 +170,16 @@ def check(tables: list[FlowMod], steps: list[object]) -> None:
             cold.ask(step)
         else:
             assert isinstance(step, Arrival)
-            forget_verdicts(cold.switch.ofproto)
+            purge(cold.switch.ofproto)
             assert warm.send(step.port, step.frame) == cold.send(step.port, step.frame)
     assert counts(warm) == counts(cold)
 
 
 def counts(board: Board) -> list[tuple[int, ...]]:
-    from pyovn.vswitch.datapath.revalidator import settle
+    from pyovn.vswitch.datapath.revalidator import refresh
     from pyovn.vswitch.model.bridge import every_rule
 
-    settle(board.switch.ofproto)
+    refresh(board.switch.ofproto, board.now)
     bridge = board.switch.ofproto.bridges["br0"]
     return sorted((rule.table, rule.priority, rule.packets, rule.bytes) for rule in every_rule(bridge))
 

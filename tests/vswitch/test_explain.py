@@ -50,7 +50,7 @@ def test_the_tracker_may_be_answered_for(board: Board) -> None:
 
 def test_nothing_happens(board: Board) -> None:
     ask(board, "ofproto/trace", "br0", "in_port=1,udp,nw_ttl=64")
-    assert not board.switch.ofproto.conntrack.by_key and not board.switch.take()
+    assert not board.switch.userspace.conntrack.by_key and not board.switch.take()
     assert "n_packets=0" in ask(board, "bridge/dump-flows", "br0")
 
 

@@ -11,9 +11,9 @@ import pytest
 from pyovn.packet import slot
 from pyovn.packet.flow import parse_flow
 from pyovn.vswitch.conntrack.entry import Conntrack
+from pyovn.vswitch.datapath.revalidator import purge
 from tests.packet.frames import FRAMES, UDP, ethernet, ipv4, ipv6
 from tests.vswitch.board import Board, make_board, parse_rule, udp
-from tests.vswitch.test_cache import forget_verdicts
 from tests.vswitch.test_hostile_peer import HANDLING
 
 FRAME_HEADER, TOTAL_LENGTH = 14, 16
@@ -63,8 +63,8 @@ def test_one_packet_does_not_decide_for_another(seed: int) -> None:
     for frame in frames:
         # Connections of earlier packets are not what is asked about.
         for board in (warm, cold):
-            board.switch.ofproto.conntrack = Conntrack()
-        forget_verdicts(cold.switch.ofproto)
+            board.switch.userspace.conntrack = Conntrack()
+        purge(cold.switch.ofproto)
         assert warm.send("p1", frame) == cold.send("p1", frame), frame.hex()
 
 
@@ -138,5 +138,5 @@ def test_hostile_packets_do_not_multiply_what_is_looked_at() -> None:
     for _ in range(3000):
         source = str(IPv4Address(0x0A000001 ^ 1 << chance.randrange(32)))
         board.send("p1", udp(source, "10.0.0.2", 1000, 80 ^ 1 << chance.randrange(16) or 1))
-    sets = [len(point.cache.groups) for point in board.switch.ofproto.recirc_points.values()]
+    sets = [len(megaflow.point.cache.groups) for megaflow in board.switch.ofproto.changes.every]
     assert max(sets) <= 8

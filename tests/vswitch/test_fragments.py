@@ -59,7 +59,7 @@ def stateful(*rules: str) -> Board:
 
 
 def count(board: Board) -> int:
-    return len(list(conntrack.connections(board.switch.ofproto.conntrack)))
+    return len(list(conntrack.connections(board.switch.userspace.conntrack)))
 
 
 @pytest.mark.parametrize(
@@ -158,7 +158,7 @@ def test_who_waits_too_long_is_dropped() -> None:
     board.now = LIFE_S
     assert board.switch.due() <= LIFE_S
     board.settle()
-    assert not board.switch.ofproto.conntrack.fragments.gatherings
+    assert not board.switch.userspace.conntrack.fragments.gatherings
     assert board.send("p1", FIRST) + board.send("p1", SECOND) == []
 
 
@@ -167,7 +167,7 @@ def test_a_flood_takes_no_more_room_than_there_is() -> None:
     assert board.send("p2", FIRST) == []
     for number in range(3 * MAX_WAITING):
         assert board.send("p1", fragment(LONG, 64, None, ident=number)) == []
-    fragments = board.switch.ofproto.conntrack.fragments
+    fragments = board.switch.userspace.conntrack.fragments
     assert fragments.seen[4, "purged"] == 2 * MAX_WAITING + 1
     assert sum(len(gathering.parts) for gathering in fragments.gatherings.values()) == MAX_WAITING
     # The ones that came last are still there, and so is who has nothing to do with it.

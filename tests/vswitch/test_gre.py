@@ -92,4 +92,4 @@ def test_ports_send_and_hear() -> None:
 
 def test_gre_is_listened_for_as_long_as_there_is_such_a_port() -> None:
     board = make_board("p1", ("g1", "gre", {"remote_ip": "192.0.2.2"}))
-    assert 0 in board.switch.applied.udp_ports
+    assert board.switch.userspace.udp_ports[0]

@@ -8,7 +8,7 @@ import pytest
 
 from pyovn.packet.offload import HEADER_SIZE, TCP_V4, UDP_SEGMENTS, Offload
 from pyovn.runtime.linux.devices import parse_arrival
-from pyovn.vswitch.datapath import userspace
+from pyovn.vswitch.datapath import upcalls
 from pyovn.vswitch.effects import Unfinished
 from pyovn.vswitch.model.port import BridgePort
 from tests.packet.frames import FRAMES
@@ -96,7 +96,7 @@ def test_a_packet_that_something_fails_over_costs_only_itself(monkeypatch, left_
     board.ask(parse_rule("actions=output:2"))
     frame = udp("10.0.0.1", "10.0.0.2", 1, 2)
     with monkeypatch.context() as patched:
-        patched.setattr(userspace, "translate", lambda *_: 1 // 0)
+        patched.setattr(upcalls, "translate", lambda *_: 1 // 0)
         assert board.send("p1", frame) == []
     assert port(board, "p1").rx_errors == 1
     assert [text.partition(": integer")[0] for text in left_out] == ["a packet from p1 left out: ZeroDivisionError"]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pyovn.ovsdb.local import Local
 from pyovn.ovsdb.lock import Locks
-from pyovn.vswitch.effects import CloseBridge, CloseDevice, OpenBridge, UseFastPath
+from pyovn.vswitch.effects import CloseBridge, CloseDevice, OpenBridge, UseDatapath
 from pyovn.vswitch.switch import Switch
 from tests.vswitch.board import Board, bridge_operations, new_database
 
@@ -20,7 +20,7 @@ def test_the_bridges_go_over_with_the_lock() -> None:
     assert first.switch.is_settled
     assert not second.switch.is_settled
     locks.request(LOCK, second.store, steal=True)
-    assert {type(effect) for effect in first.settle()} == {UseFastPath, CloseDevice, CloseBridge}
+    assert {type(effect) for effect in first.settle()} == {UseDatapath, CloseDevice, CloseBridge}
     assert OpenBridge("br0") in second.settle()
     assert (list(first.switch.ofproto.bridges), list(second.switch.ofproto.bridges)) == ([], ["br0"])
     assert second.numbers() == {"p1": 1}

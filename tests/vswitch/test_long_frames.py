@@ -9,6 +9,7 @@ from pyovn.packet import slot
 from pyovn.packet.flow import parse_flow
 from pyovn.packet.offload import Offload, whole_frames
 from pyovn.vswitch.effects import Transmit, Udp, Unfinished
+from pyovn.vswitch.model.ofproto import every_tunnel
 from pyovn.vswitch.tunnel.encap import decode_geneve
 from tests.packet.test_offload import unfinished
 from tests.vswitch.board import make_board, parse_rule
@@ -50,7 +51,7 @@ def test_tunnels_carry_segments():
     (datagrams,) = (effect for effect in effects if isinstance(effect, Udp))
     parts = [datagrams.payload[at : at + datagrams.size] for at in range(0, len(datagrams.payload), datagrams.size)]
     assert [decode_geneve(part).frame for part in parts] == SEGMENTS
-    (port,) = (port for _, port in board.switch.ofproto.tunnels)
+    (port,) = every_tunnel(board.switch.ofproto)
     assert (port.tx_packets, port.tx_bytes) == (len(SEGMENTS), sum(map(len, SEGMENTS)))
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from operator import attrgetter
 from random import Random
 
 import pytest
@@ -15,10 +16,10 @@ from pyovn.openflow.message import Bucket, FlowMod, GroupCommand, GroupMod, Grou
 from pyovn.packet import slot
 from pyovn.packet.flow import Flow
 from pyovn.packet.packet import Packet
-from pyovn.vswitch.datapath.actions import RecircPoint
 from pyovn.vswitch.datapath.megaflow_cache import WIDTHS
+from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.model.frozen_state import is_pipeline
-from pyovn.vswitch.model.ofproto import Ofproto, port_recirc_point
+from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.xlate.translate import translate
 from tests.packet.frames import FRAMES
 from tests.vswitch.board import Board, icmp, make_board, tcp
@@ -119,16 +120,19 @@ def neighbors(random: Random, frame: bytes, carried: Flow) -> Iterator[tuple[byt
         yield frame, other
 
 
+RESULT = attrgetter("actions", "learning", "rules")
+
+
 def check(random: Random, ofproto: Ofproto, point: RecircPoint, frame: bytes, carried: Flow) -> int:
     """Compare the verdict about a packet with what the tables say of its neighbors for which it would hold; how many these are."""
     flow, count = arriving(point, frame, carried), 0
-    megaflow, xlate = translate(ofproto, point.state, flow)
+    megaflow, xlate = translate(ofproto, point, flow)
     read = [(at, mask & WIDTHS[at]) for at, mask in enumerate(xlate.wildcards) if mask & WIDTHS[at]]
     for other_frame, other_carried in neighbors(random, frame, carried):
         other = arriving(point, other_frame, other_carried)
         if all((flow[at] ^ other[at]) & mask == 0 for at, mask in read):
-            fresh, _ = translate(ofproto, point.state, other)
-            assert (fresh.ops, fresh.rules) == (megaflow.ops, megaflow.rules), f"{frame.hex()} {other_frame.hex()}"
+            fresh, _ = translate(ofproto, point, other)
+            assert RESULT(fresh) == RESULT(megaflow), f"{frame.hex()} {other_frame.hex()}"
             count += 1
     return count
 
@@ -143,9 +147,8 @@ def test_no_bit_decides_that_was_not_read(seed: int) -> None:
             flow[at] = carried[at]
         board = random_board(random, flow)
         ofproto = board.switch.ofproto
-        port_recirc_point(ofproto, ofproto.ingress_ports["p1"])
         for _ in range(3):
             # Each look finds places where packets go on.
-            for point in tuple(ofproto.recirc_points.values())[:8]:
+            for point in (ofproto.ingress_ports["p1"].point, *ofproto.recirc_points.values())[:8]:
                 count += check(random, ofproto, point, frame, carried)
     assert count > 1000

@@ -7,6 +7,7 @@ import fcntl
 import os
 import socket
 import struct
+import sys
 from contextlib import closing, suppress
 from dataclasses import dataclass
 
@@ -56,6 +57,12 @@ def read_attributes(netlink: Netlink, name: str) -> dict[int, bytes]:
     """All netlink attributes of a device by type; `OSError` if it does not exist."""
     (reply,) = netlink.request(_GET_LINK, bytes(16) + attribute(_IFLA_IFNAME, name_field(name) + b"\0"))
     return dict(attributes(reply.body[16:]))
+
+
+def index_and_name(message: bytes) -> tuple[int, str]:
+    """Which device a message of the group `LINKS` is about."""
+    name = next((data for kind, data in attributes(message[16:]) if kind == _IFLA_IFNAME), b"")
+    return int.from_bytes(message[4:8], sys.byteorder), os.fsdecode(name.rstrip(b"\0"))
 
 
 def owner_in(said: dict[int, bytes]) -> str:

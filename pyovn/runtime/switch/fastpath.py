@@ -27,7 +27,8 @@ from pyovn.vswitch.fastpath.program import PORT, build, build_arrival
 from pyovn.vswitch.fastpath.shortcut import Lane, drop_chains
 from pyovn.vswitch.fastpath.tunnel import arriving, leaving, packed
 from pyovn.vswitch.model.bridge import has_rules
-from pyovn.vswitch.model.ofproto import Ofproto, count_lost
+from pyovn.vswitch.model.ofproto import count_lost
+from pyovn.vswitch.userspace.state import DatapathState
 
 UPLINK = "ovs-uplink"
 BUDGET = 300
@@ -47,9 +48,9 @@ class FastPath:
     """The fast path for ports that are devices in this network namespace. Programs and maps stay when the process ends: established
     connections continue, and the next process takes them over."""
 
-    def __init__(self, ofproto: Ofproto, now: float) -> None:
+    def __init__(self, dp: DatapathState, now: float) -> None:
         """Take over the programs and maps of a previous process, or create them; `BpfError` or `NetdevError` if that fails."""
-        self._datapath = ofproto
+        self._datapath = dp
         with ExitStack() as opened:
             self._policies = opened.enter_context(closing(Policies()))
             self._uplink = opened.enter_context(closing(open_tap(UPLINK)))
@@ -82,7 +83,7 @@ class FastPath:
         self._muted: set[str] = set()
         self._uplink_dropped = self._uplink.dropped()
         self._store_at = self._count_at = self._paths_at = now
-        self.entries = KernelEntries(maps, ofproto, self._locate, now)
+        self.entries = KernelEntries(maps, dp, self._locate, now)
         self.follow_host()
 
     def fileno(self) -> int:
@@ -162,7 +163,7 @@ class FastPath:
         if (stored := self._ports.get(key)) is not None:
             number, _, window, _, dropped = PORT.unpack(stored)
             self._ports.put(key, PORT.pack(number, 0 if name in self._muted else BUDGET, window, 0, 0))
-            count_lost(self._datapath, name, dropped)
+            count_lost(self._datapath.ofproto, name, dropped)
 
     def _locate(self, lane: Lane) -> EntryTemplate | None:
         """The template of a lane's kernel entries; None if the eBPF program cannot forward its packets."""
@@ -215,7 +216,7 @@ class FastPath:
         self.entries.remove_inherited(self.entries.inherited.take_tunnels(self._policies.cover))
 
     def _drop_tunnels(self) -> None:
-        drop_chains(self._datapath.shortcuts, self._datapath.changes, lambda chain: chain.is_routed)
+        drop_chains(self._datapath.shortcuts, lambda chain: chain.is_routed)
 
     def due(self) -> float:
         """When `turn` is needed next."""
@@ -239,7 +240,7 @@ class FastPath:
         """Count what the program and the uplink's queue have dropped."""
         before, self._uplink_dropped = self._uplink_dropped, self._uplink.dropped()
         overflow = max(0, self._uplink_dropped - before)
-        count_lost(self._datapath, None, overflow)
+        count_lost(self._datapath.ofproto, None, overflow)
         # After an overflow, a port may have spent its budget without a frame being read.
         for name in list(self._indexes if overflow else self._spent):
             self._count_dropped(name)
@@ -248,7 +249,7 @@ class FastPath:
         """The bridges without flows that the previous process's entries may pass."""
         return {
             ingress.bridge.name
-            for name, ingress in self._datapath.ingress_ports.items()
+            for name, ingress in self._datapath.ofproto.ingress_ports.items()
             if (not ingress.port.kind.is_device or self._indexes.get(name) in self.entries.inherited.devices)
             and not has_rules(ingress.bridge)
         }

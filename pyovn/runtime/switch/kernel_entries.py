@@ -22,16 +22,16 @@ from pyovn.vswitch.fastpath.entries import (
 )
 from pyovn.vswitch.fastpath.numbers import NumberPool
 from pyovn.vswitch.fastpath.shortcut import Lane, Shortcut, drop_chains
-from pyovn.vswitch.model.ofproto import Ofproto
+from pyovn.vswitch.userspace.state import DatapathState
 
 
 class KernelEntries:
     """The contents of the maps. `locate` encodes a lane for its devices, or returns None if the kernel cannot carry it."""
 
-    def __init__(self, maps: dict[str, bpf.Map], ofproto: Ofproto, locate: Callable[[Lane], EntryTemplate | None], now: float) -> None:
-        self._datapath, self._table, self._tracker, self._locate = ofproto, ofproto.shortcuts, ofproto.conntrack, locate
+    def __init__(self, maps: dict[str, bpf.Map], dp: DatapathState, locate: Callable[[Lane], EntryTemplate | None], now: float) -> None:
+        self._datapath, self._table, self._tracker, self._locate = dp, dp.shortcuts, dp.conntrack, locate
         self._flows, self._records = maps[FLOWS], maps[RECORDS]
-        drop_chains(self._table, ofproto.changes, lambda chain: True)
+        drop_chains(self._table, lambda chain: True)
         self._table.usage, self._tracker.states = maps[USAGE].memory().cast("Q"), maps[TCP_STATES].memory().cast("I")
         self._table.has_kernel = self._tracker.is_recorded = True
         self._keys: dict[Shortcut, bytes] = {}

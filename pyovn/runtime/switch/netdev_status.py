@@ -13,6 +13,7 @@ from ipaddress import IPv4Address, IPv6Address
 from pyovn.runtime.linux.netdev import NetdevError, name_field, owner_in, read_attributes, read_link
 from pyovn.runtime.linux.netlink import Netlink, attribute, attributes
 from pyovn.vswitch.effects import Examined
+from pyovn.vswitch.model.ofproto import every_tunnel
 from pyovn.vswitch.model.port import Kind, TunnelConfig
 from pyovn.vswitch.switch import Switch
 
@@ -52,7 +53,7 @@ class Survey:
         ofproto = self._switch.ofproto
         if now >= self._round_at:
             self._round_at = now + INTERVAL_S
-            self._tunnels = {port.name: port.tunnel for _, port in ofproto.tunnels}
+            self._tunnels = {port.name: port.tunnel for port in every_tunnel(ofproto)}
             self._left[:0] = [*ofproto.by_device, *self._tunnels]
         if not self._left:
             return False

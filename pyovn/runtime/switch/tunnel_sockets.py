@@ -95,10 +95,10 @@ class TunnelSockets:
                 forget(Receiver(port, number, version))
                 port.close()
 
-    def close(self) -> None:
+    def close(self, forget: Callable[[Receiver], None]) -> None:
         """Close all ports."""
-        for port in self._ports.values():
-            port.close()
+        for number, _ in list(self._ports):
+            self.close_port(number, forget)
 
 
 def joined(datagrams: Sequence[Udp]) -> Iterator[Udp]:

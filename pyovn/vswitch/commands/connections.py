@@ -10,18 +10,16 @@ from pyovn.openflow.value_text import format_ipv4, format_ipv6
 from pyovn.packet.flow import ICMP, ICMPV6, SCTP, TCP, UDP
 from pyovn.vswitch.commands.command import Command, CommandRefused
 from pyovn.vswitch.commands.datapaths import datapaths
-from pyovn.vswitch.conntrack.entry import Conntrack, CtEntry, connections, flush
+from pyovn.vswitch.conntrack.entry import Conntrack
 from pyovn.vswitch.conntrack.key import Key
-from pyovn.vswitch.conntrack.selection import meant_by
-from pyovn.vswitch.conntrack.tcp import Phase, Progress
+from pyovn.vswitch.datapath.interface import Connection
 from pyovn.vswitch.switch import Switch
 
 _PROTOCOLS = {TCP: "tcp", UDP: "udp", SCTP: "sctp", ICMP: "icmp", ICMPV6: "icmpv6"}
-_PHASES = {
-    Phase.CLOSED: "CLOSED", Phase.SYN_SENT: "SYN_SENT", Phase.ESTABLISHED: "ESTABLISHED", Phase.FIN_SENT: "CLOSING",
-    Phase.FIN_ACKED: "FIN_WAIT_2", Phase.RESET: "TIME_WAIT",
-}  # fmt: skip
-"""Open vSwitch's names for the state of one direction, in the order of a connection's life."""
+_TCP_STATES = (
+    "CLOSED", "LISTEN", "SYN_SENT", "SYN_RECV", "ESTABLISHED", "CLOSE_WAIT", "FIN_WAIT_1", "CLOSING",
+    "LAST_ACK", "FIN_WAIT_2", "TIME_WAIT",
+)  # fmt: skip
 INVALID = "(Invalid argument)"
 
 
@@ -35,8 +33,8 @@ def dump_connections(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/dump-conntrack [-m] [-s] [DATAPATH] [zone=N]`."""
     zone = _zone(_without_datapath(switch, words))
     more, counted = "-m" in words or "--more" in words, "-s" in words or "--statistics" in words
-    wanted = [each for each in connections(switch.ofproto.conntrack) if zone is None or each.key.zone == zone]
-    return "".join(f"{_connection(each, now if counted else None, more=more)}\n" for each in wanted)
+    wanted = list(switch.ofproto.datapath.connections.dump(zone, now))
+    return "".join(f"{_connection(each, more=more, counted=counted)}\n" for each in wanted)
 
 
 def _zone(words: Sequence[str]) -> int | None:
@@ -47,21 +45,17 @@ def _zone(words: Sequence[str]) -> int | None:
     return None
 
 
-def _connection(connection: CtEntry, now: float | None, *, more: bool) -> str:
-    key = connection.key
-    parts = [_PROTOCOLS.get(key.protocol, str(key.protocol)), f"orig=({_tuple(key)})", f"reply=({_tuple(connection.answer)})"]
+def _connection(connection: Connection, *, more: bool, counted: bool) -> str:
+    key, states = connection.original, connection.tcp_states
+    parts = [_PROTOCOLS.get(key.protocol, str(key.protocol)), f"orig=({_tuple(key)})", f"reply=({_tuple(connection.reply)})"]
     parts += [f"zone={key.zone}"] if key.zone else []
-    parts += [f"timeout={max(0, int(connection.expires - now))}"] if now is not None else []
+    parts += [f"timeout={max(0, int(connection.timeout_s))}"] if counted else []
     parts += [f"mark={connection.mark}"] if connection.mark else []
     parts += [f"labels={connection.label:#x}"] if connection.label else []
-    parts += [f"protoinfo=({_phases(connection.progress, more=more)})"] if connection.progress is not None else []
+    if states:
+        parts.append(f"protoinfo=(state_orig={states[1]},state_reply={states[2]})" if more else f"protoinfo=(state={states[0]})")
+    parts += [f"helper={connection.helper}"] if connection.helper else []
     return ",".join(parts)
-
-
-def _phases(progress: Progress, *, more: bool) -> str:
-    if more:
-        return f"state_orig={_PHASES[progress.first]},state_reply={_PHASES[progress.second]}"
-    return f"state={_PHASES[max(progress.first, progress.second)]}"
 
 
 def _tuple(key: Key) -> str:
@@ -79,72 +73,78 @@ def flush_connections(switch: Switch, words: list[str], now: float) -> str:
         wanted = parse_flush(_without_datapath(switch, words))
     except ValueError as error:
         raise CommandRefused(f"{error} {INVALID}") from None
-    flush(switch.ofproto.conntrack, meant_by(wanted))
+    switch.ofproto.datapath.connections.flush(wanted)
     return ""
 
 
 def show_statistics(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-stats-show [-m] [DATAPATH] [zone=N]`."""
     zone = _zone(_without_datapath(switch, words))
-    found = [each for each in connections(switch.ofproto.conntrack) if zone is None or each.key.zone == zone]
+    found = list(switch.ofproto.datapath.connections.dump(zone, now))
     lines = ["Connections Stats:", f"    Total: {len(found)}"]
-    counts = Counter(_PROTOCOLS.get(each.key.protocol, "other").upper() for each in found)
-    phases = Counter(_PHASES[max(each.progress.first, each.progress.second)] for each in found if each.progress is not None)
+    counts = Counter(_PROTOCOLS.get(each.original.protocol, "other").upper() for each in found)
+    phases = Counter(each.tcp_states[0] for each in found if each.tcp_states)
     for name in ("TCP", "UDP", "SCTP", "ICMP", "ICMPV6", "OTHER"):
         lines += [f"  {name}: {counts[name]}"] if counts[name] else []
         if name == "TCP" and phases and "-m" in words:
-            lines += ["    Conn per TCP states:", *(f"\t  [{phase}]={phases[phase]}" for phase in _PHASES.values() if phases[phase])]
+            lines += ["    Conn per TCP states:", *(f"\t  [{phase}]={phases[phase]}" for phase in _TCP_STATES if phases[phase])]
     return "\n".join(lines) + "\n"
 
 
 # Limits.
 
 
+def python_conntrack(switch: Switch) -> Conntrack:
+    """For settings that only the Python datapath has."""
+    if switch.ofproto.datapath is not switch.userspace:
+        raise CommandRefused("only the Python datapath has this setting (Operation not supported)")
+    return switch.userspace.conntrack
+
+
 def show_most(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-get-maxconns [DATAPATH]`."""
-    return f"{switch.ofproto.conntrack.most}\n"
+    return f"{python_conntrack(switch).most}\n"
 
 
 def set_most(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-set-maxconns [DATAPATH] N`."""
     if not words[-1].isdecimal():
         raise CommandRefused(f"maxconns missing or malformed {INVALID}")
-    switch.ofproto.conntrack.most = int(words[-1])
+    python_conntrack(switch).most = int(words[-1])
     return "setting maxconns successful\n"
 
 
 def count_connections(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-get-nconns [DATAPATH]`."""
-    return f"{sum(switch.ofproto.conntrack.zone_counts.values())}\n"
+    return f"{sum(1 for _ in switch.ofproto.datapath.connections.dump(None, now))}\n"
 
 
 def show_interval(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-get-sweep-interval [DATAPATH]`."""
-    return f"{int(switch.ofproto.conntrack.sweep_s * 1000)}\n"
+    return f"{int(python_conntrack(switch).sweep_s * 1000)}\n"
 
 
 def set_interval(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-set-sweep-interval [DATAPATH] MS`."""
     if not words[-1].isdecimal() or not int(words[-1]):
         raise CommandRefused(f"invalid sweep value {INVALID}")
-    switch.ofproto.conntrack.sweep_s = int(words[-1]) / 1000
+    python_conntrack(switch).sweep_s = int(words[-1]) / 1000
     return "setting sweep interval successful\n"
 
 
 def show_limits(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-get-limits [DATAPATH] [zone=N[,N]…]`."""
-    tracker = switch.ofproto.conntrack
-    zones = _zones(_without_datapath(switch, words)) or sorted(tracker.limits)
-    return f"default limit={tracker.default_limit}\n" + "".join(f"{_limit(tracker, zone)}\n" for zone in zones)
+    default, limits = switch.ofproto.datapath.connections.limits(_zones(_without_datapath(switch, words)))
+    return f"default limit={default}\n" + "".join(f"zone={zone},limit={limit},count={count}\n" for zone, limit, count in limits)
 
 
-def _limit(tracker: Conntrack, zone: int) -> str:
-    return f"zone={zone},limit={tracker.limits.get(zone, tracker.default_limit)},count={tracker.zone_counts.get(zone, 0)}"
+def _is_zone(text: str) -> bool:
+    return text.isdecimal() and int(text) <= 0xFFFF
 
 
 def _zones(words: Sequence[str]) -> list[int]:
     numbers = [text for word in words for text in word.removeprefix("zone=").split(",")]
-    if not all(number.isdecimal() for number in numbers):
+    if not all(map(_is_zone, numbers)):
         raise CommandRefused(f"invalid zone {INVALID}")
     return [int(number) for number in numbers]
 
@@ -155,39 +155,36 @@ def set_limits(switch: Switch, words: list[str], now: float) -> str:
     for word in _without_datapath(switch, words):
         parts = dict(part.partition("=")[::2] for part in word.split(","))
         zone, limit = parts.get("zone", ""), parts.get("default", parts.get("limit", ""))
-        if not limit.isdecimal() or ("default" not in parts and not zone.isdecimal()):
+        if not limit.isdecimal() or int(limit) >> 32 or ("default" not in parts and not _is_zone(zone)):
             raise CommandRefused(f"failed to parse zone limit {INVALID}")
         limits[None if "default" in parts else int(zone)] = int(limit)
-    tracker = switch.ofproto.conntrack
-    tracker.default_limit = limits.pop(None, tracker.default_limit)
-    tracker.limits |= {zone: limit for zone, limit in limits.items() if zone is not None}
+    for number, most in limits.items():
+        switch.ofproto.datapath.connections.set_limit(number, most)
     return ""
 
 
 def remove_limits(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-del-limits [DATAPATH] [default] [zone=N[,N]…]`."""
-    tracker, rest = switch.ofproto.conntrack, _without_datapath(switch, words)
-    for zone in _zones([word for word in rest if word != "default"]):
-        tracker.limits.pop(zone, None)
-    if "default" in rest:
-        tracker.default_limit = 0
+    rest = _without_datapath(switch, words)
+    for zone in (*_zones([word for word in rest if word != "default"]), *[None] * ("default" in rest)):
+        switch.ofproto.datapath.connections.set_limit(zone, None)
     return ""
 
 
 def show_sequence_check(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-get-tcp-seq-chk [DATAPATH]`."""
-    return f"TCP sequence checking: {'enabled' if switch.ofproto.conntrack.checks_sequence else 'disabled'}\n"
+    return f"TCP sequence checking: {'enabled' if python_conntrack(switch).checks_sequence else 'disabled'}\n"
 
 
 def check_sequence(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-enable-tcp-seq-chk [DATAPATH]`: for new connections, the tracker checks all segments."""
-    switch.ofproto.conntrack.checks_sequence = True
+    python_conntrack(switch).checks_sequence = True
     return "enabling TCP sequence checking successful\n"
 
 
 def trust_sequence(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-disable-tcp-seq-chk [DATAPATH]`."""
-    switch.ofproto.conntrack.checks_sequence = False
+    python_conntrack(switch).checks_sequence = False
     return "disabling TCP sequence checking successful\n"
 
 

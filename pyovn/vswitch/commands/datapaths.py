@@ -8,13 +8,12 @@ from collections.abc import Iterator, Sequence
 from pyovn.number import whole_number
 from pyovn.schemas.vswitch_settings import InterfaceOptions
 from pyovn.vswitch.commands.command import Command, CommandRefused, with_json
-from pyovn.vswitch.datapath.revalidator import settle
+from pyovn.vswitch.datapath.revalidator import in_effect, refresh
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.dp_ports import datapath_name
 from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.model.port import BridgePort, Kind
 from pyovn.vswitch.switch import Switch
-from pyovn.vswitch.text.megaflows import in_effect
 from pyovn.vswitch.tunnel.encap import GENEVE_PORT, VXLAN_PORT
 
 
@@ -51,10 +50,10 @@ def _type(ofproto: Ofproto, port: BridgePort) -> str:
 def show_dpif(switch: Switch, words: list[str], now: float) -> str:
     """`dpif/show`."""
     ofproto, lines = switch.ofproto, []
-    settle(ofproto)
+    refresh(ofproto, now)
     for name in datapaths(switch):
         lines.append(f"{name}: hit:{ofproto.hits} missed:{ofproto.misses}")
-        lines += _carrier(ofproto)
+        lines += _carrier(switch)
         for bridge in sorted(ofproto.bridges.values(), key=lambda bridge: bridge.name):
             if datapath_of(bridge) == name:
                 lines.append(f"  {bridge.name}:")
@@ -62,10 +61,12 @@ def show_dpif(switch: Switch, words: list[str], now: float) -> str:
     return "".join(f"{line}\n" for line in lines)
 
 
-def _carrier(ofproto: Ofproto) -> Iterator[str]:
+def _carrier(switch: Switch) -> Iterator[str]:
     """Whether the kernel or this process forwards established connections."""
-    shortcuts = ofproto.shortcuts
-    if shortcuts.has_kernel:
+    shortcuts = switch.userspace.shortcuts
+    if switch.ofproto.datapath is not switch.userspace:
+        yield f"  fast path: in the kernel, by {switch.ofproto.datapath.description}"
+    elif shortcuts.has_kernel:
         offloaded = sum(shortcut.number != 0 for shortcut in shortcuts.every)
         yield f"  fast path: in the kernel, {offloaded} of {len(shortcuts.every)} shortcuts"
     elif shortcuts.alone:
@@ -78,7 +79,7 @@ def _port(switch: Switch, bridge: Bridge, port: BridgePort) -> str:
 
 
 def _place(switch: Switch, port: BridgePort) -> str:
-    return str(switch.ofproto.dp_ports.get(datapath_name(port), "none"))
+    return str(switch.ofproto.dp_ports.numbers.get(datapath_name(port), "none"))
 
 
 def _options(switch: Switch, bridge: Bridge, port: BridgePort) -> dict[str, str]:
@@ -97,7 +98,7 @@ def _options(switch: Switch, bridge: Bridge, port: BridgePort) -> dict[str, str]
 def dpif_as_json(switch: Switch, words: list[str], now: float) -> object:
     """`dpif/show` with `--format json`."""
     ofproto = switch.ofproto
-    settle(ofproto)
+    refresh(ofproto, now)
 
     def describe(bridge: Bridge, port: BridgePort) -> dict[str, object]:
         config = _options(switch, bridge, port)
@@ -110,6 +111,11 @@ def dpif_as_json(switch: Switch, words: list[str], now: float) -> object:
 
     stats = {"hit": str(ofproto.hits), "missed": str(ofproto.misses)}
     return {name: {"bridges": bridges(name), "stats": stats} for name in datapaths(switch)}
+
+
+def show_provider(switch: Switch, words: list[str], now: float) -> str:
+    """`dpif/show-provider`: what forwards packets, and why."""
+    return f"{switch.ofproto.datapath.description if switch.ofproto.bridges else 'none, because there is no bridge'}\n"
 
 
 def list_datapaths(switch: Switch, words: list[str], now: float) -> str:
@@ -126,13 +132,14 @@ def show_datapath(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/show [-s] [DATAPATH]…`."""
     ofproto, lines = switch.ofproto, []
     held = Counter(datapath_of(ofproto.bridges[each.point.state.bridge]) for each in in_effect(ofproto, now))
+    ofproto.datapath.count_ports()
     for name in [asked_datapath(switch, [word]) for word in words if not word.startswith("-")] or datapaths(switch):
         lines += [f"{name}:", f"  lookups: hit:{ofproto.hits} missed:{ofproto.misses} lost:{ofproto.lost}", f"  flows: {held[name]}"]
         lines.append(f"  port 0: {name.partition('@')[2]} ({'dummy-internal' if ofproto.underlay is not None else 'internal'})")
         sharing: dict[int, list[BridgePort]] = {}
         for ingress in ofproto.ingress_ports.values():
             if datapath_of(ingress.bridge) == name and not ingress.port.peer:
-                sharing.setdefault(ofproto.dp_ports[datapath_name(ingress.port)], []).append(ingress.port)
+                sharing.setdefault(ofproto.dp_ports.numbers[datapath_name(ingress.port)], []).append(ingress.port)
         for number, ports in sorted(sharing.items()):
             kind = "" if ports[0].kind is Kind.SYSTEM else f" ({_type(ofproto, ports[0])})"
             lines.append(f"  port {number}: {datapath_name(ports[0])}{kind}")
@@ -153,7 +160,7 @@ def _counters(ports: Sequence[BridgePort]) -> Iterator[str]:
 def change_number(switch: Switch, words: list[str], now: float) -> str:
     """`dpif-dummy/change-port-number DATAPATH PORT NUMBER`."""
     asked_datapath(switch, words)
-    dp_ports, number = switch.ofproto.dp_ports, whole_number(words[2])
+    dp_ports, number = switch.ofproto.dp_ports.numbers, whole_number(words[2])
     if words[1] not in dp_ports:
         raise CommandRefused("unknown port")
     if number <= 0 or number in dp_ports.values():
@@ -165,6 +172,7 @@ def change_number(switch: Switch, words: list[str], now: float) -> str:
 COMMANDS = (
     Command("dpif-dummy/change-port-number", "dp port new-number", 3, 3, change_number),
     Command("dpif/show", "", 0, 0, with_json(show_dpif, dpif_as_json)),
+    Command("dpif/show-provider", "", 0, 0, show_provider),
     Command("dpif/dump-dps", "", 0, 0, list_bridges),
     Command("dpctl/dump-dps", "", 0, 0, list_datapaths),
     Command("dpctl/show", "[-s] [dp...]", 0, 9, show_datapath),

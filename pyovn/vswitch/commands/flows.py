@@ -9,23 +9,22 @@ from pyovn.openflow.action_text import format_actions
 from pyovn.openflow.match_text import format_match, parse_match
 from pyovn.vswitch.commands.command import Command, CommandRefused, bridge_of
 from pyovn.vswitch.commands.datapaths import asked_datapath, datapath_of
-from pyovn.vswitch.datapath import megaflow_cache
-from pyovn.vswitch.datapath.megaflow_cache import clear
-from pyovn.vswitch.datapath.revalidator import settle
+from pyovn.vswitch.datapath import revalidator
+from pyovn.vswitch.datapath.megaflow import Megaflow
+from pyovn.vswitch.datapath.revalidator import in_effect, refresh
 from pyovn.vswitch.model.bridge import every_rule
-from pyovn.vswitch.model.changes import invalidate, invalidate_all
 from pyovn.vswitch.model.dp_ports import datapath_name
 from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.switch import Switch
-from pyovn.vswitch.text.datapath_actions import Words, recirc_id
-from pyovn.vswitch.text.megaflows import DumpedFlow, in_effect, match_text, megaflow_text
+from pyovn.vswitch.text.datapath_actions import Words
+from pyovn.vswitch.text.megaflows import match_text, megaflow_text, ufid
 
 
 def dump_rules(switch: Switch, words: list[str], now: float) -> str:
     """`bridge/dump-flows BRIDGE`."""
     bridge = bridge_of(switch, words[-1], "Unknown bridge")
-    settle(switch.ofproto)
+    refresh(switch.ofproto, now)
     lines = []
     for rule in sorted(every_rule(bridge), key=lambda rule: (rule.table, -rule.priority)):
         head = [f"table_id={rule.table}"] if rule.table else []
@@ -61,32 +60,34 @@ _OWN_TYPES = {"ovs", "non-offloaded", "all"}
 _OFFLOADED_TYPES = {"tc", "dpdk", "offloaded", "partially-offloaded"}
 
 
-def _filtered(ofproto: Ofproto, megaflows: Iterable[DumpedFlow], text: str) -> list[DumpedFlow]:
+def _filtered(ofproto: Ofproto, megaflows: Iterable[Megaflow], text: str) -> list[Megaflow]:
     """Those whose first packet has an OpenFlow match, with the datapath's port numbers."""
     try:
-        match = parse_match(re.sub(r"\((.*?)\)", r"=\1", text), {number: name for name, number in ofproto.dp_ports.items()})
+        match = parse_match(re.sub(r"\((.*?)\)", r"=\1", text), {number: name for name, number in ofproto.dp_ports.numbers.items()})
     except ValueError as error:
         raise CommandRefused(f"Failed to parse filter ({error}) (Invalid argument)") from None
 
     def place(port: BridgePort | None) -> int:
-        return ofproto.dp_ports.get(datapath_name(port), 0) if port else 0
+        return ofproto.dp_ports.numbers.get(datapath_name(port), 0) if port else 0
 
-    return [each for each in megaflows if match.matches([place(each.point.origin), *each.flow[1:]])]
+    return [each for each in megaflows if match.matches([place(each.point.origin), *each.key[1:]])]
 
 
-def _dump(switch: Switch, megaflows: Iterable[DumpedFlow], options: Sequence[str], now: float, separator: str) -> str:
+def _dump(switch: Switch, megaflows: Iterable[Megaflow], options: Sequence[str], now: float, separator: str) -> str:
     """`separator` follows the identifier."""
     more = bool({"-m", "--more"} & set(options))
     words = Words(switch.ofproto, "--names" in options or (more and "--no-names" not in options))
-    return "".join(f"{f'ufid:{each.ufid}{separator}' if more else ''}{megaflow_text(each, words, now, whole=more)}\n" for each in megaflows)
+    return "".join(
+        f"{f'ufid:{ufid(each)}{separator}' if more else ''}{megaflow_text(each, words, now, whole=more)}\n" for each in megaflows
+    )
 
 
-def _named(switch: Switch, words: Sequence[str], now: float) -> DumpedFlow:
+def _named(switch: Switch, words: Sequence[str], now: float) -> Megaflow:
     """The megaflow with an identifier, or with a match as dumps print it."""
     asked = next((word for word in reversed(words) if not word.startswith(("-", "pmd="))), "").split(", packets:")[0]
     spellings = [Words(switch.ofproto, names) for names in (False, True)]
     for each in in_effect(switch.ofproto, now):
-        if str(each.ufid) in asked or ("(" in asked and asked in (match_text(each, spelling) for spelling in spellings)):
+        if str(ufid(each)) in asked or ("(" in asked and asked in (match_text(each, spelling) for spelling in spellings)):
             return each
     raise CommandRefused(f"no megaflow {asked} (No such file or directory)")
 
@@ -98,18 +99,14 @@ def show_megaflow(switch: Switch, words: list[str], now: float) -> str:
 
 def delete_megaflow(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/del-flow [DATAPATH] ufid:UFID | MATCH`."""
-    point, megaflow, flow = _named(switch, words, now)
-    megaflow_cache.drop(point.cache, flow, megaflow)
-    # Shortcuts made of it end, too.
-    for dependency in megaflow.dependencies:
-        invalidate(switch.ofproto.changes, dependency)
+    revalidator.remove(switch.ofproto, [_named(switch, words, now)])
     return ""
 
 
 def detrace(switch: Switch, words: list[str], now: float) -> str:
     """`ofproto/detrace UFID`: the OpenFlow flows of which a megaflow was made."""
     lines = []
-    for rule in _named(switch, words, now).megaflow.rules:
+    for rule in _named(switch, words, now).rules:
         head = f"cookie={rule.cookie:#x}, duration={int(now - rule.created)}s, table={rule.table}, n_packets={rule.packets}"
         match = format_match(rule.match, rule.priority)
         lines.append(f"{head}, n_bytes={rule.bytes}, {match and f'{match} '}actions={format_actions(rule.actions)}")
@@ -120,12 +117,9 @@ def purge(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/del-flows` and `revalidator/purge`: deletes all megaflows."""
     if words:
         asked_datapath(switch, words)
-    settle(switch.ofproto)
-    invalidate_all(switch.ofproto.changes)
-    for point in switch.ofproto.recirc_points.values():
-        clear(point.cache)
-    # Paused packets still find their recirculation points by number.
-    switch.ofproto.recirc_points = {state: point for state, point in switch.ofproto.recirc_points.items() if not recirc_id(point)}
+    revalidator.purge(switch.ofproto)
+    # Packets that are paused still find their points by id.
+    switch.ofproto.recirc_points.clear()
     return ""
 
 

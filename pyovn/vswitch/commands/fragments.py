@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pyovn.vswitch.commands.command import Command, CommandRefused
+from pyovn.vswitch.commands.connections import python_conntrack
 from pyovn.vswitch.conntrack.fragments import KINDS, Fragments
 from pyovn.vswitch.switch import Switch
 
@@ -11,7 +12,7 @@ LEAST_SIZE, MAX_FRAGMENTS = 400, 5000
 
 
 def _fragments(switch: Switch) -> Fragments:
-    return switch.ofproto.conntrack.fragments
+    return python_conntrack(switch).fragments
 
 
 def _version(words: list[str]) -> int:

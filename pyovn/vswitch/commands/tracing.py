@@ -17,7 +17,9 @@ from pyovn.packet.flow import Flow, empty_flow
 from pyovn.packet.packet import Packet
 from pyovn.vswitch.commands.command import Command, CommandRefused, bridge_of
 from pyovn.vswitch.commands.datapaths import datapaths
-from pyovn.vswitch.datapath.userspace import teach
+from pyovn.vswitch.datapath.learning import learn
+from pyovn.vswitch.datapath.recirc import RecircPoint
+from pyovn.vswitch.datapath.upcalls import execute_with_help
 from pyovn.vswitch.model.bfd_monitor import is_control
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.dp_ports import datapath_name
@@ -66,7 +68,10 @@ def trace(switch: Switch, arguments: list[str], now: float, actions: str | None 
         return f"Flow: {flow_text(flow)}\n\n{SLOW_PATH}\n  - Consists of BFD packets.\n"
     text = explain(ofproto, state, flow, asked.ct_states, names=asked.names)
     if asked.frame or asked.generate:
-        teach(ofproto, packet, translate(ofproto, state, flow)[0].ops, now)
+        # It is learned from, and shown to controllers, but not forwarded.
+        megaflow, _ = translate(ofproto, RecircPoint(state, 0), flow)
+        learn(ofproto, megaflow, now)
+        execute_with_help(ofproto, packet, megaflow.actions, now, lambda packet, actions: False)
     return text
 
 
@@ -138,7 +143,7 @@ def _by_key(switch: Switch, where: list[str]) -> tuple[FrozenState, Flow]:
     if len(where) > 1 and not any(where[0] in (name, name.partition("@")[2]) for name in datapaths(switch)):
         raise ValueError("Cannot find the datapath")
     try:
-        key = parse_flow_key(where[-1], switch.ofproto.dp_ports)
+        key = parse_flow_key(where[-1], switch.ofproto.dp_ports.numbers)
     except ValueError as error:
         raise ValueError(f"{error}{'' if '(' in where[-1] else ' (or the bridge name was omitted)'}") from None
     flow = key.flow(switch.ofproto.vlan_limit)
@@ -156,34 +161,34 @@ def _first_state(bridge: Bridge, flow: Flow) -> FrozenState:
     flow[slot.ACTSET_OUTPUT] = ports.UNSET
     return FrozenState(
         bridge.name, tuple(flow[:PIPELINE_END]), tuple(flow[slot.REG0 : REGISTERS_END]), FROM_THE_START,
-        tracked=bool(flow[slot.CT_STATE]), tunnelled=any(flow[slot.TUN_ID : slot.CT_STATE]),
+        tracked=bool(flow[slot.CT_STATE]), tunnelled=any(flow[slot.TUN_ID : slot.CT_STATE]) or any(flow[slot.TUN_METADATA0 :]),
+        hashed=bool(flow[slot.DP_HASH]),
     )  # fmt: skip
 
 
 def _resumed(switch: Switch, flow: Flow) -> FrozenState | None:
-    """The state of a recirculated packet, which also gets the tunnel fields that flows have given it before."""
+    """The state of a recirculated packet."""
     if not flow[slot.RECIRC_ID]:
         return None
-    point = switch.ofproto.by_number.get(flow[slot.RECIRC_ID])
-    if point is None:
+    point = switch.ofproto.by_id.get(flow[slot.RECIRC_ID])
+    if not isinstance(point, RecircPoint):
         raise ValueError(f"no recirculation data for recirc_id {flow[slot.RECIRC_ID]:#x}")
-    if point.tunnel and not any(flow[slot.TUN_ID : slot.CT_STATE]):
-        flow[slot.TUN_ID : slot.CT_STATE] = point.tunnel
     return point.state
 
 
 def _arrives_at(ofproto: Ofproto, flow: Flow) -> IngressPort:
     """The OpenFlow port at which a packet of the datapath arrives."""
     sharing = [
-        ingress for ingress in ofproto.ingress_ports.values() if ofproto.dp_ports.get(datapath_name(ingress.port)) == flow[slot.IN_PORT]
+        ingress
+        for ingress in ofproto.ingress_ports.values()
+        if ofproto.dp_ports.numbers.get(datapath_name(ingress.port)) == flow[slot.IN_PORT]
     ]
     if not sharing:
         raise ValueError(f"no OpenFlow port for datapath port {flow[slot.IN_PORT]}")
-    tunnel = sharing[0].port.tunnel
-    if tunnel is None:
+    if sharing[0].port.tunnel is None:
         return sharing[0]
     ends = flow[slot.TUN_SRC] or flow[slot.TUN_IPV6_SRC], flow[slot.TUN_DST] or flow[slot.TUN_IPV6_DST]
-    fits = {ingress: fit for ingress in sharing if (fit := accepts(ingress.port, tunnel.port, *ends, flow[slot.TUN_ID])) is not None}
+    fits = {ingress: fit for ingress in sharing if (fit := accepts(ingress.port, *ends, flow[slot.TUN_ID])) is not None}
     if not fits:
         raise ValueError("no OpenFlow tunnel port for this packet")
     return max(fits, key=fits.__getitem__)

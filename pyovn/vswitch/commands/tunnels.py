@@ -10,6 +10,7 @@ from pyovn.openflow.value_text import hexadecimal
 from pyovn.packet.ethernet import mac_from_text, mac_text
 from pyovn.vswitch.commands.command import Command, CommandRefused
 from pyovn.vswitch.model.dp_ports import datapath_name
+from pyovn.vswitch.model.ofproto import every_tunnel
 from pyovn.vswitch.model.underlay import Address, Route, Underlay, add_route, address_of, find_route, learn_neighbor, source_for
 from pyovn.vswitch.switch import Switch
 from pyovn.vswitch.tunnel.encap import FIRST_SOURCE, SOURCES
@@ -139,15 +140,17 @@ def age_neighbors(switch: Switch, words: list[str], now: float) -> str:
 
 def show_ports(switch: Switch, words: list[str], now: float) -> str:
     """`tnl/ports/show [-v]`: the local tunnel endpoints."""
-    users = Counter(datapath_name(port) for _, port in switch.ofproto.tunnels)
-    return "Listening ports:\n" + "".join(f"{name} ({switch.ofproto.dp_ports[name]}) ref_cnt={users[name]}\n" for name in sorted(users))
+    users = Counter(datapath_name(port) for port in every_tunnel(switch.ofproto))
+    return "Listening ports:\n" + "".join(
+        f"{name} ({switch.ofproto.dp_ports.numbers[name]}) ref_cnt={users[name]}\n" for name in sorted(users)
+    )
 
 
 def list_tunnels(switch: Switch, words: list[str], now: float) -> str:
     """`ofproto/list-tunnels`: which packets each tunnel port receives."""
     lines = []
-    for _, port in switch.ofproto.tunnels:
-        config, place = port.tunnel, switch.ofproto.dp_ports[datapath_name(port)]
+    for port in every_tunnel(switch.ofproto):
+        config, place = port.tunnel, switch.ofproto.dp_ports.numbers[datapath_name(port)]
         assert config is not None
         ends = ("flow" if end is None else str(address_of(end, config.family if end else 6)) for end in (config.local, config.remote))
         key = "flow" if config.in_key is None else hexadecimal(config.in_key)

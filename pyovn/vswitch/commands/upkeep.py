@@ -8,9 +8,9 @@ from functools import partial
 from pyovn.vswitch.commands.command import Command, bridge_of
 from pyovn.vswitch.commands.datapaths import datapath_of, datapaths
 from pyovn.vswitch.commands.flows import purge
+from pyovn.vswitch.datapath.revalidator import in_effect
 from pyovn.vswitch.effects import Connect, Disconnect
 from pyovn.vswitch.switch import Switch
-from pyovn.vswitch.text.megaflows import in_effect
 
 
 def revalidate(switch: Switch, words: list[str], now: float) -> str:

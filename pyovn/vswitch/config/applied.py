@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from pyovn.openflow import ports as of
@@ -58,7 +59,10 @@ class AppliedConfig:
     ofproto: Ofproto
     agent: Agent
     bridges: dict[str, BridgeState] = field(default_factory=dict)
-    udp_ports: set[int] = field(default_factory=set)
+    ct_limits: dict[int | None, int] = field(default_factory=dict)
+    """By zone; None for the default."""
+    ct_timeouts: dict[int, Mapping[str, int]] | None = None
+    """The timeout policies by zone, once the datapath has them."""
 
     @property
     def settled(self) -> bool:

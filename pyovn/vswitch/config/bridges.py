@@ -13,11 +13,13 @@ from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState, 
 from pyovn.vswitch.config.interfaces import close, configure_bonds, open_missing, renumber, update
 from pyovn.vswitch.config.report import CAPABILITIES
 from pyovn.vswitch.config.wanted import WantedBridge
-from pyovn.vswitch.effects import CloseBridge, CloseUdp, Connect, Disconnect, OpenBridge, OpenUdp
+from pyovn.vswitch.datapath.counters import settle
+from pyovn.vswitch.datapath.revalidator import forget_points
+from pyovn.vswitch.effects import CloseBridge, Connect, Disconnect, OpenBridge
 from pyovn.vswitch.model.bridge import Bridge, Mirror
 from pyovn.vswitch.model.changes import invalidate_all
 from pyovn.vswitch.model.flow_table import NO_SETTINGS
-from pyovn.vswitch.model.ofproto import Ofproto, forget_recirc_points
+from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.tables.flow_mods import change_flows, configure_table
 from pyovn.vswitch.tables.group_mods import change_group, change_meter
 
@@ -27,7 +29,7 @@ log = logging.getLogger("bridge")
 def apply_settings(applied: AppliedConfig, config: Mapping[str, str]) -> None:
     """Apply `Open_vSwitch.other_config`."""
     ofproto, vlan_limit = applied.ofproto, 1 if SwitchSettings.vlan_limit(config) == 1 else 2
-    ofproto.max_idle_s = SwitchSettings.max_idle(config) / 1000
+    ofproto.rounds.max_idle_s, ofproto.rounds.flow_limit = SwitchSettings.max_idle(config) / 1000, SwitchSettings.flow_limit(config)
     applied.agent.bundle_idle_s = SwitchSettings.bundle_idle_timeout(config)
     if vlan_limit != ofproto.vlan_limit:
         ofproto.vlan_limit = vlan_limit
@@ -47,7 +49,6 @@ def configure(applied: AppliedConfig, wanted: dict[str, WantedBridge], now: floa
     for name, bridge in wanted.items():
         _configure_bridge(applied, applied.bridges[name], bridge, now)
     choose_datapath_ids(applied)
-    _configure_udp(applied)
 
 
 def _add_bridge(applied: AppliedConfig, wanted: WantedBridge, now: float) -> None:
@@ -79,8 +80,7 @@ def _remove_bridge(applied: AppliedConfig, state: BridgeState) -> None:
     del applied.ofproto.bridges[state.bridge.name]
     del applied.bridges[state.bridge.name]
     applied.agent.sessions = [session for session in applied.agent.sessions if session.bridge != state.bridge.name]
-    forget_recirc_points(applied.ofproto)
-    invalidate_all(applied.ofproto.changes)
+    forget_points(applied.ofproto, state.bridge.name)
 
 
 def _remove_ports(applied: AppliedConfig, state: BridgeState, wanted: WantedBridge) -> None:
@@ -146,6 +146,7 @@ def _configure_mirrors(applied: AppliedConfig, bridge: Bridge, wanted: tuple[Mir
     """Changed mirrors keep their counters."""
     if wanted == bridge.mirrors:
         return
+    settle(applied.ofproto)
     before = {mirror.uuid: mirror for mirror in bridge.mirrors}
     for mirror in wanted:
         if mirror.uuid in before:
@@ -163,11 +164,3 @@ def _configure_controllers(applied: AppliedConfig, state: BridgeState, wanted: W
         if target not in state.controllers:
             state.controllers[target] = probe
             applied.ofproto.effects.append(Connect(state.bridge.name, target, probe))
-
-
-def _configure_udp(applied: AppliedConfig) -> None:
-    """Open the UDP ports of tunnels."""
-    needed = {port.tunnel.port for _, port in applied.ofproto.tunnels if port.tunnel is not None}
-    applied.ofproto.effects.extend(OpenUdp(number) for number in sorted(needed - applied.udp_ports))
-    applied.ofproto.effects.extend(CloseUdp(number) for number in sorted(applied.udp_ports - needed))
-    applied.udp_ports = needed

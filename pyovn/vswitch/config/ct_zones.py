@@ -5,24 +5,28 @@ from __future__ import annotations
 from pyovn.ovsdb.store import Store
 from pyovn.schemas.vswitch import CTTimeoutPolicy, CTZone, OpenvSwitch
 from pyovn.schemas.vswitch import Datapath as DatapathRow
-from pyovn.vswitch.conntrack.entry import SILENCE_S, Conntrack
+from pyovn.vswitch.config.applied import AppliedConfig
+from pyovn.vswitch.model.changes import invalidate_all
 
 
-def configure(tracker: Conntrack, store: Store) -> None:
-    """Apply the limits and policies; limits set by management commands in other zones stay."""
-    rows, zones, policies = store.rows(DatapathRow), store.rows(CTZone), store.rows(CTTimeoutPolicy)
+def configure(applied: AppliedConfig, store: Store) -> None:
+    """Apply the limits and policies that have changed; limits set by management commands in other zones stay."""
+    rows, zones, policy_rows = store.rows(DatapathRow), store.rows(CTZone), store.rows(CTTimeoutPolicy)
     datapaths = [rows[uuid] for top in store.rows(OpenvSwitch).values() for uuid in top.datapaths.values() if uuid in rows]
     wanted = {number: zones[uuid] for row in datapaths for number, uuid in row.ct_zones.items() if uuid in zones}
-    limits = {number: zone.limit for number, zone in wanted.items() if zone.limit is not None}
-    tracker.policies = {
-        number: SILENCE_S | {kind: float(value) for kind, value in policies[zone.timeout_policy].timeouts.items()}
+    limits: dict[int | None, int] = {number: zone.limit for number, zone in wanted.items() if zone.limit is not None}
+    limits.update((None, row.ct_zone_default_limit) for row in datapaths if row.ct_zone_default_limit is not None)
+    policies = {
+        number: dict(policy_rows[zone.timeout_policy].timeouts.items())
         for number, zone in wanted.items()
-        if zone.timeout_policy is not None and zone.timeout_policy in policies
+        if zone.timeout_policy is not None and zone.timeout_policy in policy_rows
     }
-    default = next((row.ct_zone_default_limit for row in datapaths if row.ct_zone_default_limit is not None), None)
-    for number in tracker.limited_by_database:
-        tracker.limits.pop(number, None)
-    tracker.limited_by_database = frozenset(limits)
-    tracker.limits |= limits
-    if default is not None:
-        tracker.default_limit = default
+    connections = applied.ofproto.datapath.connections
+    for zone in applied.ct_limits | limits:
+        if applied.ct_limits.get(zone) != limits.get(zone):
+            connections.set_limit(zone, limits.get(zone))
+    applied.ct_limits = limits
+    if policies != applied.ct_timeouts:
+        connections.set_timeouts(policies)
+        invalidate_all(applied.ofproto.changes)
+        applied.ct_timeouts = dict(policies)

@@ -10,13 +10,13 @@ from pyovn.openflow import ports as of
 from pyovn.openflow.message import PortReason
 from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState, bridge_mac, choose_datapath_ids, made_up_mac
 from pyovn.vswitch.config.wanted import WantedPort
+from pyovn.vswitch.datapath.interface import Datapath, DatapathError
 from pyovn.vswitch.effects import CloseDevice, DeviceChanged, DeviceOpened, Examined, OpenDevice, SetDevice, ShapeDevice
 from pyovn.vswitch.model import bonds, liveness, mac_learning, port_numbers
 from pyovn.vswitch.model.bonds import BondConfig
-from pyovn.vswitch.model.bridge import Bridge, ports_of
-from pyovn.vswitch.model.changes import invalidate, invalidate_all
-from pyovn.vswitch.model.dp_ports import claim, release
-from pyovn.vswitch.model.ofproto import Ofproto, add_port, remove_port
+from pyovn.vswitch.model.bridge import Bridge, mac_of, port_of, ports_of
+from pyovn.vswitch.model.changes import invalidate
+from pyovn.vswitch.model.ofproto import Ofproto, add_port, received_by, remove_port
 from pyovn.vswitch.model.port import BridgePort, Kind
 from pyovn.vswitch.model.qos import Qos, Service, police
 from pyovn.vswitch.model.underlay import forget_device
@@ -93,8 +93,8 @@ def _twin(ofproto: Ofproto, wanted: WantedPort) -> str:
     """An existing tunnel port that would receive the same packets as the new one, if any."""
     if wanted.tunnel is None:
         return ""
-    ends = wanted.tunnel.ends
-    return next((port.name for _, port in ofproto.tunnels if port.tunnel is not None and port.tunnel.ends == ends), "")
+    ends, alike = wanted.tunnel.ends, (each.port for each in ofproto.tunnels.get(wanted.tunnel.remote or 0, ()))
+    return next((port.name for port in alike if port.tunnel is not None and port.tunnel.ends == ends), "")
 
 
 def opened(applied: AppliedConfig, interface: str, device: DeviceOpened, now: float) -> None:
@@ -180,13 +180,24 @@ def _join(applied: AppliedConfig, state: BridgeState, entry: PortState, now: flo
         number, wanted.name, wanted.kind, device.mac, wanted.peer, wanted.tunnel, wanted.vlan,
         up=device.up, admin_up=device.up, mtu=device.mtu, created=now,
     )  # fmt: skip
+    if not _add(applied, state, entry, port):
+        return
     entry.port, entry.error, entry.ifindex, entry.number = port, "", device.ifindex, number
-    add_port(applied.ofproto, bridge, port)
     configure_bonds(applied, state)
     _configure_monitor(applied, bridge, port, wanted, now)
-    _serve(applied, port, None, wanted.service, now)
+    _serve(applied, bridge, port, None, wanted.service, now=now)
     log.info("bridge %s: added interface %s on port %d", bridge.name, port.name, number)
     port_changed(applied.agent, bridge, port, PortReason.ADD)
+
+
+def _add(applied: AppliedConfig, state: BridgeState, entry: PortState, port: BridgePort) -> bool:
+    """Add a port to its bridge and the datapath; if that fails, it is tried again when devices change."""
+    try:
+        add_port(applied.ofproto, state.bridge, port)
+    except DatapathError as error:
+        entry.refused, entry.error = True, f"could not add network device {port.name} to ofproto ({error})"
+        return False
+    return True
 
 
 def _configure_monitor(applied: AppliedConfig, bridge: Bridge, port: BridgePort, wanted: WantedPort, now: float) -> None:
@@ -198,16 +209,20 @@ def _configure_monitor(applied: AppliedConfig, bridge: Bridge, port: BridgePort,
         port_changed(applied.agent, bridge, port, PortReason.MODIFY)
 
     liveness.configure(applied.ofproto.liveness, port, wanted.row.bfd, turned, now)
+    invalidate(applied.ofproto.changes, received_by(port))
+    invalidate(applied.ofproto.changes, port_of(bridge, port.number))
 
 
-def _serve(applied: AppliedConfig, port: BridgePort, old: Service | None, wanted: Service, now: float) -> None:
+def _serve(applied: AppliedConfig, bridge: Bridge, port: BridgePort, old: Service | None, wanted: Service, *, now: float) -> None:
     """Set a port's queues, marks and policing; the device may still have queues from a previous process."""
     if port.kind.is_device and (wanted.qos != old.qos if old else wanted.qos or port.kind is Kind.SYSTEM):
         applied.ofproto.effects.append(ShapeDevice(port.name, wanted.qos))
     if wanted != (old or Service()):
         port.queues = tuple(number for number, _ in (wanted.qos or Qos()).queues)
         port.marks, port.policers = wanted.marks, police(wanted.policing, now) if port.kind.is_device else ()
-        invalidate_all(applied.ofproto.changes)
+        invalidate(applied.ofproto.changes, received_by(port), removes=True)
+        for what in (port_of(bridge, port.number), ports_of(bridge)):
+            invalidate(applied.ofproto.changes, what)
 
 
 def _choose_number(state: BridgeState, wanted: WantedPort, before: int) -> int | None:
@@ -232,23 +247,36 @@ def update(applied: AppliedConfig, state: BridgeState, wanted: WantedPort, now: 
     if wanted.tunnel != old.tunnel and _twin(applied.ofproto, wanted) not in ("", wanted.name):
         _leave(applied, state, entry)
         return
-    if (old.peer, old.tunnel, old.vlan) != (wanted.peer, wanted.tunnel, wanted.vlan):
-        if old.tunnel != wanted.tunnel:
-            release(applied.ofproto.dp_ports, port, (other for _, other in applied.ofproto.tunnels))
-        port.peer, port.tunnel, port.vlan = wanted.peer, wanted.tunnel, wanted.vlan
-        claim(applied.ofproto.dp_ports, port, dummy=applied.ofproto.underlay is not None)
-        applied.ofproto.arrivals.clear()
-        invalidate_all(applied.ofproto.changes)
+    if (old.peer, old.tunnel) != (wanted.peer, wanted.tunnel):
+        remove_port(applied.ofproto, state.bridge, port)
+        port.peer, port.tunnel = wanted.peer, wanted.tunnel
+        if not _add(applied, state, entry, port):
+            _leave(applied, state, entry)
+            return
+    if old.vlan != wanted.vlan:
+        port.vlan = wanted.vlan
+        invalidate(applied.ofproto.changes, ports_of(state.bridge))
     if old.row.bfd != wanted.row.bfd:
         _configure_monitor(applied, state.bridge, port, wanted, now)
     if wanted.kind.is_device and wanted.row.options != old.row.options:
         applied.ofproto.effects.append(OpenDevice(wanted.name, wanted.kind.value, wanted.mac, options=wanted.row.options))
-    _serve(applied, port, old.service, wanted.service, now)
+    _serve(applied, state.bridge, port, old.service, wanted.service, now=now)
     if wanted.row.mtu_request != old.row.mtu_request:
         entry.mtu, entry.error = 0, ""
     mac, mtu = wanted.mac if wanted.mac != old.mac else 0, wanted.row.mtu_request or 0
     if wanted.kind.is_device and (mac or (mtu and mtu != old.row.mtu_request)):
         applied.ofproto.effects.append(SetDevice(wanted.name, mac, mtu))
+
+
+def move_ports(applied: AppliedConfig, datapath: Datapath) -> None:
+    """Replace the datapath; ports keep their numbers."""
+    every = [(state, entry, entry.port) for state in applied.bridges.values() for entry in state.ports.values() if entry.port is not None]
+    for state, _, port in every:
+        remove_port(applied.ofproto, state.bridge, port)
+    applied.ofproto.datapath = datapath
+    for state, entry, port in every:
+        if not _add(applied, state, entry, port):
+            _leave(applied, state, entry)
 
 
 def renumber(applied: AppliedConfig, state: BridgeState, fresh: Container[int | None]) -> None:
@@ -281,7 +309,8 @@ def _leave(applied: AppliedConfig, state: BridgeState, entry: PortState) -> None
     port, entry.port = entry.port, None
     if port is None:
         return
-    remove_port(applied.ofproto, state.bridge, port)
+    if port.number in state.bridge.ports:
+        remove_port(applied.ofproto, state.bridge, port)
     port_numbers.leave(state.numbers, port.number)
     configure_bonds(applied, state)
     liveness.forget(applied.ofproto.liveness, port)
@@ -292,5 +321,5 @@ def _leave(applied: AppliedConfig, state: BridgeState, entry: PortState) -> None
     for key, bridge in product(mac_learning.forget_port(state.bridge.macs, port.number), applied.ofproto.bridges.values()):
         if key in bridge.macs.learned and not bridge.macs.learned[key].is_static:
             mac_learning.forget(bridge.macs, key)
+            invalidate(applied.ofproto.changes, mac_of(bridge, *key))
     port_changed(applied.agent, state.bridge, port, PortReason.DELETE)
-    invalidate_all(applied.ofproto.changes)

@@ -16,6 +16,7 @@ from pyovn.schemas import vswitch as db
 from pyovn.schemas.vswitch import Bridge, Controller, Interface, OpenvSwitch, Port
 from pyovn.schemas.vswitch_settings import BridgeConfig, InterfaceOptions, PortConfig, SwitchSettings
 from pyovn.vswitch.config.unsupported import refused_on_bridge, refused_on_interface
+from pyovn.vswitch.effects import UseDatapath
 from pyovn.vswitch.model.bonds import BondConfig, Mode
 from pyovn.vswitch.model.bridge import TABLES, Mirror
 from pyovn.vswitch.model.flow_table import TableSettings
@@ -89,9 +90,16 @@ class WantedBridge(NamedTuple):
         return any(each.row.type == "primary" if each.row.type else not each.target.startswith("p") for each in self.controllers)
 
 
-def wants_fast_path(store: Store) -> bool:
-    """Whether the kernel fast path may be used (`other_config:fast-path`, true by default)."""
-    return all(SwitchSettings.fast_path(top.other_config) for top in store.rows(OpenvSwitch).values())
+def wanted_datapath(store: Store) -> UseDatapath:
+    """What the settings say about the datapath provider."""
+    rows = store.rows(Bridge).values()
+    names = tuple(sorted(row.name for row in rows))
+    for top in store.rows(OpenvSwitch).values():
+        if not SwitchSettings.fast_path(top.other_config):
+            return UseDatapath("python", "other_config:fast-path=false", names)
+        if (provider := SwitchSettings.datapath_provider(top.other_config)) != "auto":
+            return UseDatapath(provider, "" if provider == "module" else f"other_config:datapath-provider={provider}", names)
+    return UseDatapath("auto", "datapath_type=netdev" if all(row.datapath_type == "netdev" for row in rows) else "", names)
 
 
 def wanted_bridges(store: Store) -> dict[str, WantedBridge]:

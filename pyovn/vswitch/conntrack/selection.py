@@ -2,29 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
 from pyovn.openflow.message import CtFlush, CtTuple
 from pyovn.packet.flow import ICMP, ICMPV6
-from pyovn.vswitch.conntrack.entry import CtEntry
 from pyovn.vswitch.conntrack.key import Key
 
 
-def meant_by(command: CtFlush) -> Callable[[CtEntry], bool]:
-    """A test for the connections that a request matches."""
-    return lambda connection: _meant(command, connection)
-
-
-def _meant(command: CtFlush, connection: CtEntry) -> bool:
-    key = connection.key
+def matches(command: CtFlush, key: Key, reply: Key, mark: int, label: int) -> bool:
+    """Whether a request means the connection with these keys of its original and reply directions."""
     if command.zone is not None and key.zone != command.zone:
         return False
     if (command.family and key.family != command.family) or (command.protocol and key.protocol != command.protocol):
         return False
-    for wanted, have in ((command.mark, connection.mark), (command.labels, connection.label)):
+    for wanted, have in ((command.mark, mark), (command.labels, label)):
         if wanted is not None and (wanted[0] ^ have) & wanted[1]:
             return False
-    return _fits(command.original, key) and _fits(command.reply, connection.answer)
+    return _fits(command.original, key) and _fits(command.reply, reply)
 
 
 def _fits(wanted: CtTuple, key: Key) -> bool:

@@ -1,1 +1,1 @@
-"""The datapath, which forwards packets by megaflows."""
+"""What stands between the tables and any datapath: its interface and actions, upcalls, and the revalidator. Begin with `interface`."""

@@ -1,37 +1,34 @@
-"""Megaflows, their operations, and the recirculation points of the pipeline to which these lead.
-
-Operations contain only constants, computed when the megaflow was made.
-"""
+"""Datapath actions, after those of Linux's openvswitch module. They contain only constants, computed when the megaflow was made."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Iterable, Iterator
 from enum import Enum
 from typing import NamedTuple, TypeAlias
 
-from pyovn.openflow.message import FlowMod
-from pyovn.vswitch.datapath.megaflow_cache import Cache
+from pyovn.packet.flow import Flow
+from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.model.bfd_monitor import Monitor
-from pyovn.vswitch.model.bridge import Bridge, Mirror
-from pyovn.vswitch.model.changes import Dependency
-from pyovn.vswitch.model.flow_table import Tally
+from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.frozen_state import FrozenState
 from pyovn.vswitch.model.meters import MeterState
 from pyovn.vswitch.model.port import BridgePort
-from pyovn.vswitch.model.rule import Rule
 
 
 class SetFields(NamedTuple):
-    """Write fields, given as (slot, mask of the bits to keep, value of the others)."""
+    """Write headers or `pkt_mark`, given as (slot, mask of the bits to keep, value of the others). Writing VLAN_TCI adds, changes or
+    removes an 802.1Q tag."""
 
     slots: tuple[tuple[int, int, int], ...]
-    on_wire: bool
-    """Whether a header changes."""
+
+    def apply(self, flow: Flow) -> None:
+        """Write to a packet's fields."""
+        for at, keep, value in self.slots:
+            flow[at] = flow[at] & keep | value
 
 
 class Output(NamedTuple):
-    """Send the frame, or its first `max_len` bytes if that is not 0, by a port."""
+    """Send the frame, or its first `max_len` bytes if that is not 0, by a port's device."""
 
     port: BridgePort
     max_len: int = 0
@@ -40,7 +37,8 @@ class Output(NamedTuple):
 
 
 class TunnelOutput(NamedTuple):
-    """Send the frame through a tunnel; addresses are numbers, `local` 0 leaves the source to routing."""
+    """Send the frame through a tunnel; addresses are numbers, `local` 0 leaves the source to routing. The outer header's other fields
+    follow from `port.tunnel` (see `encap.outer_of`)."""
 
     port: BridgePort
     remote: int
@@ -55,16 +53,10 @@ class TunnelOutput(NamedTuple):
     """The queue of the device by which the tunnel leaves."""
 
 
-class Count(NamedTuple):
-    """Count a packet for a mirror."""
-
-    mirror: Mirror
-
-
 class Clone(NamedTuple):
-    """Carry out the operations on a copy of the packet."""
+    """Carry out the actions on a copy of the packet."""
 
-    ops: tuple[DpAction, ...]
+    actions: tuple[DpAction, ...]
 
 
 class Nat(NamedTuple):
@@ -77,6 +69,7 @@ class Nat(NamedTuple):
     last_port: int = 0
     hashed: bool = False
     random: bool = False
+    persistent: bool = False
 
 
 class Ct(NamedTuple):
@@ -89,9 +82,11 @@ class Ct(NamedTuple):
     label: tuple[int, int] | None = None
     nat: Nat | None = None
     then: RecircPoint | None = None
-    """The recirculation point for the tracked copy."""
+    """Where a copy of the tracked packet recirculates."""
     last: bool = False
-    """Whether no operations follow, so that the packet itself can continue there."""
+    """Whether no actions follow, so that the packet itself can continue there."""
+    helper: str = ""
+    """The helper that expects related connections: ftp or tftp."""
 
 
 class CtClear(NamedTuple):
@@ -99,7 +94,7 @@ class CtClear(NamedTuple):
 
 
 class CheckPktLen(NamedTuple):
-    """Continue in one of two ways, depending on whether the packet is longer than `length` bytes."""
+    """Recirculate a copy at one of two points, depending on whether the frame, or each of its segments, is longer than `length` bytes."""
 
     length: int
     longer: RecircPoint
@@ -119,35 +114,18 @@ class Shape(Enum):
 
 
 class Reshape(NamedTuple):
-    """Push or pop a tag or label, with its Ethernet type or that of the payload."""
+    """Push or pop a tag or label, with its Ethernet type or that of the payload. A new tag is zero."""
 
     shape: Shape
     eth_type: int = 0
 
 
 class Recirc(NamedTuple):
-    """Let a copy of the packet continue at a recirculation point, because its headers had to be parsed again."""
+    """Let a copy of the packet enter the tables again."""
 
     then: RecircPoint
-
-
-class SlowPath(NamedTuple):
-    """Nothing, but the packet gets no shortcut and no entry in the kernel."""
-
-
-class ToBfd(NamedTuple):
-    """Pass the packet to the BFD session of a patch port."""
-
-    monitor: Monitor
-
-
-class ShortenTimeouts(NamedTuple):
-    """Reduce the timeouts of a flow whose TCP connection ends; 0 keeps one."""
-
-    bridge: Bridge
-    rule: Rule
-    idle_timeout: int
-    hard_timeout: int
+    hash_basis: int | None = None
+    """If there is one, the copy gets a `dp_hash` that is the same for all packets of its connection."""
 
 
 class Meter(NamedTuple):
@@ -161,123 +139,69 @@ EXPLICIT_MISS, IMPLICIT_MISS = 6, 7
 
 
 class Controller(NamedTuple):
-    """Send the packet to controllers; `state` has the pipeline's fields as (slot, value)."""
+    """Pass the packet to controllers, unless it exceeds `meter`: an upcall with `userdata`."""
 
     bridge: Bridge
+    state: FrozenState
+    """The pipeline's fields, for the packet-in."""
     controller_id: int
     reason: int
     max_len: int
     table: int
     cookie: int
-    state: tuple[tuple[int, int], ...]
-    userdata: bytes = b""
+    note: bytes = b""
+    """The `userdata` of the OpenFlow action."""
     resume: RecircPoint | None = None
     meter: MeterState | None = None
+    userdata: int = 0
 
 
-class LearnRule(NamedTuple):
-    """Add or refresh the flow of a `learn` action."""
+class ToBfd(NamedTuple):
+    """Pass the packet to the BFD session of a port: an upcall with `userdata`."""
 
-    bridge: Bridge
-    rule: FlowMod
-    limit: int = 0
-
-
-class LearnAddress(NamedTuple):
-    """Learn an Ethernet address on a port."""
-
-    bridge: Bridge
-    vlan: int
-    address: int
-    port: int
-    hold: bool = False
-    """Whether the packet is gratuitous ARP."""
+    monitor: Monitor
+    userdata: int = 0
 
 
-DpAction: TypeAlias = (
-    SetFields | Output | TunnelOutput | Count | Clone | Ct | CtClear | CheckPktLen | Reshape | Recirc | Meter | Controller
-    | LearnRule | LearnAddress | ShortenTimeouts | ToBfd | SlowPath
-)  # fmt: skip
+Userspace: TypeAlias = Controller | ToBfd
+DpAction: TypeAlias = SetFields | Output | TunnelOutput | Clone | Ct | CtClear | CheckPktLen | Reshape | Recirc | Meter | Userspace
 
 _CHANGES = (SetFields, Ct, CtClear, Meter, Reshape)
 
 
-def leaves_as_it_is(op: DpAction) -> bool:
-    """Whether the operation leaves the packet unchanged for the next one."""
-    return not isinstance(op, _CHANGES)
+def leaves_as_it_is(action: DpAction) -> bool:
+    """Whether the action leaves the packet unchanged for the next one."""
+    return not isinstance(action, _CHANGES)
 
 
-def the_last_itself(ops: Iterable[DpAction]) -> tuple[DpAction, ...]:
-    """The same operations, of which the last does not copy the packet, because none follows."""
-    found = list(ops)
+def the_last_itself(actions: Iterable[DpAction]) -> tuple[DpAction, ...]:
+    """The same actions, of which the last does not copy the packet, because none follows."""
+    found = list(actions)
     while found and isinstance(found[-1], Clone):
-        found[-1:] = found[-1].ops
+        found[-1:] = found[-1].actions
     if found and isinstance(found[-1], Ct):
         found[-1] = found[-1]._replace(last=True)
     return tuple(found)
 
 
-@dataclass(slots=True, eq=False)
-class Megaflow:
-    """A megaflow: what is done with the packets that match it, and why."""
-
-    ops: tuple[DpAction, ...]
-    rules: tuple[Rule, ...]
-    """The flows it hit, whose counters it updates; a flow that was hit twice is listed twice."""
-    dependencies: tuple[Dependency, ...]
-    generation: int
-    """The generation of the tables for which it was last valid."""
-    read: tuple[tuple[int, int], ...] = ()
-    """The slots that were read, with masks."""
-    packets: int = 0
-    bytes: int = 0
-    used: float = 0.0
-    """Hits since the flows' counters were last updated."""
-    told_packets: int = 0
-    told_bytes: int = 0
-    """The bytes that were already added to the flows' counters."""
-    first_bytes: int = 0
-    """The length of the first packet."""
-    first: Sequence[int] = ()
-    """The first packet's slots before the registers."""
-    tallies: Sequence[Tally] = ()
-    """The counters of the tables, groups and buckets on the way."""
-    patches: Sequence[tuple[BridgePort, BridgePort]] = ()
-    """The pairs of patch ports on the way."""
+def flattened(actions: Iterable[DpAction]) -> Iterator[DpAction]:
+    """All actions, also those within clones."""
+    for action in actions:
+        if isinstance(action, Clone):
+            yield from flattened(action.actions)
+        else:
+            yield action
 
 
-def is_slow(megaflow: Megaflow) -> bool:
-    """Whether a flow keeps its packets off the fast paths."""
-    return any(isinstance(op, SlowPath) for op in megaflow.ops)
-
-
-def inherit(new: Megaflow, old: Megaflow) -> None:
-    """Let a megaflow continue the counters of the one that it replaces."""
-    new.told_packets, new.told_bytes = old.told_packets + old.packets, old.told_bytes + old.bytes
-    new.used, new.first_bytes = old.used, old.first_bytes
-
-
-def hit(unsettled: list[Megaflow], megaflow: Megaflow, packets: int, length: int, now: float) -> None:
-    """Count packets of `length` bytes in total; `unsettled` collects the megaflows whose flows must be updated."""
-    if not megaflow.packets:
-        unsettled.append(megaflow)
-    megaflow.packets += packets
-    megaflow.bytes += length
-    megaflow.used = max(megaflow.used, now)
-
-
-FIRST_BEGINNING = 1 << 32
-
-
-@dataclass(slots=True, eq=False)
-class RecircPoint:
-    """A point where packets enter or re-enter the pipeline, with its state and its megaflows."""
-
-    state: FrozenState
-    number: int
-    """From FIRST_BEGINNING on for received packets."""
-    cache: Cache[Megaflow] = field(default_factory=Cache)
-    origin: BridgePort | None = None
-    """The port that received the first packet which came here."""
-    tunnel: Sequence[int] = ()
-    """That packet's tunnel fields, for traces that begin here."""
+def ids_in(actions: Iterable[DpAction]) -> Iterator[int]:
+    """The recirculation ids and userdata by which the packets of these actions come back."""
+    for action in flattened(actions):
+        match action:
+            case Ct(then=RecircPoint() as point) | Recirc(point):
+                yield point.recirc_id
+            case CheckPktLen(_, longer, other):
+                yield from (longer.recirc_id, other.recirc_id)
+            case Controller(userdata=userdata, resume=RecircPoint() as point):
+                yield from (userdata, point.recirc_id)
+            case Controller(userdata=userdata) | ToBfd(userdata=userdata):
+                yield userdata

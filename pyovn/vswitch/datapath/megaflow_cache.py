@@ -6,7 +6,7 @@ has a cache of its own, because the pipeline's state is constant there.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from operator import itemgetter
 from typing import Any, Generic, TypeAlias, TypeVar
@@ -15,9 +15,6 @@ from pyovn.openflow.fields import ALL_FIELDS
 from pyovn.packet import slot
 from pyovn.packet.flow import Flow
 from pyovn.vswitch.model.classifier import Masks, Terms
-
-MAX_MEGAFLOWS = 50_000
-"""Maximum size of a cache, so that a flood of different packets cannot exhaust the memory."""
 
 
 def _widths() -> list[int]:
@@ -79,40 +76,13 @@ def terms_of(wildcards: Masks) -> Terms:
     return tuple((at, mask & WIDTHS[at]) for at, mask in enumerate(wildcards) if mask and mask & WIDTHS[at])
 
 
-def drop(cache: Cache[Result], flow: Flow, megaflow: Result) -> None:
-    """Remove the megaflow that was found for `flow`."""
-    for terms, group in cache.groups.items():
-        key = group.extract(flow)
-        if group.megaflows.get(key) is megaflow:
-            del group.megaflows[key]
-            cache.count -= 1
-            if not group.megaflows:
-                del cache.groups[terms]
-            return
-
-
-def clear(cache: Cache[Result]) -> None:
-    """Remove all megaflows."""
-    cache.groups.clear()
-    cache.count = 0
-
-
-def every_megaflow(cache: Cache[Result]) -> Iterator[tuple[tuple[tuple[int, int], ...], Any, Result]]:
-    """(masks, values, verdict) of all megaflows."""
-    for terms, group in cache.groups.items():
-        for key, megaflow in group.megaflows.items():
-            yield terms, key, megaflow
-
-
-def unpack_key(terms: tuple[tuple[int, int], ...], key: Any) -> list[int]:
-    """The values of `terms` in a key from `MegaflowTable.extract`."""
-    whole = [at for at, mask in terms if mask == WIDTHS[at]]
-    if len(terms) == 1:
-        return [key]
-    if len(whole) < 2 or len(whole) == len(terms):
-        return list(key)
-    values = dict(zip(whole, key[0])) | dict(zip((at for at, _ in terms if at not in whole), key[1:]))
-    return [values[at] for at, _ in terms]
+def drop(cache: Cache[Result], flow: Flow, terms: Terms) -> None:
+    """Remove what `keep` has stored."""
+    group = cache.groups[terms]
+    del group.megaflows[group.extract(flow)]
+    cache.count -= 1
+    if not group.megaflows:
+        del cache.groups[terms]
 
 
 def _extractor(terms: tuple[tuple[int, int], ...]) -> Extract:

@@ -6,7 +6,9 @@ from pyovn.machine import NEVER
 from pyovn.packet.flow import TCP
 from pyovn.vswitch.conntrack.entry import Conntrack, catch_up, stand_in
 from pyovn.vswitch.conntrack.table import ESTABLISHED, NEW, REPLY
-from pyovn.vswitch.datapath.actions import hit
+from pyovn.vswitch.datapath.learning import learn
+from pyovn.vswitch.datapath.megaflow import hit
+from pyovn.vswitch.datapath.revalidator import revalidate
 from pyovn.vswitch.fastpath.entries import USAGE_WORDS
 from pyovn.vswitch.fastpath.headers import BEGINNING, CONTINUING
 from pyovn.vswitch.fastpath.shortcut import (
@@ -20,13 +22,11 @@ from pyovn.vswitch.fastpath.shortcut import (
     Trail,
     chain_of,
     drop,
-    drop_void,
     keep,
     lane_of,
 )
-from pyovn.vswitch.model import mac_learning
-from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.model.port import BridgePort
+from pyovn.vswitch.userspace.state import DatapathState
 
 LATER_S = 0.9
 """Seconds between looks at a shortcut that is not busy."""
@@ -39,14 +39,14 @@ IDLE_S = 10.0
 """Seconds after which an unused shortcut is removed, unless room is short; the next packet creates it again."""
 
 
-def offer(ofproto: Ofproto, came: Came, trail: Trail, now: float) -> None:
+def offer(dp: DatapathState, came: Came, trail: Trail, now: float) -> None:
     """After a packet went through the pipeline: make a shortcut, if all packets like it are treated the same."""
-    table, changes = ofproto.shortcuts, ofproto.changes
-    if len(table.every) >= table.limit or any(megaflow.generation != changes.generation for megaflow in trail.megaflows):
+    table = dp.shortcuts
+    if len(table.every) >= table.limit:
         return
-    passes = _steady(ofproto.conntrack, trail)
-    if passes is not None and (lane := lane_of(chain_of(table, trail, changes), came, trail)) is not None:
-        passes += [(stand_in(ofproto.conntrack, key, now), False) for key in trail.unknown if key is not None]
+    passes = _steady(dp.conntrack, trail)
+    if passes is not None and (lane := lane_of(chain_of(table, trail), came, trail)) is not None:
+        passes += [(stand_in(dp.conntrack, key, now), False) for key in trail.unknown if key is not None]
         keep(table, came.key, lane, passes, now, segments=CONTINUING & BEGINNING if trail.unknown else CONTINUING)
 
 
@@ -90,9 +90,9 @@ def count_received(table: Shortcuts, port: BridgePort, chain: Chain, length: int
     chain.used = now if now > chain.used else chain.used
 
 
-def collect(ofproto: Ofproto, shortcut: Shortcut, now: float) -> int:
+def collect(dp: DatapathState, shortcut: Shortcut, now: float) -> int:
     """Count what the kernel has forwarded by a shortcut, and update its connections; returns the number of packets."""
-    table, at = ofproto.shortcuts, shortcut.number * USAGE_WORDS
+    table, at = dp.shortcuts, shortcut.number * USAGE_WORDS
     packets = table.usage[at] - shortcut.packets if at else 0
     if not packets:
         return 0
@@ -102,61 +102,62 @@ def collect(ofproto: Ofproto, shortcut: Shortcut, now: float) -> int:
     shortcut.used = used = now if used > now else used if used > shortcut.used else shortcut.used
     for connection, _ in shortcut.passes:
         if connection.progress is not None and not connection.progress.is_over:
-            catch_up(ofproto.conntrack, connection)
+            catch_up(dp.conntrack, connection)
         if used > connection.used:
             connection.used = used
     _count(table, shortcut.lane, packets, length, used)
     return packets
 
 
-def collect_all(ofproto: Ofproto, now: float) -> None:
+def collect_all(dp: DatapathState, now: float) -> None:
     """Read the kernel's counters before something expires, unless that was done just now."""
-    table = ofproto.shortcuts
+    table = dp.shortcuts
     if table.has_kernel and now >= table.collected_at + SOON_S:
         table.collected_at = now
         for shortcut in table.every:
-            collect(ofproto, shortcut, now)
+            collect(dp, shortcut, now)
 
 
-def settle(ofproto: Ofproto) -> None:
+def settle(dp: DatapathState) -> None:
     """Add the counts of chains to megaflows and learned addresses."""
-    chains, ofproto.shortcuts.active = ofproto.shortcuts.active, []
+    chains, dp.shortcuts.active = dp.shortcuts.active, []
     for chain in chains:
-        ofproto.hits += chain.packets * len(chain.megaflows)
+        dp.ofproto.hits += chain.packets * len(chain.megaflows)
         for megaflow, growth in zip(chain.megaflows, chain.growth):
-            hit(ofproto.unsettled, megaflow, chain.packets, chain.bytes + growth * chain.packets, chain.used)
-        for op in chain.learned:
-            mac_learning.learn(op.bridge.macs, op.vlan, op.address, op.port, now=chain.used)
+            hit(dp.ofproto.unsettled, megaflow, chain.packets, chain.bytes + growth * chain.packets, chain.used)
+            if chain.live and megaflow not in dp.ofproto.changes.invalidated:
+                learn(dp.ofproto, megaflow, chain.used)
         chain.packets = chain.bytes = 0
 
 
-def sweep(ofproto: Ofproto) -> None:
+def sweep(dp: DatapathState) -> None:
     """Remove invalid shortcuts; must run before the next packet, and before a change is reported as done."""
-    tracker = ofproto.conntrack
-    if ofproto.changes.invalidated or tracker.changed:
-        drop_void(ofproto.shortcuts, ofproto.changes, tracker.changed)
-        tracker.changed.clear()
+    if dp.ofproto.changes.invalidated:
+        revalidate(dp.ofproto)
+    while dp.conntrack.changed:
+        for shortcut in tuple(dp.shortcuts.by_connection.get(dp.conntrack.changed.pop(), ())):
+            drop(dp.shortcuts, shortcut)
 
 
-def tick(ofproto: Ofproto, now: float) -> None:
+def tick(dp: DatapathState, now: float) -> None:
     """Update the counters, and remove the shortcuts of idle and closed connections."""
-    table, tracker = ofproto.shortcuts, ofproto.conntrack
+    table, tracker = dp.shortcuts, dp.conntrack
     if now < min(table.look_at, tracker.sweep_at):
         return
     if tracker.policies and now >= tracker.sweep_at:
         # Their time-outs may be as short as the time between two looks.
-        collect_all(ofproto, now)
+        collect_all(dp, now)
     for queue in (table.soon, table.later):
         while queue and queue[0].look_at <= now:
             shortcut = queue.popleft()
             if shortcut.live:
-                _look_at(ofproto, shortcut, now)
-    settle(ofproto)
+                _look_at(dp, shortcut, now)
+    settle(dp)
     table.look_at = min((queue[0].look_at + BATCH_S for queue in (table.soon, table.later) if queue), default=NEVER)
 
 
-def _look_at(ofproto: Ofproto, shortcut: Shortcut, now: float) -> None:
-    table, packets = ofproto.shortcuts, collect(ofproto, shortcut, now)
+def _look_at(dp: DatapathState, shortcut: Shortcut, now: float) -> None:
+    table, packets = dp.shortcuts, collect(dp, shortcut, now)
     progress = shortcut.passes[0][0].progress if shortcut.passes else None
     if (progress is not None and progress.is_over) or shortcut.used + (IDLE_S if 2 * len(table.every) < table.limit else LATER_S) <= now:
         drop(table, shortcut)

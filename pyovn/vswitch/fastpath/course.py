@@ -21,7 +21,6 @@ from pyovn.vswitch.conntrack.table import INVALID, NEW, REPLY
 from pyovn.vswitch.datapath.actions import Ct
 from pyovn.vswitch.fastpath.headers import FIXED
 from pyovn.vswitch.fastpath.shortcut import Came, Chain, Lane, Shortcuts, Trail, chain_of, lane_of
-from pyovn.vswitch.model.changes import Changes
 from pyovn.vswitch.model.frozen_state import is_header
 
 MAX_ROOTS = 10_000
@@ -123,14 +122,14 @@ def through_tracker(tracker: Conntrack, plan: Plan, packet: Plain, now: float) -
     return begun
 
 
-def learn(table: Shortcuts, changes: Changes[Chain], courses: Courses, came: Came, trail: Trail) -> None:
+def learn(table: Shortcuts, courses: Courses, came: Came, trail: Trail) -> None:
     """Add a course for packets like one that went through the pipeline, if all of them are treated alike."""
     packet = read_plain(came.frame, came.key)
-    if packet is None or not table.limit or any(megaflow.generation != changes.generation for megaflow in trail.megaflows):
+    if packet is None or not table.limit:
         return
     if not _is_foreseen(trail) or not trail.written.isdisjoint(_PLACES):
         return
-    chain = chain_of(table, trail, changes)
+    chain = chain_of(table, trail)
     mask = _mask_of(chain, {state & (REPLY | INVALID) for how, (state, _, _) in trail.tracks if not how.commit})
     if mask is None:
         return
@@ -163,10 +162,10 @@ def _mask_of(chain: Chain, directions: set[int]) -> int | None:
         return None
     mask, places = 0, _ORIGINAL if directions == {0} else _REPLY if directions == {REPLY} else _PLACES
     for megaflow in chain.megaflows:
-        for at, bits in megaflow.read:
+        for at, bits in megaflow.mask:
             if at in places:
                 mask |= bits << places[at]
-            elif at in _ORIGINAL or (is_header(at) and at not in FIXED):
+            elif at in _ORIGINAL or at == slot.DP_HASH or (is_header(at) and at not in FIXED):
                 return None
     return mask
 

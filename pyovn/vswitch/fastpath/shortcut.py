@@ -17,24 +17,11 @@ from pyovn.packet import slot
 from pyovn.vswitch.conntrack.entry import SILENCE_S, UNSHARED, CtEntry, State
 from pyovn.vswitch.conntrack.forecast import Answer
 from pyovn.vswitch.conntrack.key import Key
-from pyovn.vswitch.datapath.actions import (
-    CheckPktLen,
-    Clone,
-    Ct,
-    CtClear,
-    DpAction,
-    LearnAddress,
-    Megaflow,
-    Output,
-    Recirc,
-    Reshape,
-    SetFields,
-    TunnelOutput,
-)
+from pyovn.vswitch.datapath.actions import CheckPktLen, Clone, Ct, CtClear, DpAction, Output, Recirc, Reshape, SetFields, TunnelOutput
+from pyovn.vswitch.datapath.megaflow import LearnAddress, Megaflow
 from pyovn.vswitch.fastpath.entries import EntryTemplate
 from pyovn.vswitch.fastpath.headers import CONTINUING, FIXED, ONLY_ACK, Headers, read_headers
 from pyovn.vswitch.fastpath.rewriting import Rewriting, apply, compare
-from pyovn.vswitch.model.changes import Changes, Dependency, follow, unfollow
 from pyovn.vswitch.model.frozen_state import is_header
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.tunnel.arrivals import Arrival
@@ -66,7 +53,7 @@ class Trail:
     """What a packet met in the pipeline: megaflows, operations and connections."""
 
     megaflows: list[Megaflow] = field(default_factory=list)
-    ops: list[DpAction] = field(default_factory=list)
+    actions: list[DpAction] = field(default_factory=list)
     lengths: list[int] = field(default_factory=list)
     """The frame's length at each megaflow, in bytes."""
     connections: list[tuple[CtEntry | None, State | None]] = field(default_factory=list)
@@ -87,7 +74,7 @@ class Trail:
     @property
     def written(self) -> set[int]:
         """The header slots that were set. The frame does not show it if it had these values before."""
-        return {at for op in self.ops if isinstance(op, SetFields) for at, _, _ in op.slots if is_header(at)}
+        return {at for op in self.actions if isinstance(op, SetFields) for at, _, _ in op.slots if is_header(at)}
 
 
 @dataclass(slots=True, eq=False)
@@ -101,7 +88,6 @@ class Chain:
     """The output port, if the packet leaves unchanged afterwards; None if there is none or it is unknown."""
     longest: int
     """The maximum length to which this applies; 0: any."""
-    learned: tuple[LearnAddress, ...]
     growth: tuple[int, ...]
     """By how many bytes frames have grown at each megaflow."""
     is_routed: bool = False
@@ -112,11 +98,6 @@ class Chain:
     bytes: int = 0
     used: float = 0.0
     """Packets that the megaflows have not counted yet."""
-
-    @property
-    def dependencies(self) -> set[Dependency]:
-        """The dependencies of all megaflows."""
-        return {what for megaflow in self.megaflows for what in megaflow.dependencies}
 
 
 @dataclass(slots=True, eq=False)
@@ -188,31 +169,36 @@ class Shortcuts:
     """When counters and idle shortcuts need attention next."""
 
 
-def chain_of(table: Shortcuts, trail: Trail, changes: Changes[Chain]) -> Chain:
-    """The chain for the megaflows that a packet passed, created if necessary."""
+def chain_of(table: Shortcuts, trail: Trail) -> Chain:
+    """The chain for the megaflows that a packet passed, created if necessary. Each megaflow's `handle` has its chains."""
     megaflows = tuple(trail.megaflows)
     chain = table.chains.get(megaflows)
-    if chain is None or not chain.live:
+    if chain is None:
         if len(table.chains) >= MAX_CHAINS:
-            drop_chains(table, changes, lambda chain: not chain.shortcuts)
+            drop_chains(table, lambda chain: not chain.shortcuts)
         chain = table.chains[megaflows] = _analysed(megaflows, trail)
-        if chain.is_fixed:
-            follow(changes, chain.dependencies, chain)
+        for megaflow in megaflows:
+            megaflow.handle = megaflow.handle or {}
+            megaflow.handle[chain] = None
     return chain
 
 
 def _analysed(megaflows: tuple[Megaflow, ...], trail: Trail) -> Chain:
-    exits = [op for op in trail.ops if isinstance(op, (Output, TunnelOutput))]
-    lengths = [op.length for op in trail.ops if isinstance(op, CheckPktLen)]
-    learned = tuple(op for op in trail.ops if isinstance(op, LearnAddress))
+    exits = [op for op in trail.actions if isinstance(op, (Output, TunnelOutput))]
+    lengths = [op.length for op in trail.actions if isinstance(op, CheckPktLen)]
     simple = len(exits) <= 1 and not any(op.max_len for op in exits) and not trail.is_longer and trail.written <= FIXED
-    fixed = simple and all(isinstance(op, _SIMPLE) for op in trail.ops) and all(_is_fixed(megaflow.read) for megaflow in megaflows)
+    simple = simple and not any(map(_needs_daemon, megaflows))
+    fixed = simple and all(isinstance(op, _SIMPLE) for op in trail.actions) and all(_is_fixed(megaflow.mask) for megaflow in megaflows)
     growth = tuple(length - trail.lengths[0] for length in trail.lengths)
-    return Chain(megaflows, fixed, exits[0] if fixed and exits else None, min(lengths, default=0), learned, growth)
+    return Chain(megaflows, fixed, exits[0] if fixed and exits else None, min(lengths, default=0), growth)
 
 
-_SIMPLE = (SetFields, Output, TunnelOutput, Clone, Ct, CtClear, CheckPktLen, Reshape, Recirc, LearnAddress)
+_SIMPLE = (SetFields, Output, TunnelOutput, Clone, Ct, CtClear, CheckPktLen, Reshape, Recirc)
 """Operations that do the same to every packet of an established connection."""
+
+
+def _needs_daemon(megaflow: Megaflow) -> bool:
+    return megaflow.is_slow or not all(isinstance(each, LearnAddress) for each in megaflow.learning)
 
 
 def _is_fixed(read: Iterable[tuple[int, int]]) -> bool:
@@ -278,22 +264,17 @@ def drop(table: Shortcuts, shortcut: Shortcut) -> None:
         table.void.append(shortcut)
 
 
-def drop_chains(table: Shortcuts, changes: Changes[Chain], meant: Callable[[Chain], bool]) -> None:
-    """Remove some chains with their shortcuts and courses. They are created again when needed."""
-    changes.invalidated += filter(meant, table.chains.values())
-    drop_void(table, changes, ())
+def drop_chains(table: Shortcuts, meant: Callable[[Chain], bool]) -> None:
+    """Remove some chains. They are created again when needed."""
+    for chain in list(filter(meant, table.chains.values())):
+        drop_chain(table, chain)
 
 
-def drop_void(table: Shortcuts, changes: Changes[Chain], changed: Iterable[CtEntry]) -> None:
-    """Remove the shortcuts of invalid chains, and of connections that were deleted or changed."""
-    for chain in changes.invalidated:
-        chain.live = False
-        unfollow(changes, chain.dependencies, chain)
-        if table.chains.get(chain.megaflows) is chain:
-            del table.chains[chain.megaflows]
-        for shortcut in tuple(chain.shortcuts):
-            drop(table, shortcut)
-    changes.invalidated.clear()
-    for connection in changed:
-        for shortcut in tuple(table.by_connection.get(connection, ())):
-            drop(table, shortcut)
+def drop_chain(table: Shortcuts, chain: Chain) -> None:
+    """Remove a chain with its shortcuts and courses."""
+    chain.live = False
+    del table.chains[chain.megaflows]
+    for megaflow in chain.megaflows:
+        megaflow.handle.pop(chain, None)
+    for shortcut in tuple(chain.shortcuts):
+        drop(table, shortcut)

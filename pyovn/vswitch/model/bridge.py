@@ -126,8 +126,13 @@ def has_rules(bridge: Bridge) -> bool:
 
 
 def ports_of(bridge: Bridge) -> tuple[str, str]:
-    """The dependency on the ports of a bridge."""
+    """The dependency on all ports of a bridge, and on their states."""
     return (bridge.name, "ports")
+
+
+def port_of(bridge: Bridge, number: int) -> tuple[str, str, int]:
+    """The dependency on which port has a number."""
+    return (bridge.name, "port", number)
 
 
 def macs_of(bridge: Bridge) -> tuple[str, str]:

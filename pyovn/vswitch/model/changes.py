@@ -1,4 +1,4 @@
-"""Tracks changes, so that megaflows are invalidated exactly when something that they depend on changes.
+"""Tracks changes, so that megaflows are revalidated exactly when something that they depend on changes.
 
 Flows are grouped by the metadata they match, so that a change in one logical network does not affect megaflows of others.
 """
@@ -16,72 +16,54 @@ from pyovn.packet import slot
 Follower = TypeVar("Follower")
 
 Dependency: TypeAlias = Hashable
-"""The name of something that can change: a part of a table, a group, the ports of a bridge."""
-
-MAX_NAMES = 20_000
-"""If more dependencies than this have changed, all megaflows are checked again; followers are still notified."""
+"""The name of something that can change: a part of a table, a group, a port."""
 
 _ALL_METADATA = 0xFFFFFFFFFFFFFFFF
 
 
 @dataclass(slots=True, eq=False)
 class Changes(Generic[Follower]):
-    """The time of the latest change of each dependency, counted in changes."""
+    """Who depends on what. Dictionaries stand for sets, because they keep their order."""
 
-    generation: int = 0
-    last: dict[Dependency, int] = field(default_factory=dict)
-    floor: int = 0
-    """Older megaflows are invalid."""
-    followers: dict[Dependency, set[Follower]] = field(default_factory=dict)
-    """What must be notified immediately, because it cannot check `last` first."""
-    invalidated: list[Follower] = field(default_factory=list)
-    """Those of them that a change has affected."""
+    every: dict[Follower, None] = field(default_factory=dict)
+    followers: dict[Dependency, dict[Follower, None]] = field(default_factory=dict)
+    invalidated: dict[Follower, bool] = field(default_factory=dict)
+    """Those that a change has affected, each with whether it must go: its key may mean something else now."""
 
 
-def invalidate(changes: Changes[Follower], what: Dependency) -> None:
-    """Record a change of `what`."""
-    changes.generation += 1
-    changes.last[what] = changes.generation
-    if changes.followers:
-        changes.invalidated += changes.followers.pop(what, ())
-    if len(changes.last) > MAX_NAMES:
-        _forget_names(changes)
-
-
-def _forget_names(changes: Changes[Follower]) -> None:
-    changes.generation += 1
-    changes.last.clear()
-    changes.floor = changes.generation
+def invalidate(changes: Changes[Follower], what: Dependency, *, removes: bool = False) -> None:
+    """Record a change of `what`; `removes`: its followers cannot be kept."""
+    for follower in changes.followers.pop(what, ()):
+        changes.invalidated[follower] = removes or changes.invalidated.get(follower, False)
 
 
 def invalidate_all(changes: Changes[Follower]) -> None:
-    """Record that everything may have changed."""
-    _forget_names(changes)
-    for followers in changes.followers.values():
-        changes.invalidated += followers
+    """Record a change after which nothing can be kept."""
+    changes.invalidated |= dict.fromkeys(changes.every, True)
     changes.followers.clear()
 
 
 def follow(changes: Changes[Follower], dependencies: Iterable[Dependency], follower: Follower) -> None:
-    """Strike `follower` as soon as one of `dependencies` changes."""
+    """Invalidate `follower` as soon as one of `dependencies` changes."""
+    changes.every[follower] = None
+    followers = changes.followers
     for what in dependencies:
-        changes.followers.setdefault(what, set()).add(follower)
+        if what in followers:
+            followers[what][follower] = None
+        else:
+            followers[what] = {follower: None}
 
 
 def unfollow(changes: Changes[Follower], dependencies: Iterable[Dependency], follower: Follower) -> None:
-    """Stop following changes for `follower`."""
+    """Forget `follower`."""
+    del changes.every[follower]
+    changes.invalidated.pop(follower, None)
     for what in dependencies:
         followers = changes.followers.get(what)
         if followers is not None:
-            followers.discard(follower)
+            followers.pop(follower, None)
             if not followers:
                 del changes.followers[what]
-
-
-def holds(changes: Changes[Follower], dependencies: Iterable[Dependency], generation: int) -> bool:
-    """Whether none of `dependencies` has changed since `generation`."""
-    last = changes.last
-    return generation >= changes.floor and all(last.get(what, 0) <= generation for what in dependencies)
 
 
 def rule_change(bridge: str, table: int, match: Match) -> Dependency:

@@ -7,11 +7,11 @@ port number.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections import Counter
+from itertools import count, filterfalse
 
-from pyovn.vswitch.model.port import BridgePort
+from pyovn.vswitch.model.port import BridgePort, Kind
 
-MAX_DP_PORTS = 0xFFFF
 FIRST_OF_BRIDGES = 100
 """The first number for the local ports of dummy bridges."""
 
@@ -23,14 +23,33 @@ def datapath_name(port: BridgePort) -> str:
     return f"{port.kind.value}_sys" if port.kind.is_gre else f"{port.kind.value[:5]}_sys_{port.tunnel.port}"
 
 
-def claim(dp_ports: dict[str, int], port: BridgePort, *, dummy: bool) -> None:
-    """Assign a number to a port, unless it shares one."""
-    name = datapath_name(port)
-    if port.peer or name in dp_ports:
-        return
-    taken = set(dp_ports.values())
-    wanted = _number_in(name) if dummy else 0
-    dp_ports[name] = wanted if wanted and wanted not in taken else next(number for number in range(1, MAX_DP_PORTS) if number not in taken)
+class DatapathPorts:
+    """The numbers of datapath ports."""
+
+    def __init__(self) -> None:
+        self.numbers: dict[str, int] = {}
+        """By datapath port name."""
+        self._users: Counter[str] = Counter()
+
+    def claim(self, port: BridgePort, *, dummy: bool) -> None:
+        """Assign a number to a port, unless it shares one."""
+        if port.kind is Kind.PATCH:
+            return
+        name = datapath_name(port)
+        self._users[name] += 1
+        if name not in self.numbers:
+            taken = set(self.numbers.values())
+            wanted = _number_in(name) if dummy else 0
+            self.numbers[name] = wanted if wanted and wanted not in taken else next(filterfalse(taken.__contains__, count(1)))
+
+    def release(self, port: BridgePort) -> None:
+        """Release a port's number if no other port has it."""
+        if port.kind is Kind.PATCH:
+            return
+        name = datapath_name(port)
+        self._users[name] -= 1
+        if not self._users[name]:
+            del self._users[name], self.numbers[name]
 
 
 def _number_in(name: str) -> int:
@@ -38,10 +57,3 @@ def _number_in(name: str) -> int:
     if found is None:
         return 0
     return int(found[0]) + (FIRST_OF_BRIDGES if name.startswith("br") else 0)
-
-
-def release(dp_ports: dict[str, int], port: BridgePort, others: Iterable[BridgePort]) -> None:
-    """Release a port's number if no other port has it."""
-    name = datapath_name(port)
-    if not any(datapath_name(other) == name for other in others if other is not port):
-        dp_ports.pop(name, None)

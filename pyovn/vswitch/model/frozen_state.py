@@ -8,17 +8,23 @@ from pyovn.openflow import ports
 from pyovn.openflow.action import Actions, GotoTable
 from pyovn.openflow.message import NO_COOKIE, PacketInReason
 from pyovn.packet import slot
+from pyovn.packet.flow import Flow
 from pyovn.vswitch.model.bridge import Bridge
 
 PIPELINE_END = slot.TUN_ID
-"""Slots below this, and the registers, are pipeline state, which is not kept across recirculation."""
+"""Slots below this, except `pkt_mark` and `dp_hash`, and the registers are the pipeline's: the datapath knows nothing of them."""
 
 REGISTERS_END = slot.REG0 + slot.REGISTERS
 
 
 def is_pipeline(at: int) -> bool:
     """Whether the slot is pipeline state."""
-    return at < PIPELINE_END or slot.REG0 <= at < REGISTERS_END
+    return (at < PIPELINE_END and at not in (slot.PKT_MARK, slot.DP_HASH)) or slot.REG0 <= at < REGISTERS_END
+
+
+def is_tunnel(at: int) -> bool:
+    """Whether the slot is a tunnel field."""
+    return slot.TUN_ID <= at < slot.CT_STATE or at >= slot.TUN_METADATA0
 
 
 def is_header(at: int) -> bool:
@@ -51,11 +57,43 @@ class FrozenState(NamedTuple):
     tracked: bool = False
     """Whether the packet has connection tracking fields."""
     tunnelled: bool = False
-    """Whether the packet has tunnel fields."""
+    """Whether the fields of the tunnel that received the packet are visible."""
     mirrored: frozenset[str] = frozenset()
     """The mirrors that already have the packet."""
+    tunnel: tuple[tuple[int, int, int], ...] = ()
+    """The tunnel fields that flows have written, as (slot, value, mask). The datapath keeps those that the packet came with."""
+    hashed: bool = False
+    """Whether `dp_hash` is for the next select group."""
 
 
+def thaw(flow: Flow, state: FrozenState) -> None:
+    """Make a packet's fields in the datapath those that the pipeline has in this state."""
+    kept = flow[slot.PKT_MARK], flow[slot.DP_HASH]
+    flow[:PIPELINE_END] = state.head
+    flow[slot.PKT_MARK], flow[slot.DP_HASH] = kept
+    flow[slot.REG0 : REGISTERS_END] = state.registers
+    if not state.tracked:
+        flow[slot.CT_STATE : slot.ETH_SRC] = _NO_CONNECTION
+    if not state.tunnelled:
+        clear_tunnel(flow)
+    for at, value, mask in state.tunnel:
+        flow[at] = flow[at] & ~mask | value
+
+
+def clear_tunnel(flow: Flow) -> None:
+    """Set all tunnel fields to zero."""
+    flow[slot.TUN_ID : slot.CT_STATE], flow[slot.TUN_METADATA0 :] = _NO_TUNNEL, _NO_OPTIONS
+
+
+def head_of(flow: Flow) -> tuple[int, ...]:
+    """`FrozenState.head` for a packet in the pipeline."""
+    head = flow[:PIPELINE_END]
+    head[slot.PKT_MARK] = head[slot.DP_HASH] = 0
+    return tuple(head)
+
+
+_NO_CONNECTION, _NO_TUNNEL = (0,) * (slot.ETH_SRC - slot.CT_STATE), (0,) * (slot.CT_STATE - slot.TUN_ID)
+_NO_OPTIONS = (0,) * slot.TUN_OPTIONS
 _NO_HEAD = tuple(ports.UNSET if at == slot.ACTSET_OUTPUT else 0 for at in range(1, PIPELINE_END))
 _NO_REGISTERS = (0,) * (REGISTERS_END - slot.REG0)
 

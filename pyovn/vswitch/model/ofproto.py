@@ -1,4 +1,4 @@
-"""The switch's data: bridges with ports and tables, and the recirculation points of the pipeline."""
+"""The switch above its datapath: bridges with their ports and tables, and the points at which packets enter them."""
 
 from __future__ import annotations
 
@@ -6,81 +6,79 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from pyovn.machine import NEVER
-from pyovn.vswitch.conntrack.entry import Conntrack
-from pyovn.vswitch.datapath.actions import FIRST_BEGINNING, Megaflow, RecircPoint
-from pyovn.vswitch.datapath.megaflow_cache import Cache, every_megaflow
-from pyovn.vswitch.fastpath.course import Courses
-from pyovn.vswitch.fastpath.openings import Openings
-from pyovn.vswitch.fastpath.shortcut import Chain, Shortcut, Shortcuts, Trail, drop
+from pyovn.vswitch.datapath.actions import Userspace
+from pyovn.vswitch.datapath.interface import Datapath, Usage
+from pyovn.vswitch.datapath.megaflow import Megaflow
+from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.model.bonds import Bonds
-from pyovn.vswitch.model.bridge import Bridge, ports_of
-from pyovn.vswitch.model.changes import Changes, invalidate
-from pyovn.vswitch.model.dp_ports import claim, release
+from pyovn.vswitch.model.bridge import Bridge, port_of, ports_of
+from pyovn.vswitch.model.changes import Changes, Dependency, invalidate
+from pyovn.vswitch.model.dp_ports import DatapathPorts
 from pyovn.vswitch.model.frozen_state import FROM_THE_START, FrozenState, fresh_state
 from pyovn.vswitch.model.liveness import Liveness
 from pyovn.vswitch.model.port import BridgePort, Kind
 from pyovn.vswitch.model.underlay import Underlay
-from pyovn.vswitch.tunnel.arrivals import Arrival
 
-MAX_RECIRC_POINTS = 20_000
-"""Maximum number of remembered recirculation points; those in use are kept by the megaflows that lead there."""
+MAX_ID = (1 << 24) - 1
 
 
 @dataclass(slots=True, eq=False)
 class IngressPort:
-    """A port with what is cached for the packets that it receives."""
+    """A port, and where the packets that it receives enter the tables."""
 
     bridge: Bridge
     port: BridgePort
-    shortcuts: dict[bytes, Shortcut]
-    """By `exact_key`."""
-    courses: Courses = field(default_factory=dict)
-    """For packets without a shortcut."""
-    point: RecircPoint | None = None
+    point: RecircPoint
+
+
+@dataclass(slots=True, eq=False)
+class Rounds:
+    """The revalidator's rounds, in which it reads the datapath's statistics and removes idle megaflows."""
+
+    at: float = NEVER
+    """When the next one begins, or the present one goes on."""
+    dump: Iterator[Usage | None] | None = None
+    began: float = -1.0
+    max_idle_s: float = 10.0
+    flow_limit: int = 200_000
 
 
 @dataclass(slots=True, eq=False)
 class Ofproto:
     """All bridges and their shared data."""
 
+    datapath: Datapath = field(init=False)
     bridges: dict[str, Bridge] = field(default_factory=dict)
     """By name."""
-    conntrack: Conntrack = field(default_factory=Conntrack)
     liveness: Liveness = field(default_factory=Liveness)
     bonds: Bonds = field(default_factory=Bonds)
-    changes: Changes[Chain] = field(default_factory=Changes)
-    recirc_points: dict[FrozenState, RecircPoint] = field(default_factory=dict)
-    packet_out_caches: dict[FrozenState, Cache[Megaflow]] = field(default_factory=dict)
-    """Megaflows for packets that controllers send."""
-    by_number: dict[int, RecircPoint] = field(default_factory=dict)
+    changes: Changes[Megaflow] = field(default_factory=Changes)
+    """All megaflows, and what they depend on."""
+    rounds: Rounds = field(default_factory=Rounds)
     unsettled: list[Megaflow] = field(default_factory=list)
     """Megaflows with hits that their flows have not counted yet."""
-    shortcuts: Shortcuts = field(default_factory=Shortcuts)
-    openings: Openings = field(default_factory=Openings)
-    trail: Trail | None = None
-    """The trail of the current packet, if it may become a shortcut."""
+    recirc_points: dict[FrozenState, RecircPoint] = field(default_factory=dict)
+    packet_out_points: dict[FrozenState, RecircPoint] = field(default_factory=dict)
+    userspace_actions: dict[Userspace, Userspace] = field(default_factory=dict)
+    by_id: dict[int, RecircPoint | Userspace] = field(default_factory=dict)
+    """What the recirculation ids and the userdata of upcalls stand for, oldest first."""
+    last_id: int = 0
     ingress_ports: dict[str, IngressPort] = field(default_factory=dict)
     """All ports by name."""
     by_device: dict[str, tuple[Bridge, BridgePort]] = field(default_factory=dict)
     """The ports that are network devices, by name."""
     patches: dict[str, tuple[Bridge, BridgePort]] = field(default_factory=dict)
-    tunnels: list[tuple[Bridge, BridgePort]] = field(default_factory=list)
-    arrivals: dict[tuple[object, ...], Arrival] = field(default_factory=dict)
-    """Cached tunnel ports for datagrams."""
+    tunnels: dict[int, list[IngressPort]] = field(default_factory=dict)
+    """Tunnel ports by their remote address; 0 for those that take any."""
+    dp_ports: DatapathPorts = field(default_factory=DatapathPorts)
     effects: list[object] = field(default_factory=list)
     packet_ins: list[object] = field(default_factory=list)
     hits: int = 0
     misses: int = 0
     lost: int = 0
     """The number of packets that were dropped on their way from the kernel to the switch."""
-    next_recirc_id: int = 0
-    next_beginning: int = 0
-    dp_ports: dict[str, int] = field(default_factory=dict)
-    """The datapath port numbers, by datapath port name."""
     vlan_limit: int = 1
     """The number of VLAN tags that are parsed."""
-    max_idle_s: float = 10.0
-    """After how long unused megaflows are no longer listed."""
     has_wildcards: bool = True
     """Whether megaflows match only on the bits that were read."""
     warn_at: float = 0.0
@@ -91,43 +89,40 @@ class Ofproto:
     """The underlay of tunnels, if they do not use the kernel's."""
 
 
+def _new_id(ofproto: Ofproto) -> int:
+    """An unused recirculation id or userdata."""
+    while True:
+        ofproto.last_id = ofproto.last_id % MAX_ID + 1
+        if (number := ofproto.datapath.first_id + ofproto.last_id) not in ofproto.by_id:
+            return number
+
+
 def recirc_point(ofproto: Ofproto, state: FrozenState) -> RecircPoint:
     """The recirculation point for a state, created if necessary."""
     point = ofproto.recirc_points.get(state)
     if point is None:
-        if len(ofproto.by_number) >= MAX_RECIRC_POINTS:
-            forget_recirc_points(ofproto)
-        begins = state.todo is FROM_THE_START
-        ofproto.next_beginning += begins
-        ofproto.next_recirc_id += not begins
-        number = FIRST_BEGINNING + ofproto.next_beginning if begins else ofproto.next_recirc_id
-        point = ofproto.recirc_points[state] = RecircPoint(state, number)
-        ofproto.by_number[point.number] = point
+        point = ofproto.recirc_points[state] = RecircPoint(state, _new_id(ofproto))
+        ofproto.by_id[point.recirc_id] = point
     return point
 
 
-def forget_recirc_points(ofproto: Ofproto) -> None:
-    """Start a new collection of recirculation points; megaflows keep those that they refer to."""
-    ofproto.recirc_points.clear()
-    ofproto.by_number.clear()
-    for ingress in ofproto.ingress_ports.values():
-        ingress.point = None
+def with_userdata(ofproto: Ofproto, action: Userspace) -> Userspace:
+    """The action with the number by which its upcalls name it."""
+    numbered = ofproto.userspace_actions.get(action)
+    if numbered is None:
+        numbered = ofproto.userspace_actions[action] = action._replace(userdata=_new_id(ofproto))
+        ofproto.by_id[numbered.userdata] = numbered
+    return numbered
 
 
-def port_recirc_point(ofproto: Ofproto, ingress: IngressPort) -> RecircPoint:
-    """The recirculation point for packets received by a port."""
-    if ingress.point is None:
-        port = ingress.port
-        ingress.point = recirc_point(ofproto, fresh_state(ingress.bridge, port.number, FROM_THE_START, tunnelled=port.kind.is_tunnel))
-        ingress.point.origin = port
-    return ingress.point
+def every_tunnel(ofproto: Ofproto) -> Iterator[BridgePort]:
+    """All tunnel ports."""
+    return (ingress.port for some in ofproto.tunnels.values() for ingress in some)
 
 
-def every_cached_megaflow(ofproto: Ofproto) -> Iterator[tuple[RecircPoint, tuple[tuple[int, int], ...], object, Megaflow]]:
-    """(recirculation point, masks, values, verdict) of all megaflows."""
-    for point in ofproto.recirc_points.values():
-        for terms, key, megaflow in every_megaflow(point.cache):
-            yield point, terms, key, megaflow
+def tunnels_from(ofproto: Ofproto, remote: int) -> list[IngressPort]:
+    """The tunnel ports that may receive packets from an address."""
+    return ofproto.tunnels.get(remote, []) + ofproto.tunnels.get(0, [])
 
 
 def count_lost(ofproto: Ofproto, port: str | None, packets: int) -> None:
@@ -138,38 +133,59 @@ def count_lost(ofproto: Ofproto, port: str | None, packets: int) -> None:
 
 
 def add_port(ofproto: Ofproto, bridge: Bridge, port: BridgePort) -> None:
-    """Add a port to a bridge."""
+    """Add a port to a bridge; `DatapathError` if the datapath cannot have it."""
+    state = fresh_state(bridge, port.number, FROM_THE_START, tunnelled=port.kind.is_tunnel)
+    ingress = ofproto.ingress_ports[port.name] = IngressPort(bridge, port, RecircPoint(state, 0, port))
+    try:
+        ofproto.datapath.add_port(port)
+    except BaseException:
+        del ofproto.ingress_ports[port.name]
+        raise
     bridge.ports[port.number] = port
-    ofproto.ingress_ports[port.name] = IngressPort(bridge, port, ofproto.shortcuts.by_port.setdefault(port, {}))
-    claim(ofproto.dp_ports, port, dummy=ofproto.underlay is not None)
-    if port.kind.is_device:
-        ofproto.by_device[port.name] = (bridge, port)
-    elif port.kind is Kind.PATCH:
-        ofproto.patches[port.name] = (bridge, port)
+    ofproto.dp_ports.claim(port, dummy=ofproto.underlay is not None)
+    if port.tunnel is not None:
+        ofproto.tunnels.setdefault(port.tunnel.remote or 0, []).append(ingress)
     else:
-        ofproto.tunnels.append((bridge, port))
-    _touch_ports(ofproto, bridge)
+        (ofproto.patches if port.kind is Kind.PATCH else ofproto.by_device)[port.name] = (bridge, port)
+    _invalidate_port(ofproto, bridge, port)
 
 
 def remove_port(ofproto: Ofproto, bridge: Bridge, port: BridgePort) -> None:
     """Remove a port from its bridge."""
-    for shortcut in tuple(ofproto.ingress_ports.pop(port.name).shortcuts.values()):
-        drop(ofproto.shortcuts, shortcut)
-    del bridge.ports[port.number], ofproto.shortcuts.by_port[port]
-    release(ofproto.dp_ports, port, (other for each in ofproto.bridges.values() for other in each.ports.values()))
+    ofproto.datapath.remove_port(port)
+    ingress = ofproto.ingress_ports.pop(port.name)
+    del bridge.ports[port.number]
+    ofproto.dp_ports.release(port)
     ofproto.by_device.pop(port.name, None)
     ofproto.patches.pop(port.name, None)
-    if port.kind.is_tunnel:
-        ofproto.tunnels.remove((bridge, port))
-    _touch_ports(ofproto, bridge)
+    if port.tunnel is not None:
+        remote = port.tunnel.remote or 0
+        ofproto.tunnels[remote].remove(ingress)
+        if not ofproto.tunnels[remote]:
+            del ofproto.tunnels[remote]
+    _invalidate_port(ofproto, bridge, port)
 
 
-def _touch_ports(ofproto: Ofproto, bridge: Bridge) -> None:
-    ofproto.arrivals.clear()
+def _invalidate_port(ofproto: Ofproto, bridge: Bridge, port: BridgePort) -> None:
     invalidate(ofproto.changes, ports_of(bridge))
-    # Megaflows with an output to a patch port also depend on the bridge behind it.
-    invalidate(ofproto.changes, PATCHES)
+    invalidate(ofproto.changes, port_of(bridge, port.number))
+    invalidate(ofproto.changes, received_by(port), removes=True)
+    if port.kind is Kind.PATCH:
+        invalidate(ofproto.changes, PATCHES)
+    if port.tunnel is not None:
+        # It may take packets that another tunnel port has received so far.
+        remote = port.tunnel.remote
+        for other in tunnels_from(ofproto, remote) if remote else (ingress for some in ofproto.tunnels.values() for ingress in some):
+            invalidate(ofproto.changes, received_by(other.port), removes=True)
+        invalidate(ofproto.changes, TUNNELS, removes=True)
+
+
+def received_by(port: BridgePort) -> Dependency:
+    """The dependency of a first pass on its port."""
+    return port
 
 
 PATCHES = ("", "patches")
-"""The dependency on patch ports."""
+"""The dependency on the peers of patch ports."""
+TUNNELS = ("", "tunnels")
+"""The dependency on which tunnels there are."""

@@ -15,6 +15,8 @@ from pyovn.vswitch.model.bfd_monitor import Monitor
 from pyovn.vswitch.model.meters import MeterState
 from pyovn.vswitch.tunnel.gre import GreConfig
 
+_DEAF = int(PortConfig.DOWN | PortConfig.NO_RECV)
+
 
 class Kind(Enum):
     """The kind of a port."""
@@ -159,6 +161,11 @@ class BridgePort:
     """The latest sequence number, if the tunnel uses them."""
     monitor: Monitor | None = None
     """The BFD session, if any."""
+
+    @property
+    def is_deaf(self) -> bool:
+        """Whether a controller has told it not to receive."""
+        return bool(self.config & _DEAF)
 
     @property
     def is_live(self) -> bool:

@@ -6,7 +6,7 @@ from pyovn.openflow import message as of
 from pyovn.openflow.versions import OF10, OF11, OF13, OF14
 from pyovn.value import replace
 from pyovn.vswitch.datapath.actions import EXPLICIT_MISS, IMPLICIT_MISS
-from pyovn.vswitch.datapath.revalidator import settle
+from pyovn.vswitch.datapath.revalidator import refresh
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.changes import invalidate_all
 from pyovn.vswitch.model.port import BridgePort
@@ -94,9 +94,10 @@ def flows_changed(agent: Agent, bridge: Bridge, now: float, cause: Call | None =
         _tell_vacancy(agent, bridge, number)
     if not bridge.journal:
         return
-    settle(agent.ofproto)
     changes, bridge.journal = bridge.journal, []
     removed = [each for each in changes if each.event is of.FlowEvent.DELETED and each.rule.flags & of.FlowFlag.SEND_FLOW_REM]
+    if removed:
+        refresh(agent.ofproto, now)
     for session in agent.sessions_of(bridge):
         monitors.report(session, changes, cause.xid if cause and cause.session is session else None)
         for change in removed:

@@ -5,9 +5,7 @@ from __future__ import annotations
 from pyovn.openflow import message as of
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.packet.packet import Packet
-from pyovn.vswitch.conntrack import entry as conntrack
-from pyovn.vswitch.conntrack.selection import meant_by
-from pyovn.vswitch.datapath import userspace
+from pyovn.vswitch.datapath.upcalls import packet_out
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.frozen_state import by_packet_out, fresh_state
 from pyovn.vswitch.sessions.session import Call, Handlers
@@ -26,22 +24,22 @@ def send_packet(call: Call, message: of.PacketOut) -> None:
     """Carry out the actions of a packet-out."""
     state = fresh_state(call.bridge, message.in_port, by_packet_out(message.actions))
     packet = Packet(message.data, vlan_limit=call.ofproto.vlan_limit)
-    userspace.enter_once(call.ofproto, state_with(state, message.metadata, packet), packet, call.now)
+    packet_out(call.ofproto, state_with(state, message.metadata, packet), packet, call.now)
 
 
 def _resume(call: Call, message: of.Resume) -> None:
     found = resumed(call.ofproto, message.packet)
     if found is None:
         raise OpenFlowError(Fault.NXR_STALE, "the pause is no longer known")
-    userspace.enter_once(call.ofproto, *found, call.now)
+    packet_out(call.ofproto, *found, call.now)
 
 
 def _flush_zone(call: Call, message: of.CtFlushZone) -> None:
-    conntrack.flush(call.ofproto.conntrack, lambda connection: connection.key.zone == message.zone)
+    call.ofproto.datapath.connections.flush(of.CtFlush(zone=message.zone))
 
 
 def _flush(call: Call, message: of.CtFlush) -> None:
-    conntrack.flush(call.ofproto.conntrack, meant_by(message))
+    call.ofproto.datapath.connections.flush(message)
 
 
 HANDLERS: Handlers = {of.Resume: _resume, of.CtFlushZone: _flush_zone, of.CtFlush: _flush}

@@ -10,7 +10,7 @@ from pyovn.openflow.action import Group, Meter
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import ALL_GROUPS, ALL_METERS, ANY_GROUP, Message, MeterFlag
 from pyovn.openflow.messages.queues import ALL_QUEUES
-from pyovn.vswitch.datapath.revalidator import settle
+from pyovn.vswitch.datapath.revalidator import refresh
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.model.rule import Rule, leads_to
@@ -41,7 +41,7 @@ class RestOfDump(Message, frozen=True):
 
 
 def _flows(call: Call, message: of.FlowStatsRequest) -> None:
-    settle(call.ofproto)
+    refresh(call.ofproto, call.now)
     rules = sorted(_selected(call.bridge, message), key=lambda rule: (rule.table << 16) - rule.priority)
     _some_flows(call, RestOfDump(rules, 0, message.is_plain))
 
@@ -65,13 +65,14 @@ def flow_stats(rule: Rule, now: float) -> of.FlowStats:
 
 
 def _aggregate(call: Call, message: of.AggregateRequest) -> Message:
-    settle(call.ofproto)
+    refresh(call.ofproto, call.now)
     rules = list(_selected(call.bridge, message))
     return of.AggregateReply(sum(rule.packets for rule in rules), sum(rule.bytes for rule in rules), len(rules), message.is_plain)
 
 
 def _port_stats(call: Call, message: of.PortStatsRequest) -> Message:
-    settle(call.ofproto)
+    refresh(call.ofproto, call.now)
+    call.ofproto.datapath.count_ports()
     return of.PortStatsReply(tuple(_counters(call, port) for port in asked_ports(call.bridge, message.port)))
 
 
@@ -129,7 +130,7 @@ def _group_desc(call: Call, message: of.GroupDescRequest) -> Message:
 
 
 def _group_stats(call: Call, message: of.GroupStatsRequest) -> Message:
-    settle(call.ofproto)
+    refresh(call.ofproto, call.now)
     told = []
     for number in _group_numbers(call.bridge, message.group_id):
         group = call.bridge.groups[number]

@@ -14,7 +14,7 @@ from pyovn.openflow.match import Match
 from pyovn.openflow.message import ALL_TABLES, FlowCommand, FlowEvent, FlowFlag, FlowMod, RemovedReason
 from pyovn.packet import slot
 from pyovn.value import replace as replace_value
-from pyovn.vswitch.datapath.revalidator import settle
+from pyovn.vswitch.datapath.counters import settle
 from pyovn.vswitch.model import classifier
 from pyovn.vswitch.model.bridge import TABLES, Bridge, cookie_of, table_of
 from pyovn.vswitch.model.changes import invalidate, rule_change

@@ -7,9 +7,7 @@ from contextlib import suppress
 from pyovn.machine import NEVER
 from pyovn.openflow.error import OpenFlowError
 from pyovn.openflow.message import FlowMod, RemovedReason
-from pyovn.vswitch.datapath.actions import ShortenTimeouts
-from pyovn.vswitch.datapath.revalidator import settle
-from pyovn.vswitch.fastpath import carry
+from pyovn.vswitch.datapath.megaflow import ShortenTimeouts
 from pyovn.vswitch.model import classifier
 from pyovn.vswitch.model.bridge import Bridge, table_of
 from pyovn.vswitch.model.ofproto import Ofproto
@@ -43,11 +41,7 @@ def shorten_timeouts(ofproto: Ofproto, op: ShortenTimeouts) -> None:
 
 
 def expire_rules(ofproto: Ofproto, now: float) -> None:
-    """Remove the flows whose time has passed."""
-    if any(0 < rule.idle_timeout < 3 and now >= rule.expires for bridge in ofproto.bridges.values() for rule in bridge.timed):
-        # The kernel's counters are up to a second old, which is too much for these.
-        carry.collect_all(ofproto, now)
-    settle(ofproto)
+    """Remove the flows whose time has passed, by counters that are up to date."""
     for bridge in ofproto.bridges.values():
         for rule in [rule for rule in bridge.timed if now >= rule.expires]:
             is_hard = rule.hard_timeout and now >= rule.modified + rule.hard_timeout

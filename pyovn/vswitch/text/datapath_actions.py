@@ -13,7 +13,6 @@ from pyovn.openflow.value_text import format_ipv4, format_ipv6, hexadecimal, mas
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_VLAN, TAGS, Flow, labels_of, parse_flow
 from pyovn.vswitch.datapath.actions import (
-    FIRST_BEGINNING,
     CheckPktLen,
     Clone,
     Controller,
@@ -24,7 +23,6 @@ from pyovn.vswitch.datapath.actions import (
     Nat,
     Output,
     Recirc,
-    RecircPoint,
     Reshape,
     SetFields,
     Shape,
@@ -32,8 +30,9 @@ from pyovn.vswitch.datapath.actions import (
     TunnelOutput,
 )
 from pyovn.vswitch.datapath.megaflow_cache import WIDTHS
+from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.model.dp_ports import datapath_name
-from pyovn.vswitch.model.frozen_state import FROM_THE_START, PIPELINE_END, REGISTERS_END, FrozenState, fresh_state
+from pyovn.vswitch.model.frozen_state import FROM_THE_START, fresh_state
 from pyovn.vswitch.model.meters import MeterState
 from pyovn.vswitch.model.ofproto import Ofproto, recirc_point
 from pyovn.vswitch.model.port import BridgePort
@@ -64,7 +63,7 @@ class Words:
     def port(self, port: BridgePort) -> str:
         """One port."""
         name = datapath_name(port)
-        return name if self.names else str(self.ofproto.dp_ports.get(name, 0))
+        return name if self.names else str(self.ofproto.dp_ports.numbers.get(name, 0))
 
     def names_on(self, bridge: str) -> dict[int, str] | None:
         """The names of a bridge's OpenFlow ports, if names are printed."""
@@ -76,14 +75,9 @@ class Words:
         return next((number for number, other in enumerate(every) if other is meter), 0)
 
 
-def recirc_id(point: RecircPoint) -> int:
-    """The recirculation id of a recirculation point; 0 for received packets."""
-    return 0 if point.number >= FIRST_BEGINNING else point.number
-
-
-def datapath_actions(ops: Sequence[DpAction], flow: Flow, words: Words) -> str:
+def datapath_actions(actions: Sequence[DpAction], flow: Flow, words: Words) -> str:
     """The actions for a packet with these fields; `drop` for none."""
-    return _Writer(words, flow.copy(), flow.copy()).text(ops)
+    return _Writer(words, flow.copy(), flow.copy()).text(actions)
 
 
 @dataclass(slots=True)
@@ -97,15 +91,15 @@ class _Writer:
     outer_type: int = ETH_VLAN
     out: list[str] = field(default_factory=list)
 
-    def text(self, ops: Sequence[DpAction]) -> str:
+    def text(self, actions: Sequence[DpAction]) -> str:
         """The operations, after which nothing follows."""
-        self._add(ops)
+        self._add(actions)
         if self.out and self.out[-1].startswith(("clone(tnl_push(", "clone(drop")):
             self.out[-1] = self.out[-1][len("clone(") : -1]
         return ",".join(self.out) or "drop"
 
-    def _add(self, ops: Sequence[DpAction]) -> None:
-        for op in ops:
+    def _add(self, actions: Sequence[DpAction]) -> None:
+        for op in actions:
             if isinstance(op, SetFields):
                 for at, keep, value in op.slots:
                     self.flow[at] = self.flow[at] & keep | value
@@ -133,12 +127,12 @@ class _Writer:
 
     def _copy(self, op: Clone) -> None:
         """Changes to a copy are undone afterwards, or else made within `clone`."""
-        if any(isinstance(inner, _IRREVERSIBLE) or (isinstance(inner, Reshape) and inner.shape in _AROUND_FRAMES) for inner in op.ops):
+        if any(isinstance(inner, _IRREVERSIBLE) or (isinstance(inner, Reshape) and inner.shape in _AROUND_FRAMES) for inner in op.actions):
             self._commit()
-            self.out.append(f"clone({_Writer(self.words, self.base.copy(), self.flow.copy()).text(op.ops)})")
+            self.out.append(f"clone({_Writer(self.words, self.base.copy(), self.flow.copy()).text(op.actions)})")
         else:
             kept = self.flow.copy(), self.outer_type
-            self._add(op.ops)
+            self._add(op.actions)
             self.flow, self.outer_type = kept
 
     def _commit(self) -> None:
@@ -153,6 +147,8 @@ class _Writer:
         self.out += self._tags()
         if base[slot.SKB_PRIORITY] != flow[slot.SKB_PRIORITY]:
             self.out.append(f"set(skb_priority({hexadecimal(flow[slot.SKB_PRIORITY])}))")
+        if base[slot.PKT_MARK] != flow[slot.PKT_MARK]:
+            self.out.append(f"set({format_key('skb_mark', values, masks)})")
         self.base = flow.copy()
 
     def _tags(self) -> Iterator[str]:
@@ -212,8 +208,8 @@ def _push(op: TunnelOutput, words: Words, tos: int, ttl: int) -> list[str]:
         return ["clone(drop)"]
     bridge, device = found
     outer = parse_flow(pushed.frame, device.number)
-    megaflow, _ = translate(ofproto, fresh_state(bridge, device.number, FROM_THE_START), outer)
-    sent = datapath_actions(megaflow.ops, outer, Words(ofproto, words.names, (*words.tunnels, op.port)))
+    megaflow, _ = translate(ofproto, RecircPoint(fresh_state(bridge, device.number, FROM_THE_START), 0), outer)
+    sent = datapath_actions(megaflow.actions, outer, Words(ofproto, words.names, (*words.tunnels, op.port)))
     inside = f"tnl_push(tnl_port({words.port(op.port)}),{pushed.text},out_port({words.port(device)})),{sent}"
     return [*([f"trunc({op.max_len})"] if op.max_len else []), f"clone({inside})"]
 
@@ -223,7 +219,7 @@ def _track(op: Ct, words: Words, flow: Flow) -> list[str]:
     inside += [f"mark={hexadecimal(op.mark[0])}/{op.mark[1]:#x}"] if op.mark else []
     inside += [f"label={masked_hex(op.label[0], op.label[1] & _LABEL, _LABEL)}"] if op.label else []
     inside += [_translation(op.nat)] if op.nat else []
-    recirculated = [f"recirc({recirc_id(op.then):#x})"] if op.then is not None else []
+    recirculated = [f"recirc({op.then.recirc_id:#x})"] if op.then is not None else []
     return [f"ct({','.join(inside)})" if inside else "ct", *recirculated]
 
 
@@ -239,18 +235,20 @@ def _translation(nat: Nat) -> str:
     return f"nat({nat.kind}={text}{',hash' if nat.hashed else ''}{',random' if nat.random else ''})"
 
 
+def _recirc(op: Recirc, words: Words, flow: Flow) -> list[str]:
+    hashed = [] if op.hash_basis is None else [f"hash(sym_l4({op.hash_basis}))"]
+    return [*hashed, f"recirc({op.then.recirc_id:#x})"]
+
+
 def _by_length(op: CheckPktLen, words: Words, flow: Flow) -> list[str]:
-    return [f"check_pkt_len(size={op.length},gt(recirc({recirc_id(op.longer):#x})),le(recirc({recirc_id(op.other):#x})))"]
+    return [f"check_pkt_len(size={op.length},gt(recirc({op.longer.recirc_id:#x})),le(recirc({op.other.recirc_id:#x})))"]
 
 
 def _tell(op: Controller, words: Words, flow: Flow) -> list[str]:
     """The recirculation id stands for the pipeline's fields that the controller gets; `ofproto/trace` shows them for it."""
-    fields = [dict(op.state).get(at, 0) for at in range(REGISTERS_END)]
-    point = op.resume or recirc_point(
-        words.ofproto, FrozenState(op.bridge.name, tuple(fields[:PIPELINE_END]), tuple(fields[slot.REG0 :]), ())
-    )
+    point = op.resume or recirc_point(words.ofproto, op.state._replace(action_set=()))
     inside = (
-        f"reason={op.reason},dont_send=0,continuation={int(op.resume is not None)},recirc_id={recirc_id(point)},"
+        f"reason={op.reason},dont_send=0,continuation={int(op.resume is not None)},recirc_id={point.recirc_id},"
         f"rule_cookie={hexadecimal(op.cookie)},controller_id={op.controller_id},max_len={op.max_len}"
     )
     text = f"userspace(pid=0,controller({inside}))"
@@ -263,7 +261,7 @@ _WRITE: dict[type[object], Callable[[Any, Words, Flow], list[str]]] = {
     Ct: _track,
     CtClear: lambda op, words, flow: ["ct_clear"],
     CheckPktLen: _by_length,
-    Recirc: lambda op, words, flow: [f"recirc({recirc_id(op.then):#x})"],
+    Recirc: _recirc,
     Meter: lambda op, words, flow: [f"meter({words.meter(op.meter)})"],
     Controller: _tell,
     ToBfd: lambda op, words, flow: ["userspace(pid=0,slow_path(bfd))"],

@@ -16,15 +16,18 @@ from pyovn.openflow.value_text import CT_STATES, format_ipv4, format_ipv6, maske
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TAGS, Flow
 from pyovn.vswitch.conntrack import table as ct
-from pyovn.vswitch.datapath.actions import CheckPktLen, Clone, Ct, DpAction, Megaflow, Output, RecircPoint, Reshape, SetFields, is_slow
+from pyovn.vswitch.datapath.actions import CheckPktLen, Clone, Ct, DpAction, Output, Recirc, Reshape, SetFields
+from pyovn.vswitch.datapath.dp_hash import dp_hash
+from pyovn.vswitch.datapath.megaflow import Megaflow
 from pyovn.vswitch.datapath.megaflow_cache import terms_of
-from pyovn.vswitch.model.frozen_state import FROM_THE_START, FrozenState
+from pyovn.vswitch.datapath.recirc import RecircPoint
+from pyovn.vswitch.model.frozen_state import FROM_THE_START, FrozenState, thaw
 from pyovn.vswitch.model.ofproto import Ofproto
-from pyovn.vswitch.text.datapath_actions import Words, datapath_actions, recirc_id
+from pyovn.vswitch.text.datapath_actions import Words, datapath_actions
 from pyovn.vswitch.text.flow_keys import TUNNEL_KEY
 from pyovn.vswitch.text.trace_lines import trace_lines
 from pyovn.vswitch.tunnel.encap import ECN, take_congestion
-from pyovn.vswitch.xlate.context import Remark, Xlate, caution, place
+from pyovn.vswitch.xlate.context import Remark, Xlate, caution
 from pyovn.vswitch.xlate.tags import reshaped
 from pyovn.vswitch.xlate.translate import translate
 
@@ -60,39 +63,40 @@ def passes(ofproto: Ofproto, state: FrozenState, flow: Flow, ct_next: Sequence[i
         if here.bridge not in ofproto.bridges:
             continue
         start = packet.copy()
-        place(start, here)
+        thaw(start, here)
         megaflow, xlate = _translate(ofproto, here, packet)
         start[slot.RECIRC_ID] = xlate.flow[slot.RECIRC_ID] = packet[slot.RECIRC_ID]
         yield Round(title, here, start, xlate, megaflow)
-        waiting += _goes_on(megaflow.ops, packet.copy(), states)
+        waiting += _goes_on(megaflow.actions, packet.copy(), states)
 
 
 def _translate(ofproto: Ofproto, state: FrozenState, flow: Flow) -> tuple[Megaflow, Xlate]:
     """One pass, with what a tunnel port does before it: it copies the outer header's congestion mark, or drops the packet."""
     marked = flow.copy()
     if state.todo is FROM_THE_START and not take_congestion(marked, flow[slot.TUN_TOS]):
-        megaflow, xlate = translate(ofproto, state._replace(todo=()), flow, explain=True)
+        megaflow, xlate = translate(ofproto, RecircPoint(state._replace(todo=()), 0), flow, explain=True)
         caution(xlate, "the tunnel reports congestion, but the packet is not ECN capable, dropping")
         return megaflow, xlate
-    megaflow, xlate = translate(ofproto, state, marked, explain=True)
+    megaflow, xlate = translate(ofproto, RecircPoint(state, 0), marked, explain=True)
     if marked != flow:
-        megaflow.ops = (SetFields(((slot.NW_TOS, ~ECN, marked[slot.NW_TOS] & ECN),), True), *megaflow.ops)
+        megaflow.actions = (SetFields(((slot.NW_TOS, ~ECN, marked[slot.NW_TOS] & ECN),)), *megaflow.actions)
     return megaflow, xlate
 
 
-def _goes_on(ops: Sequence[DpAction], flow: Flow, states: Iterator[int]) -> Iterator[tuple[str, FrozenState, Flow]]:
+def _goes_on(actions: Sequence[DpAction], flow: Flow, states: Iterator[int]) -> Iterator[tuple[str, FrozenState, Flow]]:
     """The recirculation points to which a megaflow leads, with the packets there."""
-    for op in ops:
+    for op in actions:
         if isinstance(op, SetFields):
-            for at, keep, value in op.slots:
-                flow[at] = flow[at] & keep | value
+            op.apply(flow)
         elif isinstance(op, Clone):
-            yield from _goes_on(op.ops, flow.copy(), states)
+            yield from _goes_on(op.actions, flow.copy(), states)
         elif isinstance(op, Ct) and op.then is not None:
             yield _tracked(op, op.then, flow, next(states, None))
+        elif isinstance(op, Recirc) and op.hash_basis is not None:
+            yield _hashed(op.then, op.hash_basis, flow)
         elif isinstance(op, CheckPktLen):
             for point, found in ((op.other, "not larger"), (op.longer, "larger")):
-                title = f"recirc({recirc_id(point):#x}) - resume check_pkt_larger: {found} than {op.length} bytes"
+                title = f"recirc({point.recirc_id:#x}) - resume check_pkt_larger: {found} than {op.length} bytes"
                 yield title, point.state, _at(point, flow)
         elif isinstance(op, Reshape):
             for at, value in reshaped(flow, op).items():
@@ -105,13 +109,20 @@ def _tracked(op: Ct, then: RecircPoint, flow: Flow, given: int | None) -> tuple[
     flow[slot.CT_STATE], flow[slot.CT_ZONE] = ct.TRACKED | (ct.NEW if given is None else given), op.zone
     flow[slot.CT_MARK], flow[slot.CT_LABEL] = op.mark[0] if op.mark else 0, op.label[0] if op.label else 0
     told = f"ct_state={masked_flags(flow[slot.CT_STATE], 0xFF, CT_STATES, 0xFF)}"
-    title = f"recirc({recirc_id(then):#x}) - resume conntrack with "
+    title = f"recirc({then.recirc_id:#x}) - resume conntrack with "
     title += "default ct_state=trk|new (use --ct-next to customize)" if given is None else told
     if op.nat is not None and op.nat.first:
         before, side = _ends(flow), op.nat.kind == "dst"
         flow[(slot.NW_SRC if flow[slot.ETH_TYPE] == ETH_IPV4 else slot.IPV6_SRC) + side] = op.nat.first
         flow[slot.TP_SRC + side] = op.nat.first_port or flow[slot.TP_SRC + side]
         title += f"\nReplacing src/dst IP/ports to simulate NAT:\n Initial flow: {before}\n Modified flow: {_ends(flow)}"
+    return title, then.state, flow
+
+
+def _hashed(then: RecircPoint, basis: int, flow: Flow) -> tuple[str, FrozenState, Flow]:
+    flow = _at(then, flow)
+    flow[slot.DP_HASH] = dp_hash(flow, basis)
+    title = f"recirc({then.recirc_id:#x}) - resume with dp_hash={flow[slot.DP_HASH]:#x} (the kernel's datapaths compute another)"
     return title, then.state, flow
 
 
@@ -126,7 +137,7 @@ def _ends(flow: Flow) -> str:
 def _at(point: RecircPoint, flow: Flow) -> Flow:
     """A packet's fields at a recirculation point."""
     flow = flow.copy()
-    flow[slot.RECIRC_ID] = recirc_id(point)
+    flow[slot.RECIRC_ID] = point.recirc_id
     return flow
 
 
@@ -144,13 +155,13 @@ def _lines(each: Round, words: Words) -> Iterator[str]:
     names = words.names_on(each.state.bridge)
     start, final = flow_text(each.start, names), flow_text(each.xlate.flow, names)
     yield f"Flow: {start}"
-    thaw = ["thaw", *(f"    Resuming from table {todo.table}" for todo in each.state.todo[-1:])] if each.start[slot.RECIRC_ID] else []
-    yield from trace_lines(each.state.bridge, [*(Remark(0, line) for line in thaw), *(each.xlate.events or ())], words)
+    thawed = ["thaw", *(f"    Resuming from table {todo.table}" for todo in each.state.todo[-1:])] if each.start[slot.RECIRC_ID] else []
+    yield from trace_lines(each.state.bridge, [*(Remark(0, line) for line in thawed), *(each.xlate.events or ())], words)
     yield ""
     yield f"Final flow: {'unchanged' if final == start else final}"
     yield f"Megaflow: {format_match(_megaflow(each), names=names)}"
-    yield f"Datapath actions: {datapath_actions(each.megaflow.ops, each.start, words)}"
-    if is_slow(each.megaflow):
+    yield f"Datapath actions: {datapath_actions(each.megaflow.actions, each.start, words)}"
+    if each.megaflow.is_slow:
         yield from (SLOW_PATH, "  - Uses action(s) not supported by datapath.")
     if each.xlate.failed:
         yield f"Translation failed ({each.xlate.failed.value[0]}), packet is dropped."
@@ -171,7 +182,7 @@ _BEFORE_TYPE = ("pkt_mark=", "recirc_id=", "dp_hash=", "skb_priority=", "ct_")
 def _megaflow(each: Round) -> Match:
     """The fields that were read, and those that chose the input port."""
     start, masks = each.start, each.xlate.wildcards.copy()
-    if any(isinstance(op, Output) and op.queue for op in each.megaflow.ops):
+    if any(isinstance(op, Output) and op.queue for op in each.megaflow.actions):
         masks[slot.SKB_PRIORITY] = -1
     masks[slot.TUN_FLAGS] &= start[slot.TUN_FLAGS]
     if start[slot.TUN_DST] or start[slot.TUN_IPV6_DST]:

@@ -5,10 +5,12 @@ from __future__ import annotations
 import logging
 from dataclasses import dataclass
 
+from pyovn.vswitch.datapath.megaflow import Megaflow
+from pyovn.vswitch.model.frozen_state import thaw
 from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.text.datapath_actions import Words
 from pyovn.vswitch.text.explain import explain, flow_text
-from pyovn.vswitch.text.megaflows import DumpedFlow, actions_text, match_text
+from pyovn.vswitch.text.megaflows import actions_text, match_text, ufid
 from pyovn.vswitch.xlate.context import Excess, Xlate
 
 additions = logging.getLogger("dpif_netdev")
@@ -22,20 +24,22 @@ class _Addition:
     """A megaflow that is printed only if a destination of the log takes it."""
 
     ofproto: Ofproto
-    dumped: DumpedFlow
+    megaflow: Megaflow
 
     def __str__(self) -> str:
-        words, dumped = Words(self.ofproto), self.dumped
-        return f"ufid:{dumped.ufid} {match_text(dumped, words)}, actions:{actions_text(dumped, words)}"
+        words, megaflow = Words(self.ofproto), self.megaflow
+        return f"ufid:{ufid(megaflow)} {match_text(megaflow, words)}, actions:{actions_text(megaflow, words)}"
 
 
-def log_upcall(ofproto: Ofproto, dumped: DumpedFlow, xlate: Xlate, now: float) -> None:
+def log_upcall(ofproto: Ofproto, megaflow: Megaflow, xlate: Xlate, now: float) -> None:
     """Log a new megaflow for debugging, and warn of mistakes in its flows. A loop is shown by a trace."""
     if additions.isEnabledFor(logging.DEBUG):
-        additions.debug("flow_add: %s", _Addition(ofproto, dumped))
+        additions.debug("flow_add: %s", _Addition(ofproto, megaflow))
     if not xlate.warning or now < ofproto.warn_at:
         return
     ofproto.warn_at = now + WARNING_INTERVAL_S
-    log.warning("%s while processing %s", xlate.warning, flow_text(dumped.flow))
+    flow = megaflow.key.copy()
+    thaw(flow, megaflow.point.state)
+    log.warning("%s while processing %s", xlate.warning, flow_text(flow))
     if xlate.failed is Excess.DEPTH:
-        traces.warning("%s", explain(ofproto, dumped.point.state, dumped.flow))
+        traces.warning("%s", explain(ofproto, megaflow.point.state, megaflow.key))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from functools import cached_property
 
@@ -48,22 +48,22 @@ MAX_ARRIVALS = 20_000
 
 
 def arrival_of(
-    tunnels: Iterable[tuple[Bridge, BridgePort]], known: dict[tuple[object, ...], Arrival], datagram: Datagram
+    tunnels: Callable[[int], Iterable[tuple[Bridge, BridgePort]]], known: dict[tuple[object, ...], Arrival], datagram: Datagram
 ) -> Arrival | None:
-    """The tunnel port that matches a datagram best."""
+    """The tunnel port that matches a datagram best, of those that `tunnels` has for its sender."""
     sender = (datagram.port, datagram.remote, datagram.local, datagram.tos, datagram.payload[:PREFIX_SIZE])
     arrival = known.get(sender)
     if arrival is not None:
         return arrival
     best = -1
-    for bridge, port in tunnels:
+    for bridge, port in tunnels(datagram.remote):
         if port.tunnel is None or port.tunnel.port != datagram.port:
             continue
         try:
             got = decode(port.kind, datagram.payload)
         except TunnelError:
             continue
-        fit = accepts(port, datagram.port, datagram.remote, datagram.local, got.key)
+        fit = accepts(port, datagram.remote, datagram.local, got.key)
         if fit is not None and fit > best:
             header = datagram.payload[: len(datagram.payload) - len(got.frame)]
             ends = datagram.remote, datagram.local, datagram.family, datagram.tos
@@ -75,10 +75,10 @@ def arrival_of(
     return arrival
 
 
-def accepts(port: BridgePort, udp_port: int, remote: int, local: int, key: int) -> int | None:
+def accepts(port: BridgePort, remote: int, local: int, key: int) -> int | None:
     """How well a tunnel port matches a datagram; None if it does not. More specific ports win."""
     config = port.tunnel
-    if config is None or config.port != udp_port or (config.in_key is not None and config.in_key != key):
+    if config is None or (config.in_key is not None and config.in_key != key):
         return None
     if config.remote and config.remote != remote:
         return None

@@ -12,7 +12,8 @@ from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TCP
 from pyovn.packet.packet import MPLS_TYPES
 from pyovn.packet.tcp import FIN, RST
-from pyovn.vswitch.datapath.actions import EXPLICIT_MISS, CheckPktLen, Controller, Meter, ShortenTimeouts, SlowPath
+from pyovn.vswitch.datapath.actions import EXPLICIT_MISS, CheckPktLen, Controller, Meter
+from pyovn.vswitch.datapath.megaflow import ShortenTimeouts
 from pyovn.vswitch.model.action_set import in_order
 from pyovn.vswitch.model.bridge import meter_of
 from pyovn.vswitch.model.frozen_state import is_header
@@ -29,15 +30,16 @@ from pyovn.vswitch.xlate.context import (
     depend,
     exceed,
     freeze,
+    frozen,
     on_a_copy,
     peek,
-    pipeline_fields,
     put,
     read,
     recirculate,
     remark,
     stop,
     store,
+    userspace,
     write,
 )
 from pyovn.vswitch.xlate.hashing import named_hash
@@ -89,12 +91,8 @@ def _tell(xlate: Xlate, frame: ActionFrame, action: act.Controller, reason: int)
     meter_id = action.meter_id or CONTROLLER_METER
     meter = xlate.bridge.meters.get(meter_id)
     depend(xlate, meter_of(xlate.bridge, meter_id))
-    xlate.ops.append(
-        Controller(
-            xlate.bridge, action.controller_id, reason, action.max_len, frame.table, frame.cookie, pipeline_fields(xlate),
-            action.userdata, resume, meter,
-        )
-    )  # fmt: skip
+    head = xlate.bridge, frozen(xlate, ()), action.controller_id, reason, action.max_len
+    userspace(xlate, Controller(*head, frame.table, frame.cookie, action.userdata, resume, meter))
     if action.pause:
         stop(xlate)
 
@@ -263,7 +261,7 @@ def _fin_timeout(xlate: Xlate, action: act.FinTimeout, frame: ActionFrame) -> No
     if frame.rule is not None and peek(xlate, slot.NW_PROTO) == TCP:
         consult(xlate, slot.TCP_FLAGS, FIN | RST)
         if xlate.flow[slot.TCP_FLAGS] & (FIN | RST):
-            xlate.ops.append(ShortenTimeouts(xlate.bridge, frame.rule, action.idle_timeout, action.hard_timeout))
+            xlate.learning.append(ShortenTimeouts(xlate.bridge, frame.rule, action.idle_timeout, action.hard_timeout))
 
 
 @performs(act.CheckPktLarger)
@@ -275,7 +273,7 @@ def _check_pkt_larger(xlate: Xlate, action: act.CheckPktLarger, frame: ActionFra
     write(xlate, action.target, 0)
     other = freeze(xlate, xlate.frames)
     write(xlate, action.target, kept)
-    xlate.ops.append(CheckPktLen(action.length, longer, other))
+    xlate.actions.append(CheckPktLen(action.length, longer, other))
     stop(xlate)
 
 
@@ -301,7 +299,7 @@ def _debug_recirc(xlate: Xlate, action: act.DebugRecirc, frame: ActionFrame) -> 
 
 @performs(act.DebugSlow)
 def _debug_slow(xlate: Xlate, action: act.DebugSlow, frame: ActionFrame) -> None:
-    xlate.ops.append(SlowPath())
+    xlate.is_slow = True
 
 
 @performs(act.Exit)
@@ -315,7 +313,7 @@ def _meter(xlate: Xlate, action: act.Meter, frame: ActionFrame) -> None:
     meter = xlate.bridge.meters.get(action.meter_id)
     if meter is not None:
         commit(xlate)
-        xlate.ops.append(Meter(meter))
+        xlate.actions.append(Meter(meter))
 
 
 @performs(act.ClearActions)

@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from enum import Enum
 from functools import cache
-from typing import NamedTuple, TypeAlias
+from typing import Any, NamedTuple, TypeAlias
 
 from pyovn.openflow import ports
 from pyovn.openflow.action import Action, Actions
@@ -18,13 +18,27 @@ from pyovn.openflow.fields import FIELDS, Field, Subfield, read_bits
 from pyovn.openflow.message import PacketInReason
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, Flow
-from pyovn.vswitch.datapath.actions import Clone, DpAction, Recirc, RecircPoint, SetFields, leaves_as_it_is, the_last_itself
-from pyovn.vswitch.model.bridge import Bridge
+from pyovn.vswitch.datapath.actions import Clone, DpAction, Recirc, SetFields, Userspace, leaves_as_it_is, the_last_itself
+from pyovn.vswitch.datapath.megaflow import Learning
+from pyovn.vswitch.datapath.recirc import RecircPoint
+from pyovn.vswitch.model.bridge import Bridge, Mirror
 from pyovn.vswitch.model.changes import Dependency
 from pyovn.vswitch.model.classifier import Masks
 from pyovn.vswitch.model.flow_table import Tally
-from pyovn.vswitch.model.frozen_state import PIPELINE_END, REGISTERS_END, FrozenState, Todo, fresh_state, is_header, is_pipeline
-from pyovn.vswitch.model.ofproto import Ofproto, recirc_point
+from pyovn.vswitch.model.frozen_state import (
+    PIPELINE_END,
+    REGISTERS_END,
+    FrozenState,
+    Todo,
+    clear_tunnel,
+    fresh_state,
+    head_of,
+    is_header,
+    is_pipeline,
+    is_tunnel,
+    thaw,
+)
+from pyovn.vswitch.model.ofproto import Ofproto, recirc_point, with_userdata
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.model.rule import Rule
 
@@ -108,8 +122,11 @@ class Xlate:
     wildcards: Masks
     frames: list[ActionFrame] = field(default_factory=list)
     pending: dict[int, int] = field(default_factory=dict)
-    """Written bits that are not yet part of an operation, by slot."""
-    ops: list[DpAction] = field(default_factory=list)
+    """Written bits that are not yet part of an action, by slot."""
+    tunnel: dict[int, int] = field(default_factory=dict)
+    """The written bits of tunnel fields, by slot."""
+    actions: list[DpAction] = field(default_factory=list)
+    learning: list[Learning] = field(default_factory=list)
     rules: list[Rule] = field(default_factory=list)
     dependencies: set[Dependency] = field(default_factory=set)
     stack: list[tuple[int, int]] = field(default_factory=list)
@@ -121,6 +138,8 @@ class Xlate:
     tunnelled: bool = False
     mirrored: set[str] = field(default_factory=set)
     """The mirrors of this bridge that already have the packet."""
+    hashed: bool = False
+    is_slow: bool = False
     resubmits: int = 0
     failed: Excess | None = None
     """The limit that was exceeded: the packet is dropped."""
@@ -130,7 +149,7 @@ class Xlate:
     """Whether the last MPLS label was removed, so that the headers behind it are unknown."""
     origin: BridgePort | None = None
     """The port that received the packet."""
-    tallies: list[Tally] = field(default_factory=list)
+    tallies: list[Tally | Mirror] = field(default_factory=list)
     patches: list[tuple[BridgePort, BridgePort]] = field(default_factory=list)
     events: list[TraceEvent] | None = None
     explain_depth: int = 0
@@ -139,7 +158,7 @@ class Xlate:
 def begin(ofproto: Ofproto, state: FrozenState, packet_flow: Flow, *, explain: bool = False) -> Xlate:
     """Start at a recirculation point; `packet_flow` is copied."""
     flow = packet_flow.copy()
-    place(flow, state)
+    thaw(flow, state)
     known = _constants(state.tracked, state.tunnelled).copy()
     xlate = Xlate(ofproto, ofproto.bridges[state.bridge], flow, known, [0] * slot.SLOTS)
     # The meaning of other slots depends on these.
@@ -149,7 +168,10 @@ def begin(ofproto: Ofproto, state: FrozenState, packet_flow: Flow, *, explain: b
     xlate.stack.extend(state.stack)
     xlate.action_set.extend(state.action_set)
     xlate.tracked, xlate.tunnelled, xlate.mirrored = state.tracked, state.tunnelled, set(state.mirrored)
-    xlate.was_tracked = state.tracked
+    xlate.was_tracked, xlate.hashed = state.tracked, state.hashed
+    for at, _, mask in state.tunnel:
+        xlate.tunnel[at] = mask
+        known[at] |= mask
     xlate.frames.extend(ActionFrame(todo.actions, 0, todo.table, todo.cookie, todo.depth, 0, todo.reason) for todo in state.todo)
     xlate.events = [] if explain else None
     return xlate
@@ -162,12 +184,6 @@ def _constants(tracked: bool, tunnelled: bool) -> Masks:
     _know(known, () if tracked else range(slot.CT_STATE, slot.CT_TP_DST + 1))
     _know(known, () if tunnelled else _TUNNEL_SLOTS)
     return known
-
-
-def place(flow: Flow, state: FrozenState) -> None:
-    """Set the pipeline fields of a recirculation point in a flow."""
-    flow[:PIPELINE_END] = state.head
-    flow[slot.REG0 : REGISTERS_END] = state.registers
 
 
 def consult(xlate: Xlate, at: int, mask: int) -> None:
@@ -215,10 +231,10 @@ def store(xlate: Xlate, at: int, value: int, mask: int) -> None:
         consult(xlate, at, mask)
     xlate.flow[at] = xlate.flow[at] & ~mask | value & mask
     xlate.known[at] |= mask
-    if not is_pipeline(at):
+    if at in _TUNNEL_SLOTS:
+        xlate.tunnel[at] = xlate.tunnel.get(at, 0) | mask
+    elif not is_pipeline(at):
         xlate.pending[at] = xlate.pending.get(at, 0) | mask
-        if at in _TUNNEL_SLOTS:
-            xlate.tunnelled = True
 
 
 def slots_of(bits: Subfield) -> Iterable[tuple[int, int]]:
@@ -232,12 +248,18 @@ def slots_of(bits: Subfield) -> Iterable[tuple[int, int]]:
 
 
 def commit(xlate: Xlate) -> None:
-    """Make an operation of the bits written so far."""
+    """Make an action of the bits written so far."""
     if not xlate.pending:
         return
     slots = tuple((at, ~mask, xlate.flow[at] & mask) for at, mask in sorted(xlate.pending.items()))
-    xlate.ops.append(SetFields(slots, any(is_header(at) for at in xlate.pending)))
+    xlate.actions.append(SetFields(slots))
     xlate.pending.clear()
+
+
+def userspace(xlate: Xlate, action: Userspace) -> None:
+    """Add an action that passes the packet to the daemon."""
+    commit(xlate)
+    xlate.actions.append(with_userdata(xlate.ofproto, action))
 
 
 def depend(xlate: Xlate, what: Dependency) -> None:
@@ -245,25 +267,29 @@ def depend(xlate: Xlate, what: Dependency) -> None:
     xlate.dependencies.add(what)
 
 
-def freeze(xlate: Xlate, frames: Iterable[ActionFrame | Todo], *, tracked: bool | None = None) -> RecircPoint:
-    """The recirculation point at which a packet continues with these actions after recirculation."""
-    commit(xlate)
-    todo = tuple(entry if isinstance(entry, Todo) else _rest(entry) for entry in frames)
-    state = FrozenState(
+def frozen(xlate: Xlate, frames: Iterable[ActionFrame | Todo]) -> FrozenState:
+    """The pipeline's state, with these actions left to do."""
+    flow = xlate.flow
+    todo = (entry if isinstance(entry, Todo) else _rest(entry) for entry in frames)
+    return FrozenState(
         xlate.bridge.name,
-        tuple(xlate.flow[:PIPELINE_END]),
-        tuple(xlate.flow[slot.REG0 : REGISTERS_END]),
+        head_of(flow),
+        tuple(flow[slot.REG0 : REGISTERS_END]),
         tuple(entry for entry in todo if entry.actions),
         tuple(xlate.stack),
         tuple(xlate.action_set),
-        xlate.tracked if tracked is None else tracked,
+        xlate.tracked,
         xlate.tunnelled,
         frozenset(xlate.mirrored),
+        tuple((at, flow[at] & mask, mask) for at, mask in sorted(xlate.tunnel.items())),
     )
-    point = recirc_point(xlate.ofproto, state)
+
+
+def freeze(xlate: Xlate, frames: Iterable[ActionFrame | Todo], **changed: Any) -> RecircPoint:
+    """The point at which a packet continues with these actions after recirculation; `changed` are fields of its `FrozenState`."""
+    commit(xlate)
+    point = recirc_point(xlate.ofproto, frozen(xlate, frames)._replace(**changed))
     point.origin = point.origin or xlate.origin
-    if xlate.tunnelled and not point.tunnel:
-        point.tunnel = xlate.flow[slot.TUN_ID : slot.CT_STATE]
     return point
 
 
@@ -276,7 +302,7 @@ def stop(xlate: Xlate) -> None:
 def recirculate(xlate: Xlate) -> None:
     """Leave the remaining actions to another pass, for which the packet is parsed again."""
     then = freeze(xlate, xlate.frames)
-    xlate.ops.append(Recirc(then))
+    xlate.actions.append(Recirc(then))
     stop(xlate)
 
 
@@ -284,24 +310,19 @@ def recirculate(xlate: Xlate) -> None:
 def on_a_copy(xlate: Xlate) -> Iterator[None]:
     """What happens within has no effect on the packet itself."""
     commit(xlate)
-    kept = (xlate.flow.copy(), xlate.known.copy(), xlate.stack.copy(), xlate.tracked, xlate.tunnelled, xlate.bridge, xlate.is_unparsed)
-    outer, xlate.ops = xlate.ops, []
+    fields = xlate.flow.copy(), xlate.known.copy(), xlate.stack.copy(), xlate.tunnel.copy()
+    kept = xlate.tracked, xlate.tunnelled, xlate.bridge, xlate.is_unparsed
+    outer, xlate.actions = xlate.actions, []
     yield
     # Changes after the last output have no effect.
     xlate.pending.clear()
-    inner, xlate.ops = xlate.ops, outer
-    xlate.flow, xlate.known, xlate.stack, xlate.tracked, xlate.tunnelled, xlate.bridge, xlate.is_unparsed = kept
+    inner, xlate.actions = xlate.actions, outer
+    xlate.flow, xlate.known, xlate.stack, xlate.tunnel = fields
+    xlate.tracked, xlate.tunnelled, xlate.bridge, xlate.is_unparsed = kept
     if all(map(leaves_as_it_is, inner)):
-        xlate.ops.extend(inner)
+        xlate.actions.extend(inner)
     else:
-        xlate.ops.append(Clone(the_last_itself(inner)))
-
-
-def pipeline_fields(xlate: Xlate) -> tuple[tuple[int, int], ...]:
-    """The pipeline fields for a packet-in: registers, metadata and input port."""
-    flow = xlate.flow
-    told = (slot.IN_PORT, slot.METADATA, slot.PKT_MARK, *range(slot.REG0, REGISTERS_END))
-    return tuple((at, flow[at]) for at in told if flow[at])
+        xlate.actions.append(Clone(the_last_itself(inner)))
 
 
 def remark(xlate: Xlate, text: str, sign: str = "->") -> None:
@@ -331,12 +352,11 @@ def forget_connection(xlate: Xlate) -> None:
 
 def cross_to(xlate: Xlate, bridge: Bridge, in_port: int) -> None:
     """Enter another bridge, with cleared registers; the frame, its mark and its queue are kept."""
-    if xlate.tunnelled:
-        for at in (*range(slot.TUN_ID, slot.CT_STATE), *(slot.TUN_METADATA0 + index for index in xlate.bridge.tlv)):
-            store(xlate, at, 0, -1)
-    xlate.tunnelled = False
+    clear_tunnel(xlate.flow)
+    _know(xlate.known, _TUNNEL_SLOTS)
+    xlate.tunnelled, xlate.tunnel = False, {}
     xlate.bridge = bridge
-    kept = {at: xlate.flow[at] for at in (slot.PKT_MARK, slot.SKB_PRIORITY)}
+    kept = {at: xlate.flow[at] for at in (slot.PKT_MARK, slot.DP_HASH, slot.SKB_PRIORITY)}
     xlate.flow[:PIPELINE_END] = fresh_state(bridge, in_port, ()).head
     for at, value in kept.items():
         xlate.flow[at] = value
@@ -357,4 +377,4 @@ def _know(known: Masks, slots: Iterable[int]) -> None:
 _WIDE_PORTS = frozenset((FIELDS["in_port_oxm"], FIELDS["actset_output"]))
 """Fields of 32 bits whose slots hold port numbers of 16."""
 
-_TUNNEL_SLOTS = frozenset((*range(slot.TUN_ID, slot.CT_STATE), *range(slot.TUN_METADATA0, slot.TUN_METADATA0 + slot.TUN_OPTIONS)))
+_TUNNEL_SLOTS = frozenset(filter(is_tunnel, range(slot.SLOTS)))

@@ -8,7 +8,7 @@ from pyovn.openflow.fields import Field, Subfield
 from pyovn.openflow.match import Match
 from pyovn.openflow.match_text import format_match
 from pyovn.openflow.message import FlowCommand, FlowMod
-from pyovn.vswitch.datapath.actions import LearnRule
+from pyovn.vswitch.datapath.megaflow import LearnRule
 from pyovn.vswitch.model.bridge import cookie_of
 from pyovn.vswitch.tables.lifetimes import may_learn
 from pyovn.vswitch.xlate.context import Xlate, depend, read, remark, write
@@ -17,7 +17,7 @@ from pyovn.vswitch.xlate.context import Xlate, depend, read, remark, write
 def learn(xlate: Xlate, action: Learn) -> None:
     """The flow for this packet, to be added by every packet that matches the megaflow."""
     bridge, command = xlate.bridge, _rule(xlate, action)
-    xlate.ops.append(LearnRule(bridge, command, action.limit))
+    xlate.learning.append(LearnRule(bridge, command, action.limit))
     if xlate.events is not None:
         remark(xlate, f"table={command.table} {format_match(command.match, command.priority)} actions={format_actions(command.actions)}")
     if action.result is not None:

@@ -16,7 +16,7 @@ from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMPV6, UDP
 from pyovn.vswitch.datapath.actions import TunnelOutput
 from pyovn.vswitch.effects import Udp
 from pyovn.vswitch.model import underlay as underlays
-from pyovn.vswitch.model.ofproto import Ofproto
+from pyovn.vswitch.model.ofproto import Ofproto, every_tunnel
 from pyovn.vswitch.model.port import BridgePort, Kind, TunnelConfig
 from pyovn.vswitch.text.flow_keys import option_text
 from pyovn.vswitch.tunnel import gre
@@ -114,4 +114,4 @@ def popped(ofproto: Ofproto, device: BridgePort, read: Callable[[int], int]) -> 
     if not underlays.is_own(underlay, own):
         return None
     number = read(slot.TP_DST) if read(slot.NW_PROTO) == UDP else 0
-    return next((port for _, port in ofproto.tunnels if port.tunnel is not None and port.tunnel.port == number), None)
+    return next((port for port in every_tunnel(ofproto) if port.tunnel is not None and port.tunnel.port == number), None)

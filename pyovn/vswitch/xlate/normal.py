@@ -9,7 +9,7 @@ from pyovn.packet import slot
 from pyovn.packet.arp import REPLY, REQUEST
 from pyovn.packet.ethernet import BROADCAST
 from pyovn.packet.flow import ETH_ARP
-from pyovn.vswitch.datapath.actions import LearnAddress
+from pyovn.vswitch.datapath.megaflow import LearnAddress
 from pyovn.vswitch.model import bonds, mac_learning
 from pyovn.vswitch.model.bonds import Mode
 from pyovn.vswitch.model.bridge import Bridge, mac_of, macs_of, ports_of
@@ -56,7 +56,7 @@ def _hear(xlate: Xlate, in_port: BridgePort, vlan: int) -> bool:
     if not source & _MULTICAST and vlan not in xlate.bridge.flood_vlans:
         moved = bool(xlate.bridge.bonds) and in_port not in xlate.bridge.bonds and _is_gratuitous_arp(xlate)
         depend(xlate, mac_of(xlate.bridge, vlan, source))
-        xlate.ops.append(LearnAddress(xlate.bridge, vlan, source, _whole(xlate.bridge, in_port).number, moved))
+        xlate.learning.append(LearnAddress(xlate.bridge, vlan, source, _whole(xlate.bridge, in_port).number, moved))
     return True
 
 

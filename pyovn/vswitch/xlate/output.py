@@ -9,11 +9,11 @@ from pyovn.openflow import ports
 from pyovn.openflow.message import PortConfig
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6
-from pyovn.vswitch.datapath.actions import Count, Output, ToBfd, TunnelOutput
+from pyovn.vswitch.datapath.actions import Output, ToBfd, TunnelOutput
 from pyovn.vswitch.model.bfd_monitor import is_control
-from pyovn.vswitch.model.bridge import Bridge, Mirror, ports_of
+from pyovn.vswitch.model.bridge import Bridge, Mirror, port_of, ports_of
 from pyovn.vswitch.model.frozen_state import FROM_THE_START
-from pyovn.vswitch.model.ofproto import PATCHES
+from pyovn.vswitch.model.ofproto import PATCHES, TUNNELS
 from pyovn.vswitch.model.port import BridgePort, Kind, TunnelConfig, VlanConfig
 from pyovn.vswitch.tunnel.encap import ECN
 from pyovn.vswitch.xlate import normal, tags, tracking
@@ -30,6 +30,7 @@ from pyovn.vswitch.xlate.context import (
     peek,
     remark,
     store,
+    userspace,
 )
 from pyovn.vswitch.xlate.native_tunnels import describe_way, popped
 from pyovn.vswitch.xlate.pipeline import run_apart
@@ -41,7 +42,8 @@ _DSCP = 0xFC
 def to_port(xlate: Xlate, number: int, max_len: int = 0) -> None:
     """The `output` action for all ports except CONTROLLER and TABLE; `max_len` truncates the frame."""
     in_port = xlate.flow[slot.IN_PORT]
-    depend(xlate, ports_of(xlate.bridge))
+    if number in (ports.NORMAL, ports.FLOOD, ports.ALL):
+        depend(xlate, ports_of(xlate.bridge))
     if number == ports.NORMAL:
         _normal(xlate)
     elif number in (ports.FLOOD, ports.ALL):
@@ -57,6 +59,7 @@ def to_port(xlate: Xlate, number: int, max_len: int = 0) -> None:
 
 
 def _leave_by_number(xlate: Xlate, number: int, max_len: int) -> None:
+    depend(xlate, port_of(xlate.bridge, number))
     port = xlate.bridge.ports.get(number)
     if port is None:
         caution(xlate, "Nonexistent output port")
@@ -79,9 +82,10 @@ def _leave(xlate: Xlate, port: BridgePort, max_len: int = 0) -> None:
     else:
         if xlate.ofproto.underlay is not None:
             # Packets for a tunnel endpoint and others for the host need different megaflows.
+            depend(xlate, TUNNELS)
             popped(xlate.ofproto, port, partial(peek, xlate))
         commit(xlate)
-        xlate.ops.append(Output(port, max_len, peek(xlate, slot.SKB_PRIORITY)))
+        xlate.actions.append(Output(port, max_len, peek(xlate, slot.SKB_PRIORITY)))
     if tos is not None:
         store(xlate, slot.NW_TOS, tos, _DSCP)
     for mirror in xlate.bridge.mirrors:
@@ -118,7 +122,7 @@ def _mirror(xlate: Xlate, mirror: Mirror, where: BridgePort) -> None:
         if xlate.flow[at] & mask != value:
             return
     xlate.mirrored.add(mirror.uuid)
-    xlate.ops.append(Count(mirror))
+    xlate.tallies.append(mirror)
     for port, on_vlan in list(_watchers(xlate.bridge, mirror, vlan)):
         member = normal.choose_member(xlate, port, on_vlan)
         if member is not None:
@@ -144,15 +148,12 @@ def _through_patch(xlate: Xlate, port: BridgePort) -> None:
         return
     bridge, peer = found
     depth = xlate.frames[-1].depth + 1 if xlate.frames else 0
-    if peer.config & (PortConfig.DOWN | PortConfig.NO_RECV):
+    if peer.is_deaf:
         caution(xlate, f"{peer.name} does not receive, dropping")
         return
     xlate.patches.append((port, peer))
-    depend(xlate, ports_of(bridge))
-    if peer.monitor is not None and is_control(peer.monitor.config, partial(peek, xlate)):
-        remark(xlate, f"for the BFD session of {peer.name}")
-        commit(xlate)
-        xlate.ops.append(ToBfd(peer.monitor))
+    depend(xlate, port_of(bridge, peer.number))
+    if to_bfd(xlate, peer):
         return
     if xlate.events is not None:
         xlate.events.append(Branch(xlate.explain_depth, bridge.name, is_bridge=True))
@@ -163,6 +164,15 @@ def _through_patch(xlate: Xlate, port: BridgePort) -> None:
         arrive(xlate)
         run_apart(xlate, ActionFrame(FROM_THE_START[0].actions, depth=depth, explain_depth=xlate.explain_depth + 1))
     xlate.mirrored = mirrored
+
+
+def to_bfd(xlate: Xlate, port: BridgePort) -> bool:
+    """Pass a packet that a port receives to its BFD session, if it is for that."""
+    if port.monitor is None or not is_control(port.monitor.config, partial(peek, xlate)):
+        return False
+    remark(xlate, f"for the BFD session of {port.name}")
+    userspace(xlate, ToBfd(port.monitor))
+    return True
 
 
 def _through_tunnel(xlate: Xlate, port: BridgePort, config: TunnelConfig, max_len: int = 0) -> None:
@@ -180,7 +190,7 @@ def _through_tunnel(xlate: Xlate, port: BridgePort, config: TunnelConfig, max_le
     oam = bool(xlate.flow[slot.TUN_FLAGS] & 1)
     commit(xlate)
     op = TunnelOutput(port, remote, local, family, key, options, oam, max_len, peek(xlate, slot.SKB_PRIORITY))
-    xlate.ops.append(op)
+    xlate.actions.append(op)
     for text in describe_way(xlate.ofproto, op) if xlate.events is not None else ():
         remark(xlate, text)
 

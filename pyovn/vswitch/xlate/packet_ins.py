@@ -7,13 +7,21 @@ from typing import NamedTuple
 from pyovn.openflow.match import Match
 from pyovn.openflow.message import PacketIn
 from pyovn.packet import slot
+from pyovn.packet.flow import Flow
 from pyovn.packet.packet import Packet
 from pyovn.vswitch.datapath.actions import Controller
-from pyovn.vswitch.model.frozen_state import PIPELINE_END, REGISTERS_END, FrozenState, is_pipeline
+from pyovn.vswitch.datapath.megaflow_cache import WIDTHS
+from pyovn.vswitch.datapath.recirc import RecircPoint
+from pyovn.vswitch.model.frozen_state import PIPELINE_END, REGISTERS_END, FrozenState, head_of, is_pipeline, is_tunnel, thaw
 from pyovn.vswitch.model.ofproto import Ofproto
 
 _CONTINUATION = bytes.fromhex("8100 0010 00000000")
-"""The header of a property of 64 bits, with a type that Open vSwitch's tools skip. The number of a recirculation point follows."""
+"""The header of a property of 64 bits, with a type that Open vSwitch's tools skip. A recirculation id follows."""
+
+_TOLD = (
+    slot.IN_PORT, slot.METADATA, slot.PKT_MARK, *range(slot.TUN_ID, slot.TUN_FLAGS + 1), slot.TUN_GBP_ID, slot.TUN_GBP_FLAGS,
+    *range(slot.CT_STATE, slot.CT_TP_DST + 1), *range(slot.REG0, REGISTERS_END),
+)  # fmt: skip
 
 
 class Punt(NamedTuple):
@@ -24,38 +32,47 @@ class Punt(NamedTuple):
     metadata: Match
 
 
+def metadata_of(action: Controller, packet_flow: Flow) -> Match:
+    """What a packet-in says about a packet that has these fields in the datapath."""
+    flow = packet_flow.copy()
+    thaw(flow, action.state)
+    # Without the Ethernet type, conntrack's fields have no meaning.
+    told = (*_TOLD, *[slot.ETH_TYPE] * bool(flow[slot.CT_STATE]), *(slot.TUN_METADATA0 + index for index in action.bridge.tlv))
+    return Match(tuple(sorted((at, flow[at], WIDTHS[at]) for at in told if flow[at])))
+
+
 def packet_in(punt: Punt, reason: int) -> PacketIn:
     """The message for a packet-in."""
     tell = punt.tell
-    continuation = b"" if tell.resume is None else _CONTINUATION + tell.resume.number.to_bytes(8, "big")
+    continuation = b"" if tell.resume is None else _CONTINUATION + tell.resume.recirc_id.to_bytes(8, "big")
     return PacketIn(
         punt.frame[: tell.max_len] if tell.max_len < len(punt.frame) else punt.frame, reason, tell.table, tell.cookie,
-        punt.metadata, len(punt.frame), userdata=tell.userdata or None, continuation=continuation,
+        punt.metadata, len(punt.frame), userdata=tell.note or None, continuation=continuation,
     )  # fmt: skip
 
 
 def resumed(ofproto: Ofproto, message: PacketIn) -> tuple[FrozenState, Packet] | None:
-    """The recirculation point and packet for a resumption; None if its pause is no longer known."""
-    point = ofproto.by_number.get(int.from_bytes(message.continuation.removeprefix(_CONTINUATION), "big"))
-    if point is None:
+    """The state and packet for a resumption; None if its pause is no longer known."""
+    point = ofproto.by_id.get(int.from_bytes(message.continuation.removeprefix(_CONTINUATION), "big"))
+    if not isinstance(point, RecircPoint):
         return None
-    state = point.state
     packet = Packet(message.data, vlan_limit=ofproto.vlan_limit)
-    return state_with(state, message.metadata, packet), packet
+    return state_with(point.state, message.metadata, packet), packet
 
 
 def state_with(state: FrozenState, metadata: Match, packet: Packet) -> FrozenState:
-    """A state with the pipeline fields that a controller set; header fields are written to the packet."""
+    """A state with the pipeline's and the tunnel's fields that a controller set; other fields are written to the packet."""
     flow = packet.flow.copy()
     flow[:PIPELINE_END] = state.head
-    flow[slot.REG0 : REGISTERS_END] = [0] * (REGISTERS_END - slot.REG0)
-    flow[slot.METADATA] = flow[slot.PKT_MARK] = 0
-    tracked, tunnelled = False, False
+    flow[slot.METADATA] = 0
+    tracked, tunnel = False, []
     for at, value, _ in metadata.terms:
-        flow[at] = value
-        if not is_pipeline(at):
+        if is_tunnel(at):
+            tunnel.append((at, value, -1))
+        elif is_pipeline(at):
+            flow[at] = value
+        else:
             packet.flow[at] = value
             tracked |= slot.CT_STATE <= at <= slot.CT_TP_DST
-            tunnelled |= slot.TUN_ID <= at < slot.CT_STATE or at >= slot.TUN_METADATA0
-    head, registers = tuple(flow[:PIPELINE_END]), tuple(flow[slot.REG0 : REGISTERS_END])
-    return state._replace(head=head, registers=registers, tracked=tracked, tunnelled=tunnelled)
+    registers = tuple(flow[slot.REG0 : REGISTERS_END])
+    return state._replace(head=head_of(flow), registers=registers, tracked=tracked, tunnelled=False, tunnel=tuple(tunnel))

@@ -5,10 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from pyovn.openflow import ports
-from pyovn.openflow.action import Bundle
+from pyovn.openflow.action import Bundle, Group
 from pyovn.openflow.message import ANY_GROUP, Bucket, GroupMod, GroupType, PacketInReason
+from pyovn.packet import slot
+from pyovn.vswitch.datapath.actions import Recirc
 from pyovn.vswitch.model.action_set import in_order
-from pyovn.vswitch.model.bridge import Bridge, group_of, ports_of
+from pyovn.vswitch.model.bridge import group_of, ports_of
+from pyovn.vswitch.model.frozen_state import Todo
 from pyovn.vswitch.model.rendezvous import score
 from pyovn.vswitch.xlate.context import (
     MAX_DEPTH,
@@ -18,11 +21,14 @@ from pyovn.vswitch.xlate.context import (
     Excess,
     Xlate,
     caution,
+    consult,
     depend,
     exceed,
+    freeze,
     on_a_copy,
     remark,
 )
+from pyovn.vswitch.xlate.hash_prefixes import choose
 from pyovn.vswitch.xlate.hashing import connection_hash, fields_hash, named_hash
 from pyovn.vswitch.xlate.pipeline import run_apart
 
@@ -38,6 +44,13 @@ def run_group(xlate: Xlate, group_id: int, frame: ActionFrame) -> None:
     if frame.depth >= MAX_DEPTH or xlate.resubmits > MAX_RESUBMITS:
         exceed(xlate, Excess.DEPTH if frame.depth >= MAX_DEPTH else Excess.RESUBMITS)
         return
+    if _needs_hash(xlate, group.config):
+        # Only the group is left to the next pass; the actions behind it go on here.
+        todo = Todo((Group(group_id),), frame.table, frame.cookie, frame.depth, frame.reason)
+        then = freeze(xlate, (todo,), action_set=(), hashed=True)
+        xlate.actions.append(Recirc(then, group.config.selection_param + frame.depth & 0xFFFFFFFF))
+        remark(xlate, "recirculating to select a bucket by dp_hash")
+        return
     xlate.tallies.append(group.tally)
     buckets = _chosen(xlate, group.config)
     if group.config.type in (GroupType.SELECT, GroupType.FAST_FAILOVER):
@@ -51,10 +64,17 @@ def run_group(xlate: Xlate, group_id: int, frame: ActionFrame) -> None:
             run_apart(xlate, ActionFrame(in_order(bucket.actions), 0, frame.table, frame.cookie, *depths, PacketInReason.GROUP))
 
 
+def _by_dp_hash(group: GroupMod) -> bool:
+    return group.type is GroupType.SELECT and group.selection_method != "hash" and not group.selection_fields
+
+
+def _needs_hash(xlate: Xlate, group: GroupMod) -> bool:
+    return _by_dp_hash(group) and len(group.buckets) > 1 and not xlate.hashed
+
+
 def _chosen(xlate: Xlate, group: GroupMod) -> Sequence[Bucket]:
     if group.type is GroupType.ALL:
         return group.buckets
-    depend(xlate, ports_of(xlate.bridge))
     live = [bucket for bucket in group.buckets if _is_live(xlate, bucket, set())]
     if group.type is GroupType.SELECT:
         return _selected(xlate, group, live)
@@ -63,7 +83,7 @@ def _chosen(xlate: Xlate, group: GroupMod) -> Sequence[Bucket]:
 
 def _is_live(xlate: Xlate, bucket: Bucket, seen: set[int]) -> bool:
     """A bucket is live if its watched port is, or a bucket of its watched group, or if it watches nothing."""
-    if bucket.watch_port != ports.NONE and _is_up(xlate.bridge, bucket.watch_port):
+    if bucket.watch_port != ports.NONE and _is_up(xlate, bucket.watch_port):
         return True
     if bucket.watch_group == ANY_GROUP:
         return bucket.watch_port in (ports.NONE, ports.CONTROLLER)
@@ -77,8 +97,13 @@ def _is_live(xlate: Xlate, bucket: Bucket, seen: set[int]) -> bool:
 
 def _selected(xlate: Xlate, group: GroupMod, live: list[Bucket]) -> Sequence[Bucket]:
     weighted = [bucket for bucket in live if bucket.weight > 0]
-    if not weighted:
-        return ()
+    xlate.hashed &= not _by_dp_hash(group)
+    if len(weighted) < 2:
+        return weighted
+    if _by_dp_hash(group):
+        chosen, mask = choose(tuple(bucket.weight for bucket in weighted), xlate.flow[slot.DP_HASH])
+        consult(xlate, slot.DP_HASH, mask)
+        return [weighted[chosen]]
     seed = group.selection_param
     basis = fields_hash(xlate, group.selection_fields, seed) if group.selection_fields else connection_hash(xlate, seed)
     return [max(weighted, key=lambda bucket: score(basis, bucket.bucket_id or 0, bucket.weight))]
@@ -86,8 +111,7 @@ def _selected(xlate: Xlate, group: GroupMod, live: list[Bucket]) -> Sequence[Buc
 
 def live_member(xlate: Xlate, action: Bundle) -> int:
     """The port chosen by a `bundle` action; NONE if no member is live."""
-    depend(xlate, ports_of(xlate.bridge))
-    live = [number for number in action.members if _is_up(xlate.bridge, number)]
+    live = [number for number in action.members if _is_up(xlate, number)]
     if not live:
         return ports.NONE
     if action.algorithm == "active_backup":
@@ -96,5 +120,6 @@ def live_member(xlate: Xlate, action: Bundle) -> int:
     return max(live, key=lambda number: score(basis, number))
 
 
-def _is_up(bridge: Bridge, number: int) -> bool:
-    return number in bridge.ports and bridge.ports[number].is_live
+def _is_up(xlate: Xlate, number: int) -> bool:
+    depend(xlate, ports_of(xlate.bridge))
+    return number in xlate.bridge.ports and xlate.bridge.ports[number].is_live

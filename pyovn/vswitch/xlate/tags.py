@@ -28,7 +28,7 @@ def reshaped(flow: Flow, op: Reshape) -> dict[int, int]:
 
 def _reshape(xlate: Xlate, op: Reshape) -> None:
     commit(xlate)
-    xlate.ops.append(op)
+    xlate.actions.append(op)
     for at, value in reshaped(xlate.flow, op).items():
         xlate.flow[at], xlate.known[at] = value, -1
 

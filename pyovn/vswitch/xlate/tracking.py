@@ -18,24 +18,28 @@ _SHARED = ((slot.NW_SRC, slot.CT_NW_SRC), (slot.NW_DST, slot.CT_NW_DST), (slot.N
            (slot.IPV6_SRC, slot.CT_IPV6_SRC), (slot.IPV6_DST, slot.CT_IPV6_DST))  # fmt: skip
 """The fields that a packet and its connection share."""
 
+_HELPERS = {21: "ftp", 69: "tftp"}
+
 
 def through_tracker(xlate: Xlate, action: act.Ct) -> None:
     """Send the packet through connection tracking; a tracked copy continues in the given table."""
     zone = read(xlate, action.zone) if isinstance(action.zone, Subfield) else action.zone
     mark, label = _marks(xlate, action)
+    if action.alg:
+        peek(xlate, slot.NW_PROTO)
     commit(xlate)
     then = None
     if action.table != act.THIS_TABLE:
         then = freeze(xlate, from_table(action.table), tracked=True)
     nat = next((translation_of(part) for part in action.actions if isinstance(part, act.Nat)), None)
-    xlate.ops.append(Ct(zone & 0xFFFF, action.commit, action.force, mark, label, nat, then))
+    xlate.actions.append(Ct(zone & 0xFFFF, action.commit, action.force, mark, label, nat, then, helper=_HELPERS.get(action.alg, "")))
     forget_connection(xlate)
 
 
 def clear(xlate: Xlate) -> None:
     """Clear the packet's connection tracking state."""
     if xlate.tracked:
-        xlate.ops.append(CtClear())
+        xlate.actions.append(CtClear())
     forget_connection(xlate)
 
 
@@ -62,7 +66,7 @@ def translation_of(action: act.Nat) -> Nat:
     """A `nat` action with addresses as numbers."""
     first = int(ip_address(action.address)) if action.address else 0
     last = int(ip_address(action.last_address)) if action.last_address else first
-    return Nat(action.kind, first, last, action.port, action.last_port, action.hash, action.random)
+    return Nat(action.kind, first, last, action.port, action.last_port, action.hash, action.random, action.persistent)
 
 
 def look_up_original(xlate: Xlate, table: int, in_port: int, frame: ActionFrame) -> None:

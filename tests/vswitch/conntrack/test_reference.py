@@ -52,7 +52,7 @@ class Beside:
         """For how many seconds each connection may be silent from here, by the client's port."""
         listed = self.theirs.appctl("dpctl/dump-conntrack", "-s")
         theirs = re.findall(r"sport=(\d+),dport=(\d+).*?timeout=(\d+)", listed)
-        ours = self.ours.switch.ofproto.conntrack.by_key.values()
+        ours = self.ours.switch.userspace.conntrack.by_key.values()
         return (
             {max(int(sport), int(dport)): int(timeout) for sport, dport, timeout in theirs},
             {max(each.key.sport, each.key.dport): round(each.expires - self.ours.now) for each in ours},
@@ -82,7 +82,7 @@ def beside(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Beside]:
         theirs.appctl("time/stop")
         ours = make_board("p1", "p2")
         assert ours.ask(*map(parse_rule, RULES)) == []
-        ours.switch.ofproto.conntrack.checks_sequence = True
+        ours.switch.userspace.conntrack.checks_sequence = True
         yield Beside(theirs, ours)
 
 

@@ -38,7 +38,7 @@ def random_burst(random, lengths):
 def test_bursts_change_nothing(actions):
     random, together = Random(1), 0
     warm, cold = pair = [make_board("p1", "p2", ("p3", "geneve", {"remote_ip": "192.0.2.2"})) for _ in range(2)]
-    cold.switch.ofproto.shortcuts.limit = 0
+    cold.switch.userspace.shortcuts.limit = 0
     for board in pair:
         board.ask(parse_rule(f"udp,tp_dst=53 actions={actions.format(**board.numbers())}"))
     for _ in range(30):

@@ -42,8 +42,8 @@ class Twins:
 
     def start(self):
         self.fast, self.plain = self.boards
-        self.ofproto = self.fast.switch.ofproto
-        self.entries = KernelEntries(self.kernel.maps, self.ofproto, self.locate, self.fast.now)
+        self.dp = self.fast.switch.userspace
+        self.entries = KernelEntries(self.kernel.maps, self.dp, self.locate, self.fast.now)
 
     def restart(self):
         self.boards = make_pair()[0], self.plain
@@ -73,15 +73,15 @@ class Twins:
                 self.entries.follow(self.fast.now)
 
     def wait(self, seconds):
-        for shortcut in self.ofproto.shortcuts.every:
-            carry.collect(self.ofproto, shortcut, self.fast.now)
+        for shortcut in self.dp.shortcuts.every:
+            carry.collect(self.dp, shortcut, self.fast.now)
         for board in self.boards:
             board.now += seconds
             board.settle()
         self.entries.store(self.fast.now)
 
     def compare_states(self):
-        ours, theirs = ({each.key: each.progress for each in connections(board.switch.ofproto.conntrack)} for board in self.boards)
+        ours, theirs = ({each.key: each.progress for each in connections(board.switch.userspace.conntrack)} for board in self.boards)
         assert ours == theirs
 
 
@@ -104,7 +104,7 @@ def test_a_vm_sees_no_difference_in_any_state(twins, seed):
     random, talks = Random(seed), {}
     twins.add(BALANCER)
     for board in twins.boards if seed % 4 == 3 else ():
-        board.switch.ofproto.conntrack.policies[2] = SILENCE_S | {"tcp_close": 1, "tcp_syn_recv": 1, "tcp_fin_wait": 1}
+        board.switch.userspace.conntrack.policies[2] = SILENCE_S | {"tcp_close": 1, "tcp_syn_recv": 1, "tcp_fin_wait": 1}
     pool = [(random.randrange(1000, 1004), random.choice((80, 81, 82, 83, 443, 443)), random.choice((4, 4, 6))) for _ in range(6)]
     for _ in range(500):
         ends, event = random.choice(pool), random.randrange(150)
@@ -114,7 +114,7 @@ def test_a_vm_sees_no_difference_in_any_state(twins, seed):
             twins.add(random_rules(random))
         elif event == 1:
             for board in twins.boards:
-                flush(board.switch.ofproto.conntrack, lambda connection: connection.key.zone == 1)
+                flush(board.switch.userspace.conntrack, lambda connection: connection.key.zone == 1)
         if event < 8:
             twins.wait(random.choice((0.2, 0.2, 2, 11, 31, 46)))
             assert tracked(twins.fast) == tracked(twins.plain)
@@ -126,7 +126,7 @@ def test_a_vm_sees_no_difference_in_any_state(twins, seed):
 
 def test_the_program_advances_every_state_like_the_tracker(twins):
     twins.send(OPEN)
-    tracker = twins.ofproto.conntrack
+    tracker = twins.dp.conntrack
     for first, second, sender, flags in product(Phase, Phase, (1, 2), range(32)):
         before = progress(first, second)
         for connection in connections(tracker):
@@ -148,7 +148,7 @@ def test_the_daemon_sees_only_the_syn(twins, family):
         assert twins.in_kernel == len((*OPEN, *CLOSE)) - 1
     twins.wait(0.2)
     assert keys_of(twins.kernel.flows) == keys_of(twins.kernel.records) == []
-    assert not any(each.number for each in connections(twins.ofproto.conntrack))
+    assert not any(each.number for each in connections(twins.dp.conntrack))
 
 
 def test_no_entry_is_made_for_replies_that_the_tables_drop(twins):
@@ -208,7 +208,7 @@ def test_a_zone_without_the_connection_is_passed_until_it_has_it(twins, segment)
         twins.send([segment, (1, ACK)], client)
     for _ in range(2):
         twins.wait(11)
-    assert not twins.ofproto.conntrack.absent
+    assert not twins.dp.conntrack.absent
 
 
 def test_a_flow_that_only_the_kernel_uses_is_not_idle(twins):

@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from pyovn.vswitch.conntrack.entry import connections
-from pyovn.vswitch.datapath.revalidator import settle
+from pyovn.vswitch.datapath.revalidator import refresh
 from pyovn.vswitch.fastpath.course import MAX_MASKS
 from tests.vswitch.board import Board, ipv6, make_board, parse_rule, tcp, udp
 from tests.vswitch.fastpath.test_shortcuts import counters, make_pair
@@ -66,8 +66,8 @@ def random_frame(random: Random) -> tuple[str, bytes]:
 
 def tracked(board: Board) -> list[tuple[object, ...]]:
     """All connections with everything that is known of them."""
-    settle(board.switch.ofproto)
-    found = connections(board.switch.ofproto.conntrack)
+    refresh(board.switch.ofproto, board.now)
+    found = connections(board.switch.userspace.conntrack)
     return sorted((each.key, each.answer, each.replied, each.mark, each.label, each.expires, str(each.progress and each.progress.first),
                    str(each.progress and each.progress.second)) for each in found)  # fmt: skip
 
@@ -118,7 +118,7 @@ def test_courses_of_earlier_flows_do_not_add_up():
             mask = 0xFFFF << 16 - bits & 0xFFFF if bits <= 16 else 1 << bits - 17
             board.ask(parse_rule(f"table=1,priority=20,tcp,{port}={0x8000 & mask:#x}/{mask:#x} actions=drop"))
             board.send("p1", tcp(HOSTS[1], HOSTS[2], 1000 + bits, 443, SYN))
-    assert 0 < len(board.switch.ofproto.ingress_ports["p1"].courses) <= MAX_MASKS
+    assert 0 < len(board.switch.userspace.ports["p1"].courses) <= MAX_MASKS
 
 
 @pytest.mark.parametrize("action", ["mod_nw_dst:10.0.0.2", "mod_tp_dst:80"])
@@ -133,9 +133,8 @@ def test_a_field_is_set_although_the_first_packet_had_that_value(action):
 def test_one_port_cannot_take_all_shortcuts():
     board = make_board("p1", "p2", "p3")
     board.ask(parse_rule("actions=output:3"))
-    ofproto = board.switch.ofproto
-    ofproto.shortcuts.limit = 90
+    board.switch.userspace.shortcuts.limit = 90
     for port, count in (("p1", 200), ("p2", 5)):
         for client in range(count):
             assert board.send(port, udp(HOSTS[1], HOSTS[2], 1000 + client, 53))
-    assert [len(ofproto.ingress_ports[port].shortcuts) for port in ("p1", "p2")] == [80, 5]
+    assert [len(board.switch.userspace.ports[port].shortcuts) for port in ("p1", "p2")] == [80, 5]

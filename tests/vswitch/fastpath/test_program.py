@@ -36,7 +36,7 @@ def test_the_kernel_does_what_the_tables_say(kernel, seed):
         if random.random() < 0.02:
             board.ask(parse_rule(MARKING))
         out = board.send(port, frame)
-        shortcuts = [each for each in board.switch.ofproto.shortcuts.every if each.lane.source.name == port]
+        shortcuts = [each for each in board.switch.userspace.shortcuts.every if each.lane.source.name == port]
         keys = [kernel.put(each.lane.before, each.lane.after, each.lane.chain.longest, ends=each.key) for each in shortcuts]
         run = bpf.test_run(kernel.program, frame)
         if run.verdict == REDIRECTED and frame[12:14] != b"\x81\x00":

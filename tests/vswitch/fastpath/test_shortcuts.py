@@ -16,7 +16,7 @@ ACK, SYN, SYN_ACK, FIN_ACK, RST = 0x10, 0x02, 0x12, 0x11, 0x04
 def make_pair() -> tuple[Board, Board]:
     """Two equal switches, of which the second always asks its tables."""
     pair = make_board(*PORTS), make_board(*PORTS)
-    pair[1].switch.ofproto.shortcuts.limit = 0
+    pair[1].switch.userspace.shortcuts.limit = 0
     return pair
 
 
@@ -98,7 +98,7 @@ def test_machines_that_come_leave_the_ways_of_others():
     for _ in range(2):
         board.send("p1", there)
         board.send("p2", back)
-    every = board.switch.ofproto.shortcuts.every
+    every = board.switch.userspace.shortcuts.every
     kept = {shortcut for shortcut in every if shortcut.key[:12] in (there[:12], back[:12])}
     assert len(kept) == 2
     for number in range(1000, 22_000):

@@ -28,7 +28,7 @@ def test_no_bit_is_left_out(family, protocol):
     size = len(talk[0][1])
     for step in (*talk, *talk[-2:], *talk[-2:]):
         assert warm.send(*step) == cold.send(*step) != []
-    assert warm.switch.ofproto.shortcuts.every
+    assert warm.switch.userspace.shortcuts.every
     for at in range(8 * size):
         port, frame = talk[-1 - at % 2]
         turned = bytearray(frame)

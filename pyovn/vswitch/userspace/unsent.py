@@ -3,19 +3,19 @@
 from __future__ import annotations
 
 from pyovn.packet.too_big import too_big
-from pyovn.vswitch.datapath.userspace import receive_datagram
 from pyovn.vswitch.effects import Datagram, Transmit, Udp, Unsent
-from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.tunnel.encap import decode
+from pyovn.vswitch.userspace.forward import receive_datagram
+from pyovn.vswitch.userspace.state import DatapathState
 
 _IP_AND_UDP = {4: 20 + 8, 6: 40 + 8}
 
 
-def take_back(ofproto: Ofproto, unsent: Unsent, now: float) -> None:
+def take_back(dp: DatapathState, unsent: Unsent, now: float) -> None:
     """Correct the counters of the effect's port. As with Linux's Geneve and VXLAN devices, an ICMP error arrives by the same tunnel,
     with the packet's own tunnel header."""
-    effect, ingress = unsent.effect, ofproto.ingress_ports.get(unsent.effect.interface)
+    effect, ingress = unsent.effect, dp.ports.get(unsent.effect.interface)
     if ingress is None:
         return
     if isinstance(effect, Transmit):
@@ -26,7 +26,7 @@ def take_back(ofproto: Ofproto, unsent: Unsent, now: float) -> None:
     header, packets = first[: len(first) - len(frame)], -(-len(effect.payload) // len(first))
     _count_dropped(ingress.port, packets, len(effect.payload) - packets * len(header))
     if (error := _error_for(effect, frame, len(header), unsent.mtu)) is not None:
-        receive_datagram(ofproto, Datagram(effect.remote, unsent.local, effect.family, effect.port, header + error, ttl=effect.ttl), now)
+        receive_datagram(dp, Datagram(effect.remote, unsent.local, effect.family, effect.port, header + error, ttl=effect.ttl), now)
 
 
 def _count_dropped(port: BridgePort, packets: int, length: int) -> None:

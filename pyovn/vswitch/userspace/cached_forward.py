@@ -16,12 +16,12 @@ from pyovn.vswitch.fastpath import carry, course, openings
 from pyovn.vswitch.fastpath.headers import FLAGS, exact_key, header_reader
 from pyovn.vswitch.fastpath.rewriting import Rewriting, apply
 from pyovn.vswitch.fastpath.shortcut import Lane, Passes, Shortcut, hand_over
-from pyovn.vswitch.model.ofproto import IngressPort, Ofproto
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.tunnel import encap
+from pyovn.vswitch.userspace.state import DatapathState, PortCache
 
 
-def by_shortcut(ofproto: Ofproto, shortcut: Shortcut, frame: bytes, offload: Offload | None, now: float) -> bool:
+def by_shortcut(dp: DatapathState, shortcut: Shortcut, frame: bytes, offload: Offload | None, now: float) -> bool:
     """Forward a frame by a shortcut; False if that does not apply to it."""
     lane = shortcut.lane
     if not _fits(lane, frame, offload):
@@ -30,17 +30,17 @@ def by_shortcut(ofproto: Ofproto, shortcut: Shortcut, frame: bytes, offload: Off
         flags = frame[lane.flags_at] & FLAGS
         if not shortcut.segments >> flags & 1:
             return False
-        _advance(ofproto.conntrack, shortcut.passes, flags)
+        _advance(dp.conntrack, shortcut.passes, flags)
     for connection, _ in shortcut.passes:
         connection.used = now
     shortcut.used = now
     if not shortcut.is_offered:
-        hand_over(ofproto.shortcuts, shortcut)
-    _leave(ofproto, lane, frame, offload, now)
+        hand_over(dp.shortcuts, shortcut)
+    _leave(dp, lane, frame, offload, now)
     return True
 
 
-def by_one_shortcut(ofproto: Ofproto, ingress: IngressPort, received: Sequence[bytes | Unfinished], prefix: bytes, now: float) -> int:
+def by_one_shortcut(dp: DatapathState, ingress: PortCache, received: Sequence[bytes | Unfinished], prefix: bytes, now: float) -> int:
     """Forward the first frames together, as far as they are short datagrams with the same shortcut and length; returns their number.
 
     `prefix` is that of their tunnel.
@@ -49,7 +49,7 @@ def by_one_shortcut(ofproto: Ofproto, ingress: IngressPort, received: Sequence[b
     shortcut = ingress.shortcuts.get(prefix + exact_key(first))
     if shortcut is None or shortcut.lane.before.protocol != UDP or (offload is not None and offload.kind):
         return 0
-    if not by_shortcut(ofproto, shortcut, first, offload, now):
+    if not by_shortcut(dp, shortcut, first, offload, now):
         return 0
     lane, how, way, frames = shortcut.lane, shortcut.lane.rewriting, shortcut.lane.exit, []
     read = header_reader(how.skip, how.is_ipv4)
@@ -59,14 +59,14 @@ def by_one_shortcut(ofproto: Ofproto, ingress: IngressPort, received: Sequence[b
         if own != offload or len(frame) != length or read(frame) != headers:
             break
         frames.append(apply(how, frame, is_open=offload is not None))
-    carry.count_received(ofproto.shortcuts, lane.source, lane.chain, len(frames) * length, now, packets=len(frames))
+    carry.count_received(dp.shortcuts, lane.source, lane.chain, len(frames) * length, now, packets=len(frames))
     offload = _moved(how, offload)
     if isinstance(way, Output):
         way.port.tx_packets += len(frames)
         way.port.tx_bytes += sum(map(len, frames))
-        ofproto.effects += [make_transmit((way.port.name, frame, offload, way.queue)) for frame in frames]
+        dp.ofproto.effects += [make_transmit((way.port.name, frame, offload, way.queue)) for frame in frames]
     elif frames:
-        ofproto.effects += encap.datagrams(way, frames if offload is None else [completed(frame, offload) for frame in frames], now)
+        dp.ofproto.effects += encap.datagrams(way, frames if offload is None else [completed(frame, offload) for frame in frames], now)
     return 1 + len(frames)
 
 
@@ -82,10 +82,10 @@ def _advance(tracker: Conntrack, passes: Passes, flags: int) -> None:
                 move(tracker, connection, after)
 
 
-def by_course(ofproto: Ofproto, ingress: IngressPort, key: bytes, frame: bytes, offload: Offload | None, *, now: float) -> bool:
+def by_course(dp: DatapathState, ingress: PortCache, key: bytes, frame: bytes, offload: Offload | None, *, now: float) -> bool:
     """Forward a frame by a course; False if it must go through the pipeline."""
     packet = course.read_plain(frame, key)
-    plan = None if packet is None else course.find(ofproto.conntrack, ingress.courses, packet, now)
+    plan = None if packet is None else course.find(dp.conntrack, ingress.courses, packet, now)
     if plan is None or packet is None:
         return False
     chain, lane, flags = plan[0].chain, plan[0].lane, packet[3] & FLAGS
@@ -93,18 +93,18 @@ def by_course(ofproto: Ofproto, ingress: IngressPort, key: bytes, frame: bytes, 
     if not (_fits(lane, frame, offload) if lane is not None else not 0 < chain.longest < len(frame)):
         return False
     try:
-        begun = course.through_tracker(ofproto.conntrack, plan, packet, now)
+        begun = course.through_tracker(dp.conntrack, plan, packet, now)
     except CommitError:
         begun, lane = {}, None
-    carry.sweep(ofproto)
+    carry.sweep(dp)
     if lane is None:
-        carry.count_received(ofproto.shortcuts, ingress.port, chain, len(frame), now)
+        carry.count_received(dp.shortcuts, ingress.port, chain, len(frame), now)
     else:
-        _leave(ofproto, lane, frame, offload, now)
+        _leave(dp, lane, frame, offload, now)
         if flags == SYN:
-            openings.expect(ofproto.openings, ofproto.shortcuts, plan[0], key, begun, now=now)
+            openings.expect(dp.openings, dp.shortcuts, plan[0], key, begun, now=now)
         elif chain.live:
-            openings.go_on(ofproto.openings, ofproto.shortcuts, plan, key, flags, now=now)
+            openings.go_on(dp.openings, dp.shortcuts, plan, key, flags, now=now)
     return True
 
 
@@ -121,16 +121,16 @@ def _moved(how: Rewriting, offload: Offload | None) -> Offload | None:
     return offload if offload is None or how.network == how.skip else offload._replace(start=offload.start + how.network - how.skip)
 
 
-def _leave(ofproto: Ofproto, lane: Lane, frame: bytes, offload: Offload | None, now: float) -> None:
+def _leave(dp: DatapathState, lane: Lane, frame: bytes, offload: Offload | None, now: float) -> None:
     """Count a frame, rewrite it and send it."""
     how, way = lane.rewriting, lane.exit
-    carry.count_received(ofproto.shortcuts, lane.source, lane.chain, len(frame), now)
+    carry.count_received(dp.shortcuts, lane.source, lane.chain, len(frame), now)
     frame, offload = apply(how, frame, is_open=offload is not None), _moved(how, offload)
     if isinstance(way, Output):
         count_sent(way.port, frame)
-        ofproto.effects.append(make_transmit((way.port.name, frame, offload, way.queue)))
+        dp.ofproto.effects.append(make_transmit((way.port.name, frame, offload, way.queue)))
         return
-    ofproto.effects.extend(encap.datagrams(way, [frame] if offload is None else whole_frames(frame, offload), now))
+    dp.ofproto.effects.extend(encap.datagrams(way, [frame] if offload is None else whole_frames(frame, offload), now))
 
 
 def count_sent(port: BridgePort, frame: bytes) -> None:

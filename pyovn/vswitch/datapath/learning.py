@@ -1,0 +1,30 @@
+"""Carries out what a megaflow's packets teach the switch: addresses, flows and timeouts."""
+
+from __future__ import annotations
+
+from pyovn.vswitch.datapath.megaflow import LearnAddress, LearnRule, Megaflow
+from pyovn.vswitch.model import mac_learning
+from pyovn.vswitch.model.bridge import mac_of
+from pyovn.vswitch.model.changes import invalidate
+from pyovn.vswitch.model.ofproto import Ofproto
+from pyovn.vswitch.tables.lifetimes import learn_rule, shorten_timeouts
+
+
+def learn(ofproto: Ofproto, megaflow: Megaflow, now: float) -> None:
+    """A packet has followed the megaflow at this time."""
+    for each in megaflow.learning:
+        if isinstance(each, LearnAddress):
+            _learn_address(ofproto, each, now)
+        elif isinstance(each, LearnRule):
+            learn_rule(ofproto, each.bridge, each.rule, limit=each.limit, now=now)
+        else:
+            shorten_timeouts(ofproto, each)
+
+
+def _learn_address(ofproto: Ofproto, seen: LearnAddress, now: float) -> None:
+    macs, key = seen.bridge.macs, (seen.vlan, seen.address)
+    news = mac_learning.learn(macs, *key, seen.port, now=now)
+    if seen.hold and mac_learning.hold(macs, *key, now):
+        news = (*news, key)
+    for changed in news:
+        invalidate(ofproto.changes, mac_of(seen.bridge, *changed))

@@ -1,0 +1,95 @@
+"""A megaflow: which packets it is for, what is done with them, and what in the switch it depends on and counts for."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any, NamedTuple, TypeAlias
+
+from pyovn.openflow.message import FlowMod
+from pyovn.packet.flow import Flow
+from pyovn.vswitch.datapath.actions import DpAction
+from pyovn.vswitch.datapath.recirc import RecircPoint
+from pyovn.vswitch.model.bridge import Bridge, Mirror
+from pyovn.vswitch.model.changes import Dependency
+from pyovn.vswitch.model.classifier import Terms
+from pyovn.vswitch.model.flow_table import Tally
+from pyovn.vswitch.model.meters import MeterState
+from pyovn.vswitch.model.port import BridgePort
+from pyovn.vswitch.model.rule import Rule
+
+
+class LearnRule(NamedTuple):
+    """Add or refresh the flow of a `learn` action."""
+
+    bridge: Bridge
+    rule: FlowMod
+    limit: int = 0
+
+
+class LearnAddress(NamedTuple):
+    """Learn an Ethernet address on a port."""
+
+    bridge: Bridge
+    vlan: int
+    address: int
+    port: int
+    hold: bool = False
+    """Whether the packet is gratuitous ARP."""
+
+
+class ShortenTimeouts(NamedTuple):
+    """Reduce the timeouts of a flow whose TCP connection ends; 0 keeps one."""
+
+    bridge: Bridge
+    rule: Rule
+    idle_timeout: int
+    hard_timeout: int
+
+
+Learning: TypeAlias = LearnRule | LearnAddress | ShortenTimeouts
+"""What packets change in the switch. The datapath knows nothing of it: it is repeated whenever a megaflow has counted packets."""
+
+
+@dataclass(slots=True, eq=False)
+class Megaflow:
+    """For the packets at `point` that equal `key` under `mask`."""
+
+    point: RecircPoint
+    key: Flow
+    """The fields of its first packet."""
+    mask: Terms
+    """The slots that translation has read, with their bits."""
+    actions: tuple[DpAction, ...]
+    policers: tuple[MeterState, ...] = ()
+    """The meters of the input port, which apply before the actions."""
+    is_slow: bool = False
+    """Whether a flow asks that the daemon sees every packet."""
+    learning: Sequence[Learning] = ()
+    dependencies: tuple[Dependency, ...] = ()
+    rules: tuple[Rule, ...] = ()
+    """The flows it hit, whose counters it updates; a flow that was hit twice is listed twice."""
+    tallies: Sequence[Tally | Mirror] = ()
+    """The counters of the tables, groups, buckets and mirrors on the way."""
+    patches: Sequence[tuple[BridgePort, BridgePort]] = ()
+    """The pairs of patch ports on the way."""
+    packets: int = 0
+    bytes: int = 0
+    """Hits that these counters do not have yet."""
+    told_packets: int = 0
+    told_bytes: int = 0
+    """Hits that they have."""
+    first_bytes: int = 0
+    """The length of the first packet."""
+    used: float = 0.0
+    handle: Any = None
+    """The datapath's own notes."""
+
+
+def hit(unsettled: list[Megaflow], megaflow: Megaflow, packets: int, length: int, now: float) -> None:
+    """Count packets of `length` bytes in total; `unsettled` collects the megaflows whose flows must be updated."""
+    if not megaflow.packets:
+        unsettled.append(megaflow)
+    megaflow.packets += packets
+    megaflow.bytes += length
+    megaflow.used = max(megaflow.used, now)

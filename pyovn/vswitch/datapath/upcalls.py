@@ -1,0 +1,195 @@
+"""Packets that the datapath passes to the switch, and packets that the switch sends by it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from pyovn.coverage import counter
+from pyovn.packet import slot
+from pyovn.packet.flow import Flow
+from pyovn.packet.packet import Packet
+from pyovn.vswitch.datapath import megaflow_cache
+from pyovn.vswitch.datapath.actions import (
+    Clone,
+    Controller,
+    Ct,
+    CtClear,
+    DpAction,
+    Meter,
+    Output,
+    Reshape,
+    SetFields,
+    Shape,
+    ToBfd,
+    TunnelOutput,
+)
+from pyovn.vswitch.datapath.counters import count
+from pyovn.vswitch.datapath.interface import DpPacket, TunnelKey
+from pyovn.vswitch.datapath.learning import learn
+from pyovn.vswitch.datapath.megaflow import Megaflow
+from pyovn.vswitch.datapath.recirc import RecircPoint
+from pyovn.vswitch.datapath.revalidator import install, revalidate
+from pyovn.vswitch.model import liveness
+from pyovn.vswitch.model.dp_ports import datapath_name
+from pyovn.vswitch.model.frozen_state import FrozenState
+from pyovn.vswitch.model.meters import admits
+from pyovn.vswitch.model.ofproto import IngressPort, Ofproto, tunnels_from
+from pyovn.vswitch.model.port import BridgePort
+from pyovn.vswitch.text.upcall_log import log_upcall
+from pyovn.vswitch.tunnel import encap
+from pyovn.vswitch.tunnel.arrivals import accepts
+from pyovn.vswitch.xlate.packet_ins import Punt, metadata_of
+from pyovn.vswitch.xlate.translate import translate
+
+NO_PORT, NO_ID, UNKNOWN_OPTION = counter("upcall_no_port"), counter("upcall_unknown_id"), counter("upcall_unknown_tunnel_option")
+FLOW_LIMIT, SLOW_ACTIONS = counter("upcall_flow_limit_hit"), counter("upcall_slow_actions")
+
+
+def handle_upcall(ofproto: Ofproto, packet: DpPacket, now: float) -> None:
+    """A miss gets a megaflow and its actions; the packet of a `Userspace` action goes where that says."""
+    revalidate(ofproto)
+    ingress = _ingress(ofproto, packet)
+    number = packet.userdata or packet.recirc_id
+    found = ofproto.by_id.get(number) if number else None if ingress is None else ingress.point
+    if found is None:
+        (NO_ID if number else NO_PORT).count += 1
+    elif packet.tunnel is not None and not _write_tunnel(packet.flow, packet.tunnel, ingress):
+        UNKNOWN_OPTION.count += 1
+    elif isinstance(found, RecircPoint):
+        _handle_miss(ofproto, found, packet, now)
+    else:
+        to_userspace(ofproto, found, packet.flow, [packet.frame], now)
+
+
+def _ingress(ofproto: Ofproto, packet: DpPacket) -> IngressPort | None:
+    """The OpenFlow port that received a packet. Of tunnel ports, the most specific one."""
+    tunnel = packet.tunnel
+    if tunnel is None:
+        return ofproto.ingress_ports.get(packet.port) if packet.port in ofproto.by_device else None
+    sharing = (each for each in tunnels_from(ofproto, tunnel.remote) if datapath_name(each.port) == packet.port)
+    fits = {each: fit for each in sharing if (fit := accepts(each.port, tunnel.remote, tunnel.local, tunnel.key)) is not None}
+    return max(fits, key=fits.__getitem__, default=None)
+
+
+def _write_tunnel(flow: Flow, tunnel: TunnelKey, ingress: IngressPort | None) -> bool:
+    """False if the packet must be dropped."""
+    got = encap.Decapsulated(tunnel.key, b"", tunnel.options, tunnel.oam)
+    encap.write_fields(flow, got, family=tunnel.family, remote=tunnel.remote, local=tunnel.local)
+    flow[slot.TUN_TOS], flow[slot.TUN_TTL] = tunnel.tos, tunnel.ttl
+    return ingress is not None and encap.write_options(flow, got, ingress.bridge.tlv.values())
+
+
+def _handle_miss(ofproto: Ofproto, point: RecircPoint, packet: DpPacket, now: float) -> None:
+    ofproto.misses += 1
+    megaflow = megaflow_cache.find(point.cache, packet.flow) or new_megaflow(ofproto, point, packet.flow, len(packet.frame), now)
+    if megaflow in ofproto.changes.every and not megaflow.is_slow:
+        ofproto.datapath.put(megaflow, packet)
+    _follow(ofproto, megaflow, packet, now)
+
+
+def new_megaflow(ofproto: Ofproto, point: RecircPoint, flow: Flow, length: int, now: float) -> Megaflow:
+    """Translate a packet of `length` bytes, and keep the result if there is room."""
+    megaflow, xlate = translate(ofproto, point, flow)
+    megaflow.first_bytes, megaflow.used = length, now
+    if not point.is_packet_out:
+        log_upcall(ofproto, megaflow, xlate, now)
+    if not install(ofproto, megaflow, now):
+        FLOW_LIMIT.count += 1
+    elif point.is_packet_out:
+        ofproto.packet_out_points[point.state] = point
+    return megaflow
+
+
+def _follow(ofproto: Ofproto, megaflow: Megaflow, packet: DpPacket, now: float) -> None:
+    count(ofproto, megaflow, len(packet.frame), now)
+    learn(ofproto, megaflow, now)
+    actions = (*map(Meter, megaflow.policers), *megaflow.actions)
+    if not ofproto.datapath.execute(packet, actions, now):
+        SLOW_ACTIONS.count += 1
+        parsed = Packet(packet.frame, vlan_limit=ofproto.vlan_limit)
+        parsed.flow[: slot.ETH_SRC], parsed.flow[slot.REG0 :] = packet.flow[: slot.ETH_SRC], packet.flow[slot.REG0 :]
+        execute_with_help(ofproto, parsed, actions, now, lambda changed, rest: _rest(ofproto, packet, changed, rest, now))
+
+
+def _rest(ofproto: Ofproto, came: DpPacket, packet: Packet, actions: Sequence[DpAction], now: float) -> bool:
+    return ofproto.datapath.execute(came._replace(frame=packet.frame, flow=packet.flow.copy()), actions, now)
+
+
+def execute_with_help(
+    ofproto: Ofproto, packet: Packet, actions: Sequence[DpAction], now: float, execute: Callable[[Packet, Sequence[DpAction]], bool]
+) -> None:
+    """Change the packet here, and let `execute` do what only a datapath can: this is for actions that it lacks, such as rewriting ARP."""
+    for at, action in enumerate(actions):
+        match action:
+            case SetFields():
+                action.apply(packet.flow)
+            case Reshape():
+                reshape(packet, action)
+            case Clone(inner):
+                execute_with_help(ofproto, packet.copy(), inner, now, execute)
+            case Meter(meter) if not admits(meter, packet.length, now):
+                return
+            case Controller(meter=meter) if meter is not None and not admits(meter, packet.length, now):
+                pass
+            case Controller() | ToBfd():
+                to_userspace(ofproto, action, packet.flow, [packet.frame], now)
+            case Meter() | CtClear():
+                pass
+            case Ct() if execute(packet, actions[at:]):
+                # The actions behind it need the packet as NAT leaves it.
+                return
+            case _:
+                execute(packet, (action,))
+
+
+def reshape(packet: Packet, action: Reshape) -> None:
+    """Push or pop a tag or label."""
+    if action.shape is Shape.PUSH_VLAN:
+        # A tag that the pipeline adds hides no headers from it.
+        packet.vlan_limit = 2
+    _SHAPES[action.shape](packet, action.eth_type)
+
+
+_SHAPES: dict[Shape, Callable[[Packet, int], None]] = {
+    Shape.PUSH_VLAN: Packet.push_vlan,
+    Shape.POP_VLAN: lambda packet, eth_type: packet.pop_vlan(),
+    Shape.PUSH_MPLS: Packet.push_mpls,
+    Shape.POP_MPLS: Packet.pop_mpls,
+    Shape.ADD_MPLS: Packet.add_mpls,
+    Shape.STRIP_MPLS: lambda packet, eth_type: packet.strip_mpls(),
+}
+
+
+def to_userspace(ofproto: Ofproto, action: Controller | ToBfd, flow: Flow, frames: Sequence[bytes], now: float) -> None:
+    """Pass the frames of a packet to controllers or to a BFD session."""
+    if isinstance(action, ToBfd):
+        liveness.hear(ofproto.liveness, action.monitor, frames[0], 0, now)
+    else:
+        metadata = metadata_of(action, flow)
+        ofproto.packet_ins += [Punt(action, frame, metadata) for frame in frames]
+
+
+def packet_out(ofproto: Ofproto, state: FrozenState, packet: Packet, now: float) -> None:
+    """Send a packet of a controller, or of the host, through the tables. Its megaflow is kept for others like it."""
+    if state.bridge not in ofproto.bridges:
+        return
+    revalidate(ofproto)
+    point = ofproto.packet_out_points.get(state) or RecircPoint(state, 0, is_packet_out=True)
+    megaflow = megaflow_cache.find(point.cache, packet.flow) or new_megaflow(ofproto, point, packet.flow, packet.length, now)
+    _follow(ofproto, megaflow, DpPacket(packet.frame, packet.flow), now)
+
+
+def send_own(ofproto: Ofproto, now: float, port: BridgePort, frame: bytes, oam: bool) -> None:
+    """Send a frame of the switch itself, bypassing the tables."""
+    packet = DpPacket(frame, Packet(frame).flow)
+    if port.kind.is_device:
+        ofproto.datapath.execute(packet, (Output(port),), now)
+    elif port.tunnel is not None and port.tunnel.remote:
+        config = port.tunnel
+        action = TunnelOutput(port, port.tunnel.remote, config.local or 0, config.family, config.out_key or 0, (), oam)
+        ofproto.datapath.execute(packet, (action,), now)
+    elif port.peer in ofproto.patches and (peer := ofproto.ingress_ports[port.peer]).port.peer == port.name:
+        port.tx_packets, port.tx_bytes = port.tx_packets + 1, port.tx_bytes + len(frame)
+        peer.port.rx_packets, peer.port.rx_bytes = peer.port.rx_packets + 1, peer.port.rx_bytes + len(frame)
+        revalidate(ofproto)
+        _follow(ofproto, translate(ofproto, peer.point, packet.flow)[0], packet, now)

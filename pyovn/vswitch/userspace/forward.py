@@ -1,0 +1,344 @@
+"""Forwards packets: finds the megaflow for a packet, or runs the pipeline to make one, and carries out its actions."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from pyovn.packet import slot
+from pyovn.packet.coalesce import coalesce
+from pyovn.packet.offload import Offload, is_cut_fine, is_of, whole_frames
+from pyovn.packet.packet import MPLS_TYPES, Packet
+from pyovn.packet.untold_offload import is_one_packet, left_open
+from pyovn.vswitch.conntrack import table as conntrack
+from pyovn.vswitch.conntrack.entry import CommitError
+from pyovn.vswitch.conntrack.key import key_of
+from pyovn.vswitch.datapath import megaflow_cache
+from pyovn.vswitch.datapath.actions import (
+    CheckPktLen,
+    Clone,
+    Controller,
+    Ct,
+    CtClear,
+    DpAction,
+    Meter,
+    Output,
+    Recirc,
+    Reshape,
+    SetFields,
+    ToBfd,
+    TunnelOutput,
+)
+from pyovn.vswitch.datapath.counters import count
+from pyovn.vswitch.datapath.dp_hash import dp_hash
+from pyovn.vswitch.datapath.learning import learn
+from pyovn.vswitch.datapath.recirc import RecircPoint
+from pyovn.vswitch.datapath.revalidator import revalidate
+from pyovn.vswitch.datapath.upcalls import new_megaflow, packet_out, reshape, to_userspace
+from pyovn.vswitch.effects import Datagram, Transmit, Unfinished
+from pyovn.vswitch.fastpath import carry, course
+from pyovn.vswitch.fastpath.headers import exact_key
+from pyovn.vswitch.fastpath.shortcut import Came, Trail
+from pyovn.vswitch.model import liveness
+from pyovn.vswitch.model.frozen_state import FROM_THE_START, fresh_state
+from pyovn.vswitch.model.meters import admits
+from pyovn.vswitch.tunnel import encap
+from pyovn.vswitch.tunnel.arrivals import Arrival, arrival_of
+from pyovn.vswitch.userspace.cached_forward import by_course, by_one_shortcut, by_shortcut, count_sent
+from pyovn.vswitch.userspace.state import DatapathState, PortCache
+
+MAX_RECIRC_DEPTH = 32
+"""Maximum number of recirculations of a packet before it is dropped."""
+
+SHORTEST_FRAME = 14
+
+
+def receive_frame(dp: DatapathState, interface: str, frame: bytes, now: float, offload: Offload | None = None) -> None:
+    """A frame was received by a network device, possibly with offload work left."""
+    ingress = dp.ports.get(interface)
+    if ingress is None:
+        return
+    port = ingress.port
+    if port.is_deaf:
+        port.rx_dropped += 1
+        return
+    if len(frame) < SHORTEST_FRAME or (offload is not None and offload.kind and is_cut_fine(frame, offload)):
+        port.rx_errors += 1
+        return
+    if port.policers and not all(admits(policer, len(frame), now) for policer in port.policers):
+        port.rx_dropped += 1
+        return
+    key = exact_key(frame)
+    shortcut = ingress.shortcuts.get(key)
+    if shortcut is not None and by_shortcut(dp, shortcut, frame, offload, now):
+        return
+    if ingress.courses and port.monitor is None and by_course(dp, ingress, key, frame, offload, now=now):
+        return
+    packet = Packet(frame, 0, dp.ofproto.vlan_limit, offload)
+    if offload is not None and not is_of(offload, frame, packet.flow[slot.NW_PROTO], packet.layers.l4):
+        # Megaflows are about headers, so the offload work must not write anywhere but to the transport checksum.
+        for whole in whole_frames(frame, offload):
+            receive_frame(dp, interface, whole, now)
+        return
+    port.rx_packets += 1
+    port.rx_bytes += len(frame)
+    if port.monitor is not None and liveness.hear(dp.ofproto.liveness, port.monitor, frame, 0, now):
+        return
+    _slow_path(dp, ingress, packet, Came(port, key, frame), now)
+
+
+def receive_alike(dp: DatapathState, interface: str, frames: Sequence[bytes | Unfinished], now: float) -> int:
+    """Frames were received by a network device: forward the first ones together if that is possible, and return their number."""
+    ingress = dp.ports.get(interface)
+    if ingress is None or ingress.port.is_deaf or ingress.port.policers:
+        return 0
+    return by_one_shortcut(dp, ingress, frames, b"", now)
+
+
+def receive_outgoing(dp: DatapathState, interface: str, frame: bytes, now: float) -> None:
+    """The host's own network sends a frame by a bridge's device."""
+    found = dp.ofproto.by_device.get(interface)
+    if found is None or found[1].is_deaf:
+        return
+    bridge, port = found
+    port.rx_packets += 1
+    port.rx_bytes += len(frame)
+    packet_out(dp.ofproto, fresh_state(bridge, port.number, FROM_THE_START), Packet(frame), now)
+
+
+def receive_datagram(dp: DatapathState, datagram: Datagram, now: float) -> None:
+    """A datagram, or several alike, were received on a tunnel's UDP port."""
+    arrival = arrival_of(dp.tunnels_from, dp.arrivals, datagram)
+    payload, size = datagram.payload, datagram.size
+    frame = b"" if arrival is None else payload[arrival.size :]
+    if not size:
+        if arrival is not None:
+            _receive_inner(dp, datagram, arrival, frame, left_open(frame), now=now)
+        return
+    if arrival is not None and is_one_packet(frame):
+        # `size` is that of the VM's own UDP segments. If they look like tunnel headers, too, either reading could cross networks.
+        offload, second = left_open(frame, size), datagram._replace(payload=payload[size : 2 * size])
+        if offload is None or is_cut_fine(frame, offload) or arrival_of(dp.tunnels_from, {}, second) is not None:
+            arrival.port.rx_errors += 1
+        else:
+            _receive_inner(dp, datagram, arrival, frame, offload, now=now)
+        return
+    starts = range(0, len(payload), size)
+    if arrival is None or not all(payload.startswith(arrival.header, at, at + size) for at in starts):
+        for at in starts:
+            receive_datagram(dp, datagram._replace(payload=payload[at : at + size], size=0), now)
+        return
+    frames = [payload[at + arrival.size : at + size] for at in starts]
+    done = by_one_shortcut(dp, dp.ports[arrival.port.name], frames, arrival.prefix, now)
+    for frame, offload in coalesce(frames[done:]):
+        _receive_inner(dp, datagram, arrival, frame, offload, now=now)
+
+
+def _receive_inner(dp: DatapathState, datagram: Datagram, arrival: Arrival, frame: bytes, offload: Offload | None, *, now: float) -> None:
+    """What a tunnel's datagrams contained."""
+    port, got = arrival.port, arrival.got
+    ingress = dp.ports[port.name]
+    if len(frame) < SHORTEST_FRAME:
+        port.rx_errors += 1
+        return
+    key = exact_key(frame) if arrival.is_steady else b""
+    if key:
+        key = arrival.prefix + key
+        shortcut = ingress.shortcuts.get(key)
+        if shortcut is not None and by_shortcut(dp, shortcut, frame, offload, now):
+            return
+    if port.monitor is not None and liveness.hear(dp.ofproto.liveness, port.monitor, frame, got.key, now):
+        port.rx_packets += 1
+        return
+    if ingress.courses and by_course(dp, ingress, key, frame, offload, now=now):
+        return
+    packet = Packet(frame, 0, dp.ofproto.vlan_limit, offload)
+    if offload is not None and not is_of(offload, frame, packet.flow[slot.NW_PROTO], packet.layers.l4):
+        for whole in whole_frames(frame, offload):
+            _receive_inner(dp, datagram, arrival, whole, None, now=now)
+        return
+    flow = packet.flow
+    encap.write_fields(flow, got, family=datagram.family, remote=datagram.remote, local=datagram.local)
+    flow[slot.TUN_TOS], flow[slot.TUN_TTL] = datagram.tos, datagram.ttl
+    if not encap.write_options(flow, got, arrival.bridge.tlv.values()) or not encap.take_congestion(flow, datagram.tos):
+        port.rx_dropped += 1
+        return
+    port.rx_packets += 1
+    port.rx_bytes += len(frame)
+    _slow_path(dp, ingress, packet, Came(port, key, frame, arrival), now)
+
+
+def _slow_path(dp: DatapathState, ingress: PortCache, packet: Packet, came: Came, now: float) -> None:
+    """Run a packet through the pipeline; packets like it get a shortcut or a course if possible."""
+    dp.trail = trail = Trail()
+    enter(dp, ingress.point, packet, now)
+    dp.trail = None
+    carry.sweep(dp)
+    if trail.is_refused or not all(map(dp.ofproto.changes.every.__contains__, trail.megaflows)):
+        return
+    if came.key and trail.sent:
+        carry.offer(dp, came, trail, now)
+    course.learn(dp.shortcuts, ingress.courses, came, trail)
+
+
+def enter(dp: DatapathState, point: RecircPoint, packet: Packet, now: float, depth: int = 0) -> None:
+    """Find or make the megaflow of a packet at a point, and follow it."""
+    if depth > MAX_RECIRC_DEPTH:
+        return
+    ofproto = dp.ofproto
+    if ofproto.changes.invalidated:
+        revalidate(ofproto)
+    megaflow = megaflow_cache.find(point.cache, packet.flow)
+    if megaflow is not None:
+        ofproto.hits += 1
+    elif point.state.bridge in ofproto.bridges:
+        ofproto.misses += 1
+        megaflow = new_megaflow(ofproto, point, packet.flow, packet.length, now)
+    else:
+        return
+    count(ofproto, megaflow, packet.length, now)
+    if megaflow.learning:
+        learn(ofproto, megaflow, now)
+    if dp.trail is not None:
+        dp.trail.megaflows.append(megaflow)
+        dp.trail.lengths.append(packet.length)
+    execute(dp, packet, megaflow.actions, now, depth)
+
+
+def execute(dp: DatapathState, packet: Packet, actions: Sequence[DpAction], now: float, depth: int = 0) -> None:
+    """Carry out the actions of a megaflow, up to a commit that fails."""
+    if dp.trail is not None:
+        dp.trail.actions += actions
+    try:
+        if packet.flow[slot.NW_FRAG]:
+            _execute_fragment(dp, packet, actions, now, depth)
+            return
+        for action in actions:
+            if not _EXECUTE[type(action)](dp, packet, action, now, depth):
+                return
+    except CommitError:
+        if dp.trail is not None:
+            dp.trail.is_refused = True
+
+
+def _execute_fragment(dp: DatapathState, packet: Packet, actions: Sequence[DpAction], now: float, depth: int) -> None:
+    """Carry out a megaflow's actions on a fragment, which waits for the others before connection tracking."""
+    for number, action in enumerate(actions, 1):
+        if isinstance(action, Ct):
+            for part in conntrack.track_fragment(dp.conntrack, packet, action, tuple(actions[number:]), now):
+                _leave_tracker(dp, part.packet, part.how, now, depth)
+                _execute_fragment(dp, part.packet, part.rest, now, depth)
+            return
+        if not _EXECUTE[type(action)](dp, packet, action, now, depth):
+            return
+
+
+# One function per action, which returns whether the remaining actions follow.
+
+
+def _set_fields(dp: DatapathState, packet: Packet, action: SetFields, now: float, depth: int) -> bool:
+    action.apply(packet.flow)
+    return True
+
+
+def _output(dp: DatapathState, packet: Packet, action: Output, now: float, depth: int) -> bool:
+    port, frame, offload = action.port, packet.frame, packet.offload
+    if dp.trail is not None:
+        dp.trail.sent, dp.trail.is_open = frame, offload is not None
+    if action.max_len or (offload is not None and packet.flow[slot.ETH_TYPE] in MPLS_TYPES):
+        # The kernel does not segment frames with MPLS labels.
+        for whole in packet.whole_frames():
+            part = whole[: action.max_len or None]
+            count_sent(port, part)
+            dp.ofproto.effects.append(Transmit(port.name, part, queue=action.queue))
+        return True
+    count_sent(port, frame)
+    dp.ofproto.effects.append(Transmit(port.name, frame, offload, action.queue))
+    return True
+
+
+def _tunnel_output(dp: DatapathState, packet: Packet, action: TunnelOutput, now: float, depth: int) -> bool:
+    frame, frames = packet.frame, packet.whole_frames()
+    if dp.trail is not None:
+        dp.trail.sent, dp.trail.is_open = frame, packet.offload is not None
+    dp.ofproto.effects.extend(encap.datagrams(action, [each[: action.max_len] for each in frames] if action.max_len else frames, now))
+    return True
+
+
+def _clone(dp: DatapathState, packet: Packet, action: Clone, now: float, depth: int) -> bool:
+    execute(dp, packet.copy(), action.actions, now, depth)
+    return True
+
+
+def _ct(dp: DatapathState, packet: Packet, action: Ct, now: float, depth: int) -> bool:
+    connection = conntrack.track(dp.conntrack, packet, action, now)
+    if dp.trail is not None:
+        dp.trail.connections.append((connection, None if connection is None else connection.state))
+        flow = packet.flow
+        if connection is None:
+            dp.trail.unknown.append(key_of(flow, packet.frame, packet.layers, action.zone))
+        dp.trail.tracks.append((action, (flow[slot.CT_STATE], flow[slot.CT_MARK], flow[slot.CT_LABEL])))
+    _leave_tracker(dp, packet, action, now, depth)
+    return True
+
+
+def _leave_tracker(dp: DatapathState, packet: Packet, action: Ct, now: float, depth: int) -> None:
+    if action.then is not None:
+        enter(dp, action.then, packet if action.last else packet.copy(), now, depth + 1)
+    if not action.last:
+        conntrack.forget(packet.flow)
+
+
+def _ct_clear(dp: DatapathState, packet: Packet, action: CtClear, now: float, depth: int) -> bool:
+    conntrack.forget(packet.flow)
+    return True
+
+
+def _check_pkt_len(dp: DatapathState, packet: Packet, action: CheckPktLen, now: float, depth: int) -> bool:
+    # As in Open vSwitch, the length is that of the IP packet with its Ethernet header; for a long frame, that of its segments.
+    is_longer = packet.longest > action.length
+    if dp.trail is not None:
+        dp.trail.is_longer |= is_longer
+    enter(dp, action.longer if is_longer else action.other, packet.copy(), now, depth + 1)
+    return True
+
+
+def _reshape(dp: DatapathState, packet: Packet, action: Reshape, now: float, depth: int) -> bool:
+    reshape(packet, action)
+    return True
+
+
+def _recirc(dp: DatapathState, packet: Packet, action: Recirc, now: float, depth: int) -> bool:
+    copy = packet.copy()
+    if action.hash_basis is not None:
+        copy.flow[slot.DP_HASH] = dp_hash(copy.flow, action.hash_basis)
+    enter(dp, action.then, copy, now, depth + 1)
+    return True
+
+
+def _meter(dp: DatapathState, packet: Packet, action: Meter, now: float, depth: int) -> bool:
+    return admits(action.meter, packet.length, now)
+
+
+def _userspace(dp: DatapathState, packet: Packet, action: Controller | ToBfd, now: float, depth: int) -> bool:
+    meter = action.meter if isinstance(action, Controller) else None
+    frames = [frame for frame in packet.whole_frames() if meter is None or admits(meter, len(frame), now)]
+    to_userspace(dp.ofproto, action, packet.flow, frames, now)
+    return True
+
+
+Execute = Callable[[DatapathState, Packet, Any, float, int], bool]
+_EXECUTE: dict[type[object], Execute] = {
+    SetFields: _set_fields,
+    Output: _output,
+    TunnelOutput: _tunnel_output,
+    Clone: _clone,
+    Ct: _ct,
+    CtClear: _ct_clear,
+    CheckPktLen: _check_pkt_len,
+    Reshape: _reshape,
+    Recirc: _recirc,
+    Meter: _meter,
+    Controller: _userspace,
+    ToBfd: _userspace,
+}
