@@ -41,6 +41,7 @@ def peers() -> dict[str, Peer]:
     """All that can be had here, by the names that the command line takes."""
     had = {
         "ebpf": Peer("ours, eBPF"),
+        "megaflows": Peer("ours, eBPF megaflows", settings={"SWITCH_CONFIG": "datapath-provider=ebpf"}),
         "python": Peer("ours, Python", settings={"SWITCH_CONFIG": "fast-path=false"}),
         "kernel": Peer("the kernel alone", f"{Path(__file__).parent}/kernel.sh", hosts=1),
     }

@@ -89,7 +89,8 @@ def _definitions(path: str) -> dict[int, ast.FunctionDef]:
     """A file's functions and methods, by their first line."""
     tree = ast.parse("".join(linecache.getlines(path)))
     nodes = [each for node in tree.body for each in (node.body if isinstance(node, ast.ClassDef) else [node])]
-    return {min(each.lineno for each in (node, *node.decorator_list)): node for node in nodes if isinstance(node, ast.FunctionDef)}
+    functions = (node for node in nodes if isinstance(node, ast.FunctionDef))
+    return {node.decorator_list[0].lineno if node.decorator_list else node.lineno: node for node in functions}
 
 
 @cache

@@ -85,6 +85,11 @@ def sizeof(memory: Struct | type[Struct]) -> int:
     return ctypes.sizeof(memory)
 
 
+def offsetof(kind: type[Struct], name: str) -> int:
+    """The offset of a field in bytes; not for programs."""
+    return int(getattr(kind, name).offset)
+
+
 def wrap(number: int) -> int:
     """The low 64 bits, with a sign."""
     return ctypes.c_int64(number).value

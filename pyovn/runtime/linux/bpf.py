@@ -182,10 +182,10 @@ def create_map(kind: int, key_size: int, value_size: int, entries: int, name: st
     return Map(descriptor, key_size, value_size, entries)
 
 
-def attach(program: int, ifindex: int) -> None:
+def attach(program: int, ifindex: int, *, is_first: bool = False) -> None:
     """Attach a program to the ingress of a device in this network namespace (Linux 6.6). It stays attached, with its maps, until it is
     detached or the device is deleted."""
-    result, _ = _call(_PROG_ATTACH, _ATTACHING, ifindex, program, _TCX_INGRESS, 0, 0, 0, 0)
+    result, _ = _call(_PROG_ATTACH, _ATTACHING, ifindex, program, _TCX_INGRESS, _BEFORE * is_first, 0, 0, 0)
     if result not in (0, -errno.EEXIST):
         raise _failure(_PROG_ATTACH, result)
 
@@ -195,7 +195,7 @@ def detach(program: int, ifindex: int) -> bool:
     return _call(_PROG_DETACH, _ATTACHING, ifindex, program, _TCX_INGRESS, 0, 0, 0, 0)[0] == 0
 
 
-_ATTACHING = "IIIIIIQ"
+_ATTACHING, _BEFORE = "IIIIIIQ", 1 << 3
 
 
 def attached(ifindex: int) -> list[int]:
@@ -205,7 +205,22 @@ def attached(ifindex: int) -> list[int]:
     if result < 0:
         return []
     (count,) = struct.unpack_from("=I", attributes, 24)
-    return [_must(_PROG_BY_ID, "III", number, 0, 0) for number in struct.unpack_from(f"={count}I", ids.raw)]
+    return [open_program(number) for number in struct.unpack_from(f"={count}I", ids.raw)]
+
+
+def open_program(number: int) -> int:
+    """A descriptor of the program with this id."""
+    return _must(_PROG_BY_ID, "III", number, 0, 0)
+
+
+def id_of(program: int) -> int:
+    """The id of a program."""
+    return int(struct.unpack_from("=4xI", _info(program, bytes(_INFO_SIZE)))[0])
+
+
+def name_of(program: int) -> str:
+    """A program's name."""
+    return _info(program, bytes(_INFO_SIZE))[_NAME_AT : _NAME_AT + MAX_NAME].rstrip(b"\0").decode()
 
 
 def maps_of(program: int) -> dict[str, Map]:
@@ -222,7 +237,7 @@ def maps_of(program: int) -> dict[str, Map]:
     return found
 
 
-_INFO_SIZE, _MAP_COUNT_AT, _MAX_MAPS, _MAX_PROGRAMS = 240, 52, 64, 64
+_INFO_SIZE, _MAP_COUNT_AT, _NAME_AT, _MAX_MAPS, _MAX_PROGRAMS = 240, 52, 64, 64, 64
 
 
 def _info(descriptor: int, asked: bytes) -> bytes:

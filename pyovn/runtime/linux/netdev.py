@@ -86,6 +86,11 @@ def is_tap(name: str) -> bool:
     return False
 
 
+def is_ethernet(name: str) -> bool:
+    """Whether a device's packets have an Ethernet header; `OSError` if it does not exist."""
+    return bool(struct.unpack_from("H", _ioctl(_SIOCGIFHWADDR, name), 16)[0] == _ARPHRD_ETHER)
+
+
 def tx_dropped(name: str) -> int:
     """How many frames a device has dropped instead of sending them; 0 if it does not exist."""
     with suppress(OSError), closing(Netlink()) as netlink:

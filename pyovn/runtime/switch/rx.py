@@ -18,6 +18,7 @@ from pyovn.machine import NEVER
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.linux.netdev import NetdevError
 from pyovn.runtime.switch.fastpath import COUNT_S, FastPath
+from pyovn.vswitch.datapath.interface import DpPacket
 from pyovn.vswitch.effects import Datagram, Unfinished
 from pyovn.vswitch.model.ofproto import count_lost
 from pyovn.vswitch.switch import Switch
@@ -39,7 +40,7 @@ class Source(Protocol):
     def fileno(self) -> int:
         """The descriptor to watch."""
 
-    def read(self) -> Sequence[bytes | Unfinished | Datagram]:
+    def read(self) -> Sequence[bytes | Unfinished | Datagram | DpPacket]:
         """Some received packets; `NetdevError` if the device has disappeared."""
 
     def dropped(self) -> int:

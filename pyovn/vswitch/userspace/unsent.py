@@ -25,7 +25,7 @@ def take_back(dp: DatapathState, unsent: Unsent, now: float) -> None:
     frame = decode(ingress.port.kind, first).frame
     header, packets = first[: len(first) - len(frame)], -(-len(effect.payload) // len(first))
     _count_dropped(ingress.port, packets, len(effect.payload) - packets * len(header))
-    if (error := _error_for(effect, frame, len(header), unsent.mtu)) is not None:
+    if (error := error_for(effect, frame, len(header), unsent.mtu)) is not None:
         receive_datagram(dp, Datagram(effect.remote, unsent.local, effect.family, effect.port, header + error, ttl=effect.ttl), now)
 
 
@@ -35,6 +35,7 @@ def _count_dropped(port: BridgePort, packets: int, length: int) -> None:
     port.tx_dropped += packets
 
 
-def _error_for(datagram: Udp, frame: bytes, header: int, mtu: int) -> bytes | None:
+def error_for(datagram: Udp, frame: bytes, header: int, mtu: int) -> bytes | None:
+    """The ICMP error for a frame that is too long for a path with this MTU, behind a tunnel's header of some length."""
     longest = mtu - _IP_AND_UDP[datagram.family] - header
     return too_big(frame, longest) if mtu and datagram.port and len(frame) > longest else None

@@ -1,0 +1,245 @@
+"""The actions of flows. Each names the next one, so a flow's actions are a tree in one array; 0 ends a copy of the packet."""
+
+from __future__ import annotations
+
+from enum import IntEnum, auto
+from typing import Annotated
+
+from pyovn.ebpf.language import Array, Struct, clear, i64, separate, sizeof, u32, view
+from pyovn.kernel_datapath import encap
+from pyovn.kernel_datapath.conntrack import Ct, track
+from pyovn.kernel_datapath.counters import AGAIN, GO_ON, REDIRECT, REDIRECT_NEIGHBOR, STOP, Reason, count, drop
+from pyovn.kernel_datapath.encap import Encap
+from pyovn.kernel_datapath.flow_table import look_up
+from pyovn.kernel_datapath.headers import Ethernet
+from pyovn.kernel_datapath.index import NUMBER, mix
+from pyovn.kernel_datapath.key import MAX_FORKS, Headers, Key, Packet, Tag, Words
+from pyovn.kernel_datapath.meter import METERS, admits
+from pyovn.kernel_datapath.rewrite import lacks_sctp_ports, retag, rewrite, size_of_tags
+from pyovn.kernel_datapath.settings import PORTS, SETTINGS
+from pyovn.kernel_datapath.skb import Skb
+from pyovn.kernel_datapath.tuples import has_ports
+from pyovn.kernel_datapath.upcall import send_up
+from pyovn.packet.slot import VLAN_PRESENT
+
+MAX_ACTIONS, CHANGES = 1 << 17, 4
+FIRST_SOURCE_PORT, SOURCE_PORTS = 32768, 28233
+
+
+class Kind(IntEnum):
+    """With the meaning of `Action.number`."""
+
+    SET = 1
+    """How many changes there are."""
+    RECIRC = auto()
+    """The recirculation id."""
+    CT = auto()
+    CT_CLEAR = auto()
+    OUTPUT = auto()
+    """The port. `other` is the priority that selects the device's queue, also for a tunnel."""
+    TUNNEL = auto()
+    HASH = auto()
+    """The basis."""
+    CLONE = auto()
+    """A copy of the packet goes to `other` first."""
+    CHECK_PKT_LEN = auto()
+    """The length above which the packet goes to `other`."""
+    METER = auto()
+    """The meter."""
+    USERSPACE = auto()
+    """The userdata."""
+    PUSH_VLAN = auto()
+    """The tag's 32 bits."""
+    POP_VLAN = auto()
+
+
+class Change(Struct):
+    """Of one word of the key."""
+
+    word: i64
+    keep: i64
+    value: i64
+
+
+class Changes(Struct):
+    """The arguments of SET."""
+
+    at: Annotated[list[Change], CHANGES]
+
+
+class Action(Struct):
+    """One action."""
+
+    kind: u32
+    next: u32
+    other: u32
+    number: u32
+    arguments: Changes
+    """Or a `Ct`, or an `Encap`."""
+
+
+ACTIONS = Array("actions", Action, MAX_ACTIONS)
+
+
+def step(skb: Skb, packet: Packet) -> int:
+    """Carry out the current copy's next action."""
+    index = packet.current.action
+    if not index:
+        return STOP
+    action = ACTIONS[index]
+    packet.current.action = 0 if packet.is_single else action.next
+    kind = action.kind
+    if kind == Kind.SET:
+        _set(view(packet.current.key, Words), action)
+        return GO_ON
+    if kind == Kind.RECIRC:
+        packet.current.key.recirc_id = action.number
+        return recirculate(skb, packet)
+    if kind == Kind.CT:
+        if packet.current.key.frag:
+            _upcall(skb, packet, Reason.UPCALL_FRAGMENT, index)
+            return STOP
+        outcome = track(packet, view(action.arguments, Ct))
+        if outcome != AGAIN:
+            return outcome
+        packet.current.action = index
+        return GO_ON
+    if kind in (Kind.OUTPUT, Kind.TUNNEL):
+        return _output(skb, packet, action, index)
+    return _rare_step(skb, packet, action, index)
+
+
+@separate
+def _rare_step(skb: Skb, packet: Packet, action: Action, index: int) -> int:
+    key = packet.current.key
+    kind = action.kind
+    if kind == Kind.CT_CLEAR:
+        clear(key.ct)
+    elif kind == Kind.HASH:
+        key.dp_hash = max(hash_of(key, action.number), 1)
+    elif kind == Kind.CLONE:
+        if packet.forks >= MAX_FORKS:
+            return drop(Reason.DROP_TOO_MANY_COPIES)
+        packet.waiting[packet.forks] = packet.current
+        packet.forks += 1
+        packet.current.action = action.other
+    elif kind == Kind.CHECK_PKT_LEN:
+        if _longest(skb, packet) > action.number:
+            packet.current.action = action.other
+    elif kind == Kind.METER:
+        return GO_ON if admits(METERS[action.number], packet.length) else drop(Reason.DROP_METER)
+    elif kind == Kind.USERSPACE:
+        _upcall(skb, packet, Reason.UPCALL_USERSPACE, index)
+    elif kind == Kind.PUSH_VLAN:
+        return _push_vlan(key.headers, action.number)
+    elif kind == Kind.POP_VLAN:
+        key.headers.outer_tag = key.headers.inner_tag
+        clear(key.headers.inner_tag)
+    return GO_ON
+
+
+def recirculate(skb: Skb, packet: Packet) -> int:
+    """One pass: go to the actions of the packet's flow, or send it to the daemon."""
+    if look_up(packet):
+        return GO_ON
+    if packet.current.key.generation != SETTINGS[0].generation:
+        return drop(Reason.DROP_INHERITED_MISS)
+    _upcall(skb, packet, Reason.UPCALL_MISS, 0)
+    return STOP
+
+
+def _set(key: Words, action: Action) -> None:
+    for position in range(CHANGES):
+        if position >= action.number:
+            break
+        change = action.arguments.at[position]
+        key.at[change.word] = key.at[change.word] & change.keep | change.value
+
+
+def _push_vlan(headers: Headers, tag: int) -> int:
+    if headers.inner_tag.tci & VLAN_PRESENT:
+        return drop(Reason.DROP_TOO_MANY_TAGS)
+    headers.inner_tag = headers.outer_tag
+    headers.outer_tag = Tag(tag >> 16, tag | VLAN_PRESENT)
+    return GO_ON
+
+
+def hash_of(key: Key, basis: int) -> int:
+    """32 bits that are the same for all packets of a connection in both directions."""
+    ends = key.headers.ends
+    # Only the first fragment has ports.
+    with_ports = has_ports(ends.protocol) and not key.frag
+    source = mix(mix(mix(basis, ends.src.high), ends.src.middle), ends.src.low << 16 | ends.sport * with_ports)
+    target = mix(mix(mix(basis, ends.dst.high), ends.dst.middle), ends.dst.low << 16 | ends.dport * with_ports)
+    return mix((source >> 1) + (target >> 1), ends.protocol) & NUMBER
+
+
+def _longest(skb: Skb, packet: Packet) -> int:
+    """The length of the frame, of its longest segment, or of the longest fragment that it was made of."""
+    layers = packet.layers
+    tags = size_of_tags(packet.current.key.headers)
+    if packet.current.mru:
+        return sizeof(Ethernet) + tags + packet.current.mru
+    length = skb.length - layers.l2 - max(size_of_tags(packet.wire) - sizeof(Tag), 0) + tags
+    return min(length, sizeof(Ethernet) + tags + layers.payload + skb.gso_size) if skb.gso_size else length
+
+
+def _finish_frame(skb: Skb, packet: Packet) -> bool:
+    """Make the frame what the key says."""
+    old = packet.wire
+    new = packet.current.key.headers
+    if (packet.layers.l2 and not encap.decapsulate(skb, packet)) or not rewrite(skb, packet):
+        return False
+    return (old.outer_tag == new.outer_tag and old.inner_tag == new.inner_tag) or retag(skb, packet)
+
+
+@separate
+def _upcall(skb: Skb, packet: Packet, reason: int, index: int) -> int:
+    if not _finish_frame(skb, packet):
+        return drop(Reason.DROP_REWRITE_FAILED)
+    send_up(skb, packet, reason, index)
+    return GO_ON
+
+
+@separate
+def _output(skb: Skb, packet: Packet, action: Action, index: int) -> int:
+    if packet.current.mru:
+        return _upcall(skb, packet, Reason.UPCALL_REFRAGMENT, index)
+    if lacks_sctp_ports(packet):
+        return _upcall(skb, packet, Reason.UPCALL_SCTP_CHECKSUM, index)
+    skb.mark = packet.current.key.pkt_mark
+    skb.priority = action.other
+    if action.kind == Kind.TUNNEL:
+        is_sent = _tunnel(skb, packet, view(action.arguments, Encap))
+        return REDIRECT_NEIGHBOR if is_sent else _upcall(skb, packet, Reason.UPCALL_TUNNEL, index)
+    ifindex = PORTS[action.number].ifindex
+    if not ifindex:
+        count(Reason.DROP_NO_PORT)
+    elif not _finish_frame(skb, packet):
+        return drop(Reason.DROP_REWRITE_FAILED)
+    elif _is_last(packet):
+        packet.device = ifindex
+        return REDIRECT
+    else:
+        skb.clone_redirect(ifindex, 0)
+    return GO_ON
+
+
+def _is_last(packet: Packet) -> bool:
+    return not packet.current.action and not packet.forks
+
+
+@separate
+def _tunnel(skb: Skb, packet: Packet, how: Encap) -> bool:
+    """False if the daemon has to send the frame, or to tell its sender that it is too long. The kernel finds the next hop only for the
+    frame itself, not for a copy."""
+    key = packet.current.key
+    if not _is_last(packet) or not packet.wire.ends.family or packet.layers.l3 != sizeof(Ethernet) or size_of_tags(key.headers):
+        return False
+    path = encap.PATHS.get(how.ends)
+    if path is None or _longest(skb, packet) + encap.overhead(how) > sizeof(Ethernet) + path.mtu:
+        return False
+    if not rewrite(skb, packet) or (size_of_tags(packet.wire) and not retag(skb, packet)):
+        return False
+    packet.device = path.ifindex
+    return encap.encapsulate(skb, packet, how, path.src, FIRST_SOURCE_PORT + hash_of(key, 0) % SOURCE_PORTS)

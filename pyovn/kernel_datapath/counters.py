@@ -1,0 +1,52 @@
+"""Why packets go to the daemon or are dropped. Each reason is a counter of `coverage/show`."""
+
+from __future__ import annotations
+
+from enum import IntEnum, auto
+
+from pyovn.ebpf.language import Array, Atomic
+
+
+class Reason(IntEnum):
+    """The name of a counter, after `ebpf_`."""
+
+    UPCALL_MISS = 0
+    UPCALL_USERSPACE = auto()
+    UPCALL_FRAGMENT = auto()
+    """Connection tracking needs the whole packet."""
+    UPCALL_REFRAGMENT = auto()
+    UPCALL_SCTP_CHECKSUM = auto()
+    UPCALL_TUNNEL = auto()
+    """The host's stack has to send it: see `encap`."""
+    LOST_OVER_BUDGET = auto()
+    LOST_QUEUE_FULL = auto()
+    DROP_RUNT = auto()
+    DROP_INHERITED_MISS = auto()
+    """A previous daemon's flow has led to a recirculation without a flow."""
+    DROP_NO_PORT = auto()
+    DROP_REWRITE_FAILED = auto()
+    DROP_TOO_MANY_TAGS = auto()
+    DROP_TOO_MANY_COPIES = auto()
+    DROP_TOO_MANY_ACTIONS = auto()
+    DROP_METER = auto()
+    DROP_CONNTRACK_FULL = auto()
+    DROP_ZONE_FULL = auto()
+    DROP_NAT_EXHAUSTED = auto()
+
+
+COUNTERS = Array("counters", Atomic, 64)
+
+STOP, GO_ON, AGAIN, REDIRECT, REDIRECT_NEIGHBOR = range(5)
+"""The outcomes of an action: this copy of the packet ends; it goes on; another processor was in the way; the frame itself leaves by
+`Packet.device`, as it is or to the host's next hop."""
+
+
+def count(reason: int) -> None:
+    """Count a packet."""
+    COUNTERS[reason].add(1)
+
+
+def drop(reason: int) -> int:
+    """The outcome of an action that drops its packet."""
+    count(reason)
+    return STOP

@@ -1,0 +1,29 @@
+"""Hash tables from digests to the numbers of slots, without locks. Whoever finds a number compares the slot's key."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from pyovn.ebpf.language import Atomic, Struct, wrap
+
+ENTRIES = 16
+ENTRIES_IN_USE = 4
+"""The mean in a bucket of a full table. Then five of a million buckets are full."""
+NUMBER = 0xFFFFFFFF
+
+
+class Bucket(Struct):
+    """An entry is 0, or the high half of a digest with a number."""
+
+    entries: Annotated[list[Atomic], ENTRIES]
+
+
+def mix(state: int, word: int) -> int:
+    """One step of a digest."""
+    product = wrap((state ^ word) * 0x2545F4914F6CDD1D)
+    return product ^ (product >> 32 & NUMBER)
+
+
+def entry_of(digest: int, number: int) -> int:
+    """Never 0."""
+    return digest & ~NUMBER | NUMBER + 1 | number

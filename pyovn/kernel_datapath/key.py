@@ -1,0 +1,189 @@
+"""The flow key, and what else the programs know about the packet at hand.
+
+Actions change only the key; the frame is rewritten when it leaves. So a copy of a packet is a copy of its `Branch`. All fields of the
+key are in network byte order.
+"""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from pyovn.ebpf.language import Struct, be16, be32, i64, sizeof, u8, u16, u32
+
+MAX_OPTION_BYTES = 32
+"""Of Geneve's options."""
+MAX_FORKS = 16
+"""How deep copies of a packet may nest."""
+
+
+class Mac(Struct):
+    """An Ethernet address."""
+
+    parts: Annotated[list[u16], 3]
+
+
+class Address(Struct):
+    """An IPv6 address, or in `low` one of IPv4."""
+
+    high: i64
+    middle: u32
+    low: be32
+
+
+class Tuple(Struct):
+    """The ends of a packet, or one direction of a connection."""
+
+    src: Address
+    dst: Address
+    sport: be16
+    dport: be16
+    """For ICMP, the ports are type and code in a key; in a connection, identifier and type."""
+    protocol: u8
+    family: u8
+    """4 or 6; 0 without a valid IP header."""
+    zone: be16
+
+
+class Tag(Struct):
+    """A VLAN tag. It is present if `tci` has VLAN_PRESENT."""
+
+    tpid: be16
+    tci: be16
+
+
+class Headers(Struct):
+    """The fields that actions can change in a frame."""
+
+    eth_dst: Mac
+    eth_src: Mac
+    eth_type: be16
+    tcp_flags: be16
+    outer_tag: Tag
+    inner_tag: Tag
+    ipv6_label: be32
+    tos: u8
+    ttl: u8
+    identifier: be16
+    """Of an ICMP request or reply."""
+    ends: Tuple
+
+
+class Label(Struct):
+    """A connection's label."""
+
+    high: i64
+    low: i64
+
+
+class Tracked(Struct):
+    """What connection tracking has found."""
+
+    state: be32
+    mark: be32
+    label: Label
+    original: Tuple
+
+
+class Neighbor(Struct):
+    """The fields of ARP and neighbor discovery that IP does not have."""
+
+    sha: Mac
+    tha: Mac
+    reserved: be32
+    target: Address
+
+
+class Options(Struct):
+    """Geneve's options, as they are on the wire."""
+
+    words: Annotated[list[u32], MAX_OPTION_BYTES // 4]
+
+
+class Tunnel(Struct):
+    """The outer headers of a packet that came through a tunnel."""
+
+    src: Address
+    dst: Address
+    options: Options
+    vni: be32
+    family: u8
+    option_bytes: u8
+    is_oam: u8
+    tos: u8
+    ttl: u8
+
+
+class Key(Struct):
+    """All that flows can match."""
+
+    in_port: be32
+    recirc_id: be32
+    generation: be16
+    """Tells the flows and recirculations of successive daemons apart."""
+    frag: u8
+    nd_options_type: u8
+    dp_hash: be32
+    pkt_mark: be32
+    headers: Headers
+    ct: Tracked
+    neighbor: Neighbor
+    mpls: Annotated[list[be32], 3]
+    tunnel: Tunnel
+
+
+WORDS = sizeof(Key) // 8
+
+
+class Words(Struct):
+    """A key as masks see it."""
+
+    at: Annotated[list[i64], WORDS]
+
+
+class Branch(Struct):
+    """One copy of a packet."""
+
+    action: u32
+    """The next one; 0 for none."""
+    mru: u32
+    """For a packet that the daemon has reassembled, the length of its longest fragment."""
+    key: Key
+    quote: Tuple
+    """The ends of the packet in an ICMP error, as in a connection."""
+
+
+class Layers(Struct):
+    """Where a frame's headers are."""
+
+    l2: i64
+    """The size of a tunnel's headers that are still before the frame."""
+    l3: i64
+    """From `l2`; the following offsets are from `l3`."""
+    l4: i64
+    payload: i64
+    """0 without a valid transport header."""
+    end: i64
+    quote_l4: i64
+
+
+class Packet(Struct):
+    """The packet that a processor works on."""
+
+    now: i64
+    length: i64
+    """Of the frame as it arrived, without a tunnel's headers."""
+    layers: Layers
+    sequence: u32
+    acknowledgment: u32
+    wire: Headers
+    wire_quote: Tuple
+    """What the frame's bytes say at the moment."""
+    wanted: Tuple
+    """The tuple that connection tracking looks for."""
+    is_single: i64
+    """Whether to stop after one action."""
+    device: i64
+    """Where the frame itself goes in the end."""
+    forks: i64
+    current: Branch
+    waiting: Annotated[list[Branch], MAX_FORKS]

@@ -1,0 +1,71 @@
+"""Meters. A band is a token bucket, kept as the time until which its packets have paid (the generic cell rate algorithm)."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from pyovn.ebpf.language import Array, Atomic, Struct, i64, monotonic_ns, separate
+
+MAX_METERS, MAX_BANDS = 1 << 14, 4
+_TRIES = 16
+
+
+class Band(Struct):
+    """A rate, and what has exceeded it."""
+
+    paid_until: Atomic
+    rate: i64
+    """In packets or kilobits a second."""
+    burst_ns: i64
+    packets: Atomic
+    octets: Atomic
+    told_packets: i64
+    told_octets: i64
+    """What the daemon has read of these."""
+
+
+class Meter(Struct):
+    """Its bands are in the order of falling rates; the first that a packet exceeds counts it."""
+
+    is_by_packets: i64
+    count: i64
+    packets: Atomic
+    octets: Atomic
+    told_packets: i64
+    told_octets: i64
+    """What the daemon has read of these."""
+    bands: Annotated[list[Band], MAX_BANDS]
+
+
+METERS = Array("meters", Meter, MAX_METERS)
+
+
+@separate
+def admits(meter: Meter, length: int) -> bool:
+    """Whether a packet may pass; then all bands are charged."""
+    meter.packets.add(1)
+    meter.octets.add(length)
+    now = monotonic_ns()
+    amount = 1_000_000_000 if meter.is_by_packets else 8_000_000 * length
+    for position in range(MAX_BANDS):
+        band = meter.bands[position]
+        if position < meter.count and (not band.rate or max(band.paid_until.value - now, 0) + amount // band.rate > band.burst_ns):
+            band.packets.add(1)
+            band.octets.add(length)
+            return False
+    for position in range(MAX_BANDS):
+        if position < meter.count:
+            _charge(meter.bands[position], amount, now)
+    return True
+
+
+@separate
+def _charge(band: Band, amount: int, now: int) -> None:
+    cost = amount // band.rate
+    for _ in range(_TRIES):
+        paid = band.paid_until.value
+        if paid >= now:
+            break
+        if band.paid_until.change(paid, now + cost):
+            return
+    band.paid_until.add(cost)

@@ -1,0 +1,145 @@
+"""NAT: the choice of a new connection's reply tuple, and the translation of packets. A tuple is allocated by claiming it in the index."""
+
+from __future__ import annotations
+
+from pyovn.ebpf.language import Struct, i64, random32, separate, u8, u16, u32
+from pyovn.kernel_datapath.connections import CLAIMED, CONNECTIONS, ORIGINAL, REPLY, SECOND, Connection, claim
+from pyovn.kernel_datapath.index import NUMBER, mix
+from pyovn.kernel_datapath.key import Address, Branch, Tuple
+from pyovn.kernel_datapath.settings import SETTINGS
+from pyovn.kernel_datapath.tuples import has_ports, invert, is_icmp
+
+SNAT, DNAT = 0x40, 0x80
+"""Bits of `ct_state`."""
+AS_COMMITTED = 1
+
+_ROWS = _COLUMNS = 256
+"""A search tries so many tuples: all ports of a range. After one has failed, those of the next second try one row, so that a flood does
+not take the processor."""
+_STEP = 1_000_003
+"""A prime: steps of this size visit every number of a smaller range."""
+
+
+class Nat(Struct):
+    """The translation that `ct` asks for."""
+
+    address: Address
+    addresses: u32
+    """How many there are from `address` on; 0 keeps the packet's."""
+    port: u16
+    last_port: u16
+    """0 keeps the packet's, if that is free."""
+    kind: u8
+    """0, AS_COMMITTED, SNAT or DNAT."""
+    is_random: u8
+
+
+class _Search(Struct):
+    slot: i64
+    now: i64
+    start: i64
+    """Where the search through the ports begins."""
+    tried: i64
+
+
+def choose_reply(slot: int, nat: Nat, now: int) -> bool:
+    """Claim the reply tuple of a new connection, whose slot one owns; False if none is free."""
+    connection = CONNECTIONS[slot]
+    invert(connection.tuples[REPLY], connection.tuples[ORIGINAL])
+    if not nat.kind & (SNAT | DNAT):
+        return claim(connection.tuples[REPLY], 2 * slot + REPLY, now) == CLAIMED
+    search = _Search(slot, now, random32())
+    settings = SETTINGS[0]
+    for _ in range(_ROWS):
+        if _search_row(search, nat):
+            return True
+        if now < settings.short_search_until:
+            return False
+    settings.short_search_until = now + SECOND
+    return False
+
+
+@separate
+def _search_row(search: _Search, nat: Nat) -> bool:
+    connection = CONNECTIONS[search.slot]
+    for _ in range(_COLUMNS):
+        _propose(connection, nat, search)
+        if claim(connection.tuples[REPLY], 2 * search.slot + REPLY, search.now) == CLAIMED:
+            return True
+    return False
+
+
+@separate
+def _propose(connection: Connection, nat: Nat, search: _Search) -> None:
+    """The next reply tuple to try. The first keeps what it can; as in Linux, DNAT changes the source port if nothing else helps."""
+    original = connection.tuples[ORIGINAL]
+    reply = connection.tuples[REPLY]
+    tried = search.tried
+    search.tried += 1
+    size = nat.last_port - nat.port + 1 if nat.last_port and has_ports(original.protocol) else 0
+    own = original.sport if nat.kind == SNAT else original.dport
+    scattered = search.start + tried * _STEP
+    if size and (tried or nat.is_random or not nat.port <= own <= nat.last_port):
+        own = nat.port + scattered % size
+    if nat.kind == SNAT:
+        if nat.addresses:
+            reply.dst = nat.address
+            reply.dst.low += _choose_address(original, nat, tried // max(size, 1))
+        if size:
+            reply.dport = own
+            return
+    else:
+        if nat.addresses:
+            reply.src = nat.address
+            reply.src.low += _choose_address(original, nat, tried // max(size, 1))
+        if size:
+            reply.sport = own
+    if tried >= max(size, 1):
+        _change_source_port(original, reply, scattered)
+
+
+def _choose_address(original: Tuple, nat: Nat, attempt: int) -> int:
+    """The first choice is the same for the same two hosts."""
+    return ((mix(original.src.low, original.dst.low) & NUMBER) + attempt) % nat.addresses
+
+
+def _change_source_port(original: Tuple, reply: Tuple, scattered: int) -> None:
+    """Privileged ports stay privileged."""
+    if is_icmp(original.protocol):
+        reply.sport = scattered
+    elif has_ports(original.protocol):
+        port = original.sport
+        reply.dport = 1 + scattered % 511 if port < 512 else 600 + scattered % 424 if port < 1024 else 1024 + scattered % 64512
+
+
+def nat_bits(connection: Connection) -> int:
+    """For `Connection.nat`."""
+    original = connection.tuples[ORIGINAL]
+    reply = connection.tuples[REPLY]
+    if is_icmp(original.protocol):
+        return (original.src != reply.dst or original.sport != reply.sport) * SNAT | (original.dst != reply.src) * DNAT
+    source = original.src != reply.dst or original.sport != reply.dport
+    return source * SNAT | (original.dst != reply.src or original.dport != reply.sport) * DNAT
+
+
+@separate
+def translate(branch: Branch, connection: Connection, direction: int) -> None:
+    """Make the packet look like the inverse of the other direction."""
+    other = connection.tuples[1 - direction]
+    headers = branch.key.headers
+    bits = connection.nat
+    branch.key.ct.state |= (bits & SNAT) << 1 | (bits & DNAT) >> 1 if direction else bits
+    headers.ends.dst = other.src
+    if branch.quote.family:
+        # If the sender knows only the translated address, the error must come from there.
+        if branch.quote.dst != other.dst:
+            headers.ends.src = other.dst
+        branch.quote = other
+        branch.quote.zone = 0
+        return
+    headers.ends.src = other.dst
+    if is_icmp(other.protocol):
+        headers.identifier = other.sport
+    elif has_ports(other.protocol):
+        headers.ends.sport = other.dport
+        headers.ends.dport = other.sport

@@ -1,0 +1,77 @@
+"""The way to the daemon and back: a TAP device, the *uplink*.
+
+A frame on it has an outer tag whose 16 bits are the number of a *ticket* in shared memory, which has all else that is known about the
+packet. Each port has a budget of tickets, so that a flood from one leaves the others their share.
+"""
+
+from __future__ import annotations
+
+from pyovn.ebpf.language import Array, Atomic, Struct, i64, separate, swap16
+from pyovn.kernel_datapath.counters import Reason, count
+from pyovn.kernel_datapath.key import Branch, Packet
+from pyovn.kernel_datapath.settings import PORTS, SETTINGS
+from pyovn.kernel_datapath.skb import Skb
+from pyovn.packet.flow import ETH_QINQ
+
+MAX_TICKETS, BUDGET = 4096, 256
+NO_TICKET = -1
+_TRIES = 32
+
+
+class Ticket(Struct):
+    """About a frame for the daemon, or from it."""
+
+    taken: Atomic
+    """Since when it is in use; the daemon clears this."""
+    reason: i64
+    """On the way up, a `Reason`. On the way down, whether to stop after one action."""
+    branch: Branch
+    """On the way up, its action is the one that has sent it. On the way down, it is the first one, or 0 for a look-up."""
+
+
+UPCALLS = Array("upcalls", Ticket, MAX_TICKETS)
+EXECUTIONS = Array("executions", Ticket, 1024)
+_NEXT = Array("next_upcall", Atomic, 1)
+
+
+@separate
+def send_up(skb: Skb, packet: Packet, reason: int, action: int) -> None:
+    """Send a copy of a frame that agrees with its key."""
+    port = PORTS[packet.current.key.in_port]
+    if port.upcalls.value - port.served >= BUDGET:
+        port.lost.add(1)
+        count(Reason.LOST_OVER_BUDGET)
+        return
+    number = _take_ticket(packet.now)
+    if number != NO_TICKET:
+        ticket = UPCALLS[number]
+        ticket.reason = reason
+        ticket.branch = packet.current
+        ticket.branch.action = action
+        port.upcalls.add(1)
+        if _send(skb, number):
+            count(reason)
+            return
+        port.upcalls.add(-1)
+        ticket.taken.value = 0
+    port.lost.add(1)
+    count(Reason.LOST_QUEUE_FULL)
+
+
+def _send(skb: Skb, number: int) -> bool:
+    if skb.vlan_push(swap16(ETH_QINQ), number):
+        return False
+    failed = skb.clone_redirect(SETTINGS[0].uplink, 0)
+    skb.vlan_pop()
+    return not failed
+
+
+@separate
+def _take_ticket(now: int) -> int:
+    following = _NEXT[0]
+    for _ in range(_TRIES):
+        following.add(1)
+        number = following.value & MAX_TICKETS - 1
+        if UPCALLS[number].taken.change(0, now):
+            return number
+    return NO_TICKET

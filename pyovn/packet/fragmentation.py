@@ -1,0 +1,69 @@
+"""Joins the fragments of an IP packet, and splits it again (RFC 791; RFC 8200, 4.5)."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from pyovn.packet import slot
+from pyovn.packet.checksum import checksum
+from pyovn.packet.flow import ETH_IPV4, fragment_header
+from pyovn.packet.packet import Packet
+
+_MORE_4, _HOP_BY_HOP, _ROUTING, _FRAGMENT = 0x2000, 0, 43, 44
+
+
+def reassemble(fragments: Sequence[Packet]) -> bytes | None:
+    """The frame of the whole packet, from all its fragments in order; None if it would be too long."""
+    frame, layers = fragments[0].frame, fragments[0].layers
+    payload = b"".join(each.frame[_payload_at(each) : each.layers.end] for each in fragments)
+    start = _payload_at(fragments[0])
+    if fragments[0].flow[slot.ETH_TYPE] == ETH_IPV4:
+        fits = start - layers.l3 + len(payload) <= 0xFFFF
+        return frame[: layers.l3] + _ipv4(frame[layers.l3 : start], payload, 0) if fits else None
+    head = bytearray(frame[layers.l3 : start - 8])
+    head[_naming(head, range(256))[0]] = frame[start - 8]
+    return frame[: layers.l3] + _ipv6(head, payload) if len(head) - 40 + len(payload) <= 0xFFFF else None
+
+
+def fragment(packet: Packet, mtu: int, identification: int) -> list[bytes]:
+    """The frames of IP packets of at most `mtu` bytes. IPv4 keeps its own identification."""
+    frame, (l3, l4, end) = packet.frame, packet.layers
+    if end - l3 <= mtu:
+        return [frame]
+    if packet.flow[slot.ETH_TYPE] == ETH_IPV4:
+        size = max(8, mtu - (l4 - l3) & ~7)
+        places = ((at, (at - l4) // 8 | _MORE_4 * (at + size < end)) for at in range(l4, end, size))
+        return [frame[:l3] + _ipv4(frame[l3:l4], frame[at : min(at + size, end)], word) for at, word in places]
+    named_at, length = _naming(frame[l3:l4], (_HOP_BY_HOP, _ROUTING))
+    head, start = bytearray(frame[l3 : l3 + length]), l3 + length
+    protocol, head[named_at] = head[named_at], _FRAGMENT
+    size, frames = max(8, mtu - length - 8 & ~7), []
+    for at in range(start, end, size):
+        header = bytes((protocol, 0)) + (at - start | (at + size < end)).to_bytes(2) + identification.to_bytes(4)
+        frames.append(frame[:l3] + _ipv6(head, header + frame[at : min(at + size, end)]))
+    return frames
+
+
+def _payload_at(part: Packet) -> int:
+    if part.flow[slot.ETH_TYPE] == ETH_IPV4:
+        return part.layers.l3 + (part.frame[part.layers.l3] & 0xF) * 4
+    return fragment_header(part.frame, part.layers) + 8
+
+
+def _naming(head: bytes | bytearray, skipped: Sequence[int]) -> tuple[int, int]:
+    """Where an IPv6 packet names the header that follows the `skipped` kinds, and where that begins."""
+    named_at, at = 6, 40
+    while at < len(head) and head[named_at] in skipped:
+        named_at, at = at, at + (head[at + 1] + 1) * 8
+    return named_at, at
+
+
+def _ipv4(head: bytes, payload: bytes, fragment_word: int) -> bytes:
+    header = bytearray(head)
+    header[2:4], header[6:8], header[10:12] = (len(head) + len(payload)).to_bytes(2), fragment_word.to_bytes(2), bytes(2)
+    header[10:12] = checksum(bytes(header)).to_bytes(2)
+    return bytes(header) + payload
+
+
+def _ipv6(head: bytearray, payload: bytes) -> bytes:
+    return bytes(head[:4]) + (len(head) - 40 + len(payload)).to_bytes(2) + bytes(head[6:]) + payload

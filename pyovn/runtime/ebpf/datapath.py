@@ -1,0 +1,222 @@
+"""The eBPF datapath behind the datapath interface: megaflows become the kernel's flows, and its upcalls the switch's packets."""
+
+from __future__ import annotations
+
+import secrets
+import time
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from pyovn.coverage import counter
+from pyovn.kernel_datapath.counters import Reason
+from pyovn.packet import slot
+from pyovn.packet.flow import SCTP
+from pyovn.packet.fragmentation import fragment, reassemble
+from pyovn.packet.packet import Packet
+from pyovn.runtime.ebpf import keys
+from pyovn.runtime.ebpf.actions import UnsupportedError, encode
+from pyovn.runtime.ebpf.connections import KernelConnections
+from pyovn.runtime.ebpf.kernel import Kernel, Upcall
+from pyovn.runtime.ebpf.tables import REST_S, Actions, ActionTable, FlowTable, FullError, KernelFlow
+from pyovn.runtime.ebpf.tunnels import Tunnels
+from pyovn.vswitch.conntrack import fragments
+from pyovn.vswitch.datapath.actions import Ct, DpAction, Meter, Output, TunnelOutput, flattened
+from pyovn.vswitch.datapath.interface import DpPacket, Usage
+from pyovn.vswitch.datapath.megaflow import Megaflow
+from pyovn.vswitch.model.port import BridgePort
+
+TABLE_FULL, STALE, REFUSED = counter("ebpf_flow_table_full"), counter("ebpf_drop_stale_upcall"), counter("ebpf_drop_execute_refused")
+_DUMPED_AT_ONCE = 200
+_TAG = keys.field("headers.inner_tag.tci")
+_FROM_THE_KERNEL = keys.IN_PORT.bits | keys.RECIRC_ID.bits | keys.field("tunnel").bits
+
+
+class _Handle(NamedTuple):
+    key: int
+    mru: int
+
+
+@dataclass(slots=True, eq=False)
+class _Installed:
+    """The kernel's flows for one megaflow, by masked key."""
+
+    flows: dict[int, tuple[KernelFlow, Actions]] = field(default_factory=dict)
+    packets: int = 0
+    octets: int = 0
+    used: float = 0.0
+    """What the switch has not been told yet."""
+
+
+class EbpfDatapath:
+    """See `Datapath`."""
+
+    first_id = 0
+    """A previous process's flows are told apart by their generation."""
+
+    def __init__(self, kernel: Kernel, tunnels: Tunnels) -> None:
+        settings = kernel.settings
+        self._kernel, self._tunnels = kernel, tunnels
+        self.connections = KernelConnections(kernel.maps, settings, kernel.sweep)
+        self.description = f"eBPF (room for {settings.connection_slots:,} connections)"
+        self._flows, self._actions = FlowTable(kernel.maps, settings.secret), ActionTable(kernel.maps)
+        self._installed: dict[Megaflow, _Installed] = {}
+        self._fragments = fragments.Fragments()
+        self.inherited = list(self._flows.inherit())
+        """The flows of a previous process."""
+        for flow in self.inherited:
+            self._actions.inherit(self._flows.array[flow.number].first_action)
+        # A process that never had OpenFlow flows has only inherited ones that are worth keeping.
+        settings.inherited_generation = (settings.inherited_generation or settings.generation) if self.inherited else 0
+        settings.generation = settings.generation % 0xFFFF + 1
+        self._generation = settings.generation << keys.GENERATION.shift
+
+    def delete_inherited(self) -> None:
+        """From now on, only this process's flows count."""
+        self._kernel.settings.inherited_generation = 0
+        while self.inherited:
+            self._flows.delete(self.inherited.pop())
+        self._actions.forget_inherited()
+
+    def add_port(self, port: BridgePort) -> None:
+        """See `Datapath`. Devices have their number since they were opened."""
+        if port.tunnel is not None:
+            self._tunnels.add(port, port.tunnel.port)
+
+    def remove_port(self, port: BridgePort) -> None:
+        """See `Datapath`."""
+        if port.tunnel is not None:
+            self._tunnels.remove(port)
+
+    def count_ports(self) -> None:
+        """See `Datapath`. Ports count the packets of the megaflows that name them."""
+        for megaflow, installed in self._installed.items():
+            self._collect(megaflow, installed)
+
+    def put(self, megaflow: Megaflow, packet: DpPacket) -> None:
+        """See `Datapath`."""
+        _count_received(megaflow, 1, len(packet.frame))
+        key = packet.handle.key
+        mask = keys.mask_of(megaflow.mask, key)
+        installed = self._installed.setdefault(megaflow, _Installed())
+        if key & mask in installed.flows:
+            return
+        try:
+            actions = self._place((*map(Meter, megaflow.policers), *megaflow.actions), keys.ETH_TYPE.of(key))
+            installed.flows[key & mask] = self._flows.put(key, mask, actions.first), actions
+            actions.users += 1
+        except FullError:
+            TABLE_FULL.count += 1
+        except UnsupportedError:
+            pass
+
+    def _place(self, actions: Sequence[DpAction], eth_type: int) -> Actions:
+        return self._actions.place(encode(actions, eth_type, self._kernel.numbers))
+
+    def modify(self, changes: Sequence[tuple[Megaflow, Megaflow]]) -> Iterable[Usage]:
+        """See `Datapath`. The next packet puts the new megaflow."""
+        return self.delete([old for old, _ in changes])
+
+    def delete(self, megaflows: Sequence[Megaflow]) -> Iterable[Usage]:
+        """See `Datapath`."""
+        usages = []
+        for megaflow in megaflows:
+            if (installed := self._installed.pop(megaflow, None)) is not None:
+                for flow, actions in installed.flows.values():
+                    self._flows.delete(flow)
+                    actions.users -= 1
+                usages.append(self._usage(megaflow, installed))
+        return [usage for usage in usages if usage.packets]
+
+    def dump(self, now: float) -> Iterator[Usage | None]:
+        """See `Datapath`."""
+        self._actions.count_meters()
+        for position, megaflow in enumerate(list(self._installed), 1):
+            if megaflow in self._installed and (usage := self._usage(megaflow, self._installed[megaflow])).packets:
+                yield usage
+            if not position % _DUMPED_AT_ONCE:
+                yield None
+
+    def _collect(self, megaflow: Megaflow, installed: _Installed) -> None:
+        for flow, _ in installed.flows.values():
+            packets, octets, used = self._flows.take_usage(flow)
+            if packets:
+                installed.packets, installed.octets = installed.packets + packets, installed.octets + octets
+                installed.used = max(installed.used, used)
+                _count_received(megaflow, packets, octets)
+                _count_sent(megaflow.actions, packets, octets)
+
+    def _usage(self, megaflow: Megaflow, installed: _Installed) -> Usage:
+        self._collect(megaflow, installed)
+        usage = Usage(megaflow, installed.packets, installed.octets, installed.used)
+        installed.packets = installed.octets = 0
+        return usage
+
+    def execute(self, packet: DpPacket, actions: Sequence[DpAction], now: float) -> bool:
+        """See `Datapath`."""
+        frame = packet.frame
+        if len(actions) == 1 and isinstance(only := actions[0], Output | TunnelOutput) and only.max_len:
+            frame, actions = frame[: only.max_len], (only._replace(max_len=0),)
+        try:
+            first = self._place(actions, packet.flow[slot.ETH_TYPE]).first
+        except UnsupportedError:
+            return False
+        except FullError:
+            TABLE_FULL.count += 1
+            return True
+        key, mru = packet.handle or (0, 0)
+        _count_sent(actions, 1, len(frame))
+        if first and not self._kernel.execute(frame, key & _FROM_THE_KERNEL | self._generation | keys.metadata_of(packet.flow), first, mru):
+            REFUSED.count += 1
+        return True
+
+    def take(self, upcall: Upcall, now: float) -> DpPacket | None:
+        """The packet for the switch; None if the kernel only needed help with an action."""
+        key = upcall.key
+        packet = Packet(upcall.frame, vlan_limit=2 if _TAG.of(key) else self._kernel.settings.vlan_limit)
+        flow = packet.flow
+        if flow[slot.NW_PROTO] == SCTP and packet.layers.l4 >= 0:
+            fields = keys.fields_for(flow[slot.ETH_TYPE])
+            flow[slot.TP_SRC], flow[slot.TP_DST] = fields[slot.TP_SRC].of(key), fields[slot.TP_DST].of(key)
+        step = self._actions.steps.get(upcall.action)
+        is_stale = upcall.action and time.monotonic_ns() - upcall.sent_ns > REST_S * 1e9
+        is_ours = key & keys.GENERATION.bits == self._generation
+        port = self._kernel.names.get(keys.IN_PORT.of(key))
+        if is_stale or port is None or not is_ours:
+            STALE.count += 1
+        elif upcall.reason in (Reason.UPCALL_MISS, Reason.UPCALL_USERSPACE):
+            frame, tunnel = packet.frame, keys.read_metadata(key, flow)
+            return DpPacket(frame, flow, port, keys.RECIRC_ID.of(key), step.number if step else 0, tunnel, _Handle(key, upcall.mru))
+        elif upcall.reason is Reason.UPCALL_FRAGMENT:
+            self._gather(packet, upcall, now)
+        elif upcall.reason is not Reason.UPCALL_TUNNEL:
+            for frame in fragment(packet, upcall.mru, secrets.randbits(32)) if upcall.mru and packet.layers.l4 >= 0 else (packet.frame,):
+                self._kernel.execute(frame, key, upcall.action, is_single=True)
+        elif step is not None and isinstance(step.subject, TunnelOutput):
+            self._tunnels.send(step.subject, packet.frame, now)
+        return None
+
+    def _gather(self, packet: Packet, upcall: Upcall, now: float) -> None:
+        """The whole packet goes on at the action `ct`, as in Linux's module."""
+        # Fragments wait for those of the same port.
+        parts = fragments.gather(self._fragments, fragments.part_of(packet, Ct(keys.IN_PORT.of(upcall.key)), ()), now)
+        if parts and (frame := reassemble([part.packet for part in parts])) is not None:
+            mru = max(part.packet.layers.end - part.packet.layers.l3 for part in parts)
+            self._kernel.execute(frame, upcall.key, upcall.action, mru)
+
+    def tidy(self, now: float) -> None:
+        """Free what is not needed any more."""
+        self._actions.tidy()
+        fragments.expire(self._fragments, now)
+        self.connections.sweep()
+
+
+def _count_received(megaflow: Megaflow, packets: int, octets: int) -> None:
+    if not megaflow.point.recirc_id and (port := megaflow.point.origin) is not None:
+        port.rx_packets, port.rx_bytes = port.rx_packets + packets, port.rx_bytes + octets
+
+
+def _count_sent(actions: Iterable[DpAction], packets: int, octets: int) -> None:
+    for action in flattened(actions):
+        if isinstance(action, Output | TunnelOutput):
+            action.port.tx_packets, action.port.tx_bytes = action.port.tx_packets + packets, action.port.tx_bytes + octets

@@ -1,0 +1,209 @@
+"""The programs and maps in the kernel, the devices that they know, and the uplink. All of it stays when the daemon ends, and the next one
+takes it over if its layout is the same."""
+
+from __future__ import annotations
+
+import errno
+import os
+import platform
+import re
+import secrets
+import time
+from collections import deque
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing, suppress
+from itertools import count
+from struct import Struct
+from typing import Any, NamedTuple
+
+from pyovn.ebpf.compiler import compile_program
+from pyovn.ebpf.language import Map
+from pyovn.kernel_datapath import programs, upcall
+from pyovn.kernel_datapath.connections import CONNECTION_INDEX, CONNECTIONS, buckets_for
+from pyovn.kernel_datapath.counters import Reason
+from pyovn.kernel_datapath.settings import DEVICES, MAX_PORTS, PORTS, SETTINGS, UPLINK, Device, Role
+from pyovn.kernel_datapath.skb import SHOT, Skb
+from pyovn.packet import offload
+from pyovn.packet.offload import HEADER_SIZE
+from pyovn.runtime.ebpf import keys
+from pyovn.runtime.linux import ingress_programs, netdev
+from pyovn.runtime.linux.bpf_loader import Maps
+from pyovn.runtime.linux.devices import open_tap
+from pyovn.runtime.linux.netdev import NetdevError
+
+UPLINK_NAME = "ovs-ebpf"
+FAMILY, LAYOUT = "ov_", 1
+"""The names of programs and maps begin with these. `LAYOUT` changes with the layout or the meaning of any map."""
+_PREFIX = f"{FAMILY}{LAYOUT}"
+_TAG, _TAG_TYPE = Struct(">HH"), 0x88A8
+_TICKET = Struct(f"=qqII{keys.SIZE}s")
+"""A `Ticket` up to the end of its key."""
+_KEPT_TICKETS = 512
+"""Tickets stay taken for so many further ones, because the kernel may send a long frame up as several with one ticket."""
+_LOST_AFTER_NS = 10_000_000_000
+
+
+class Upcall(NamedTuple):
+    """A frame from the kernel, with finished checksums."""
+
+    frame: bytes
+    reason: Reason
+    action: int
+    mru: int
+    key: int
+    sent_ns: int
+
+
+def default_slots() -> int:
+    """One connection for 64 KB of the host's memory, as a power of two; each takes 192 bytes."""
+    wanted = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") >> 16
+    return 1 << max(16, wanted.bit_length() - 1)
+
+
+class Kernel:
+    """`OSError` or `NetdevError` if the kernel does not take the programs."""
+
+    def __init__(self, connection_slots: int) -> None:
+        """A table of connections that is there already keeps its size."""
+        if platform.machine() != "x86_64":
+            raise NetdevError(f"the order of memory accesses on {platform.machine()} is not provided for")
+        with ExitStack() as opened:
+            self.uplink = open_tap(UPLINK_NAME)
+            opened.callback(lambda: self.uplink.close())
+            index = index_of(UPLINK_NAME)
+            lengths: dict[Map[Any], int] = {CONNECTIONS: connection_slots, CONNECTION_INDEX: buckets_for(connection_slots)}
+            self.maps = opened.enter_context(closing(Maps(_PREFIX, ingress_programs.maps_at(index, FAMILY), lengths)))
+            self._receive, self.sweep = (self._load(each, opened) for each in (programs.receive, programs.sweep))
+            self.settings, self.ports, self.devices = self.maps.array(SETTINGS)[0], self.maps.array(PORTS), self.maps.hash(DEVICES)
+            self._upcalls, self._executions = self.maps.array(upcall.UPCALLS), self.maps.array(upcall.EXECUTIONS)
+            self._configure()
+            self._use_uplink()
+            self._opened = opened.pop_all()
+        self._read: deque[int] = deque()
+        self._is_read: set[int] = set()
+        self._sent = count()
+        stored = ((bytes(self.ports[number].name).rstrip(b"\0"), number) for number in range(1, MAX_PORTS))
+        self.numbers = {os.fsdecode(name): number for name, number in stored if name}
+        """Of ports by name, also those of a previous process. 0 is for the switch's own packets."""
+        self.names = {0: "", **{number: name for name, number in self.numbers.items()}}
+        self._last_number = max(self.names)
+        self.reclaim_tickets(0)
+
+    def _load(self, main: Callable[[Skb], int], opened: ExitStack) -> int:
+        program = self.maps.load(compile_program(main, SHOT))
+        opened.callback(os.close, program)
+        return program
+
+    def _configure(self) -> None:
+        settings = self.settings
+        settings.secret = settings.secret or secrets.randbits(63)
+        settings.vlan_limit = settings.vlan_limit or 1
+        settings.connection_slots = self.maps.array(CONNECTIONS).length
+        settings.can_change_family = [int(each) for each in re.findall(r"\d+", platform.release())[:2]] >= [6, 3]
+
+    def _use_uplink(self) -> None:
+        netdev.silence(UPLINK_NAME)
+        netdev.set_up(UPLINK_NAME)
+        self.settings.uplink = index_of(UPLINK_NAME)
+        self.attach(self.settings.uplink, Role(UPLINK))
+        self.uplink.persist(True)
+
+    def renew_uplink(self) -> None:
+        """Make the uplink again, after somebody has deleted it."""
+        self.devices.remove(Device(self.settings.uplink))
+        self.uplink.close()
+        self.uplink = open_tap(UPLINK_NAME)
+        self._use_uplink()
+
+    def attach(self, ifindex: int, role: Role) -> None:
+        """Let the program take what comes in at a device."""
+        self.devices.put(Device(ifindex), role)
+        ingress_programs.attach(self._receive, ifindex, FAMILY)
+
+    def detach(self, ifindex: int) -> None:
+        """Leave a device to the host."""
+        ingress_programs.detach(ifindex, FAMILY)
+        self.devices.remove(Device(ifindex))
+
+    def add_port(self, name: str, ifindex: int = 0) -> int:
+        """The number of a port. A new one gets the number that has been free for longest."""
+        if name not in self.numbers:
+            free = ((self._last_number + step) % MAX_PORTS for step in range(MAX_PORTS))
+            if (number := next((each for each in free if each not in self.names), None)) is None:
+                raise NetdevError(f"the datapath has {MAX_PORTS - 1} ports")
+            self.numbers[name], self.names[number], self._last_number = number, name, number
+        port = self.ports[self.numbers[name]]
+        port.name[:], port.ifindex = list(os.fsencode(name).ljust(len(port.name), b"\0")), ifindex
+        return self.numbers[name]
+
+    def remove_port(self, name: str) -> None:
+        """Nothing is sent by the port any more."""
+        number = self.numbers.pop(name)
+        del self.names[number]
+        port = self.ports[number]
+        port.ifindex, port.name[:] = 0, [0] * len(port.name)
+
+    def read(self) -> Iterator[Upcall]:
+        """Some upcalls; `NetdevError` if the uplink is gone."""
+        for data in self.uplink.read_raw():
+            tag_type, number = _TAG.unpack_from(data, HEADER_SIZE + 12)
+            # The kernel sends packets of its own on a TAP device.
+            if tag_type != _TAG_TYPE or number >= upcall.MAX_TICKETS:
+                continue
+            sent_ns, reason, action, mru, stored = _TICKET.unpack_from(self._upcalls.memory, number * self._upcalls.stride)
+            if not sent_ns:
+                continue
+            key = int.from_bytes(stored)
+            self._note(number, keys.IN_PORT.of(key))
+            header = offload.shortened(data[:HEADER_SIZE], _TAG.size)
+            frame, unfinished = offload.read(header, data[HEADER_SIZE : HEADER_SIZE + 12] + data[HEADER_SIZE + 16 :])
+            for whole in (frame,) if unfinished is None else offload.whole_frames(frame, unfinished):
+                yield Upcall(whole, Reason(reason), action, mru, key, sent_ns)
+
+    def _note(self, ticket: int, port: int) -> None:
+        if ticket not in self._is_read:
+            self.ports[port].served += 1
+            self._is_read.add(ticket)
+            self._read.append(ticket)
+            if len(self._read) > _KEPT_TICKETS:
+                self._is_read.remove(oldest := self._read.popleft())
+                self._upcalls.words[oldest * self._upcalls.stride // 8] = 0
+
+    def reclaim_tickets(self, age_ns: int = _LOST_AFTER_NS) -> list[int]:
+        """Free the tickets of frames that never came; returns their ports. A frame that comes after all is ignored."""
+        until, ports = time.monotonic_ns() - age_ns, []
+        for number, sent_ns in enumerate(self._upcalls.words[:: self._upcalls.stride // 8]):
+            if 0 < sent_ns <= until and number not in self._is_read:
+                ticket = self._upcalls[number]
+                ports.append(ticket.branch.key.in_port)
+                port = self.ports[ports[-1]]
+                port.served, ticket.taken.value = min(port.served + 1, port.upcalls.value), 0
+        return ports
+
+    def execute(self, frame: bytes, key: int, action: int, mru: int = 0, *, is_single: bool = False) -> bool:
+        """Let a frame with the metadata of a key go on at an action, or without one find its flow. False if the kernel refuses it."""
+        number = next(self._sent) % self._executions.length
+        self._executions[number] = _TICKET.pack(0, is_single, action, mru, key.to_bytes(keys.SIZE))
+        return self.uplink.write(frame[:12] + _TAG.pack(_TAG_TYPE, number) + frame[12:])
+
+    def close(self, *, is_final: bool) -> None:
+        """Unless it is final, the kernel goes on forwarding by the flows that it has."""
+        if is_final:
+            for device, _ in list(self.devices.items()):
+                self.detach(device.ifindex)
+            self.uplink.persist(False)
+        self._opened.close()
+
+
+def remove_leftovers() -> None:
+    """Remove what a previous process has left in the kernel, whose program would take the frames of another datapath's ports."""
+    if netdev.read_link(UPLINK_NAME) is not None:
+        with suppress(OSError, NetdevError):
+            Kernel(default_slots()).close(is_final=True)
+
+
+def index_of(device: str) -> int:
+    """`NetdevError` if there is no such device."""
+    if (state := netdev.read_link(device)) is None:
+        raise NetdevError(os.strerror(errno.ENODEV))
+    return state.ifindex
