@@ -11,6 +11,7 @@ from types import ModuleType
 from typing import TYPE_CHECKING
 
 from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
+from pyovn.cli.copies import scratch
 from pyovn.cli.options import COMMON, TLS, Option, OptionError, Options, parse_options
 from pyovn.cli.why.servers import fetch_through
 from pyovn.daemons.link import Link, Service, listen_on, remotes_of
@@ -36,6 +37,7 @@ from pyovn.runtime.io.storage import new_uuid
 from pyovn.runtime.io.tls import Tls
 from pyovn.schemas import nb, sb, vswitch
 from pyovn.why.answer import answer
+from pyovn.why.preview import Preview
 from pyovn.why.result import Answer, Unclear
 
 if TYPE_CHECKING:
@@ -85,7 +87,7 @@ class Questions:
     def _work(self, words: Sequence[str], then: Then) -> None:
         try:
             found = self._view.answer(self._answer(words))
-        except (CommandError, Unclear) as error:
+        except (CommandError, CopyError, Unclear) as error:
             found = refusal(str(error))
         except Unreachable as error:
             found = refusal(f"{error.remote}: database connection failed ({error})")
@@ -100,7 +102,7 @@ class Questions:
     def _answer(self, words: Sequence[str]) -> Answer:
         """Read the databases by connections of their own: the map's copies have no logical flows."""
         if self._view.southbound is None:
-            raise Unclear("This needs a southbound database, too: start pyovn map with --sb.")
+            return self._answer_without_hosts(words)
         clients: list[Client] = []
         fetches: list[Fetch] = []
         try:
@@ -114,6 +116,12 @@ class Questions:
         finally:
             for client in clients:
                 client.close()
+
+    def _answer_without_hosts(self, words: Sequence[str]) -> Answer:
+        """Compile a northbound file, as `pyovn why --nb=FILE` does."""
+        if is_remote(self._remotes[0]):
+            raise Unclear("This needs a southbound database, too: start pyovn map with --sb.")
+        return answer(*Preview(read_database(nb, self._remotes[0]), scratch(sb)).fetches, *words, on_hosts=False)
 
     def _finish(self, then: Then, found: bytes) -> None:
         self._waiting -= 1

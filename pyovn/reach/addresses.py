@@ -60,6 +60,8 @@ def mac_in(entries: tuple[str, ...]) -> int:
 _PRIVATE = ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16", "fc00::/6")
 PRIVATE = tuple(filter(None, map(parse_address, _PRIVATE)))
 """The networks to which the internet has no routes."""
+NO_UNICAST = ("0.0.0.0/8", "127.0.0.0/8", "224.0.0.0/4", "255.255.255.255", "::/127", "ff00::/8")
+"""The networks in which no machine has its address."""
 
 
 def is_within(address: str, network: str) -> bool:

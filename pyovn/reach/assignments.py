@@ -7,9 +7,11 @@ from functools import cache
 from pyovn.logical.actions import fields
 from pyovn.logical.actions.reader import subfield_of
 from pyovn.packet import slot
+from pyovn.reach.headers import TTL
+from pyovn.reach.origins import Tabulated
 from pyovn.reach.packets import PacketSet
 from pyovn.reach.space import Box
-from pyovn.reach.values import OUTPORT, WIDTHS, Bits, having, read, write
+from pyovn.reach.values import OUTPORT, WIDTHS, Bits, bits_of, having, number_at, read, write
 from pyovn.reach.walk import SetWalk, effect
 
 _subfield = cache(subfield_of)
@@ -76,4 +78,9 @@ def pop(walk: SetWalk, packets: PacketSet, action: fields.Pop) -> None:
 def dec_ttl(walk: SetWalk, packets: PacketSet, action: fields.DecTtl) -> None:
     """`ip.ttl--;`"""
     ttl = packets.fields[slot.NW_TTL]
-    packets.fields[slot.NW_TTL] = ttl - 1 if isinstance(ttl, int) and ttl else 0
+    packets.fields[slot.NW_TTL] = max(ttl - 1, 0) if isinstance(ttl, int) else _one_less(ttl)
+
+
+@cache
+def _one_less(ttl: Bits) -> Bits:
+    return bits_of(Tabulated(TTL, 8, {sent: max(number_at(ttl, sent) - 1, 0) for sent in range(256)}))

@@ -7,14 +7,14 @@ from typing import TypeAlias
 
 from pyovn.logical.compile import terms_of
 from pyovn.logical.expression import And, Compare, Expression, Resident, Truth
-from pyovn.logical.sets import Range, merge, to_cubes, top_of
+from pyovn.logical.sets import Range, merge, top_of
 from pyovn.logical.simplify import simplify
 from pyovn.logical.symbols import Symbol
+from pyovn.openflow.fields import Subfield
 from pyovn.reach.network import ANY_HOST, ReadNetwork
-from pyovn.reach.origins import contains
 from pyovn.reach.packets import PacketSet
-from pyovn.reach.space import Box, Divided, divide
-from pyovn.reach.values import HOST, WIDTHS, having, whole_origin
+from pyovn.reach.space import Box, Divided
+from pyovn.reach.values import HOST, WIDTHS, having, read, within
 
 Sieve: TypeAlias = Callable[[ReadNetwork, PacketSet, list[Box]], Divided]
 """A condition: divides some of a set's packets into those that meet it and the others."""
@@ -34,17 +34,7 @@ def term(at: int, wanted: int, mask: int) -> Sieve:
 
 def among(at: int, ranges: Sequence[Range]) -> Sieve:
     """A slot is in one of the merged ranges."""
-
-    def sift(network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
-        value = packets.fields[at]
-        if isinstance(value, int):
-            return (boxes, []) if contains(ranges, value) else ([], boxes)
-        origin = whole_origin(value)
-        if origin is None:
-            return some([term(at, *cube) for cube in to_cubes(ranges, WIDTHS[at])])(network, packets, boxes)
-        return divide(boxes, origin.dimension, origin.within(ranges))
-
-    return sift
+    return lambda network, packets, boxes: within(packets.fields[at], ranges, boxes)
 
 
 def every(parts: Sequence[Sieve]) -> Sieve:
@@ -140,9 +130,16 @@ def _compare(compare: Compare) -> Sieve:
         return sieve_of(simplify(compare, lambda port: False))
     if isinstance(value, str):
         same = _port_is(symbol.subfield().field.slot, value)
+    elif symbol.source is not None and symbol.source.parts > 1:
+        # An address in a wide register is compared as a whole: its parts alone would be scattered sets.
+        same = _bits_are(symbol.subfield(), value, mask)
     else:
         same = every([term(*each) for each in terms_of(symbol, (value, mask))] if mask else [])
     return same if operator == "==" else negated(same)
+
+
+def _bits_are(source: Subfield, value: int, mask: int) -> Sieve:
+    return lambda network, packets, boxes: having(read(packets.fields, source), value & mask, mask, boxes)
 
 
 def _port_is(at: int, name: str) -> Sieve:

@@ -42,7 +42,8 @@ def requests(scene: Scene, traffic: list[Box]) -> Iterator[Sending]:
     sender, target = scene.sender, scene.receiver
     port, boxes = next(iter(sender.members.values())).port, [(sender.everybody, target.everybody, *box[PROTOCOL:]) for box in traffic]
     assert port is not None
-    boxes = having(sender.host, NO_HOST, -1, boxes)[1] if scene.on_hosts else boxes
+    for host in (NO_HOST, *scene.absent) if scene.on_hosts else ():
+        boxes = having(sender.host, host, -1, boxes)[1]
     packets = entering(scene.network.datapath(port.datapath), sender.port, sender.host, boxes)
     source, destination = (slot.IPV6_SRC, slot.IPV6_DST) if sender.ipv6 else (slot.NW_SRC, slot.NW_DST)
     packets.fields[source], packets.fields[destination] = sender.ip, target.ip
@@ -190,5 +191,5 @@ def _neighbor_of(address: Bits) -> Bits:
 
 
 def _forward(scene: Scene, packets: PacketSet, hop: Bits | None, arrived: Callable[[PacketSet], list[Box]]) -> Sending:
-    walk = SetWalk(scene, packets)
+    walk = SetWalk(scene, [packets])
     return Sending(packets, hop, walk, tuple(last.copy(boxes) for last in walk.delivered if (boxes := arrived(last))), is_resolved=True)

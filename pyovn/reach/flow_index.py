@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable
+from bisect import bisect_left
+from collections.abc import Callable, Iterable, Iterator
 from functools import lru_cache
 
-from pyovn.logical.constants import format_ethernet, format_ipv4, format_ipv6
+from pyovn.logical.constants import format_ethernet, format_ipv4, format_ipv6, parse_ethernet
 from pyovn.logical.symbols import SYMBOLS
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV6
 from pyovn.reach.addresses import parse_address
+from pyovn.reach.origins import WideSource
 from pyovn.reach.space import TARGET, Box, members, spread
-from pyovn.reach.values import Bits, dimension_of, number_at, read
+from pyovn.reach.values import Bits, dimension_of, number_at, read, whole_origin
 from pyovn.trace.network import Row
 
 FEW = 6
@@ -65,16 +67,19 @@ def _networks(field: str, text: str, ipv6: bool) -> tuple[tuple[str, int, str], 
 class FlowIndex:
     """Flows of one table by uuid."""
 
-    __slots__ = ("_filed", "flows")
+    __slots__ = ("_filed", "_sorted", "flows")
 
     def __init__(self, flows: dict[str, Row]) -> None:
         self.flows = flows
         self._filed: dict[tuple[str, int], dict[str, list[Row]]] = {}
         """By field and mask, and then by value; empty until it is needed."""
+        self._sorted: dict[tuple[str, int], list[tuple[int, str]]] = {}
+        """The same values as numbers in order, for fields that are whole ranges."""
 
     def put(self, uuid: str, flow: Row | None) -> None:
         """Add, replace or remove a flow."""
         old = self.flows.pop(uuid, None)
+        self._sorted.clear()
         for field, mask, value in keys_of(old["match"]) if old and self._filed else ():
             self._filed[field, mask][value] = [other for other in self._filed[field, mask][value] if other is not old]
         if flow is not None:
@@ -95,11 +100,28 @@ class FlowIndex:
             if field in _IPV6_FIELDS and fields[slot.ETH_TYPE] != ETH_IPV6:
                 continue
             source = _FIELDS.get(field) or _IPV6_FIELDS.get(field)
-            values = _numbers(read(fields, source), boxes, len(buckets)) if source else None
+            value = read(fields, source) if source else ()
+            if isinstance(origin := value and whole_origin(value), WideSource):
+                found += {id(flow): flow for key in self._within(field, mask, origin, boxes) for flow in buckets[key]}.values()
+                continue
+            values = _numbers(value, boxes, len(buckets))
             show = _FORMATS[source.bits] if source and not field.endswith("port") else name_of
             for key in buckets if values is None else map(show, {value & mask for value in values}):
                 found += buckets.get(key, ())
         return found
+
+    def _within(self, field: str, mask: int, origin: WideSource, boxes: list[Box]) -> Iterator[str]:
+        """The values on file that a field has in some packets."""
+        if (field, mask) not in self._sorted:
+            self._sorted[field, mask] = sorted((_number(key), key) for key in self._filed[field, mask])
+        keys = self._sorted[field, mask]
+        for first, last in {each for box in boxes for each in box[origin.dimension].ranges()}:
+            yield from (key for _, key in keys[bisect_left(keys, (first & mask,)) : bisect_left(keys, (last + 1,))])
+
+
+def _number(key: str) -> int:
+    address = parse_address(key)
+    return address.ip if address else parse_ethernet(key) or 0
 
 
 def _numbers(value: Bits, boxes: list[Box], most: int) -> list[int] | None:

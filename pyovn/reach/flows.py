@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator
 from functools import partial
 from typing import TypeAlias
@@ -15,13 +16,15 @@ TableId: TypeAlias = tuple[str, int]
 """A pipeline and the number of a table in it."""
 
 COLUMNS = ("_uuid", "pipeline", "table_id", "priority", "match", "actions")
+_DROPS = re.compile(r"\bdrop\b|reject \{|reg8\[1[78]\] = 1")
+"""Actions that drop or reject, or note that as an ACL's verdict."""
 LARGE = 32
 """More flows than this in a table of a home have an index of their own, which datapaths share."""
 
 
-def precedence(flow: Row) -> tuple[int, str]:
-    """Sorts flows as they are tried. Which of two with the same priority applies is undefined: here the one that sorts first."""
-    return -flow["priority"], flow["match"]
+def precedence(flow: Row) -> tuple[int, bool, str]:
+    """Sorts flows as they are tried. Which of two with the same priority applies is undefined: here one that drops."""
+    return -flow["priority"], not _DROPS.search(flow["actions"]), flow["match"]
 
 
 class LogicalTable:

@@ -29,6 +29,19 @@ def is_mapped(network: ReadNetwork, host: int, localnet: LogicalPort) -> bool:
     return not any(line.endswith(f"not found for network '{name}'") for line in reported(_private(network, chassis)))
 
 
+@remembered
+def behind(network: ReadNetwork) -> frozenset[int]:
+    """The hosts that have not followed the changes that somebody has waited for: they are off, or go on as before."""
+    wanted = max((row["sb_cfg"] for row in network.northbound.where("NB_Global")), default=0)
+    late = [row["name"] for row in network.southbound.where("Chassis_Private", columns="name nb_cfg") if row["nb_cfg"] < wanted]
+    return frozenset(network.host_number(row["_uuid"]) for row in network.southbound.among("Chassis", "name", late))
+
+
+def is_compiled(network: ReadNetwork) -> bool:
+    """Whether the southbound database has all changes that somebody has waited for."""
+    return all(row["sb_cfg"] >= row["nb_cfg"] for row in network.northbound.where("NB_Global"))
+
+
 def share_zone(near: Row, far: Row) -> bool:
     """Whether two chassis are in the same transport zone, or both in none."""
     one, other = (set(as_list(row["transport_zones"])) for row in (near, far))

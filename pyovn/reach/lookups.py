@@ -40,56 +40,61 @@ def _refusal(security: tuple[str, ...], table: Table) -> Sieve:
     return sift
 
 
-def _refused(table: Table, walk: SetWalk, packets: PacketSet) -> list[Box]:
+def _refused(table: Table, walk: SetWalk, packets: PacketSet) -> Divided:
     """`check_in_port_sec()` and `check_out_port_sec()`."""
     fields, doubtful = packets.fields, packets.boxes
+    passed: list[Box] = []
     if table is Table.SEND:
         used = fields[INPORT], fields[slot.ETH_SRC], packets.source
     else:
         used = fields[OUTPORT], fields[slot.ETH_DST], packets.destination
     for party in (walk.scene.sender, walk.scene.receiver):
         if used == (party.port, party.mac, party.ip):
-            doubtful = divide(doubtful, party.dimension, party.entitled)[1]
+            entitled, doubtful = divide(doubtful, party.dimension, party.entitled)
+            passed += entitled
     refused: list[Box] = []
     for number, boxes in cases(used[0], doubtful):
         port = walk.network.port_at(number)
         # Agents enforce it only for the ports of VMs and containers.
-        if port is not None and port.security and not port.kind:
-            refused += _refusal(port.security, table)(walk.network, packets, boxes)[0]
-    return refused
+        sieve = _refusal(port.security, table) if port is not None and not port.kind else NEVER
+        more, less = sieve(walk.network, packets, boxes)
+        refused += more
+        passed += less
+    return refused, passed
 
 
-def _to_own_backend(walk: SetWalk, packets: PacketSet) -> list[Box]:
+def _to_own_backend(walk: SetWalk, packets: PacketSet) -> Divided:
     """The packets that a load balancer has sent back to their sender."""
-    return equal(packets.source, packets.destination, having(packets.fields[slot.CT_STATE], DNAT, DNAT, packets.boxes)[0])[0]
+    is_translated = having(packets.fields[slot.CT_STATE], DNAT, DNAT, packets.boxes)[0]
+    return equal(packets.source, packets.destination, packets.boxes) if is_translated else ([], packets.boxes)
 
 
-def _from_own_backend(walk: SetWalk, packets: PacketSet) -> list[Box]:
+def _from_own_backend(walk: SetWalk, packets: PacketSet) -> Divided:
     """The replies to such packets."""
     zone, ends = nat_zone(packets, "snat"), ends_of(packets.fields)
-    return [box for each in packets.connections if each.zone == zone for box in same_ends(each.answer, ends, packets.boxes)[0]]
+    boxes = [box for each in packets.connections if each.zone == zone for box in same_ends(each.answer, ends, packets.boxes)[0]]
+    return boxes, subtract(packets.boxes, boxes)
 
 
-CHECKS: dict[str, Callable[[SetWalk, PacketSet], list[Box]]] = {
+CHECKS: dict[str, Callable[[SetWalk, PacketSet], Divided]] = {
     "check_in_port_sec": partial(_refused, Table.SEND),
     "check_out_port_sec": partial(_refused, Table.RECEIVE),
     "chk_lb_hairpin": _to_own_backend,
     "chk_lb_hairpin_reply": _from_own_backend,
 }
-"""The packets for which a check gives 1. The other checks ask about earlier connections, of which there are none."""
+"""Divide packets by whether a check gives 1. The other checks ask about earlier connections, of which there are none."""
 
 
 @effect(checks.Check)
 def check(walk: SetWalk, packets: PacketSet, action: checks.Check) -> Sequence[PacketSet] | None:
     """`R = check_in_port_sec();` and the like."""
-    target, boxes = subfield_of(action.target), CHECKS[action.keyword](walk, packets) if action.keyword in CHECKS else []
+    target, (boxes, others) = subfield_of(action.target), CHECKS[action.keyword](walk, packets) if action.keyword in CHECKS else ([], [])
     write(packets.fields, target, 0)
     if not boxes:
         return None
     chosen = packets.copy(tidy(boxes))
     write(chosen.fields, target, 1)
-    others = subtract(packets.boxes, chosen.boxes)
-    return [chosen, packets.copy(others)] if others else [chosen]
+    return [chosen, packets.copy(tidy(others))] if others else [chosen]
 
 
 @effect(checks.CheckPktLarger, checks.DnsLookup)
@@ -99,7 +104,13 @@ def no(walk: SetWalk, packets: PacketSet, action: checks.CheckPktLarger) -> None
 
 
 @effect(neighbors.LookupMac, neighbors.LookupMacIp, neighbors.LookupFdb)
-@effect(dhcp.PutDhcpOptions, dhcp.PutDhcpv6Options, PutRaOptions, dhcp.DhcpRelayCheck)
+@effect(dhcp.DhcpRelayCheck)
 def yes(walk: SetWalk, packets: PacketSet, action: neighbors.LookupMac) -> None:
-    """`R = lookup_arp(…);` and the like: there is nothing to learn. `R = put_dhcp_opts(…);` and the like: the request is a valid one."""
+    """`R = lookup_arp(…);` and the like: there is nothing to learn. `R = dhcp_relay_req_chk(…);`: the request is a valid one."""
     write(packets.fields, subfield_of(action.target), 1)
+
+
+@effect(dhcp.PutDhcpOptions, dhcp.PutDhcpv6Options, PutRaOptions)
+def serve(walk: SetWalk, packets: PacketSet, action: dhcp.PutDhcpOptions) -> None:
+    """`R = put_dhcp_opts(…);` and the like: a well-behaved sender's request is answered. A forger's is invalid, and so it goes on."""
+    write(packets.fields, subfield_of(action.target), int(walk.scene.watched is None))

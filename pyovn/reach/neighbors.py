@@ -15,7 +15,7 @@ from pyovn.reach.network import PHYSICAL
 from pyovn.reach.output import owned
 from pyovn.reach.packets import PacketSet, entering
 from pyovn.reach.space import Box, subtract, tidy
-from pyovn.reach.values import HOST, INPORT, OUTPORT, Bits, cases, cut, equal, join, read, write
+from pyovn.reach.values import HOST, INPORT, OUTPORT, Bits, cases, cut, equal, is_chosen, join, looked_up, number_at, read, write
 from pyovn.reach.walk import Scene, SetWalk, effect
 from pyovn.schemas.sb_settings import PortOptions
 
@@ -33,14 +33,15 @@ class Resolution:
         self.found: list[tuple[Bits, list[Box], tuple[tuple[Bits, str], ...]]] = []
         """and the MAC addresses for the others, with what had to be assumed."""
         self.request = _request(asker, target)
-        self.walk = SetWalk(scene, self.request, self._port)
+        self.walk = SetWalk(scene, [self.request], self._port)
         """The way of the request, or of the last reply to it."""
-        self._hear(())
-        for heard, assumed in self._owners(self.walk.delivered) if self.left else ():
-            heard.boxes = subtract(heard.boxes, subtract(heard.boxes, self.left))
+        self._hear((), is_watched=False)
+        for heard, assumed in self._owners(self.walk.delivered) if self.left or scene.watched else ():
+            is_watched = scene.network.port_number.names[number_at(heard.fields[OUTPORT], 0)] in (scene.watched or ())
+            heard.boxes = heard.boxes if is_watched and not assumed else subtract(heard.boxes, subtract(heard.boxes, self.left))
             if heard.boxes:
-                self.walk = SetWalk(scene.turned(), self._reply(heard), self._port)
-                self._hear(assumed)
+                self.walk = SetWalk(scene.turned(), [self._reply(heard)], self._port)
+                self._hear(assumed, is_watched=is_watched)
 
     def packets(self, waiting: PacketSet) -> Iterator[PacketSet]:
         """The packets that can be sent now."""
@@ -50,11 +51,11 @@ class Resolution:
             ready.assumed += assumed
             yield ready
 
-    def _hear(self, assumed: tuple[tuple[Bits, str], ...]) -> None:
-        """Take the replies that have come to the asker; the first one counts."""
+    def _hear(self, assumed: tuple[tuple[Bits, str], ...], *, is_watched: bool) -> None:
+        """Take the replies that have come to the asker. The first one counts, and a watched port's may be the first."""
         for packets in filter(_is_reply, self.walk.delivered):
             boxes = equal(packets.fields[OUTPORT], self._port, packets.boxes)[0]
-            boxes = subtract(boxes, (box for _, known, _ in self.found for box in known))
+            boxes = boxes if is_watched else subtract(boxes, (box for _, known, _ in self.found for box in known))
             if boxes:
                 self.found.append((packets.fields[slot.ARP_THA if packets.ipv6 else slot.ARP_SHA], boxes, assumed))
                 self.left = subtract(self.left, boxes)
@@ -90,10 +91,11 @@ def _request(asker: PacketSet, target: Bits) -> PacketSet:
     fields, request.hops = request.fields, asker.hops
     fields[slot.ETH_SRC] = fields[slot.ARP_SHA] = asker.fields[slot.ETH_SRC]
     if asker.ipv6:
-        low = cut(target, 0, 24), 24
+        # Routers and machines also answer a solicitation that is sent to the address itself, whose lowest bits alone would be scattered.
+        low = 0 if is_chosen(target) else cut(target, 0, 24), 24
         fields[slot.ETH_DST], fields[slot.ETH_TYPE], fields[slot.NW_TTL] = join((low, (GROUPS, 24))), ETH_IPV6, 255
         fields[slot.NW_PROTO], fields[slot.TP_SRC], fields[slot.ND_TARGET] = ICMPV6, SOLICIT, target
-        fields[slot.IPV6_SRC], fields[slot.IPV6_DST] = asker.source, join((low, (SOLICITED_NODE, 104)))
+        fields[slot.IPV6_SRC], fields[slot.IPV6_DST] = asker.source, target if is_chosen(target) else join((low, (SOLICITED_NODE, 104)))
     else:
         fields[slot.ETH_DST], fields[slot.ETH_TYPE], fields[slot.NW_PROTO] = BROADCAST, ETH_ARP, REQUEST
         fields[slot.NW_SRC], fields[slot.NW_DST] = asker.source, target
@@ -136,12 +138,11 @@ def get_mac(walk: SetWalk, packets: PacketSet, action: neighbors.GetMac) -> Sequ
     packets.fields[slot.ETH_DST] = 0
     if port is None:
         return None
-    found, left, known = [], packets.boxes, network.mac_bindings(port.name)
-    for ip, boxes in cases(target, left) if known else ():
-        if (ip, ipv6) in known:
-            found.append(packets.copy(boxes))
-            found[-1].fields[slot.ETH_DST] = general(known[ip, ipv6], walk.scene.receiver.mac, boxes)
-            left = subtract(left, boxes)
+    found, known = [], {ip: mac for (ip, family), mac in network.mac_bindings(port.name).items() if family == ipv6}
+    bound, left = looked_up(target, known, packets.boxes)
+    for ip, boxes in bound:
+        found.append(packets.copy(boxes))
+        found[-1].fields[slot.ETH_DST] = general(known[ip], walk.scene.receiver.mac, boxes)
     peer, own = network.peer(port), next((each for each in addresses_in(port.addresses) if each.ipv6 == ipv6), None)
     if left and peer is not None and own is not None:
         # A distributed gateway port asks on its gateway chassis.
@@ -159,8 +160,8 @@ def get_mac(walk: SetWalk, packets: PacketSet, action: neighbors.GetMac) -> Sequ
 def get_fdb(walk: SetWalk, packets: PacketSet, action: neighbors.GetFdb) -> Sequence[PacketSet] | None:
     """`PORT = get_fdb(MAC);`"""
     learned, target = {} if action.keyword == "get_remote_fdb" else walk.network.fdb(packets.datapath.uuid), subfield_of(action.target)
-    found = []
-    for mac, boxes in cases(read(packets.fields, subfield_of(action.mac)) if learned else 0, packets.boxes):
+    found, (known, others) = [], looked_up(read(packets.fields, subfield_of(action.mac)), learned, packets.boxes)
+    for mac, boxes in [*known, (-1, tidy(others))] if others else known:
         found.append(packets.copy(boxes))
         write(found[-1].fields, target, learned.get(mac, 0))
     return found

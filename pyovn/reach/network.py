@@ -58,6 +58,8 @@ class ReadNetwork:
         self.host_number = Numbering("any", "")
         self.end_number = Numbering()
         """The elements of sets of senders and targets."""
+        self.forger_number = Numbering()
+        """Those of senders that forge: an end may be several of them."""
         self.steps = 0
         """A measure of work: how many flows were tried, with more weight for sets of many boxes."""
         self.chores: list[Callable[[], None]] = []
@@ -152,11 +154,11 @@ class ReadNetwork:
         return {(ip.ip, ip.ipv6): mac for row in rows if (ip := parse_address(row["ip"])) and (mac := parse_ethernet(row["mac"]))}
 
     @remembered
-    def fdb(self, switch: str) -> dict[int | None, int]:
+    def fdb(self, switch: str) -> dict[int, int]:
         """The numbers of the ports at which a switch has learned MAC addresses."""
         rows = self.southbound.where("FDB", "dp_key", self.datapath(switch).key)
         names = {port.key: port.name for port in self.ports(switch)} if rows else {}
-        return {parse_ethernet(row["mac"]): self.port_number(names.get(row["port_key"], "none")) for row in rows}
+        return {parse_ethernet(row["mac"]) or 0: self.port_number(names.get(row["port_key"], "none")) for row in rows}
 
     @remembered
     def translates_acls(self) -> bool:

@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from functools import lru_cache
 
 from pyovn.logical.sets import Range
+from pyovn.reach.ranges import RangeSet, matching
 from pyovn.reach.space import LAST, numbers
 
 
@@ -20,11 +21,11 @@ class BitSource:
         """The bits for one element of the dimension."""
         return element
 
-    def having(self, value: int, mask: int) -> int:
+    def having(self, value: int, mask: int) -> int | RangeSet:
         """The elements that have these bits."""
         return _numbers_with(value, mask, self.bits)
 
-    def within(self, ranges: Sequence[Range]) -> int:
+    def within(self, ranges: Sequence[Range]) -> int | RangeSet:
         """The elements whose bits are a number in one of the ranges."""
         return numbers(ranges)
 
@@ -36,6 +37,18 @@ def _numbers_with(value: int, mask: int, bits: int) -> int:
         if not mask >> bit & 1:
             found |= found << (1 << bit)
     return found | -1 << LAST if found >> LAST else found
+
+
+class WideSource(BitSource):
+    """The same for a dimension whose sets are ranges: addresses."""
+
+    def having(self, value: int, mask: int) -> RangeSet:
+        """See `BitSource`."""
+        return matching(value, mask, self.bits)
+
+    def within(self, ranges: Sequence[Range]) -> RangeSet:
+        """See `BitSource`."""
+        return RangeSet.of(ranges)
 
 
 class Tabulated(BitSource):

@@ -11,12 +11,13 @@ from pyovn.packet import slot
 from pyovn.reach.addresses import addresses_in
 from pyovn.reach.assignments import general
 from pyovn.reach.connections import FORGOTTEN
+from pyovn.reach.headers import AS_SENT, AS_TRACKED
 from pyovn.reach.hosts import is_linked, is_mapped
-from pyovn.reach.network import ANY_HOST, MACHINES, PAIRED
+from pyovn.reach.network import ANY_HOST, MACHINES, NO_HOST, PAIRED
 from pyovn.reach.packets import PacketSet
 from pyovn.reach.parties import on_segments
 from pyovn.reach.space import Box, Divided, divide, subtract, tidy
-from pyovn.reach.values import FLAGS, HOST, INPORT, OUTPORT, Bits, cases, cut, equal, same_host, write
+from pyovn.reach.values import FLAGS, HOST, INPORT, OUTPORT, Bits, cases, cut, equal, same_host, within, write
 from pyovn.reach.walk import Scene, SetWalk, effect
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.trace.network import LogicalPort
@@ -41,6 +42,13 @@ def clone(walk: SetWalk, packets: PacketSet, action: flow.Clone) -> None:
 def output(walk: SetWalk, packets: PacketSet, action: flow.Output) -> None:
     """`output;`"""
     (_to_outport if packets.pipeline is Pipeline.INGRESS else _leave)(walk, packets.onward())
+
+
+@effect(flow.Mirror)
+def mirror(walk: SetWalk, packets: PacketSet, action: flow.Mirror) -> None:
+    """`mirror(PORT);`: copies are no traffic between machines, but they do arrive."""
+    if action.port in (walk.scene.watched or ()):
+        _to_egress(walk, packets.copy(), walk.network.port_number(action.port), ANY_HOST)
 
 
 def alternatives(packets: PacketSet, count: int) -> Iterator[PacketSet]:
@@ -79,16 +87,26 @@ def _to_outport(walk: SetWalk, packets: PacketSet) -> None:
         name = PortOptions.distributed_port(port.options) if port.kind == "chassisredirect" else port.name
         if name != port.name and PortOptions.redirect_type(port.options) == "bridged":
             _bridge(walk, packets, network.port(name), network.host_of(port))
+        if scene.watched and name in scene.watched and not port.kind:
+            _by_wire(walk, packets, network.host_of(port))
         _to_egress(walk, packets, network.port_number(name), network.host_of(port), is_redirected=name != port.name)
         return
     walk.lost.append(packets)
     for port in network.multicast_group(packets.datapath.uuid, network.port_number.names[outport]):
         # A machine ignores what is flooded to it, unless it has the address.
-        is_known = port.kind in MACHINES and "unknown" not in port.addresses
+        is_known = port.kind in MACHINES and "unknown" not in port.addresses and port.name not in (scene.watched or ())
         boxes = owned(scene, port, packets)[0] if is_known else packets.boxes
         if boxes:
             member = general(network.port_number(port.name), scene.receiver.port, boxes)
             _to_egress(walk, packets.copy(boxes), member, network.host_of(port) if isinstance(member, int) else scene.receiver.host)
+
+
+def _by_wire(walk: SetWalk, packets: PacketSet, host: int) -> None:
+    """Take the packets of other hosts out of a set if their switch has a physical network: they leave by it, and come in again."""
+    for localnet in walk.network.localnets(packets.datapath.uuid)[:1] if packets.fields[HOST] != ANY_HOST else ():
+        here, far = same_host(packets.fields[HOST], host, packets.boxes)
+        _to_egress(walk, packets.copy(packets.boxes if host == NO_HOST else far), walk.network.port_number(localnet.name), ANY_HOST)
+        packets.boxes = packets.boxes if host == NO_HOST else here
 
 
 def _bridge(walk: SetWalk, packets: PacketSet, gateway: LogicalPort | None, host: int) -> None:
@@ -110,6 +128,8 @@ def owned(scene: Scene, port: LogicalPort, packets: PacketSet) -> Divided:
     there, left = equal(receiver.port, scene.network.port_number(port.name), packets.boxes)
     found, others = equal(receiver.ip, wanted, there)
     left = left + others
+    if scene.watched and port.name in scene.watched:
+        return within(wanted, scene.watched[port.name], packets.boxes)
     for address in addresses_in(port.addresses):
         if address.ipv6 == packets.ipv6:
             more, left = equal(wanted, address.ip, left)
@@ -125,16 +145,17 @@ def _to_egress(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, 
         _lose(walk, packets, equal(fields[INPORT], outport, packets.boxes)[0])
     if walk.scene.on_hosts and host != ANY_HOST:
         pairs = ((one, other, some) for one, boxes in cases(near, packets.boxes) for other, some in cases(host, boxes))
-        cut_off = (some for one, other, some in pairs if not is_linked(walk.network, packets.datapath.uuid, one, other))
+        datapath, absent = packets.datapath.uuid, walk.scene.absent
+        cut_off = (some for one, other, some in pairs if {one, other} & absent or not is_linked(walk.network, datapath, one, other))
         _lose(walk, packets, [box for some in cut_off for box in some])
     fields[OUTPORT], fields[HOST] = outport, near if host == ANY_HOST else host
     fields[slot.REG0 : slot.REG0 + 10] = [0] * 10
     packets.pipeline, packets.table = Pipeline.EGRESS, 0
-    if near != ANY_HOST and (fields[FLAGS] or fields[slot.CT_STATE]):
+    if near != ANY_HOST and (fields[FLAGS] or fields[slot.CT_STATE] or fields[slot.NW_FRAG] == AS_TRACKED):
         # A tunnel carries the packet and its ports, nothing else.
         packets.boxes, far = same_host(near, fields[HOST], packets.boxes)
         if far:
-            walk.send(_cleared(packets.copy(far)))
+            walk.send(on_wire(_cleared(packets.copy(far))))
     if packets.boxes:
         walk.send(packets)
 
@@ -154,6 +175,12 @@ def _cleared(packets: PacketSet) -> PacketSet:
     return packets
 
 
+def on_wire(packets: PacketSet) -> PacketSet:
+    """The packets as fragments again if connection tracking has reassembled them."""
+    packets.fields[slot.NW_FRAG] = packets.fields[slot.NW_FRAG] and AS_SENT
+    return packets
+
+
 def _leave(walk: SetWalk, packets: PacketSet) -> None:
     """Leave by the port, or enter the datapath behind it."""
     network, outport = walk.network, _cleared(packets).fields[OUTPORT]
@@ -170,7 +197,7 @@ def _leave(walk: SetWalk, packets: PacketSet) -> None:
 
 def _to_physical(walk: SetWalk, packets: PacketSet, port: LogicalPort) -> None:
     """A physical network takes packets from hosts with a bridge to it, and brings them to the other switches of the two ends on it."""
-    network, parties = walk.network, (walk.scene.sender, walk.scene.receiver)
+    network, parties = walk.network, (walk.scene.sender, walk.scene.receiver) if walk.scene.watched is None else ()
     if walk.scene.on_hosts:
         hosts = cases(packets.fields[HOST], packets.boxes)
         _lose(walk, packets, [box for host, some in hosts if not is_mapped(network, host, port) for box in some])

@@ -20,7 +20,9 @@ matched, the flow is only the `_uuid` of any flow of the table."""
 class PacketSet:
     """Packets that have the same fields, but for the bits that tell which of them it is."""
 
-    __slots__ = ("assumed", "boxes", "choices", "connections", "datapath", "fields", "gone", "hops", "pipeline", "stack", "table", "trail")
+    __slots__ = (
+        "assumed", "boxes", "choices", "connections", "datapath", "doubt", "fields", "gone", "hops", "pipeline", "stack", "table", "trail",
+    )  # fmt: skip
 
     def __init__(self, datapath: Datapath, fields: list[Bits], boxes: list[Box]) -> None:
         self.datapath, self.pipeline, self.table = datapath, Pipeline.INGRESS, 0
@@ -35,6 +37,8 @@ class PacketSet:
         """Which backend or next hop they have got, wherever there were several."""
         self.assumed: tuple[tuple[Bits, str], ...] = ()
         """Addresses that somebody behind a port is assumed to have."""
+        self.doubt = ""
+        """What decides whether they take this way at all, if that is nothing in the databases."""
         self.trail: Trail = None
         self.gone = False
         """Whether copies have been sent on, so that the end of the actions is no drop."""
@@ -44,6 +48,7 @@ class PacketSet:
         made = PacketSet(self.datapath, self.fields.copy(), self.boxes if boxes is None else boxes)
         made.pipeline, made.table, made.hops, made.connections = self.pipeline, self.table, self.hops, self.connections
         made.stack, made.choices, made.assumed, made.trail = self.stack, self.choices, self.assumed, self.trail
+        made.doubt = self.doubt
         return made
 
     def onward(self) -> PacketSet:
@@ -62,7 +67,7 @@ class PacketSet:
 
     def state(self) -> tuple[Any, ...]:
         """What sets at the same place must have in common to be one."""
-        return (*self.fields, self.connections, self.stack, self.choices, self.assumed, id(self.trail))
+        return (*self.fields, self.connections, self.stack, self.choices, self.assumed, self.doubt, id(self.trail))
 
     @property
     def ipv6(self) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
+from pyovn.logical.port_security import link_local
 from pyovn.reach.addresses import PortAddress, addresses_in
 from pyovn.reach.memory import remembered
 from pyovn.reach.network import ANY_HOST, MACHINES, ReadNetwork
@@ -64,5 +65,7 @@ def on_segments(network: ReadNetwork, party: Party) -> dict[LogicalPort, int]:
 def _is_entitled(member: PartyMember) -> bool:
     security = member.port.security if member.port else ()
     listed = addresses_in(security)
+    own = member.address
+    is_listed = own in listed or (own.ip == link_local(own.mac) and any(each.ipv6 and each.mac == own.mac for each in listed))
     # One word that is no address makes a whole entry invalid.
-    return not security or (member.address in listed and len(listed) == sum(len(entry.split()) - 1 for entry in security))
+    return not security or (is_listed and len(listed) == sum(len(entry.split()) - 1 for entry in security))

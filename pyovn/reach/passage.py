@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from pyovn.packet import slot
 from pyovn.reach.exchange import Sending, acknowledgment, replies, requests, understood
 from pyovn.reach.flows import TableId
+from pyovn.reach.forging import Attack
 from pyovn.reach.matches import match_sieve
 from pyovn.reach.network import ReadNetwork
 from pyovn.reach.packets import PacketSet
@@ -93,6 +94,6 @@ def take_southbound(network: ReadNetwork, changes: list[RowChange]) -> None:
     flows: dict[tuple[str, TableId], set[str]] = {}
     for datapath, flow in network.tables.take(changes):
         flows.setdefault((datapath, (flow["pipeline"], flow["table_id"])), set()).add(flow["match"])
-    passages = [(key, each) for key, each in network.memory.results.items() if type(each) is Passage] if flows else []
+    passages = [(key, each) for key, each in network.memory.results.items() if type(each) in (Passage, Attack)] if flows else []
     # A new flow that does not match now may match when an address set changes, so the passage depends on that from now on.
     network.memory.forget([key for key, passage in passages if network.memory.on_behalf(key, passage.meets, flows)])

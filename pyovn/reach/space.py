@@ -2,6 +2,9 @@
 
 A set is a list of disjoint boxes. A condition on one dimension divides a box into two; no other operation is needed, so every answer is
 exact. A set of ports that includes 65535 includes all numbers above it, too: that makes it a short negative integer.
+
+The packets of well-behaved senders differ in five dimensions. Those of senders that may forge have more (`headers.py`), and in the wide
+ones a `RangeSet` takes the integer's place.
 """
 
 from __future__ import annotations
@@ -9,15 +12,15 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from operator import and_
-from typing import TypeAlias
+from typing import Any, TypeAlias
 
 from pyovn.logical.sets import Range
 
-SENDER, TARGET, PROTOCOL, SOURCE_PORT, PORT = DIMENSIONS = range(5)
+SENDER, TARGET, PROTOCOL, SOURCE_PORT, PORT = range(5)
 """In what the packets that were sent differ: who sends, to whom, and what."""
 LAST = 0xFFFF
 
-Box: TypeAlias = tuple[int, ...]
+Box: TypeAlias = tuple[Any, ...]
 """The values of each dimension; none is empty."""
 Divided: TypeAlias = tuple[list[Box], list[Box]]
 """The packets for which a condition holds, and the others."""
@@ -59,7 +62,7 @@ def spread(boxes: Iterable[Box], dimension: int) -> int:
     return found
 
 
-def divide(boxes: list[Box], dimension: int, allowed: int) -> Divided:
+def divide(boxes: list[Box], dimension: int, allowed: Any) -> Divided:
     """The packets whose value is allowed, and the others."""
     inside, outside = [], []
     for box in boxes:
@@ -80,18 +83,17 @@ def tidy(boxes: list[Box]) -> list[Box]:
     before = 0
     while 1 < len(boxes) != before:
         before = len(boxes)
-        for dimension in reversed(DIMENSIONS):
+        varying = [dimension for dimension, values in enumerate(zip(*boxes)) if values.count(values[0]) < before]
+        for dimension in reversed(varying or [SENDER]):
             boxes = _joined(boxes, dimension)
     return boxes
 
 
 def _joined(boxes: list[Box], dimension: int) -> list[Box]:
-    if all(box[dimension] == boxes[0][dimension] for box in boxes):
-        return boxes
-    alike: dict[Box, int] = {}
+    alike: dict[Box, Any] = {}
     for box in boxes:
         others = box[:dimension] + box[dimension + 1 :]
-        alike[others] = alike.get(others, 0) | box[dimension]
+        alike[others] = alike[others] | box[dimension] if others in alike else box[dimension]
     return [(*others[:dimension], values, *others[dimension:]) for others, values in alike.items()]
 
 
@@ -104,8 +106,8 @@ def subtract(boxes: list[Box], others: Iterable[Box]) -> list[Box]:
         inside: list[Box] = []
         for box in boxes:
             (inside if box[TARGET] & other[TARGET] and all(map(and_, box, other)) else remaining).append(box)
-        for dimension in DIMENSIONS if inside else ():
-            inside, outside = divide(inside, dimension, other[dimension])
+        for dimension, values in enumerate(other) if inside else ():
+            inside, outside = divide(inside, dimension, values)
             remaining += outside
         boxes = remaining
     return boxes
@@ -113,7 +115,7 @@ def subtract(boxes: list[Box], others: Iterable[Box]) -> list[Box]:
 
 def is_to_itself(box: Box) -> bool:
     """Whether these are only packets of one machine to itself."""
-    return box[SENDER] == box[TARGET] and box[SENDER].bit_count() == 1
+    return bool(box[SENDER] == box[TARGET] and box[SENDER].bit_count() == 1)
 
 
 def holds(boxes: Iterable[Box], point: Sequence[int]) -> bool:

@@ -10,12 +10,13 @@ from pyovn.logical.actions.reader import subfield_of
 from pyovn.logical.tables import Pipeline
 from pyovn.packet import slot
 from pyovn.reach import connections as ct
+from pyovn.reach import headers
 from pyovn.reach.addresses import parse_address
 from pyovn.reach.connections import CommittedFlow, Ends, Zone, ends_of, put_ends, same_ends, turned
 from pyovn.reach.network import ANY_HOST
 from pyovn.reach.output import alternatives
 from pyovn.reach.packets import PacketSet
-from pyovn.reach.space import subtract
+from pyovn.reach.space import divide, subtract
 from pyovn.reach.values import HOST, INPORT, OUTPORT, cases, cut, equal, having, same_host, write
 from pyovn.reach.walk import SetWalk, effect
 
@@ -60,7 +61,7 @@ def _has_begun(packets: PacketSet, connection: CommittedFlow) -> bool:
 def _track(packets: PacketSet, state: int, connection: CommittedFlow | None) -> None:
     """Write what conntrack knows to the packets' metadata."""
     fields = packets.fields
-    fields[slot.CT_STATE] = state | ct.TRACKED
+    fields[slot.CT_STATE], fields[slot.NW_FRAG] = state | ct.TRACKED, fields[slot.NW_FRAG] and headers.AS_TRACKED
     fields[slot.CT_MARK], fields[slot.CT_LABEL] = (connection.mark, connection.label) if connection else (0, 0)
     for at, value in zip(ct.ORIGINAL, connection.sent if connection else ends_of(fields)):
         fields[at] = value
@@ -83,8 +84,11 @@ def _look_up(packets: PacketSet, zone: Zone, *, nat: bool) -> Iterator[PacketSet
 
 
 def _unknown(packets: PacketSet) -> Iterator[PacketSet]:
-    """Packets of no connection. Replies of TCP and ping cannot begin one."""
-    divided = (packets.boxes, []) if packets.is_echo_reply else having(packets.fields[slot.TCP_FLAGS], ACK, ACK, packets.boxes)
+    """Packets of no connection. Replies of TCP and ping cannot begin one; of forged packets a dimension tells."""
+    if len(packets.boxes[0]) > headers.VALIDITY:
+        divided = divide(packets.boxes, headers.VALIDITY, headers.INVALID)
+    else:
+        divided = (packets.boxes, []) if packets.is_echo_reply else having(packets.fields[slot.TCP_FLAGS], ACK, ACK, packets.boxes)
     for state, boxes in zip((ct.INVALID, ct.NEW), divided):
         if boxes:
             some = packets.copy(boxes)

@@ -109,9 +109,9 @@ def _words(boxes: list[Box]) -> Iterator[str]:
             yield text if sources == CLIENT_PORTS else f"{text} (from port {_shown(sources)})"
     rest = 0
     for box in boxes:
-        rest |= box[PROTOCOL] & OTHERS
+        rest |= box[PROTOCOL] & ~sum(1 << number for number in (ICMP, *NAMES))
     if rest:
-        yield "other" if rest == OTHERS else f"ip/{_shown(rest)}"
+        yield "other" if rest & OTHERS == OTHERS else f"ip/{_shown(rest)}"
 
 
 def _by_sources(boxes: list[Box]) -> dict[int, int]:

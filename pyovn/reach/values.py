@@ -6,12 +6,13 @@ condition on a register is always a condition on the packet that was sent.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple, TypeAlias
 
+from pyovn.logical.sets import Range, merge, to_cubes
 from pyovn.openflow.fields import FIELDS, Subfield
 from pyovn.packet import slot
-from pyovn.reach.origins import BitSource
+from pyovn.reach.origins import BitSource, contains
 from pyovn.reach.space import TARGET, Box, Divided, divide, members, spread
 
 INPORT, OUTPORT, FLAGS = slot.REG0 + 14, slot.REG0 + 15, slot.REG0 + 10
@@ -148,6 +149,30 @@ def number_at(value: Bits, element: int) -> int:
     return number
 
 
+def number_in(value: Bits, packet: Sequence[int]) -> int:
+    """What a value is in one packet, which has an element of each dimension."""
+    if isinstance(value, int):
+        return value
+    number = 0
+    for bits, origin, at in reversed(value):
+        number = number << bits | (at if origin is None else origin.at(packet[origin.dimension]) >> at & (1 << bits) - 1)
+    return number
+
+
+def within(value: Bits, ranges: Sequence[Range], boxes: list[Box]) -> Divided:
+    """Divide packets by whether a value is in one of the merged ranges."""
+    if isinstance(value, int):
+        return (boxes, []) if contains(ranges, value) else ([], boxes)
+    origin = whole_origin(value)
+    if origin is not None:
+        return divide(boxes, origin.dimension, origin.within(ranges))
+    inside: list[Box] = []
+    for wanted, mask in to_cubes(ranges, sum(piece.bits for piece in value)):
+        more, boxes = having(value, wanted, mask, boxes)
+        inside += more
+    return inside, boxes
+
+
 def having(value: Bits, wanted: int, mask: int, boxes: list[Box]) -> Divided:
     """Divide packets by whether some bits of a value are as wanted; the mask -1 means all."""
     if isinstance(value, int):
@@ -180,6 +205,21 @@ def cases(value: Bits, boxes: list[Box]) -> Iterator[tuple[int, list[Box]]]:
         alike[number] = alike.get(number, 0) | 1 << element
     for number, elements in alike.items():
         yield number, divide(boxes, dimension, elements)[0]
+
+
+def is_chosen(value: Bits) -> bool:
+    """Whether a value is one that a sender chooses freely, so that it may be very many numbers."""
+    return not isinstance(value, int) and any(piece.origin and piece.origin.dimension > TARGET for piece in value)
+
+
+def looked_up(value: Bits, keys: Collection[int], boxes: list[Box]) -> tuple[list[tuple[int, list[Box]]], list[Box]]:
+    """The packets for which a value is each of some keys, and those for which it is none."""
+    if not is_chosen(value):
+        found = list(cases(value, boxes)) if keys else []
+        others = [box for number, some in found if number not in keys for box in some] if keys else boxes
+        return [each for each in found if each[0] in keys], others
+    known, others = within(value, merge((key, key) for key in keys), boxes)
+    return [(key, some) for key in keys if known and (some := having(value, key, -1, known)[0])], others
 
 
 def equal(one: Bits, other: Bits, boxes: list[Box]) -> Divided:

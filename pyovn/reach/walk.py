@@ -7,11 +7,12 @@ packets the network tells apart, not on how many packets there are.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from heapq import heappop, heappush
 from typing import Any, TypeAlias
 
 from pyovn.logical.actions.environment import Action
+from pyovn.logical.sets import Range
 from pyovn.logical.tables import Pipeline
 from pyovn.logical.templates import expand_templates
 from pyovn.packet import slot
@@ -20,10 +21,10 @@ from pyovn.reach.matches import actions_of, match_sieve
 from pyovn.reach.network import ANY_HOST, NO_HOST, ReadNetwork
 from pyovn.reach.packets import PacketSet
 from pyovn.reach.parties import Party
-from pyovn.reach.space import Box, is_to_itself, tidy
+from pyovn.reach.space import Box, Divided, is_to_itself, tidy
 from pyovn.reach.values import HOST, Bits, cases, cut
 from pyovn.trace.network import Row
-from pyovn.value import Value
+from pyovn.value import Value, replace
 
 MAX_HOPS = 40
 """Packets that pass more datapaths go round in circles."""
@@ -48,10 +49,14 @@ class Scene(Value, frozen=True):
     visits: Visits | None = None
     answering: bool = False
     """Whether the packets are replies."""
+    watched: Mapping[str, Sequence[Range]] | None = None
+    """For senders that forge: the ports at which any packet counts, each with the addresses that its machine answers ARP for."""
+    absent: frozenset[int] = frozenset()
+    """Hosts that are taken to be off."""
 
     def turned(self) -> Scene:
         """The scene of the replies."""
-        return Scene(self.network, self.receiver, self.sender, self.on_hosts, self.tracing, self.visits, not self.answering)
+        return replace(self, sender=self.receiver, receiver=self.sender, answering=not self.answering)
 
 
 Effect: TypeAlias = Callable[["SetWalk", PacketSet, Any], Sequence[PacketSet] | None]
@@ -73,7 +78,7 @@ def effect(*kinds: type) -> Callable[[Effect], Effect]:
 class SetWalk:
     """The way of some packets. They leave the network by `exit_port` even if a router is behind it."""
 
-    def __init__(self, scene: Scene, packets: PacketSet, exit_port: Bits = 0) -> None:
+    def __init__(self, scene: Scene, sets: Iterable[PacketSet], exit_port: Bits = 0) -> None:
         self.scene, self.network, self.exit_port = scene, scene.network, exit_port
         self.delivered: list[PacketSet] = []
         """What has left the network, by its `outport`."""
@@ -82,7 +87,8 @@ class SetWalk:
         self._waiting: dict[tuple[int, int, str], list[PacketSet]] = {}
         self._order: list[tuple[int, int, str]] = []
         self.network.pause()
-        self.send(packets.copy())
+        for packets in sets:
+            self.send(packets.copy())
         while self._order:
             for each in merged(self._waiting.pop(heappop(self._order))):
                 self._visit(each)
@@ -117,22 +123,33 @@ class SetWalk:
 
     def _visit(self, packets: PacketSet) -> None:
         """Divide packets among the flows of their table."""
-        table, left = self._table(packets), packets.boxes
+        table = self._table(packets)
         flows = table.few
         for index in table.indexes:
-            flows = flows + index.candidates(packets.fields, left, self.network.port_number.names.__getitem__)
-        for flow in sorted(flows, key=precedence) if table.indexes else flows:
-            is_template = "^" in flow["match"] or "^" in flow["actions"]
-            left = self._try_template(flow, packets, left) if is_template else self._try(flow, packets, left)
-            if not left:
-                return
-        self.lost.append(self._matched({"_uuid": table.any_uuid()}, packets, left))
+            flows = flows + index.candidates(packets.fields, packets.boxes, self.network.port_number.names.__getitem__)
+        if left := self._try_all(sorted(flows, key=precedence) if table.indexes else flows, packets):
+            self.lost.append(self._matched({"_uuid": table.any_uuid()}, packets, left))
 
-    def _try(self, flow: Row, packets: PacketSet, boxes: list[Box]) -> list[Box]:
-        """Run a flow on the packets that it matches; returns the others."""
-        self.network.steps += 1 + len(boxes) // 8
+    def _try_all(self, flows: list[Row], packets: PacketSet) -> list[Box]:
+        """Run on each packet the first flow that it matches; returns those that match none."""
+        left = packets.boxes
+        for flow in flows:
+            left = self._try(flow, packets, left)
+            if not left:
+                break
+        return left
+
+    def _sift(self, flow: Row, packets: PacketSet, boxes: list[Box]) -> Divided:
+        """Divide packets by whether they match a flow."""
         seen = packets.as_tracked() if packets.fields[slot.CT_MARK] and self.network.is_translated(flow) else packets
-        inside, outside = match_sieve(flow["match"])(self.network, seen, boxes)
+        return match_sieve(flow["match"])(self.network, seen, boxes)
+
+    def _try(self, flow: Row, packets: PacketSet, boxes: list[Box], *, is_filled: bool = False) -> list[Box]:
+        """Run a flow on the packets that it matches; returns the others."""
+        if not is_filled and ("^" in flow["match"] or "^" in flow["actions"]):
+            return self._try_template(flow, packets, boxes)
+        self.network.steps += 1 + len(boxes) // 8
+        inside, outside = self._sift(flow, packets, boxes)
         # Nobody asks what a machine sends to itself, and taking that out would leave a box for each machine.
         if not inside or (outside and all(map(is_to_itself, inside))):
             return boxes
@@ -161,7 +178,7 @@ class SetWalk:
             chassis = self.network.chassis(host)
             row = self.network.southbound.one("Chassis_Template_Var", "chassis", chassis["name"]) if chassis else None
             filled = {column: expand_templates(flow[column], row["variables"] if row else {}) for column in ("match", "actions")}
-            left += self._try(flow | filled, packets, some)
+            left += self._try(flow | filled, packets, some, is_filled=True)
         return tidy(left)
 
     def _matched(self, flow: Row, packets: PacketSet, boxes: list[Box]) -> PacketSet:

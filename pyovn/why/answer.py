@@ -15,7 +15,7 @@ from pyovn.why.causes.ordered import causes
 from pyovn.why.depends import depends
 from pyovn.why.endpoints import check_sender, find_end, member_of, unknown_name
 from pyovn.why.entry import aliases, entry_of, seen_from_outside
-from pyovn.why.notes import notes
+from pyovn.why.notes import doubts, notes
 from pyovn.why.packet_trace import packet_traces
 from pyovn.why.question import Question, kind_of
 from pyovn.why.result import Answer, Cause, Unclear
@@ -24,17 +24,18 @@ from pyovn.why.way import hops
 MAX_ADDRESSES = 8
 
 
-def answer(northbound: Fetch, southbound: Fetch, source: str, destination: str, traffic: str = "icmp") -> Answer:
+def answer(northbound: Fetch, southbound: Fetch, source: str, destination: str, traffic: str = "icmp", *, on_hosts: bool = True) -> Answer:
     """Whether traffic from `source` reaches `destination`, each a port, a machine's name, an address, or `internet`. The databases are on
     a server (`pyovn.cli.why.servers.fetch_through`), or in this process (`pyovn.reach.store.fetch_in`). Raises `Unclear` if a name fits
     nothing, or more than one port."""
     network, asked = ReadNetwork(northbound, southbound), traffic_of([traffic])
-    start, goal = find_end(network, source), find_end(network, destination)
+    start = find_end(network, source)
+    goal = find_end(network, destination, start)
     if start is None or goal is None:
         raise unknown_name(network, destination if start else source)
     if not is_one_kind(asked):
         raise Unclear(f"{traffic}: to which port? For example tcp/443")
-    return decide(Question(network, start, goal, kind_of(asked[0])))
+    return decide(Question(network, start, goal, kind_of(asked[0]), on_hosts))
 
 
 def traffic_of(words: Sequence[str]) -> tuple[Box, ...]:
@@ -54,11 +55,21 @@ def decide(question: Question) -> Answer:
     """`explain`, and after a no the receiver's other addresses: from outside these count, else they are mentioned."""
     start, goal, found = question.start, question.goal, explain(question)
     if found.reached:
-        return found
+        return _by_family(question, found)
     others = [goal.at(each) for each in goal.addresses[1:] if goal.port] if start.port else aliases(question.network, goal)
     answers = (explain(replace(question, goal=other)) for other in others[:MAX_ADDRESSES] if goal.name not in goal.addresses)
     working = next((each for each in answers if each.reached), None)
     return replace(found, notes=(*found.notes, working.sentence)) if working and start.port else working or found
+
+
+def _by_family(question: Question, found: Answer) -> Answer:
+    """A yes by IPv4, which says so if both ends have IPv6, too, and that does not work."""
+    if len(question.families) < 2:
+        return found
+    other = explain(replace(question, goal=question.goal._replace(addresses=tuple(question.goal.family(ipv6=True)))))
+    if other.reached:
+        return found
+    return replace(found, sentence=f"{found.sentence}, by IPv4 only", notes=(*found.notes, f"by IPv6: {other.sentence}"))
 
 
 def explain(question: Question) -> Answer:
@@ -70,11 +81,10 @@ def explain(question: Question) -> Answer:
     goal = question.goal if start.port else seen_from_outside(network, question.goal)
     question = replace(question, goal=goal, entry=start.port or entry_of(network, goal))
     attempts = [(each, list(causes(each))) for each in _sent(question)]
-    working = next((each for each, found in attempts if not found), None)
-    if working is None:
+    if all(found for _, found in attempts):
         # One backend or route with an unknown end makes the answer unknown.
         return _no(*min(attempts, key=lambda attempt: attempt[1][0].certain))
-    return _yes(working, [found[0] for _, found in attempts if found])
+    return _yes([each for each, found in attempts if not found], [found[0] for _, found in attempts if found])
 
 
 def _sent(question: Question) -> list[Question]:
@@ -89,13 +99,15 @@ def _sent(question: Question) -> list[Question]:
     return [replace(question, there=there, back=back, later=later) for there, back, later in ways]
 
 
-def _yes(question: Question, failing: list[Cause]) -> Answer:
-    """The answer if the packet and its reply arrive."""
+def _yes(working: list[Question], failing: list[Cause]) -> Answer:
+    """The answer if the packet and its reply arrive, by some backends or routes."""
+    question = working[0]
     about = question.start.name, question.goal.name, str(question.traffic)
     sentence = f"{question.start.name} reaches {question.goal.name}"
     ways = hops(question, question.there), hops(question, question.back)
     seen = dict.fromkeys([*(f"not always: {cause.sentence}" for cause in failing), *notes(question)])
-    return Answer(*about, True, sentence, *ways, depends=tuple(dict.fromkeys(depends(question))), notes=tuple(seen))
+    rests_on = tuple(dict.fromkeys(line for each in working for line in depends(each)))
+    return Answer(*about, True, sentence, *ways, depends=rests_on, notes=tuple(seen), certain=not any(doubts(question)))
 
 
 def _no(question: Question, found: list[Cause]) -> Answer:

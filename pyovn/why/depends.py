@@ -38,8 +38,7 @@ DECIDING: dict[Stage | None, tuple[str, ...]] = {
 def depends(question: Question) -> Iterator[str]:
     """Lines about the way there and the way back; some come twice."""
     for leg in question.legs:
-        for table in leg.tables:
-            yield from _of_row(question, table)
+        yield from deciding_rows(question, leg)
         routers = {port.name for port, _ in question.routers(question.network.datapath(leg.port.datapath))}
         if leg.port.kind in PHYSICAL and leg.next_hop != leg.destination:
             yield f"a route to {leg.destination} via {leg.next_hop} outside"
@@ -65,6 +64,11 @@ def _of_exit(question: Question, leg: Leg, port: LogicalPort) -> Iterator[str]:
         yield f"that {port.name} has the address {address}, or forwards to it"
     elif port.kind in OUTWARD and address != leg.destination:
         yield f"a machine with the address {address} behind {port.name}"
+
+
+def deciding_rows(question: Question, leg: Leg) -> Iterator[str]:
+    """The northbound rows that have decided on a way."""
+    return (line for table in leg.tables for line in _of_row(question, table))
 
 
 def _of_row(question: Question, table: Passed) -> Iterator[str]:

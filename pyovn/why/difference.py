@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.ovsdb.change import Change
+from pyovn.reach.links import links
 from pyovn.reach.network import PHYSICAL, ReadNetwork
 from pyovn.reach.space import Box, subtract
 from pyovn.reach.traffic import ALL
@@ -14,7 +15,7 @@ from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import FlowIds
 from pyovn.trace.network import as_list
 from pyovn.why.endpoints import End, plain_address
-from pyovn.why.entry import balanced, external_addresses, links
+from pyovn.why.entry import balanced, external_addresses
 from pyovn.why.groups import OUTSIDE, EndGroup, EndSet, ends_in, everybody
 from pyovn.why.listing import TrafficLine, lines
 from pyovn.why.survey import Reachability, SurveyTerms

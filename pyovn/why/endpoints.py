@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.reach.addresses import SOMEBODY, PortAddress, addresses_in, is_within, mac_in, parse_address, text_of
+from pyovn.reach.addresses import NO_UNICAST, SOMEBODY, PortAddress, addresses_in, is_within, mac_in, parse_address, text_of
+from pyovn.reach.links import distances
 from pyovn.reach.memory import remembered
 from pyovn.reach.network import MACHINES, PAIRED, ReadNetwork, is_dynamic
 from pyovn.reach.parties import PartyMember
@@ -15,7 +16,6 @@ from pyovn.trace.network import LogicalPort, Row, as_list
 from pyovn.why.result import Unclear
 from pyovn.why.words import nearest, some_of
 
-NO_UNICAST = ("0.0.0.0/8", "127.0.0.0/8", "224.0.0.0/4", "255.255.255.255", "::/127", "ff00::/8")
 LINK_LOCAL = PortAddress(0xA9FE0000, False, 0xFFFF0000)
 
 
@@ -41,11 +41,14 @@ class End(NamedTuple):
 
 
 INTERNET = End("internet", "the internet", None, ("1.1.1.1", "2606:4700:4700::1111"))
-"""Addresses that no network of its own has stand for it."""
+"""Where single packets are followed, addresses that no network of its own has stand for it."""
+NEIGHBOR = End("physical", "a neighbor outside", None, ())
+"""Anybody on a physical network or in another availability zone. Like a subnet outside it has no addresses, and only `never` knows it."""
 
 
-def find_end(network: ReadNetwork, text: str) -> End | None:
-    """Who is meant by a port, a machine's name or an address. Raises `Unclear` if several are."""
+def find_end(network: ReadNetwork, text: str, asker: End | None = None) -> End | None:
+    """Who is meant by a port, a machine's name or an address; of several tenants' addresses, the one nearest to the asker.
+    Raises `Unclear` if several are."""
     port, address = network.port(text), plain_address(text)
     name, _, own = text.rpartition("@")
     if text == INTERNET.key:
@@ -60,6 +63,10 @@ def find_end(network: ReadNetwork, text: str) -> End | None:
         end = find_end(network, name)
         return end and end.at(plain_address(own))._replace(name=end.name)
     found = owners(network, address) if address else _called(network, text)
+    if len(found) > 1 and address and asker and asker.port:
+        far = distances(network, asker.port.datapath)
+        nearest_links = min(far.get(each.datapath, len(far)) for each in found)
+        found = [each for each in found if far.get(each.datapath, len(far)) == nearest_links]
     if len(found) > 1:
         fits = "is the address of" if address else "fits"
         raise Unclear(f"{text} {fits} {len(found)} ports; name one of them: {some_of([each.name for each in found])}")

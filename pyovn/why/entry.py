@@ -5,9 +5,11 @@ from __future__ import annotations
 from functools import lru_cache
 
 from pyovn.reach.addresses import PortAddress, parse_address
+from pyovn.reach.links import links
 from pyovn.reach.memory import remembered
-from pyovn.reach.network import PHYSICAL, ReadNetwork
-from pyovn.schemas.sb_settings import DatapathIds, PortOptions
+from pyovn.reach.network import ReadNetwork
+from pyovn.reach.outside import physical_ports
+from pyovn.schemas.sb_settings import DatapathIds
 from pyovn.trace.network import LogicalPort, Row, as_list
 from pyovn.why.endpoints import End, plain_address
 
@@ -20,7 +22,7 @@ def entry_of(network: ReadNetwork, goal: End) -> LogicalPort | None:
         ports = sorted((own.ip != asked.ip, name) for name, own in _router_addresses(network) if own.covers(asked))
         near = [port.datapath for _, name in ports[:1] if (port := network.port(name))]
     if asked is not None and not near and str(asked) in balanced(network):
-        return next(iter(_physical_ports(network).values()), [None])[0]
+        return next(iter(physical_ports(network).values()), [None])[0]
     found = next(filter(None, (_nearest_outside(network, datapath) for datapath in near)), [])
     on_link = (port for port in found for _, own in network.routers(port.datapath) if asked and own.covers(asked))
     return next(on_link, found[0]) if found else None
@@ -45,41 +47,9 @@ def _router_addresses(network: ReadNetwork) -> list[tuple[str, PortAddress]]:
 
 
 @remembered
-def _physical_ports(network: ReadNetwork) -> dict[str, list[LogicalPort]]:
-    """The ports to physical networks by datapath."""
-    rows = network.southbound.among("Port_Binding", "type", PHYSICAL)
-    network.southbound.note("Port_Binding", "logical_port", rows)
-    found: dict[str, list[LogicalPort]] = {}
-    for port in filter(None, map(network.port, sorted(row["logical_port"] for row in rows))):
-        found.setdefault(port.datapath, []).append(port)
-    return found
-
-
-@remembered
-def links(network: ReadNetwork) -> dict[str, set[str]]:
-    """The datapaths that each one is linked to."""
-    rows = network.southbound.among("Port_Binding", "type", ("patch", "l3gateway"), columns="logical_port datapath options")
-    homes = {row["logical_port"]: row["datapath"] for row in rows}
-    found: dict[str, set[str]] = {}
-    for row in (row for row in rows if PortOptions.peer(row["options"]) in homes):
-        found.setdefault(row["datapath"], set()).add(homes[PortOptions.peer(row["options"])])
-    return found
-
-
-def distances(network: ReadNetwork, datapath: str) -> dict[str, int]:
-    """How many links away each datapath is that is connected to this one."""
-    found, queue, linked = {datapath: 0}, [datapath], links(network)
-    for each in queue:
-        new = [other for other in linked.get(each, ()) if other not in found]
-        found |= dict.fromkeys(new, found[each] + 1)
-        queue += new
-    return found
-
-
-@remembered
 def _nearest_outside(network: ReadNetwork, datapath: str) -> list[LogicalPort]:
     """The ports to physical networks that are the fewest switches and routers away."""
-    seen, turn, physical, linked = {datapath}, {datapath}, _physical_ports(network), links(network)
+    seen, turn, physical, linked = {datapath}, {datapath}, physical_ports(network), links(network)
     while turn and turn.isdisjoint(physical):
         turn = {other for each in turn for other in linked.get(each, ())} - seen
         seen |= turn

@@ -7,25 +7,32 @@ import shlex
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from pyovn.reach.hosts import behind, is_compiled
 from pyovn.reach.memory import remembered
 from pyovn.reach.network import ReadNetwork
-from pyovn.reach.space import Box, is_to_itself, subtract
+from pyovn.reach.ranges import Undecidable
+from pyovn.reach.space import Box, subtract
 from pyovn.value import Value, replace
 from pyovn.why.answer import traffic_of
-from pyovn.why.endpoints import INTERNET, End
-from pyovn.why.groups import OUTSIDE, find_group
-from pyovn.why.listing import TrafficLine, explained, lines
+from pyovn.why.endpoints import INTERNET, NEIGHBOR, End
+from pyovn.why.exposure import ExposureTerms, arrivals
+from pyovn.why.groups import OUTSIDE, EndGroup, ends_in, find_group, grouped
+from pyovn.why.listing import TrafficLine, explained, lines, single_families
+from pyovn.why.notes import NOT_COMPILED, not_following
 from pyovn.why.result import Answer, Unclear
 from pyovn.why.survey import Reachability, SurveyTerms, survey
 from pyovn.why.unknown import is_stranger, may_be_outside, undecided
+from pyovn.why.witness import Exposed, best_witness
 
 OK, FAILED, UNCLEAR = "ok", "failed", "unclear"
 NOT_EXAMINED = (
-    "senders that forge addresses, skip ARP, use source ports below 1024, or send fragments or DSCP marks",
-    "link-local and broadcast addresses, and those that a machine has only in port_security or by a virtual port",
-    "ports that a load balancer translates to the ones named",
+    "ARP, IPv6 neighbor discovery, MLD and other frames that are not IP",
+    "packets of connections that exist already, and the network's own answers to forged addresses",
+    "what machines pass on of their own accord, and addresses of theirs that no database has",
 )
-OUTSIDE_NOT_EXAMINED = f"outside addresses other than {' and '.join(INTERNET.addresses)}, also neighbors on a physical network"
+"""What is beyond any `never`."""
+TRUSTED = "senders that forge addresses or headers, or send to broadcast or link-local addresses; neighbors outside (--well-behaved)"
+SAMPLED = f"for `must`, other addresses of the internet than {' and '.join(INTERNET.addresses)}"
 _COMMENT = re.compile(r"""('[^']*'|"(?:\\.|[^"\\])*"|\\.)|(?<!\S)#.*""")
 """Quoted text, or a comment. `shlex` would begin one in the middle of a word, too."""
 
@@ -56,7 +63,10 @@ class CheckResult(Value, frozen=True):
     unknown: tuple[TrafficLine, ...] = ()
     """What may pass, by a way that no database knows."""
     not_examined: tuple[str, ...] = ()
-    """What a `never` that holds says nothing about."""
+    """What a line that holds says nothing about."""
+    only_ipv4: tuple[TrafficLine, ...] = ()
+    only_ipv6: tuple[TrafficLine, ...] = ()
+    """What a `must` gets by only one family, though both ends have the other, too."""
 
 
 def parse_expectations(name: str, text: str) -> list[Expectation]:
@@ -80,21 +90,68 @@ def _expectation(number: int, words: list[str]) -> Expectation:
     return Expectation(number, shlex.join(words), must, words[1], words[2], traffic_of(words[3:] or ["icmp" if must else "all"]))
 
 
-@remembered
-def check(network: ReadNetwork, expected: Expectation, on_hosts: bool) -> CheckResult:
+def check(network: ReadNetwork, expected: Expectation, on_hosts: bool, well_behaved: bool = False) -> CheckResult:
     """Follow an expectation's packets. `never` is not met by a host that happens to be away, nor by replies that are lost."""
-    terms = SurveyTerms(expected.traffic, on_hosts and expected.must, by_aliases=not expected.must)
+    found = _by_flows(network, expected, on_hosts, well_behaved)
+    doubt = _outdated(network, expected) if found.result == OK and on_hosts else ""
+    return CheckResult(expected.line, expected.text, UNCLEAR, doubt) if doubt else found
+
+
+def _groups(network: ReadNetwork, expected: Expectation) -> list[EndGroup]:
+    return [find_group(network, text, not expected.must) for text in (expected.source, expected.destination)]
+
+
+@remembered
+def _by_flows(network: ReadNetwork, expected: Expectation, on_hosts: bool, well_behaved: bool) -> CheckResult:
     try:
-        groups = find_group(network, expected.source), find_group(network, expected.destination)
-        parts = survey(network, *groups, terms)
-        if all(is_to_itself(part.asked[0]) for part in parts):
+        groups = _groups(network, expected)
+        if len(ends_in(groups[0]) | ends_in(groups[1])) == 1:
             raise Unclear("both ends are the same")
-        found = _judged(network, expected, parts, on_hosts=terms.on_hosts)
-        if found.result != OK or expected.must:
-            return found
-        return replace(found, not_examined=tuple(_not_examined(network, {end for group in groups for end in group.get(OUTSIDE, ())})))
-    except Unclear as error:
+        return _must(network, expected, groups, on_hosts) if expected.must else _never(network, expected, groups, well_behaved)
+    except (Unclear, Undecidable) as error:
         return CheckResult(expected.line, expected.text, UNCLEAR, str(error))
+
+
+def _must(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], on_hosts: bool) -> CheckResult:
+    parts = survey(network, groups[0], groups[1], SurveyTerms(expected.traffic, on_hosts))
+    found = _judged(network, expected, parts, on_hosts=on_hosts)
+    if found.result != OK:
+        return found
+    only_ipv4, only_ipv6 = single_families(network, parts)
+    limits = (SAMPLED,) if any(INTERNET in group.get(OUTSIDE, ()) for group in groups) else ()
+    return replace(found, not_examined=limits, only_ipv4=only_ipv4, only_ipv6=only_ipv6)
+
+
+def _never(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], well_behaved: bool) -> CheckResult:
+    """Ordinary packets between known addresses come first: they are few, and have the plainest explanations."""
+    limits = list(_strangers(network, {end for group in groups for end in group.get(OUTSIDE, ())}))
+    known = [grouped(end for end in ends_in(group) if end.addresses) for group in groups]
+    parts = survey(network, known[0], known[1], SurveyTerms(expected.traffic, False, by_aliases=True)) if all(known) else []
+    plain = _judged(network, expected, parts, on_hosts=False)
+    if plain.result == FAILED:
+        return plain
+    found = list(arrivals(network, ends_in(groups[0]), ends_in(groups[1]), ExposureTerms(expected.traffic, well_behaved)))
+    sure = [each for each in found if not each.doubt]
+    if not sure and (plain.result != OK or not found):
+        return replace(plain, not_examined=(*limits, *[TRUSTED] * well_behaved, *NOT_EXAMINED)) if plain.result == OK else plain
+    example, listed = best_witness(sure or found).answer(), lines(network, [Exposed(network, sure or found)], lambda part: part.boxes)
+    if sure:
+        return CheckResult(expected.line, expected.text, FAILED, against=listed, example=example)
+    return CheckResult(expected.line, expected.text, UNCLEAR, example.sentence, example=example, unknown=listed)
+
+
+@remembered
+def _outdated(network: ReadNetwork, expected: Expectation) -> str:
+    """Says so if a line depends on hosts whose flows may be others than those that were followed, or that may be off."""
+    if not is_compiled(network):
+        return NOT_COMPILED
+    late, groups = behind(network), _groups(network, expected)
+    if late and expected.must:
+        terms = SurveyTerms(expected.traffic, absent=late)
+        late = late if any(part.missing for part in survey(network, groups[0], groups[1], terms)) else frozenset()
+    elif late and OUTSIDE not in groups[0] | groups[1]:
+        late &= {network.host_of(end.port) for group in groups for end in ends_in(group) if end.port}
+    return not_following(network, late) if late else ""
 
 
 def _judged(network: ReadNetwork, expected: Expectation, parts: list[Reachability], *, on_hosts: bool) -> CheckResult:
@@ -114,11 +171,9 @@ def _judged(network: ReadNetwork, expected: Expectation, parts: list[Reachabilit
     return CheckResult(expected.line, expected.text, result, error, against, example, undetermined)
 
 
-def _not_examined(network: ReadNetwork, portless: set[End]) -> Iterator[str]:
-    """The limits of a `never` that holds. Raises `Unclear` for an address that nobody can have, which is likely to be misspelt."""
-    for address in sorted(end.key for end in portless if is_stranger(network, end)):
-        if not may_be_outside(network, address):
-            raise Unclear(f"nobody has the address {address}")
-        yield f"whether anybody has the address {address}; it was taken for one outside"
-    yield from [OUTSIDE_NOT_EXAMINED] * (INTERNET in portless)
-    yield from NOT_EXAMINED
+def _strangers(network: ReadNetwork, portless: set[End]) -> Iterator[str]:
+    """Addresses that were taken for ones outside. Raises `Unclear` for one that nobody can have, which is likely to be misspelt."""
+    for text in sorted(end.key for end in portless if end != NEIGHBOR and is_stranger(network, end)):
+        if not may_be_outside(network, text):
+            raise Unclear(f"there is no machine in {text}" if "/" in text else f"nobody has the address {text}")
+        yield f"whether anybody has {'an address in' if '/' in text else 'the address'} {text}; it was taken for one outside"

@@ -9,7 +9,7 @@ from pyovn.reach.addresses import is_within, parse_address
 from pyovn.reach.memory import remembered
 from pyovn.reach.network import MACHINES, ReadNetwork
 from pyovn.trace.network import as_list
-from pyovn.why.endpoints import INTERNET, End, end_of, find_end, plain_address, unknown_name
+from pyovn.why.endpoints import INTERNET, NEIGHBOR, End, end_of, find_end, plain_address, unknown_name
 from pyovn.why.result import Unclear
 from pyovn.why.words import some_of
 
@@ -49,38 +49,43 @@ def everybody(network: ReadNetwork) -> EndGroup:
     return found | {OUTSIDE: frozenset([INTERNET])}
 
 
-def single_end(network: ReadNetwork, text: str) -> End | None:
+def single_end(network: ReadNetwork, text: str, asker: End | None = None) -> End | None:
     """The end that a word names by itself, and not as a group. A port's own name counts first, a machine's other names last."""
     if text == "any" or text.startswith(("@", "switch:")):
         return None
     is_plain = network.port(text) or text == INTERNET.key or plain_address(text.rpartition("@")[2])
-    return find_end(network, text) if is_plain or (not _switches(network, text) and _port_group(network, text) is None) else None
+    is_single = is_plain or (not _switches(network, text) and _port_group(network, text) is None)
+    return find_end(network, text, asker) if is_single else None
 
 
 @remembered
-def find_group(network: ReadNetwork, text: str) -> EndGroup:
-    """Who is meant by words between commas; one that begins with `-` is left out. Raises `Unclear`."""
+def find_group(network: ReadNetwork, text: str, wide: bool = False) -> EndGroup:
+    """Who is meant by words between commas; one that begins with `-` is left out. With `wide`, an end may be a range of addresses outside.
+    Raises `Unclear`."""
     words = [text] if network.port(text) else text.split(",")
     found: EndGroup = {}
     for word in words:
         if word.startswith("-") and len(words) > 1:
-            for datapath, ends in _named(network, word[1:]).items():
-                keys = {end.key for end in ends}
+            for datapath, ends in _named(network, word[1:], wide=wide).items():
+                keys = {end.key for end in ends} | ({NEIGHBOR.key} if INTERNET in ends else set())
                 found[datapath] = frozenset(end for end in found.get(datapath, ()) if end.key not in keys)
         else:
-            for datapath, ends in _named(network, word).items():
+            for datapath, ends in _named(network, word, wide=wide).items():
                 found[datapath] = grouped([*found[datapath], *ends])[datapath] if datapath in found else ends
     if not any(found.values()):
         raise Unclear(f"there is no machine in {text}")
     return {datapath: ends for datapath, ends in found.items() if ends}
 
 
-def _named(network: ReadNetwork, word: str) -> EndGroup:
+def _named(network: ReadNetwork, word: str, *, wide: bool) -> EndGroup:
     if word == "any":
-        return everybody(network)
+        return everybody(network) | ({OUTSIDE: frozenset([INTERNET, NEIGHBOR])} if wide else {})
+    if wide and word == NEIGHBOR.key and not network.port(word) and not _switches(network, word) and _port_group(network, word) is None:
+        return grouped([NEIGHBOR])
     if "/" in word and parse_address(word):
         within = ((end, tuple(each for each in end.addresses if is_within(each, word))) for end in ends_in(everybody(network)))
-        return grouped(end._replace(addresses=addresses) for end, addresses in within if addresses)
+        found = [end._replace(addresses=addresses) for end, addresses in within if addresses and (end.port or not wide)]
+        return grouped(found or ([End(word, word, None, ())] if wide else []))
     end = single_end(network, word)
     if end is not None:
         return grouped([end])

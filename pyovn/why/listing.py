@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import accumulate
 from operator import or_
+from typing import Protocol, TypeVar
 
 from pyovn.reach.network import NO_HOST, ReadNetwork
 from pyovn.reach.space import PROTOCOL, SENDER, TARGET, Box, is_to_itself, members, subtract
@@ -31,7 +32,22 @@ class TrafficLine(Value, frozen=True):
     """For people: with `switch NAME` in the place of all its machines."""
     targets_briefly: tuple[str, ...]
     packet: str = ""
-    """The microflow of one such packet, if it arrives."""
+    """The microflow of one such packet, if it arrives,"""
+    how: str = ""
+    """and in words if it is not one that a well-behaved sender sends."""
+
+
+class Part(Protocol):
+    """Some ends, by their elements in sets of packets."""
+
+    senders: dict[int, End]
+    targets: dict[int, End]
+
+    def witness(self, sender: int, target: int, probe: PacketKind) -> tuple[End, End, str, str] | None:
+        """A packet that arrives: both ends, its microflow, and what is unusual about it."""
+
+
+P = TypeVar("P", bound=Part)
 
 
 class TrafficTable(Value, frozen=True):
@@ -56,6 +72,9 @@ class TrafficTable(Value, frozen=True):
     """What may pass, by a way that no database knows."""
     certain: bool = True
     """False if nothing is known to pass, but something may."""
+    only_ipv4: tuple[TrafficLine, ...] = ()
+    only_ipv6: tuple[TrafficLine, ...] = ()
+    """Of what passes between ends that have both families, what does so with only one."""
 
 
 def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyTerms) -> TrafficTable:
@@ -75,7 +94,13 @@ def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyT
         source, destination, describe(terms.traffic), reached, passes, sometimes,
         lines(network, parts, lambda part: subtract(part.one_way, unknown[part])), lines(network, parts, blocked.__getitem__),
         example, tuple(in_order(homeless)), lines(network, parts, unknown.__getitem__), reached or example is None or example.certain,
+        *single_families(network, parts),
     )  # fmt: skip
+
+
+def single_families(network: ReadNetwork, parts: Sequence[Reachability]) -> tuple[tuple[TrafficLine, ...], tuple[TrafficLine, ...]]:
+    """What passes only by IPv4, and only by IPv6, between ends that have both."""
+    return lines(network, parts, lambda part: part.only_by(ipv6=False)), lines(network, parts, lambda part: part.only_by(ipv6=True))
 
 
 def passing(question: Question) -> str:
@@ -87,30 +112,30 @@ def passing(question: Question) -> str:
 def explained(network: ReadNetwork, part: Reachability, box: Box, *, on_hosts: bool) -> Answer:
     """The whole answer for one packet of a set."""
     sender, target, probe = _sample(part, box)
-    start, goal, _ = part.witness(sender, target, probe) or (part.senders[sender], part.targets[target], "")
+    start, goal, *_ = part.witness(sender, target, probe) or (part.senders[sender], part.targets[target])
     return explain(Question(network, start, goal, probe, on_hosts))
 
 
-def _sample(part: Reachability, box: Box) -> tuple[int, int, PacketKind]:
+def _sample(part: Part, box: Box) -> tuple[int, int, PacketKind]:
     """The first packet of a set, by the names of its ends."""
     senders = sorted(members(box[SENDER]), key=lambda number: part.senders[number].key)
     sender = next(each for each in senders if 1 << each != box[TARGET])
     return sender, min(members(box[TARGET] & ~(1 << sender)), key=lambda number: part.targets[number].key), kind_of(box)
 
 
-def _ends(parts: Sequence[Reachability]) -> dict[int, End]:
+def _ends(parts: Sequence[Part]) -> dict[int, End]:
     distinct = {id(ends): ends for part in parts for ends in (part.senders, part.targets)}
     return {number: end for ends in distinct.values() for number, end in ends.items()}
 
 
-def lines(network: ReadNetwork, parts: Sequence[Reachability], chosen: Callable[[Reachability], list[Box]]) -> tuple[TrafficLine, ...]:
+def lines(network: ReadNetwork, parts: Sequence[P], chosen: Callable[[P], list[Box]]) -> tuple[TrafficLine, ...]:
     """Some packets of each part as few lines, in which no pair of ends comes twice."""
-    by_targets: dict[tuple[int, str], tuple[int, Reachability, Box]] = {}
+    by_targets: dict[tuple[int, str], tuple[int, P, Box]] = {}
     for part in parts:
         for box, traffic in _cells(chosen(part)):
             known = by_targets.get((box[TARGET], traffic), (0, part, box))
             by_targets[box[TARGET], traffic] = known[0] | box[SENDER], known[1], known[2]
-    by_senders: dict[tuple[int, str], tuple[int, Reachability, Box]] = {}
+    by_senders: dict[tuple[int, str], tuple[int, P, Box]] = {}
     for (targets, traffic), (senders, part, box) in by_targets.items():
         known = by_senders.get((senders, traffic), (0, part, box))
         by_senders[senders, traffic] = known[0] | targets, known[1], known[2]
@@ -119,7 +144,7 @@ def lines(network: ReadNetwork, parts: Sequence[Reachability], chosen: Callable[
         some, others = ([ends[number] for number in members(_without(*pair))] for pair in ((senders, targets), (targets, senders)))
         pairs, witness = senders.bit_count() * targets.bit_count() - (senders & targets).bit_count(), part.witness(*_sample(part, box))
         briefly = _briefly(network, some), _briefly(network, others)
-        found.append(TrafficLine(_keys(some), _keys(others), traffic, pairs, *briefly, witness[2] if witness else ""))
+        found.append(TrafficLine(_keys(some), _keys(others), traffic, pairs, *briefly, *(witness[2:] if witness else ())))
     return tuple(sorted(found, key=lambda line: (-line.pairs, line.senders, line.targets)))
 
 

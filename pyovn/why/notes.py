@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from pyovn.number import whole_number
-from pyovn.reach.hosts import reported
+from pyovn.reach.hosts import behind, is_compiled, reported
+from pyovn.reach.network import ReadNetwork
 from pyovn.reach.rows import only
 from pyovn.reach.values import INPORT, OUTPORT
 from pyovn.schemas.nb_settings import RouterPortOptions
@@ -14,8 +15,9 @@ from pyovn.why.causes.hosts import own_tunnel, tunnels
 from pyovn.why.endpoints import INTERNET
 from pyovn.why.question import Question
 from pyovn.why.way import host_name
-from pyovn.why.words import nbctl
+from pyovn.why.words import in_order, nbctl, some_of
 
+NOT_COMPILED = "the southbound database lacks the latest changes; is ovn-northd running?"
 ETHERNET_MTU = 1500
 OVERHEAD = {"geneve": 58, "vxlan": 50}
 """How many bytes a tunnel over IPv4 adds to a packet, with the inner Ethernet header, and for Geneve OVN's option."""
@@ -31,20 +33,22 @@ def notes(question: Question) -> Iterator[str]:
     yield from _narrow_gateways(question)
     if question.on_hosts:
         yield from _narrow_tunnels(question)
-        yield from _silent(question)
+        yield from doubts(question)
         yield from _reports(question)
 
 
-def _silent(question: Question) -> Iterator[str]:
+def doubts(question: Question) -> Iterator[str]:
     """Daemons that have not followed the changes that somebody has waited for: what they did before goes on."""
-    for counters in question.northbound.where("NB_Global"):
-        if counters["sb_cfg"] < counters["nb_cfg"]:
-            yield "the southbound database lacks the latest changes; is ovn-northd running?"
-        for host in dict.fromkeys(table.host for leg in question.legs for table in leg.tables):
-            chassis = question.network.chassis(host)
-            row = question.southbound.named("Chassis_Private", chassis["name"]) if chassis else None
-            if row is not None and row["nb_cfg"] < counters["sb_cfg"]:
-                yield f"{host_name(question, host)} has not followed the latest changes; is ovn-controller running there?"
+    if question.on_hosts and not is_compiled(question.network):
+        yield NOT_COMPILED
+    if question.on_hosts and (late := behind(question.network) & {table.host for leg in question.legs for table in leg.tables}):
+        yield not_following(question.network, late)
+
+
+def not_following(network: ReadNetwork, hosts: Iterable[int]) -> str:
+    """Says that some hosts are behind."""
+    names = in_order(str(row["hostname"] or row["name"]) for row in map(network.chassis, hosts) if row)
+    return f"{some_of(names)} {'has' if len(names) == 1 else 'have'} not followed the latest changes; is ovn-controller running there?"
 
 
 def _reports(question: Question) -> Iterator[str]:

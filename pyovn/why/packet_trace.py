@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import cast
 
 from pyovn.northd.pipeline import Stage
@@ -13,7 +13,7 @@ from pyovn.reach.network import NO_HOST, ReadNetwork
 from pyovn.reach.packets import PacketSet
 from pyovn.reach.rows import only
 from pyovn.reach.space import Box
-from pyovn.reach.values import HOST, INPORT, OUTPORT, Bits, number_at
+from pyovn.reach.values import HOST, INPORT, OUTPORT, Bits, number_at, number_in
 from pyovn.reach.walk import MAX_HOPS, Scene
 from pyovn.schemas.sb_settings import FlowIds
 from pyovn.trace.network import Datapath, LogicalPort, Row
@@ -131,25 +131,26 @@ def _leg(network: ReadNetwork, sending: Sending, last: PacketSet, request: Packe
     arrived = last in sending.arrivals
     departed = network.port_at(number_at(last.fields[OUTPORT], 0)) if arrived or last in sending.walk.delivered else None
     return Leg(
-        port, text(sent.source), text(sent.destination), text(sending.next_hop), sending.is_resolved, _tables(network, last), departed,
-        arrived, text(last.source), text(last.destination), bool(understood(request, last)[0]), last.hops > MAX_HOPS,
+        port, text(sent.source), text(sent.destination), text(sending.next_hop), sending.is_resolved, tables_passed(network, last),
+        departed, arrived, text(last.source), text(last.destination), bool(understood(request, last)[0]), last.hops > MAX_HOPS,
         tuple((text(address), name) for address, name in last.assumed),
     )  # fmt: skip
 
 
-def _tables(network: ReadNetwork, last: PacketSet) -> tuple[Passed, ...]:
-    """The trail with what the flows say of their origin, which is fetched only now."""
+def tables_passed(network: ReadNetwork, last: PacketSet, packet: Sequence[int] = ()) -> tuple[Passed, ...]:
+    """The trail with what the flows say of their origin, which is fetched only now. `packet` is that of `number_in`, for a forged one."""
     steps = _steps(last)
     conditions = [["_uuid", "==", ["uuid", uuid]] for uuid in {flow["_uuid"] for _, flow, _ in steps if flow["_uuid"]}]
     fetched = network.southbound.fetch("Logical_Flow", conditions, ("_uuid", "external_ids", "flow_desc"))
     notes = {row["_uuid"]: row for rows in fetched for row in rows}
     found = []
     for datapath, flow, fields in steps:
-        row, packet = notes.get(flow["_uuid"], {"external_ids": {}, "flow_desc": []}), cast("Flow", fields)
+        row = notes.get(flow["_uuid"], {"external_ids": {}, "flow_desc": []})
+        seen = [number_in(value, packet) for value in fields] if packet else cast("Flow", fields)
         stage, hint = FlowIds.stage_name(row["external_ids"]), FlowIds.stage_hint(row["external_ids"])
         if "match" in flow:
             told = flow["_uuid"], flow["priority"], flow["match"], flow["actions"]
-            found.append(Passed(datapath, packet, *told, stage, hint, only(row["flow_desc"]) or ""))
+            found.append(Passed(datapath, seen, *told, stage, hint, only(row["flow_desc"]) or ""))
         else:
-            found.append(Passed(datapath, packet, stage_name=stage))
+            found.append(Passed(datapath, seen, stage_name=stage))
     return tuple(found)

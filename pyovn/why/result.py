@@ -53,7 +53,9 @@ class Answer(Value, frozen=True):
     passes: str = ""
     """All traffic that passes between the two, if the question names none."""
     certain: bool = True
-    """False for a no that depends on what no database knows."""
+    """False for a no that depends on what no database knows, and for a yes by a host that may be off."""
+    packet: str = ""
+    """The microflow of a packet that its sender has chosen to get through."""
 
 
 class Cause(Value, frozen=True):

@@ -13,7 +13,7 @@ from pyovn.reach.network import ReadNetwork
 from pyovn.reach.parties import Party, PartyMember
 from pyovn.reach.passage import Passage
 from pyovn.reach.space import PROTOCOL, SENDER, TARGET, Box, is_to_itself, subtract, tidy
-from pyovn.reach.walk import Scene
+from pyovn.reach.walk import Scene, Visits
 from pyovn.trace.network import LogicalPort
 from pyovn.why.endpoints import End, check_sender, member_of
 from pyovn.why.entry import aliases, balanced, entry_of, seen_from_outside
@@ -34,6 +34,8 @@ class SurveyTerms(NamedTuple):
     """Whether the addresses that NAT and load balancers give to the targets are targets, too."""
     families: tuple[bool, ...] = (False, True)
     """IPv4 and IPv6."""
+    absent: frozenset[int] = frozenset()
+    """See `Scene`."""
 
 
 class Reachability:
@@ -68,7 +70,14 @@ class Reachability:
         """What arrives, but whose replies do not."""
         return _real(subtract(self.arrives, self.answered))
 
-    def witness(self, sender: int, target: int, probe: PacketKind) -> tuple[End, End, str] | None:
+    def only_by(self, *, ipv6: bool) -> list[Box]:
+        """What gets there and back by one family, and is tried in vain by the other."""
+        own, others = ([each for each in self.passages if each.scene.sender.ipv6 == family] for family in (ipv6, not ipv6))
+        tried = {(each.scene.sender.everybody, each.scene.receiver.everybody) for each in others}
+        boxes = [box for each in own for box in each.answered] if tried else []
+        return _real(subtract(subtract(boxes, subtract(boxes, tried)), (box for each in others for box in each.answered)))
+
+    def witness(self, sender: int, target: int, probe: PacketKind) -> tuple[End, End, str, str] | None:
         """A packet that arrives: both ends with just its addresses, and its microflow for `ovn-trace` and `inject-pkt`."""
         packet = sender, target, probe.number, probe.source_port, probe.port
         for passage in sorted(self.passages, key=lambda each: not each.is_answered(packet)):
@@ -81,7 +90,7 @@ class Reachability:
                     "eth.dst": format_ethernet(hop), f"ip{version}.src": source, f"ip{version}.dst": destination, "ip.ttl": 64,
                     **probe.fields(ipv6=start.address.ipv6),
                 }  # fmt: skip
-                return *self.ends(passage, sender, target), " && ".join(f"{field} == {value}" for field, value in words.items())
+                return *self.ends(passage, sender, target), " && ".join(f"{field} == {value}" for field, value in words.items()), ""
         return None
 
     def ends(self, passage: Passage, sender: int, target: int) -> tuple[End, End]:
@@ -134,7 +143,7 @@ def _passages(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: Sur
     for entry, ends, ipv6 in ((*way, ipv6) for way in ways.items() for ipv6 in terms.families):
         for sender in _parties(network, senders, SENDER, ipv6, entry):
             for target in _parties(network, ends, TARGET, ipv6, None):
-                yield _passage(network, sender, target, terms.traffic, terms.on_hosts)
+                yield _passage(network, sender, target, terms._replace(by_aliases=False, families=()))
 
 
 @remembered
@@ -149,5 +158,6 @@ def _parties(network: ReadNetwork, ends: EndSet, dimension: int, ipv6: bool, ent
 
 
 @remembered
-def _passage(network: ReadNetwork, sender: Party, target: Party, traffic: tuple[Box, ...], on_hosts: bool) -> Passage:
-    return Passage(Scene(network, sender, target, on_hosts, visits={} if network.memory.watching else None), traffic)
+def _passage(network: ReadNetwork, sender: Party, target: Party, terms: SurveyTerms) -> Passage:
+    visits: Visits | None = {} if network.memory.watching else None
+    return Passage(Scene(network, sender, target, terms.on_hosts, visits=visits, absent=terms.absent), terms.traffic)

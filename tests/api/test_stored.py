@@ -23,8 +23,11 @@ def test_a_topology_file_with_every_key_and_its_check_file(name):
     assert vm1.guest.dhcp.lease and "time=20." in vm1.ping(vm2).text
     assert "right" in net.nbctl("list", "Gateway_Chassis") + net.nbctl("list", "Logical_Router")
     net.nodes["left"].shell.files.write("/expected", (DATA / "network.reach").read_text())
-    results = json.loads(net.must("left", "pyovn check --json /expected"))["results"]
+    results = json.loads(net.must("left", "pyovn check --json --well-behaved /expected"))["results"]
     assert [(each["line"], each["result"]) for each in results] == [(line, "ok") for line in (2, 3, 4, 6, 7, 8)]
+    # vm2 has no port security, so it can take another address; and neighbors outside can add a route.
+    results = json.loads(net.sh("left", "pyovn check --json /expected").out)["results"]
+    assert [each["line"] for each in results if each["result"] != "ok"] == [6, 7]
 
 
 @pytest.mark.parametrize("stored", RESTART["connections"], ids=["translated tcp", "udp over ipv6"])

@@ -10,8 +10,8 @@ import pytest
 from pyovn.cli.why.check import WatchedNetwork
 from pyovn.lab import load
 from pyovn.programs.why import ThisHost
-from pyovn.why.expectations import NOT_EXAMINED, OUTSIDE_NOT_EXAMINED, check, parse_expectations
-from tests.reach.networks import servers
+from pyovn.why.expectations import NOT_EXAMINED, TRUSTED, check, parse_expectations
+from tests.reach.networks import read, servers
 from tests.why.small_network import type_in
 
 EXPECTED = "# The shop\nmust web db tcp/5432\nnever internet any  # nothing is public\nmust vm1 vm3\n"
@@ -29,8 +29,8 @@ def test_all_hold(net):
         "   3  ok       never internet any",
         "   4  ok       must vm1 vm3",
         "3 of 3 hold",
-        "`never` has not examined:",
-        *(f"  {limit}" for limit in (OUTSIDE_NOT_EXAMINED, *NOT_EXAMINED)),
+        "Not examined:",
+        *(f"  {limit}" for limit in NOT_EXAMINED),
     ]
 
 
@@ -51,13 +51,15 @@ def test_never_is_not_met_by_luck(net):
 
 BY_VM3 = """lr-policy-add r1 100 'ip4.src == 10.0.1.2 && ip4.dst == 10.0.2.2 && {}' reroute 10.0.1.3"""
 BACK_BY_VM3 = "lr-policy-add r1 100 'ip4.src == 10.0.2.2 && ip4.dst == 10.0.1.2' reroute 10.0.1.3"
+SECURED = "lsp-set-port-security vm1 '02:00:00:00:01:02 10.0.1.2'"
 DROP = "acl-add db to-lport 1 ip drop"
 
 
 @pytest.mark.parametrize(
     ("change", "line", "result"),
     [
-        (BY_VM3.format("ip"), "never vm1 vm2", "unclear"), (BY_VM3.format("ip"), "must vm1 vm2", "unclear"),
+        (f"{BY_VM3.format('ip')} -- {SECURED}", "never vm1 vm2", "unclear"), (BY_VM3.format("ip"), "never vm1 vm2", "failed"),
+        (BY_VM3.format("ip"), "must vm1 vm2", "unclear"),
         (BY_VM3.format("ip"), "never web vm2", "failed"), (f"{BY_VM3.format('udp.dst == 53')} -- {DROP}", "never any,-db db", "unclear"),
         (f"{BY_VM3.format('udp')} -- {DROP}", "never vm1 vm2 tcp", "ok"), (f"{BY_VM3.format('ip')} -- {DROP}", "must web vm2", "failed"),
         (BACK_BY_VM3, "must vm1 vm2", "unclear"), (BACK_BY_VM3, "never vm1 vm2", "failed"),
@@ -72,6 +74,38 @@ def test_what_is_not_known_is_not_ok(net, change, line, result):
     (found,) = json.loads(outcome.out)["results"]
     assert (found["result"], outcome.status) == (result, ["ok", "failed", "unclear"].index(result)), found
     assert bool(found["not_examined"]) == (result == "ok") and bool(found["error"]) == (result == "unclear")
+
+
+SHUT = """acl-add db to-lport 1 'outport == "vm2" && ip' drop -- acl-add db to-lport 2"""
+
+
+@pytest.mark.parametrize(
+    ("change", "line", "shown", "if_behaved"),
+    [
+        (f"{SHUT} 'udp.src == 53' allow", "vm1 vm2", "udp/1 from port 53", "ok"),
+        (f"{SHUT} ip.is_frag allow", "vm1 vm2", "icmp in fragments", "ok"),
+        (f"{SHUT} 'ip4.src == 10.0.1.2' allow", "vm3 vm2", "icmp from 10.0.1.2", "ok"),
+        ("acl-add db to-lport 1 'tcp.dst == 22' drop", "vm1 vm2 tcp/22", "tcp/22 in fragments", "ok"),
+        ("acl-add web from-lport 1 'ip4.dst == 1.0.0.0/8' drop", "vm1 internet", "icmp to 2.0.0.0", "failed"),
+        ("lb-add lb 172.16.0.6:2222 10.0.2.2:22 -- lr-lb-add r1 lb", "internet vm2 tcp/22",
+         "tcp/2222 from 1.1.1.1, to 172.16.0.6", "failed"),
+        ("", "any,-web,-db db", "icmp from 172.16.0.254", "ok"), ("", "vm2 64.0.0.0/2", "icmp to 64.0.0.0", "failed"),
+    ],
+)  # fmt: skip
+def test_never_covers_what_a_sender_can_choose(net, change, line, shown, if_behaved):
+    type_in(net, change)
+    (found,), (trusting,) = (json.loads(run(net, f"never {line}", f"--json {option}").out)["results"] for option in ("", "--well-behaved"))
+    assert (found["result"], found["example"]["traffic"], trusting["result"]) == ("failed", shown, if_behaved)
+    assert found["example"]["packet"] and (TRUSTED in trusting["not_examined"]) == (if_behaved == "ok")
+
+
+def test_a_host_that_is_behind_makes_its_lines_unclear(net):
+    type_in(net, "acl-add db to-lport 1 udp drop")
+    network = read(net)
+    for row in network.southbound.where("Chassis_Private", columns="name nb_cfg"):
+        row["nb_cfg"] -= row["name"] == "node2"
+    found = [check(network, each, True) for each in parse_expectations("", "must vm1 vm2\nnever vm1 vm2 udp\nmust vm1 internet")]
+    assert [each.result for each in found] == ["unclear", "unclear", "ok"] and found[0].error.startswith("node2 has not followed")
 
 
 def test_an_unknown_way_in_text_in_tables_and_in_the_lab(net):

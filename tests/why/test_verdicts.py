@@ -94,3 +94,19 @@ def test_problems_has_ports_without_addresses(net):
     remedies = net.must("node1", "ovn-nbctl problems").splitlines()[1::2]
     type_in(net, "\n".join(f"node1# {each.replace('SUBNET', '10.0.2.0/24')}" for each in remedies))
     assert len(remedies) == 2 and not net.must("node1", "ovn-nbctl problems")
+
+
+OTHER_TENANT = "ls-add blue -- lsp-add blue twin -- lsp-set-addresses twin '02:00:00:00:09:02 10.0.2.2'"
+
+
+@pytest.mark.parametrize(
+    ("commands", "question", "said"),
+    [
+        (OTHER_TENANT, "vm1 10.0.2.2", "switch db → vm2"),
+        ("--ecmp lr-route-add r1 0.0.0.0/0 172.16.0.253", "vm1 internet", "172.16.0.253"),
+        ("lsp-set-port-security vm2 '02:00:00:00:02:02 10.0.2.2'", "vm1 vm2@10.0.2.50", "no: port_security of vm2"),
+    ],
+)  # fmt: skip
+def test_the_answer_names_what_matters(net, commands, question, said):
+    type_in(net, commands)
+    assert said in net.sh("node1", f"pyovn why {question}").out

@@ -24,10 +24,12 @@ usage: pyovn check [OPTIONS] FILE
 Tells whether the network is as FILE expects; `-` is the standard input. A line is one of
 
   must  SRC DST [TRAFFIC...]   all of it gets from each SRC to each DST and back (default: icmp)
-  never SRC DST [TRAFFIC...]   none of it arrives at the addresses of DST or at those that
-                               NAT and load balancers give it (default: all)
+  never SRC DST [TRAFFIC...]   none of it arrives at DST, whatever SRC puts into its
+                               packets (default: all)
 
-with the words of `pyovn why --help`, and comments after #. For example:
+with the words of `pyovn why --help`, and comments after #. For `never`, `internet` is all
+public addresses, a subnet may be outside, and `physical` is the neighbors on physical
+networks, who are part of `any`. For example:
 
   must  web db tcp/5432
   never any,-web,-db db
@@ -36,11 +38,12 @@ with the words of `pyovn why --help`, and comments after #. For example:
 OPTIONS
   --watch[=SECS]      go on, and print the lines whose results change; with SECS, end when
                       nothing has changed for so long. With --json, each report is one line
+  --well-behaved      for `never`, senders use their own addresses and ordinary headers
 {OPTIONS_HELP}
 
 The exit status is 0 if all lines hold, 1 if one does not, and 2 if one cannot be checked:
-it names nobody, or its packets go where no database knows their way.
-`never` is no proof against a hostile sender: the output ends with what it has not examined.
+it names nobody, no database knows its packets' way, or a host that it needs is behind.
+The output ends with what has not been examined.
 """
 
 STATUS = {OK: YES, FAILED: NO, UNCLEAR: WRONG}
@@ -50,7 +53,7 @@ POLLS_A_SECOND = 20
 
 def run(argv: Sequence[str], env: Mapping[str, str], *, out: Writer, err: Writer, connect: Connect, host: HostAccess | None = None) -> int:
     """The whole command; returns the exit status."""
-    return QuestionRun(env, out, err, connect, host).run(NAME, "watch?", argv, _check)
+    return QuestionRun(env, out, err, connect, host).run(NAME, "watch? well-behaved", argv, _check)
 
 
 def _check(call: QuestionRun) -> int:
@@ -115,7 +118,7 @@ class CheckReport:
     def update(self, network: ReadNetwork) -> int:
         """Check, and print the results that are new; returns the exit status."""
         options, before = self._call.options, self.results
-        self.results = [check(network, each, "no-hosts" not in options) for each in self._expectations]
+        self.results = [check(network, each, "no-hosts" not in options, "well-behaved" in options) for each in self._expectations]
         news = [new for at, new in enumerate(self.results) if not before or _gist(before[at]) != _gist(new)]
         holding = sum(each.result == OK for each in self.results)
         if news and "json" in options:
@@ -123,18 +126,20 @@ class CheckReport:
         elif news:
             lines = (line for each in news for line in _result_lines(each, "" if "all" in options else "--all"))
             heading = "" if before else "LINE  RESULT   EXPECTATION"
-            limits = limit_lines("`never` has not examined", dict.fromkeys(text for each in news for text in each.not_examined))
+            limits = limit_lines("Not examined", dict.fromkeys(text for each in news for text in each.not_examined))
             self._call.out.write(as_text([heading, *lines, f"{holding} of {len(self.results)} hold", *limits]))
         return max(STATUS[each.result] for each in self.results)
 
 
 def _gist(found: CheckResult) -> object:
     """What makes a result another: not the example."""
-    return found.error, [(line.senders, line.targets, line.traffic) for line in (*found.against, *found.unknown)]
+    lines = *found.against, *found.unknown, *found.only_ipv4, *found.only_ipv6
+    return found.error, [(line.senders, line.targets, line.traffic) for line in lines]
 
 
 def _result_lines(found: CheckResult, more: str) -> Iterator[str]:
     yield f"{found.line:4}  {OK if found.result == OK else found.result.upper():7}  {found.expectation}"
     kind = "missing" if found.expectation.startswith("must") else "arrives"
-    yield from (f"      {line}" for line in traffic_lines({kind: found.against, "unknown": found.unknown}, more))
+    kinds = {kind: found.against, "unknown": found.unknown, "IPv4 only": found.only_ipv4, "IPv6 only": found.only_ipv6}
+    yield from (f"      {line}" for line in traffic_lines(kinds, more))
     yield from (f"        {line}" for line in (example_lines(found.example) if found.example else filter(None, [found.error])))

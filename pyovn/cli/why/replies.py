@@ -20,14 +20,14 @@ def about_pair(network: ReadNetwork, words: Sequence[str], options: Collection[s
     """The answer about one packet between two ends; None if the question is about more."""
     traffic = traffic_of(words[2:] or ["icmp"])
     start = single_end(network, words[0]) if is_one_kind(traffic) and "packets" not in options else None
-    goal = single_end(network, words[1]) if start else None
+    goal = single_end(network, words[1], start) if start else None
     if start is None or goal is None:
         return None
     question = Question(network, start, goal, kind_of(traffic[0]), "no-hosts" not in options, interfaces)
     found = decide(question)
-    if not words[2:] and found.certain and found.destination == goal.name:
+    if not words[2:] and (found.certain or found.reached) and found.destination == goal.name:
         found = replace(found, passes=passing(question))
-    status = YES if found.reached else NO if found.certain else WRONG
+    status = WRONG if not found.certain else YES if found.reached else NO
     return status, as_json(found) if "json" in options else as_text(answer_lines(found))
 
 

@@ -30,7 +30,8 @@ def _fields(value: Any) -> dict[str, Any]:
 
 def answer_lines(found: Answer) -> Iterator[str]:
     """One screen about one packet."""
-    yield f"{'yes' if found.reached else 'no' if found.certain else 'unknown'}: {found.sentence}"
+    verdicts = ("no", "yes") if found.certain else ("unknown", "unknown, but by the databases")
+    yield f"{verdicts[found.reached]}: {found.sentence}"
     yield ""
     yield from _details(found)
 
@@ -47,6 +48,7 @@ def _details(found: Answer) -> Iterator[str]:
         "way": [" → ".join(map(_place, found.way))],
         "back": [] if is_mirrored else [" → ".join(map(_place, found.back))],
         "row": [f"{found.row.table} {found.row.name}, column {found.row.column}"] if found.row else [],
+        "packet": [found.packet],
         "change": found.remedy,
         "passes": [found.passes],
         "depends": found.depends,
@@ -67,8 +69,8 @@ def table_lines(found: TrafficTable, *, everything: bool, packets: bool) -> Iter
     verdict = "yes:" if found.reached else "no: no" if found.certain else "unknown: whether"
     yield f"{verdict} {traffic} passes from {found.source} to {found.destination}"
     yield ""
-    kinds = {"passes": found.passes, "sometimes": found.sometimes, "no replies": found.one_way}
-    kinds |= {"unknown": found.unknown, "blocked": found.nothing}
+    kinds = {"passes": found.passes, "IPv4 only": found.only_ipv4, "IPv6 only": found.only_ipv6, "sometimes": found.sometimes}
+    kinds |= {"no replies": found.one_way, "unknown": found.unknown, "blocked": found.nothing}
     yield from traffic_lines(kinds, "" if everything else "--all", packets=packets)
     if found.on_no_host:
         yield from ("", f"on no host: {some_of(found.on_no_host)}; --no-hosts shows what would pass")
@@ -97,4 +99,4 @@ def traffic_lines(kinds: Mapping[str, Sequence[TrafficLine]], more: str, *, pack
 def _cells(kind: str, line: TrafficLine, more: str) -> list[str]:
     sides = (some_of(names, MAX_NAMES if more else len(names)) for names in (line.senders_briefly, line.targets_briefly))
     senders, targets = map(printable, sides)
-    return [kind, senders, f"→ {targets}", line.traffic]
+    return [kind, senders, f"→ {targets}", f"{line.traffic}, such as {line.how}" if line.how else line.traffic]

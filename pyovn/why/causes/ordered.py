@@ -11,6 +11,7 @@ from pyovn.why.causes.dropped import dropped
 from pyovn.why.causes.hosts import on_way
 from pyovn.why.causes.machines import absent
 from pyovn.why.causes.outside import by_nat, unanswerable, unknown_outside, untranslated
+from pyovn.why.causes.permissions import unclaimable
 from pyovn.why.endpoints import INTERNET
 from pyovn.why.question import Question
 from pyovn.why.result import Cause, Row
@@ -31,6 +32,7 @@ def causes(question: Question) -> Iterator[Cause]:
             is_undelivered = there.tables and there.tables[-1].stage in (Stage.LS_IN_L2_LKUP, Stage.LS_IN_L2_UNKNOWN)
             is_unanswered = not there.resolved and there.next_hop == there.destination
             yield from absent(question, question.goal.port or question.receiver(there)) if is_undelivered or is_unanswered else ()
+            yield from unclaimable(question, there) if is_unanswered or there.resolved else ()
             yield from untranslated(question, there)
             yield dropped(question, there)
         elif back is None:

@@ -7,13 +7,14 @@ from ipaddress import ip_address
 
 from pyovn.northd.pipeline import Stage
 from pyovn.reach.addresses import is_private, is_within, text_of
+from pyovn.reach.links import distances
 from pyovn.reach.network import PHYSICAL, bridge_mappings
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.trace.network import LogicalPort, as_list
 from pyovn.trace.network import Row as Columns
 from pyovn.why.causes.route_commands import network_of
 from pyovn.why.endpoints import INTERNET, ips_of
-from pyovn.why.entry import balanced, distances, external_addresses
+from pyovn.why.entry import balanced, external_addresses
 from pyovn.why.packet_trace import Leg
 from pyovn.why.question import Question
 from pyovn.why.result import Cause, Row

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from pyovn.logical.constants import format_ethernet
 from pyovn.logical.lexer import quote
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_ARP, ETH_IPV6, ICMP, ICMPV6, Flow
-from pyovn.reach.addresses import text_of
+from pyovn.reach.addresses import addresses_in, parse_address, text_of
 from pyovn.reach.network import MACHINES
 from pyovn.reach.rows import only
 from pyovn.reach.traffic import NAMES
@@ -17,10 +19,11 @@ from pyovn.trace.network import Datapath
 from pyovn.trace.network import Row as Columns
 from pyovn.value import Value
 from pyovn.why.causes.machines import disabled
+from pyovn.why.endpoints import ips_of
 from pyovn.why.packet_trace import Leg, Passed
 from pyovn.why.question import Question
 from pyovn.why.result import Cause, Row
-from pyovn.why.stages import ACL_EVAL
+from pyovn.why.stages import ACL_EVAL, REFUSING
 from pyovn.why.words import called, nbctl, place
 
 ALIKE = ("priority", "direction", "action", "tier")
@@ -160,3 +163,15 @@ def by_port_security(question: Question, leg: Leg, last: Passed) -> Cause:
     remedy = nbctl("lsp-set-port-security", port.name, *port.security, used)
     decided = Row("Logical_Switch_Port", port.name, "port_security", row["_uuid"] if row else "")
     return Cause(f"{fact}, only {' or '.join(port.security)}", decided, (remedy,))
+
+
+def unclaimable(question: Question, leg: Leg) -> Iterator[Cause]:
+    """A further address of a machine, for which its port security does not let it answer ARP."""
+    port, address, last = question.goal.port, parse_address(leg.seen_destination), leg.tables[-1] if leg.tables else None
+    if port is None or address is None or leg.seen_destination in ips_of(port) or (last and last.stage in REFUSING):
+        return
+    listed = addresses_in(port.security)
+    if listed and not any(each.covers(address) for each in listed) and leg.seen_destination in question.goal.addresses:
+        fact = f"port_security of {port.name} does not let it answer for {address}, only for {' or '.join(port.security)}"
+        remedy = nbctl("lsp-set-port-security", port.name, *port.security, f"{format_ethernet(listed[0].mac)} {address}")
+        yield Cause(fact, Row("Logical_Switch_Port", port.name, "port_security"), (remedy,))

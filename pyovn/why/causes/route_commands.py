@@ -8,13 +8,13 @@ from ipaddress import ip_interface, ip_network
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV6
 from pyovn.reach.addresses import is_within, text_of
+from pyovn.reach.links import distances
 from pyovn.reach.rows import only
 from pyovn.reach.values import INPORT
 from pyovn.schemas.nb_settings import RouterPortOptions
 from pyovn.trace.network import Datapath, as_list
 from pyovn.trace.network import Row as Columns
 from pyovn.why.endpoints import ips_of
-from pyovn.why.entry import distances
 from pyovn.why.packet_trace import Leg, Passed
 from pyovn.why.question import Question
 from pyovn.why.words import nbctl

@@ -1,0 +1,80 @@
+"""Sets of numbers that are too wide to have a bit each, such as addresses. They offer the operators of the integers that do."""
+
+from __future__ import annotations
+
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterable
+from functools import lru_cache
+
+from pyovn.logical.sets import Range, merge
+
+MAX_SCATTER = 12
+"""A mask may leave so many bits open above its lowest one; each doubles the number of ranges."""
+
+
+class Undecidable(Exception):
+    """The model cannot follow these packets; the text says why."""
+
+
+class RangeSet(tuple[int, ...]):
+    """The bounds of half-open ranges in ascending order: `(2, 5, 9, 10)` is 2, 3, 4 and 9."""
+
+    __slots__ = ()
+
+    @staticmethod
+    def of(ranges: Iterable[Range]) -> RangeSet:
+        """The numbers from first to last of each range."""
+        return RangeSet([bound for first, last in merge(ranges) for bound in (first, last + 1)])
+
+    def ranges(self) -> list[Range]:
+        """The first and last number of each range."""
+        return [(first, end - 1) for first, end in zip(self[::2], self[1::2])]
+
+    def has(self, number: int) -> bool:
+        """Whether a number is in the set."""
+        return bisect_right(self, number) % 2 == 1
+
+    def nearest(self, number: int) -> int:
+        """The number if it is in the set, else the next one above it, else the last."""
+        at = bisect_right(self, number)
+        return number if at % 2 else self[at] if at < len(self) else self[-1] - 1
+
+    def __and__(self, other: RangeSet) -> RangeSet:
+        if self is other:
+            return self
+        short, long = (self, other) if len(self) < len(other) else (other, self)
+        bounds: list[int] = []
+        for first, end in zip(short[::2], short[1::2]):
+            low, high = bisect_right(long, first), bisect_left(long, end)
+            bounds += (first,) * (low % 2) + long[low:high] + (end,) * (high % 2)
+        return RangeSet(bounds)
+
+    def __xor__(self, other: RangeSet) -> RangeSet:
+        return RangeSet(sorted(set(self).symmetric_difference(other)))
+
+    def __or__(self, other: RangeSet) -> RangeSet:
+        return self ^ (other - self)
+
+    def __sub__(self, other: RangeSet) -> RangeSet:
+        return self ^ (self & other)
+
+
+NOTHING = RangeSet()
+
+
+def exactly(numbers: Iterable[int]) -> RangeSet:
+    """The set of some numbers."""
+    return RangeSet.of((number, number) for number in numbers)
+
+
+@lru_cache(maxsize=1 << 14)
+def matching(value: int, mask: int, bits: int) -> RangeSet:
+    """The numbers of so many bits that have a value under a mask. Raises `Undecidable` if they are too scattered."""
+    size = mask & -mask or 1 << bits
+    open_bits = (1 << bits) - size & ~mask
+    if open_bits.bit_count() > MAX_SCATTER:
+        raise Undecidable(f"a flow tests scattered bits of an address (mask {mask:#x}), which only single packets are followed through")
+    firsts = [value & mask]
+    for bit in (1 << at for at in range(open_bits.bit_length()) if open_bits >> at & 1):
+        firsts += [first | bit for first in firsts]
+    return RangeSet.of((first, first + size - 1) for first in firsts)

@@ -1,0 +1,177 @@
+"""Where a forger's packets count as having arrived, and which destinations can lead there.
+
+On a target's own switch any destination can. Elsewhere a packet has to pass a router, which sends it to the target only if its next hop has
+the target's MAC address. So it needs one of the target's addresses, or one that NAT or a load balancer turns into such. That does not hold
+for a target to which routes, policies or mirrors divert packets: for it, all destinations are followed everywhere.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from pyovn.logical.constants import parse_ethernet
+from pyovn.logical.port_security import link_local
+from pyovn.reach.addresses import PortAddress, addresses_in, mac_in, parse_address
+from pyovn.reach.forging import Watch
+from pyovn.reach.headers import ANY_ADDRESS, MULTICAST
+from pyovn.reach.memory import remembered
+from pyovn.reach.network import MACHINES, OUTWARD, PHYSICAL, ReadNetwork
+from pyovn.reach.outside import PUBLIC, physical_ports, subnets
+from pyovn.reach.ranges import NOTHING, RangeSet, exactly
+from pyovn.reach.walk import MULTICAST_BIT
+from pyovn.schemas.nb_settings import SwitchPortOptions
+from pyovn.trace.network import LogicalPort, as_list
+from pyovn.why.endpoints import INTERNET, NEIGHBOR, End, end_of
+from pyovn.why.entry import balanced, external_addresses, without_port
+from pyovn.why.groups import EndSet
+
+
+def span_of(end: End, *, ipv6: bool) -> RangeSet:
+    """The addresses that an end stands for."""
+    if end.key in (INTERNET.key, NEIGHBOR.key) and end.port is None:
+        return (PUBLIC if end.key == INTERNET.key else ANY_ADDRESS)[ipv6]
+    return _parsed(end.addresses or [end.key], ipv6=ipv6)
+
+
+def _parsed(texts: Iterable[str], *, ipv6: bool) -> RangeSet:
+    return subnets(map(parse_address, texts), ipv6=ipv6)
+
+
+def is_whole(network: ReadNetwork, end: End) -> bool:
+    """Whether an end is a machine with all its addresses, and not just one of them."""
+    return end.port is not None and end == end_of(network, end.port)
+
+
+@remembered
+def outward_ports(network: ReadNetwork) -> list[LogicalPort]:
+    """The ports to physical networks and to other availability zones."""
+    rows = network.southbound.among("Port_Binding", "type", OUTWARD, columns="logical_port")
+    physical_ports(network)
+    return list(filter(None, map(network.port, sorted(row["logical_port"] for row in rows))))
+
+
+@remembered
+def children(network: ReadNetwork) -> dict[str, list[LogicalPort]]:
+    """By a port's name those that share its device: of containers, and of mirrors."""
+    found: dict[str, list[LogicalPort]] = {}
+    for row in network.southbound.where("Port_Binding", columns="logical_port parent_port"):
+        for parent in as_list(row["parent_port"]):
+            found.setdefault(parent, []).extend(filter(None, [network.port(row["logical_port"])]))
+    return found
+
+
+def ports_of(network: ReadNetwork, end: End) -> list[LogicalPort]:
+    """The ports at which packets arrive for an end."""
+    if end.port is None:
+        return [port for port in outward_ports(network) if port.kind in PHYSICAL or end.key != INTERNET.key]
+    if end.port.kind == "virtual":
+        return list(filter(None, map(network.port, SwitchPortOptions.virtual_parents(end.port.options).split(","))))
+    mirrors = children(network).get(end.port.name, []) if network.northbound.where("Mirror", "type", "lport") else []
+    return [end.port, *(port for port in mirrors if port.kind == "mirror")]
+
+
+def addresses_of(network: ReadNetwork, port: LogicalPort, *, ipv6: bool) -> RangeSet:
+    """All addresses that the databases give the machine at a port; any, if they give it none."""
+    listed = [*addresses_in(port.addresses), *addresses_in(port.security)]
+    if not listed:
+        return ANY_ADDRESS[ipv6]
+    # With host bits, an entry of port_security means only this host.
+    own = [PortAddress(each.ip, each.ipv6, -1 if each.ip & ~each.mask else each.mask) for each in listed]
+    return subnets([*own, *_virtual_addresses(network, port.datapath).get(port.name, ())], ipv6=ipv6)
+
+
+@remembered
+def _virtual_addresses(network: ReadNetwork, switch: str) -> dict[str, list[PortAddress | None]]:
+    found: dict[str, list[PortAddress | None]] = {}
+    for port in (each for each in network.ports(switch) if each.kind == "virtual"):
+        for parent in SwitchPortOptions.virtual_parents(port.options).split(","):
+            found.setdefault(parent, []).append(parse_address(SwitchPortOptions.virtual_ip(port.options)))
+    return found
+
+
+@remembered
+def watch_of(network: ReadNetwork, targets: EndSet, ipv6: bool) -> Watch:
+    """What to look out for so that no packet of a family gets to these ends unseen."""
+    ports = {port.name: port for end in targets for port in ports_of(network, end)}
+    machines = [port for port in ports.values() if port.kind not in OUTWARD]
+    owned = dict.fromkeys(ports, NOTHING) | {port.name: addresses_of(network, port, ipv6=ipv6) for port in machines}
+    named = [span_of(end, ipv6=ipv6) for end in targets]
+    addresses = _union([*named, *(own for own in owned.values() if own != ANY_ADDRESS[ipv6])])
+    resolved = _union([addresses, *owned.values(), *_by_mac(network, machines, ipv6=ipv6)])
+    is_transit = _diverts(network) or bool(_next_hops(network, ipv6) & resolved) or any("unknown" in port.addresses for port in machines)
+    destinations = ANY_ADDRESS[ipv6] if is_transit else _leading_to(network, resolved, ipv6=ipv6) | MULTICAST[ipv6]
+    virtual = {*balanced(network), *external_addresses(network)}
+    translated = _parsed((each for end in targets if end.port is None for each in end.addresses if each in virtual), ipv6=ipv6)
+    return Watch(ipv6, owned, _near(network, ports.values()), destinations, addresses, translated, _relays(network))
+
+
+def _union(sets: Iterable[RangeSet]) -> RangeSet:
+    return RangeSet.of(each for some in sets for each in some.ranges())
+
+
+def _by_mac(network: ReadNetwork, machines: list[LogicalPort], *, ipv6: bool) -> Iterator[RangeSet]:
+    """Further addresses for which routers use one of the machines' MAC addresses, or one that is flooded."""
+    macs = {mac_in((entry,)) for port in machines for entry in port.addresses}
+    yield exactly(map(link_local, macs)) if ipv6 else NOTHING
+    for switch in {port.datapath for port in machines}:
+        yield subnets((own for port in network.ports(switch) for own in addresses_in(port.addresses) if own.mac in macs), ipv6=ipv6)
+    for table in ("MAC_Binding", "Static_MAC_Binding") if machines else ():
+        bound = ((row["ip"], parse_ethernet(row["mac"]) or 0) for row in network.southbound.where(table))
+        yield _parsed((ip for ip, mac in bound if mac in macs or mac >> MULTICAST_BIT & 1), ipv6=ipv6)
+
+
+@remembered
+def _next_hops(network: ReadNetwork, ipv6: bool) -> RangeSet:
+    """The addresses to which routers send packets for others. For those of the other family, any address stands."""
+    nb = network.northbound
+    rows = [*nb.where("Logical_Router_Static_Route", columns="ip_prefix nexthop"), *network.southbound.where("Learned_Route")]
+    if any((":" in row["ip_prefix"]) == ipv6 != (":" in row["nexthop"]) and parse_address(row["nexthop"]) for row in rows):
+        return ANY_ADDRESS[ipv6]
+    policies = nb.where("Logical_Router_Policy", columns="nexthop nexthops")
+    hops = [*(row["nexthop"] for row in rows), *(hop for row in policies for key in ("nexthop", "nexthops") for hop in as_list(row[key]))]
+    return _parsed([*hops, *(server for row in nb.where("DHCP_Relay") for server in as_list(row["servers"]))], ipv6=ipv6)
+
+
+def _diverts(network: ReadNetwork) -> bool:
+    """Whether there are rows that send packets to ports or addresses in ways that are not worked out here."""
+    nb = network.northbound
+    is_template = any("^" in text for row in nb.where("Load_Balancer") for pair in row["vips"].items() for text in pair)
+    return is_template or bool(nb.where("Mirror", "type", "lport") or nb.where("Forwarding_Group") or nb.where("Network_Function"))
+
+
+def _relays(network: ReadNetwork) -> frozenset[str]:
+    uuids = [row[side] for row in network.northbound.where("Network_Function") for side in ("inport", "outport")]
+    return frozenset(row["name"] for row in network.northbound.among("Logical_Switch_Port", "_uuid", uuids, columns="name"))
+
+
+@remembered
+def _translations(network: ReadNetwork, ipv6: bool) -> list[tuple[int, int]]:
+    """Each destination that NAT or a load balancer changes, with what it becomes."""
+    texts = [(row["external_ip"], row["logical_ip"]) for row in network.northbound.among("NAT", "type", ("dnat", "dnat_and_snat"))]
+    texts += [(vip, without_port(each)) for vip, lists in balanced(network).items() for each in ",".join(lists).split(",")]
+    pairs = ((parse_address(outer), parse_address(inner)) for outer, inner in texts)
+    return [(outer.ip, inner.ip) for outer, inner in pairs if outer and inner and outer.ipv6 == ipv6]
+
+
+def _leading_to(network: ReadNetwork, addresses: RangeSet, *, ipv6: bool) -> RangeSet:
+    """Some addresses, and all that are translated to them in any number of steps."""
+    while more := exactly(outer for outer, inner in _translations(network, ipv6) if addresses.has(inner)) - addresses:
+        addresses |= more
+    return addresses
+
+
+def _near(network: ReadNetwork, ports: Iterable[LogicalPort]) -> frozenset[str]:
+    """The switches of some ports, and those that are joined to them by ports or by a physical network."""
+    found = list({port.datapath for port in ports if port.kind in (*MACHINES, *OUTWARD, "mirror")})
+    seen = set(found)
+    for switch in found:
+        joined = {peer.datapath for peer in network.peers(switch) if not network.datapath(peer.datapath).is_router}
+        joined |= {other for port in network.localnets(switch) for other in _on_segment(network, network.segment(port))}
+        found += joined - seen
+        seen |= joined
+    return frozenset(seen)
+
+
+@remembered
+def _on_segment(network: ReadNetwork, segment: tuple[str, int]) -> set[str]:
+    return {switch for switch, ports in physical_ports(network).items() if segment in map(network.segment, ports)}
