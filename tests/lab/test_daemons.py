@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+import gc
+
 import pytest
 
 from pyovn.lab import load
 from pyovn.schemas import nb, sb
+
+MAX_GROWTH = 10
+"""Objects for each cycle, in all daemons together."""
 
 
 @pytest.fixture
@@ -70,7 +75,7 @@ def test_agents_spread_over_the_servers_of_a_list():
     net = load("hosts = 12")
     net.must("node1", "ovn-sbctl set-connection ptcp:7001 ptcp:7002 ptcp:7003")
     for host in net.hosts():
-        net.must(host, 'ovs-vsctl set open . external_ids:ovn-remote=\'"tcp:node1:7001,tcp:node1:7002,tcp:node1:7003"\'')
+        net.must(host, "ovs-vsctl set open . external_ids:ovn-remote='\"tcp:node1:7001,tcp:node1:7002,tcp:node1:7003\"'")
     assert net.sync()
     assert all(row.is_connected for row in net.rows(sb.Connection))
 
@@ -109,3 +114,20 @@ def test_a_frozen_agent_is_dropped_and_catches_up(net):
     assert "n_connections" not in net.rows(sb.Connection)[0].status
     agent.freeze(frozen=False)
     assert net.sync()
+
+
+def test_memory_is_level_over_cycles_of_creating_and_deleting(net):
+    def objects_after(cycles):
+        for number in cycles:
+            net.must("node1", f"ovn-nbctl ls-add s{number} -- lsp-add s{number} p{number} -- pg-add g{number} p{number}")
+            net.must("node1", f"ovn-nbctl acl-add g{number} to-lport 1 ip drop")
+            net.must("node2", f"ovs-vsctl add-port br-int p -- set interface p type=internal external_ids:iface-id=p{number}")
+            assert net.sync()
+            net.must("node2", "ovs-vsctl del-port p")
+            net.nbctl("--wait=hv", "pg-del", f"g{number}", "--", "ls-del", f"s{number}")
+            net.wait(20)
+        gc.collect()
+        return len(gc.get_objects())
+
+    warm = objects_after(range(5))
+    assert objects_after(range(5, 15)) - warm < 10 * MAX_GROWTH
