@@ -8,7 +8,7 @@ TESTS ?= tests
 COMPILED_TESTS := tests/ovsdb tests/query tests/northd tests/runtime
 WORKERS ?= 2
 
-.PHONY: demo test check check-compiled compiled pure lint tidy system bench simulate clean
+.PHONY: demo test test-kernels check check-compiled compiled pure lint tidy system bench simulate clean
 
 # The demo needs only msgspec, so the first time it plays while the package is installed.
 demo:
@@ -21,6 +21,11 @@ demo:
 
 test: $(VENV)/.developing system
 	$(BIN)/python -m pytest $(TESTS) -n $(WORKERS) --dist loadfile
+
+# The switch on Linux's openvswitch module: this machine's, or that of Debian's kernels in QEMU.
+test-kernels: $(VENV)/.developing system
+	@sh tests/integration/system.sh iperf3 qemu-system-x86 cpio kmod xz-utils
+	tests/kernels/run.sh 6.1 6.12
 
 check: lint tidy test
 

@@ -57,7 +57,7 @@ TABLE = (
         ("--disable-system", "--disable-system-route"),
         "`--enable-dummy` alone decides whether the switch uses the host's devices and routes",
     ),
-    NoEffect(SWITCH, ("revalidator/pause", "revalidator/resume"), "there is no revalidator: a change invalidates its megaflows at once"),
+    NoEffect(SWITCH, ("revalidator/pause", "revalidator/resume"), "the revalidator is no thread: a change reaches its megaflows at once"),
     NoEffect(SWITCH, ("bridge/dump-flows --offload-stats", "dpctl/dump-flows pmd=ARG"), "there is no hardware offload, and no PMD thread"),
     NoEffect(SWITCH, ("dpctl/ipf-get-status --more",), "waiting fragments are counted, but not listed"),
     NoEffect(("ovsdb-server",), ("--disable-file-column-diff",), "files always have differences, which Open vSwitch reads since 2.15"),
@@ -80,7 +80,7 @@ TABLE = (
         ("--force-corefiles", "--ulimit-core=ARG", "--dump-hugepages", "--daemon-cwd=ARG"),
         "no core dumps are set up; the log has the stack trace of a crash",
     ),
-    NoEffect(("ovs-ctl",), ("load-kmod",), "the switch needs no kernel module"),
+    NoEffect(("ovs-ctl",), ("load-kmod",), "the kernel loads the openvswitch module when the switch asks for it"),
     NoEffect(
         CTL,
         (*LOG_DESTINATIONS, "--no-syslog"),

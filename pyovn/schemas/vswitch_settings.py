@@ -134,8 +134,8 @@ class SwitchSettings(Settings, of="Open_vSwitch.other_config"):
     """Let the kernel forward packets. False is the same as `datapath-provider=python`."""
 
     datapath_provider = Choice("datapath-provider", "auto", "module", "ebpf", "python", default="auto", readers=(SWITCH,), only_here=True)
-    """What forwards packets: Linux's openvswitch module, eBPF programs, or the daemon itself. `auto` takes the first that the host has,
-    but a host that already runs without the module stays so until it is rebooted."""
+    """What forwards packets: Linux's openvswitch module, eBPF programs, or the daemon itself. `auto` takes the module if the host
+    has it and has not run without it since it was booted, and else the daemon with eBPF shortcuts for established connections."""
 
     flow_restore_wait = Flag("flow-restore-wait", readers=(AGENT,))
     """No effect on this switch. Open vSwitch forwards nothing while it is set, so that a controller can restore its flows."""

@@ -33,7 +33,7 @@ class EbpfProvider:
     """See `Provider`. It is also the `Source` of upcalls. `OSError` or `NetdevError` if the kernel does not take the programs."""
 
     def __init__(self, around: Surroundings) -> None:
-        self._loop, self._switch, self._intake, _ = around
+        self._loop, self._switch, self._intake, *_ = around
         self._kernel = Kernel(default_slots())
         self._tunnels = Tunnels(self._kernel, self._watch)
         self.datapath = EbpfDatapath(self._kernel, self._tunnels)

@@ -187,10 +187,12 @@ def status(daemon: Daemon) -> tuple[bool, str]:
 
 
 def _troubles(daemon: Daemon) -> Iterator[str]:
-    """The addresses that a running daemon cannot listen on, the rows that it cannot write, and the databases that it cannot reach."""
+    """A switch's datapath; the addresses that a daemon cannot listen on, rows that it cannot write, databases that it cannot reach."""
     try:
         # The reference's daemons do not have every command.
         known = ask(daemon, "list-commands").split()
+        if "dpif/show-provider" in known:
+            yield f"its datapath: {ask(daemon, 'dpif/show-provider').strip()}"
         if REMOTE_ERRORS in known:
             yield from (f"{line}; it keeps trying" for line in ask(daemon, REMOTE_ERRORS).splitlines())
         if LEFT_OUT in known:

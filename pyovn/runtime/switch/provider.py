@@ -22,6 +22,8 @@ class Surroundings(NamedTuple):
     """Reads the sources that a provider adds, fairly, and passes their frames or upcalls to the switch."""
     lose: Callable[[str, str], None]
     """To be called with a port's name and the reason when its device turns out to be gone."""
+    renew: Callable[[], None]
+    """To be called when somebody has damaged the datapath: the provider is closed, and another takes over what is left."""
 
 
 class Provider(Protocol):

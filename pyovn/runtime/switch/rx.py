@@ -193,7 +193,7 @@ class Intake:
     def _serve(self, queue: Queue, now: float) -> float:
         """Forward a queue's packets, until its slice is over; returns the time."""
         switch, name, packets, clock, end = self._switch, queue.name, queue.packets, self._loop.now, now + self._slice_s
-        if name is not None and len(packets) >= MANY:
+        if name is not None and len(packets) >= MANY and not isinstance(packets[0], DpPacket):
             for _ in range(switch.receive_alike(name, packets, now)):
                 packets.popleft()
         while packets:

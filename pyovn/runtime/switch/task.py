@@ -66,7 +66,7 @@ class SwitchTask:
         self._dummies = dummies
         self._now = process.loop.now
         self._intake = Intake(process.loop, switch, self._carry_out)
-        self._around = Surroundings(process.loop, switch, self._intake, self._lose)
+        self._around = Surroundings(process.loop, switch, self._intake, self._lose, self._renew)
         self._provider: Provider | None = None
         self._chosen = UseDatapath("")
         self._claim = HostClaim(process.paths.rundir)
@@ -98,10 +98,10 @@ class SwitchTask:
         if self._claim.is_held and not self.switch.leads:
             self._claim.release()
         if self._provider is not None:
-            self._provider.turn(now)
             if not self._has_begun and self.switch.is_settled:
                 self._has_begun = True
                 self._provider.forget_strangers()
+            self._provider.turn(now)
         return has_news
 
     def due(self) -> float:
@@ -167,19 +167,31 @@ class SwitchTask:
         ):
             return
         self._chosen = wanted
-        new = self._provider = open_provider(wanted, self._around, old) if wanted.provider else None
+        new = open_provider(wanted, self._around, old) if wanted.provider else None
+        if new is not old:
+            self._begin(new, self._end(is_final=new is not None))
         if new is not None:
             log.info("datapath provider: %s", new.datapath.description)
-        if new is old:
-            return
+
+    def _renew(self) -> None:
+        devices = self._end(is_final=False)
+        self._begin(open_provider(self._chosen, self._around, None), devices)
+
+    def _end(self, *, is_final: bool) -> dict[str, _Device]:
+        """Close the provider; returns the devices that it had."""
         devices, self._devices, self._ports_of, self._has_begun = self._devices, {}, {}, False
-        if old is not None:
+        if self._provider is not None:
             self.switch.use_datapath(self.switch.userspace)
-            old.close(is_final=new is not None)
-        if new is not None:
+            self._provider.close(is_final=is_final)
+        self._provider = None
+        return devices
+
+    def _begin(self, provider: Provider | None, devices: dict[str, _Device]) -> None:
+        self._provider = provider
+        if provider is not None:
             for name, device in devices.items():
                 self._move(name, device)
-            self.switch.use_datapath(new.datapath)
+            self.switch.use_datapath(provider.datapath)
 
     def _move(self, name: str, device: _Device) -> None:
         """Give a port's device to the new provider. One that the switch creates is made again, without the host's addresses."""

@@ -22,7 +22,7 @@ class UserspaceProvider:
     """See `Provider`."""
 
     def __init__(self, around: Surroundings) -> None:
-        self._loop, self._switch, self._intake, self._lose = around
+        self._loop, self._switch, self._intake, self._lose, _ = around
         self.datapath = around.switch.userspace
         self._fast: FastPath | None = None
         self._devices: dict[str, Device] = {}

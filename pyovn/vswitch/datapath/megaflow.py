@@ -64,7 +64,7 @@ class Megaflow:
     policers: tuple[MeterState, ...] = ()
     """The meters of the input port, which apply before the actions."""
     is_slow: bool = False
-    """Whether a flow asks that the daemon sees every packet."""
+    """Whether the daemon must see every packet, because a flow asks for it or the datapath has refused the megaflow."""
     learning: Sequence[Learning] = ()
     dependencies: tuple[Dependency, ...] = ()
     rules: tuple[Rule, ...] = ()

@@ -104,11 +104,16 @@ def _follow(ofproto: Ofproto, megaflow: Megaflow, packet: DpPacket, now: float) 
     count(ofproto, megaflow, len(packet.frame), now)
     learn(ofproto, megaflow, now)
     actions = (*map(Meter, megaflow.policers), *megaflow.actions)
-    if not ofproto.datapath.execute(packet, actions, now):
-        SLOW_ACTIONS.count += 1
-        parsed = Packet(packet.frame, vlan_limit=ofproto.vlan_limit)
-        parsed.flow[: slot.ETH_SRC], parsed.flow[slot.REG0 :] = packet.flow[: slot.ETH_SRC], packet.flow[slot.REG0 :]
-        execute_with_help(ofproto, parsed, actions, now, lambda changed, rest: _rest(ofproto, packet, changed, rest, now))
+    if (megaflow.is_slow and packet.port) or not ofproto.datapath.execute(packet, actions, now):
+        execute_slowly(ofproto, packet, actions, now)
+
+
+def execute_slowly(ofproto: Ofproto, packet: DpPacket, actions: Sequence[DpAction], now: float) -> None:
+    """Carry out actions that the datapath does not take as a whole."""
+    SLOW_ACTIONS.count += 1
+    parsed = Packet(packet.frame, vlan_limit=ofproto.vlan_limit)
+    parsed.flow[: slot.ETH_SRC], parsed.flow[slot.REG0 :] = packet.flow[: slot.ETH_SRC], packet.flow[slot.REG0 :]
+    execute_with_help(ofproto, parsed, actions, now, lambda changed, rest: _rest(ofproto, packet, changed, rest, now))
 
 
 def _rest(ofproto: Ofproto, came: DpPacket, packet: Packet, actions: Sequence[DpAction], now: float) -> bool:

@@ -155,6 +155,7 @@ def _meter_config(call: Call, message: of.MeterConfigRequest) -> Message:
 
 
 def _meter_stats(call: Call, message: of.MeterStatsRequest) -> Message:
+    refresh(call.ofproto, call.now)
     told = []
     for number in _meter_numbers(call.bridge, message.meter_id):
         meter = call.bridge.meters[number]

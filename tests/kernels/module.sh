@@ -1,0 +1,228 @@
+#!/bin/bash
+# Our switch on Linux's openvswitch module, driven by Debian's tools, with Debian's switch as the peer. Arguments select cases.
+# It needs a network namespace and a /run of its own: see run.sh.
+set -u
+export PATH=/usr/sbin:/usr/bin:/sbin:/bin
+work=$(mktemp -d)
+export OVS_RESOLV_CONF=/dev/null
+modprobe -qa openvswitch geneve vxlan ip_gre nf_conntrack_netlink nfnetlink_cttimeout 8021q veth 2>/dev/null
+
+on() { OVS_RUNDIR=$work/$1 OVS_LOGDIR=$work/$1 OVS_DBDIR=$work/$1 ip netns exec "$@"; }
+vsctl() { on "$1" ovs-vsctl --timeout=120 "${@:2}"; }
+appctl() { on "$1" ovs-appctl "${@:2}"; }
+flows() { printf '%s\n' "${@:2}" | on "$1" ovs-ofctl -O OpenFlow15 --bundle replace-flows br0 -; }
+eventually() { local end=$((SECONDS + 60)); until "$@" >/dev/null 2>&1; do ((SECONDS < end)) || { echo "never: $*"; return 1; }; sleep 0.2; done; }
+has() { "${@:2}" | grep -E -- "$1" >/dev/null; }
+lacks() { ! has "$@"; }
+reaches() { eventually on "$1" ping -c1 -W2 "${@:2}"; }
+blocked() { ! on "$1" ping -c2 -i0.2 -W1 "${@:2}" >/dev/null; }
+kernel_flows() { on "$1" ovs-dpctl dump-flows; }
+misses() { on "$1" ovs-dpctl show | sed -n 's/.*missed:\([0-9]*\).*/\1/p'; }
+ours() { on "$1" "$PYTHON" -m pyovn.programs.ovs_vswitchd --pidfile --detach --log-file -vconsole:off; }
+theirs() { on "$1" ovs-vswitchd --pidfile --detach --log-file="$work/$1/theirs.log" -vconsole:off; }
+stop() { local pid; pid=$(cat "$work/$1/ovs-vswitchd.pid"); appctl "$1" exit; eventually test ! -e "/proc/$pid/fd/0"; }
+transfer() { on "$1" iperf3 -c "$2" -n 4M --connect-timeout 20000 "${@:3}" >/dev/null; }
+connect() { on "$1" timeout 20 bash -c "exec 3<>/dev/tcp/$2/$3"; }
+
+host() { # NAME SWITCH
+    mkdir "$work/$1"
+    ip netns add "$1"
+    on "$1" ovsdb-tool create
+    on "$1" ovsdb-server --remote="punix:$work/$1/db.sock" --pidfile --detach -vconsole:off
+    vsctl "$1" --no-wait init -- add-br br0 -- set-fail-mode br0 secure
+    "$2" "$1"
+}
+guest() { # HOST NUMBER
+    ip netns add "g$2"
+    on "g$2" sysctl -qw net.ipv6.conf.default.accept_dad=0 net.ipv6.conf.default.router_solicitations=0
+    ip -n "$1" link add "p$2" up type veth peer name eth0 address "02:00:00:00:00:0$2" netns "g$2"
+    printf '%s\n' "addr add 10.0.0.$2/24 dev eth0" "addr add fd00::$2/64 dev eth0" "link set eth0 mtu 1400 up" | ip -n "g$2" -batch -
+    vsctl "$1" add-port br0 "p$2" -- set interface "p$2" "ofport_request=$2"
+    on "g$2" iperf3 -sD
+}
+set_up() {
+    # In a kernel's first ten seconds, Open vSwitch 3.1 counts no processors, and starts no thread for upcalls.
+    until (($(cut -d. -f1 /proc/uptime) >= 10)); do sleep 1; done
+    host a ours
+    host b theirs
+    guest a 1
+    guest a 2
+    guest b 3
+    ip -n a link add wire up type veth peer name wire netns b
+    ip -n a addr add 192.0.2.1/24 dev wire
+    ip -n b addr add 192.0.2.2/24 dev wire
+    ip -n b link set wire up
+    on g2 "$PYTHON" -ISc 'import socket, time; s = socket.create_server(("", 80), backlog=500); time.sleep(3600)' &
+    eventually has :80 on g2 ss -Hltn
+    flows b actions=normal
+    has "openvswitch module" appctl a dpif/show-provider
+}
+
+case_forwarding() {
+    flows a actions=normal
+    reaches g1 10.0.0.2
+    reaches g1 fd00::2
+    reaches g1 -s 4000 10.0.0.2
+    transfer g1 10.0.0.2
+    before=$(misses a)
+    on g1 ping -c 300 -f 10.0.0.2 >/dev/null
+    (($(misses a) - before < 50))
+    has 'n_packets=[0-9]{3}' on a ovs-ofctl dump-flows br0
+    has 'rx pkts=[0-9]{3}' on a ovs-ofctl dump-ports br0 1
+    flows a actions=drop
+    blocked g1 10.0.0.2
+}
+
+case_idle_flows_expire() {
+    flows a actions=normal
+    reaches g1 10.0.0.2
+    has 'eth_type\(0x0800\)' kernel_flows a
+    eventually lacks 'eth_type\(0x0800\)' kernel_flows a
+}
+
+case_tunnels() {
+    flows a actions=normal
+    for kind in gre vxlan geneve; do
+        vsctl a --may-exist add-port br0 tun -- set interface tun "type=$kind" options:remote_ip=192.0.2.2 options:key=7 ofport_request=9
+        vsctl b --may-exist add-port br0 tun -- set interface tun "type=$kind" options:remote_ip=192.0.2.1 options:key=7 ofport_request=9
+        reaches g1 10.0.0.3
+        transfer g1 10.0.0.3
+    done
+    for h in a b; do
+        on $h ovs-ofctl add-tlv-map br0 '{class=0x102,type=0x80,len=4}->tun_metadata0'
+        vsctl $h set interface tun bfd:enable=true
+    done
+    # The option is written before a recirculation, and read after one.
+    flows a 'arp,actions=normal' 'in_port=1,ip,actions=set_field:5->tun_metadata0,ct(table=1)' 'table=1,in_port=1,actions=9' \
+        'in_port=9,ip,actions=ct(table=1)' 'table=1,tun_metadata0=6,actions=1'
+    flows b 'arp,actions=normal' 'ip,tun_metadata0=5,actions=3' 'ip,in_port=3,actions=set_field:6->tun_metadata0,9'
+    reaches g1 10.0.0.3
+    eventually has true vsctl a get interface tun bfd_status:forwarding
+    flows b 'arp,actions=normal' 'ip,tun_metadata0=5,actions=3' 'ip,in_port=3,actions=set_field:4->tun_metadata0,9'
+    appctl b revalidator/wait
+    blocked g1 10.0.0.3
+    flows b actions=normal
+}
+
+balance() {
+    bucket='bucket=actions=ct(commit,table=2,zone=5,nat(dst=10.0.0.2),exec(set_field:%d->ct_mark,set_field:0x10000000000000003->ct_label))'
+    on a ovs-ofctl -O OpenFlow15 --may-create mod-group br0 "group_id=1,type=select,selection_method=dp_hash,$(printf "$bucket,$bucket" 1 2)"
+    flows a 'priority=1,actions=normal' 'tcp,actions=ct(table=1,zone=5,nat)' 'table=1,tcp,ct_state=+trk+new,nw_dst=10.0.0.100,actions=group:1' \
+        'table=1,ct_state=+trk+est,ct_label=0x10000000000000003,actions=normal' 'table=2,actions=normal'
+    ip -n g1 neigh replace 10.0.0.100 lladdr 02:00:00:00:00:02 dev eth0
+}
+
+case_load_balancer() {
+    balance
+    transfer g1 10.0.0.100
+    for _ in {1..30}; do connect g1 10.0.0.100 80; done
+    (($(kernel_flows a | grep -c dp_hash) <= 2))
+    for mark in 1 2; do has "dst=10.0.0.100.*src=10.0.0.2.*zone=5,mark=$mark,labels=0x10000000000000003" appctl a dpctl/dump-conntrack zone=5; done
+    on a ovs-ofctl ct-flush-zone br0 5
+    lacks ESTABLISHED appctl a dpctl/dump-conntrack zone=5
+    (($(appctl a dpctl/dump-conntrack zone=5 | wc -l) < 10))
+}
+
+case_zones_and_fragments() {
+    flows a 'priority=1,actions=normal' 'icmp,actions=ct(table=1,zone=6)' 'table=1,icmp,in_port=1,ct_state=+new,actions=ct(commit,zone=6),2' \
+        'table=1,ct_state=+est,actions=normal'
+    vsctl a -- --id=@d create datapath datapath_version=0 -- set open_vswitch . datapaths:system=@d >/dev/null
+    vsctl a add-zone-tp system zone=6 icmp_first=900
+    reaches g1 -s 4000 10.0.0.2
+    blocked g2 10.0.0.1
+    has 'icmp.*type=8.*zone=6,timeout=[89][0-9][0-9]' appctl a dpctl/dump-conntrack -s
+    appctl a dpctl/flush-conntrack zone=6
+    appctl a dpctl/ct-set-limits zone=6,limit=1
+    reaches g1 10.0.0.2
+    blocked g1 10.0.0.2
+    has 'zone=6,limit=1,count=1' appctl a dpctl/ct-get-limits
+    appctl a dpctl/ct-del-limits zone=6
+    reaches g1 10.0.0.2
+}
+
+case_actions_that_the_module_lacks() {
+    ip -n g1 neigh flush dev eth0 nud all
+    flows a 'priority=1,actions=normal' 'arp,arp_op=1,arp_tpa=10.0.0.77,actions=move:eth_src->eth_dst,set_field:02:00:00:00:00:77->eth_src,'`
+        `'set_field:2->arp_op,move:arp_sha->arp_tha,move:arp_spa->arp_tpa,set_field:02:00:00:00:00:77->arp_sha,set_field:10.0.0.77->arp_spa,in_port'
+    blocked g1 10.0.0.77
+    eventually has 02:00:00:00:00:77 ip -n g1 neigh show 10.0.0.77
+}
+
+case_controller_and_meter() {
+    on a ovs-ofctl -O OpenFlow15 add-meter br0 'meter=1,pktps,burst,stats,band=type=drop,rate=1,burst_size=5'
+    flows a 'priority=1,actions=normal' 'icmp,in_port=1,actions=meter:1,set_field:9->reg3,set_field:0x2a->pkt_mark,controller,2'
+    on a ovs-ofctl -P nxt_packet_in2 monitor br0 65535 --detach --pidfile >"$work/monitor" 2>&1
+    reaches g1 10.0.0.2
+    on g1 ping -c 50 -i 0.01 -W1 10.0.0.2 >/dev/null || true
+    eventually has 'pkt_mark=0x2a,reg3=0x9,in_port=1' cat "$work/monitor"
+    has '0: packet_count:[1-4][0-9] ' on a ovs-ofctl -O OpenFlow15 meter-stats br0
+    on a ovs-appctl -t ovs-ofctl exit
+}
+
+case_internal_ports_and_vlans() {
+    flows a actions=normal
+    vsctl a add-port br0 in0 tag=7 -- set interface in0 type=internal
+    ip -n a addr add 10.7.0.9/24 dev in0
+    ip -n a link set in0 up
+    printf '%s\n' "link add v7 link eth0 up type vlan id 7" "addr add 10.7.0.1/24 dev v7" | ip -n g1 -batch -
+    reaches g1 10.7.0.9
+    has 'push_vlan\(vid=7' kernel_flows a
+    vsctl a add-port br0 none 2>/dev/null
+    has 'No such device' vsctl a get interface none error
+    ip -n a link add none type veth
+    eventually has '^[1-9]' vsctl a get interface none ofport
+}
+
+case_swap_under_traffic() {
+    balance
+    ip -n a addr add 10.9.0.1/24 dev br0
+    index=$(on a cat /sys/class/net/br0/ifindex)
+    on g1 timeout 600 bash -c "exec 3<>/dev/tcp/10.0.0.100/80; touch $work/open; until [ -e $work/done ]; do sleep 0.5; done; printf x >&3; sleep 120" &
+    eventually test -e "$work/open"
+    port=$(on g1 ss -Htn state established dst 10.0.0.100 | awk '{ sub(/.*:/, "", $3); print $3 }')
+    for switch in theirs ours ours; do
+        stop a
+        $switch a
+        balance
+        reaches g1 10.0.0.2
+        connect g1 10.0.0.100 80
+        has 10.9.0.1 ip -n a addr show br0
+        [ "$index" = "$(on a cat /sys/class/net/br0/ifindex)" ]
+        has "sport=$port,.*zone=5.*ESTABLISHED" appctl a dpctl/dump-conntrack
+    done
+    touch "$work/done"
+    eventually has '^1$' bash -c "ip netns exec g2 ss -Htni state all sport = 80 dport = $port | grep -o 'bytes_received:[0-9]*' | cut -d: -f2"
+}
+
+case_a_deleted_datapath_comes_back() {
+    flows a actions=normal
+    on a ovs-dpctl del-dp ovs-system
+    reaches g1 10.0.0.2
+    ip -n a link del genev_sys_6081
+    reaches g1 10.0.0.3
+}
+
+case_another_provider_and_back() {
+    flows a actions=normal
+    vsctl a set open_vswitch . other_config:fast-path=false
+    has '^Python .*fast-path=false' appctl a dpif/show-provider
+    lacks ovs-system ip -n a link
+    reaches g1 10.0.0.2
+    vsctl a set open_vswitch . other_config:fast-path=true other_config:datapath-provider=module
+    has "openvswitch module" appctl a dpif/show-provider
+    reaches g1 10.0.0.2
+}
+
+run() { # Any command of a case that fails ends it.
+    (set -eE; trap 'echo "line $LINENO: $BASH_COMMAND"' ERR; "$1")
+    if [ $? = 0 ]; then echo "ok $1"; else echo "FAILED $1"; kernel_flows a | head; failed=1; fi
+}
+failed=0
+uname -r
+run set_up
+[ $failed = 0 ] || exit 1
+[ $# -gt 0 ] || set -- $(sed -n 's/^case_\(.*\)() {/\1/p' "$0")
+for name; do [ -e "$work/a/db.sock" ] && run "case_$name"; done
+if grep -E -A12 'Traceback|left out|kernel refuses' "$work/a/ovs-vswitchd.log"; then failed=1; fi
+[ $failed = 0 ] || { grep -vE '\|INFO\|' "$work/a/ovs-vswitchd.log" | tail -n 30; dmesg | grep openvswitch | tail; }
+exit $failed
