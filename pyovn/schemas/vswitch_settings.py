@@ -133,9 +133,11 @@ class SwitchSettings(Settings, of="Open_vSwitch.other_config"):
     fast_path = Flag("fast-path", True, readers=(SWITCH,), only_here=True)
     """Let the kernel forward packets. False is the same as `datapath-provider=python`."""
 
-    datapath_provider = Choice("datapath-provider", "auto", "module", "ebpf", "python", default="auto", readers=(SWITCH,), only_here=True)
+    datapath_provider = Choice(
+        "datapath-provider", "auto", "module", "ebpf", "shortcuts", "python", default="auto", readers=(SWITCH,), only_here=True
+    )
     """What forwards packets: Linux's openvswitch module, eBPF programs, or the daemon itself. `auto` takes the module if the host
-    has it and has not run without it since it was booted, and else the daemon with eBPF shortcuts for established connections."""
+    has it and has not run without it since it was booted, and else `shortcuts`: the daemon, with eBPF for established connections."""
 
     flow_restore_wait = Flag("flow-restore-wait", readers=(AGENT,))
     """No effect on this switch. Open vSwitch forwards nothing while it is set, so that a controller can restore its flows."""

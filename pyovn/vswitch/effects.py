@@ -79,7 +79,7 @@ class UseDatapath(NamedTuple):
     """Choose a datapath provider, for `Switch.use_datapath`."""
 
     provider: str
-    """auto, module, ebpf or python; "" leaves the host's datapath to another switch."""
+    """`other_config:datapath-provider`; "" leaves the host's datapath to another switch."""
     reason: str = ""
     """The setting that rules out the module, if one does."""
     bridges: tuple[str, ...] = ()

@@ -28,7 +28,7 @@ def appctl(veths: Veths, host: str, *words: str) -> str:
 
 
 def need_fast_path(veths: Veths) -> None:
-    if "fast path: in the kernel" not in appctl(veths, "a", "dpif/show"):
+    if " shortcuts" not in appctl(veths, "a", "dpif/show"):
         pytest.skip("the kernel takes no programs")
 
 

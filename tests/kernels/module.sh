@@ -101,6 +101,13 @@ case_tunnels() {
     flows b 'arp,actions=normal' 'ip,tun_metadata0=5,actions=3' 'ip,in_port=3,actions=set_field:4->tun_metadata0,9'
     appctl b revalidator/wait
     blocked g1 10.0.0.3
+    # The flow for packets without an option does not take those with one.
+    flows a 'priority=1,actions=normal' 'priority=2,tun_metadata0=4,actions=drop'
+    flows b actions=normal
+    reaches g1 10.0.0.3
+    flows b 'priority=1,actions=normal' 'priority=2,ip,in_port=3,actions=set_field:4->tun_metadata0,9'
+    appctl b revalidator/wait
+    blocked g1 10.0.0.3
     flows b actions=normal
 }
 

@@ -94,7 +94,8 @@ class Encoder:
 
     def _set(self, action: dp.SetFields) -> Iterator[bytes]:
         flow, tag = self.flow, self.flow[slot.VLAN_TCI]
-        masks = {at: ~keep for at, keep, value in action.slots if at == slot.PKT_MARK or flow[at] & ~keep != value}
+        masks = {at: ~keep for at, keep, _ in action.slots}
+        changed = {at for at, keep, value in action.slots if flow[at] & ~keep != value}
         action.apply(flow)
         kinds = [Key.SKB_MARK, Key.ETHERNET]
         if flow[slot.ETH_TYPE] in _NETWORK:
@@ -105,10 +106,10 @@ class Encoder:
                 self.needs |= {slot.NW_PROTO: -1} if kind in _TRANSPORT.values() else {}
                 values = {at: flow[at] & mask for at, mask in bits.items()}
                 yield attribute(Action.SET_MASKED, attribute(kind, layout.pack(values) + layout.pack(bits)))
-        if masks.pop(slot.VLAN_TCI, 0):
+        if masks.pop(slot.VLAN_TCI, 0) and slot.VLAN_TCI in changed:
             yield attribute(Action.POP_VLAN, b"") if tag else b""
             yield attribute(Action.PUSH_VLAN, struct.pack(">HH", ETH_VLAN, flow[slot.VLAN_TCI])) if flow[slot.VLAN_TCI] else b""
-        if masks or (tag != flow[slot.VLAN_TCI] and flow[slot.VLAN_TCI1]):
+        if not changed.isdisjoint(masks) or (tag != flow[slot.VLAN_TCI] and flow[slot.VLAN_TCI1]):
             raise Unsupported
 
     def _reshape(self, action: dp.Reshape) -> bytes:
