@@ -8,6 +8,7 @@ from collections import Counter
 
 import pytest
 
+from pyovn.northd.allotments import Allotments
 from pyovn.northd.northd import Northd
 from pyovn.ovsdb.local import Local
 from pyovn.schemas import nb, sb
@@ -43,6 +44,12 @@ IN_ONE = 40
 """How many transactions make one."""
 
 needs_reference = pytest.mark.skipif(not is_there(), reason="PYOVN_REFERENCE names no folder with the reference's programs and schemas")
+
+
+@pytest.fixture(autouse=True)
+def keys_are_not_retired(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The reference gives a deleted datapath's key to the next one at once. That we do not is tested with the keys and the histories."""
+    monkeypatch.setattr(Allotments, "_retire", lambda *_: None)
 
 
 @pytest.mark.parametrize("name", NETWORKS)

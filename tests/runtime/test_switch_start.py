@@ -58,7 +58,10 @@ def test_a_second_switch_waits_until_the_first_is_gone(host: Host) -> None:
     host.vsctl("add-port", "br0", "p3")
 
 
-IMPATIENT = "import sys; from pyovn.programs import ovs_vswitchd; ovs_vswitchd.PATIENCE_S = 0.5; sys.exit(ovs_vswitchd.main())"
+IMPATIENT = (
+    "import sys; from pyovn.daemons import ovs_vswitchd as daemon; from pyovn.programs import ovs_vswitchd;"
+    "daemon.PATIENCE_S = 0.5; sys.exit(ovs_vswitchd.main())"
+)
 
 
 def test_a_database_that_is_away_holds_up_nobody_for_ever(tmp_path: Path) -> None:
