@@ -35,10 +35,16 @@ def offer_standby(
     commands.register("pause", lambda _: pause(True))
     commands.register("resume", lambda _: pause(False))
     commands.register("is-paused", lambda _: "true\n" if machine.paused else "false\n")
-    commands.register("status", lambda _: f"Status: {'paused' if machine.paused else 'active' if machine.is_active else 'standby'}\n")
+    commands.register("status", lambda _: f"Status: {_status(machine, stores['sb'])}\n")
     for name, store in stores.items():
         commands.register(f"{name}-connection-status", partial(connection, store))
     offer_cluster_reset(commands, stores)
+
+
+def _status(machine: Daemon, southbound: Store) -> str:
+    # A replica that asks for no lock claims to have it. That lasts from the return of another database until `follow_lock`.
+    is_asking = not isinstance(southbound, Replica) or southbound.lock is not None
+    return "paused" if machine.paused else "active" if machine.is_active and is_asking else "standby"
 
 
 def follow_lock(machine: Daemon, lock: str, southbound: Replica, others: Iterable[Store]) -> bool:

@@ -1,0 +1,27 @@
+"""A daemon says that it is active only while it holds the lock."""
+
+from types import SimpleNamespace
+
+from pyovn.daemons.standby import follow_lock, offer_standby
+from pyovn.management import Commands
+from pyovn.ovsdb.replica import Replica
+from pyovn.schemas import sb
+
+
+class Daemon:
+    """One whose southbound database is connected."""
+
+    def __init__(self):
+        self.paused, self.nb, self.sb = False, SimpleNamespace(connected=False), Replica(sb, [], lock="lock")
+
+    @property
+    def is_active(self):
+        return self.nb.connected and self.sb.has_lock
+
+
+def test_between_the_northbound_connection_and_the_request_for_the_lock():
+    daemon, commands = Daemon(), Commands()
+    offer_standby(commands, daemon, "lock", daemon.sb.want_lock, {"nb": daemon.nb, "sb": daemon.sb})
+    follow_lock(daemon, "lock", daemon.sb, [daemon.nb])
+    daemon.nb.connected = True
+    assert commands.call("status", []) == "Status: standby\n"
