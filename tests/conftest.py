@@ -1,19 +1,31 @@
-"""What holds for every test: a property has as much time as a busy machine takes, and nothing is left out unless the test is about that."""
+"""What holds for every test: chance, the machine's speed and earlier tests decide nothing, and nothing is left out unexpectedly."""
 
 from __future__ import annotations
 
 import logging
+import os
+import socket
+import subprocess
 from collections import Counter
 
 import pytest
-from hypothesis import settings
+from hypothesis import HealthCheck, settings
+from hypothesis.internal.conjecture import providers
 
 from pyovn.failure import forget_told
 from pyovn.runtime.daemon.logging import VlogFormatter
 from tests import leftovers
+from tests.integration.needs import missing
+from tests.integration.traffic import inside
 
-settings.register_profile("any machine", deadline=None)
+EXPLORES = bool(os.environ.get("PYOVN_EXPLORE"))
+"""Whether properties get new examples, instead of the same ones in every run."""
+
+settings.register_profile("any machine", deadline=None, suppress_health_check=[HealthCheck.too_slow], derandomize=not EXPLORES)
 settings.load_profile("any machine")
+if not EXPLORES:
+    # Hypothesis also draws from the literals of all loaded modules, so any edit or earlier test would change the examples.
+    providers._get_local_constants = lambda: providers._local_constants
 
 
 class Ear(logging.Handler):
@@ -63,6 +75,27 @@ def left_out(ear):
     """For a test in which something fails: what the log says of it."""
     ear.expected = []
     return ear.expected
+
+
+@pytest.fixture
+def own_namespace():
+    """The test and what it starts are in an empty network namespace, where no other test changes devices or routes."""
+    if reason := missing("ip"):
+        pytest.skip(reason)
+    name = f"pyovnown{os.getpid()}"
+    subprocess.run(["ip", "netns", "add", name], check=True)
+    with inside(name):
+        subprocess.run(["ip", "netns", "del", name], check=True)
+        yield
+
+
+@pytest.fixture
+def reserved_port():
+    """A TCP port of 127.0.0.1 at which nobody listens. A server can take it, but the kernel gives it to nobody who asks for any port."""
+    with socket.socket() as holder:
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        holder.bind(("127.0.0.1", 0))
+        yield holder.getsockname()[1]
 
 
 def pytest_terminal_summary(terminalreporter):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import socket
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -15,6 +16,7 @@ from pyovn.ovsdb.row import schema_of
 from pyovn.runtime.client.blocking import BlockingClient, CallError, ConnectError, connect
 from pyovn.schemas import nb, vswitch
 from tests.runtime.processes import Place
+from tests.waiting import PATIENCE_S
 
 NB = "OVN_Northbound"
 
@@ -36,51 +38,45 @@ def client(place: Place) -> BlockingClient:
     return connect(f"unix:{place.folder}/db.sock")
 
 
-def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as taken:
-        return int(taken.getsockname()[1])
-
-
 def insert(table: str, **row: object) -> dict[str, object]:
     return {"op": "insert", "table": table, "row": row}
 
 
 def test_rows_outlive_the_server(place: Place) -> None:
     client(place).call("transact", [NB, insert("Logical_Switch", name="a")])
-    place.appctl("exit")
+    place.stop()
     assert place.start("ovsdb-server", "--remote=punix:db.sock", "nb.db").returncode == 0
     select = {"op": "select", "table": "Logical_Switch", "where": [], "columns": ["name"]}
     assert client(place).call("transact", [NB, select]) == [{"rows": [{"name": "a"}]}]
 
 
-def test_remotes_are_read_from_the_database_and_followed(place: Place) -> None:
-    port = free_port()
-    connection = insert("Connection", target=f"ptcp:{port}:127.0.0.1") | {"uuid-name": "c"}
+def test_remotes_are_read_from_the_database_and_followed(place: Place, reserved_port: int) -> None:
+    connection = insert("Connection", target=f"ptcp:{reserved_port}:127.0.0.1") | {"uuid-name": "c"}
     here = client(place)
     here.call("transact", [NB, connection, insert("NB_Global", connections=["named-uuid", "c"])])
-    there = connect(f"tcp:127.0.0.1:{port}")
+    there = connect(f"tcp:127.0.0.1:{reserved_port}")
     assert there.call("echo", ["x"]) == ["x"]
     here.call("transact", [NB, {"op": "delete", "table": "NB_Global", "where": []}])
     with pytest.raises(ConnectError, match=r"Connection refused|End of file|reset"):
-        connect(f"tcp:127.0.0.1:{port}").call("echo", [])
+        connect(f"tcp:127.0.0.1:{reserved_port}").call("echo", [])
     with pytest.raises(ConnectError):
         there.call("echo", [])
 
 
-def test_managers_are_remotes_too(place: Place) -> None:
-    port = free_port()
-    connection = insert("Manager", target=f"ptcp:{port}:127.0.0.1") | {"uuid-name": "c"}
+def test_managers_are_remotes_too(place: Place, reserved_port: int) -> None:
+    began = time.monotonic()
+    connection = insert("Manager", target=f"ptcp:{reserved_port}:127.0.0.1") | {"uuid-name": "c"}
     client(place).call("transact", ["Open_vSwitch", connection, insert("Open_vSwitch", manager_options=["named-uuid", "c"])])
-    there = connect(f"tcp:127.0.0.1:{port}")
+    there = connect(f"tcp:127.0.0.1:{reserved_port}")
     select = {"op": "select", "table": "Manager", "where": [], "columns": ["is_connected", "status"]}
     wait = {"op": "wait", "table": "Manager", "where": [], "columns": ["is_connected"], "until": "==", "rows": [{"is_connected": True}]}
-    there.call("transact", ["Open_vSwitch", {**wait, "timeout": 5000}], 10)
+    there.call("transact", ["Open_vSwitch", {**wait, "timeout": 1000 * PATIENCE_S}])
     answer = client(place).call("transact", ["Open_vSwitch", select])
     assert isinstance(answer, list)
     (row,) = answer[0]["rows"]
     status = dict(row["status"][1])
-    assert row["is_connected"] and status["bound_port"] == str(port)
-    assert int(status["sec_since_connect"]) + int(status["sec_since_disconnect"]) < 10
+    assert row["is_connected"] and status["bound_port"] == str(reserved_port)
+    assert max(int(status["sec_since_connect"]), int(status["sec_since_disconnect"])) <= time.monotonic() - began
 
 
 MANAGEMENT = [
@@ -116,7 +112,7 @@ def test_databases_and_remotes_come_and_go(place: Place) -> None:
 
 def raw(place: Place) -> socket.socket:
     sock = socket.socket(socket.AF_UNIX)
-    sock.settimeout(10)
+    sock.settimeout(PATIENCE_S)
     sock.connect(str(place.folder / "db.sock"))
     return sock
 
@@ -137,8 +133,8 @@ def test_who_misbehaves_suffers_alone(place: Place) -> None:
             flood.sendall(echo)
     big = "x" * 1_000_000
     for number in range(20):
-        good.call("transact", [NB, insert("Logical_Switch", name=str(number), external_ids=["map", [["big", big]]])], 10)
-    assert good.call("echo", ["still there"], 10) == ["still there"]
+        good.call("transact", [NB, insert("Logical_Switch", name=str(number), external_ids=["map", [["big", big]]])], PATIENCE_S)
+    assert good.call("echo", ["still there"], PATIENCE_S) == ["still there"]
     memory = place.appctl("memory/show")
     assert "sessions:4" in memory
     for sock in (half, deep, deaf, flood):
@@ -152,10 +148,10 @@ def test_a_string_of_50_mb_is_taken_or_refused_but_hurts_nobody_else(place: Plac
     bad.sendall(head)
     for _ in range(50):
         bad.sendall(b"x" * 1_000_000)
-        assert good.call("echo", [1], 10) == [1]
+        assert good.call("echo", [1], PATIENCE_S) == [1]
     bad.sendall(tail)
     assert bad.recv(1000)
-    assert good.call("echo", [1], 10) == [1]
+    assert good.call("echo", [1], PATIENCE_S) == [1]
     bad.close()
 
 
@@ -181,7 +177,8 @@ def test_the_idl_of_pypi_follows_and_writes(place: Place) -> None:
     idl = ovs.db.idl.Idl(f"unix:{place.folder}/db.sock", helper)
     transaction = None
     names: list[str] = []
-    for _ in range(200):
+    end = time.monotonic() + PATIENCE_S
+    while time.monotonic() < end:
         idl.run()
         if idl.has_ever_connected() and transaction is None:
             transaction = ovs.db.idl.Transaction(idl)

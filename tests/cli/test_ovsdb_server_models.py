@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import re
 import signal
 from collections.abc import Iterator
@@ -15,7 +14,9 @@ from pyovn.ovsdb.database_file import create_file
 from pyovn.ovsdb.row import schema_of, tables_for
 from pyovn.runtime.io.storage import disk_world
 from pyovn.schemas import nb
+from tests.leftovers import Processes
 from tests.runtime.processes import Place
+from tests.waiting import eventually
 
 NB = "OVN_Northbound"
 INSERT = json.dumps([NB, {"op": "insert", "table": "Logical_Switch", "row": {"name": "a"}}])
@@ -75,8 +76,7 @@ def test_a_relay_shows_what_its_source_has_and_passes_changes_on(places: list[Pl
     assert re.fullmatch(r'\[{"uuid":\["uuid","[0-9a-f-]+"\]}\]\n', transact(relay, INSERT))
     assert transact(source, WAIT) == transact(relay, WAIT) == DONE
     assert relay.appctl("ovsdb-server/list-dbs") == f"{NB}\n_Server\n"
-    source.appctl("exit")
-    source.started.clear()
+    source.stop()
     assert transact(relay, WAIT) == DONE, "what is known can be read on"
 
 
@@ -132,12 +132,11 @@ def test_what_was_changed_at_run_time_outlives_a_crash(places: list[Place]) -> N
     place.appctl("ovsdb-server/add-remote", "punix:more")
     pidfile = place.folder / "ovsdb-server.pid"
     pid = int(pidfile.read_text())
-    os.kill(pid, signal.SIGSEGV)
-    for _ in range(500):
-        done = place.run("ovsdb-client", "-t", "1", "list-dbs", "unix:more")
-        if done.returncode == 0 and int(pidfile.read_text()) != pid:
-            break
-    assert done.stdout == f"{NB}\n_Server\n"
+    with Processes([pid]) as crashing:
+        crashing.send(signal.SIGSEGV)
+        assert crashing.end_by_themselves()
+    assert eventually(lambda: place.run("ovsdb-client", "list-dbs", "unix:more").stdout) == f"{NB}\n_Server\n"
+    assert int(pidfile.read_text()) != pid
     assert place.appctl("ovsdb-server/list-remotes") == "punix:more\npunix:sock\n"
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -16,6 +17,7 @@ OPEN_VSWITCH = "/usr/sbin/ovs-vswitchd"
 SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 
+@cache
 def missing(*programs: str) -> str | None:
     """Why a test in network namespaces cannot run here, or None."""
     if os.geteuid() != 0:

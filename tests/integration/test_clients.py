@@ -63,10 +63,12 @@ def done(result: subprocess.CompletedProcess[str]) -> str:
     return result.stdout
 
 
-def test_ovsdbapp_writes_and_is_told(central: Place) -> None:
+def test_ovsdbapp_writes_and_is_told(central: Place, monkeypatch: pytest.MonkeyPatch) -> None:
     from ovsdbapp.backend.ovs_idl import connection, event
     from ovsdbapp.schema.ovn_northbound import impl_idl
 
+    # ovsdbapp keeps the first connection of a process in the class.
+    monkeypatch.setattr(impl_idl.OvnNbApiIdlImpl, "_ovsdb_connection", None)
     heard = threading.Event()
 
     class SwitchComes(event.RowEvent):  # type: ignore[misc]

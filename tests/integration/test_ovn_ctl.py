@@ -57,9 +57,9 @@ def test_a_damaged_database_is_named_and_stays(place):
     assert first.endswith("ovnnb_db.db: unexpected file format")
 
 
-def test_a_port_that_is_taken_is_named_and_tried_again(place):
-    with socket.create_server(("127.0.0.1", 0)) as taken:
-        port = taken.getsockname()[1]
+def test_a_port_that_is_taken_is_named_and_tried_again(place, reserved_port):
+    port = reserved_port
+    with socket.create_server(("127.0.0.1", port)):
         place.run("ovn-ctl", "start_nb_ovsdb", "--db-nb-create-insecure-remote", "--db-nb-addr=127.0.0.1", f"--db-nb-port={port}")
         assert f"ptcp:{port}:127.0.0.1: Address already in use; it keeps trying" in place.run("ovn-ctl", "status_nb_ovsdb").stdout
     eventually(lambda: "in use" not in place.run("ovn-ctl", "status_nb_ovsdb").stdout)

@@ -10,6 +10,7 @@ from ovsdbapp.backend.ovs_idl import connection
 from ovsdbapp.schema.ovn_northbound.impl_idl import OvnNbApiIdlImpl
 
 from pyovn.lab.ping import Options
+from tests.waiting import PATIENCE_S, eventually
 
 
 def test_two_hosts_wait_for_switches(ovn):
@@ -25,17 +26,18 @@ def test_a_marker_gives_another_network(ovn):
     assert ovn.vms["a"].ping("10.0.0.3")
 
 
-def test_drivers_connect_to_its_sockets(ovn, ovn_sockets, monkeypatch):
+def test_drivers_connect_to_its_sockets(ovn, ovn_sockets, monkeypatch, request):
     # ovsdbapp keeps the first connection of a process in the class.
     monkeypatch.setattr(OvnNbApiIdlImpl, "_ovsdb_connection", None)
     idl = connection.OvsdbIdl.from_server(ovn_sockets.northbound, "OVN_Northbound")
-    api = OvnNbApiIdlImpl(connection.Connection(idl, timeout=10))
+    api = OvnNbApiIdlImpl(connection.Connection(idl, timeout=PATIENCE_S))
+    request.addfinalizer(api.ovsdb_connection.stop)
     api.ls_add("web").execute(check_error=True)
     api.lsp_add("web", "p1").execute(check_error=True)
     assert "port p1" in ovn.must("node1", "ovn-nbctl show")
     command = [sys.executable, "-m", "pyovn.programs.ovn_nbctl", f"--db={ovn_sockets.northbound}", "--wait=hv", "lsp-add", "web", "p2"]
-    subprocess.run(command, check=True, timeout=30)
-    assert {port.name for port in api.lsp_list("web").execute(check_error=True)} == {"p1", "p2"}
+    subprocess.run(command, check=True, timeout=PATIENCE_S)
+    eventually(lambda: {port.name for port in api.lsp_list("web").execute(check_error=True)} == {"p1", "p2"})
 
 
 def test_a_ping_goes_on_while_time_passes(ovn):

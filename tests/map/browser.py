@@ -11,8 +11,9 @@ from base64 import b64decode
 from pathlib import Path
 from typing import Any
 
+from tests.waiting import PATIENCE_S
+
 PROGRAM = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))), "")
-PATIENCE_S = 120.0
 
 
 class Page:
@@ -32,7 +33,7 @@ class Page:
         self._buffer, self._count, self._session = b"", 0, ""
         self.messages: list[str] = []
         """What the page printed on its console, and errors."""
-        target = next(each for each in self._call("Target.getTargets")["targetInfos"] if each["type"] == "page")
+        target = self._call("Target.createTarget", url="about:blank")
         self._session = self._call("Target.attachToTarget", targetId=target["targetId"], flatten=True)["sessionId"]
         for domain in ("Page", "Runtime", "Log"):
             self._call(f"{domain}.enable")

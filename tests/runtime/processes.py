@@ -3,11 +3,17 @@
 from __future__ import annotations
 
 import os
+import socket
+import struct
 import subprocess
 import sys
+from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from pyovn.programs.appctl import AppctlError, socket_of
+from pyovn.runtime.client.blocking import ConnectError, connect
+from tests.leftovers import Processes
 from tests.waiting import PATIENCE_S
 
 MAINS = {
@@ -74,10 +80,20 @@ class Place:
         done = self.run("ovs-appctl", "-t", target, *words)
         return done.stdout + done.stderr
 
+    def stop(self, target: str = "ovsdb-server") -> None:
+        """Have a daemon exit, and wait until it has: it answers the command while it still has its locks and files."""
+        with closing(connect(f"unix:{socket_of('ovs-appctl', target, self.env)}")) as client:
+            with socket.fromfd(client.fileno(), socket.AF_UNIX, socket.SOCK_STREAM) as control:
+                pid, _, _ = struct.unpack("3i", control.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
+            with Processes([pid]) as daemon:
+                client.call("exit", [], PATIENCE_S)
+                assert daemon.end_by_themselves()
+
     def end(self) -> None:
-        """End the daemons that were started here."""
-        for name in self.started:
-            self.appctl("exit", target=name)
+        """End the daemons that were started here and still run, the latest first."""
+        while self.started:
+            with suppress(AppctlError, ConnectError):
+                self.stop(self.started.pop())
 
 
 def command(name: str) -> list[str]:

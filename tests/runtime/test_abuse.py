@@ -19,6 +19,7 @@ from pyovn.ovsdb.session import LARGEST_REQUEST
 from pyovn.runtime.client.blocking import BlockingClient, connect
 from pyovn.schemas import nb
 from tests.runtime.processes import Place
+from tests.waiting import PATIENCE_S
 
 MEGABYTE = 1 << 20
 ROWS = 3000
@@ -46,7 +47,7 @@ class Flooded:
         """Another connection."""
         made = socket.socket(socket.AF_UNIX)
         made.connect(str(self.place.folder / "db.sock"))
-        made.settimeout(20)
+        made.settimeout(PATIENCE_S)
         return made
 
     def memory(self) -> int:
@@ -108,9 +109,10 @@ def test_idle_connections_cost_the_others_nothing(server: Flooded) -> None:
     with contextlib.ExitStack() as stack:
         stack.callback(resource.setrlimit, resource.RLIMIT_NOFILE, soft)
         alone = cost(server)
-        for _ in range(IDLE):
-            stack.enter_context(server.stranger())
-        assert server.answers()
+        strangers = [stack.enter_context(server.stranger()) for _ in range(IDLE)]
+        # Accepting them has its cost, which is paid when the last one is answered.
+        strangers[-1].sendall(b'{"id":1,"method":"echo","params":[]}')
+        assert strangers[-1].recv(100)
         assert cost(server) < 2 * alone + 0.1
 
 

@@ -5,8 +5,14 @@ from __future__ import annotations
 import socket
 
 from pyovn.runtime.linux.batch import NUMBER, Batch, SendBatch
+from tests.waiting import eventually
 
-IP_RECVTTL = 12
+IP_RECVTTL, SO_MEMINFO = 12, 55
+
+
+def queued(receiver):
+    """The memory that waiting datagrams take."""
+    return receiver.getsockopt(socket.SOL_SOCKET, SO_MEMINFO)
 
 
 def test_messages_come_as_they_were_sent():
@@ -29,7 +35,9 @@ def test_more_than_fit_come_the_next_time():
         receiver.setsockopt(socket.IPPROTO_IP, IP_RECVTTL, 1)
         sender.connect(receiver.getsockname())
         for number in range(NUMBER + 1):
+            before = queued(receiver)
             sender.send(bytes((number,)))
+            eventually(lambda before=before: queued(receiver) > before)
         batch = Batch()
         first, second = ([(data, beside) for _, data, beside in batch.receive(receiver.fileno(), 0)] for _ in range(2))
         assert [data for data, _ in (*first, *second)] == [bytes((number,)) for number in range(NUMBER + 1)]

@@ -7,6 +7,7 @@ import socket
 import pytest
 
 from tests.runtime.test_dummy import Host
+from tests.waiting import PATIENCE_S
 
 pytestmark = pytest.mark.slow
 
@@ -14,7 +15,7 @@ pytestmark = pytest.mark.slow
 def session(host):
     """A connection to a bridge's management socket, after the switch's greeting."""
     made = socket.socket(socket.AF_UNIX)
-    made.settimeout(10)
+    made.settimeout(PATIENCE_S)
     made.connect(str(host.folder / "br0.mgmt"))
     assert made.recv(4)[1] == 0
     return made
@@ -42,7 +43,7 @@ def test_controllers_may_come_by_themselves_and_speak_what_the_bridge_speaks(tmp
         target = f"punix:{host.folder}/br0.controller"
         host.vsctl("add-br", "br0", "--", "set", "bridge", "br0", "protocols=OpenFlow13", "--", "set-controller", "br0", target)
         with socket.socket(socket.AF_UNIX) as made:
-            made.settimeout(10)
+            made.settimeout(PATIENCE_S)
             made.connect(str(host.folder / "br0.controller"))
             # A greeting of version 4 alone.
             assert made.recv(100) == bytes.fromhex("0400001000000001" "0001000800000010")

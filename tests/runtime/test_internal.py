@@ -7,16 +7,12 @@ import pytest
 
 from pyovn.runtime.linux.internal import InternalPorts, near_end
 from pyovn.runtime.linux.netdev import NetdevError, read_link, set_mtu, set_up
-from tests.runtime.test_netdev import can_make_devices
 from tests.waiting import eventually
 
-NAME = f"pyint{os.getpid()}"[:15]
-NAMESPACE = f"pyovn-{NAME}"
+NAME = "port0"
+NAMESPACE = f"pyovnint{os.getpid()}"
 
-pytestmark = [
-    pytest.mark.integration,
-    pytest.mark.skipif(not can_make_devices(), reason="no right to make devices"),
-]
+pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("own_namespace")]
 
 
 @pytest.fixture
@@ -33,8 +29,8 @@ def test_a_pair_stays_until_it_is_removed(ports):
     assert ports.state(NAME) == link and not link.up
     set_up(NAME)
     set_mtu(NAME, 1400)
+    eventually(lambda: ports.state(NAME).running)
     assert ports.state(NAME) == read_link(NAME)
-    assert ports.state(NAME).running
     ports.make(NAME)
     assert ports.state(NAME) == read_link(NAME), "one that is there is left as it is"
     assert NAME in ports.names()

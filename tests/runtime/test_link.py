@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import socket
 import subprocess
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -15,6 +16,7 @@ from pyovn.daemons.dbserver import DatabaseServer
 from pyovn.daemons.link import Link
 from pyovn.ovsdb.copy import Interest
 from pyovn.ovsdb.operation import EVERY, Condition, Delete, Insert, Named, Update
+from pyovn.ovsdb.reconnect import State
 from pyovn.ovsdb.replica import Replica
 from pyovn.ovsdb.row import schema_of, tables_for
 from pyovn.runtime.io.loop import Loop
@@ -24,6 +26,7 @@ from pyovn.runtime.io.stream import BACKLOG_LIMIT
 from pyovn.schemas import nb
 from tests.ovsdb.reference import program
 from tests.runtime.processes import Place
+from tests.waiting import PATIENCE_S
 
 SWITCH, PORT = nb.LogicalSwitch, nb.LogicalSwitchPort
 
@@ -55,7 +58,7 @@ def remote(request: pytest.FixtureRequest, place: Place) -> Iterator[str]:
         server = [program("ovsdb-server"), *words, f"--unixctl={place.folder}/ctl", f"--pidfile={place.folder}/ovsdb-server.pid", "nb.db"]
         subprocess.run(server, cwd=place.folder, env=place.env, check=True, timeout=120)
     yield f"unix:{place.folder}/db.sock"
-    place.appctl("exit", target="ovsdb-server" if request.param == "ours" else f"{place.folder}/ctl")
+    place.stop("ovsdb-server" if request.param == "ours" else f"{place.folder}/ctl")
 
 
 class Users:
@@ -68,7 +71,7 @@ class Users:
 
     def add(self, **how: Any) -> Replica:
         """One more, synced."""
-        replica = Replica(nb, [self.remote], **how)
+        replica = Replica(nb, [self.remote], probe_interval_s=PATIENCE_S, **how)
         self.loop.add(Link(self.network, replica))
         assert self.loop.run(until=lambda: replica.synced, timeout_s=120)
         return replica
@@ -80,7 +83,7 @@ class Users:
 
 def test_replicas_follow_each_others_transactions(loop: Loop, remote: str) -> None:
     users = Users(loop, remote)
-    one, two = users.add(lock="a_lock"), users.add(lock="a_lock", probe_interval_s=0.2)
+    one, two = users.add(lock="a_lock"), users.add(lock="a_lock")
     users.until(lambda: one.has_lock)
     row = {"name": "a", "ports": (Named("p"),), "external_ids": {"k": "v"}}
     pending = one.transact([Insert(PORT, {"name": "p1", "addresses": ("unknown",)}, uuid_name="p"), Insert(SWITCH, row)])
@@ -97,11 +100,20 @@ def test_replicas_follow_each_others_transactions(loop: Loop, remote: str) -> No
     assert [change.old for change in two.take_changes() if change.table is SWITCH] == [None, switch]
 
 
+def test_a_probe_is_answered(loop: Loop, remote: str) -> None:
+    users = Users(loop, remote)
+    replica = users.add()
+    loop.clock = lambda: time.monotonic() + PATIENCE_S
+    users.until(lambda: replica.reconnect.state is State.PROBED)
+    users.until(lambda: replica.reconnect.state is not State.PROBED)
+    assert replica.reconnect.state is State.ACTIVE and replica.connected
+
+
 def test_conditions_change_under_way(loop: Loop, remote: str) -> None:
     users = Users(loop, remote)
     writer = users.add()
-    for name in ("a", "b"):
-        writer.transact([Insert(SWITCH, {"name": name})])
+    written = [writer.transact([Insert(SWITCH, {"name": name})]) for name in ("a", "b")]
+    users.until(lambda: all(pending.done for pending in written))
     reader = users.add(tables={SWITCH: Interest(columns=("name",), where=(Condition("name", "==", "a"),))})
     users.until(lambda: [row.name for row in reader.rows(SWITCH).values()] == ["a"])
     reader.set_conditions(SWITCH, [Condition("name", "==", "b")])

@@ -1,8 +1,7 @@
-"""Devices of this machine: needs the right to make them."""
+"""Devices of the kernel: needs the right to make them."""
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator
 
 import pytest
@@ -14,22 +13,10 @@ from pyovn.runtime.linux.netdev import NetdevError, read_link, set_mac, set_mtu,
 from pyovn.vswitch.effects import Unfinished
 from tests.packet.test_offload import unfinished
 
-NAME = f"pyovn{os.getpid()}"[:15]
+NAME = "tap0"
 FRAME = bytes.fromhex("ffffffffffff02000000000108b5") + bytes(46)
 
-
-def can_make_devices() -> bool:
-    try:
-        open_tap(NAME).close()
-    except NetdevError:
-        return False
-    return True
-
-
-pytestmark = [
-    pytest.mark.integration,
-    pytest.mark.skipif(not can_make_devices(), reason="no right to make TAP devices"),
-]
+pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("own_namespace")]
 
 
 @pytest.fixture

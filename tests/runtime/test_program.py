@@ -66,9 +66,7 @@ def test_with_a_monitor_a_killed_daemon_comes_back(place: Place) -> None:
     watched = os.pidfd_open(pid)
     os.kill(pid, signal.SIGSEGV)
     wait_for_end(watched)
-    successor = place.run("ovsdb-client", "wait", f"unix:{place.folder}/db.sock", "_Server", "added")
-    while successor.returncode:
-        successor = place.run("ovsdb-client", "wait", f"unix:{place.folder}/db.sock", "_Server", "added")
+    eventually(lambda: place.run("ovsdb-client", "wait", f"unix:{place.folder}/db.sock", "_Server", "added").returncode == 0)
     assert int((place.folder / "ovsdb-server.pid").read_text()) != pid
     logged = (place.folder / "ovsdb-server.log").read_text()
     assert "|backtrace(monitor)|WARN|SIGSEGV detected, backtrace:\n" in logged and "program.py" in logged

@@ -1,7 +1,6 @@
 """The kernel's routes, asked by netlink: needs the right to make devices."""
 
 import errno
-import os
 import socket
 import struct
 
@@ -11,9 +10,9 @@ from pyovn.runtime.linux.devices import open_tap
 from pyovn.runtime.linux.netdev import read_link, set_mtu, set_up
 from pyovn.runtime.linux.netlink import CREATE, EXCLUSIVE, Netlink, attribute, attributes
 from pyovn.runtime.linux.routes import Route, Routes
-from tests.runtime.test_netdev import can_make_devices
+from tests.waiting import eventually
 
-NAME = f"pyroute{os.getpid()}"[:15]
+NAME = "tap0"
 OWN, NEIGHBOR = socket.inet_aton("198.51.100.1"), socket.inet_aton("198.51.100.2")
 NEW_ADDRESS, GET_LINK = 20, 18
 
@@ -35,8 +34,7 @@ def test_a_refusal_of_the_kernel_is_an_error():
 
 
 @pytest.mark.integration
-@pytest.mark.skipif(not can_make_devices(), reason="no right to make TAP devices")
-def test_a_route_names_device_mtu_and_source_until_it_changes():
+def test_a_route_names_device_mtu_and_source_until_it_changes(own_namespace):
     tap, routes, netlink = open_tap(NAME), Routes(), Netlink()
     try:
         link = read_link(NAME)
@@ -46,8 +44,8 @@ def test_a_route_names_device_mtu_and_source_until_it_changes():
         netlink.request(NEW_ADDRESS, address, CREATE | EXCLUSIVE)
         assert routes.find(NEIGHBOR) == routes.find(NEIGHBOR, OWN) == Route(link.ifindex, 1400, OWN)
         assert routes.find(OWN) is None
-        routes.changed()
-        assert not routes.changed()
+        # The kernel tells of a new device's carrier and IPv6 address for a while.
+        eventually(lambda: not routes.changed())
         set_mtu(NAME, 1300)
         assert routes.changed()
         assert routes.find(NEIGHBOR) == Route(link.ifindex, 1300, OWN)

@@ -1,6 +1,5 @@
-"""Queues of devices of this machine: needs the right to make them."""
+"""Queues of the kernel's devices: needs the right to make them."""
 
-import os
 import subprocess
 
 import pytest
@@ -8,9 +7,8 @@ import pytest
 from pyovn.runtime.linux.devices import open_tap
 from pyovn.runtime.linux.shaping import Class, class_of, priority_of, queues_of, shape
 from pyovn.vswitch.model.qos import Qos, Queue
-from tests.runtime.test_netdev import can_make_devices
 
-NAME = f"pyshape{os.getpid()}"[:15]
+NAME = "tap0"
 
 
 def test_a_queue_s_rates_are_within_those_of_its_device():
@@ -25,9 +23,7 @@ def test_priorities_name_classes():
 
 
 @pytest.fixture
-def device():
-    if not can_make_devices():
-        pytest.skip("no right to make TAP devices")
+def device(own_namespace):
     tap = open_tap(NAME)
     yield NAME
     tap.close()

@@ -125,12 +125,10 @@ def test_a_failure_has_the_systems_words(loop: Loop, remote: Remote, reason: str
     assert str(caught.value) == reason
 
 
-def test_nobody_there(loop: Loop) -> None:
-    listener = listen(loop, parse_remote("ptcp:0:127.0.0.1"), lambda stream: None)
-    port = listener.port
-    listener.close()
+def test_nobody_there(loop: Loop, reserved_port: int) -> None:
+    listen(loop, parse_remote(f"ptcp:{reserved_port}:127.0.0.1"), lambda stream: None).close()
     ear = Ear()
-    open_stream(loop, Remote("tcp", host="127.0.0.1", port=port), "x", ear)
+    open_stream(loop, Remote("tcp", host="127.0.0.1", port=reserved_port), "x", ear)
     assert loop.run(until=lambda: ear.reason is not None, timeout_s=120)
     assert (ear.reason, ear.up) == ("Connection refused", False)
 
@@ -157,9 +155,9 @@ def test_a_host_is_reached_at_any_of_its_addresses(loop, monkeypatch):
     assert ear.up and ear.reason is None
 
 
-def test_an_address_that_is_silent_comes_last_next_time(loop, monkeypatch):
-    with socket.create_server(("127.0.0.8", 0), backlog=0) as silent:
-        port = silent.getsockname()[1]
+def test_an_address_that_is_silent_comes_last_next_time(loop, monkeypatch, reserved_port):
+    port = reserved_port
+    with socket.create_server(("127.0.0.8", port), backlog=0):
         known_by(monkeypatch, "127.0.0.8", "127.0.0.1")
         hall = Hall(loop, f"ptcp:{port}:127.0.0.1")
         with socket.socket() as first:
@@ -184,11 +182,9 @@ def test_who_has_too_many_files_open_says_so_and_accepts_again_later(loop, caplo
     hall = Hall(loop, "ptcp:0:127.0.0.1")
     before = resource.getrlimit(resource.RLIMIT_NOFILE)
     with ExitStack() as open_files, socket.create_connection(("127.0.0.1", hall.listener.port)):
-        resource.setrlimit(resource.RLIMIT_NOFILE, (200, before[1]))
+        # At this limit it does not matter whether the garbage collector closes a socket of an earlier test.
+        resource.setrlimit(resource.RLIMIT_NOFILE, (0, before[1]))
         open_files.callback(resource.setrlimit, resource.RLIMIT_NOFILE, before)
-        with pytest.raises(OSError, match=os.strerror(errno.EMFILE)):
-            while True:
-                open_files.enter_context(open("/dev/null"))
         with pytest.raises(RemoteError, match=os.strerror(errno.EMFILE)):
             open_stream(loop, Remote("tcp", host="127.0.0.1", port=hall.listener.port), "x", Ear())
         turns = []

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import os
-import signal
 import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from tests.leftovers import Processes
 from tests.runtime.test_dummy import FRAME, SWITCH, Host
 from tests.waiting import eventually
 
@@ -31,8 +30,9 @@ def host(tmp_path: Path) -> Iterator[Host]:
 
 
 def kill(host: Host, pidfile: str) -> None:
-    """End a daemon without a chance to say good-bye."""
-    os.kill(int((host.folder / pidfile).read_text()), signal.SIGKILL)
+    """End a daemon without a chance to say good-bye, and wait until it is gone."""
+    with Processes([int((host.folder / pidfile).read_text())]) as daemon:
+        daemon.kill()
 
 
 def test_who_started_it_finds_the_bridges_there(host: Host) -> None:

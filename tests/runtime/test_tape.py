@@ -6,6 +6,7 @@ import contextlib
 import json
 import os
 import shutil
+import time
 from pathlib import Path
 from typing import Any
 
@@ -58,7 +59,7 @@ def recorded(folder: Path) -> Recorder:
 
 
 def test_what_was_recorded_is_played(tmp_path: Path) -> None:
-    end = recorded(tmp_path).now
+    began, end = time.monotonic(), recorded(tmp_path).now
     tape, stream = Player(str(tmp_path)), Told()
     tape.asked("listen", OSError)
     assert tape.listening(lambda name: stream.told.append((name, tape.add(stream)))) == 6641
@@ -66,7 +67,7 @@ def test_what_was_recorded_is_played(tmp_path: Path) -> None:
         tape.asked("dial", OSError)
     assert tape.happened("closed", 1) is None
     assert tape.play_until_turn() and stream.told == [("tcp:peer", 1), ("open", "peer"), b"a\nb\xff"]
-    assert tape.happened("closed", 1) == [1, pytest.approx(end, abs=5), "broken pipe"]
+    assert tape.happened("closed", 1) == [1, pytest.approx(end, abs=end - began + 0.001), "broken pipe"]
     assert tape.play_until_turn() and tape.now == end
     assert not tape.play_until_turn()
     tape.close()
@@ -142,8 +143,7 @@ def test_a_server_is_played_without_sockets_and_comes_to_the_same(tmp_path: Path
     words = ("--remote=punix:db.sock", "--remote=ptcp:0:127.0.0.1", "nb.db")
     assert place.start("ovsdb-server", f"--record={tmp_path}", *words).returncode == 0
     work(place)
-    place.appctl("exit")
-    place.started.clear()
+    place.stop()
     wanted = rows(tmp_path / "nb.db")
     assert len(wanted) > 2
     shutil.copy(tmp_path / "before.db", tmp_path / "nb.db")

@@ -22,6 +22,7 @@ from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.stream import Listener, Stream, listen, open_stream
 from pyovn.runtime.io.tls import EVERY_VERSION, Tls, protocol_range
 from tests.runtime.test_stream import Ear
+from tests.waiting import PATIENCE_S
 
 pytestmark = pytest.mark.skipif(shutil.which("openssl") is None, reason="no openssl to make certificates with")
 
@@ -193,8 +194,8 @@ def test_a_server_is_asked_for_by_name(loop: Loop, identity: TlsSettings) -> Non
     assert asked == ["central.example", None]
 
 
-def test_nobody_there(loop, identity):
-    listener = listen(loop, Remote("pssl", host="127.0.0.1", port=0), lambda stream: None, tls=Tls(identity))
+def test_nobody_there(loop, identity, reserved_port):
+    listener = listen(loop, Remote("pssl", host="127.0.0.1", port=reserved_port), lambda stream: None, tls=Tls(identity))
     listener.close()
     ear = Ear()
     open_stream(loop, Remote("ssl", host="127.0.0.1", port=listener.port), "x", ear, tls=Tls(identity))
@@ -262,5 +263,5 @@ def test_an_end_is_told_from_a_cut(loop, identity):
     assert loop.run(until=lambda: bool(accepted) and accepted[0].open, timeout_s=120)
     accepted[0].send(b"bye")
     accepted[0].close()
-    thread.join(5)
+    thread.join(PATIENCE_S)
     assert heard == [b"bye", b""]

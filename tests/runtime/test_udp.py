@@ -7,6 +7,7 @@ import socket
 import pytest
 
 from pyovn.runtime.linux.udp import SENDERS, UdpError, Way, open_udp
+from tests.waiting import eventually
 
 LOOPBACK = {4: "127.0.0.1", 6: "::1"}
 
@@ -20,11 +21,16 @@ def ends(request):
         port.close()
 
 
+def arrived(port):
+    """The next datagrams. Loopback delivers at once only if the kernel has no backlog of other traffic."""
+    return eventually(port.read)
+
+
 def test_both_ends_and_the_ip_header_are_known(ends):
     one, two, address = ends
     assert two.read() == []
     one.send(b"hello", (address, two.port), Way(tos=0x2A, ttl=7))
-    (datagram,) = two.read()
+    (datagram,) = arrived(two)
     assert (datagram.payload, datagram.source, datagram.destination, datagram.tos, datagram.ttl) == (b"hello", address, address, 0x2A, 7)
 
 
@@ -32,15 +38,17 @@ def test_datagrams_that_are_alike_travel_in_one_piece(ends):
     one, two, address = ends
     parts = [bytes([number]) * 1000 for number in range(40)] + [b"short"]
     one.send(b"".join(parts), (address, two.port), size=1000)
-    (datagram,) = two.read()
+    (datagram,) = arrived(two)
     assert (datagram.payload, datagram.size) == (b"".join(parts), 1000)
 
 
 def test_a_flow_has_a_port_and_others_have_others(ends):
     one, two, address = ends
+    ports = []
     for flow in (5, 5, 6, 5 + SENDERS):
         one.send(b"x", (address, two.port), flow=flow)
-    first, again, other, same = (datagram.source_port for datagram in two.read())
+        ports += [datagram.source_port for datagram in arrived(two)]
+    first, again, other, same = ports
     assert first == again == same != other
 
 
@@ -49,14 +57,14 @@ def test_datagrams_over_ipv6_need_no_checksum():
     with socket.socket(socket.AF_INET6, socket.SOCK_DGRAM) as peer:
         peer.setsockopt(socket.IPPROTO_UDP, 101, 1)  # UDP_NO_CHECK6_TX
         peer.sendto(b"unsummed", ("::1", port.port))
-    assert [datagram.payload for datagram in port.read()] == [b"unsummed"]
+    assert [datagram.payload for datagram in arrived(port)] == [b"unsummed"]
     port.close()
 
 
 def test_the_source_can_be_chosen():
     one, two = open_udp(0), open_udp(0)
     one.send(b"x", ("127.0.0.1", two.port), Way("127.0.0.2"))
-    assert [datagram.source for datagram in two.read()] == ["127.0.0.2"]
+    assert [datagram.source for datagram in arrived(two)] == ["127.0.0.2"]
     with pytest.raises(OSError):
         one.send(b"x", ("127.0.0.1", two.port), Way("192.0.2.77"))
     one.close()

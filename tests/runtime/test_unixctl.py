@@ -14,6 +14,7 @@ from pyovn.runtime.client.blocking import BlockingClient, CallError, connect
 from pyovn.runtime.daemon.unixctl import ControlServer, serve_commands, socket_file
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network
+from tests.waiting import PATIENCE_S
 
 
 def commands() -> Commands:
@@ -40,7 +41,7 @@ def call(tmp_path: Path) -> Iterator[Callable[..., object]]:
 
     def run(name: str, *words: object) -> object:
         clients.append(connect(f"unix:{tmp_path}/ctl"))
-        return clients[-1].call(name, list(words), 5)
+        return clients[-1].call(name, list(words), PATIENCE_S)
 
     yield run
     for client in clients:
