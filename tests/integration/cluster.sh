@@ -1,8 +1,9 @@
 # shellcheck shell=sh
 # A cluster of three of Open vSwitch's servers (REAL_SERVER, REAL_TOOL) on unix sockets in this folder, and our compiler on it.
+# With the usual timer of a second, a leader that waits for a processor would be replaced.
 python3 -m pyovn.schemas schemas
-$REAL_TOOL create-cluster nb1.db schemas/ovn-nb.ovsschema unix:nb1.raft
-$REAL_TOOL create-cluster sb1.db schemas/ovn-sb.ovsschema unix:sb1.raft
+$REAL_TOOL --election-timer=4000 create-cluster nb1.db schemas/ovn-nb.ovsschema unix:nb1.raft
+$REAL_TOOL --election-timer=4000 create-cluster sb1.db schemas/ovn-sb.ovsschema unix:sb1.raft
 
 for n in 2 3; do
     $REAL_TOOL join-cluster nb$n.db OVN_Northbound unix:nb$n.raft unix:nb1.raft

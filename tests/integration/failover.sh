@@ -22,6 +22,7 @@ wire() { # NAMESPACE DEVICE
     ip netns exec "$ID-$1" ethtool -K "$2" tx off >/dev/null 2>&1 || true
 }
 wire out eth0
+patient_arp out eth0
 ip -n "$ID-out" link set lo up
 ip -n "$ID-out" addr add 172.168.0.1/24 dev eth0
 for gateway in hv1 hv2; do
@@ -30,6 +31,8 @@ for gateway in hv1 hv2; do
     on $gateway ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=provider:br-eth1
 done
 
+# A gateway counts as gone after six seconds of silence; after the usual three, it may only be waiting for a processor.
+nb set NB_Global . options:bfd-min-rx=500 options:bfd-mult=12
 nb ls-add public -- lsp-add public ln-public -- lsp-set-type ln-public localnet -- lsp-set-addresses ln-public unknown \
     -- lsp-set-options ln-public network_name=provider
 nb lr-add lr0 -- lrp-add lr0 lr0-public 00:00:20:20:12:13 172.168.0.200/24 -- lrp-add lr0 lr0-sw0 00:00:00:00:ff:01 10.1.0.1/24
@@ -39,7 +42,7 @@ nb lsp-add sw0 sw0-vm5 -- lsp-set-addresses sw0-vm5 "02:00:00:00:00:05 10.1.0.5"
 nb lr-nat-add lr0 dnat_and_snat 172.168.0.205 10.1.0.5
 nb lrp-set-gateway-chassis lr0-public hv1 20 -- lrp-set-gateway-chassis lr0-public hv2 10
 vm hv3 vm5 sw0-vm5 02:00:00:00:00:05 10.1.0.5 10.1.0.1
-nb --wait=hv --timeout=120 sync
+settle sw0-vm5
 
 leader() { # whose port the gateway's is
     on central ovn-sbctl --bare --columns=chassis find Port_Binding logical_port=cr-lr0-public \
@@ -52,15 +55,24 @@ served_by() { # GATEWAY: it has the port, and the machine outside reaches the on
     pings out 3 -i 0.2 172.168.0.205
     echo "leader: $(leader)"
 }
-sessions_up() { [ "$(on hv3 ovs-vsctl --bare --columns=bfd_status find Interface type=geneve | grep -c ' state=up')" = 2 ]; }
+has_sessions() { [ "$(on "$1" ovs-vsctl --bare --columns=bfd_status find Interface type=geneve | grep -c ' state=up')" = "$2" ]; }
+sessions_up() { # HV1 HV2 HV3: wait until each host has so many. Before all agree, the port may change hands again
+    for name in hv1 hv2 hv3; do
+        eventually has_sessions $name "$1"
+        shift
+    done
+}
 
-eventually sessions_up
+sessions_up 2 2 2
+nb --wait=hv --timeout=120 sync
 served_by hv1
 say pulled
 ip -n "$ID-net" link set to-hv1 down
+sessions_up 0 1 1
 served_by hv2
 say put back
 ip -n "$ID-net" link set to-hv1 up
-eventually sessions_up
+sessions_up 2 2 2
+nb --wait=hv --timeout=120 sync
 served_by hv1
 ip netns del "$ID-out"

@@ -27,6 +27,7 @@ ip -n "$ID-hv2" link set ens9 netns "$ID-out"
 ip -n "$ID-out" addr add 192.168.223.161/24 dev ens9
 ip -n "$ID-out" link set ens9 up
 ip -n "$ID-out" link set lo up
+patient_arp out ens9
 ip netns exec "$ID-out" ethtool -K ens9 tx off >/dev/null 2>&1 || true
 nb --wait=hv --timeout=120 sync
 # Those that had leases lost their own addresses.
@@ -41,6 +42,7 @@ say to-the-gateway
 reaches vm1 172.19.255.1
 pings vm1 2 -i 0.3 172.19.255.1
 pings vm1 2 -i 0.3 192.168.223.120
+reaches out 192.168.223.120
 pings out 2 -i 0.3 192.168.223.120
 
 say from-outside
@@ -70,7 +72,7 @@ web vm3
 get() { # FROM ADDRESS: at least ten times, and until two answers differ; that 60 are the same by chance does not happen
     : >"$DIR/heard"
     for number in $(seq 60); do
-        echo "$1 heard: $(ip netns exec "$ID-$1" curl -s --max-time 60 "http://$2:8000/" || echo nothing)" | tee -a "$DIR/heard"
+        echo "$1 heard: $(ip netns exec "$ID-$1" curl -s --max-time 120 "http://$2:8000/" || echo nothing)" | tee -a "$DIR/heard"
         if grep -q nothing "$DIR/heard" || { [ "$number" -ge 10 ] && [ "$(sort -u "$DIR/heard" | wc -l)" -gt 1 ]; }; then break; fi
     done
 }

@@ -37,6 +37,33 @@ pings() { # NAMESPACE COUNT PING-ARGUMENT…: each of them must be answered
     ip netns exec "$ID-$pings_from" sh "$HERE/pings.sh" "$@"
 }
 
+begin_pings() { # NAMESPACE INTERVAL ADDRESS: ping until `end_pings`, which prints how many were lost
+    ip netns exec "$ID-$1" python3 "$HERE/paced_pings.py" "$2" "$3" >"$DIR/pings" &
+    pinging=$!
+    echo $pinging >"$DIR/central/pings.pid"
+    eventually test -s "$DIR/pings"
+}
+
+end_pings() {
+    rm "$DIR/central/pings.pid"
+    kill $pinging
+    wait $pinging
+    cat "$DIR/pings"
+}
+
+settle() { # PORT…: wait until these ports are bound, and every host has followed
+    for port; do
+        shift
+        set -- "$@" -- wait-until Logical_Switch_Port "$port" up=true
+    done
+    on central ovn-nbctl --timeout=120 "$@"
+    on central ovn-nbctl --timeout=120 --wait=hv sync
+}
+
+patient_arp() { # NAMESPACE DEVICE: Linux would drop what waits for an address after three seconds
+    ip -n "$ID-$1" ntable change name arp_cache dev "$2" mcast_probes 120
+}
+
 reaches() { # NAMESPACE ADDRESS: wait for a first answer, which may cost packets while a router learns who has the address
     eventually ip netns exec "$ID-$1" ping -c 1 -W 2 "$2"
 }
@@ -76,6 +103,7 @@ node() { # NAME ADDRESS
     ip link add eth0 netns "$ID-$1" type veth peer name "to-$1" netns "$ID-net"
     ip -n "$ID-net" link set "to-$1" master br0 up
     ip -n "$ID-$1" link set eth0 up
+    patient_arp "$1" eth0
     no_offloads "$1" eth0
     [ -n "$DATAPATH" ] && [ "$1" != central ] || ip -n "$ID-$1" addr add "$2/24" dev eth0
     mkdir -p "$DIR/$1"
@@ -137,6 +165,8 @@ host() { # NAME ADDRESS: database, switch and agent
     on "$1" ovs-vsctl set open . external-ids:ovn-encap-type=geneve
     on "$1" ovs-vsctl set open . external-ids:ovn-encap-ip="$2"
     on "$1" ovn-controller --detach --no-chdir --pidfile="$DIR/$1/ovn-controller.pid" --log-file="$DIR/$1/ovn-controller.log" unix:"$DIR/$1/db.sock"
+    # `--wait=hv` waits only for the hosts that have registered.
+    on central ovn-sbctl --timeout=120 wait-until Chassis_Private "$1"
 }
 
 vm() { # HOST VM PORT MAC ADDRESS GATEWAY
@@ -149,10 +179,12 @@ vm() { # HOST VM PORT MAC ADDRESS GATEWAY
         on "$1" ovs-vsctl add-port br-int "$2" -- set interface "$2" type=internal
         ip -n "$ID-$1" link set "$2" netns "$ID-$2"
     fi
-    ip netns exec "$ID-$2" ip link set "$2" address "$4"
+    # Without an IPv6 address it sends nothing by itself.
+    ip netns exec "$ID-$2" ip link set "$2" address "$4" addrgenmode none
     ip netns exec "$ID-$2" ip addr add "$5/24" dev "$2"
     ip netns exec "$ID-$2" ip link set "$2" up
     no_offloads "$2" "$2"
+    patient_arp "$2" "$2"
     ip netns exec "$ID-$2" ip route add default via "$6"
     on "$1" ovs-vsctl set Interface "$2" external_ids:iface-id="$3"
 }

@@ -30,5 +30,5 @@ machine hv1 vm1 1 10
 machine hv1 vm2 2 20
 [ "$HOSTS" = 1 ] || machine hv2 vm3 2 30
 machine hv1 vm4 1 40
-nb --wait=hv --timeout=120 sync
-for name in vm1 vm2 vm4; do nb --timeout=120 wait-until Logical_Switch_Port $name up=true; done
+[ "$HOSTS" = 1 ] || settle vm3
+settle vm1 vm2 vm4

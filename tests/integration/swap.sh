@@ -18,8 +18,7 @@ relieve() { # HOST AGENT: its agent leaves and this one comes
 
 on central ovn-nbctl --wait=hv --timeout=120 sync
 say restarts
-pings vm1 4000 -i 0.005 172.18.200.10 > "$DIR/pings" &
-pinging=$!
+begin_pings vm1 0.005 172.18.200.10
 for host in hv1 hv2; do
     rules $host "$DIR/rules"
     for agent in "$OTHER/ovn-controller" ovn-controller; do
@@ -29,5 +28,4 @@ for host in hv1 hv2; do
         echo "$host: $(wc -l < "$DIR/rules") rules, $(grep -c '^[<>]' "$DIR/changed" || true) changed"
     done
 done
-wait $pinging || true
-cat "$DIR/pings"
+end_pings

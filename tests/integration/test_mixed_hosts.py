@@ -25,7 +25,7 @@ NETWORK = (
     "port vm2 02:00:00:00:00:02 10.0.0.2 hv2; port vm4 02:00:00:00:00:04 10.0.0.4 hv2",
     "VSWITCHD=ovs-vswitchd DATAPATH=",
     "port vm1 02:00:00:00:00:01 10.0.0.11 hv1; port vm3 02:00:00:00:00:03 10.0.0.3 hv1",
-    "nb --wait=hv --timeout=120 sync; for name in vm1 vm2 vm3 vm4; do nb --timeout=30 wait-until Logical_Switch_Port $name up=true; done",
+    "settle vm1 vm2 vm3 vm4",
 )
 WAYS = [("vm1", "vm2", "10.0.0.2"), ("vm4", "vm3", "10.0.0.3")]
 

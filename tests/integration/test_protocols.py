@@ -78,7 +78,7 @@ def guarded(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Network]:
         net.run(
             "nb acl-add net0 from-lport 1000 'inport == \"p1\" && ip4' allow-related",
             "nb acl-add net0 from-lport 900 'inport == \"p2\" && ip4' drop",
-            "nb --wait=hv --timeout=120 sync",
+            "settle p1 p2",
             f"pings vm1 3 -i 0.3 {ADDRESSES['vm2']}",
         )
         yield net

@@ -123,14 +123,22 @@ def test_policing(veths):
 
 def shower(near, far, size):
     """Send datagrams of 1,000 bytes as fast as possible; the Mbit/s that arrive, if each is `size` bytes long on the wire."""
-    while select.select([far], [], [], 0)[0]:
-        far.recv(1)
+    eventually(lambda: is_drained(near, far))
     began = time.monotonic()
     with working(lambda going: shoot(near, 1000, going)):
-        assert select.select([far], [], [], PATIENCE_S)[0]
+        eventually(lambda: select.select([far], [], [], 0)[0] and len(far.recv(2000)) == 1000)
         with working(lambda going: catch(far, going)) as (catcher,):
             time.sleep(TIME_S)
-    return catcher.stop() * size * 8 / (time.monotonic() - began) / MBIT
+    return (1 + catcher.stop()) * size * 8 / (time.monotonic() - began) / MBIT
+
+
+def is_drained(near, far):
+    """Send a mark, and take what has arrived; whether a mark was the last of it, so that no earlier shower is still on its way."""
+    near.send(b"mark")
+    last = b""
+    while select.select([far], [], [], 0)[0]:
+        last = far.recv(2000)
+    return last == b"mark"
 
 
 PROVIDER = """
@@ -150,7 +158,7 @@ on central ovn-nbctl lsp-set-options p1 qos_max_rate=10000000 qos_burst=100000
 on central ovn-nbctl lsp-add net0 p2 -- lsp-set-addresses p2 "02:00:00:00:00:02 10.0.0.2"
 vm hv1 vm1 p1 02:00:00:00:00:01 10.0.0.1 10.0.0.9
 vm hv1 vm2 p2 02:00:00:00:00:02 10.0.0.2 10.0.0.9
-on central ovn-nbctl --wait=hv --timeout=120 sync
+settle p1 p2
 """
 
 

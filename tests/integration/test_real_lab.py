@@ -27,7 +27,9 @@ def topology(tmp_path):
 
 
 def test_vms_reach_each_other_and_the_outside(topology):
-    lines = ("pingall", "a ping -c 1 -W 60 172.16.0.1", "links b down", "a ping -c 1 -W 0.2 b", "node1 ovn-sbctl show")
+    # `pingall` waits a second for each reply, which is enough once the VMs know each other.
+    reaching = ("a ping -c 2 -w 120 b", "pingall", "a ping -c 1 -W 60 172.16.0.1")
+    lines = (*reaching, "links b down", "a ping -c 1 -W 0.2 b", "node1 ovn-sbctl show")
     command = [*LAB, "--yes", *(word for line in lines for word in ("-c", line)), str(topology)]
     done = subprocess.run(command, capture_output=True, text=True, timeout=ENOUGH_S, check=False)
     assert (done.returncode, done.stderr) == (0, "")

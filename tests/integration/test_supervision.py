@@ -123,6 +123,7 @@ ovn-nbctl ls-add net0
 for n in 1 2; do
     ip netns add vm$n
     ip link add vm$n up type veth peer name eth0 address 02:00:00:00:00:0$n netns vm$n
+    ip -n vm$n ntable change name arp_cache dev eth0 mcast_probes 120
     ip -n vm$n link set eth0 up; ip -n vm$n address add 10.0.0.$n/24 dev eth0
     ovs-vsctl add-port br-int vm$n -- set interface vm$n external_ids:iface-id=vm$n
     ovn-nbctl lsp-add net0 vm$n -- lsp-set-addresses vm$n "02:00:00:00:00:0$n 10.0.0.$n"

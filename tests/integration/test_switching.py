@@ -101,6 +101,7 @@ def test_a_bond_outlives_a_cable(veths, mode):
     veths.run("ip", "addr", "add", "10.0.0.2/24", "dev", "eth0", host="far")
     veths.vsctl("a", "add-bond", "br0", "bond0", "up1", "up2", f"bond_mode={mode}")
     veths.guest("a", "g1", "10.0.0.1")
+    eventually(lambda: forwarding(veths) == 3 and {interface(veths, name, "link_state") for name in ("up1", "up2")} == {"up"})
     with Wires(veths, "g1", "far") as wires:
         wires.send("g1", "ab", "cd", LAST)
         assert wires.heard("far") == ["ab", "cd"]
@@ -116,7 +117,12 @@ def test_a_bond_outlives_a_cable(veths, mode):
             assert "3 received" in veths.ping("g1", "10.0.0.2"), f"by {other}"
             assert is_answered(pinging), f"an older connection, by {other}"
             veths.run("ip", "link", "set", f"to-{pulled}", "up", host="lan")
-            eventually(lambda pulled=pulled: interface(veths, pulled, "link_state") == "up")
+            eventually(lambda pulled=pulled: interface(veths, pulled, "link_state") == "up" and forwarding(veths) == 3)
+
+
+def forwarding(veths):
+    """How many ports of the outside's switch are ready."""
+    return veths.run("bridge", "link", "show", host="lan").count("state forwarding")
 
 
 def is_answered(pinging):

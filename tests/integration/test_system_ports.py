@@ -46,6 +46,9 @@ class Veths(Lab):
         self.run("ip", "link", "set", name, "up", host=host)
         self.run("ip", "addr", "add", f"{address}/24", "dev", "eth0", host=name)
         self.run("ip", "link", "set", "eth0", "up", host=name)
+        self.patient_arp(name, "eth0")
+        # The kernel brings the carrier up a little later, and drops frames until then.
+        eventually(lambda: "state UP" in self.run("ip", "link", "show", name, host=host))
         self.vsctl(host, "add-port", "br0", name, *columns)
 
     def start_on(self, name, code, *words):
@@ -154,6 +157,7 @@ def test_devices_that_go_and_come_again(veths, fast):
     veths.run("ip", "netns", "del", f"{veths.name}-m3")
     eventually(lambda: "m3" in veths.run("ip", "-o", "link", host="a"))
     pid = (veths.folder / "a/ovs-vswitchd.pid").read_text().strip()
+    eventually(lambda: "(sleeping)" in Path(f"/proc/{pid}/status").read_text())
     before = processor_s(pid)
     time.sleep(1)
     assert processor_s(pid) - before < 0.3

@@ -64,7 +64,7 @@ def check(printed: str) -> None:
     assert printed.count("64 bytes from 172.18.200.20: icmp_seq=3 ttl=63") == 1
     assert printed.count("64 bytes from 172.18.200.1: icmp_seq=1 ttl=254") == 1
     restarts = printed.partition("== restarts")[2]
-    assert re.search(r"^0 of [1-9][0-9]{3} lost", restarts, re.M), restarts
+    assert re.search(r"^0 of [1-9][0-9]{3,} lost", restarts, re.M), restarts
     assert all(f"bound to 10.0.0.{host}" in printed for host in (11, 12, 13))
 
 

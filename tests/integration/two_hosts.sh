@@ -36,11 +36,10 @@ for n in 1 2; do
     on central ovn-nbctl lsp-set-addresses ls$n-router1 $mac
     on central ovn-nbctl lsp-set-options ls$n-router1 router-port=router1-ls$n
 done
-on central ovn-nbctl --wait=hv --timeout=120 sync
+settle ls1-vm1 ls1-vm2 ls2-vm3 ls2-vm4
 on central ovn-nbctl show
 on central ovn-sbctl show
 on hv1 ovs-vsctl show
-on central timeout 120 sh -c 'for p in ls1-vm1 ls1-vm2 ls2-vm3 ls2-vm4; do ovn-nbctl wait-until Logical_Switch_Port $p up=true; done'
 
 say pings
 pings vm1 3 -i 0.3 172.18.100.20
@@ -63,9 +62,10 @@ lease() { # HOST VM PORT MAC ADDRESS
     on central ovn-nbctl lsp-set-dhcpv4-options "$3" "$CIDR_UUID"
     on "$1" ovs-vsctl add-port br-int "$3" -- set interface "$3" type=internal mac="[\"$4\"]" external_ids:iface-id="$3"
     ip -n "$ID-$1" link set "$3" netns "$ID-$2"
-    on central ovn-nbctl --wait=hv --timeout=120 sync
+    settle "$3"
     ip netns exec "$ID-$2" ip addr flush dev "$2"
     no_offloads "$2" "$3"
+    patient_arp "$2" "$3"
     ip netns exec "$ID-$2" timeout 120 dhclient -1 -v -lf "$DIR/$3.leases" -pf "$DIR/$3.dhclient-pid" -sf "$LEASE_SCRIPT" "$3"
     ip netns exec "$ID-$2" ip -4 addr show dev "$3" | grep "inet $5/"
     # It goes on by itself, and writes who it is a little after it was let go.

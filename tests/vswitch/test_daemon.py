@@ -85,6 +85,11 @@ class Lab:
         self.run("ip", "link", "set", name, "netns", f"{self.name}-{name}", host=host)
         self.run("ip", "addr", "add", f"{address}/24", "dev", name, host=name)
         self.run("ip", "link", "set", name, "up", host=name)
+        self.patient_arp(name, name)
+
+    def patient_arp(self, name: str, device: str) -> None:
+        """Linux would drop what waits for an address after three seconds."""
+        self.run("ip", "ntable", "change", "name", "arp_cache", "dev", device, "mcast_probes", str(PATIENCE_S), host=name)
 
     def ping(self, name: str, address: str) -> str:
         """Ping three times from a machine; each must be answered."""
