@@ -52,11 +52,6 @@ TABLE = (
     NoEffect(AGENT, ("--enable-dummy-vif-plug",), "the agent plugs no VIFs"),
     NoEffect(SWITCH, ("--dpdk[=ARG]", "--dummy-numa=ARG", "--hw-rawio-access"), NO_DPDK),
     NoEffect(SWITCH, ("--mlockall",), NO_MLOCK),
-    NoEffect(
-        SWITCH,
-        ("--disable-system", "--disable-system-route"),
-        "`--enable-dummy` alone decides whether the switch uses the host's devices and routes",
-    ),
     NoEffect(SWITCH, ("revalidator/pause", "revalidator/resume"), "the revalidator is no thread: a change reaches its megaflows at once"),
     NoEffect(SWITCH, ("bridge/dump-flows --offload-stats", "dpctl/dump-flows pmd=ARG"), "there is no hardware offload, and no PMD thread"),
     NoEffect(SWITCH, ("dpctl/ipf-get-status --more",), "waiting fragments are counted, but not listed"),

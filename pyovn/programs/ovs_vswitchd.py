@@ -24,7 +24,11 @@ def program() -> Program:
     from pyovn.runtime.daemon.privileges import CAP_NET_ADMIN, CAP_NET_BIND_SERVICE, CAP_NET_RAW, CAP_SYS_ADMIN
     from pyovn.runtime.daemon.program import Program
 
-    options = (Option("enable-dummy", "optional", help="devices are made up, so that no right is needed: for tests"),)
+    options = (
+        Option("enable-dummy", "optional", help="devices are made up, so that no right is needed: for tests"),
+        Option("disable-system", help="do not use the host's devices; only with --enable-dummy, which implies it"),
+        Option("disable-system-route", help="do not use the host's routes; the same"),
+    )
     # Finding the eBPF programs of an earlier process, by their ids, takes CAP_SYS_ADMIN.
     kept = (CAP_NET_BIND_SERVICE, CAP_NET_ADMIN, CAP_NET_RAW, CAP_SYS_ADMIN)
     return Program("ovs-vswitchd", "the switch", _set_up, options, "[DATABASE]", 1, ready_after_setup=False, capabilities=kept)
@@ -32,6 +36,8 @@ def program() -> Program:
 
 def _set_up(process: Process) -> None:
     """Set the daemon up, with the switch attached to devices and sockets."""
+    import logging
+
     from pyovn.daemons import ovs_vswitchd
     from pyovn.runtime.switch.qos_commands import offer_qos
     from pyovn.runtime.switch.task import SwitchTask
@@ -47,6 +53,9 @@ def _set_up(process: Process) -> None:
         offer_qos(process.commands, switch)
         return task
 
+    for name in ("disable-system", "disable-system-route"):
+        if name in process.options and "enable-dummy" not in process.options:
+            logging.getLogger("main").warning("--%s has no effect without --enable-dummy", name)
     ovs_vswitchd.setup(process, attach)
 
 

@@ -71,3 +71,11 @@ def test_a_database_that_is_away_holds_up_nobody_for_ever(tmp_path: Path) -> Non
     host.started.append(f"{tmp_path}/other.ctl")
     host.end()
     assert "not everything that the database asks for is there after 0.5 s; going on in the background" in started.stderr
+
+
+def test_the_start_that_open_vswitchs_suites_use_logs_only_what_they_expect(host: Host) -> None:
+    kill(host, f"{SWITCH}.pid")
+    host.vsctl("--no-wait", "del-br", "br0")
+    started = host.run(SWITCH, *OTHER, "--disable-system", "--disable-system-route")
+    host.started[-1] = f"{host.folder}/other.ctl"
+    assert {line.split("|")[2] for line in started.stderr.splitlines()} <= {"vlog", "reconnect", "vswitchd"}
