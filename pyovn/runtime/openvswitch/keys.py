@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterator, Mapping
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_NONE, LABELS, TAGS, Flow, empty_flow
@@ -12,6 +12,9 @@ from pyovn.runtime.linux.netlink import attribute, attributes
 from pyovn.runtime.openvswitch.uapi import Key, Tunnel
 from pyovn.vswitch.datapath.interface import TunnelKey
 from pyovn.vswitch.model.frozen_state import is_tunnel
+
+_NATIVE: Final = sys.byteorder
+_NETWORK: Final = "big"
 
 
 class Layout(NamedTuple):
@@ -23,10 +26,10 @@ class Layout(NamedTuple):
 
     def pack(self, values: Mapping[int, int]) -> bytes:
         """The structure with these slots, and zeros for the others."""
-        data = bytearray(self.size)
+        data, order = bytearray(self.size), _NATIVE if self.is_native else _NETWORK
         for at, start, end in self.fields:
-            if at in values:
-                data[start:end] = (values[at] % (1 << 8 * (end - start))).to_bytes(end - start, sys.byteorder if self.is_native else "big")
+            if value := values.get(at):
+                data[start:end] = (value % (1 << 8 * (end - start))).to_bytes(end - start, order)
         return bytes(data)
 
 
@@ -90,7 +93,7 @@ def _read(found: Mapping[int, bytes], flow: Flow) -> None:
     for kind, data in found.items():
         if (layout := LAYOUTS.get(kind)) is not None:
             for at, start, end in layout.fields:
-                flow[at] = int.from_bytes(data[start:end], sys.byteorder if layout.is_native else "big")
+                flow[at] = int.from_bytes(data[start:end], _NATIVE if layout.is_native else _NETWORK)
         elif kind == Key.MPLS:
             for at, start in zip(LABELS, range(0, len(data), 4)):
                 flow[at] = int.from_bytes(data[start : start + 4], "big")
@@ -114,8 +117,8 @@ def mask_for(key: bytes, bits: Mapping[int, int], *, is_first_pass: bool) -> byt
     wanted = {**bits, slot.NW_FRAG: -1, slot.CT_STATE: bits.get(slot.CT_STATE, 0) & _CT_STATES}
     if not _TRANSPORT.isdisjoint(bits):
         wanted[slot.NW_PROTO] = -1
-    parts = [*_masks(key, wanted)]
     found = dict(attributes(key))
+    parts = [*_masks(found, wanted)]
     if is_first_pass:
         parts.append(attribute(Key.IN_PORT, b"\xff" * 4))
     if Key.TUNNEL in found and (is_first_pass or any(map(is_tunnel, bits))):
@@ -123,15 +126,14 @@ def mask_for(key: bytes, bits: Mapping[int, int], *, is_first_pass: bool) -> byt
     return b"".join(parts)
 
 
-def _masks(key: bytes, wanted: dict[int, int]) -> Iterator[bytes]:
-    found = dict(attributes(key))
+def _masks(found: Mapping[int, bytes], wanted: dict[int, int]) -> Iterator[bytes]:
     if Key.ND in found and not wanted.keys().isdisjoint((slot.ND_TARGET, slot.ARP_SHA, slot.ARP_THA)):
         wanted = wanted | {slot.TP_SRC: -1, slot.TP_DST: -1}
     for kind, data in found.items():
         if kind in LAYOUTS:
             yield attribute(kind, LAYOUTS[kind].pack(wanted))
         elif kind == Key.ENCAP:
-            yield attribute(kind, b"".join(_masks(data, wanted)) if data else b"")
+            yield attribute(kind, b"".join(_masks(dict(attributes(data)), wanted)) if data else b"")
         elif kind in (Key.RECIRC_ID, Key.VLAN, Key.MPLS):
             yield attribute(kind, b"\xff" * len(data))
     yield attribute(Key.ETHERTYPE, b"\xff\xff")

@@ -73,8 +73,8 @@ class Subtable:
     stages: tuple[Terms, ...]
     rules: dict[Key, list[Rule]] = field(default_factory=dict)
     """By the values of all stages; each list has descending priorities, one flow each."""
-    prefixes: tuple[dict[Key, int], ...] = ()
-    """For each stage but the last: the number of keys of `rules` that begin with these values."""
+    early: tuple[tuple[Terms, dict[Key, int]], ...] = ()
+    """Each stage but the last, with the number of keys of `rules` that begin with these values."""
     priorities: dict[int, int] = field(default_factory=dict)
     """The number of flows by priority."""
     max_priority: int = -1
@@ -97,7 +97,7 @@ def insert(classifier: Classifier, rule: Rule) -> None:
     subtable = classifier.subtables.get(terms)
     if subtable is None:
         stages = _stages(terms)
-        subtable = classifier.subtables[terms] = Subtable(stages, prefixes=tuple({} for _ in stages[:-1]), ports=_ports(stages))
+        subtable = classifier.subtables[terms] = Subtable(stages, early=tuple((stage, {}) for stage in stages[:-1]), ports=_ports(stages))
         classifier.order.append(subtable)
     key = _key_of(subtable, dict(zip((at for at, _ in terms), values)))
     rules = subtable.rules.get(key)
@@ -194,16 +194,19 @@ def lookup(classifier: Classifier, flow: Flow, known: Masks, wildcards: Masks) -
 def _probe(subtable: Subtable, flow: Flow, known: Masks, wildcards: Masks) -> Iterable[Rule]:
     """The flows that match `flow`; stops after the first stage that excludes them all."""
     key: Key = ()
-    last, ports = len(subtable.stages) - 1, subtable.ports
-    for number, terms in enumerate(subtable.stages):
-        if number == last and ports is not None and (bits := ports.bits_that_tell(flow[ports.at])):
-            wildcards[ports.at] |= bits & ~known[ports.at]
-            return ()
+    for terms, prefixes in subtable.early:
         for at, mask in terms:
             wildcards[at] |= mask & ~known[at]
-        key += tuple([flow[at] & mask for at, mask in terms])
-        if number < last and key not in subtable.prefixes[number]:
+            key += (flow[at] & mask,)
+        if key not in prefixes:
             return ()
+    ports = subtable.ports
+    if ports is not None and (bits := ports.bits_that_tell(flow[ports.at])):
+        wildcards[ports.at] |= bits & ~known[ports.at]
+        return ()
+    for at, mask in subtable.stages[-1]:
+        wildcards[at] |= mask & ~known[at]
+        key += (flow[at] & mask,)
     return subtable.rules.get(key, ())
 
 
@@ -280,7 +283,7 @@ def _count_prefixes(subtable: Subtable, key: Key, step: int) -> None:
     if subtable.ports is not None:
         subtable.ports.count(key[subtable.ports.place], step)
     length = 0
-    for stage, counts in zip(subtable.stages, subtable.prefixes):
+    for stage, counts in subtable.early:
         length += len(stage)
         prefix = key[:length]
         counts[prefix] = counts.get(prefix, 0) + step

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple, TypeAlias
 
 from pyovn.openflow import ports
 from pyovn.openflow.action import Action, Actions
-from pyovn.openflow.fields import FIELDS, Field, Subfield, read_bits
+from pyovn.openflow.fields import Field, Subfield, read_bits
 from pyovn.openflow.message import PacketInReason
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, Flow
@@ -201,7 +201,7 @@ def read(xlate: Xlate, source: Subfield) -> int:
     """Read some bits of a field."""
     for at, mask in slots_of(source):
         consult(xlate, at, mask)
-    if source.field in _WIDE_PORTS:
+    if source.field.slot in _PORTS and source.field.bits == 32:
         return (ports.to_wide(xlate.flow[source.field.slot]) & source.mask) >> source.offset
     return read_bits(xlate.flow, source)
 
@@ -213,27 +213,28 @@ def write(xlate: Xlate, target: Subfield, value: int) -> None:
 
 def put(xlate: Xlate, entry: Field, value: int, mask: int) -> None:
     """Set the bits of a field under `mask` to a constant."""
-    if entry in _WIDE_PORTS:
+    if entry.slot in _PORTS:
         value &= 0xFFFF
-    low = 0xFFFFFFFF if entry.parts > 1 else -1
-    for part in range(entry.parts):
+    mask &= entry.full
+    if entry.parts == 1 and mask:
+        store(xlate, entry.slot, value << entry.shift, mask << entry.shift)
+    for part in range(entry.parts) if entry.parts > 1 else ():
         shift = 32 * (entry.parts - 1 - part)
-        bits = (mask & entry.full) >> shift & low
-        if bits:
-            store(xlate, entry.slot + part, (value >> shift & bits) << entry.shift, bits << entry.shift)
+        if bits := mask >> shift & 0xFFFFFFFF:
+            store(xlate, entry.slot + part, value >> shift, bits)
     if entry.slot == slot.VLAN_TCI and entry.bits < 16:
         store(xlate, slot.VLAN_TCI, slot.VLAN_PRESENT, slot.VLAN_PRESENT)
 
 
 def store(xlate: Xlate, at: int, value: int, mask: int) -> None:
     """Set the bits of a slot under `mask` to a constant. Bits of headers count as read, so that a megaflow knows what it changes."""
-    if is_header(at):
+    if at in _HEADER_SLOTS:
         consult(xlate, at, mask)
     xlate.flow[at] = xlate.flow[at] & ~mask | value & mask
     xlate.known[at] |= mask
     if at in _TUNNEL_SLOTS:
         xlate.tunnel[at] = xlate.tunnel.get(at, 0) | mask
-    elif not is_pipeline(at):
+    elif at not in _PIPELINE_SLOTS:
         xlate.pending[at] = xlate.pending.get(at, 0) | mask
 
 
@@ -374,7 +375,7 @@ def _know(known: Masks, slots: Iterable[int]) -> None:
         known[at] = -1
 
 
-_WIDE_PORTS = frozenset((FIELDS["in_port_oxm"], FIELDS["actset_output"]))
-"""Fields of 32 bits whose slots hold port numbers of 16."""
+_PORTS = (slot.IN_PORT, slot.ACTSET_OUTPUT)
+"""Slots that hold port numbers of 16 bits, also for fields of 32."""
 
-_TUNNEL_SLOTS = frozenset(filter(is_tunnel, range(slot.SLOTS)))
+_TUNNEL_SLOTS, _HEADER_SLOTS, _PIPELINE_SLOTS = (frozenset(filter(kind, range(slot.SLOTS))) for kind in (is_tunnel, is_header, is_pipeline))

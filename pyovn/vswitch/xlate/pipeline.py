@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from typing import Any, TypeAlias
 
 from pyovn.openflow import ports
-from pyovn.openflow.action import Output
+from pyovn.openflow.action import Action, Output
 from pyovn.openflow.match import Match
 from pyovn.openflow.match_text import format_match
 from pyovn.openflow.message import PacketInReason, PortConfig, TableMiss
@@ -55,6 +55,7 @@ def run(xlate: Xlate) -> None:
     """Carry out the action lists on `walk.frames`, and then the action set."""
     if not xlate.frames and xlate.action_set:
         _run_action_set(xlate, ActionFrame(()))
+    is_traced = xlate.events is not None
     while xlate.frames and not xlate.failed:
         frame = xlate.frames[-1]
         if frame.at < len(frame.actions):
@@ -63,14 +64,19 @@ def run(xlate: Xlate) -> None:
                 recirculate(xlate)
                 return
             frame.at += 1
-            xlate.explain_depth = frame.explain_depth
-            if xlate.events is not None and frame.depth != NO_FLOW and frame.actions is not FROM_THE_START[0].actions:
-                xlate.events.append(Did(frame.explain_depth, action))
+            if is_traced:
+                _explain(xlate, action, frame)
             PERFORM[type(action)](xlate, action, frame)
             continue
         xlate.frames.pop()
         if not xlate.frames and xlate.action_set:
             _run_action_set(xlate, frame)
+
+
+def _explain(xlate: Xlate, action: Action, frame: ActionFrame) -> None:
+    xlate.explain_depth = frame.explain_depth
+    if xlate.events is not None and frame.depth != NO_FLOW and frame.actions is not FROM_THE_START[0].actions:
+        xlate.events.append(Did(frame.explain_depth, action))
 
 
 def _run_action_set(xlate: Xlate, last: ActionFrame) -> None:
