@@ -7,7 +7,7 @@ from functools import wraps
 from typing import Any
 
 from pyovn.northd.flow import Problem
-from pyovn.northd.problems import dhcp, dynamic_routing, hosts, idle, matches, routers, settings, switch_ports, switches
+from pyovn.northd.problems import dhcp, dynamic_routing, hosts, idle, matches, routers, settings, shadowed, switch_ports, switches
 from pyovn.query import Engine, each
 
 Check = Callable[[Engine, Any], Iterator[Problem]]
@@ -20,7 +20,7 @@ def _with_rows(source: Any, check: Check, *, is_idle: bool = False) -> tuple[Any
     @wraps(check)
     def problems(db: Engine, item: Any) -> Iterator[Problem]:
         for problem in check(db, item):
-            yield problem._replace(uuid=item if problem.table == table else problem.uuid, is_idle=is_idle)
+            yield problem._replace(uuid=item if problem.table == table else problem.uuid, is_idle=is_idle or problem.is_idle)
 
     return source, problems
 
@@ -30,5 +30,5 @@ _MISTAKES = (*switch_ports.PARTS, *switches.PARTS, *routers.PARTS, *dhcp.PARTS, 
 PROBLEMS = each(*(_with_rows(*part) for part in _MISTAKES))
 """The mistakes in each row; shortages of keys and addresses are reported where these are assigned."""
 
-SHOWN = each(*(_with_rows(*part) for part in hosts.PARTS), *(_with_rows(*part, is_idle=True) for part in idle.PARTS))
-"""What depends on the hosts, and what does nothing yet. Only programs that show it compute it."""
+SHOWN = each(*(_with_rows(*part) for part in (*hosts.PARTS, *shadowed.PARTS)), *(_with_rows(*part, is_idle=True) for part in idle.PARTS))
+"""What depends on the hosts, shadowed ACLs, and what does nothing yet. Only programs that show it compute it."""

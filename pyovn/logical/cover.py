@@ -1,0 +1,107 @@
+"""Whether some matches together take every packet that another one does. A match is a list of boxes: the values of its fields."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from hashlib import blake2b
+from typing import TypeAlias
+
+from pyovn.logical.expression import And, Compare, Expression, Resident, Truth
+from pyovn.logical.sets import Range, common, complement, merge, top_of
+from pyovn.logical.simplify import simplify
+
+Box: TypeAlias = dict[tuple[str, int], tuple[Range, ...]]
+"""Merged ranges by the name and the width of a field. A field that is missing may have any value."""
+
+MAX_BOXES = 2000
+NAME_BITS = 128
+
+
+class TooComplex(Exception):
+    """There would be more than `MAX_BOXES` boxes."""
+
+
+def boxes_of(expression: Expression) -> list[Box]:
+    """The packets of an annotated expression. Raises `TooComplex`.
+
+    A test of scattered bits counts as a field of its own, so that a cover which is found is a real one.
+    """
+    if isinstance(expression, Truth):
+        return [{}] if expression.value else []
+    if isinstance(expression, Resident):
+        return [_box(f"is_chassis_resident({expression.port})", 1, (1, 1), is_negated=expression.negated)]
+    if isinstance(expression, Compare):
+        return _compared(expression)
+    parts = map(boxes_of, expression.parts)
+    if not isinstance(expression, And):
+        return _joined(box for part in parts for box in part)
+    found: list[Box] = [{}]
+    for part in parts:
+        found = _limited([both for one in found for other in part if (both := _both(one, other)) is not None])
+    return found
+
+
+def _compared(compare: Compare) -> list[Box]:
+    symbol, operator, value, mask = compare
+    if operator not in ("==", "!="):
+        return boxes_of(simplify(compare, lambda port: False))
+    if isinstance(value, str):
+        number = int.from_bytes(blake2b(value.encode(), digest_size=NAME_BITS // 8).digest())
+        box = _box(symbol.name, NAME_BITS, (number, number), is_negated=operator == "!=")
+    elif not mask or top_of(mask) == symbol.bits:
+        box = _box(symbol.name, symbol.bits, (value & mask, value | symbol.full & ~mask), is_negated=operator == "!=")
+    else:
+        box = _box(f"{symbol.name} == {value}/{mask}", 1, (1, 1), is_negated=operator == "!=")
+    return [box] if all(box.values()) else []
+
+
+def _box(name: str, bits: int, values: Range, *, is_negated: bool) -> Box:
+    return {(name, bits): complement([values], bits) if is_negated else (values,)}
+
+
+def _joined(boxes: Iterable[Box]) -> list[Box]:
+    """The same packets, with one box for all that test the same single field."""
+    single: dict[tuple[str, int], list[Range]] = {}
+    others = []
+    for box in boxes:
+        if len(box) == 1:
+            ((field, ranges),) = box.items()
+            single.setdefault(field, []).extend(ranges)
+        else:
+            others.append(box)
+    return _limited([*({field: merge(ranges)} for field, ranges in single.items()), *others])
+
+
+def _limited(boxes: list[Box]) -> list[Box]:
+    if len(boxes) > MAX_BOXES:
+        raise TooComplex
+    return boxes
+
+
+def _both(one: Box, other: Box) -> Box | None:
+    """The packets that are in two boxes; None if there are none."""
+    found = one | other
+    for field in one.keys() & other.keys():
+        found[field] = common(one[field], other[field])
+        if not found[field]:
+            return None
+    return found
+
+
+def uncovered(boxes: list[Box], others: Iterable[Box]) -> list[Box]:
+    """The packets of some boxes that are in none of the others; the list itself if the two have none in common. Raises `TooComplex`."""
+    for other in others:
+        if any(_both(box, other) is not None for box in boxes):
+            boxes = _limited([rest for box in boxes for rest in _outside(box, other)])
+    return boxes
+
+
+def _outside(box: Box, other: Box) -> Iterator[Box]:
+    if _both(box, other) is None:
+        yield box
+        return
+    for field, ranges in other.items():
+        own = box.get(field, ((0, (1 << field[1]) - 1),))
+        if rest := common(own, complement(ranges, field[1])):
+            yield box | {field: rest}
+        box = box | {field: common(own, ranges)}

@@ -1,0 +1,121 @@
+"""ACLs that never decide, because others that come before them take all their packets, on each switch where they apply.
+
+That depends on the members of sets and groups, so `ovn-nbctl problems` and the map show it, and no log does. As in `idle.py`, the rows of a
+cloud management system are left out: it overrides one policy by another on purpose.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from pyovn.logical.annotate import annotate
+from pyovn.logical.cover import Box, TooComplex, boxes_of, uncovered
+from pyovn.logical.lexer import LogicalError
+from pyovn.logical.parser import Scope, parse
+from pyovn.northd.flow import Problem, nbctl
+from pyovn.northd.port_groups import GROUPS_ON_SWITCHES
+from pyovn.northd.problems.matches import FAMILY, NAMED
+from pyovn.northd.southbound.groups import GROUP_ADDRESSES
+from pyovn.northd.switch.acl import REFUSING
+from pyovn.northd.switch.acl_policy import place_of
+from pyovn.northd.topology import switches_with
+from pyovn.query import Engine, index, query, some
+from pyovn.schemas.nb import ACL, AddressSet, LogicalSwitch, PortGroup
+
+MAX_PRIORITY = 32767
+MAX_NAMED = 3
+
+
+def _both_ways(db: Engine, pair: tuple[str, str]) -> Iterator[tuple[str, str]]:
+    yield from (pair, pair[::-1])
+
+
+_BESIDE = index((GROUPS_ON_SWITCHES, _both_ways))
+"""The switches of each port group, and the port groups of each switch."""
+
+
+def _addresses(db: Engine, name: str) -> tuple[str, ...] | None:
+    for row in filter(None, (db.get(AddressSet, ref) for ref in db.find(AddressSet, "name", name))):
+        return row.addresses
+    groups = db.find(PortGroup, "name", FAMILY.sub("", name)) if FAMILY.search(name) else ()
+    return GROUP_ADDRESSES(db, (groups[0], int(name[-1]))) if groups else None
+
+
+def _ports(db: Engine, name: str, switch: str) -> tuple[str, ...] | None:
+    groups = db.find(PortGroup, "name", name)
+    return GROUPS_ON_SWITCHES(db, (groups[0], switch)) if groups else None
+
+
+@query
+def _packets(db: Engine, match: str, switch: str) -> list[Box]:
+    """The packets of a match on a switch; none if it has a mistake."""
+    named = [found.groups() for found in NAMED.finditer(match)]
+    sets = {name: found for sign, name in named if sign == "$" and (found := _addresses(db, name)) is not None}
+    groups = {name: found for sign, name in named if sign == "@" and (found := _ports(db, name, switch)) is not None}
+    try:
+        return boxes_of(annotate(parse(match, Scope(sets, groups))))
+    except (LogicalError, TooComplex):
+        return []
+
+
+@query
+def _acls_on(db: Engine, switch: str) -> list[ACL]:
+    """The ACLs of a switch and of its port groups, in the order in which they are tried."""
+    holders = [db.get(LogicalSwitch, switch), *(db.get(PortGroup, group) for group in _BESIDE(db, switch))]
+    rows = filter(None, (db.get(ACL, ref) for ref in {ref for holder in holders if holder for ref in holder.acls}))
+    return sorted(rows, key=lambda row: (row.tier, -row.priority, row.uuid))
+
+
+def _precedes(rival: ACL, row: ACL) -> bool:
+    """Whether the packets of one ACL never get to another. `pass` sends them on to the next tier."""
+    is_earlier = rival.priority > row.priority if rival.tier == row.tier else rival.tier < row.tier and rival.action != "pass"
+    return is_earlier and place_of(rival) == place_of(row)
+
+
+def _shadows(db: Engine, row: ACL, switch: str) -> list[ACL] | None:
+    """The ACLs that take all packets of one on a switch; None if some are left."""
+    left, found = _packets(db, row.match, switch), []
+    for rival in (each for each in _acls_on(db, switch) if left and _precedes(each, row)):
+        rest = uncovered(left, _packets(db, rival.match, switch if "@" in rival.match else ""))
+        found += [] if rest is left else [rival]
+        left = rest
+    return None if left else found
+
+
+def _verdict(row: ACL) -> str:
+    return "drop" if row.action in REFUSING else row.action.partition("-")[0]
+
+
+def acl(db: Engine, ref: str) -> Iterator[Problem]:
+    """A shadowed ACL. If the others have its verdict, it is no mistake."""
+    row, groups = db.get(ACL, ref), db.referrers(PortGroup, "acls", ref)
+    # Neutron does not mark the ACLs of this group.
+    if row is None or set(groups).intersection(db.find(PortGroup, "name", "neutron_pg_drop")):
+        return
+    rivals: dict[str, ACL] = {}
+    for switch in sorted({*switches_with(db, "acls", ref), *(switch for group in groups for switch in _BESIDE(db, group))}):
+        try:
+            found = _shadows(db, row, switch)
+        except TooComplex:
+            found = None
+        if found is None:
+            return
+        rivals |= {each.uuid: each for each in found}
+    if rivals:
+        yield _problem(row, list(rivals.values()))
+
+
+def _problem(row: ACL, rivals: list[ACL]) -> Problem:
+    named = [f"ACL {each.direction} {each.priority} {each.action}: {each.match}" for each in rivals]
+    others = ", ".join(named[:MAX_NAMED]) + (f", and {len(named) - MAX_NAMED} more" if len(named) > MAX_NAMED else "")
+    fact = f'{row.direction} {row.priority} {row.action} "{row.match}" never decides: it is shadowed by {others}'
+    opposed = [each for each in rivals if _verdict(each) != _verdict(row)]
+    first = min(opposed or rivals, key=lambda each: (each.tier, -each.priority))
+    tier = [f"tier={first.tier}"] if first.tier != row.tier else []
+    remedy = nbctl("set", "ACL", row.uuid, *tier, f"priority={first.priority + 1}") if opposed and first.priority < MAX_PRIORITY else ""
+    return Problem("ACL", row.name or row.uuid, fact, remedy, is_idle=not opposed)
+
+
+PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = ((some(ACL, lambda row: not row.external_ids), acl),)
+"""Which rows are looked at, and how."""
