@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING
@@ -16,7 +16,7 @@ from pyovn.ovsdb.change import Change, changed_columns
 from pyovn.ovsdb.database import Committed, Database
 from pyovn.ovsdb.log import Contents
 from pyovn.ovsdb.operation import Comment, Commit, Operation, Wait, by_uuid
-from pyovn.ovsdb.row import replaced
+from pyovn.ovsdb.row import Table, replaced
 from pyovn.ovsdb.undo import PastCommit, UndoConflict, guarded_operations, past_commits, reverted
 from pyovn.ovsdb.wire import operations_to_json
 from pyovn.printable import printable
@@ -29,6 +29,8 @@ LAST = "last"
 SHORTEST_NAME = 4
 LONGEST_SUMMARY = 110
 LISTED = 20
+NAMED = ("Logical_Switch", "Logical_Router", "Load_Balancer")
+"""The tables whose rows commands find by name, but in which names need not be unique."""
 OPTIONS = (
     Option("dry-run", short="n", help="show what would change, and change nothing"),
     Option("all", help=f"list all commits, not only the latest {LISTED}"),
@@ -123,7 +125,33 @@ def plan(copy: Database, commits: Sequence[PastCommit], chosen: Sequence[PastCom
     outcome = copy.transact(operations)
     if outcome is not None and outcome.error is not None:
         raise CommandError(f"later commits are in the way: {printable(outcome.error.details or str(outcome.error))}")
-    return [*is_same_database, *operations, comment, Commit(durable=True)], done[0].changes if done else ()
+    changes = done[0].changes if done else ()
+    if taken := next(_given_away(copy, changes, chosen), ""):
+        raise CommandError(f"later commits are in the way: {printable(taken)}")
+    return [*is_same_database, *operations, comment, Commit(durable=True)], changes
+
+
+def _identifiers(row: Table | None) -> set[str]:
+    """What no two rows of a table should share, though the schema lets them; for a port, on its switch."""
+    if row is None or row.__table__ not in (*NAMED, "Logical_Switch_Port"):
+        return set()
+    if row.__table__ in NAMED:
+        return {f"name {name}" for name in [getattr(row, "name", "")] if name}
+    words = " ".join([*getattr(row, "addresses", ()), getattr(row, "dynamic_addresses", None) or ""]).lower().split()
+    return {f"address {word}" for word in words if ":" in word or "." in word}
+
+
+def _given_away(copy: Database, changes: Sequence[Change], chosen: Sequence[PastCommit]) -> Iterator[str]:
+    """Names and addresses that come back, and that another row has got meanwhile."""
+    restored = {change.uuid for commit in chosen for change in commit.changes}
+    for change in changes:
+        back, rows = _identifiers(change.new) - _identifiers(change.old), copy.tables[change.table.__table__].rows
+        beside: Iterable[str] = rows if back else ()
+        if back and change.table.__table__ not in NAMED:
+            ports = (getattr(switch, "ports", ()) for switch in copy.tables["Logical_Switch"].rows.values())
+            beside = next((some for some in ports if change.uuid in some), ())
+        for other in (rows[uuid] for uuid in beside if uuid not in restored):
+            yield from (f"{row_title(other)} ({other.uuid[:8]}) has the {each}" for each in sorted(back & _identifiers(other)))
 
 
 def _explained(conflict: UndoConflict, commits: Sequence[PastCommit], chosen: Sequence[PastCommit]) -> str:

@@ -100,6 +100,21 @@ def test_a_name_that_is_in_use_again_is_refused(central):
     assert "later commits are in the way" in central.undo(deleted, status=1)
 
 
+@pytest.mark.parametrize(
+    ("made", "deleted", "later", "said"),
+    [
+        ("ls-add s", "ls-del s", "ls-add s", "has the name s"),
+        ("ls-add s -- lsp-add s a -- lsp-set-addresses a 2:0:0:0:0:1", "lsp-del a", "lsp-add s b -- lsp-set-addresses b 2:0:0:0:0:1",
+         "has the address 2:0:0:0:0:1"),
+    ],
+)  # fmt: skip
+def test_what_the_schema_lets_two_rows_share_does_not_come_back_twice(central, made, deleted, later, said):
+    central.commit(made)
+    first, second = central.commit(deleted), central.commit(later)
+    assert said in central.undo(first, status=1)
+    assert "Taken back" in central.undo(first, second)
+
+
 def test_an_old_copy_of_the_file_changes_nothing(central, tmp_path):
     central.commit("ls-add web")
     (tmp_path / "old").write_bytes((central.place.folder / "ovnnb_db.db").read_bytes())
