@@ -7,7 +7,7 @@ from itertools import count
 from types import ModuleType
 from typing import TYPE_CHECKING, Any
 
-from pyovn.cli.client import ServerError
+from pyovn.cli.client import CommandError, ServerError
 from pyovn.northd.northd import Northd
 from pyovn.northd.pipeline import Stage
 from pyovn.ovsdb.change import Change
@@ -15,6 +15,7 @@ from pyovn.ovsdb.copy import Copy
 from pyovn.ovsdb.database import Database
 from pyovn.ovsdb.local import Local
 from pyovn.ovsdb.row import schema_of, tables_of
+from pyovn.ovsdb.wire import transact_json
 from pyovn.schemas import nb, sb
 
 if TYPE_CHECKING:
@@ -25,6 +26,28 @@ Selection = tuple[str, list[Any]]
 
 NUMBERED = (Stage.LR_IN_IP_ROUTING_PRE, Stage.LR_IN_IP_ROUTING, Stage.LR_IN_IP_ROUTING_ECMP, Stage.LR_IN_POLICY, Stage.LR_IN_POLICY_ECMP)
 """The stages from whose flows a compiler learns the numbers of route tables, ECMP groups and policy chains."""
+
+
+class ReadOnlyClient:
+    """A `Client` of a database in this process; `name` is its file."""
+
+    def __init__(self, database: Database, name: str) -> None:
+        self._database, self._name = database, name
+
+    def call(self, method: str, params: list[Any], /) -> Any:
+        """See `Client`."""
+        if method == "get_schema":
+            return self._database.schema.to_json()
+        if method != "transact" or any(operation["op"] != "select" for operation in params[1:]):
+            raise CommandError(f"{self._name} is a file, which is only read; to change or watch a database, name its server")
+        return transact_json(self._database, params[1:])
+
+    def wait(self, seconds: float | None, /) -> list[tuple[str, Any]]:
+        """See `Client`."""
+        return []
+
+    def close(self) -> None:
+        """See `Client`."""
 
 
 def whole_tables(client: Client, module: ModuleType) -> list[Selection]:

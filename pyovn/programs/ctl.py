@@ -19,10 +19,27 @@ LONGEST_COMPLETION_S = 3
 
 
 def connect(target: Target) -> Client:
-    """Connect to a database's socket."""
+    """Connect to a database's socket, or read the file of a northbound or southbound database."""
+    if target.database in ("OVN_Northbound", "OVN_Southbound") and os.path.isfile(target.remotes):
+        return _read(target)
     from pyovn.runtime.client.ctl_client import connect_to
 
     return connect_to(target)
+
+
+def _read(target: Target) -> Client:
+    from pyovn.cli.packages import reach_packages
+
+    reach_packages()
+    from pyovn.cli.client import CommandError
+    from pyovn.cli.copies import ReadOnlyClient
+    from pyovn.runtime.client.database_copy import CopyError, read_database
+    from pyovn.schemas import nb, sb
+
+    try:
+        return ReadOnlyClient(read_database(nb if target.database == nb.SCHEMA else sb, target.remotes).database, target.remotes)
+    except CopyError as error:
+        raise CommandError(str(error)) from None
 
 
 def open_switch(remote: str, tls: Mapping[str, str]) -> Switch:

@@ -3,7 +3,11 @@
 from __future__ import annotations
 
 import os
+import re
+import sys
+import zlib
 from collections.abc import Mapping
+from dataclasses import replace
 from types import ModuleType
 
 import msgspec
@@ -13,10 +17,10 @@ from pyovn.daemons.paths import ovs_paths
 from pyovn.ovsdb.cluster_file import standalone_file
 from pyovn.ovsdb.copy import EVERYTHING, Interest
 from pyovn.ovsdb.database import Database
-from pyovn.ovsdb.database_file import converted, database_of
+from pyovn.ovsdb.database_file import World, converted, database_of
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.local import Local
-from pyovn.ovsdb.log import CLUSTER_MAGIC, Contents, decode
+from pyovn.ovsdb.log import CLUSTER_MAGIC, MAGIC, Contents, decode, records
 from pyovn.ovsdb.replica import Replica
 from pyovn.ovsdb.row import Table, schema_of, tables_for, tables_of
 from pyovn.ovsdb.store import Store
@@ -27,6 +31,15 @@ from pyovn.runtime.io.tls import Tls
 
 SCHEMES = ("unix:", "tcp:", "ssl:")
 PATIENCE_S = 30.0
+GZIP_MAGIC, GZIP_WINDOW = b"\x1f\x8b", 16 + zlib.MAX_WBITS
+MAX_UNPACKED = 2 << 30
+OTHER_FORMATS = {
+    rb"\xfd7zXZ|BZh|\x28\xb5\x2f\xfd|PK\x03\x04|.{257}ustar": "an archive, or compressed by something other than gzip: unpack it first",
+    rb"\w+ table\r?\n|_uuid +:|\{.{0,200}\"caption\"": "a listing without the schema: `ovsdb-client backup` makes a file to read",
+    rb"\s*\{": "JSON, such as a schema, and no database",
+    rb"\Z": "empty",
+}
+"""What files are that begin so."""
 
 
 class CopyError(Exception):
@@ -39,9 +52,12 @@ def is_remote(where: str) -> bool:
 
 
 def read_database(module: ModuleType, path: str) -> Local:
-    """The database in a file; `CopyError` if there is none. Files of other releases are converted in memory."""
+    """The database in a file; `CopyError` if there is none. Files of other releases are converted in memory, and a torn
+    end is left out with a warning."""
     schema = schema_of(module)
-    found, _ = read_records(schema.name, path)
+    found, contents = read_records(schema.name, path)
+    if contents.warning:
+        sys.stderr.write(f"warning: {contents.warning}. The latest changes may be missing\n")
     try:
         return Local(converted(found, schema, disk_world(lambda _: tables_of(module))))
     except OvsdbError as error:
@@ -49,15 +65,12 @@ def read_database(module: ModuleType, path: str) -> Local:
 
 
 def read_records(name: str, path: str) -> tuple[Database, Contents]:
-    """The database of this name in a standalone or clustered file, and its records; `CopyError` if there is none."""
+    """The database of this name in a standalone or clustered file, which may be gzipped, and its records; `CopyError` if there is none."""
     world = disk_world(tables_for)
     try:
-        data = world.storage.read(path)
-        if data.startswith(CLUSTER_MAGIC):
-            data = standalone_file(world, data, path)
-        contents = decode(data, path, members=msgspec.Raw)
-        if not contents.records:
-            raise CopyError(f"{path}: the file holds no schema")
+        contents = _contents(world, world.storage.read(path), path)
+        if len(contents.records) < 2 and contents.warning:
+            raise CopyError(f"{path}: the file is cut off before its first rows are whole")
         found = database_of(world, contents, path)
         if found.schema.name != name:
             raise CopyError(f"{path} is a database {found.schema.name}; {name} is needed here")
@@ -66,6 +79,35 @@ def read_records(name: str, path: str) -> tuple[Database, Contents]:
         raise CopyError(f"{path}: {error.strerror}") from None
     except OvsdbError as error:
         raise CopyError(error.details or str(error)) from None
+
+
+def _contents(world: World, data: bytes, path: str) -> Contents:
+    """The whole records in a file's bytes, as those of a standalone file."""
+    data, warning = _unpacked(data, path) if data.startswith(GZIP_MAGIC) else (data, None)
+    if not data.startswith((MAGIC, CLUSTER_MAGIC)):
+        kinds = (kind for start, kind in OTHER_FORMATS.items() if re.match(start, data, re.DOTALL))
+        raise CopyError(warning or f"{path} is {next(kinds, 'no database: unexpected file format')}")
+    if data.startswith(CLUSTER_MAGIC):
+        end = max((end for _, end in records(data, path, msgspec.Raw, CLUSTER_MAGIC)), default=0)
+        warning = f"{path}: the last record, at offset {end}, was cut short" if end < len(data) else warning
+        data = standalone_file(world, data, path) if end else b""
+    contents = decode(data, path, members=msgspec.Raw) if data else Contents([], 0, 0)
+    return replace(contents, warning=contents.warning or warning)
+
+
+def _unpacked(data: bytes, path: str) -> tuple[bytes, str | None]:
+    """What can be unpacked of gzip's members, and a warning if the last is not whole."""
+    parts: list[bytes] = []
+    while data.startswith(GZIP_MAGIC):
+        unpacker, room = zlib.decompressobj(GZIP_WINDOW), MAX_UNPACKED - sum(map(len, parts))
+        try:
+            parts.append(unpacker.decompress(data, room + 1))
+        except zlib.error as error:
+            raise CopyError(f"{path}: the compressed data is damaged ({error})") from None
+        if len(parts[-1]) > room:
+            raise CopyError(f"{path} unpacks to more than {MAX_UNPACKED >> 30} GiB")
+        data = unpacker.unused_data
+    return b"".join(parts), None if unpacker.eof else f"{path}: the compressed data is cut short"
 
 
 def fetch(module: ModuleType, where: str, tables: Mapping[type[Table], Interest] | None, tls: Tls) -> Store:
