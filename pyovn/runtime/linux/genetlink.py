@@ -3,18 +3,15 @@
 from __future__ import annotations
 
 import errno
-import os
 import socket
 import struct
 from collections.abc import Iterator, Sequence
 from typing import TypeAlias
 
-from pyovn.runtime.linux.netlink import DUMP, REQUEST, attribute, attributes
+from pyovn.runtime.linux.netlink import DONE, DUMP, ERROR, REQUEST, SOL_NETLINK, attribute, attributes, error_in, message, messages_in
 
-NETLINK_GENERIC, SOL_NETLINK = 16, 270
+NETLINK_GENERIC = 16
 _CAP_ACK, _SO_RCVBUFFORCE, _SO_SNDBUFFORCE = 10, 33, 32
-_HEADER, _ERRNO = struct.Struct("=IHHII"), struct.Struct("=i")
-_ERROR, _DONE = 2, 3
 _CTRL, _CTRL_GETFAMILY, _CTRL_FAMILY_ID, _CTRL_FAMILY_NAME = 16, 3, 1, 2
 BUFFER, BATCH = 1 << 21, 1 << 15
 """The size of socket buffers, and the bytes of requests whose replies fit into them."""
@@ -34,19 +31,6 @@ def open_socket(protocol: int = NETLINK_GENERIC) -> socket.socket:
     sock.setsockopt(SOL_NETLINK, _CAP_ACK, 1)
     sock.bind((0, 0))
     return sock
-
-
-def _messages(data: bytes) -> Iterator[tuple[int, int, bytes]]:
-    at = 0
-    while at + _HEADER.size <= len(data):
-        size, kind, _, number, _ = _HEADER.unpack_from(data, at)
-        yield kind, number, data[at + _HEADER.size : at + size]
-        at += max(size, _HEADER.size) + 3 & ~3
-
-
-def _error(body: bytes) -> OSError | None:
-    (code,) = _ERRNO.unpack_from(body)
-    return OSError(-code, os.strerror(-code)) if code else None
 
 
 class Channel:
@@ -73,9 +57,9 @@ class Channel:
         parts: list[bytes] = []
         size = 0
         for number, (family, flags, body) in enumerate(requests):
-            parts += (_HEADER.pack(_HEADER.size + len(body), family, flags | REQUEST, number, 0), body)
-            size += _HEADER.size + len(body)
-            if size >= BATCH or len(parts) >= 128 or number == len(requests) - 1:
+            parts.append(message(family, flags | REQUEST, number, body))
+            size += len(parts[-1])
+            if size >= BATCH or len(parts) >= 64 or number == len(requests) - 1:
                 self._sock.send(b"".join(parts))
                 self._collect(replies)
                 parts, size = [], 0
@@ -89,14 +73,14 @@ class Channel:
                 if error.errno == errno.ENOBUFS:
                     continue
                 return
-            for kind, number, body in _messages(data):
-                if (reply := _error(body) if kind == _ERROR else body) is not None:
+            for number, (kind, body) in messages_in(data):
+                if (reply := error_in(body) if kind == ERROR else body) is not None:
                     replies[number] = reply
 
     def dump(self, family: int, body: bytes) -> Iterator[bytes]:
         """The replies to a dump, which has a socket of its own: other requests may be sent meanwhile."""
         with open_socket(self._protocol) as sock:
-            sock.send(_HEADER.pack(_HEADER.size + len(body), family, REQUEST | DUMP, 0, 0) + body)
+            sock.send(message(family, REQUEST | DUMP, 0, body))
             while True:
                 replies, is_last = _parts(sock.recv(1 << 16))
                 yield from replies
@@ -111,9 +95,9 @@ class Channel:
 def _parts(data: bytes) -> tuple[list[bytes], bool]:
     """The replies in a datagram of a dump, and whether they are the last."""
     found: list[bytes] = []
-    for kind, _, body in _messages(data):
-        if kind in (_ERROR, _DONE):
-            if (error := _error(body)) is not None:
+    for _, (kind, body) in messages_in(data):
+        if kind in (ERROR, DONE):
+            if (error := error_in(body)) is not None:
                 raise error
             return found, True
         found.append(body)

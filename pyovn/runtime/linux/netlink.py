@@ -15,9 +15,10 @@ LINKS, NEIGHBORS, IPV4_ADDRESSES, IPV4_ROUTES, IPV4_RULES, IPV6_ADDRESSES, IPV6_
 IPV6_RULES, NEXTHOPS = 0x40000, 0x80000000
 """Multicast groups for `Watch`."""
 
+ERROR, DONE = 2, 3
+"""The types of the messages that end a reply."""
+SOL_NETLINK, _GET_STRICT_CHK = 270, 12
 _HEADER, _ATTRIBUTE = struct.Struct("=IHHII"), struct.Struct("=HH")
-_ERROR, _DONE = 2, 3
-_SOL_NETLINK, _GET_STRICT_CHK = 270, 12
 _NESTED = 0x3FFF
 """A mask for an attribute's type without its flags."""
 _LONGEST_REPLY = 1 << 18
@@ -46,7 +47,7 @@ def attributes(data: bytes) -> Iterator[tuple[int, bytes]]:
         at += size + 3 & ~3
 
 
-def _messages(data: bytes) -> Iterator[tuple[int, Reply]]:
+def messages_in(data: bytes) -> Iterator[tuple[int, Reply]]:
     """The messages in one datagram, each with the sequence number of its request."""
     at = 0
     while at + _HEADER.size <= len(data):
@@ -55,11 +56,15 @@ def _messages(data: bytes) -> Iterator[tuple[int, Reply]]:
         at += max(size, _HEADER.size) + 3 & ~3
 
 
-def _raise(body: bytes) -> None:
-    """Raise the error that the last message of a reply reports, if any."""
+def message(kind: int, flags: int, number: int, body: bytes) -> bytes:
+    """A request with its header (struct nlmsghdr)."""
+    return _HEADER.pack(_HEADER.size + len(body), kind, flags, number, 0) + body
+
+
+def error_in(body: bytes) -> OSError | None:
+    """The error that the last message of a reply reports, if any."""
     (error,) = struct.unpack_from("=i", body) if len(body) >= 4 else (0,)
-    if error:
-        raise OSError(-error, os.strerror(-error))
+    return OSError(-error, os.strerror(-error)) if error else None
 
 
 class Netlink:
@@ -69,7 +74,7 @@ class Netlink:
         """`is_strict`: the kernel checks the fields of dump requests and uses them as filters."""
         self._sock = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, family)
         if is_strict:
-            self._sock.setsockopt(_SOL_NETLINK, _GET_STRICT_CHK, 1)
+            self._sock.setsockopt(SOL_NETLINK, _GET_STRICT_CHK, 1)
         self._sock.bind((0, 0))
         self._number = 0
 
@@ -80,15 +85,15 @@ class Netlink:
     def exchange(self, *messages: tuple[int, int, bytes]) -> list[Reply]:
         """Send several messages (type, flags, body) at once, of which one has a reply."""
         self._number += 1
-        sizes = ((_HEADER.size + len(body), kind, flags, body) for kind, flags, body in messages)
-        self._sock.send(b"".join(_HEADER.pack(size, kind, flags, self._number, 0) + body for size, kind, flags, body in sizes))
+        self._sock.send(b"".join(message(kind, flags, self._number, body) for kind, flags, body in messages))
         replies: list[Reply] = []
         while True:
-            for number, reply in _messages(self._sock.recv(_LONGEST_REPLY)):
+            for number, reply in messages_in(self._sock.recv(_LONGEST_REPLY)):
                 if number != self._number:
                     continue
-                if reply.kind in (_ERROR, _DONE):
-                    _raise(reply.body)
+                if reply.kind in (ERROR, DONE) and (error := error_in(reply.body)):
+                    raise error
+                if reply.kind in (ERROR, DONE):
                     return replies
                 replies.append(reply)
 
@@ -118,7 +123,7 @@ class Watch:
         is_complete = True
         while True:
             try:
-                news += (reply for _, reply in _messages(self._sock.recv(65536)))
+                news += (reply for _, reply in messages_in(self._sock.recv(65536)))
             except BlockingIOError:
                 return news if is_complete else None
             except OSError as error:

@@ -12,6 +12,7 @@ from pyovn.runtime.linux.netlink import attribute
 from pyovn.runtime.linux.shaping import priority_of
 from pyovn.runtime.openvswitch import uapi
 from pyovn.runtime.openvswitch.families import u32
+from pyovn.runtime.openvswitch.features import Features
 from pyovn.runtime.openvswitch.keys import LAYOUTS
 from pyovn.runtime.openvswitch.uapi import Action, CtAttr, Key, NatAttr, Tunnel
 from pyovn.vswitch.datapath import actions as dp
@@ -40,7 +41,7 @@ class Kernel:
     meter_id: Callable[[MeterState], int]
     timeout_policy: Callable[[int, Flow], bytes | None]
     """See `KernelConnections.timeout_policy`."""
-    hash_algorithm: int = uapi.HASH_ALG_L4
+    features: Features
     bfd_pid: int = 0
 
 
@@ -77,7 +78,7 @@ class Encoder:
             case dp.Clone(inner):
                 yield attribute(Action.CLONE, Encoder(self.kernel, self.flow.copy(), self.pid, self.needs, self.priority).encode(inner))
             case dp.Recirc(then, basis):
-                yield b"" if basis is None else attribute(Action.HASH, struct.pack("=II", self.kernel.hash_algorithm, basis))
+                yield b"" if basis is None else attribute(Action.HASH, struct.pack("=II", self.kernel.features.hash_algorithm, basis))
                 yield u32(Action.RECIRC, then.recirc_id)
             case dp.CheckPktLen(length, longer, other):
                 ways = (uapi.CHECK_PKT_LEN_ATTR_IF_GREATER, longer), (uapi.CHECK_PKT_LEN_ATTR_IF_LESS_EQUAL, other)

@@ -11,10 +11,11 @@ from pyovn.coverage import counter
 from pyovn.packet import slot
 from pyovn.packet.flow import parse_flow
 from pyovn.runtime.linux.netlink import attribute
-from pyovn.runtime.openvswitch import keys, uapi, vports
+from pyovn.runtime.openvswitch import keys, vports
 from pyovn.runtime.openvswitch.actions import Encoder, Kernel, Unsupported
 from pyovn.runtime.openvswitch.conntrack import KernelConnections
 from pyovn.runtime.openvswitch.families import Families, number_in, parsed, u32
+from pyovn.runtime.openvswitch.features import Features
 from pyovn.runtime.openvswitch.flows import FlowTable, KernelFlow
 from pyovn.runtime.openvswitch.meters import Meters
 from pyovn.runtime.openvswitch.uapi import Action, Key, PacketAttr, Vport
@@ -45,7 +46,7 @@ class ModuleDatapath:
 
     description = "Linux's openvswitch module"
 
-    def __init__(self, families: Families, around: Surroundings) -> None:
+    def __init__(self, families: Families, around: Surroundings, features: Features) -> None:
         self._families, self._intake, self._ofproto = families, around.intake, around.switch.ofproto
         self.table, self.meters, self.connections = FlowTable(families), Meters(families), KernelConnections(families)
         self.meters.taken |= self.table.inherited_meters
@@ -57,18 +58,9 @@ class ModuleDatapath:
         self._own, self._bfd = UpcallSocket(self._upcall), UpcallSocket(self._upcall)
         """For packets that the switch has made; for BFD, which no flood may delay."""
         self.spare_pid = self._own.pid
-        self._kernel = Kernel(self._port_number, self.meters.id_of, self.connections.timeout_policy, bfd_pid=self._bfd.pid)
+        self._kernel = Kernel(self._port_number, self.meters.id_of, self.connections.timeout_policy, features, self._bfd.pid)
         for source in (self._own, self._bfd):
             self._intake.add(source)
-        self._probe()
-
-    def _probe(self) -> None:
-        """A symmetric hash is computed from the headers. The other may be the sending socket's, which changes at retransmissions."""
-        hashing = attribute(Action.HASH, struct.pack("=II", uapi.HASH_ALG_SYM_L4, 0))
-        frame = bytes(12) + b"\x88\xb5"
-        with suppress(OSError):
-            self._families.channel.request(*self._execution(frame, u32(Key.SKB_MARK, 0), hashing, b""))
-            self._kernel.hash_algorithm = uapi.HASH_ALG_SYM_L4
 
     # Ports
 
@@ -222,13 +214,9 @@ class ModuleDatapath:
             if mark != packet.flow[slot.PKT_MARK]:
                 encoded = attribute(Action.SET, u32(Key.SKB_MARK, packet.flow[slot.PKT_MARK])) + encoded
             self._packets[len(self.table.waiting)] = packet, actions, now
-            self.table.waiting.append(self._execution(packet.frame, key, encoded, rest))
+            self.table.waiting.append(self._families.execution(packet.frame, key, encoded, rest))
             _count(None, actions, 1, len(packet.frame))
         return True
-
-    def _execution(self, frame: bytes, key: bytes, actions: bytes, rest: bytes) -> tuple[int, int, bytes]:
-        body = attribute(PacketAttr.PACKET, frame) + attribute(PacketAttr.KEY, key) + attribute(PacketAttr.ACTIONS, actions) + rest
-        return self._families.message(self._families.packet, uapi.PACKET_CMD_EXECUTE, body)
 
     def flush(self) -> None:
         """Send the flows and packets that wait."""

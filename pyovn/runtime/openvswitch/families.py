@@ -7,7 +7,7 @@ from struct import Struct
 
 from pyovn.runtime.linux.genetlink import Channel, Request
 from pyovn.runtime.linux.netlink import attribute, attributes
-from pyovn.runtime.openvswitch.uapi import Cmd
+from pyovn.runtime.openvswitch.uapi import PACKET_CMD_EXECUTE, Cmd, PacketAttr
 
 _HEAD, U32 = Struct("=BBxxi"), Struct("=I")
 """struct genlmsghdr with struct ovs_header; a number in an attribute."""
@@ -50,6 +50,11 @@ class Families:
     def message(self, family: int, command: int, body: bytes, flags: int = 0) -> Request:
         """A request, for `channel.send`."""
         return family, flags, _HEAD.pack(command, 2 if family == self.datapath else 1, self.ifindex) + body
+
+    def execution(self, frame: bytes, key: bytes, actions: bytes, rest: bytes) -> Request:
+        """The request to carry out actions on a frame; `rest` are further attributes."""
+        body = attribute(PacketAttr.PACKET, frame) + attribute(PacketAttr.KEY, key) + attribute(PacketAttr.ACTIONS, actions) + rest
+        return self.message(self.packet, PACKET_CMD_EXECUTE, body)
 
     def request(self, family: int, command: int, body: bytes, flags: int = 0) -> bytes:
         """The reply to a request; raises `OSError`."""

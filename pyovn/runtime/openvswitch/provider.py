@@ -14,16 +14,17 @@ from pyovn.runtime.linux.netlink import ECHO, attribute
 from pyovn.runtime.openvswitch import uapi, vports
 from pyovn.runtime.openvswitch.datapath import ModuleDatapath
 from pyovn.runtime.openvswitch.families import Families, datapath_of, number_in, parsed, u32
+from pyovn.runtime.openvswitch.features import probe
 from pyovn.runtime.openvswitch.uapi import Cmd, Dp, Vport
 from pyovn.runtime.switch.provider import Surroundings
+from pyovn.runtime.switch.takeover import Takeover
 from pyovn.vswitch.effects import Effect
-from pyovn.vswitch.model.bridge import has_rules
 
 log = logging.getLogger("dpif_netlink")
 
 NAME = "ovs-system"
-INHERITED_S, CHECK_S = 15.0, 1.0
-"""How long the flows of a previous process wait for the bridges to get theirs; the interval of checks that the datapath is whole."""
+CHECK_S = 1.0
+"""The interval of checks that the datapath is whole."""
 _NAMED = attribute(Dp.NAME, NAME.encode() + b"\0")
 _BY_PORT = u32(Dp.USER_FEATURES, uapi.DP_F_UNALIGNED | uapi.DP_F_VPORT_PIDS)
 _BY_CPU = u32(Dp.USER_FEATURES, uapi.DP_F_UNALIGNED | uapi.DP_F_DISPATCH_UPCALL_PER_CPU)
@@ -64,14 +65,19 @@ class ModuleProvider:
         except FileExistsError:
             reply = families.request(families.datapath, Cmd.SET, body, ECHO)
         families.ifindex = datapath_of(reply)
-        self.datapath = ModuleDatapath(families, around)
+        try:
+            features = probe(families)
+        except OSError:
+            if not existing_ports(families):
+                delete_datapath(families)
+            raise
+        self.datapath = ModuleDatapath(families, around, features)
         # Open vSwitch's ovs-dpctl changes to upcalls by CPU whenever it runs. They must arrive until `_check` has changed that back.
         self._dispatch(_BY_CPU + u32(Dp.PER_CPU_PIDS, self.datapath.spare_pid))
         self._dispatch(_BY_PORT)
         self._taps: set[str] = set()
         self._links: dict[str, LinkState] = {}
-        self._inherited_until = around.loop.now() + INHERITED_S
-        self._were_empty: set[str] | None = None
+        self._takeover = Takeover(around.switch.ofproto, around.loop.now())
         self._check_at = 0.0
         self._renew = around.renew
 
@@ -129,17 +135,12 @@ class ModuleProvider:
                 vports.detach(self._families, number)
                 if name.startswith(_TUNNEL_DEVICES):
                     vports.delete_device(name)
-        self._were_empty = self._empty_bridges()
-
-    def _empty_bridges(self) -> set[str]:
-        return {name for name, bridge in self._switch.ofproto.bridges.items() if not has_rules(bridge)}
+        self._takeover.configured()
 
     def turn(self, now: float) -> None:
         """See `Provider`."""
         table = self.datapath.table
-        # Nothing ties inherited flows to the tables. Some bridges may never get flows, so the wait ends when the first one does.
-        empty = self._empty_bridges() if table.inherited and self._were_empty is not None else None
-        if table.inherited and (now >= self._inherited_until or (empty is not None and (not empty or empty != self._were_empty))):
+        if table.inherited and self._takeover.is_over(now):
             log.info("deleting the %d datapath flows of the previous process", len(table.inherited))
             table.delete_inherited()
             for number in table.inherited_meters:

@@ -32,7 +32,7 @@ class PacketAttr:
     """OVS_PACKET_ATTR_*."""
 
     PACKET, KEY, ACTIONS, USERDATA = range(1, 5)
-    MRU, LEN, HASH = range(9, 12)
+    PROBE, MRU, LEN, HASH = range(8, 12)
 
 
 class Key:

@@ -11,8 +11,8 @@ from contextlib import closing, suppress
 from dataclasses import dataclass
 
 from pyovn.runtime.linux import netdev
-from pyovn.runtime.linux.genetlink import SOL_NETLINK, open_socket
-from pyovn.runtime.linux.netlink import CREATE, ECHO, EXCLUSIVE, Netlink, attribute
+from pyovn.runtime.linux.genetlink import open_socket
+from pyovn.runtime.linux.netlink import CREATE, ECHO, EXCLUSIVE, SOL_NETLINK, Netlink, attribute
 from pyovn.runtime.openvswitch import uapi
 from pyovn.runtime.openvswitch.families import Families, datapath_of, number_in, parsed, u32
 from pyovn.runtime.openvswitch.uapi import Cmd, Vport
