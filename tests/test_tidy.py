@@ -1,10 +1,12 @@
-"""What a machine can check of the house style: sizes, imports that only go down, the world only in `runtime`, words."""
+"""What a program can check of the project's style: sizes, imports of lower layers only, the operating system only in `runtime`, words."""
 
 from __future__ import annotations
 
 import ast
+import gc
 import re
 from collections.abc import Iterator, Mapping
+from functools import cache
 from graphlib import TopologicalSorter
 from pathlib import Path
 
@@ -18,18 +20,19 @@ MAX_FILE_LINES = 600
 MAX_BODY_LINES = 50
 MAX_NESTING = 3
 MAX_POSITIONAL = 5
+MAX_FOLDERS = 2
 
-ROOMS = (
+LAYERS = (
     ("plain_value",), ("machine", "coverage", "failure", "management", "number", "printable", "value"),
     ("packet", "ebpf"), ("kernel_datapath",), ("ovsdb",), ("schemas",), ("query",), ("edits",),
     ("openflow",), ("logical",),
     ("northd", "controller", "vswitch", "trace", "interconnect", "vtep"), ("reach",), ("why", "picture"), ("map",),
     ("cli",), ("daemons",), ("lab",), ("runtime",), ("programs",), ("forwards", "manual", "pytest_plugin"),
 )  # fmt: skip
-"""From the ground up; a room imports those of earlier rows and itself. Programs of one row never meet.
+"""The lowest first; a package imports those of earlier rows and itself, but no other of its own row.
 The one exception: `pyovn.forward` and `forwards/modules.py` name earlier import paths' targets in any row, and import them when used."""
 
-LEVEL = {room: level for level, row in enumerate(ROOMS) for room in row}
+LEVEL = {package: level for level, row in enumerate(LAYERS) for package in row}
 RUNTIME_ONLY = {"socket", "_socket", "ssl", "asyncio", "select", "selectors", "time", "random", "subprocess", "secrets", "signal", "fcntl"}
 """Modules that only `runtime` imports."""
 SYSTEM = re.compile(
@@ -38,7 +41,7 @@ SYSTEM = re.compile(
 )
 """The other ways to files, clocks, random numbers and processes. `logging` is not one: a program decides where it writes."""
 AROUND_THE_MACHINES = ("runtime", "programs", "manual", "pytest_plugin")
-"""The rooms that may use `SYSTEM`; so may a package's `__main__`, and these modules:"""
+"""The packages that may use `SYSTEM`; so may a package's `__main__`, and these modules:"""
 USES_OF_THE_SYSTEM = {
     "pyovn/cli/ctl/session.py": "the time of day, for log lines and the times that `--wait` measures",
     "pyovn/cli/ctl/vlog.py": "the host's name and the process id, for log lines",
@@ -59,8 +62,30 @@ def name_of(path: Path) -> str:
     return path.relative_to(ROOT).as_posix()
 
 
+@cache
+def parsed(path: Path) -> ast.Module:
+    return ast.parse(path.read_text())
+
+
+@pytest.fixture(autouse=True, scope="module")
+def trees() -> Iterator[None]:
+    """Millions of nodes: the garbage collector would search them again and again, here and in later tests."""
+    gc.disable()
+    yield
+    parsed.cache_clear()
+    gc.enable()
+
+
+def statements(node: ast.AST) -> Iterator[ast.AST]:
+    """Like `ast.walk`, but without the expressions, which are most of a tree."""
+    for field in ("body", "orelse", "finalbody", "handlers", "cases"):
+        for child in getattr(node, field, ()):
+            yield child
+            yield from statements(child)
+
+
 def functions(tree: ast.Module) -> Iterator[ast.FunctionDef | ast.AsyncFunctionDef]:
-    return (node for node in ast.walk(tree) if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef))
+    return (node for node in statements(tree) if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef))
 
 
 def body_lines(function: ast.FunctionDef | ast.AsyncFunctionDef) -> int:
@@ -74,7 +99,7 @@ def nesting(node: ast.AST, depth: int = 0) -> int:
     deepest = depth
     for field, value in ast.iter_fields(node):
         for child in value if isinstance(value, list) else [value]:
-            if not isinstance(child, ast.AST) or isinstance(child, ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda | ast.ClassDef):
+            if not isinstance(child, ast.AST) or isinstance(child, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef | ast.expr):
                 continue
             block = isinstance(child, ast.If | ast.For | ast.While | ast.With | ast.Try | ast.Match | ast.AsyncFor | ast.AsyncWith)
             is_elif = field == "orelse" and isinstance(node, ast.If) and isinstance(child, ast.If) and len(node.orelse) == 1
@@ -83,7 +108,7 @@ def nesting(node: ast.AST, depth: int = 0) -> int:
 
 
 def imports(tree: ast.Module) -> Iterator[str]:
-    for node in ast.walk(tree):
+    for node in statements(tree):
         if isinstance(node, ast.Import):
             yield from (alias.name for alias in node.names)
         elif isinstance(node, ast.ImportFrom) and node.module and not node.level:
@@ -92,8 +117,8 @@ def imports(tree: ast.Module) -> Iterator[str]:
                 yield from (f"pyovn.{alias.name}" for alias in node.names)
 
 
-def room(module: str) -> str:
-    """The room of a dotted module below pyovn, or the empty string."""
+def package_of(module: str) -> str:
+    """The package of a dotted module below pyovn, or the empty string."""
     parts = module.split(".")
     return parts[1] if parts[0] == "pyovn" and len(parts) > 1 else ""
 
@@ -113,13 +138,13 @@ def check_sizes(path: Path, tree: ast.Module, text: str) -> Iterator[str]:
 
 
 def check_imports(path: Path, tree: ast.Module) -> Iterator[str]:
-    here = room(".".join(path.relative_to(ROOT).with_suffix("").parts))
+    here = package_of(".".join(path.relative_to(ROOT).with_suffix("").parts))
     if name_of(path) == "pyovn/lab/__main__.py":
         here = "programs"  # `python -m pyovn.lab` is a command, and nothing imports it.
     for module in imports(tree):
         if module.split(".")[0] in RUNTIME_ONLY and here != "runtime":
             yield f"imports {module}, which only runtime does"
-        there = room(module)
+        there = package_of(module)
         if there and there in LEVEL and here in LEVEL and there != here:
             if LEVEL[there] >= LEVEL[here]:
                 yield f"imports {module}, which is not below it"
@@ -149,7 +174,7 @@ def test_a_use_of_the_system_is_seen(line: str) -> None:
 
 def test_only_the_listed_modules_use_the_system() -> None:
     inner = (path for path in SOURCES if path.relative_to(ROOT).parts[1].removesuffix(".py") not in AROUND_THE_MACHINES)
-    found = {name_of(path): uses for path in inner if path.stem != "__main__" and (uses := uses_of_the_system(ast.parse(path.read_text())))}
+    found = {name_of(path): uses for path in inner if path.stem != "__main__" and (uses := uses_of_the_system(parsed(path)))}
     assert found.keys() == USES_OF_THE_SYSTEM.keys(), found
 
 
@@ -171,6 +196,13 @@ def check_prose(text: str) -> Iterator[str]:
             yield f"line {number}: prose names a stage by its number"
 
 
+def check_name(path: Path) -> Iterator[str]:
+    if path.stem in VAGUE_NAMES:
+        yield "its name does not say what it is for"
+    if len(path.relative_to(ROOT / "pyovn").parts) > MAX_FOLDERS + 1:
+        yield f"lies more than {MAX_FOLDERS} folders deep"
+
+
 def test_compiled_modules_are_those_of_the_sources() -> None:
     made = max((path.stat().st_mtime for path in (ROOT / "pyovn").glob("compiled__mypyc.*.so")), default=0.0)
     sources = [path.with_name(f"{path.name.partition('.')[0]}.py") for path in (ROOT / "pyovn").rglob("*/*.so")]
@@ -181,7 +213,7 @@ def test_compiled_modules_are_those_of_the_sources() -> None:
 def imported(path: Path, modules: Mapping[str, Path]) -> set[str]:
     """The modules that a module imports, also within functions and for the type checker alone."""
     found = set()
-    for node in ast.walk(ast.parse(path.read_text())):
+    for node in statements(parsed(path)):
         if isinstance(node, ast.ImportFrom) and node.module:
             names = {f"{node.module}.{alias.name}" for alias in node.names}
             found |= {name if name in modules else node.module for name in names}
@@ -196,16 +228,21 @@ def test_modules_do_not_import_each_other_in_a_circle() -> None:
     sorter.prepare()
 
 
-@pytest.mark.parametrize("path", EVERYTHING, ids=name_of)
-def test_sizes(path: Path) -> None:
+def faults(path: Path) -> Iterator[str]:
+    tree = parsed(path)
     text = path.read_text()
-    assert not list(check_sizes(path, ast.parse(text), text))
+    yield from check_sizes(path, tree, text)
+    if path.is_relative_to(ROOT / "pyovn"):
+        yield from (*check_imports(path, tree), *check_words(tree), *check_prose(text), *check_name(path))
 
 
-@pytest.mark.parametrize("path", SOURCES, ids=name_of)
-def test_words_and_imports(path: Path) -> None:
-    text = path.read_text()
-    tree = ast.parse(text)
-    assert not [*check_imports(path, tree), *check_words(tree), *check_prose(text)]
-    assert path.stem not in VAGUE_NAMES
-    assert len(path.relative_to(ROOT / "pyovn").parts) <= 3
+def folder_of(path: Path) -> str:
+    """The package that a file belongs to or tests; `top` for the files beside the packages."""
+    top, *below = path.relative_to(ROOT).parent.parts
+    return top if top == "bench" else next(iter(below), "top")
+
+
+@pytest.mark.parametrize("folder", sorted(set(map(folder_of, EVERYTHING))))
+def test_sizes_imports_and_words(folder: str) -> None:
+    found = [f"{name_of(path)}: {fault}" for path in EVERYTHING if folder_of(path) == folder for fault in faults(path)]
+    assert not found, "\n".join(found)
