@@ -226,11 +226,12 @@ class Author:
 
 LIBRARY_LOG = re.compile(r"^.*\|socket_util\|ERR\|.*\n", re.MULTILINE)
 """What the reference's parser of addresses says in the log; we do not."""
+SHORT_UUID = re.compile(r"(?<=uuid=)0x[0-9a-f]{8}")
 
 
 def flat(result: Result) -> Result:
     """A result without what differs from run to run; the lines within a line of --oneline in order."""
-    result = result._replace(err=LIBRARY_LOG.sub("", result.err))
+    result = result._replace(err=LIBRARY_LOG.sub("", result.err), out=SHORT_UUID.sub("UUID", result.out))
     out = "\n".join("\\n".join(sorted(line.split("\\n"))) for line in normal(result.out).splitlines())
     return Result(result.status, normal(out), normal(result.err))
 

@@ -222,11 +222,9 @@ def lr_nat_del(
             doomed.append(nat.uuid)
     if doomed:
         row.remove("nat", doomed)
-    elif ip and not if_exists and (gateway_port or match):
-        fact = [f"{column} ({address})"]
-        fact += [f"gateway_port ({gateway_port})"] if gateway_port else []
-        fact += [f"match ({match})"] if match else []
-        raise CommandError(f"no matching NAT with the type ({kind}), " + " and ".join(fact))
+    elif ip and gateway_port and not if_exists:
+        *facts, last = f"{column} ({address})", f"gateway_port ({gateway_port})", *([f"match ({match})"] if match else [])
+        raise CommandError(f"no matching NAT with the type ({kind}), {', '.join(facts)} and {last}")
 
 
 @family.command

@@ -33,12 +33,12 @@ def tag_of(text: str) -> int:
 
 
 @family.command
-def lsp_add(nb: Rows, switch: str, port: str, parent: str = "", tag: str = "", *, may_exist: bool = False) -> None:
+def lsp_add(nb: Rows, switch: str, port: str, parent: str | None = None, tag: str | None = None, *, may_exist: bool = False) -> None:
     """Add PORT to SWITCH; with PARENT and TAG, a container port nested in a VM's port."""
     row = switch_of(nb, switch)
-    if parent and not tag:
+    if parent is not None and tag is None:
         raise CommandError("lsp-add with parent must also specify a tag")
-    number = tag_of(tag) if tag else None
+    number = None if tag is None else tag_of(tag)
     existing = by_name_or_uuid(nb, "Logical_Switch_Port", port)
     if existing is None:
         made = nb.new("Logical_Switch_Port", name=port)
@@ -48,7 +48,7 @@ def lsp_add(nb: Rows, switch: str, port: str, parent: str = "", tag: str = "", *
         return
     if not may_exist:
         raise CommandError(f"{port}: a port with this name already exists")
-    check_same_port(nb, row, existing, port, (parent, number))
+    check_same_port(nb, row, existing, port, (parent or "", number))
 
 
 def check_same_port(nb: Rows, switch: Row, existing: Row, port: str, wanted: tuple[str, int | None]) -> None:
