@@ -13,7 +13,6 @@ import shlex
 import subprocess
 import tempfile
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -21,7 +20,9 @@ from pyovn.ovsdb.row import schema_of
 from pyovn.schemas import nb, sb, vswitch
 from tests.cli.agreement import commands, found, write
 from tests.cli.beside import Result
+from tests.leftovers import Processes
 from tests.runtime.processes import command
+from tests.waiting import PATIENCE_S
 
 LISTS = Path(__file__).parent / "wrong_lists"
 WORDS = {"LONG": "x" * 10_000, "DEEP": "[" * 10_000 + "]" * 10_000, "EMPTY": ""}
@@ -29,7 +30,6 @@ SCHEMAS = {"nb": nb, "sb": sb, "vs": vswitch}
 STAMP = re.compile(r"\d{4}-\d\d-\d\dT[\d:.]+Z\|\d+\|")
 COMPARED = ("editors", "tools")
 """Lists that both refuse in the same words."""
-TIME_LIMIT_S = 20
 STARTED = ["--detach", "--no-chdir", "--pidfile=server.pid", "--log-file=server.log", "--unixctl=server.ctl", "-vconsole:off"]
 REMOTES = [f"--remote=punix:{name}" for name in ("db.sock", "ovnnb_db.sock", "ovnsb_db.sock")]
 ROWS = ["ls-add sw0 -- lsp-add sw0 p1 -- lsp-add sw0 p2 -- lr-add r0 -- lrp-add r0 rp 00:00:00:00:00:01 10.0.0.1/24 -- ls-add twin",
@@ -96,7 +96,8 @@ def place(argv: Argv) -> Iterator[Path]:
             call(folder, [*argv("ovs-vsctl"), "--no-wait", "init"])
             yield folder
         finally:
-            os.kill(int((folder / "server.pid").read_text()), 15)
+            with Processes([int((folder / "server.pid").read_text())]) as server:
+                server.kill()
 
 
 def call(folder: Path, argv: list[str]) -> None:
@@ -112,16 +113,16 @@ def attempt(folder: Path, argv: list[str]) -> Result:
     env = {**os.environ, **here, "PYTHONPATH": str(Path(__file__).parents[2]), "LC_ALL": "C.UTF-8"}
     done = subprocess.run(
         [name, *argv[1:]], executable=program or name, env=env, cwd=folder, stdin=subprocess.DEVNULL, capture_output=True,
-        timeout=TIME_LIMIT_S, check=False,
+        timeout=PATIENCE_S, check=False,
     )  # fmt: skip
     return Result(done.returncode, done.stdout.decode(), done.stderr.decode())
 
 
 def answers(lines: list[str], argv: Argv) -> list[tuple[str, Result]]:
-    """What the programs answer to wrong lines, which must leave the databases as they are."""
-    with place(argv) as folder, ThreadPoolExecutor(3) as pool:
+    """What the programs answer to wrong lines, which must leave the databases as they are. They run one by one, for they lock files."""
+    with place(argv) as folder:
         before = contents(folder)
-        made = list(pool.map(lambda line: (line, shortened(attempt(folder, expand(line, argv)))), lines))
+        made = [(line, shortened(attempt(folder, expand(line, argv)))) for line in lines]
         assert contents(folder) == before
         return made
 

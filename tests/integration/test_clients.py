@@ -94,6 +94,7 @@ def test_ovsdbapp_writes_and_is_told(central: Place, monkeypatch: pytest.MonkeyP
         assert done(central.run("ovn-nbctl", "lsp-get-addresses", "p0")) == "00:00:00:00:00:01 10.0.0.1\n"
     finally:
         link.stop()
+        handler.shutdown()
 
 
 def test_the_idl_follows(central: Place) -> None:

@@ -1,4 +1,4 @@
-"""The reference's programs, where `PYOVN_REFERENCE` names a folder of them."""
+"""The programs of Open vSwitch: the reference's where `PYOVN_REFERENCE` names a folder of them, else Debian's."""
 
 from __future__ import annotations
 
@@ -8,18 +8,26 @@ from pathlib import Path
 
 import pytest
 
+from tests.waiting import PATIENCE_S
+
+IS_REFERENCE = bool(os.environ.get("PYOVN_REFERENCE"))
+FOLDER = Path(os.environ.get("PYOVN_REFERENCE") or "/usr")
+
 
 def program(name: str) -> str:
-    """The path of one of the reference's programs; skips the test without it."""
-    root = os.environ.get("PYOVN_REFERENCE", "")
-    if not root:
-        pytest.skip("PYOVN_REFERENCE names no folder of the reference's programs")
-    found = [path for folder in ("", "bin", "sbin") if (path := Path(root) / folder / name).is_file()]
+    """The path of one of the programs; skips the test without it."""
+    found = [path for folder in ("", "bin", "sbin") if (path := FOLDER / folder / name).is_file()]
     if not found:
-        pytest.skip(f"{name}: not below PYOVN_REFERENCE={root}")
+        pytest.skip(f"needs Open vSwitch's {name} in {FOLDER}")
     return str(found[0])
+
+
+def need_reference() -> None:
+    """Skip a test of what Debian's release, 3.1, lacks or does differently."""
+    if not IS_REFERENCE:
+        pytest.skip("PYOVN_REFERENCE names no folder of the reference's programs")
 
 
 def output(*words: str) -> str:
     """What a command prints; it must succeed."""
-    return subprocess.run(words, capture_output=True, text=True, check=True, timeout=60).stdout
+    return subprocess.run(words, capture_output=True, text=True, check=True, timeout=PATIENCE_S).stdout

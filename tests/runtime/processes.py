@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import site
 import socket
 import struct
 import subprocess
@@ -15,6 +16,8 @@ from pyovn.programs.appctl import AppctlError, socket_of
 from pyovn.runtime.client.blocking import ConnectError, connect
 from tests.leftovers import Processes
 from tests.waiting import PATIENCE_S
+
+FOLDERS = [str(Path(__file__).parents[2]), *site.getsitepackages()]
 
 MAINS = {
     "ovsdb-server": "pyovn.programs.ovsdb_server:main",
@@ -97,6 +100,7 @@ class Place:
 
 
 def command(name: str) -> list[str]:
-    """How to run one of our programs without its being installed."""
+    """How to run one of our programs without its being installed. Like the launchers, it saves the time that `site` takes."""
     module, _, main = MAINS[name].partition(":")
-    return [sys.executable, "-c", f"import sys; from {module} import {main}; sys.argv[0] = {name!r}; sys.exit({main}())"]
+    code = f"import sys; sys.path += {FOLDERS}; from {module} import {main}; sys.argv[0] = {name!r}; sys.exit({main}())"
+    return [sys.executable, "-S", "-c", code]

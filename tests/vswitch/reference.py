@@ -1,4 +1,4 @@
-"""The reference's switch with in-memory ports, where `PYOVN_REFERENCE` names a folder of its programs; otherwise tests are skipped."""
+"""The switch of Open vSwitch with in-memory ports: the reference's where `PYOVN_REFERENCE` names it, else Debian's."""
 
 from __future__ import annotations
 
@@ -9,28 +9,25 @@ from dataclasses import dataclass
 from pathlib import Path
 from struct import unpack
 
-import pytest
-
 from pyovn.schemas.__main__ import write
+from tests.ovsdb.reference import program as path_of
+from tests.waiting import PATIENCE_S
 
 PORTS = (1, 2, 3)
-LIMIT_S = 20
 
 
 @dataclass
 class Reference:
-    """Its programs and the folder that it runs in."""
+    """The switch, in the folder that it runs in."""
 
-    programs: Path
     folder: Path
     rounds: int = 0
 
     def run(self, program: str, *arguments: str) -> str:
         """Run one of its programs to the end; what it printed."""
-        where = next(place for place in (self.programs / "bin", self.programs / "sbin", self.programs) if (place / program).exists())
         folder = str(self.folder)
         environment = {**os.environ, "OVS_RUNDIR": folder, "OVS_LOGDIR": folder, "OVS_DBDIR": folder, "OVS_SYSCONFDIR": folder}
-        done = subprocess.run([str(where / program), *arguments], env=environment, text=True, capture_output=True, timeout=LIMIT_S)
+        done = subprocess.run([path_of(program), *arguments], env=environment, text=True, capture_output=True, timeout=PATIENCE_S)
         assert done.returncode == 0, done.stderr
         return done.stdout
 
@@ -106,10 +103,7 @@ def read_pcap(file: Path) -> list[bytes]:
 
 def reference(folder: Path) -> Iterator[Reference]:
     """The switch, started and in the end stopped; the caller is skipped without one."""
-    programs = os.environ.get("PYOVN_REFERENCE", "")
-    if not programs:
-        pytest.skip("PYOVN_REFERENCE names no folder of the reference's programs")
-    peer = Reference(Path(programs), folder)
+    peer = Reference(folder)
     try:
         peer.start()
         yield peer

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 import pytest
 
+from tests.ovsdb.reference import need_reference
 from tests.vswitch.board import ethernet, icmp, ipv4, make_board, parse_rule, tcp, udp
 from tests.vswitch.reference import Reference, reference
 
@@ -236,5 +237,7 @@ def peer(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Reference]:
 @pytest.mark.parametrize("name", CASES)
 def test_as_the_reference_does(name: str, peer: Reference) -> None:
     case = CASES[name]
+    if name == "translated, then turned round by force":
+        need_reference()
     assert ours(case) == peer.course(lines(case), case.arrivals)
 

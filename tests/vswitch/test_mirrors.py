@@ -9,6 +9,7 @@ import pytest
 
 from pyovn.ovsdb.operation import EVERY, Condition, Insert, Named, Operation, Update
 from pyovn.schemas import vswitch as db
+from tests.ovsdb.reference import need_reference
 from tests.vswitch.board import Board, ethernet, make_board, parse_rule, udp
 from tests.vswitch.reference import Reference, reference
 
@@ -140,4 +141,6 @@ def words(case: Case) -> list[str]:
 @pytest.mark.parametrize("name", CASES)
 def test_the_reference_copies_the_same(name: str, peer: Reference) -> None:
     case = CASES[name]
+    if any(word.startswith("filter=") for word in words(case)):
+        need_reference()
     assert peer.course(case.rules.splitlines(), case.arrivals, words(case)) == ours(case)

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import os
 import re
 import subprocess
-from pathlib import Path
 
 import pytest
 
@@ -22,6 +20,8 @@ from pyovn.openflow.match import ANY, Match
 from pyovn.openflow.message import FlowMod
 from pyovn.openflow.message_codec import encode
 from tests.logical.recorded import TABLE, Numbers, cases, environment
+from tests.ovsdb.reference import program
+from tests.waiting import PATIENCE_S
 
 OF15 = 6
 PLACE = ActionContext(table=TABLE)
@@ -30,12 +30,6 @@ ENCODED = [
     for text, lines in cases("actions.txt")
     if any(line.startswith("encodes as ") for line in lines)
 ]
-
-
-def reference_program(name: str) -> str | None:
-    folder = os.environ.get("PYOVN_REFERENCE")
-    found = [Path(folder) / place / name for place in ("", "bin", "sbin")] if folder else []
-    return next((str(path) for path in found if path.exists()), None)
 
 
 def encoded(text: str, groups: Numbers) -> tuple[openflow.Action, ...]:
@@ -75,11 +69,8 @@ def _match_for(text: str) -> Match:
 
 
 def _as_open_vswitch_prints(actions: tuple[openflow.Action, ...], match: Match) -> str:
-    program = reference_program("ovs-ofctl")
-    if program is None:
-        pytest.skip("PYOVN_REFERENCE names no folder with ovs-ofctl")
     message = encode(FlowMod(match=match, actions=actions), OF15, 1)
-    printed = subprocess.run([program, "ofp-print", message.hex()], capture_output=True, text=True, check=False, timeout=10)
+    printed = subprocess.run([program("ovs-ofctl"), "ofp-print", message.hex()], capture_output=True, text=True, timeout=PATIENCE_S)
     shown = printed.stdout.partition("actions=")[2].strip() or printed.stdout + printed.stderr
     # The reference's test program does not show that no controller is told of a TTL that ran out.
     return shown.replace("dec_ttl()", "dec_ttl")
