@@ -20,6 +20,7 @@ from pyovn.controller.claims import Claims
 from pyovn.controller.conntrack import BY_NEXT_HOP, LET_THROUGH, USERS, CtZones, limit_operations
 from pyovn.controller.desired import put_last
 from pyovn.controller.encaps import HELD, tunnel_operations
+from pyovn.controller.encaps import MISSING as MISSING_TUNNELS
 from pyovn.controller.evpn.tunnels import evpn_tunnel_operations, held_tunnels
 from pyovn.controller.evpn.vteps import PortKeys
 from pyovn.controller.facts import ALLOCATORS, HOST_DATABASE, PROCESS, Allocators, Fact, HostDatabase, Process
@@ -29,11 +30,12 @@ from pyovn.controller.ha import bfd_operations
 from pyovn.controller.host import bridge_name, chassis_name, integration_bridge, open_vswitch
 from pyovn.controller.installed import Switch
 from pyovn.controller.interest import Interest
-from pyovn.controller.interfaces import TUNNEL_PORTS
+from pyovn.controller.interfaces import TUNNEL_PORTS, UNNUMBERED
 from pyovn.controller.mirrors import mirror_operations
 from pyovn.controller.names import PORTS_BY_KEY
 from pyovn.controller.network import foreign_version, is_enabled
 from pyovn.controller.numbers import take_back
+from pyovn.controller.patch import MISSING as MISSING_PATCHES
 from pyovn.controller.patch import patch_operations
 from pyovn.controller.problems import PROBLEMS, complain, problem_operations
 from pyovn.controller.progress import Progress
@@ -65,7 +67,7 @@ MOST_ROUNDS = 100
 UNITS_A_TURN = 100
 """How many rows are compiled to flows in one tick."""
 
-LARGE: tuple[Declared, ...] = (PROBLEMS, TUNNEL_PORTS, HELD, UNBOUND, UNMARKED, CLAIMED, USERS, PORTS_BY_KEY, ANNOUNCED)
+LARGE: tuple[Declared, ...] = (PROBLEMS, TUNNEL_PORTS, UNNUMBERED, HELD, UNBOUND, UNMARKED, CLAIMED, USERS, PORTS_BY_KEY, ANNOUNCED)
 """Collections with work for each port or tunnel. The first tick would otherwise compute all of them."""
 WARMED_A_TURN = 1000
 
@@ -310,9 +312,15 @@ class Controller:
             self._is_computing = self.switch.is_sending or (was_busy and not self.switch.is_busy)
             if not was_busy:
                 self.progress.follow(*self.db.take(CLAIMED), self.sb.store.connected and self.interest.is_complete)
-                wanted = next((row.nb_cfg for row in self.sb.store.rows(sb.SBGlobal).values()), 0) if self.interest.met else None
+                if self.interest.met and not self._awaits_ports():
+                    wanted = next((row.nb_cfg for row in self.sb.store.rows(sb.SBGlobal).values()), 0)
         if self.switch.connected:
             self.progress.confirm(wanted, now)
+
+    def _awaits_ports(self) -> bool:
+        """Whether tunnels or patch ports are on their way to the switch. Their flows follow when they have numbers."""
+        is_adding = not self.ovs.idle and any(self.db.items(missing) for missing in (MISSING_TUNNELS, MISSING_PATCHES))
+        return is_adding or bool(self.db.items(UNNUMBERED))
 
     def _take_back_numbers(self) -> None:
         for kind, number in self.switch.take_unnamed():

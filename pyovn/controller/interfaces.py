@@ -130,3 +130,16 @@ def _patches(db: Engine, ref: str) -> Iterator[tuple[str, int]]:
 
 PATCHES = index((vswitch.Port, _patches))
 """OpenFlow ports of patch ports by their localnet or l2gateway port."""
+
+
+_OWN_MARKS = (PortIds.ovn_chassis_id, PortIds.ovn_localnet_port, PortIds.ovn_l2gateway_port)
+
+
+def _unnumbered(db: Engine, ref: str) -> Iterator[str]:
+    port = db.get(vswitch.Port, ref)
+    if port and any(key in port.external_ids for key in _OWN_MARKS) and integration_bridge(db) in db.find(vswitch.Bridge, "ports", ref):
+        yield from (interface for interface in port.interfaces if (row := db.get(vswitch.Interface, interface)) and row.ofport is None)
+
+
+UNNUMBERED = each((vswitch.Port, _unnumbered))
+"""The interfaces of tunnels and patch ports that the switch has neither added nor refused yet."""
