@@ -24,6 +24,8 @@ class Link:
         self.machine = machine
         self.stream: ByteStream | None = None
         self.on_end: Callable[[], None] | None = None
+        self.read_size = 0
+        """If set, the most bytes that the machine gets in one turn."""
         self._network = network
         self._carry = carry
         self._slow = False
@@ -61,6 +63,7 @@ class Link:
     def opened(self, stream: ByteStream) -> None:
         """See `StreamUser`."""
         stream.on_progress = lambda: self._tell(Progress())
+        stream.read_size = self.read_size or stream.read_size
         self._tell(Opened(stream.name, stream.certified_name))
 
     def arrived(self, stream: ByteStream, data: bytes) -> None:

@@ -17,6 +17,8 @@ class ByteStream(Protocol):
     user: StreamUser | None
     backlog: int
     """The number of buffered bytes."""
+    read_size: int
+    """The most bytes that are read in one turn."""
     certified_name: str
     """The common name on the peer's verified certificate, "" without one."""
     on_progress: Callable[[], None] | None

@@ -30,6 +30,8 @@ __all__ = ["Channel", "Connection", "LocalChannel", "channel_pair"]
 log, traffic_log = logging.getLogger("rconn"), logging.getLogger("vconn")
 
 HELLO_S = 5.0
+READ_SIZE = 16 * 1024
+"""So many bytes of flows are decoded in some milliseconds."""
 
 _ERROR, _LAST_OF_ANY_VERSION = 1, 3
 """Types of messages: hello, error and echo are taken in any version."""

@@ -18,8 +18,8 @@ from pyovn.ovsdb.store import Pending, Store
 from pyovn.schemas.vswitch import OpenvSwitch
 from pyovn.vswitch.config import bridges, ct_zones, fail_open, interfaces
 from pyovn.vswitch.config.applied import AppliedConfig
-from pyovn.vswitch.config.report import report
-from pyovn.vswitch.config.wanted import wanted_bridges, wanted_datapath
+from pyovn.vswitch.config.report import recount, report
+from pyovn.vswitch.config.wanted import wanted_datapath
 from pyovn.vswitch.datapath import revalidator
 from pyovn.vswitch.datapath.counters import settle
 from pyovn.vswitch.datapath.interface import Datapath, DpPacket
@@ -54,6 +54,8 @@ from pyovn.vswitch.userspace.unsent import take_back
 
 COUNTERS_INTERVAL_S = 5.0
 """The interval at which changed interface counters are written to the database."""
+REPORT_PAUSE_S = 0.5
+"""The time between reports to the database while many ports are being configured, and after a refused one."""
 
 
 class Switch:
@@ -79,7 +81,9 @@ class Switch:
         self._news = True
         self._wanted_datapath = UseDatapath("")
         self._counters_at = 0.0
-        self._sent: list[object] | None = None
+        self._has_counted = False
+        self._pause_ends = 0.0
+        self._is_refused = False
         self._macs_at = NEVER
 
     def receive(self, port: str | None, data: Any, now: float) -> None:
@@ -129,7 +133,7 @@ class Switch:
 
     def _device_news(self, interface: str, data: object, now: float) -> None:
         if isinstance(data, Examined):
-            self._news |= interfaces.was_examined(self.applied, interface, data)
+            interfaces.was_examined(self.applied, interface, data)
             return
         self._news = True
         if isinstance(data, DeviceOpened):
@@ -141,7 +145,7 @@ class Switch:
         elif isinstance(data, DeviceShaped):
             interfaces.was_shaped(self.applied, interface, data.error)
         elif isinstance(data, DevicesChanged):
-            interfaces.try_again(self.applied, now)
+            interfaces.try_again(self.applied)
         elif isinstance(data, DeviceChanged):
             interfaces.changed(self.applied, interface, data)
         else:
@@ -149,8 +153,9 @@ class Switch:
 
     def tick(self, now: float) -> None:
         """Apply database changes, serve sessions, and run timers."""
-        self._follow_database(now)
-        fail_open.tick(self._silence, self.applied, now)
+        if self.agent.request is None:
+            self._follow_database(now)
+            fail_open.tick(self._silence, self.applied, now)
         self._expire(now)
         if self.ofproto.liveness.looks_for_data(now):
             self._count(now)
@@ -169,21 +174,28 @@ class Switch:
         """Apply the configuration, or nothing while another switch has the lock. A lost database connection changes neither."""
         if not self.store.synced:
             return
-        is_news = bool(self.store.take_changes())
-        if self.store.connected and self.leads != (self.store.has_lock and self.may_lead):
-            self.leads, is_news = not self.leads, True
-        if not is_news:
-            return
+        applied = self.applied
+        applied.now = now
+        bridges.take_changes(applied, self.store)
+        if applied.steps is None and self.store.connected and self.leads != (self.store.has_lock and self.may_lead):
+            self.leads, applied.is_outdated = not self.leads, True
+        if applied.steps is None and applied.is_outdated:
+            self._begin_to_configure()
+            self._pause_ends = self._pause_ends if self._is_refused else now + REPORT_PAUSE_S
+        if applied.steps is not None:
+            bridges.go_on(applied)
+            self._news = True
+
+    def _begin_to_configure(self) -> None:
         wanted = wanted_datapath(self.store) if self.leads else UseDatapath("")
         if self._wanted_datapath != wanted:
             self._wanted_datapath = wanted
             self.ofproto.effects.append(wanted)
         for top in self.store.rows(OpenvSwitch).values():
             bridges.apply_settings(self.applied, top.other_config)
-        bridges.configure(self.applied, wanted_bridges(self.store) if self.leads else {}, now)
+        bridges.begin(self.applied, self.store, leads=self.leads)
         if self.leads:
             ct_zones.configure(self.applied, self.store)
-        self._news = True
 
     def use_datapath(self, datapath: Datapath) -> None:
         """Go on with another provider, which has the ports' devices open. Flows stay; megaflows and connections do not."""
@@ -206,15 +218,15 @@ class Switch:
     @property
     def is_settled(self) -> bool:
         """Whether the configuration is applied as far as possible, and reported to the database."""
-        return self.leads and self.applied.settled and not self._news and (self._pending is None or self._pending.done)
+        return self.leads and self.applied.settled and not self._has_report and (self._pending is None or self._pending.done)
 
     def due(self) -> float:
         """When flows, connections, addresses, BFD sessions, controllers or counters need attention next."""
         ofproto = self.ofproto
-        if self.agent.is_behind or ofproto.changes.invalidated:
+        if self.agent.is_behind or ofproto.changes.invalidated or self.applied.steps or (self.applied.is_outdated and self.store.synced):
             return 0.0
         parts = (self.userspace.due(), ofproto.rounds.at, ofproto.liveness.at, ofproto.bonds.at)
-        return min(ofproto.rules_at, self._macs_at, self._silence.at, self._counters_at, *parts)
+        return min(ofproto.rules_at, self._macs_at, self._silence.at, self._counters_at, self._report_due(), *parts)
 
     def _bond_changed(self, bond: Bond) -> None:
         """A bond changed its active member: update the database."""
@@ -234,9 +246,10 @@ class Switch:
         return session
 
     def detach(self, session: Session) -> None:
-        """The session ended; its flows stay."""
+        """The session ended; its flows stay, and the requests that have arrived are still carried out."""
         if session in self.agent.sessions:
             self.agent.sessions.remove(session)
+            self.agent.ended += [session] if session.waiting else []
             follow_listeners(self.agent)
         self._news = True
 
@@ -248,7 +261,7 @@ class Switch:
 
     def _expire(self, now: float) -> None:
         revalidator.tick(self.ofproto, now)
-        if now >= self.ofproto.rules_at:
+        if now >= self.ofproto.rules_at and self.agent.request is None:
             revalidator.refresh(self.ofproto, now)
             expire_rules(self.ofproto, now)
         self._macs_at = NEVER
@@ -262,22 +275,36 @@ class Switch:
         settle(self.ofproto)
         self.ofproto.datapath.count_ports()
 
+    @property
+    def _has_report(self) -> bool:
+        return bool(self._news or self.applied.unreported or self.ofproto.liveness.news)
+
+    def _report_due(self) -> float:
+        """While a transaction is in progress, the copy of the database is outdated and is not compared."""
+        if not (self._has_report and self.leads and self.store.connected) or (self._pending is not None and not self._pending.done):
+            return NEVER
+        return self._pause_ends if self._is_refused or self.applied.steps else 0.0
+
     def _report(self, now: float) -> None:
-        """Write to the database; while a transaction is in progress, its copy is outdated and is not compared."""
-        counters = now >= self._counters_at
-        if counters:
-            self._counters_at = now + COUNTERS_INTERVAL_S
+        """Write to the database."""
+        applied = self.applied
+        if now >= self._counters_at:
+            self._counters_at, self._has_counted, self._news = now + COUNTERS_INTERVAL_S, True, True
             self._count(now)
-        if self._pending is not None and not self._pending.done:
-            self._news = True
+            recount(applied)
+        if self._pending is not None and self._pending.done:
+            self._is_refused, self._pending = self._pending.error is not None, None
+            if self._is_refused:
+                self._news = True
+                applied.unreported |= {name: None for state in applied.bridges.values() for name in state.ports}
+        interfaces.fit_mtu(applied)
+        if now < self._report_due():
             return
-        alive = self.ofproto.liveness
-        if not (self._news or alive.news or counters) or not self.leads:
-            return
-        self._news = alive.news = False
-        self._pending = None
-        interfaces.fit_mtu(self.applied)
-        operations = report(self.applied, self.store, counters=counters)
+        applied.unreported |= self.ofproto.liveness.news
+        self.ofproto.liveness.news.clear()
+        operations = report(applied, self.store, counters=self._has_counted)
+        self._news = self._has_counted = self._is_refused = False
+        self._pause_ends = now + REPORT_PAUSE_S
         if operations:
             self._pending = self.store.transact(operations)
             self.said = True

@@ -59,10 +59,10 @@ class Board:
     def settle(self) -> list[Effect]:
         """Let the switch do everything it has to; devices open at once, by MAC 02:00:00:00:00:NN. What else it wanted."""
         wanted: list[Effect] = []
-        for _ in range(10):
+        for _ in range(10_000):
             self.switch.tick(self.now)
             effects = self.switch.take()
-            if not effects:
+            if not effects and self.switch.due() > 0:
                 break
             for effect in effects:
                 if isinstance(effect, OpenDevice):

@@ -74,7 +74,7 @@ class Vswitchd(LabDaemon[Switch]):
 
     def has_bridge(self, name: str) -> bool:
         """Whether a bridge takes sessions."""
-        return self.running and name in self.switch.ofproto.bridges
+        return self.running and name in self.switch.applied.bridges and self.switch.applied.bridges[name].is_offered
 
     def attach_agent(self, bridge: str, end: LocalChannel, channel: Channel) -> None:
         """Serve the agent's session, in place of an earlier one; `channel` sends by `end`."""

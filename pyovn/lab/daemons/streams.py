@@ -57,7 +57,7 @@ class LabStream:
     def __init__(self, owner: Owner, way: Way, name: str, user: StreamUser | None = None) -> None:
         self.owner, self.way, self.name, self.user = owner, way, name, user
         self.peer: LabStream | None = None
-        self.backlog = 0
+        self.backlog = self.read_size = 0
         self.certified_name = ""
         self.on_progress: Callable[[], None] | None = None
         self._unsent: list[bytes] = []

@@ -108,10 +108,10 @@ class Process(DaemonProcess):
 
     def switch_session(self) -> SwitchSession:
         """See `DaemonProcess`. Few daemons need OpenFlow's modules."""
-        from pyovn.openflow.connection import Connection
+        from pyovn.openflow.connection import READ_SIZE, Connection
 
         session = Connection(Reconnect((), probe_interval_s=0.0, max_backoff_s=SWITCH_BACKOFF_S), (OF15,))
-        self.link(session)
+        self.link(session).read_size = READ_SIZE
         return session
 
     def read_text(self, path: str) -> str:

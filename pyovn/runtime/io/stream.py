@@ -48,6 +48,7 @@ class Stream:
         self.user = user
         self.backlog = 0
         self.open = False
+        self.read_size = READ_SIZE
         self._loop = loop
         self._sock = sock
         self._queue: deque[memoryview] = deque()
@@ -249,7 +250,7 @@ class Stream:
     def _read(self) -> None:
         assert self._sock is not None
         try:
-            data = self._sock.recv(READ_SIZE)
+            data = self._sock.recv(self.read_size)
         except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
             return
         except OSError as error:

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from pyovn.daemons.link import Link, listen_on
 from pyovn.daemons.remote import OPENFLOW_PORT, RemoteError, is_passive, with_port
 from pyovn.daemons.transport import ByteStream, StreamListener
-from pyovn.openflow.connection import Connection, SnoopConnection
+from pyovn.openflow.connection import READ_SIZE, Connection, SnoopConnection
 from pyovn.runtime.daemon.program import Process
 from pyovn.vswitch.effects import Connect
 from pyovn.vswitch.sessions.session import Session
@@ -55,7 +55,7 @@ class Sessions:
         connection = Connection.accepted(self._switch.versions(bridge))
         link = Link(self._process.network, connection)
         session = self._switch.attach(bridge, connection.channel)
-        session.is_slow = link.is_slow
+        session.is_slow, link.read_size = link.is_slow, READ_SIZE
         connection.tap = lambda data: self._copy(bridge, data, of_controller=False)
 
         def end() -> None:
@@ -110,7 +110,7 @@ class Sessions:
         connection.tap = lambda data: self._copy(wanted.bridge, data, of_controller=True)
         link = self._process.link(connection)
         session = self._switch.attach(wanted.bridge, connection.channel, service=False, target=wanted.target)
-        session.is_slow = link.is_slow
+        session.is_slow, link.read_size = link.is_slow, READ_SIZE
         self._sessions[wanted.bridge, wanted.target] = (link, session)
 
     def disconnect(self, bridge: str, target: str) -> None:

@@ -165,7 +165,7 @@ class Dummies:
     def _configure(self, device: DummyDevice, options: Mapping[str, str]) -> None:
         old, device.options = device.options, options
         # Scripts delete the files of several devices, and expect them back after any change.
-        for each in {device, *self.devices.values()}:
+        for each in {device, *(other for other in self.devices.values() if other.sent or other.received)}:
             if each is device or any(capture and capture.is_deleted for capture in (each.sent, each.received)):
                 _open_captures(each)
         if device.wire is not None and _ends(old) == _ends(options):

@@ -9,12 +9,13 @@ import os
 import socket
 import struct
 from ipaddress import IPv4Address, IPv6Address
+from itertools import filterfalse, islice
 
 from pyovn.runtime.linux.netdev import NetdevError, name_field, owner_in, read_attributes, read_link
 from pyovn.runtime.linux.netlink import Netlink, attribute, attributes
 from pyovn.vswitch.effects import Examined
-from pyovn.vswitch.model.ofproto import every_tunnel
-from pyovn.vswitch.model.port import Kind, TunnelConfig
+from pyovn.vswitch.model.ofproto import IngressPort
+from pyovn.vswitch.model.port import Kind
 from pyovn.vswitch.switch import Switch
 
 _GET_ROUTE, _IFLA_STATS64 = 26, 23
@@ -30,8 +31,8 @@ _COUNTERS = {
 """The kernel's link counters for statistics that the switch does not count itself."""
 
 
-INTERVAL_S, AT_ONCE = 5.0, 3
-"""Seconds between queries for all devices, and how many are queried at once, so that packets are not delayed."""
+INTERVAL_S, IN_A_ROUND, AT_ONCE = 5.0, 50, 10
+"""Seconds between rounds; how many devices and tunnels a round queries again, in rotation; and how many are queried in one turn."""
 
 
 class Survey:
@@ -41,7 +42,8 @@ class Survey:
         self._switch = switch
         self._examiner = Examiner()
         self._left: list[str] = []
-        self._tunnels: dict[str, TunnelConfig | None] = {}
+        self._rotation: dict[IngressPort, None] = {}
+        """The ports that have been queried, the longest ago first."""
         self._round_at = 0.0
 
     def look(self, name: str) -> None:
@@ -53,13 +55,12 @@ class Survey:
         ofproto = self._switch.ofproto
         if now >= self._round_at:
             self._round_at = now + INTERVAL_S
-            self._tunnels = {port.name: port.tunnel for port in every_tunnel(ofproto)}
-            self._left[:0] = [*ofproto.by_device, *self._tunnels]
+            self._begin_round()
         if not self._left:
             return False
         for name in self._left[-AT_ONCE:]:
-            config, found = self._tunnels.get(name), None
-            if config is not None and config.remote:
+            ingress, found = ofproto.ingress_ports.get(name), None
+            if ingress is not None and (config := ingress.port.tunnel) is not None and config.remote:
                 found = self._examiner.tunnel(config.remote, config.family)
             elif name in ofproto.by_device:
                 found = self._examiner.device(name, ofproto.by_device[name][1].kind)
@@ -67,6 +68,13 @@ class Survey:
                 self._switch.receive(name, found, now)
         del self._left[-AT_ONCE:]
         return True
+
+    def _begin_round(self) -> None:
+        every = dict.fromkeys(self._switch.ofproto.ingress_ports.values())
+        known = dict.fromkeys(filter(every.__contains__, self._rotation))
+        due = [*islice(known, IN_A_ROUND), *filterfalse(known.__contains__, every)]
+        self._rotation = dict.fromkeys((*islice(known, IN_A_ROUND, None), *due))
+        self._left[:0] = [ingress.port.name for ingress in due]
 
     def due(self) -> float:
         """See `Task`."""

@@ -1,21 +1,24 @@
-"""The state of bridges and interfaces, and the datapath ids of bridges."""
+"""The state of bridges and interfaces, with indexes that keep the cost of a change independent of the number of ports."""
 
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
+from typing import TypeVar
 
 from pyovn.openflow import ports as of
 from pyovn.vswitch.config.wanted import WantedBridge, WantedPort
 from pyovn.vswitch.effects import Examined
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.ofproto import Ofproto
-from pyovn.vswitch.model.port import BridgePort
+from pyovn.vswitch.model.port import BridgePort, Kind
 from pyovn.vswitch.model.port_numbers import PortNumbers
 from pyovn.vswitch.sessions.session import Agent
 
 log = logging.getLogger("bridge")
+
+V = TypeVar("V")
 
 
 @dataclass(slots=True, eq=False)
@@ -36,6 +39,8 @@ class PortState:
     number: int = 0
     """The port's previous number."""
     found: Examined = field(default_factory=Examined)
+    counted: tuple[tuple[int, ...], Mapping[str, int]] | None = None
+    """The port's counters and the device's, as the database is to have them."""
 
 
 @dataclass(slots=True, eq=False)
@@ -50,6 +55,26 @@ class BridgeState:
     """The inactivity probe interval in milliseconds by target."""
     logged: set[str] = field(default_factory=set)
     """The warnings about its configuration that the log has."""
+    is_offered: bool = False
+    """Whether it takes OpenFlow sessions."""
+    names: dict[str, list[str]] = field(default_factory=dict)
+    """The interfaces by the uuid of their row in `Port`."""
+
+    # Indexes by interface, which `note` keeps.
+    missing: dict[str, PortState] = field(default_factory=dict)
+    """Those without a port."""
+    opening: dict[str, PortState] = field(default_factory=dict)
+    bonded: dict[str, BridgePort] = field(default_factory=dict)
+    requested: dict[str, int] = field(default_factory=dict)
+    """The numbers in `ofport_request`."""
+    reserved: dict[str, int] = field(default_factory=dict)
+    """The numbers that missing ones have had."""
+    macs: dict[str, int] = field(default_factory=dict)
+    """The addresses that the bridge may take for its own."""
+    mtus: dict[str, int] = field(default_factory=dict)
+    followers: dict[str, BridgePort] = field(default_factory=dict)
+    """The internal ports that follow `mtus`."""
+    has_new_mtus: bool = False
 
 
 @dataclass(slots=True, eq=False)
@@ -64,16 +89,63 @@ class AppliedConfig:
     ct_timeouts: dict[int, Mapping[str, int]] | None = None
     """The timeout policies by zone, once the datapath has them."""
 
+    now: float = 0.0
+    is_outdated: bool = False
+    """Whether the configuration must be applied again."""
+    outdated_ports: set[str] = field(default_factory=set)
+    """The rows of `Port` that must be read again then."""
+    steps: Iterator[int] | None = None
+    """The rest of the work while it is being applied, with the cost of each step."""
+    cfg: int | None = None
+    """The latest `next_cfg` that has been applied."""
+    unreported: dict[str, None] = field(default_factory=dict)
+    """The interfaces whose rows may differ from their state."""
+
+    @property
+    def is_opening(self) -> bool:
+        """Whether a device has neither been opened nor failed yet."""
+        return any(bridge.opening for bridge in self.bridges.values())
+
     @property
     def settled(self) -> bool:
-        """Whether every device was opened or has failed."""
-        return not any(state.opening for bridge in self.bridges.values() for state in bridge.ports.values())
+        """Whether nothing is left to do."""
+        return not (self.is_outdated or self.steps or self.is_opening)
+
+    def entries(self, interface: str) -> list[tuple[BridgeState, PortState]]:
+        """The interfaces with a name: one, unless it is in several bridges by mistake."""
+        return [(state, state.ports[interface]) for state in self.bridges.values() if interface in state.ports]
+
+
+def note(applied: AppliedConfig, state: BridgeState, entry: PortState) -> None:
+    """An interface has come, changed or gone."""
+    wanted, port, name = entry.wanted, entry.port, entry.wanted.name
+    is_missing = port is None and name in state.ports
+    follows = wanted.kind is Kind.INTERNAL and not wanted.row.mtu_request
+    _put(state.missing, name, entry if is_missing else None)
+    _put(state.opening, name, entry if is_missing and entry.opening else None)
+    _put(state.bonded, name, port if wanted.bond else None)
+    _put(state.requested, name, wanted.row.ofport_request if name in state.ports else None)
+    _put(state.reserved, name, entry.number or wanted.row.ofport if is_missing else None)
+    _put(state.macs, name, port.mac if port and port.number != of.LOCAL and not port.mac & _MULTICAST_OR_LOCAL else None)
+    _put(state.mtus, name, port.mtu if port and wanted.kind.is_device and not follows else None)
+    _put(state.followers, name, port if follows else None)
+    state.has_new_mtus |= wanted.kind.is_device
+    applied.unreported[name] = None
+    if wanted.peer:
+        applied.unreported[wanted.peer] = None
+
+
+def _put(index: dict[str, V], name: str, value: V | None) -> None:
+    if value:
+        index[name] = value
+    else:
+        index.pop(name, None)
 
 
 def choose_datapath_ids(applied: AppliedConfig) -> None:
     """The datapath id is the configured one, or derived from the Ethernet address; chosen once the bridge's own port is there."""
     for name, state in applied.bridges.items():
-        if name in state.ports and state.ports[name].opening:
+        if name in state.missing and not state.missing[name].error:
             continue
         chosen = state.wanted.datapath_id or bridge_mac(state)
         if chosen != state.bridge.datapath_id:
@@ -86,12 +158,7 @@ _MULTICAST_OR_LOCAL = 3 << 40
 
 def bridge_mac(state: BridgeState) -> int:
     """The configured address, else the lowest address of a physical port, else one derived from the bridge's uuid."""
-    if state.wanted.hwaddr:
-        return state.wanted.hwaddr
-    candidates = [
-        port.mac for port in state.bridge.ports.values() if port.number != of.LOCAL and port.mac and not port.mac & _MULTICAST_OR_LOCAL
-    ]
-    return min(candidates, default=made_up_mac(str(state.wanted.row.uuid)))
+    return state.wanted.hwaddr or min(state.macs.values(), default=0) or made_up_mac(str(state.wanted.row.uuid))
 
 
 def made_up_mac(uuid: str) -> int:

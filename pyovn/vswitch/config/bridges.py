@@ -1,18 +1,24 @@
-"""Applies the configuration: creates, changes and deletes bridges where they differ from the database."""
+"""Applies the configuration: creates, changes and deletes bridges where they differ from the database.
+
+Only the ports whose rows have changed are read, and many of them over several turns.
+"""
 
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from itertools import accumulate
 
 from pyovn.openflow import ports as of
 from pyovn.openflow.action import Output
 from pyovn.openflow.message import ALL_GROUPS, ALL_METERS, ALL_TABLES, FlowCommand, FlowMod, GroupCommand, GroupMod, MeterCommand, MeterMod
+from pyovn.ovsdb.store import Store
+from pyovn.schemas import vswitch as db
 from pyovn.schemas.vswitch_settings import BridgeConfig, SwitchSettings
-from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState, choose_datapath_ids
+from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState, choose_datapath_ids, note
 from pyovn.vswitch.config.interfaces import close, configure_bonds, open_missing, renumber, update
-from pyovn.vswitch.config.report import CAPABILITIES
-from pyovn.vswitch.config.wanted import WantedBridge
+from pyovn.vswitch.config.report import CAPABILITIES, configuration_of
+from pyovn.vswitch.config.wanted import WantedBridge, WantedPort, wanted_bridges, wanted_interfaces
 from pyovn.vswitch.datapath.counters import settle
 from pyovn.vswitch.datapath.revalidator import forget_points
 from pyovn.vswitch.effects import CloseBridge, Connect, Disconnect, OpenBridge
@@ -21,9 +27,15 @@ from pyovn.vswitch.model.changes import invalidate_all
 from pyovn.vswitch.model.flow_table import NO_SETTINGS
 from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.tables.flow_mods import change_flows, configure_table
-from pyovn.vswitch.tables.group_mods import change_group, change_meter
+from pyovn.vswitch.tables.group_mods import group_mod, meter_mod
+from pyovn.vswitch.tables.transaction import Transaction, finish
 
 log = logging.getLogger("bridge")
+
+MAX_COST = 200
+"""The work of one turn, in rows read."""
+PORT_COST, DEVICE_COST = 3, 70
+"""Of opening, changing or closing. The kernel lets a process sleep for milliseconds when it attaches to a device or lets go of it."""
 
 
 def apply_settings(applied: AppliedConfig, config: Mapping[str, str]) -> None:
@@ -36,19 +48,53 @@ def apply_settings(applied: AppliedConfig, config: Mapping[str, str]) -> None:
         invalidate_all(ofproto.changes)
 
 
-def configure(applied: AppliedConfig, wanted: dict[str, WantedBridge], now: float) -> None:
-    """Apply the configuration; devices and sockets to open become effects."""
-    for name in [name for name in applied.bridges if name not in wanted]:
-        _remove_bridge(applied, applied.bridges[name])
-    for name, bridge in wanted.items():
-        if name not in applied.bridges:
-            _add_bridge(applied, bridge, now)
+def take_changes(applied: AppliedConfig, store: Store) -> None:
+    """Find out what has to be read again."""
+    for table, uuid, old, new in store.take_changes():
+        if isinstance(row := new or old, db.Interface):
+            applied.unreported[row.name] = None
+            if old and new and configuration_of(old) == configuration_of(new):
+                continue
+            applied.outdated_ports.update(entry.wanted.owner.uuid for _, entry in applied.entries(row.name))
+        elif table is db.Port:
+            applied.outdated_ports.add(uuid)
+        elif table in (db.QoS, db.Queue):
+            applied.outdated_ports.update(port.uuid for port in store.rows(db.Port).values() if port.qos)
+        applied.is_outdated = True
+
+
+def begin(applied: AppliedConfig, store: Store, *, leads: bool) -> None:
+    """Begin to apply the configuration, or to remove all bridges."""
+    outdated, applied.outdated_ports, applied.is_outdated = applied.outdated_ports, set(), False
+    applied.steps = _configure(applied, store, wanted_bridges(store) if leads else {}, outdated)
+
+
+def go_on(applied: AppliedConfig) -> None:
+    """Do a turn's work; devices and sockets to open become effects."""
+    if not any(cost >= MAX_COST for cost in accumulate(applied.steps or ())):
+        applied.steps = None
+
+
+def _configure(applied: AppliedConfig, store: Store, wanted: dict[str, WantedBridge], outdated: set[str]) -> Iterator[int]:
+    cfg = next((top.next_cfg for top in store.rows(db.OpenvSwitch).values()), None)
+    for state in [state for name, state in applied.bridges.items() if name not in wanted]:
+        yield from _close_all(applied, state, list(state.ports))
+        _remove_bridge(applied, state)
+    ports: dict[str, dict[str, WantedPort]] = {name: {} for name in wanted}
     # Remove everything first, because a port may move from one bridge to another.
     for name, bridge in wanted.items():
-        _remove_ports(applied, applied.bridges[name], bridge)
+        if name not in applied.bridges:
+            _add_bridge(applied, bridge, applied.now)
+        yield from _read_ports(applied, store, bridge.row, outdated, ports[name])
     for name, bridge in wanted.items():
-        _configure_bridge(applied, applied.bridges[name], bridge, now)
+        state = applied.bridges[name]
+        _configure_bridge(applied, state, bridge, applied.now)
+        yield from _configure_ports(applied, state, ports[name].values())
+    # A controller that finds a bridge finds all its ports.
+    for state in applied.bridges.values():
+        _configure_controllers(applied, state)
     choose_datapath_ids(applied)
+    applied.cfg = cfg
 
 
 def _add_bridge(applied: AppliedConfig, wanted: WantedBridge, now: float) -> None:
@@ -59,7 +105,6 @@ def _add_bridge(applied: AppliedConfig, wanted: WantedBridge, now: float) -> Non
     bridge = Bridge(name, str(wanted.row.uuid), datapath_type=wanted.row.datapath_type or "system", secure=wanted.secure)
     applied.ofproto.bridges[name] = bridge
     applied.bridges[name] = BridgeState(bridge, wanted)
-    applied.ofproto.effects.append(OpenBridge(name))
     _default_flow(applied, bridge, wanted, now)
 
 
@@ -72,24 +117,68 @@ def _default_flow(applied: AppliedConfig, bridge: Bridge, wanted: WantedBridge, 
 
 
 def _remove_bridge(applied: AppliedConfig, state: BridgeState) -> None:
-    for port in list(state.ports.values()):
-        close(applied, state, port)
     for target in state.controllers:
         applied.ofproto.effects.append(Disconnect(state.bridge.name, target))
     applied.ofproto.effects.append(CloseBridge(state.bridge.name))
     del applied.ofproto.bridges[state.bridge.name]
     del applied.bridges[state.bridge.name]
-    applied.agent.sessions = [session for session in applied.agent.sessions if session.bridge != state.bridge.name]
+    for sessions in (applied.agent.sessions, applied.agent.ended):
+        sessions[:] = [session for session in sessions if session.bridge != state.bridge.name]
     forget_points(applied.ofproto, state.bridge.name)
 
 
-def _remove_ports(applied: AppliedConfig, state: BridgeState, wanted: WantedBridge) -> None:
-    """Close ports that were removed or that changed their type."""
-    names = {port.name: port for port in wanted.ports}
-    for name, port in list(state.ports.items()):
-        new = names.get(name)
-        if new is None or new.kind is not port.wanted.kind or new.error != port.wanted.error or new.row.uuid != port.wanted.row.uuid:
-            close(applied, state, port)
+def _cost(port: WantedPort) -> int:
+    return DEVICE_COST if port.kind.is_device and not port.error else PORT_COST
+
+
+def _read_ports(applied: AppliedConfig, store: Store, row: db.Bridge, outdated: set[str], found: dict[str, WantedPort]) -> Iterator[int]:
+    """Read a bridge's new and changed ports into `found`, and close those that were removed or that changed their type."""
+    state, members, before = applied.bridges[row.name], set[str](row.ports), list[str]()
+    for uuid in sorted(members.symmetric_difference(state.names) | members & outdated):
+        before += state.names.pop(uuid, ())
+        if uuid in members:
+            interfaces = wanted_interfaces(store, row, uuid)
+            state.names[uuid] = [port.name for port in interfaces]
+            found.update(zip(state.names[uuid], interfaces))
+        yield 1
+    gone = [name for name in sorted({*before, *found}) if name in state.ports and not _is_same(state.ports[name].wanted, found.get(name))]
+    if any(name not in found and state.ports[name].wanted.row.uuid in store.rows(db.Interface) for name in gone):
+        # Another port of the bridge may have the interface, too.
+        applied.outdated_ports, applied.is_outdated = applied.outdated_ports | members, True
+    yield from _close_all(applied, state, gone)
+
+
+def _is_same(old: WantedPort, new: WantedPort | None) -> bool:
+    return new is not None and (new.kind, new.error, new.row.uuid) == (old.kind, old.error, old.row.uuid)
+
+
+def _close_all(applied: AppliedConfig, state: BridgeState, names: list[str]) -> Iterator[int]:
+    for entry in map(state.ports.__getitem__, names):
+        close(applied, state, entry)
+        yield _cost(entry.wanted)
+
+
+def _configure_ports(applied: AppliedConfig, state: BridgeState, ports: Iterable[WantedPort]) -> Iterator[int]:
+    fresh = set()
+    for port in sorted(ports, key=lambda port: port.owner.name):
+        entry = state.ports.get(port.name)
+        for sentence in port.refusals:
+            if entry is None or sentence not in entry.wanted.refusals:
+                log.warning("interface %s: %s", port.name, sentence)
+        if entry is None:
+            state.ports[port.name] = PortState(port)
+            note(applied, state, state.ports[port.name])
+        else:
+            fresh |= {port.row.ofport_request} - {entry.wanted.row.ofport_request}
+            update(applied, state, port, applied.now)
+        yield 1 if entry is None else PORT_COST
+    renumber(applied, state, fresh)
+    # The bridge's own device is the first, so that its address does not depend on how many others have been opened.
+    for entry in sorted(state.missing.values(), key=lambda entry: (entry.wanted.kind.is_device, entry.wanted.name != state.bridge.name)):
+        if not entry.opening and not entry.refused:
+            open_missing(applied, state, entry, applied.now)
+            yield _cost(entry.wanted)
+    configure_bonds(applied, state)
 
 
 def _configure_bridge(applied: AppliedConfig, state: BridgeState, wanted: WantedBridge, now: float) -> None:
@@ -102,40 +191,30 @@ def _configure_bridge(applied: AppliedConfig, state: BridgeState, wanted: Wanted
     bridge.macs.idle_s, bridge.macs.limit = wanted.mac_idle_s, wanted.mac_limit
     state.wanted = wanted
     _log_refusals(state)
-    _configure_forwarding(applied, bridge, wanted)
+    applied.unreported[bridge.name] = None
+    _configure_forwarding(applied, bridge, wanted, now)
     _configure_mirrors(applied, bridge, wanted.mirrors)
-    fresh = set()
-    for port in wanted.ports:
-        if port.name in state.ports:
-            fresh |= {port.row.ofport_request} - {state.ports[port.name].wanted.row.ofport_request}
-            update(applied, state, port, now)
-        else:
-            state.ports[port.name] = PortState(port)
-    renumber(applied, state, fresh)
-    open_missing(applied, state, now)
-    configure_bonds(applied, state)
-    _configure_controllers(applied, state, wanted)
 
 
 def _flush(ofproto: Ofproto, bridge: Bridge, now: float) -> None:
     """The first primary controller finds empty tables, and the last one leaves them empty (ovs-vswitchd.conf.db(5), Bridge controller)."""
     change_flows(ofproto, bridge, FlowMod(command=FlowCommand.DELETE, table=ALL_TABLES), now)
-    change_group(ofproto, bridge, GroupMod(GroupCommand.DELETE, ALL_GROUPS), now)
-    change_meter(ofproto, bridge, MeterMod(MeterCommand.DELETE, ALL_METERS), now)
+    transaction = Transaction(ofproto, bridge, now)
+    finish(group_mod(transaction, GroupMod(GroupCommand.DELETE, ALL_GROUPS)))
+    finish(transaction.run(meter_mod(transaction, MeterMod(MeterCommand.DELETE, ALL_METERS))))
 
 
 def _log_refusals(state: BridgeState) -> None:
     """Warn once of each feature that the switch lacks."""
     lines = {f"bridge {state.bridge.name}: {sentence}" for sentence in state.wanted.refusals}
-    lines |= {f"interface {port.name}: {sentence}" for port in state.wanted.ports for sentence in port.refusals}
     for line in sorted(lines - state.logged):
         log.warning("%s", line)
     state.logged = lines
 
 
-def _configure_forwarding(applied: AppliedConfig, bridge: Bridge, wanted: WantedBridge) -> None:
+def _configure_forwarding(applied: AppliedConfig, bridge: Bridge, wanted: WantedBridge, now: float) -> None:
     for number in wanted.tables.keys() | bridge.tables.keys():
-        configure_table(applied.ofproto, bridge, number, wanted.tables.get(number, NO_SETTINGS))
+        configure_table(applied.ofproto, bridge, number, wanted.tables.get(number, NO_SETTINGS), now)
     settings = frozenset(wanted.row.flood_vlans), BridgeConfig.forward_bpdu(wanted.row.other_config)
     if settings != (bridge.flood_vlans, bridge.forwards_bpdus):
         bridge.flood_vlans, bridge.forwards_bpdus = settings
@@ -155,8 +234,11 @@ def _configure_mirrors(applied: AppliedConfig, bridge: Bridge, wanted: tuple[Mir
     invalidate_all(applied.ofproto.changes)
 
 
-def _configure_controllers(applied: AppliedConfig, state: BridgeState, wanted: WantedBridge) -> None:
-    targets = {controller.target: controller.inactivity_probe_ms for controller in wanted.controllers}
+def _configure_controllers(applied: AppliedConfig, state: BridgeState) -> None:
+    if not state.is_offered:
+        state.is_offered = True
+        applied.ofproto.effects.append(OpenBridge(state.bridge.name))
+    targets = {controller.target: controller.inactivity_probe_ms for controller in state.wanted.controllers}
     for target in [target for target, probe in state.controllers.items() if targets.get(target) != probe]:
         del state.controllers[target]
         applied.ofproto.effects.append(Disconnect(state.bridge.name, target))

@@ -8,7 +8,7 @@ from itertools import product
 
 from pyovn.openflow import ports as of
 from pyovn.openflow.message import PortReason
-from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState, bridge_mac, choose_datapath_ids, made_up_mac
+from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState, bridge_mac, choose_datapath_ids, made_up_mac, note
 from pyovn.vswitch.config.wanted import WantedPort
 from pyovn.vswitch.datapath.interface import Datapath, DatapathError
 from pyovn.vswitch.effects import CloseDevice, DeviceChanged, DeviceOpened, Examined, OpenDevice, SetDevice, ShapeDevice
@@ -30,20 +30,19 @@ DEFAULT_MTU = 1500
 def configure_bonds(applied: AppliedConfig, state: BridgeState) -> None:
     """Create bonds of the interfaces that exist."""
     wanted: dict[BondConfig, list[BridgePort]] = {}
-    for entry in state.ports.values():
-        if entry.wanted.bond is not None and entry.port is not None:
-            wanted.setdefault(entry.wanted.bond, []).append(entry.port)
+    for name, port in state.bonded.items():
+        if config := state.ports[name].wanted.bond:
+            wanted.setdefault(config, []).append(port)
     state.bridge.bonds = bonds.configure(applied.ofproto.bonds, state.bridge.name, state.bridge.macs, wanted)
 
 
-def open_missing(applied: AppliedConfig, state: BridgeState, now: float) -> None:
-    """Open new devices, and those that failed before."""
-    for entry in state.ports.values():
-        if entry.port is None and not entry.opening and not entry.refused:
-            before, entry.error = entry.error, ""
-            _open(applied, state, entry, now)
-            if entry.error not in ("", before):
-                log.warning("%s", entry.error)
+def open_missing(applied: AppliedConfig, state: BridgeState, entry: PortState, now: float) -> None:
+    """Open a new interface, or one that has failed before."""
+    before, entry.error = entry.error, ""
+    _open(applied, state, entry, now)
+    note(applied, state, entry)
+    if entry.error not in ("", before):
+        log.warning("%s", entry.error)
 
 
 def _open(applied: AppliedConfig, state: BridgeState, entry: PortState, now: float) -> None:
@@ -66,27 +65,20 @@ def _open(applied: AppliedConfig, state: BridgeState, entry: PortState, now: flo
 
 def fit_mtu(applied: AppliedConfig) -> None:
     """Give internal ports without `mtu_request` the lowest MTU of their bridge's other devices."""
-    if applied.settled:
-        for state in applied.bridges.values():
+    for state in applied.bridges.values():
+        if state.has_new_mtus and applied.settled:
+            state.has_new_mtus = False
             applied.ofproto.effects.extend(_follow_mtu(state))
 
 
 def _follow_mtu(state: BridgeState) -> Iterator[SetDevice]:
-    followers, others = [], []
-    for entry in state.ports.values():
-        if entry.port is None or not entry.wanted.kind.is_device:
-            continue
-        if entry.wanted.kind is Kind.INTERNAL and not entry.wanted.row.mtu_request:
-            followers.append((entry, entry.port))
-        elif entry.port.mtu:
-            others.append(entry.port.mtu)
-    if not others and not any(entry.mtu for entry, _ in followers):
+    if not state.mtus and not any(state.ports[name].mtu for name in state.followers):
         return
-    mtu = min(others, default=DEFAULT_MTU)
-    for entry, port in followers:
-        if mtu not in (entry.mtu, port.mtu):
-            yield SetDevice(port.name, mtu=mtu, may_fail=True)
-        entry.mtu = mtu
+    mtu = min(state.mtus.values(), default=DEFAULT_MTU)
+    for name, port in state.followers.items():
+        if mtu not in (state.ports[name].mtu, port.mtu):
+            yield SetDevice(name, mtu=mtu, may_fail=True)
+        state.ports[name].mtu = mtu
 
 
 def _twin(ofproto: Ofproto, wanted: WantedPort) -> str:
@@ -99,56 +91,49 @@ def _twin(ofproto: Ofproto, wanted: WantedPort) -> str:
 
 def opened(applied: AppliedConfig, interface: str, device: DeviceOpened, now: float) -> None:
     """A device was opened: add its port to the bridge."""
-    for state in applied.bridges.values():
-        entry = state.ports.get(interface)
-        if entry is not None and entry.opening:
+    for state, entry in applied.entries(interface):
+        if entry.opening:
             entry.opening = False
             _join(applied, state, entry, now, device)
+            note(applied, state, entry)
             choose_datapath_ids(applied)
 
 
 def failed(applied: AppliedConfig, interface: str, reason: str) -> None:
     """A device could not be opened or disappeared: remove its port until the device is back."""
-    for state in applied.bridges.values():
-        entry = state.ports.get(interface)
-        if entry is not None and (entry.opening or entry.port is not None):
-            _leave(applied, state, entry)
+    for state, entry in applied.entries(interface):
+        if entry.opening or entry.port is not None:
             entry.opening, entry.refused = False, True
             entry.error = f"could not open network device {interface} ({reason})"
+            _leave(applied, state, entry)
             choose_datapath_ids(applied)
 
 
 def was_set(applied: AppliedConfig, interface: str, error: str) -> None:
     """A device has its settings, except for `error`; its port stays."""
-    for state in applied.bridges.values():
-        entry = state.ports.get(interface)
-        if entry is not None and entry.port is not None:
-            entry.error = error
+    for _, entry in applied.entries(interface):
+        if entry.port is not None:
+            entry.error, applied.unreported[interface] = error, None
 
 
-def was_examined(applied: AppliedConfig, interface: str, found: Examined) -> bool:
-    """The system reported the state of a device or tunnel; returns whether more than counters changed."""
-    is_news = False
-    for state in applied.bridges.values():
-        entry = state.ports.get(interface)
-        if entry is not None:
-            is_news |= entry.found._replace(counters=found.counters) != found
-            entry.found = found
-    return is_news
+def was_examined(applied: AppliedConfig, interface: str, found: Examined) -> None:
+    """The system reported the state of a device or tunnel."""
+    for _, entry in applied.entries(interface):
+        if entry.found._replace(counters=found.counters) != found:
+            applied.unreported[interface] = None
+        entry.found = found
 
 
 def was_shaped(applied: AppliedConfig, interface: str, error: str) -> None:
     """A device has its queues, or `error` says why not."""
-    for state in applied.bridges.values():
-        if interface in state.ports:
-            state.ports[interface].unshaped = error
+    for _, entry in applied.entries(interface):
+        entry.unshaped, applied.unreported[interface] = error, None
 
 
 def changed(applied: AppliedConfig, interface: str, device: DeviceChanged) -> None:
     """The address, MTU or state of a device changed."""
-    for state in applied.bridges.values():
-        entry = state.ports.get(interface)
-        if entry is None or entry.port is None:
+    for state, entry in applied.entries(interface):
+        if entry.port is None:
             continue
         port = entry.port
         entry.ifindex = device.ifindex
@@ -156,18 +141,19 @@ def changed(applied: AppliedConfig, interface: str, device: DeviceChanged) -> No
         port.link_resets += port.up != device.link_up
         port.mac, port.mtu, port.up, port.admin_up = device.mac, device.mtu, device.link_up, device.admin_up
         applied.ofproto.bonds.at = 0.0
+        note(applied, state, entry)
         if (port.mac, port.up, port.admin_up) != before:
             invalidate(applied.ofproto.changes, ports_of(state.bridge))
             port_changed(applied.agent, state.bridge, port, PortReason.MODIFY)
             choose_datapath_ids(applied)
 
 
-def try_again(applied: AppliedConfig, now: float) -> None:
+def try_again(applied: AppliedConfig) -> None:
     """Retry devices that could not be opened."""
     for state in applied.bridges.values():
-        for entry in state.ports.values():
+        for entry in state.missing.values():
+            applied.is_outdated |= not entry.opening
             entry.refused = False
-        open_missing(applied, state, now)
 
 
 def _join(applied: AppliedConfig, state: BridgeState, entry: PortState, now: float, device: DeviceOpened) -> None:
@@ -183,6 +169,7 @@ def _join(applied: AppliedConfig, state: BridgeState, entry: PortState, now: flo
     if not _add(applied, state, entry, port):
         return
     entry.port, entry.error, entry.ifindex, entry.number = port, "", device.ifindex, number
+    note(applied, state, entry)
     configure_bonds(applied, state)
     _configure_monitor(applied, bridge, port, wanted, now)
     _serve(applied, bridge, port, None, wanted.service, now=now)
@@ -227,14 +214,14 @@ def _serve(applied: AppliedConfig, bridge: Bridge, port: BridgePort, old: Servic
 
 def _choose_number(state: BridgeState, wanted: WantedPort, before: int) -> int | None:
     """The requested number, the interface's previous one unless another requests it, or the next free one."""
-    taken, requested = state.bridge.ports, {port.row.ofport_request for port in state.wanted.ports}
+    taken, requested = state.bridge.ports, {*state.requested.values()}
     if wanted.name == state.bridge.name:
         return of.LOCAL
     before = before or wanted.row.ofport or 0
     for number in (wanted.row.ofport_request or 0, 0 if before in requested else before):
         if 0 < number < of.MAX and number not in taken:
             return number
-    return port_numbers.choose(state.numbers, taken, requested | {port.row.ofport for port in state.wanted.ports})
+    return port_numbers.choose(state.numbers, taken, requested.union(state.reserved.values()))
 
 
 def update(applied: AppliedConfig, state: BridgeState, wanted: WantedPort, now: float) -> None:
@@ -242,6 +229,9 @@ def update(applied: AppliedConfig, state: BridgeState, wanted: WantedPort, now: 
     entry = state.ports[wanted.name]
     old, entry.wanted = entry.wanted, wanted
     port = entry.port
+    note(applied, state, entry)
+    if old.peer:
+        applied.unreported[old.peer] = None
     if port is None:
         return
     if wanted.tunnel != old.tunnel and _twin(applied.ofproto, wanted) not in ("", wanted.name):
@@ -281,18 +271,21 @@ def move_ports(applied: AppliedConfig, datapath: Datapath) -> None:
 
 def renumber(applied: AppliedConfig, state: BridgeState, fresh: Container[int | None]) -> None:
     """Give ports the numbers that they request. A port that has one of the `fresh` requests without requesting it gets another."""
-    requests = {entry: entry.wanted.row.ofport_request for entry in state.ports.values() if entry.wanted.name != state.bridge.name}
-    unmet = {number for number in requests.values() if number} - {number for entry, number in requests.items() if entry.number == number}
+    requests = {name: number for name, number in state.requested.items() if name != state.bridge.name}
+    unmet = {*requests.values()} - {number for name, number in requests.items() if state.ports[name].number == number}
     unmet = {number for number in unmet if number in fresh or number not in state.bridge.ports}
-    moving = [(entry, entry.port) for entry, number in requests.items() if entry.port and not unmet.isdisjoint((number, entry.number))]
-    for _, port in moving:
+    names = [name for name, number in requests.items() if number in unmet]
+    names += [state.bridge.ports[number].name for number in sorted(unmet) if number in state.bridge.ports]
+    moving = [(entry, entry.port) for entry in map(state.ports.__getitem__, dict.fromkeys(names)) if entry.port]
+    for port in sorted((port for _, port in moving), key=lambda port: port.number):
         port_changed(applied.agent, state.bridge, port, PortReason.DELETE)
         remove_port(applied.ofproto, state.bridge, port)
         port_numbers.leave(state.numbers, port.number)
         mac_learning.forget_port(state.bridge.macs, port.number)
-    for entry, port in sorted(moving, key=lambda each: requests[each[0]] not in unmet):
+    for entry, port in moving:
         port.number = entry.number = _choose_number(state, entry.wanted, entry.number) or port.number
         add_port(applied.ofproto, state.bridge, port)
+        note(applied, state, entry)
         port_changed(applied.agent, state.bridge, port, PortReason.ADD)
 
 
@@ -306,7 +299,8 @@ def close(applied: AppliedConfig, state: BridgeState, entry: PortState) -> None:
 
 def _leave(applied: AppliedConfig, state: BridgeState, entry: PortState) -> None:
     """Remove an interface's port from its bridge."""
-    port, entry.port = entry.port, None
+    port, entry.port, entry.counted = entry.port, None, None
+    note(applied, state, entry)
     if port is None:
         return
     if port.number in state.bridge.ports:

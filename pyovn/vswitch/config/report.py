@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from itertools import islice
+from operator import attrgetter
 from typing import Any
 
 from pyovn.openflow.message import Role
@@ -27,51 +29,74 @@ CAPABILITIES = {
 
 ROLES = {Role.EQUAL: "other", Role.MASTER: "master", Role.SLAVE: "slave", Role.NOCHANGE: "other"}
 
+MAX_INTERFACES = 100
+"""So many are reported in one transaction."""
+
+_OF_DEVICE = ("mac_in_use", "admin_state", "link_state", "mtu", "ifindex", "link_resets", "link_speed", "duplex")
+_REPORTED = {*_OF_DEVICE, "ofport", "error", "statistics", "status", "bfd_status"}
+configuration_of = attrgetter(*(column for column in db.Interface.__columns__ if column not in _REPORTED))
+"""The columns of an interface that the switch does not write."""
+
+_COUNTERS = ("rx_bytes", "rx_dropped", "rx_packets", "tx_bytes", "tx_dropped", "tx_packets", "rx_errors")
+_counters_of = attrgetter(*_COUNTERS)
+
+
+def recount(applied: AppliedConfig) -> None:
+    """The present counters of all interfaces are to be reported."""
+    for state in applied.bridges.values():
+        for name, entry in state.ports.items():
+            if entry.port is not None and entry.counted != (counted := (_counters_of(entry.port), entry.found.counters)):
+                entry.counted, applied.unreported[name] = counted, None
+
 
 def report(applied: AppliedConfig, store: Store, *, counters: bool) -> list[Operation]:
-    """The operations that update the database; counters only when they are due."""
+    """The operations that update the database, of very many interfaces the next part; those of mirrors only with `counters`."""
     operations: list[Operation] = []
+    ports = {bond.config.uuid: bond.active for bond in applied.ofproto.bonds.every.values()}
+    for name in list(islice(applied.unreported, MAX_INTERFACES)):
+        del applied.unreported[name]
+        for state, entry in applied.entries(name):
+            operations += _differences(store, db.Interface, entry.wanted.row.uuid, _of_interface(applied, state, entry))
+            ports.setdefault(entry.wanted.owner.uuid, None)
+    for uuid, active in ports.items():
+        operations += _differences(store, db.Port, uuid, {"bond_active_slave": None if active is None else mac_text(active.mac)})
     for state in applied.bridges.values():
-        operations += _differences(store, db.Bridge, state.wanted.row, _of_bridge(state))
-        for entry in state.ports.values():
-            operations += _differences(store, db.Interface, entry.wanted.row, _of_interface(applied, state, entry, counters))
+        operations += _differences(store, db.Bridge, state.wanted.row.uuid, _of_bridge(state))
         operations += _of_controllers(applied, store, state)
         operations += _of_mirrors(store, state) if counters else ()
-    operations += _of_bonds(applied, store)
     for top in store.rows(db.OpenvSwitch).values():
         wanted: dict[str, Any] = {"datapath_types": DATAPATH_TYPES, "iface_types": IFACE_TYPES, "dpdk_initialized": False}
-        if applied.settled:
-            wanted["cur_cfg"] = top.next_cfg
-        operations += _differences(store, db.OpenvSwitch, top, wanted)
+        if applied.cfg is not None and not applied.is_opening and not applied.unreported:
+            wanted["cur_cfg"] = applied.cfg
+        operations += _differences(store, db.OpenvSwitch, top.uuid, wanted)
         for uuid in top.datapaths.values():
-            dp_row = store.rows(db.Datapath).get(uuid)
-            if dp_row is not None:
-                operations += _differences(store, db.Datapath, dp_row, {"capabilities": CAPABILITIES})
+            operations += _differences(store, db.Datapath, uuid, {"capabilities": CAPABILITIES})
     return operations
 
 
-def _differences(store: Store, table: type[Table], row: Table, wanted: Mapping[str, Any]) -> Iterator[Operation]:
+def _differences(store: Store, table: type[Table], uuid: str, wanted: Mapping[str, Any]) -> Iterator[Operation]:
     """An update of the columns that differ."""
-    current = store.rows(table).get(row.uuid)
+    current = store.rows(table).get(Ref(uuid))
     if current is None:
         return
     changed = {name: value for name, value in wanted.items() if getattr(current, name) != value}
     if changed:
-        yield Update(table, by_uuid(row.uuid), changed)
+        yield Update(table, by_uuid(uuid), changed)
 
 
 def _of_bridge(state: BridgeState) -> dict[str, Any]:
     return {"datapath_id": f"{state.bridge.datapath_id:016x}", "datapath_version": "<built-in>"}
 
 
-def _of_interface(applied: AppliedConfig, state: BridgeState, entry: PortState, counters: bool) -> dict[str, Any]:
-    if entry.opening:
+def _of_interface(applied: AppliedConfig, state: BridgeState, entry: PortState) -> dict[str, Any]:
+    if entry.port is None and not entry.error:
         return {}
     port = entry.port
     if port is None:
-        empty = dict.fromkeys(("mac_in_use", "admin_state", "link_state", "mtu", "ifindex", "link_resets", "link_speed", "duplex"))
+        empty = dict.fromkeys(_OF_DEVICE)
         return {"ofport": -1, "error": _error(state, entry, entry.error), "statistics": {}, "status": {}, "bfd_status": {}, **empty}
-    told: dict[str, Any] = {
+    own, of_device = entry.counted = entry.counted or (_counters_of(port), entry.found.counters)
+    return {
         "ofport": port.number,
         "error": _error(state, entry, _patch_error(applied, entry)),
         "mac_in_use": mac_text(port.mac),
@@ -84,36 +109,13 @@ def _of_interface(applied: AppliedConfig, state: BridgeState, entry: PortState, 
         "duplex": entry.found.duplex,
         "status": {**entry.found.status},
         "bfd_status": status(port.monitor),
+        "statistics": {**dict(zip(_COUNTERS, own)), **of_device, "rx_errors": own[-1] + of_device.get("rx_errors", 0)},
     }
-    if counters or not entry.wanted.row.statistics:
-        told["statistics"] = {
-            "rx_bytes": port.rx_bytes,
-            "rx_dropped": port.rx_dropped,
-            "rx_packets": port.rx_packets,
-            "tx_bytes": port.tx_bytes,
-            "tx_dropped": port.tx_dropped,
-            "tx_packets": port.tx_packets,
-            **entry.found.counters,
-            "rx_errors": entry.found.counters.get("rx_errors", 0) + port.rx_errors,
-        }
-    return told
-
-
-def _of_bonds(applied: AppliedConfig, store: Store) -> Iterator[Operation]:
-    """The active member of each bond, by its address."""
-    active = {bond.config.uuid: bond.active for bond in applied.ofproto.bonds.every.values()}
-    for row in store.rows(db.Port).values():
-        port = active.get(row.uuid)
-        told = mac_text(port.mac) if port is not None else None
-        if told != row.bond_active_slave:
-            yield Update(db.Port, by_uuid(row.uuid), {"bond_active_slave": told})
 
 
 def _of_mirrors(store: Store, state: BridgeState) -> Iterator[Operation]:
     for mirror in state.bridge.mirrors:
-        row = store.rows(db.Mirror).get(Ref(mirror.uuid))
-        if row is not None:
-            yield from _differences(store, db.Mirror, row, {"statistics": {"tx_bytes": mirror.bytes, "tx_packets": mirror.packets}})
+        yield from _differences(store, db.Mirror, mirror.uuid, {"statistics": {"tx_bytes": mirror.bytes, "tx_packets": mirror.packets}})
 
 
 def _error(state: BridgeState, entry: PortState, fault: str | None) -> str | None:
@@ -141,4 +143,4 @@ def _of_controllers(applied: AppliedConfig, store: Store, state: BridgeState) ->
             "role": ROLES[session.role] if session is not None else "other",
             "status": {"state": "ACTIVE"} if connected else {"state": "BACKOFF"},
         }
-        yield from _differences(store, db.Controller, controller.row, told)
+        yield from _differences(store, db.Controller, controller.row.uuid, told)

@@ -41,6 +41,8 @@ class WantedPort(NamedTuple):
     """An interface's configuration."""
 
     row: Interface
+    """The columns that the switch writes may be outdated."""
+    owner: Port
     kind: Kind
     mac: int = 0
     peer: str = ""
@@ -69,13 +71,12 @@ class WantedController(NamedTuple):
 
 
 class WantedBridge(NamedTuple):
-    """A bridge's configuration."""
+    """A bridge's configuration, without its ports."""
 
     row: Bridge
     secure: bool
     datapath_id: int | None
     hwaddr: int
-    ports: tuple[WantedPort, ...]
     controllers: tuple[WantedController, ...]
     mac_idle_s: float
     mac_limit: int
@@ -114,21 +115,20 @@ def wanted_bridges(store: Store) -> dict[str, WantedBridge]:
     return found
 
 
+def wanted_interfaces(store: Store, bridge: Bridge, uuid: str) -> list[WantedPort]:
+    """The interfaces of a row of `Port`."""
+    port, rows = store.rows(Port).get(Ref(uuid)), store.rows(Interface)
+    return [] if port is None else [_port(store, rows[ref], port, bridge) for ref in port.interfaces if ref in rows]
+
+
 def _bridge(store: Store, row: Bridge) -> WantedBridge:
-    ports, interfaces, controllers = store.rows(Port), store.rows(Interface), store.rows(Controller)
-    mirrors, tables = store.rows(db.Mirror), store.rows(db.FlowTable)
-    wanted = []
-    for port in sorted((ports[uuid] for uuid in row.ports if uuid in ports), key=lambda port: port.name):
-        for uuid in port.interfaces:
-            if uuid in interfaces:
-                wanted.append(_port(store, interfaces[uuid], port, row))
+    controllers, mirrors, tables = store.rows(Controller), store.rows(db.Mirror), store.rows(db.FlowTable)
     other = row.other_config
     return WantedBridge(
         row,
         row.fail_mode == "secure",
         _hexadecimal(BridgeConfig.datapath_id(other)),
         mac_number(other.get("hwaddr", "")),
-        tuple(wanted),
         tuple(_controller(controllers[uuid]) for uuid in row.controller if uuid in controllers),
         float(_decimal(other.get(BridgeConfig.mac_aging_time, ""), 300)),
         _decimal(other.get(BridgeConfig.mac_table_size, ""), 8192),
@@ -179,9 +179,9 @@ def _port(store: Store, row: Interface, port: Port, bridge: Bridge) -> WantedPor
     refusals = tuple(refused_on_interface(port, row))
     if kind is None:
         reason = f"could not open network device {row.name} (Address family not supported by protocol)"
-        return WantedPort(row, Kind.SYSTEM, error=reason, refusals=refusals)
+        return WantedPort(row, port, Kind.SYSTEM, error=reason, refusals=refusals)
     service = wanted_service(store, port, row)
-    wanted = WantedPort(row, kind, mac_number(row.mac or ""), vlan=_vlan(port), bond=_bond(port), service=service, refusals=refusals)
+    wanted = WantedPort(row, port, kind, mac_number(row.mac or ""), "", None, _vlan(port), _bond(port), service, refusals=refusals)
     if kind is Kind.PATCH:
         peer = InterfaceOptions.peer(row.options)
         error = "" if peer and peer != row.name else f"{row.name}: patch type requires valid 'peer' argument"

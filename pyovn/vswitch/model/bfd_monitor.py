@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from ipaddress import AddressValueError, IPv4Address
 from typing import NamedTuple
 
+from pyovn.machine import NEVER
 from pyovn.number import whole_number
 from pyovn.packet import bfd, slot
 from pyovn.packet.bfd_session import PATH_IS_DOWN, Session
@@ -83,7 +84,7 @@ class Monitor:
 
     config: Config
     session: Session
-    on_change: Callable[[], None]
+    on_change: Callable[[], object]
     on_turn: Callable[[], None]
     """Called when the port becomes usable or unusable."""
     forwarding: bool = False
@@ -97,6 +98,8 @@ class Monitor:
     control_until: float = -1.0
     now: float = 0.0
     """When the session was last active."""
+    at: float = NEVER
+    """When it needs attention next."""
     looked_at: float = 0.0
     seen: int = 0
     """The port's received packets at the last check, without those of the session."""

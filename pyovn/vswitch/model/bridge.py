@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import defaultdict, deque
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from enum import Enum
@@ -78,13 +78,14 @@ class Bridge:
     """By member."""
     tables: dict[int, OpenFlowTable] = field(default_factory=dict)
     """Only the tables that are in use."""
-    by_cookie: dict[int, set[Rule]] = field(default_factory=dict)
-    timed: set[Rule] = field(default_factory=set)
+    by_cookie: dict[int, dict[Rule, None]] = field(default_factory=dict)
+    """Like the next two, it also has the flows that are not visible. Dictionaries stand for sets, because they keep their order."""
+    timed: dict[Rule, None] = field(default_factory=dict)
     """The flows with a timeout."""
-    users: dict[Use, set[Rule]] = field(default_factory=dict)
-    unused: set[LearnedFlows] = field(default_factory=set)
-    """Those that have lost their last user in the current request."""
-    journal: list[FlowChange] = field(default_factory=list)
+    users: dict[Use, dict[Rule, None]] = field(default_factory=dict)
+    unused: dict[LearnedFlows, None] = field(default_factory=dict)
+    """Those that have lost a user in the current request."""
+    journal: deque[FlowChange] = field(default_factory=deque)
     """What controllers have not been told yet."""
     is_monitored: bool = False
     """Whether a controller wants to know of all changes of flows."""

@@ -1,14 +1,16 @@
 """Finds the flow with the highest priority that matches a packet: tuple-space search with staged look-ups and conjunctive matches.
 
 Flows with the same masks share a subtable, where one dictionary look-up finds them. Every bit that the result depends on is recorded, so
-that a megaflow can be made of it.
+that a megaflow can be made of it. Look-ups pass over the flows that are not visible (`tables/transaction.py`).
 """
 
 from __future__ import annotations
 
 from bisect import bisect, insort
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
+from itertools import chain
+from operator import itemgetter
 from typing import TypeAlias
 
 from pyovn.openflow.match import Match
@@ -22,6 +24,8 @@ Masks: TypeAlias = list[int]
 Key: TypeAlias = tuple[int, ...]
 Terms: TypeAlias = tuple[tuple[int, int], ...]
 """(slot, mask) pairs."""
+Shape: TypeAlias = tuple[Key, Key]
+"""The slots of a match, and their masks."""
 
 # A look-up that fails in an early stage has read only that stage's fields: metadata, then layer 2 and
 # connection tracking, then layer 3, then layer 4.
@@ -53,7 +57,7 @@ class Ports:
             insort(self.values, value)
         elif not before + step:
             del self.counts[value]
-            self.values.remove(value)
+            del self.values[bisect(self.values, value) - 1]
 
     def bits_that_tell(self, port: int) -> int:
         """The first 4, 8, 12 or 16 bits that distinguish a port from all values; 0 if it is one of them. Other numbers would create more
@@ -71,8 +75,10 @@ class Subtable:
     """The flows with the same masks."""
 
     stages: tuple[Terms, ...]
+    key_of: Callable[[Key], Key]
+    """Puts the values of a match in the order of the stages."""
     rules: dict[Key, list[Rule]] = field(default_factory=dict)
-    """By the values of all stages; each list has descending priorities, one flow each."""
+    """By the values of all stages; each list has descending priorities, and at most one visible flow of each."""
     early: tuple[tuple[Terms, dict[Key, int]], ...] = ()
     """Each stage but the last, with the number of keys of `rules` that begin with these values."""
     priorities: dict[int, int] = field(default_factory=dict)
@@ -85,29 +91,25 @@ class Subtable:
 class Classifier:
     """The flows of one table."""
 
-    subtables: dict[Terms, Subtable] = field(default_factory=dict)
+    subtables: dict[Shape, Subtable] = field(default_factory=dict)
     order: list[Subtable] = field(default_factory=list)
     """By descending `max_priority`, so that a search can stop early."""
-    count: int = 0
 
 
 def insert(classifier: Classifier, rule: Rule) -> None:
-    """Add a flow; one with equal match and priority must have been removed before."""
-    terms, values = _split(rule.match)
-    subtable = classifier.subtables.get(terms)
+    """Add a flow."""
+    shape, values = _split(rule.match)
+    subtable = classifier.subtables.get(shape)
     if subtable is None:
-        stages = _stages(terms)
-        subtable = classifier.subtables[terms] = Subtable(stages, early=tuple((stage, {}) for stage in stages[:-1]), ports=_ports(stages))
+        subtable = classifier.subtables[shape] = _subtable(shape)
         classifier.order.append(subtable)
-    key = _key_of(subtable, dict(zip((at for at, _ in terms), values)))
+    key = subtable.key_of(values)
     rules = subtable.rules.get(key)
     if rules is None:
-        rules = subtable.rules[key] = []
+        subtable.rules[key] = [rule]
         _count_prefixes(subtable, key, 1)
-    assert all(other.priority != rule.priority for other in rules)
-    rules.append(rule)
-    rules.sort(key=_descending)
-    classifier.count += 1
+    else:
+        insort(rules, rule, key=_descending)
     subtable.priorities[rule.priority] = subtable.priorities.get(rule.priority, 0) + 1
     if rule.priority > subtable.max_priority:
         subtable.max_priority = rule.priority
@@ -116,12 +118,11 @@ def insert(classifier: Classifier, rule: Rule) -> None:
 
 def remove(classifier: Classifier, rule: Rule) -> None:
     """Remove a flow."""
-    terms, values = _split(rule.match)
-    subtable = classifier.subtables[terms]
-    key = _key_of(subtable, dict(zip((at for at, _ in terms), values)))
+    shape, values = _split(rule.match)
+    subtable = classifier.subtables[shape]
+    key = subtable.key_of(values)
     rules = subtable.rules[key]
     rules.remove(rule)
-    classifier.count -= 1
     subtable.priorities[rule.priority] -= 1
     if not subtable.priorities[rule.priority]:
         del subtable.priorities[rule.priority]
@@ -129,46 +130,48 @@ def remove(classifier: Classifier, rule: Rule) -> None:
         del subtable.rules[key]
         _count_prefixes(subtable, key, -1)
     if not subtable.rules:
-        del classifier.subtables[terms]
+        del classifier.subtables[shape]
         classifier.order.remove(subtable)
     elif rule.priority == subtable.max_priority and rule.priority not in subtable.priorities:
         subtable.max_priority = max(subtable.priorities)
         classifier.order.sort(key=_by_priority)
 
 
-def find(classifier: Classifier, match: Match, priority: int) -> Rule | None:
-    """The flow with exactly this match and priority."""
-    terms, values = _split(match)
-    subtable = classifier.subtables.get(terms)
-    if subtable is None:
-        return None
-    rules = subtable.rules.get(_key_of(subtable, dict(zip((at for at, _ in terms), values))), ())
-    return next((rule for rule in rules if rule.priority == priority), None)
+def find(classifier: Classifier, match: Match, priority: int) -> list[Rule]:
+    """The flows with exactly this match and priority, visible or not."""
+    shape, values = _split(match)
+    subtable = classifier.subtables.get(shape)
+    return [] if subtable is None else [rule for rule in subtable.rules.get(subtable.key_of(values), ()) if rule.priority == priority]
 
 
 def every_rule(classifier: Classifier) -> Iterator[Rule]:
-    """All flows, in no particular order."""
+    """All visible flows, in no particular order."""
     for subtable in classifier.order:
         for rules in subtable.rules.values():
-            yield from rules
+            yield from [rule for rule in rules if rule.visibility.is_visible]
 
 
-def within(classifier: Classifier, match: Match) -> Iterator[Rule]:
-    """The flows that match only packets which `match` matches, too (loose matching)."""
-    for terms, subtable in classifier.subtables.items():
-        masks = dict(terms)
+def within(classifier: Classifier, match: Match) -> Iterator[Rule | None]:
+    """The flows, visible or not, that match only packets which `match` matches, too (loose matching); None for each other one that had
+    to be looked at. The classifier may change meanwhile."""
+    for shape, subtable in list(classifier.subtables.items()):
+        masks = dict(zip(*shape))
         if all(masks.get(at, 0) & mask == mask for at, _, mask in match.terms):
-            yield from [rule for rules in subtable.rules.values() for rule in rules if not match.terms or _agrees(rule.match, match)]
+            for rule in _taken(list(chain.from_iterable(subtable.rules.values()))):
+                yield rule if not match.terms or _agrees(rule.match, match) else None
 
 
-def overlapping(classifier: Classifier, match: Match, priority: int) -> Iterator[Rule]:
-    """The flows with this priority whose match overlaps with `match`."""
-    asked = {at: (value, mask) for at, value, mask in match.terms}
-    for rule in every_rule(classifier):
-        if rule.priority == priority and not any(
-            (value ^ asked[at][0]) & mask & asked[at][1] for at, value, mask in rule.match.terms if at in asked
-        ):
-            yield rule
+def _taken(rules: list[Rule]) -> Iterator[Rule]:
+    """Empties the list on the way, because freeing a long one at its end takes long."""
+    rules.reverse()
+    while rules:
+        yield rules.pop()
+
+
+def overlap(one: Match, other: Match) -> bool:
+    """Whether some packet matches both."""
+    asked = {at: (value, mask) for at, value, mask in other.terms}
+    return not any((value ^ asked[at][0]) & mask & asked[at][1] for at, value, mask in one.terms if at in asked)
 
 
 def lookup(classifier: Classifier, flow: Flow, known: Masks, wildcards: Masks) -> Rule | None:
@@ -182,6 +185,8 @@ def lookup(classifier: Classifier, flow: Flow, known: Masks, wildcards: Masks) -
         for rule in _probe(subtable, flow, known, wildcards):
             if hard is not None and rule.priority <= hard.priority:
                 break
+            if not rule.visibility.is_visible:
+                continue
             if not rule.conjunctions:
                 hard = rule
                 break
@@ -239,7 +244,7 @@ def _hardest(classifier: Classifier, flow: Flow, known: Masks, wildcards: Masks)
         if best is not None and subtable.max_priority <= best.priority:
             break
         rules = _probe(subtable, flow, known, wildcards)
-        found = next((rule for rule in rules if not rule.conjunctions), None)
+        found = next((rule for rule in rules if not rule.conjunctions and rule.visibility.is_visible), None)
         if found is not None and (best is None or found.priority > best.priority):
             best = found
     return best
@@ -250,8 +255,16 @@ def _agrees(match: Match, wider: Match) -> bool:
     return all(values[at] & mask == value for at, value, mask in wider.terms)
 
 
-def _split(match: Match) -> tuple[Terms, Key]:
-    return tuple((at, mask) for at, _, mask in match.terms), tuple(value for _, value, _ in match.terms)
+def _split(match: Match) -> tuple[Shape, Key]:
+    slots, values, masks = zip(*match.terms) if match.terms else ((), (), ())
+    return (slots, masks), values
+
+
+def _subtable(shape: Shape) -> Subtable:
+    stages = _stages(tuple(zip(*shape)))
+    places = [shape[0].index(at) for stage in stages for at, _ in stage]
+    key_of: Callable[[Key], Key] = tuple if places == sorted(places) else itemgetter(*places)
+    return Subtable(stages, key_of, early=tuple((stage, {}) for stage in stages[:-1]), ports=_ports(stages))
 
 
 def _stages(terms: Terms) -> tuple[Terms, ...]:
@@ -269,10 +282,6 @@ def _stage_of(at: int) -> int:
     return 3 if at in _LAYER4 else 0
 
 
-def _key_of(subtable: Subtable, values: dict[int, int]) -> Key:
-    return tuple(values[at] for stage in subtable.stages for at, _ in stage)
-
-
 def _ports(stages: tuple[Terms, ...]) -> Ports | None:
     """For a subtable with a transport port, which is in the last stage."""
     terms = [term for stage in stages for term in stage]
@@ -286,8 +295,9 @@ def _count_prefixes(subtable: Subtable, key: Key, step: int) -> None:
     for stage, counts in subtable.early:
         length += len(stage)
         prefix = key[:length]
-        counts[prefix] = counts.get(prefix, 0) + step
-        if not counts[prefix]:
+        if count := counts.get(prefix, 0) + step:
+            counts[prefix] = count
+        else:
             del counts[prefix]
 
 

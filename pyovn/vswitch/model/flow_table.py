@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from pyovn.machine import NEVER
 from pyovn.openflow.fields import Subfield
+from pyovn.openflow.match import Match
 from pyovn.openflow.message import TableMiss, TableReason
-from pyovn.vswitch.model.classifier import Classifier, every_rule
+from pyovn.vswitch.model.classifier import Classifier, within
 from pyovn.vswitch.model.rule import Rule
 
 
@@ -37,6 +39,8 @@ NO_SETTINGS = TableSettings()
 class OpenFlowTable(Classifier):
     """A classifier with the settings of the database and of controllers."""
 
+    count: int = 0
+    """The number of visible flows."""
     settings: TableSettings = NO_SETTINGS
     miss: TableMiss | None = None
     """By default, controllers of OpenFlow 1.2 or older get the packet; without these it is dropped."""
@@ -60,11 +64,11 @@ class OpenFlowTable(Classifier):
         return max(0, limit - self.count) * 100 // limit if limit else 100
 
 
-def to_evict(table: OpenFlowTable) -> Rule | None:
+def to_evict(table: OpenFlowTable, may_go: Callable[[Rule], bool]) -> Rule | None:
     """The flow that makes room: of the largest group, the least important one that expires first. Flows without a timeout stay."""
     groups: dict[tuple[int, ...], list[Rule]] = {}
-    for rule in every_rule(table) if table.may_evict or table.settings.evicts else ():
-        if rule.expires != NEVER:
+    for rule in filter(None, within(table, Match())) if table.may_evict or table.settings.evicts else ():
+        if rule.expires != NEVER and may_go(rule):
             groups.setdefault(tuple(rule.match.get(bits.field)[0] & bits.mask for bits in table.settings.groups), []).append(rule)
     largest = max(groups.values(), key=len, default=[])
     return min(largest, key=lambda rule: (rule.importance, rule.expires), default=None)

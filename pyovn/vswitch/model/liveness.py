@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
+from functools import partial
+from heapq import heappop, heappush
 from math import ceil
 from zlib import crc32
 
@@ -30,6 +32,8 @@ SHORTEST_SILENCE_S = 2.0
 """The shortest time without data that slows a session down, or ends its data's effect on forwarding."""
 
 LOOK_INTERVAL_S = 0.1
+MAX_SESSIONS = 100
+"""So many are run in one turn."""
 
 
 @dataclass(slots=True, eq=False)
@@ -37,14 +41,22 @@ class Liveness:
     """The sessions of a switch by interface."""
 
     monitors: dict[BridgePort, Monitor] = field(default_factory=dict)
-    at: float = NEVER
-    """When a session needs attention next."""
-    news: bool = False
-    """Whether the database must be updated."""
+    ports: dict[Monitor, BridgePort] = field(default_factory=dict)
+    looking: set[Monitor] = field(default_factory=set)
+    """The sessions that read their ports' counters."""
+    queue: list[tuple[float, str, int, Monitor]] = field(default_factory=list)
+    """A heap of when sessions need attention; only the entry with a session's `Monitor.at` counts."""
+    news: dict[str, None] = field(default_factory=dict)
+    """The interfaces whose rows must be updated."""
+
+    @property
+    def at(self) -> float:
+        """When a session needs attention next."""
+        return self.queue[0][0] if self.queue else NEVER
 
     def looks_for_data(self, now: float) -> bool:
         """Whether a session is about to read its port's counters."""
-        return now >= self.at and any(now >= _next_look(monitor) for monitor in self.monitors.values())
+        return now >= self.at and any(now >= _next_look(monitor) for monitor in self.looking)
 
 
 def configure(liveness: Liveness, port: BridgePort, bfd_column: Mapping[str, str], on_turn: Callable[[], None], now: float) -> None:
@@ -57,28 +69,35 @@ def configure(liveness: Liveness, port: BridgePort, bfd_column: Mapping[str, str
         return
     if port.monitor is None:
         session = Session(crc32(port.name.encode(), port.mac & 0xFFFFFFFF) | 1, next_at=now)
-        monitor = Monitor(config, session, lambda: _tell(liveness), on_turn, now=now, looked_at=now, busy_at=now, seen=port.rx_packets)
+        tell = partial(liveness.news.setdefault, port.name)
+        monitor = Monitor(config, session, tell, on_turn, now=now, looked_at=now, busy_at=now, seen=port.rx_packets)
         session.on_change = monitor.changed
         port.monitor = liveness.monitors[port] = monitor
-        liveness.news = True
+        liveness.ports[monitor] = port
+        tell()
         on_turn()
     if config.decay_min_rx_us != port.monitor.config.decay_min_rx_us:
         port.monitor.idle, port.monitor.busy_at = False, now
     port.monitor.config = config
     port.monitor.session.offer(_terms(port.monitor), now)
     port.monitor.note(now)
-    liveness.at = min(liveness.at, now)
+    (liveness.looking.discard if _next_look(port.monitor) == NEVER else liveness.looking.add)(port.monitor)
+    _plan(liveness, port.monitor, now)
 
 
 def forget(liveness: Liveness, port: BridgePort) -> None:
     """End the session of a port, if it has one."""
     port.monitor = None
-    if liveness.monitors.pop(port, None) is not None:
-        liveness.news = True
+    if (monitor := liveness.monitors.pop(port, None)) is not None:
+        del liveness.ports[monitor]
+        liveness.looking.discard(monitor)
+        liveness.news[port.name] = None
 
 
-def _tell(liveness: Liveness) -> None:
-    liveness.news = True
+def _plan(liveness: Liveness, monitor: Monitor, at: float) -> None:
+    if at < monitor.at and monitor in liveness.ports:
+        monitor.at = at
+        heappush(liveness.queue, (at, liveness.ports[monitor].name, id(monitor), monitor))
 
 
 def _terms(monitor: Monitor) -> Terms:
@@ -107,22 +126,24 @@ def hear(liveness: Liveness, monitor: Monitor, frame: bytes, tunnel_key: int, no
     monitor.now = now
     monitor.control_until = now + CONTROL_AT_LEAST * config.min_rx_us / 1e6
     monitor.session.receive(packet, now)
-    liveness.at = min(liveness.at, monitor.session.due())
+    _plan(liveness, monitor, monitor.session.due())
     return True
 
 
 def tick(liveness: Liveness, send: Callable[[BridgePort, bytes, bool], None], now: float) -> None:
     """Run the sessions that are due: `send(port, frame, oam)` sends a frame, bypassing the tables."""
-    if now < liveness.at:
-        return
-    liveness.at = NEVER
-    for port, monitor in liveness.monitors.items():
-        monitor.now = now
+    for _turn in range(MAX_SESSIONS):
+        if now < liveness.at:
+            return
+        at, _, _, monitor = heappop(liveness.queue)
+        if at != monitor.at or (port := liveness.ports.get(monitor)) is None:
+            continue
+        monitor.now, monitor.at = now, NEVER
         _look_for_data(port, monitor, now)
         monitor.session.tick(now)
         for packet in monitor.session.take():
             send(port, build_frame(port, monitor, packet), monitor.config.oam)
-        liveness.at = min(liveness.at, monitor.session.due(), _next_look(monitor))
+        _plan(liveness, monitor, min(monitor.session.due(), _next_look(monitor)))
 
 
 def _next_look(monitor: Monitor) -> float:

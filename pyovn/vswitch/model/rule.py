@@ -39,6 +39,17 @@ Use: TypeAlias = Group | Meter | LearnedFlows
 
 
 @dataclass(slots=True, eq=False)
+class Visibility:
+    """Whether packets see some flows, and whether they will once the transaction that changes these flows is committed."""
+
+    is_visible: bool
+    stays: bool
+
+
+IN_EFFECT, GONE = Visibility(is_visible=True, stays=True), Visibility(is_visible=False, stays=False)
+
+
+@dataclass(slots=True, eq=False)
 class Rule:
     """A flow; times in seconds of the switch's clock, timeouts in seconds with 0 for never."""
 
@@ -56,13 +67,17 @@ class Rule:
     used: float = 0.0
     packets: int = 0
     bytes: int = 0
-    removed: bool = False
-    """Set when the flow is removed from its table, for the megaflows that hit it."""
+    visibility: Visibility = IN_EFFECT
     heir: Rule | None = None
     """The flow that took over its counters. It also gets the packets that the kernel reports later."""
     conjunctions: tuple[Conjunction, ...] = ()
     """The conjunctive matches of which the flow is a part; such a flow does not match by itself."""
     uses: tuple[Use, ...] = ()
+
+    @property
+    def removed(self) -> bool:
+        """Whether it has left its table, for the megaflows that hit it."""
+        return self.visibility is GONE
 
     @property
     def expires(self) -> float:
@@ -73,19 +88,19 @@ class Rule:
 
 def conjunctions_of(actions: Actions) -> tuple[Conjunction, ...]:
     """The `conjunction` actions, which can only be combined with notes."""
-    return tuple(action for action in actions if isinstance(action, Conjunction))
+    return tuple([action for action in actions if type(action) is Conjunction])
 
 
 def uses_of(actions: Actions) -> tuple[Use, ...]:
     """What actions refer to."""
     if _USING.isdisjoint(map(type, actions)):
         return ()
-    found: set[Use] = set()
+    found: dict[Use, None] = {}
     for action in nested(actions):
         if isinstance(action, Group | Meter):
-            found.add(action)
+            found[action] = None
         elif isinstance(action, Learn) and action.flags & DELETE_LEARNED:
-            found.add(LearnedFlows(action.table, action.cookie))
+            found[LearnedFlows(action.table, action.cookie)] = None
     return tuple(found)
 
 

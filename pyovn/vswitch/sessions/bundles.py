@@ -2,35 +2,42 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Any
 
 from pyovn.openflow import message as of
 from pyovn.openflow.action_check import check_actions
 from pyovn.openflow.error import Fault, OpenFlowError
-from pyovn.openflow.message import FlowMod, Message
+from pyovn.openflow.message import FlowMod
 from pyovn.openflow.references import check_option, options_of
 from pyovn.openflow.versions import OF12
 from pyovn.value import replace
 from pyovn.vswitch.effects import SetDevice
-from pyovn.vswitch.model.bridge import TABLES, Bridge
+from pyovn.vswitch.model.bridge import TABLES
 from pyovn.vswitch.model.changes import invalidate_all
 from pyovn.vswitch.model.port import BridgePort
-from pyovn.vswitch.sessions.notices import flows_changed, forward_request, port_changed, tell_packet_ins
+from pyovn.vswitch.sessions.notices import flows_changed, forward_request, port_changed
 from pyovn.vswitch.sessions.packets import check_packet, send_packet
 from pyovn.vswitch.sessions.session import Call, Handlers, OpenBundle, Session
-from pyovn.vswitch.tables.flow_mods import Undo, change_flows, check_table
-from pyovn.vswitch.tables.group_mods import change_group, change_meter
+from pyovn.vswitch.tables.flow_mods import check_table, flow_mod
+from pyovn.vswitch.tables.group_mods import group_mod, meter_mod
+from pyovn.vswitch.tables.transaction import Steps, Transaction, finish
 
 
-def _change(call: Call, message: Any) -> None:
+def _change(call: Call, message: Any) -> Steps:
     call.refuse_secondary()
-    _apply(call, message)
-    flows_changed(call.agent, call.bridge, call.now, call)
+    yield from _transact(call, message)
+    yield from flows_changed(call.agent, call.bridge, call)
     _complete(call, message)
 
 
-def _apply(call: Call, message: Any) -> list[Undo]:
-    """The part of a request that may fail, and can be undone."""
+def _transact(call: Call, message: Any) -> Steps:
+    transaction = Transaction(call.ofproto, call.bridge, call.now)
+    return transaction.run(_apply(call, transaction, message))
+
+
+def _apply(call: Call, transaction: Transaction, message: Any) -> Iterable[None]:
+    """The part of a request that may fail."""
     if isinstance(message, FlowMod):
         version = call.session.channel.version
         if version < OF12:
@@ -38,18 +45,18 @@ def _apply(call: Call, message: Any) -> list[Undo]:
             message = replace(message, actions=check_actions(message.match, message.actions, version, message.table))
         for option in options_of(message.match, message.actions):
             check_option(call.bridge.tlv, *option)
-        return change_flows(call.ofproto, call.bridge, message, call.now)
+        return flow_mod(transaction, message)
     if isinstance(message, of.GroupMod):
-        return change_group(call.ofproto, call.bridge, message, call.now)
+        return group_mod(transaction, message)
     if isinstance(message, of.MeterMod):
-        return change_meter(call.ofproto, call.bridge, message, call.now)
+        return meter_mod(transaction, message)
     if isinstance(message, of.PacketOut):
-        check_packet(call.bridge, message)
+        check_packet(transaction, message)
     elif not isinstance(message, of.PortMod):
         raise OpenFlowError(Fault.OFPBFC_MSG_UNSUP, f"{type(message).__name__} cannot be in a bundle")
     elif message.number not in call.bridge.ports:
         raise OpenFlowError(Fault.OFPPMFC_BAD_PORT, f"port {message.number} does not exist")
-    return []
+    return ()
 
 
 def _complete(call: Call, message: Any) -> None:
@@ -58,9 +65,10 @@ def _complete(call: Call, message: Any) -> None:
         call.session.flow_mods.count(message.command, call.now)
     elif isinstance(message, of.PacketOut):
         send_packet(call, message)
-        tell_packet_ins(call.agent)
     elif isinstance(message, of.PortMod):
-        _configure_port(call, call.bridge.ports[message.number], message)
+        # Its device may have gone during a long commit.
+        if message.number in call.bridge.ports:
+            _configure_port(call, call.bridge.ports[message.number], message)
     else:
         forward_request(call, message)
 
@@ -73,7 +81,7 @@ def _configure_port(call: Call, port: BridgePort, message: of.PortMod) -> None:
     port_changed(call.agent, call.bridge, port, of.PortReason.MODIFY)
 
 
-def _control(call: Call, message: of.BundleControl) -> Message:
+def _control(call: Call, message: of.BundleControl) -> Steps:
     """A bundle about which a request is refused is discarded."""
     call.refuse_secondary()
     number, kind = message.bundle_id, message.kind
@@ -89,8 +97,8 @@ def _control(call: Call, message: of.BundleControl) -> Message:
         bundle.closed = True
     elif kind is of.BundleKind.COMMIT_REQUEST:
         _check_flags(bundle, message.flags)
-        _commit(call, bundle)
-    return of.BundleControl(number, of.BundleKind(kind + 1), 0)
+        yield from _commit(call, bundle)
+    call.reply(of.BundleControl(number, of.BundleKind(kind + 1), 0))
 
 
 def _add(call: Call, message: of.BundleAdd) -> None:
@@ -99,6 +107,7 @@ def _add(call: Call, message: of.BundleAdd) -> None:
     bundle = call.session.bundles.pop(message.bundle_id, None) or OpenBundle(message.flags, call.xid, call.now)
     _continue(call, bundle, message)
     bundle.messages.append((call.xid, message.message))
+    bundle.has_packets |= isinstance(message.message, of.PacketOut)
 
 
 def _continue(call: Call, bundle: OpenBundle, message: of.BundleAdd | of.BundleControl) -> None:
@@ -114,32 +123,30 @@ def _check_flags(bundle: OpenBundle, flags: int) -> None:
         raise OpenFlowError(Fault.OFPBFC_BAD_FLAGS, "the bundle was opened with other flags")
 
 
-def _commit(call: Call, bundle: OpenBundle) -> None:
-    flows_changed(call.agent, call.bridge, call.now)
-    done = []
+def _commit(call: Call, bundle: OpenBundle) -> Steps:
+    yield from flows_changed(call.agent, call.bridge)
+    transaction = Transaction(call.ofproto, call.bridge, call.now)
+    # Packets are sent only if all messages succeed, so these are tried first.
+    yield from transaction.run(_apply_all(call, transaction, bundle), is_trial=bundle.has_packets)
+    while bundle.messages:
+        _, message = bundle.messages.popleft()
+        if bundle.has_packets:
+            # A packet meets the tables as the messages before it have left them. Others must not, so there is no pause.
+            finish(_transact(call, message))
+        else:
+            yield
+        _complete(call, message)
+    yield from flows_changed(call.agent, call.bridge, call)
+
+
+def _apply_all(call: Call, transaction: Transaction, bundle: OpenBundle) -> Steps:
     for xid, message in bundle.messages:
         try:
-            done.append(_apply(call, message))
+            yield from _apply(call, transaction, message)
         except OpenFlowError as refused:
-            _roll_back(call.bridge, done)
-            call.session.channel.send(of.Error.of(refused.fault), xid)
+            call._replace(xid=xid).reply(of.Error.of(refused.fault))
             raise OpenFlowError(Fault.OFPBFC_MSG_FAILED, "a message of the bundle failed") from refused
-    # A packet meets the tables as the messages before it have left them, but is sent only if all messages succeed.
-    replays = of.PacketOut in {type(message) for _, message in bundle.messages}
-    if replays:
-        _roll_back(call.bridge, done)
-    for _, message in bundle.messages:
-        if replays:
-            _apply(call, message)
-        _complete(call, message)
-    flows_changed(call.agent, call.bridge, call.now, call)
-
-
-def _roll_back(bridge: Bridge, done: list[list[Undo]]) -> None:
-    for undo in (step for steps in reversed(done) for step in steps):
-        undo()
-    bridge.journal.clear()
-    bridge.unused.clear()
+        yield
 
 
 def expire_bundles(session: Session, unused_since: float) -> bool:
@@ -151,7 +158,7 @@ def expire_bundles(session: Session, unused_since: float) -> bool:
 
 
 HANDLERS: Handlers = {
-    **dict.fromkeys((FlowMod, of.GroupMod, of.MeterMod, of.PortMod, of.PacketOut), _change),
+    **dict.fromkeys((FlowMod, of.GroupMod, of.MeterMod, of.PortMod), _change),
     of.BundleControl: _control,
     of.BundleAdd: _add,
 }

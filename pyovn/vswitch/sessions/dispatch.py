@@ -3,19 +3,25 @@
 from __future__ import annotations
 
 import logging
+from itertools import islice
 
 from pyovn.failure import tell_left_out
 from pyovn.openflow import message as of
 from pyovn.openflow.error import Fault, OpenFlowError
-from pyovn.openflow.message import Message, PacketOut
+from pyovn.openflow.message import Message
 from pyovn.vswitch.sessions import bundles, monitors, option_table, packets, settings, statistics, tables
 from pyovn.vswitch.sessions.notices import flows_changed, follow_listeners
 from pyovn.vswitch.sessions.session import Agent, Call, Handlers, Session
+from pyovn.vswitch.tables.transaction import Steps, finish
 
 log = logging.getLogger("connmgr")
 
+MAX_STEPS = 400
+"""So many messages or flows of a session are processed in one turn; packets from ports are processed in between."""
 MAX_PACKETS = 4
-"""The number of a controller's packets that are sent in one turn; packets from ports are processed in between."""
+"""The number of a controller's packets that are sent in one turn."""
+COSTS: dict[type[object], int] = {of.PacketOut: MAX_STEPS // MAX_PACKETS, of.Resume: 20, statistics.RestOfDump: 200}
+"""The messages that count as more than one step."""
 
 HANDLERS: Handlers = {
     **settings.HANDLERS, **bundles.HANDLERS, **packets.HANDLERS, **statistics.HANDLERS, **tables.HANDLERS, **monitors.HANDLERS,
@@ -25,48 +31,64 @@ HANDLERS: Handlers = {
 
 def serve(agent: Agent, now: float) -> bool:
     """Process the messages of all sessions, a limited number at a time; returns whether anything was received or sent."""
-    busy = False
-    for bridge in agent.ofproto.bridges.values():
+    busy, agent.now = agent.is_behind, now
+    for bridge in agent.ofproto.bridges.values() if agent.request is None else ():
         if bridge.journal or bridge.unused or bridge.with_thresholds:
             busy |= bool(bridge.journal or bridge.unused)
-            flows_changed(agent, bridge, now)
-    for session in agent.sessions:
-        if session.channel.epoch != session.epoch:
-            settings.begin(session)
-            busy = True
-        session.waiting.extend(session.channel.take())
-        if now >= session.flow_mods.due:
-            session.log_flow_mods(now)
-        if session.monitors:
-            busy |= monitors.pace(session)
-        if session.waiting:
-            _take_turn(agent, session, now)
-            busy = True
-        elif session.bundles:
-            busy |= bundles.expire_bundles(session, now - agent.bundle_idle_s)
+            finish(flows_changed(agent, bridge))
+    long_request = agent.request
+    for session in (*agent.ended, *agent.sessions):
+        busy |= _attend(agent, session, now)
+    agent.ended = [session for session in agent.ended if session.waiting]
+    # This comes last, so that timers and the database have a turn between two long requests.
+    if long_request is not None and _advance(long_request[1]) < MAX_STEPS:
+        agent.request = None
     if busy:
         follow_listeners(agent)
     return busy
 
 
-def _take_turn(agent: Agent, session: Session, now: float) -> None:
-    bridge, sent = agent.ofproto.bridges.get(session.bridge), 0
-    while session.waiting and sent < MAX_PACKETS:
-        xid, message = session.waiting.popleft()
-        sent += isinstance(message, PacketOut)
+def _attend(agent: Agent, session: Session, now: float) -> bool:
+    busy = session.channel.epoch != session.epoch
+    if busy:
+        settings.begin(session)
+    for received in session.channel.take():
+        (session.resumed if agent.request and type(received[1]) is of.Resume else session.waiting).append(received)
+    if now >= session.flow_mods.due:
+        session.log_flow_mods(now)
+    if session.monitors:
+        busy |= monitors.pace(session)
+    if session.waiting or session.resumed:
+        _take_turn(agent, session)
+        return True
+    return (bool(session.bundles) and bundles.expire_bundles(session, now - agent.bundle_idle_s)) or busy
+
+
+def _take_turn(agent: Agent, session: Session) -> None:
+    bridge, taken = agent.ofproto.bridges.get(session.bridge), 0
+    while taken < MAX_STEPS and (queue := agent.next_queue(session)):
+        xid, message = queue.popleft()
         if bridge is not None:
-            _handle(Call(agent, session, bridge, xid, now), message)
-        if isinstance(message, statistics.RestOfDump):
-            return
+            steps = _handle(Call(agent, session, bridge, xid, session.epoch), message)
+            if (count := _advance(steps)) == MAX_STEPS:
+                agent.request = session, steps
+            taken += count + COSTS.get(type(message), 1)
 
 
-def _handle(call: Call, message: Message) -> None:
+def _advance(steps: Steps) -> int:
+    """Take a turn's steps; returns their number, which is less than `MAX_STEPS` at the end."""
+    return len(list(islice(steps, MAX_STEPS)))
+
+
+def _handle(call: Call, message: Message) -> Steps:
     try:
         if type(message) not in HANDLERS:
             raise OpenFlowError(Fault.OFPBRC_BAD_TYPE, f"{type(message).__name__} is not for a switch")
         reply = HANDLERS[type(message)](call, message)
-        if reply is not None:
+        if isinstance(reply, Message):
             call.reply(reply)
+        elif reply is not None:
+            yield from reply
     except OpenFlowError as problem:
         log.debug("%s: refused %s (%s)", call.bridge.name, type(message).__name__, problem)
         call.reply(of.Error.of(problem.fault))

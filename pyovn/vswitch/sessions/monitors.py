@@ -7,22 +7,27 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Sequence
 from functools import reduce
+from itertools import islice, repeat
 from operator import or_
 
 from pyovn.openflow import message as of
 from pyovn.openflow import ports
 from pyovn.openflow.error import Fault, OpenFlowError
-from pyovn.openflow.message import ALL_TABLES, ANY_GROUP, Message
+from pyovn.openflow.message import ALL_TABLES, ANY_GROUP
 from pyovn.openflow.versions import OF14
 from pyovn.value import replace
 from pyovn.vswitch.model.rule import FlowChange, Rule, leads_to
 from pyovn.vswitch.sessions.session import Call, Handlers, Session
 from pyovn.vswitch.tables.flow_mods import is_within, select
+from pyovn.vswitch.tables.transaction import Steps
+
+UPDATES_AT_ONCE = 100
+"""The number of flows in one message."""
 
 _FLAGS = {of.FlowEvent.ADDED: of.MonitorFlag.ADD, of.FlowEvent.DELETED: of.MonitorFlag.DELETE, of.FlowEvent.MODIFIED: of.MonitorFlag.MODIFY}
 
 
-def _request(call: Call, message: of.FlowMonitorRequest) -> Message:
+def _request(call: Call, message: of.FlowMonitorRequest) -> Steps:
     monitors, initial = call.session.monitors.copy(), dict[Rule, int]()
     for monitor in message.monitors:
         if monitor.command is not of.MonitorCommand.ADD:
@@ -31,10 +36,19 @@ def _request(call: Call, message: of.FlowMonitorRequest) -> Message:
             raise OpenFlowError(Fault.OFPMOFC_MONITOR_EXISTS, f"monitor {monitor.monitor_id} exists")
         if monitor.command is not of.MonitorCommand.DELETE:
             monitors[monitor.monitor_id] = monitor
-            rules = select(call.bridge, monitor.match, monitor.table) if monitor.flags & of.MonitorFlag.INITIAL else ()
-            initial |= {rule: monitor.flags for rule in rules if leads_to(rule.actions, monitor.out_port, monitor.out_group)}
+            yield from _find_initial(call, monitor, initial)
     call.session.monitors, call.bridge.is_monitored = monitors, True
-    return of.FlowMonitorReply(tuple(_update(FlowChange(of.FlowEvent.INITIAL, rule), flags) for rule, flags in initial.items()))
+    updates = (_update(FlowChange(of.FlowEvent.INITIAL, rule), flags) for rule, flags in initial.items())
+    for left in range(len(initial) or 1, 0, -UPDATES_AT_ONCE):
+        call.reply(of.FlowMonitorReply(part := tuple(islice(updates, UPDATES_AT_ONCE)), left > UPDATES_AT_ONCE))
+        yield from repeat(None, 2 * len(part))
+
+
+def _find_initial(call: Call, monitor: of.FlowMonitor, found: dict[Rule, int]) -> Steps:
+    for rule in select(call.bridge, monitor.match, monitor.table) if monitor.flags & of.MonitorFlag.INITIAL else ():
+        if rule is not None and leads_to(rule.actions, monitor.out_port, monitor.out_group):
+            found[rule] = monitor.flags
+        yield
 
 
 def _remove(monitors: dict[int, of.FlowMonitor], number: int) -> None:

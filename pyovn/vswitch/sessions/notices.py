@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import repeat
+
 from pyovn.openflow import message as of
 from pyovn.openflow.versions import OF10, OF11, OF13, OF14
 from pyovn.value import replace
@@ -10,12 +12,13 @@ from pyovn.vswitch.datapath.revalidator import refresh
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.changes import invalidate_all
 from pyovn.vswitch.model.port import BridgePort
-from pyovn.vswitch.model.rule import Rule
+from pyovn.vswitch.model.rule import FlowChange, Rule
 from pyovn.vswitch.sessions import monitors
 from pyovn.vswitch.sessions.descriptions import describe_port, lasted
 from pyovn.vswitch.sessions.session import Agent, Call, Session
 from pyovn.vswitch.sessions.tables import describe_table
 from pyovn.vswitch.tables.lifetimes import delete_learned
+from pyovn.vswitch.tables.transaction import Steps, Transaction
 from pyovn.vswitch.xlate.packet_ins import Punt, packet_in
 
 MAX_WAITING = 100
@@ -56,7 +59,7 @@ def tell_packet_ins(agent: Agent) -> None:
         assert isinstance(punt, Punt)
         for session in agent.sessions_of(punt.tell.bridge):
             reason = _reason_for(session, punt.tell.reason)
-            is_behind = len(session.waiting) >= MAX_WAITING or session.is_slow()
+            is_behind = len(session.resumed if agent.request else session.waiting) >= MAX_WAITING or session.is_slow()
             if reason is not None and session.controller_id == punt.tell.controller_id and not is_behind:
                 session.tell(packet_in(punt, reason))
 
@@ -87,21 +90,26 @@ def forward_request(call: Call, message: of.GroupMod | of.MeterMod) -> None:
             session.tell(of.RequestForward(message), call.xid)
 
 
-def flows_changed(agent: Agent, bridge: Bridge, now: float, cause: Call | None = None) -> None:
+def flows_changed(agent: Agent, bridge: Bridge, cause: Call | None = None) -> Steps:
     """Complete a change of flows, and report it."""
-    delete_learned(agent.ofproto, bridge)
+    while bridge.unused:
+        transaction = Transaction(agent.ofproto, bridge, agent.now)
+        yield from transaction.run(delete_learned(transaction))
     for number in bridge.with_thresholds:
         _tell_vacancy(agent, bridge, number)
-    if not bridge.journal:
-        return
-    changes, bridge.journal = bridge.journal, []
+    while changes := [bridge.journal.popleft() for _ in range(min(len(bridge.journal), monitors.UPDATES_AT_ONCE))]:
+        _tell_changes(agent, bridge, changes, cause)
+        yield from repeat(None, 2 * len(changes))
+
+
+def _tell_changes(agent: Agent, bridge: Bridge, changes: list[FlowChange], cause: Call | None) -> None:
     removed = [each for each in changes if each.event is of.FlowEvent.DELETED and each.rule.flags & of.FlowFlag.SEND_FLOW_REM]
     if removed:
-        refresh(agent.ofproto, now)
+        refresh(agent.ofproto, agent.now)
     for session in agent.sessions_of(bridge):
         monitors.report(session, changes, cause.xid if cause and cause.session is session else None)
         for change in removed:
-            _tell_removed(session, change.rule, change.reason, now)
+            _tell_removed(session, change.rule, change.reason, agent.now)
 
 
 def _tell_removed(session: Session, rule: Rule, reason: of.RemovedReason, now: float) -> None:

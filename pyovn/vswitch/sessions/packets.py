@@ -6,18 +6,19 @@ from pyovn.openflow import message as of
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.packet.packet import Packet
 from pyovn.vswitch.datapath.upcalls import packet_out
-from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.frozen_state import by_packet_out, fresh_state
+from pyovn.vswitch.sessions.notices import tell_packet_ins
 from pyovn.vswitch.sessions.session import Call, Handlers
 from pyovn.vswitch.tables.flow_mods import checked_uses
+from pyovn.vswitch.tables.transaction import Transaction
 from pyovn.vswitch.xlate.packet_ins import resumed, state_with
 
 
-def check_packet(bridge: Bridge, message: of.PacketOut) -> None:
+def check_packet(transaction: Transaction, message: of.PacketOut) -> None:
     """Refuse a packet that cannot be sent."""
     if message.buffer_id is not None:
         raise OpenFlowError(Fault.OFPBRC_BUFFER_UNKNOWN, "the switch buffers no packets")
-    checked_uses(bridge, message.actions)
+    checked_uses(transaction, message.actions)
 
 
 def send_packet(call: Call, message: of.PacketOut) -> None:
@@ -25,6 +26,13 @@ def send_packet(call: Call, message: of.PacketOut) -> None:
     state = fresh_state(call.bridge, message.in_port, by_packet_out(message.actions))
     packet = Packet(message.data, vlan_limit=call.ofproto.vlan_limit)
     packet_out(call.ofproto, state_with(state, message.metadata, packet), packet, call.now)
+    tell_packet_ins(call.agent)
+
+
+def _packet_out(call: Call, message: of.PacketOut) -> None:
+    call.refuse_secondary()
+    check_packet(Transaction(call.ofproto, call.bridge, call.now), message)
+    send_packet(call, message)
 
 
 def _resume(call: Call, message: of.Resume) -> None:
@@ -42,4 +50,4 @@ def _flush(call: Call, message: of.CtFlush) -> None:
     call.ofproto.datapath.connections.flush(message)
 
 
-HANDLERS: Handlers = {of.Resume: _resume, of.CtFlushZone: _flush_zone, of.CtFlush: _flush}
+HANDLERS: Handlers = {of.PacketOut: _packet_out, of.Resume: _resume, of.CtFlushZone: _flush_zone, of.CtFlush: _flush}

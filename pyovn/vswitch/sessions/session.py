@@ -15,6 +15,7 @@ from pyovn.openflow.message import Message
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.sessions.flow_mod_log import FlowModLog
+from pyovn.vswitch.tables.transaction import Steps
 
 
 @dataclass(slots=True, eq=False)
@@ -25,8 +26,9 @@ class OpenBundle:
     xid: int
     """Of the message that opened it."""
     used: float
-    messages: list[tuple[int, Any]] = field(default_factory=list)
+    messages: deque[tuple[int, Any]] = field(default_factory=deque)
     closed: bool = False
+    has_packets: bool = False
 
 
 @dataclass(slots=True, eq=False)
@@ -51,6 +53,8 @@ class Session:
     """The target, if the database names the controller."""
     waiting: deque[tuple[int, Message]] = field(default_factory=deque)
     """Received messages that have not been processed yet."""
+    resumed: deque[tuple[int, Message]] = field(default_factory=deque)
+    """Paused packets that have come back during a long request. Like packets from ports, they do not wait for it."""
     is_slow: Callable[[], bool] = bool
     """Whether the peer reads slower than the switch sends."""
     peer: str = "local"
@@ -75,6 +79,11 @@ class Agent:
     generation_ids: dict[str, int] = field(default_factory=dict)
     """By bridge."""
     bundle_idle_s: float = 10.0
+    now: float = 0.0
+    request: tuple[Session, Steps] | None = None
+    """The rest of a request that takes several turns. Until it ends, only packets change or read the tables."""
+    ended: list[Session] = field(default_factory=list)
+    """Sessions whose peers have gone, but which have messages left. These come before all other requests."""
 
     def sessions_of(self, bridge: Bridge) -> list[Session]:
         """The established sessions of a bridge."""
@@ -83,26 +92,46 @@ class Agent:
     @property
     def is_behind(self) -> bool:
         """Whether messages are waiting to be processed."""
-        return any(session.waiting for session in self.sessions)
+        return bool(self.request or self.ended) or any(session.waiting or session.resumed for session in self.sessions)
+
+    def next_queue(self, session: Session) -> deque[tuple[int, Message]] | None:
+        """The queue whose first message may be processed now."""
+        if session.resumed or not session.waiting:
+            return session.resumed or None
+        if self.request is not None and self.request[0] is session:
+            return None
+        is_free = self.request is None and (not self.ended or self.ended[0] is session)
+        return session.waiting if is_free or isinstance(session.waiting[0][1], of.PacketOut | of.Resume) else None
 
 
 class Call(NamedTuple):
-    """A request with its bridge, session, transaction id and time."""
+    """A request with its bridge, session and transaction id."""
 
     agent: Agent
     session: Session
     bridge: Bridge
     xid: int
-    now: float
+    epoch: int
+
+    @property
+    def now(self) -> float:
+        """The time of the present turn."""
+        return self.agent.now
 
     @property
     def ofproto(self) -> Ofproto:
         """The bridge's datapath."""
         return self.agent.ofproto
 
+    @property
+    def is_awaited(self) -> bool:
+        """Whether the connection that it came by still exists."""
+        return self.epoch == self.session.channel.epoch and self.session.channel.connected
+
     def reply(self, message: Message) -> None:
         """Send an answer."""
-        self.session.channel.send(message, self.xid)
+        if self.is_awaited:
+            self.session.channel.send(message, self.xid)
 
     def refuse_secondary(self) -> None:
         """A controller in the role of a slave changes nothing (OpenFlow 1.3.5, 6.3.6)."""
@@ -110,5 +139,5 @@ class Call(NamedTuple):
             raise OpenFlowError(Fault.OFPBRC_IS_SECONDARY, "a secondary controller changes nothing")
 
 
-Handlers: TypeAlias = dict[type[object], Callable[[Call, Any], Message | None]]
-"""For each class of requests, a function that carries one out and returns the reply, if there is one."""
+Handlers: TypeAlias = dict[type[object], Callable[[Call, Any], Message | Steps | None]]
+"""For each class of requests, a function that carries one out and returns the reply, if there is one, or the steps that do both."""

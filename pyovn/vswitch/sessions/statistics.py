@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict, deque
 from collections.abc import Iterator
 
 from pyovn.openflow import message as of
@@ -17,42 +18,47 @@ from pyovn.vswitch.model.rule import Rule, leads_to
 from pyovn.vswitch.sessions.descriptions import asked_ports, describe_port, lasted
 from pyovn.vswitch.sessions.session import Call, Handlers
 from pyovn.vswitch.tables.flow_mods import select
+from pyovn.vswitch.tables.transaction import Steps
 
 AT_ONCE = 100
 """The number of flows per message, which must not exceed 64 KiB."""
 
-IN_A_TURN = 5 * AT_ONCE
 NOT_COUNTED = (1 << 64) - 1
 
 
-def _selected(bridge: Bridge, message: of.FlowStatsRequest | of.AggregateRequest) -> Iterator[Rule]:
+def _selected(bridge: Bridge, message: of.FlowStatsRequest | of.AggregateRequest) -> Iterator[Rule | None]:
     rules = select(bridge, message.match, message.table, cookie=(message.cookie, message.cookie_mask))
     if (message.out_port, message.out_group) == (ports.NONE, ANY_GROUP):
         return rules
-    return (rule for rule in rules if leads_to(rule.actions, message.out_port, message.out_group))
+    return (rule if rule and leads_to(rule.actions, message.out_port, message.out_group) else None for rule in rules)
 
 
 class RestOfDump(Message, frozen=True):
-    """The flows from `start` on are still to be sent. This waits before a session's other requests, while the switch forwards packets."""
+    """Flows that are still to be sent. This waits before the session's other requests, but not before those of other sessions."""
 
-    rules: list[Rule]
-    start: int
+    rules: deque[Rule]
     is_plain: bool
 
 
-def _flows(call: Call, message: of.FlowStatsRequest) -> None:
+def _flows(call: Call, message: of.FlowStatsRequest) -> Steps:
     refresh(call.ofproto, call.now)
-    rules = sorted(_selected(call.bridge, message), key=lambda rule: (rule.table << 16) - rule.priority)
-    _some_flows(call, RestOfDump(rules, 0, message.is_plain))
+    by_place: defaultdict[tuple[int, int], list[Rule]] = defaultdict(list)
+    for rule in _selected(call.bridge, message):
+        if rule is not None:
+            by_place[rule.table, -rule.priority].append(rule)
+        yield
+    rules: deque[Rule] = deque()
+    for place in sorted(by_place):
+        rules += by_place.pop(place)
+        yield
+    _some_flows(call, RestOfDump(rules, message.is_plain))
 
 
 def _some_flows(call: Call, rest: RestOfDump) -> None:
-    rules, end = rest.rules, rest.start + IN_A_TURN
-    for start in range(rest.start, min(end, len(rules) or 1), AT_ONCE):
-        part = tuple([flow_stats(rule, call.now) for rule in rules[start : start + AT_ONCE]])
-        call.reply(of.FlowStatsReply(part, start + AT_ONCE < len(rules), rest.is_plain))
-    if end < len(rules):
-        call.session.waiting.appendleft((call.xid, RestOfDump(rules, end, rest.is_plain)))
+    part = tuple([flow_stats(rest.rules.popleft(), call.now) for _ in range(min(AT_ONCE, len(rest.rules)))])
+    call.reply(of.FlowStatsReply(part, bool(rest.rules), rest.is_plain))
+    if rest.rules and call.is_awaited:
+        call.session.waiting.appendleft((call.xid, rest))
 
 
 def flow_stats(rule: Rule, now: float) -> of.FlowStats:
@@ -64,10 +70,14 @@ def flow_stats(rule: Rule, now: float) -> of.FlowStats:
     )  # fmt: skip
 
 
-def _aggregate(call: Call, message: of.AggregateRequest) -> Message:
+def _aggregate(call: Call, message: of.AggregateRequest) -> Steps:
     refresh(call.ofproto, call.now)
-    rules = list(_selected(call.bridge, message))
-    return of.AggregateReply(sum(rule.packets for rule in rules), sum(rule.bytes for rule in rules), len(rules), message.is_plain)
+    packets = length = flows = 0
+    for rule in _selected(call.bridge, message):
+        if rule is not None:
+            packets, length, flows = packets + rule.packets, length + rule.bytes, flows + 1
+        yield
+    call.reply(of.AggregateReply(packets, length, flows, message.is_plain))
 
 
 def _port_stats(call: Call, message: of.PortStatsRequest) -> Message:

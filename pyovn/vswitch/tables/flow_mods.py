@@ -1,12 +1,10 @@
-"""Flow commands: add, modify and delete flows. Each can be undone, so that a failing bundle leaves the tables unchanged."""
+"""Flow commands: add, modify and delete flows, within a transaction."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
-from functools import partial
-from typing import Any
 
 from pyovn.openflow.action import Actions, GotoTable, Group, Meter
 from pyovn.openflow.error import Fault, OpenFlowError
@@ -16,31 +14,36 @@ from pyovn.packet import slot
 from pyovn.value import replace as replace_value
 from pyovn.vswitch.datapath.counters import settle
 from pyovn.vswitch.model import classifier
-from pyovn.vswitch.model.bridge import TABLES, Bridge, cookie_of, table_of
-from pyovn.vswitch.model.changes import invalidate, rule_change
-from pyovn.vswitch.model.flow_table import OpenFlowTable, TableSettings, to_evict
+from pyovn.vswitch.model.bridge import TABLES, Bridge, table_of
+from pyovn.vswitch.model.flow_table import TableSettings, to_evict
 from pyovn.vswitch.model.frozen_state import is_header
 from pyovn.vswitch.model.ofproto import Ofproto
-from pyovn.vswitch.model.rule import FlowChange, LearnedFlows, Rule, Use, conjunctions_of, leads_to, uses_of
+from pyovn.vswitch.model.rule import FlowChange, Rule, Use, conjunctions_of, leads_to, uses_of
+from pyovn.vswitch.tables.transaction import Steps, Transaction, finish
 
-Undo = Callable[[], None]
-
-_SEND_FLOW_REM, _CHECK_OVERLAP = int(FlowFlag.SEND_FLOW_REM), int(FlowFlag.CHECK_OVERLAP)
+_SEND_FLOW_REM, _CHECK_OVERLAP, _RESET_COUNTS = map(int, (FlowFlag.SEND_FLOW_REM, FlowFlag.CHECK_OVERLAP, FlowFlag.RESET_COUNTS))
 
 
-def change_flows(ofproto: Ofproto, bridge: Bridge, command: FlowMod, now: float) -> list[Undo]:
-    """Carry out a command; returns the functions that undo it, in order. Raises `OpenFlowError` without having changed anything."""
+def change_flows(ofproto: Ofproto, bridge: Bridge, command: FlowMod, now: float) -> None:
+    """Carry out a command at once. Raises `OpenFlowError` without having changed anything."""
+    transaction = Transaction(ofproto, bridge, now)
+    finish(transaction.run(flow_mod(transaction, command)))
+
+
+def flow_mod(transaction: Transaction, command: FlowMod) -> Steps:
+    """Carry out a command, or raise `OpenFlowError`."""
     check_table(command)
     if command.command is FlowCommand.ADD:
-        return _add(ofproto, bridge, command, now)
-    meant = list(_meant(bridge, command))
-    if command.command in (FlowCommand.DELETE, FlowCommand.DELETE_STRICT):
-        return [take_out(ofproto, bridge, rule, RemovedReason.DELETE) for rule in meant][::-1]
-    if not meant and command.may_add and not command.cookie_mask:
-        table = 0 if command.table == ALL_TABLES else command.table
-        return _add(ofproto, bridge, replace_value(command, table=table, cookie=command.new_cookie or command.cookie), now)
-    uses = checked_uses(bridge, command.actions)
-    return [_modify(ofproto, bridge, rule, command, uses, now=now) for rule in meant]
+        if int(command.flags) & _CHECK_OVERLAP:
+            yield from _refuse_overlap(transaction, command)
+        _add(transaction, command)
+    elif command.command in (FlowCommand.DELETE, FlowCommand.DELETE_STRICT):
+        for rule in _meant(transaction, command):
+            if rule is not None and leads_to(rule.actions, command.out_port, command.out_group):
+                take_out(transaction, rule, RemovedReason.DELETE)
+            yield
+    else:
+        yield from _modify_all(transaction, command)
 
 
 def check_table(command: FlowMod) -> None:
@@ -55,160 +58,125 @@ def check_table(command: FlowMod) -> None:
         raise OpenFlowError(Fault.OFPBIC_BAD_TABLE_ID, f"table {command.table} goes on to table {last.table}, which is not later")
 
 
-def checked_uses(bridge: Bridge, actions: Actions) -> tuple[Use, ...]:
+def checked_uses(transaction: Transaction, actions: Actions) -> tuple[Use, ...]:
     """What actions refer to; their groups and meters must exist."""
     uses = uses_of(actions)
     for use in uses:
-        if isinstance(use, Group) and use.group_id not in bridge.groups:
+        if isinstance(use, Group) and transaction.group(use.group_id) is None:
             raise OpenFlowError(Fault.OFPBAC_BAD_OUT_GROUP, f"group {use.group_id} does not exist")
-        if isinstance(use, Meter) and use.meter_id not in bridge.meters:
+        if isinstance(use, Meter) and transaction.meter(use.meter_id) is None:
             raise OpenFlowError(Fault.OFPMMFC_INVALID_METER, f"meter {use.meter_id} does not exist")
     return uses
 
 
-def _add(ofproto: Ofproto, bridge: Bridge, command: FlowMod, now: float) -> list[Undo]:
-    table, flags = table_of(bridge, command.table), int(command.flags)
-    if flags & _CHECK_OVERLAP and any(classifier.overlapping(table, command.match, command.priority)):
-        raise OpenFlowError(Fault.OFPFMFC_OVERLAP, "another flow of that priority overlaps")
+def _refuse_overlap(transaction: Transaction, command: FlowMod) -> Steps:
+    for rule in select(transaction.bridge, Match(), command.table):
+        if rule and rule.priority == command.priority and transaction.has(rule) and classifier.overlap(rule.match, command.match):
+            raise OpenFlowError(Fault.OFPFMFC_OVERLAP, "another flow of that priority overlaps")
+        yield
+
+
+def _add(transaction: Transaction, command: FlowMod) -> None:
+    table, flags, now = table_of(transaction.bridge, command.table), int(command.flags), transaction.now
     rule = Rule(
         command.table, command.match, command.priority, command.actions, command.cookie,
-        command.idle_timeout, command.hard_timeout, flags, command.importance,
-        created=now, modified=now, used=now, conjunctions=conjunctions_of(command.actions), uses=checked_uses(bridge, command.actions),
+        command.idle_timeout, command.hard_timeout, flags, command.importance, created=now, modified=now, used=now,
+        conjunctions=conjunctions_of(command.actions), uses=checked_uses(transaction, command.actions),
     )  # fmt: skip
-    undo: list[Undo] = [partial(_discard, ofproto, bridge, rule)]
-    old = classifier.find(table, command.match, command.priority)
+    old = next(filter(transaction.has, classifier.find(table, command.match, command.priority)), None)
     if old is not None:
         # A flow that replaces another keeps its counters (OpenFlow 1.3.5, 6.4).
-        settle(ofproto)
+        settle(transaction.ofproto)
         rule.used = old.used
-        if not flags & FlowFlag.RESET_COUNTS:
-            rule.packets, rule.bytes, old.heir = old.packets, old.bytes, rule
-        _discard(ofproto, bridge, old)
-        undo.append(partial(_put_in, ofproto, bridge, old))
-    elif table.settings.limit is not None and table.count >= table.settings.limit:
-        undo.append(_evict(ofproto, bridge, table))
-    _put_in(ofproto, bridge, rule)
-    if bridge.is_monitored:
-        bridge.journal.append(FlowChange(FlowEvent.ADDED, rule))
-    return undo
+        transaction.remove(old, None if flags & _RESET_COUNTS else rule)
+    elif table.settings.limit is not None and transaction.count(command.table) >= table.settings.limit:
+        _evict(transaction, command.table)
+    transaction.add(rule)
+    if transaction.bridge.is_monitored:
+        transaction.journal.append(FlowChange(FlowEvent.ADDED, rule))
 
 
-def _evict(ofproto: Ofproto, bridge: Bridge, table: OpenFlowTable) -> Undo:
-    settle(ofproto)
-    rule = to_evict(table)
+def _evict(transaction: Transaction, table: int) -> None:
+    settle(transaction.ofproto)
+    rule = to_evict(transaction.bridge.tables[table], transaction.has)
     if rule is None:
-        raise OpenFlowError(Fault.OFPFMFC_TABLE_FULL, f"the table has {table.count} flows")
-    return take_out(ofproto, bridge, rule, RemovedReason.EVICTION)
+        raise OpenFlowError(Fault.OFPFMFC_TABLE_FULL, f"the table has {transaction.count(table)} flows")
+    take_out(transaction, rule, RemovedReason.EVICTION)
 
 
-def configure_table(ofproto: Ofproto, bridge: Bridge, number: int, settings: TableSettings) -> None:
+def configure_table(ofproto: Ofproto, bridge: Bridge, number: int, settings: TableSettings, now: float) -> None:
     """Apply a row of `Flow_Table`; flows beyond a new limit are evicted if that is allowed."""
     table = table_of(bridge, number)
     if settings != table.settings:
         table.settings, table.given_name = settings, "" if settings.name else table.given_name
+        transaction = Transaction(ofproto, bridge, now)
         with suppress(OpenFlowError):
-            while settings.limit is not None and table.count > settings.limit:
-                _evict(ofproto, bridge, table)
+            while settings.limit is not None and transaction.count(number) > settings.limit:
+                _evict(transaction, number)
+        finish(transaction.run())
 
 
-def _modify(ofproto: Ofproto, bridge: Bridge, old: Rule, command: FlowMod, uses: tuple[Use, ...], *, now: float) -> Undo:
-    settle(ofproto)
-    cookie = old.cookie if command.new_cookie is None else command.new_cookie
-    new = replace(old, actions=command.actions, conjunctions=conjunctions_of(command.actions), uses=uses, cookie=cookie, modified=now)
-    if command.flags & FlowFlag.RESET_COUNTS:
-        new.packets = new.bytes = 0
-    else:
-        old.heir = new
-    if bridge.is_monitored and (new.actions, new.cookie) != (old.actions, old.cookie):
-        bridge.journal.append(FlowChange(FlowEvent.MODIFIED, new, old_actions=old.actions))
-    _exchange(ofproto, bridge, old, new)
-    return partial(_exchange, ofproto, bridge, new, old)
+def _modify_all(transaction: Transaction, command: FlowMod) -> Steps:
+    meant: list[Rule] = []
+    for rule in _meant(transaction, command):
+        meant += () if rule is None else (rule,)
+        yield
+    if not meant and command.may_add and not command.cookie_mask:
+        table, cookie = 0 if command.table == ALL_TABLES else command.table, command.new_cookie or command.cookie
+        yield from flow_mod(transaction, replace_value(command, command=FlowCommand.ADD, table=table, cookie=cookie))
+        return
+    uses = checked_uses(transaction, command.actions)
+    for rule in filter(transaction.has, meant):
+        _modify(transaction, rule, command, uses)
+        yield
 
 
-def _exchange(ofproto: Ofproto, bridge: Bridge, old: Rule, new: Rule) -> None:
-    _discard(ofproto, bridge, old)
-    _put_in(ofproto, bridge, new)
+def _modify(transaction: Transaction, old: Rule, command: FlowMod, uses: tuple[Use, ...]) -> None:
+    settle(transaction.ofproto)
+    new = replace(
+        old, actions=command.actions, conjunctions=conjunctions_of(command.actions), uses=uses, modified=transaction.now,
+        cookie=old.cookie if command.new_cookie is None else command.new_cookie, packets=0, bytes=0, heir=None,
+    )  # fmt: skip
+    if transaction.bridge.is_monitored and (new.actions, new.cookie) != (old.actions, old.cookie):
+        transaction.journal.append(FlowChange(FlowEvent.MODIFIED, new, old_actions=old.actions))
+    transaction.remove(old, None if int(command.flags) & _RESET_COUNTS else new)
+    transaction.add(new)
 
 
-def _put_in(ofproto: Ofproto, bridge: Bridge, rule: Rule) -> None:
-    rule.removed, rule.heir = False, None
-    classifier.insert(table_of(bridge, rule.table), rule)
-    bridge.by_cookie.setdefault(rule.cookie, set()).add(rule)
-    for use in rule.uses:
-        bridge.users.setdefault(use, set()).add(rule)
-    if rule.idle_timeout or rule.hard_timeout:
-        start_timer(ofproto, bridge, rule)
-    _touch(ofproto, bridge, rule)
+def take_out(transaction: Transaction, rule: Rule, reason: RemovedReason) -> None:
+    """Remove a flow."""
+    transaction.remove(rule)
+    if transaction.bridge.is_monitored or rule.flags & _SEND_FLOW_REM:
+        transaction.journal.append(FlowChange(FlowEvent.DELETED, rule, reason))
 
 
-def start_timer(ofproto: Ofproto, bridge: Bridge, rule: Rule) -> None:
-    """A flow has a new timeout."""
-    bridge.timed.add(rule)
-    ofproto.rules_at = min(ofproto.rules_at, rule.expires)
+def _meant(transaction: Transaction, command: FlowMod) -> Iterator[Rule | None]:
+    """The flows that a modify or delete command matches; see `select`."""
+    priority = command.priority if command.command in (FlowCommand.MODIFY_STRICT, FlowCommand.DELETE_STRICT) else None
+    for rule in select(transaction.bridge, command.match, command.table, priority=priority, cookie=(command.cookie, command.cookie_mask)):
+        yield rule if rule is not None and transaction.has(rule) else None
 
 
-def _discard(ofproto: Ofproto, bridge: Bridge, rule: Rule) -> None:
-    rule.removed = True
-    classifier.remove(bridge.tables[rule.table], rule)
-    _unlist(bridge.by_cookie, rule.cookie, rule)
-    for use in rule.uses:
-        _unlist(bridge.users, use, rule)
-        if isinstance(use, LearnedFlows) and use not in bridge.users:
-            bridge.unused.add(use)
-    bridge.timed.discard(rule)
-    _touch(ofproto, bridge, rule)
-
-
-def _unlist(index: dict[Any, set[Rule]], key: object, rule: Rule) -> None:
-    index[key].discard(rule)
-    if not index[key]:
-        del index[key]
-
-
-def _touch(ofproto: Ofproto, bridge: Bridge, rule: Rule) -> None:
-    invalidate(ofproto.changes, rule_change(bridge.name, rule.table, rule.match))
-    if rule.cookie in bridge.counted_cookies:
-        invalidate(ofproto.changes, cookie_of(bridge, rule.cookie))
-
-
-def take_out(ofproto: Ofproto, bridge: Bridge, rule: Rule, reason: RemovedReason) -> Undo:
-    """Remove a flow; returns a function that restores it."""
-    _discard(ofproto, bridge, rule)
-    if bridge.is_monitored or rule.flags & _SEND_FLOW_REM:
-        bridge.journal.append(FlowChange(FlowEvent.DELETED, rule, reason))
-    return partial(_put_in, ofproto, bridge, rule)
-
-
-def _meant(bridge: Bridge, command: FlowMod) -> Iterator[Rule]:
-    """The flows that a modify or delete command matches."""
-    strict = command.command in (FlowCommand.MODIFY_STRICT, FlowCommand.DELETE_STRICT)
-    deletes = command.command in (FlowCommand.DELETE, FlowCommand.DELETE_STRICT)
-    priority = command.priority if strict else None
-    for rule in select(bridge, command.match, command.table, priority=priority, cookie=(command.cookie, command.cookie_mask)):
-        if not deletes or leads_to(rule.actions, command.out_port, command.out_group):
-            yield rule
-
-
-def select(bridge: Bridge, match: Match, table: int, *, priority: int | None = None, cookie: tuple[int, int] = (0, 0)) -> Iterator[Rule]:
-    """The flows of one table or all: with a priority, the one with exactly this match; else all that are at least as specific."""
+def select(
+    bridge: Bridge, match: Match, table: int, *, priority: int | None = None, cookie: tuple[int, int] = (0, 0)
+) -> Iterator[Rule | None]:
+    """The flows of one table or all, visible or not: with a priority, those with exactly this match; else all that are at least as
+    specific. None stands for another flow that had to be looked at, so that the caller can pause."""
     if priority is None and _ETHERNET in match.terms:
         # A flow that matches on a header implies this packet type.
-        others = select(bridge, Match(tuple(term for term in match.terms if term != _ETHERNET)), table, cookie=cookie)
-        yield from (rule for rule in others if any(term == _ETHERNET or is_header(term[0]) for term in rule.match.terms))
+        for rule in select(bridge, Match(tuple(term for term in match.terms if term != _ETHERNET)), table, cookie=cookie):
+            yield rule if rule and any(term == _ETHERNET or is_header(term[0]) for term in rule.match.terms) else None
         return
     wanted, mask = cookie
     if mask == _WHOLE_COOKIE and priority is None:
-        same = bridge.by_cookie.get(wanted, ())
-        yield from (rule for rule in tuple(same) if table in (ALL_TABLES, rule.table) and is_within(rule.match, match))
+        for rule in tuple(bridge.by_cookie.get(wanted, ())):
+            yield rule if table in (ALL_TABLES, rule.table) and is_within(rule.match, match) else None
         return
-    numbers = sorted(bridge.tables) if table == ALL_TABLES else [table] if table in bridge.tables else []
-    for number in numbers:
-        if priority is None:
-            found: Iterable[Rule] = classifier.within(bridge.tables[number], match)
-        else:
-            exact = classifier.find(bridge.tables[number], match, priority)
-            found = () if exact is None else (exact,)
-        yield from [rule for rule in found if (rule.cookie ^ wanted) & mask == 0]
+    for number in sorted(bridge.tables) if table == ALL_TABLES else [table] if table in bridge.tables else []:
+        flows = bridge.tables[number]
+        found: Iterable[Rule | None] = classifier.within(flows, match) if priority is None else classifier.find(flows, match, priority)
+        for rule in found:
+            yield rule if rule and (rule.cookie ^ wanted) & mask == 0 else None
 
 
 _WHOLE_COOKIE = 0xFFFFFFFFFFFFFFFF

@@ -1,4 +1,4 @@
-"""Group and meter commands, which can be undone like flow commands."""
+"""Group and meter commands, within a transaction."""
 
 from __future__ import annotations
 
@@ -8,22 +8,24 @@ from pyovn.openflow.message import ALL_GROUPS, ALL_METERS, Bucket, GroupCommand,
 from pyovn.openflow.messages.groups import BUCKET_ALL, BUCKET_FIRST, BUCKET_LAST
 from pyovn.value import replace
 from pyovn.vswitch.model import meters
-from pyovn.vswitch.model.bridge import Bridge, GroupEntry, group_of, meter_of
-from pyovn.vswitch.model.changes import invalidate
-from pyovn.vswitch.model.ofproto import Ofproto
-from pyovn.vswitch.tables.flow_mods import Undo, take_out
+from pyovn.vswitch.model.bridge import GroupEntry
+from pyovn.vswitch.tables.flow_mods import take_out
+from pyovn.vswitch.tables.transaction import Steps, Transaction
 
 MAX_GROUPS = 0xFFFFFF00
 
 
-def change_group(ofproto: Ofproto, bridge: Bridge, command: GroupMod, now: float) -> list[Undo]:
-    """Carry out a group command; see `flow_mods.change_flows`. Deleting a group deletes the flows that refer to it."""
+def group_mod(transaction: Transaction, command: GroupMod) -> Steps:
+    """Carry out a group command, or raise `OpenFlowError`. Deleting a group deletes the flows that refer to it."""
     kind = command.command
     if kind is GroupCommand.DELETE:
-        return _delete(ofproto, bridge, command.group_id)
+        for number in transaction.bridge.groups | transaction.groups if command.group_id == ALL_GROUPS else [command.group_id]:
+            transaction.groups[number] = None
+            yield from _delete_users(transaction, Group(number), RemovedReason.GROUP_DELETE)
+        return
     if command.group_id >= MAX_GROUPS:
         raise OpenFlowError(Fault.OFPGMFC_INVALID_GROUP, f"group {command.group_id} is out of range")
-    old = bridge.groups.get(command.group_id)
+    old = transaction.group(command.group_id)
     if kind is GroupCommand.ADD and old is not None:
         raise OpenFlowError(Fault.OFPGMFC_GROUP_EXISTS, f"group {command.group_id} exists")
     if old is None and kind not in (GroupCommand.ADD, GroupCommand.ADD_OR_MODIFY):
@@ -38,11 +40,11 @@ def change_group(ofproto: Ofproto, bridge: Bridge, command: GroupMod, now: float
         if command.type is GroupType.INDIRECT and len(command.buckets) != 1:
             raise OpenFlowError(Fault.OFPGMFC_INVALID_GROUP, "an indirect group has one bucket")
         config = replace(command, command=GroupCommand.ADD, buckets=_numbered(command.buckets))
-    new = GroupEntry(config, now)
+    new = GroupEntry(config, transaction.now)
     if old is not None:
         new.created, new.tally = old.created, old.tally
         new.buckets.update((bucket.bucket_id, old.buckets[bucket.bucket_id]) for bucket in config.buckets)
-    return [_place_group(ofproto, bridge, command.group_id, new)]
+    transaction.groups[command.group_id] = new
 
 
 def _numbered(buckets: tuple[Bucket, ...]) -> tuple[Bucket, ...]:
@@ -78,59 +80,24 @@ def _position(buckets: tuple[Bucket, ...], bucket_id: int) -> int:
     raise OpenFlowError(Fault.OFPGMFC_UNKNOWN_BUCKET, f"bucket {bucket_id} does not exist")
 
 
-def _delete(ofproto: Ofproto, bridge: Bridge, group_id: int) -> list[Undo]:
-    doomed = list(bridge.groups) if group_id == ALL_GROUPS else [group_id] if group_id in bridge.groups else []
-    undo: list[Undo] = []
-    for number in doomed:
-        undo.append(_place_group(ofproto, bridge, number, None))
-        undo += (take_out(ofproto, bridge, rule, RemovedReason.GROUP_DELETE) for rule in tuple(bridge.users.get(Group(number), ())))
-    return undo[::-1]
+def _delete_users(transaction: Transaction, use: Group | Meter, reason: RemovedReason) -> Steps:
+    for rule in filter(transaction.has, tuple(transaction.bridge.users.get(use, ()))):
+        take_out(transaction, rule, reason)
+        yield
 
 
-def _place_group(ofproto: Ofproto, bridge: Bridge, group_id: int, group: GroupEntry | None) -> Undo:
-    old = bridge.groups.get(group_id)
-    if group is None:
-        del bridge.groups[group_id]
-    else:
-        bridge.groups[group_id] = group
-    invalidate(ofproto.changes, group_of(bridge, group_id))
-
-    def undo() -> None:
-        _place_group(ofproto, bridge, group_id, old)
-
-    return undo
-
-
-def change_meter(ofproto: Ofproto, bridge: Bridge, command: MeterMod, now: float) -> list[Undo]:
-    """Carry out a meter command. Deleting a meter deletes the flows that refer to it."""
-    known = command.meter_id in bridge.meters
+def meter_mod(transaction: Transaction, command: MeterMod) -> Steps:
+    """Carry out a meter command, or raise `OpenFlowError`. Deleting a meter deletes the flows that refer to it."""
     if command.command is MeterCommand.DELETE:
-        doomed = list(bridge.meters) if command.meter_id == ALL_METERS else [command.meter_id] if known else []
-        return [undo for number in doomed for undo in _delete_meter(ofproto, bridge, number)][::-1]
+        for number in transaction.bridge.meters | transaction.meters if command.meter_id == ALL_METERS else [command.meter_id]:
+            transaction.meters[number] = None
+            yield from _delete_users(transaction, Meter(number), RemovedReason.METER_DELETE)
+        return
+    known = transaction.meter(command.meter_id) is not None
     if not 0 < command.meter_id <= 0xFFFF0000 and command.meter_id != meters.CONTROLLER_METER:
         raise OpenFlowError(Fault.OFPMMFC_INVALID_METER, f"meter {command.meter_id} is out of range")
     if command.command is MeterCommand.ADD and known:
         raise OpenFlowError(Fault.OFPMMFC_METER_EXISTS, f"meter {command.meter_id} exists")
     if command.command is MeterCommand.MODIFY and not known:
         raise OpenFlowError(Fault.OFPMMFC_UNKNOWN_METER, f"meter {command.meter_id} does not exist")
-    made = meters.make(command.meter_id, command.flags, command.bands, now)
-    return [_place_meter(ofproto, bridge, command.meter_id, made)]
-
-
-def _delete_meter(ofproto: Ofproto, bridge: Bridge, meter_id: int) -> list[Undo]:
-    undo = [take_out(ofproto, bridge, rule, RemovedReason.METER_DELETE) for rule in tuple(bridge.users.get(Meter(meter_id), ()))]
-    return [*undo, _place_meter(ofproto, bridge, meter_id, None)]
-
-
-def _place_meter(ofproto: Ofproto, bridge: Bridge, meter_id: int, meter: meters.MeterState | None) -> Undo:
-    old = bridge.meters.get(meter_id)
-    if meter is None:
-        del bridge.meters[meter_id]
-    else:
-        bridge.meters[meter_id] = meter
-    invalidate(ofproto.changes, meter_of(bridge, meter_id))
-
-    def undo() -> None:
-        _place_meter(ofproto, bridge, meter_id, old)
-
-    return undo
+    transaction.meters[command.meter_id] = meters.make(command.meter_id, command.flags, command.bands, transaction.now)

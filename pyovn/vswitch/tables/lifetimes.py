@@ -11,24 +11,31 @@ from pyovn.vswitch.datapath.megaflow import ShortenTimeouts
 from pyovn.vswitch.model import classifier
 from pyovn.vswitch.model.bridge import Bridge, table_of
 from pyovn.vswitch.model.ofproto import Ofproto
-from pyovn.vswitch.tables.flow_mods import change_flows, start_timer, take_out
+from pyovn.vswitch.model.rule import Rule
+from pyovn.vswitch.tables.flow_mods import change_flows, take_out
+from pyovn.vswitch.tables.transaction import Steps, Transaction, finish, start_timer
 
 
 def learn_rule(ofproto: Ofproto, bridge: Bridge, command: FlowMod, *, limit: int, now: float) -> None:
-    """Add or refresh a learned flow, if its limit and that of its table allow it."""
-    old = classifier.find(table_of(bridge, command.table), command.match, command.priority)
+    """Add or refresh a learned flow, if its limit and that of its table allow it, and no transaction is changing that flow."""
+    alike = _alike(bridge, command)
+    old = next((rule for rule in alike if rule.visibility.is_visible), None)
     if old is not None and old.actions == command.actions and old.cookie == command.cookie:
         old.modified = now
-    elif may_learn(bridge, command, limit):
+    elif may_learn(bridge, command, limit) and all(rule.visibility.is_visible == rule.visibility.stays for rule in alike):
         with suppress(OpenFlowError):
             change_flows(ofproto, bridge, command, now)
 
 
 def may_learn(bridge: Bridge, command: FlowMod, limit: int) -> bool:
     """Whether the flow replaces another, or its table has fewer than `limit` flows with its cookie."""
-    if not limit or classifier.find(table_of(bridge, command.table), command.match, command.priority) is not None:
+    if not limit or any(rule.visibility.is_visible for rule in _alike(bridge, command)):
         return True
-    return sum(rule.table == command.table for rule in bridge.by_cookie.get(command.cookie, ())) < limit
+    return sum(rule.table == command.table and rule.visibility.is_visible for rule in bridge.by_cookie.get(command.cookie, ())) < limit
+
+
+def _alike(bridge: Bridge, command: FlowMod) -> list[Rule]:
+    return classifier.find(table_of(bridge, command.table), command.match, command.priority)
 
 
 def shorten_timeouts(ofproto: Ofproto, op: ShortenTimeouts) -> None:
@@ -43,16 +50,20 @@ def shorten_timeouts(ofproto: Ofproto, op: ShortenTimeouts) -> None:
 def expire_rules(ofproto: Ofproto, now: float) -> None:
     """Remove the flows whose time has passed, by counters that are up to date."""
     for bridge in ofproto.bridges.values():
+        transaction = Transaction(ofproto, bridge, now)
         for rule in [rule for rule in bridge.timed if now >= rule.expires]:
             is_hard = rule.hard_timeout and now >= rule.modified + rule.hard_timeout
-            take_out(ofproto, bridge, rule, RemovedReason.HARD_TIMEOUT if is_hard else RemovedReason.IDLE_TIMEOUT)
+            take_out(transaction, rule, RemovedReason.HARD_TIMEOUT if is_hard else RemovedReason.IDLE_TIMEOUT)
+        finish(transaction.run())
     ofproto.rules_at = min((rule.expires for bridge in ofproto.bridges.values() for rule in bridge.timed), default=NEVER)
 
 
-def delete_learned(ofproto: Ofproto, bridge: Bridge) -> None:
+def delete_learned(transaction: Transaction) -> Steps:
     """Remove the learned flows whose last `learn(delete_learned)` action is gone."""
+    bridge = transaction.bridge
     while bridge.unused:
-        learned = bridge.unused.pop()
+        learned, _ = bridge.unused.popitem()
         for rule in () if learned in bridge.users else tuple(bridge.by_cookie.get(learned.cookie, ())):
-            if rule.table == learned.table:
-                take_out(ofproto, bridge, rule, RemovedReason.DELETE)
+            if rule.table == learned.table and transaction.has(rule):
+                take_out(transaction, rule, RemovedReason.DELETE)
+            yield

@@ -1,0 +1,178 @@
+"""The longest turn of each daemon's loop with a large host, the cost of one more port, and that of an idle switch.
+
+    python bench/turns.py [PORTS [TUNNELS [FLOWS]]]
+    unshare --net python bench/turns.py --veth [PORTS [TUNNELS [FLOWS]]]
+
+The host has so many VMs on switches of 50, and so many tunnels; ACLs on a set of 5,000 addresses then add so many flows. All times are
+processor time; a turn is one iteration of a loop. The devices are dummies, or with `--veth` the kernel's, which needs root.
+"""
+
+from __future__ import annotations
+
+import argparse
+import mmap
+import os
+import runpy
+import socket
+import statistics
+import subprocess
+import sys
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, closing
+from itertools import pairwise
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from cloud import rest
+from host import OURS
+from reference import transact
+from tenants import Central, Host, Node, addresses
+
+from pyovn.ovsdb.operation import Insert, Named
+from pyovn.ovsdb.wire import operation_to_json
+from pyovn.runtime.io.loop import Loop
+from pyovn.schemas import sb
+
+SET = 5000
+ON_A_SWITCH = 50
+AT_ONCE = 200
+IDLE_S = 10
+
+
+def longest_in(file: Path) -> memoryview[float]:
+    """A number of seconds that processes share."""
+    with file.open("r+b") as opened:
+        return memoryview(mmap.mmap(opened.fileno(), 8)).cast("d")
+
+
+def run_watched(file: str, program: str, *words: str) -> None:
+    """Be a daemon that notes its longest turn in a file."""
+    longest, wait, began = longest_in(Path(file)), Loop._dispatch, [0.0]
+
+    def timed(loop: Loop, wait_s: float) -> None:
+        now = time.thread_time()
+        longest[0], began[0] = max(longest[0], now - (began[0] or now)), now
+        wait(loop, wait_s)
+
+    Loop._dispatch = timed  # type: ignore[assignment, method-assign]
+    sys.argv = [program, *words]
+    runpy.run_module(f"pyovn.programs.{program.replace('-', '_')}", run_name="__main__")
+
+
+class Watched(Node):
+    """A machine whose daemons note their longest turns."""
+
+    def start(self, name: str, *command: str | Path) -> subprocess.Popen[bytes]:
+        (file := self.path / f"{name}.turn").write_bytes(bytes(8))
+        return super().start(name, sys.executable, __file__, "--watched", file, Path(command[0]).name, *command[1:])
+
+    def take_turns(self) -> Iterator[str]:
+        """The longest turn of each daemon since the last call."""
+        for name in sorted(self.running):
+            longest = longest_in(self.path / f"{name}.turn")
+            yield f"{name} {1e3 * longest[0]:4.0f}"
+            longest[0] = 0.0
+
+
+class WatchedCentral(Watched, Central):
+    """The central node."""
+
+
+class DummyHost(Watched, Host):
+    """A host with dummy devices."""
+
+
+class VethHost(DummyHost):
+    """A host with the kernel's devices."""
+
+    def daemon(self, name: str, program: str, *words: str | Path) -> None:
+        super().daemon(name, program, *(word for word in words if word not in ("--enable-dummy=override", "--disable-system")))
+
+    def plug(self, ports: Sequence[str]) -> None:
+        subprocess.run(["ip", "-batch", "-"], input="".join(f"link add {port} type veth\n" for port in ports), text=True, check=True)
+        self.vsctl(
+            *(word for port in ports for word in f"-- add-port br-int {port} -- set Interface {port} external_ids:iface-id={port}".split())
+        )
+
+
+def describe(central: Central, ports: int, tunnels: int) -> list[str]:
+    """The network and the other hosts; returns the names of the ports."""
+    places = [divmod(number, ON_A_SWITCH) for number in range(ports)]
+    words = [word for switch in sorted({switch for switch, _ in places}) for word in ("--", "ls-add", f"s{switch}")]
+    for switch, number in places:
+        name, own = f"p{switch}-{number}", addresses(switch, number)
+        words += ["--", "lsp-add", f"s{switch}", name, "--", "lsp-set-addresses", name, own, "--", "lsp-set-port-security", name, own]
+    members = ",".join(f"172.{16 + number // 250}.{number % 250}.7" for number in range(SET))
+    central.nbctl(*words, "--", "create", "Address_Set", "name=many", f"addresses={members}")
+    central.compile()
+    for number in range(tunnels):
+        encap = Insert(sb.Encap, {"type": "geneve", "ip": f"198.18.{number >> 8}.{number & 255}", "chassis_name": f"far{number}"}, "e")
+        chassis = Insert(sb.Chassis, {"name": f"far{number}", "encaps": (Named("e"),)})
+        transact(central.sb, sb.SCHEMA, [operation_to_json(encap), operation_to_json(chassis)])
+    return [f"p{switch}-{number}" for switch, number in places]
+
+
+def phases(central: Central, host: Host, asked: argparse.Namespace) -> Iterator[str]:
+    """Do one thing after another; the name of each when it is done."""
+    ports = describe(central, asked.ports, asked.tunnels)
+    host.begin(0, central.remote("sb"), ports[:-AT_ONCE] or ports[:1])
+    host.daemon("agent", "ovn-controller", host.remote("db"))
+    host.await_installed(ports[0])
+    yield "first start"
+    # An ACL that allows has two flows for each address.
+    acls = [f"-- acl-add s0 to-lport {n} ip4.src==$many&&tcp.dst=={n} allow-related" for n in range(1, asked.flows // SET // 2 + 1)]
+    central.nbctl(*" ".join(acls).split(), "--", "sync")
+    yield f"{asked.flows} more flows"
+    host.plug(more := ports[-AT_ONCE:] if len(ports) > AT_ONCE else ports[1:])
+    host.await_installed(ports[-1])
+    yield f"{len(more)} more ports"
+    host.run("ovs-ofctl", "dump-flows", "br-int")
+    yield "dump-flows"
+    for name, program, options in (
+        ("agent", "ovn-controller", ()),
+        ("switch", "ovs-vswitchd", ("--enable-dummy=override", "--disable-system")),
+    ):
+        host.running[name].kill()
+        host.stop(name)
+        host.daemon(name, program, *options, host.remote("db"))
+        yield f"restart of the {name}"
+    central.nbctl("acl-del", "s0")
+    yield f"{asked.flows} flows less"
+
+
+def one_more_port(host: Host) -> float:
+    """What a port that nothing is bound to costs the switch, in seconds."""
+    spent = [rest(lambda: host.cpu_s("switch"))]
+    for number in range(5):
+        host.plug([f"more{number}"])
+        spent.append(rest(lambda: host.cpu_s("switch")))
+    return statistics.median(after - before for before, after in pairwise(spent))
+
+
+def main() -> None:
+    """Measure, and print."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--veth", action="store_true")
+    for name, default in (("ports", 1000), ("tunnels", 1000), ("flows", 200_000)):
+        parser.add_argument(name, type=int, nargs="?", default=default)
+    asked = parser.parse_args()
+    if asked.veth and (os.geteuid() or len(socket.if_nameindex()) > 1):
+        parser.error("--veth needs root, and a network namespace of its own")
+    with TemporaryDirectory(prefix="turns") as work, ExitStack() as nodes:
+        central = nodes.enter_context(closing(WatchedCentral(Path(work, "central"), OURS)))
+        host = nodes.enter_context(closing((VethHost if asked.veth else DummyHost)(Path(work, "host"), OURS)))
+        central.begin()
+        print("longest turns in ms")
+        for name in phases(central, host, asked):
+            central.nbctl("--wait=hv", "sync")
+            rest(lambda: host.cpu_s("agent", "switch"))
+            print(f"{name:24}", *host.take_turns(), *central.take_turns(), sep="  ", flush=True)
+        print(f"one more port costs the switch {1e3 * one_more_port(host):.1f} ms")
+        before = host.cpu_s("switch")
+        time.sleep(IDLE_S)
+        print(f"the idle switch takes {100 * (host.cpu_s('switch') - before) / IDLE_S:.2f} % of a core")
+
+
+if __name__ == "__main__":
+    run_watched(*sys.argv[2:]) if sys.argv[1:2] == ["--watched"] else main()

@@ -1,0 +1,178 @@
+"""Changes of a bridge's flows, groups and meters that packets see all at once, or never.
+
+A transaction may take many turns of the switch. New flows are in their tables from the start but invisible, and removed ones stay visible.
+Each kind shares one `Visibility`, which the commit turns over. Flows that nobody sees are cleared away afterwards.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Iterable, Iterator
+from typing import Any, TypeAlias, TypeVar
+
+from pyovn.vswitch.model import classifier
+from pyovn.vswitch.model.bridge import Bridge, GroupEntry, cookie_of, group_of, meter_of, table_of
+from pyovn.vswitch.model.changes import Dependency, invalidate, rule_change
+from pyovn.vswitch.model.meters import MeterState
+from pyovn.vswitch.model.ofproto import Ofproto
+from pyovn.vswitch.model.rule import GONE, FlowChange, LearnedFlows, Rule, Visibility
+
+T = TypeVar("T")
+
+Steps: TypeAlias = Iterator[None]
+"""Work that may pause at each None, which comes after about as much time as one flow takes."""
+
+
+def finish(steps: Iterable[None]) -> None:
+    """Do all of some work without a pause."""
+    deque(steps, 0)
+
+
+class Transaction:
+    """One change. While it pauses, others may change only the flows that it has not touched."""
+
+    def __init__(self, ofproto: Ofproto, bridge: Bridge, now: float) -> None:
+        self.ofproto, self.bridge, self.now = ofproto, bridge, now
+        self.journal: list[FlowChange] = []
+        self.groups: dict[int, GroupEntry | None] = {}
+        """The changed ones; None for those that are deleted."""
+        self.meters: dict[int, MeterState | None] = {}
+        self._coming, self._going = Visibility(is_visible=False, stays=True), Visibility(is_visible=True, stays=False)
+        self._added: list[Rule] = []
+        self._removed: list[Rule] = []
+        self._growth: dict[int, int] = {}
+        self._touched: dict[Dependency, None] = {}
+        self._cookies: set[int] = set()
+        self._unused: dict[LearnedFlows, None] = {}
+
+    # The bridge as it will be
+
+    def has(self, rule: Rule) -> bool:
+        """Whether a flow is in its table."""
+        return rule.visibility is self._coming or (rule.visibility.is_visible and rule.visibility.stays)
+
+    def count(self, table: int) -> int:
+        """The number of flows in a table."""
+        return table_of(self.bridge, table).count + self._growth.get(table, 0)
+
+    def group(self, number: int) -> GroupEntry | None:
+        """A group, if it exists."""
+        return self.groups.get(number, self.bridge.groups.get(number))
+
+    def meter(self, number: int) -> MeterState | None:
+        """A meter, if it exists."""
+        return self.meters.get(number, self.bridge.meters.get(number))
+
+    # Changes
+
+    def add(self, rule: Rule) -> None:
+        """Add a flow; one with equal match and priority must have been removed before."""
+        bridge, rule.visibility = self.bridge, self._coming
+        classifier.insert(table_of(bridge, rule.table), rule)
+        bridge.by_cookie.setdefault(rule.cookie, {})[rule] = None
+        for use in rule.uses:
+            bridge.users.setdefault(use, {})[rule] = None
+        if rule.idle_timeout or rule.hard_timeout:
+            start_timer(self.ofproto, bridge, rule)
+        self._added.append(rule)
+        self._touch(rule, 1)
+
+    def remove(self, rule: Rule, heir: Rule | None = None) -> None:
+        """Remove a flow; `heir` gets its counters."""
+        rule.heir = heir
+        if rule.visibility is self._coming:
+            _discard(self.bridge, rule)
+        else:
+            rule.visibility = self._going
+            self._removed.append(rule)
+        for use in rule.uses:
+            if isinstance(use, LearnedFlows):
+                self._unused[use] = None
+        self._touch(rule, -1)
+
+    def _touch(self, rule: Rule, growth: int) -> None:
+        self._growth[rule.table] = self._growth.get(rule.table, 0) + growth
+        self._touched[rule_change(self.bridge.name, rule.table, rule.match)] = None
+        self._cookies.add(rule.cookie)
+
+    # The end
+
+    def run(self, changes: Iterable[None] = (), *, is_trial: bool = False) -> Steps:
+        """Make changes and commit them. Nothing is changed if they raise an exception, or in a trial."""
+        try:
+            yield from changes
+        except Exception:
+            yield from self._abort()
+            raise
+        yield from self._abort() if is_trial else self._commit()
+
+    def _commit(self) -> Steps:
+        self._publish()
+        while self._removed:
+            rule = self._removed.pop()
+            _discard(self.bridge, rule)
+            _bequeath(rule)
+            yield
+
+    def _abort(self) -> Steps:
+        self._coming.stays, self._going.stays = False, True
+        while self._added:
+            if not (rule := self._added.pop()).removed:
+                _discard(self.bridge, rule)
+            yield
+
+    def _publish(self) -> None:
+        bridge, changes = self.bridge, self.ofproto.changes
+        self._coming.is_visible, self._going.is_visible = True, False
+        for number, growth in self._growth.items():
+            bridge.tables[number].count += growth
+        for what in self._touched:
+            invalidate(changes, what)
+        for cookie in self._cookies & bridge.counted_cookies:
+            invalidate(changes, cookie_of(bridge, cookie))
+        for number, group in self.groups.items():
+            _place(bridge.groups, number, group)
+            invalidate(changes, group_of(bridge, number))
+        for number, meter in self.meters.items():
+            _place(bridge.meters, number, meter)
+            invalidate(changes, meter_of(bridge, number))
+        bridge.journal += self.journal
+        bridge.unused |= self._unused
+        self.journal.clear()
+
+
+def start_timer(ofproto: Ofproto, bridge: Bridge, rule: Rule) -> None:
+    """A flow has a new timeout."""
+    bridge.timed[rule] = None
+    ofproto.rules_at = min(ofproto.rules_at, rule.expires)
+
+
+def _place(table: dict[int, T], number: int, entry: T | None) -> None:
+    if entry is None:
+        table.pop(number, None)
+    else:
+        table[number] = entry
+
+
+def _discard(bridge: Bridge, rule: Rule) -> None:
+    rule.visibility = GONE
+    classifier.remove(bridge.tables[rule.table], rule)
+    _unlist(bridge.by_cookie, rule.cookie, rule)
+    for use in rule.uses:
+        _unlist(bridge.users, use, rule)
+    bridge.timed.pop(rule, None)
+
+
+def _unlist(index: dict[Any, dict[Rule, None]], key: object, rule: Rule) -> None:
+    del index[key][rule]
+    if not index[key]:
+        del index[key]
+
+
+def _bequeath(rule: Rule) -> None:
+    """A flow has counted packets until the commit."""
+    heir = rule
+    while heir.removed and heir.heir is not None:
+        heir = heir.heir
+    if heir is not rule:
+        heir.packets, heir.bytes, heir.used = heir.packets + rule.packets, heir.bytes + rule.bytes, max(heir.used, rule.used)
