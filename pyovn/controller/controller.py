@@ -8,7 +8,7 @@ ticks, in each of which packets are answered.
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from itertools import chain
 
@@ -19,7 +19,7 @@ from pyovn.controller.chassis import acknowledge, chassis_operations, chassis_re
 from pyovn.controller.claims import Claims
 from pyovn.controller.conntrack import BY_NEXT_HOP, LET_THROUGH, USERS, CtZones, limit_operations
 from pyovn.controller.desired import put_last
-from pyovn.controller.encaps import HELD, tunnel_operations
+from pyovn.controller.encaps import HELD, TUNNEL_CHANGES, tunnel_operations
 from pyovn.controller.encaps import MISSING as MISSING_TUNNELS
 from pyovn.controller.evpn.tunnels import evpn_tunnel_operations, held_tunnels
 from pyovn.controller.evpn.vteps import PortKeys
@@ -49,6 +49,7 @@ from pyovn.edits.writer import OPERATIONS, Unit, Writer
 from pyovn.failure import LeftOut
 from pyovn.machine import NEVER
 from pyovn.openflow.connection import Channel
+from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.operation import Mutate, Mutation, Operation, by_uuid
 from pyovn.ovsdb.schema import DatabaseSchema
 from pyovn.ovsdb.store import Store
@@ -67,9 +68,10 @@ MOST_ROUNDS = 100
 UNITS_A_TURN = 100
 """How many rows are compiled to flows in one tick."""
 
-LARGE: tuple[Declared, ...] = (PROBLEMS, TUNNEL_PORTS, UNNUMBERED, HELD, UNBOUND, UNMARKED, CLAIMED, USERS, PORTS_BY_KEY, ANNOUNCED)
+LARGE: tuple[Declared, ...] = (TUNNEL_PORTS, UNNUMBERED, *TUNNEL_CHANGES, UNBOUND, UNMARKED, CLAIMED, USERS, PORTS_BY_KEY, ANNOUNCED)
 """Collections with work for each port or tunnel. The first tick would otherwise compute all of them."""
-WARMED_A_TURN = 1000
+CHANGES_A_TURN = 500
+"""So many units of other collections than flows are computed in one tick; more changed rows than this get ticks of their own."""
 
 HOST_QUERIES: tuple[Callable[[Engine], Iterable[Operation]], ...] = (
     flow_table_operations, tunnel_operations, evpn_tunnel_operations, patch_operations, mirror_operations, qos_operations,
@@ -106,7 +108,8 @@ class Controller:
         self._nameless = False
         self._is_computing = False
         """Whether the next tick has more flows to compute or to send."""
-        self._cold = list(LARGE)
+        self._catching_up: Iterator[None] | None = None
+        """The remaining ticks for very many changes."""
         self._has_gained = False
         """Whether flows were added since the last update."""
         self._now = 0.0
@@ -131,6 +134,9 @@ class Controller:
         self._is_computing = False
         self.switch.listen(now)
         self.progress.watch(now)
+        if (self.is_catching_up or not self.paused) and not self._has_caught_up():
+            self._is_computing = True
+            return
         is_following = not self.paused and self._follow(now)
         # The switch keeps its flows while the agent cannot follow the network, so VMs keep their services.
         self.desk.take_all(self.switch.take_packets(), now, has_rows=self._whole)
@@ -144,9 +150,6 @@ class Controller:
     def _follow(self, now: float) -> bool:
         """Read changes and set up the host; returns whether flows and southbound rows may be changed."""
         self._feed()
-        if self._whole and not self._warm_up():
-            self._is_computing = True
-            return False
         self._follow_bridge()
         if self._leaving:
             self._leave()
@@ -185,6 +188,11 @@ class Controller:
         return self.written + self.switch.said + self.interest.asked
 
     @property
+    def is_catching_up(self) -> bool:
+        """Whether very many changes are being worked through. A query would have to finish that at once."""
+        return self._catching_up is not None
+
+    @property
     def idle(self) -> bool:
         """Whether all transactions have been answered."""
         return self.sb.idle and self.ovs.idle
@@ -209,19 +217,32 @@ class Controller:
 
     def _feed(self) -> None:
         host_changes = self.ovs.store.take_changes()
-        self.db.feed(self.interest.take_changes(host_changes))
-        self.db.feed(host_changes)
-        self._whole = self._whole or self.interest.is_complete
+        self._apply([*self.interest.take_changes(host_changes), *host_changes], is_complete=self.interest.is_complete)
+
+    def _apply(self, changes: list[Change], *, is_complete: bool) -> None:
+        self.db.feed(changes)
+        self._whole = self._whole or is_complete
         if (schema := self.ovs.store.schema) is not self._host_schema:
             self._host_schema = schema
             self.know(HostDatabase, HOST_DATABASE, HostDatabase(most_prefixes(schema)))
 
-    def _warm_up(self) -> bool:
-        """At the start, compute a turn's share of the large collections; returns whether that has left time for more."""
-        start = self.db.looks
-        while self._cold and self.db.looks - start < WARMED_A_TURN:
-            self.db.settle_with(self._cold.pop(0))
-        return self.db.looks - start < WARMED_A_TURN
+    def _has_caught_up(self) -> bool:
+        self._catching_up = self._catching_up or self._catch_up()
+        if next(self._catching_up, "done"):
+            self._catching_up = None
+        return not self.is_catching_up
+
+    def _catch_up(self) -> Iterator[None]:
+        """Take changes and compute what follows, with pauses if they are many. The stores go on meanwhile, so `_feed` must follow."""
+        host_changes = self.ovs.store.take_changes()
+        if len(host_changes) > CHANGES_A_TURN:
+            yield
+        changes, is_complete = [*self.interest.take_changes(host_changes), *host_changes], self.interest.is_complete
+        if len(changes) > CHANGES_A_TURN:
+            yield
+        self._apply(changes, is_complete=is_complete)
+        while not self.db.catch_up((PROBLEMS, *LARGE) if self._whole else (PROBLEMS,), CHANGES_A_TURN):
+            yield
 
     def _follow_bridge(self) -> None:
         """Handle a new integration bridge, whose port numbers differ, and a changed fail mode, after which the flows must be replaced."""

@@ -217,6 +217,7 @@ def _outdated(db: Engine, tunnel: Wanted) -> Iterator[Outdated]:
 
 
 OUTDATED = each((WANTED, _outdated))
+TUNNEL_CHANGES = (MISNAMED, MISSING, SURPLUS, STRAY, OUTDATED)
 
 
 def tunnel_operations(db: Engine) -> list[Operation]:

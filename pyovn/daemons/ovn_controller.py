@@ -60,6 +60,8 @@ class Agent:
             self._monitor_at = now + LOOK_AGAIN_S
             self.machine.know(IpsecMonitor, IPSEC_MONITOR, IpsecMonitor(self._process.is_running("ovs-monitor-ipsec")))
         self.machine.tick(now)
+        if self.machine.is_catching_up:
+            return True
         self._follow_identity(now)
         self._southbound.set_remotes(self._process.remotes(setting(self.machine.db, HostIds.ovn_remote) or ""))
         self._southbound.reconnect.probe_every(setting(self.machine.db, HostIds.ovn_remote_probe_interval) or "")
@@ -72,7 +74,7 @@ class Agent:
 
     def due(self) -> float:
         """See `Task`."""
-        watched = self._monitor_at if is_encrypted(self.machine.db) else NEVER
+        watched = self._monitor_at if not self.machine.is_catching_up and is_encrypted(self.machine.db) else NEVER
         return min(self.machine.due(), self._look_again_at, watched)
 
     def _follow_identity(self, now: float) -> None:

@@ -158,7 +158,7 @@ class Engine:
         self.reads = 0
         """How many things queries have read, counted anew with each run: for tests."""
         self.looks = 0
-        """How many units were checked for changes: for tests."""
+        """How many units were checked for changes."""
 
     # Feeding
 
@@ -188,12 +188,12 @@ class Engine:
             now = _bucket_keys(getattr(new, column)) if new is not None else ()
             if was == now:
                 continue
-            for key in set(was).difference(now):
+            for key in sorted(set(was).difference(now)):
                 del buckets[key][ref]
                 if not buckets[key]:
                     del buckets[key]
                 self._touch((table, column, key))
-            for key in set(now).difference(was):
+            for key in sorted(set(now).difference(was)):
                 buckets.setdefault(key, {})[ref] = None
                 self._touch((table, column, key))
 
@@ -447,20 +447,28 @@ class Engine:
 
     def advance(self, collections: Iterable[Declared], units: int) -> bool:
         """Works on deferred collections, these among them, for about so many units; returns whether all are up to date."""
+        self._settle_all(DEFERRED - 1)
+        return self._work(collections, units, IDLE)
+
+    def catch_up(self, collections: Iterable[Declared], units: int) -> bool:
+        """Like `advance`, for the collections that are not deferred: it does in shares what the next query would do at once."""
+        self._project()
+        return self._work(collections, units, DEFERRED - 1)
+
+    def _work(self, collections: Iterable[Declared], units: int, upto: float) -> bool:
         for declared in collections:
             self._live(declared)
-        self._settle_all(DEFERRED - 1)
-        while self._restless and units > 0:
+        while self._restless and self._restless[0][0] <= upto and units > 0:
             _, live = heappop(self._restless)
-            live.stirred = False
+            live.stirred, before = False, self.looks
             units -= live.multiply(units * PAIRS_A_UNIT) // PAIRS_A_UNIT
             pending, live.pending = live.pending[:units], live.pending[units:]
-            units -= len(pending)
             self._drain(live, pending)
+            units -= self.looks - before
             if live.pending or live.news:
                 live.stir()
         self.collect()
-        return not self._restless
+        return not self._restless or self._restless[0][0] > upto
 
     def take_so_far(self, declared: Each[I] | Cross[I]) -> Difference[I]:
         """Like `take`, but only what `advance` has computed."""

@@ -41,6 +41,8 @@ class KernelTask(Generic[W]):
 
     def turn(self, now: float) -> bool:
         """See `Task`."""
+        if self._agent.is_catching_up:
+            return False
         wanted = () if self._agent.left else self._agent.db.items(self._wanted)
         if self._tables is None:
             if not wanted:
