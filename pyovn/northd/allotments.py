@@ -131,6 +131,8 @@ class Allotments:
         self._db = db
         self._stored = Stored(db, ledger, flows)
         self._kinds = _kinds(self._stored)
+        self._port_keys = next(kind.keys for kind in self._kinds if kind.row is allotted.PortKey)
+        self._gone_datapaths: set[str] = set()
         self._addresses = ipam.Allotter()
         self._is_new = True
 
@@ -143,6 +145,8 @@ class Allotments:
         """Follow the requests that have changed."""
         for kind in self._kinds:
             self._allot_keys(kind)
+        while self._gone_datapaths:
+            self._port_keys.retired.pop(self._gone_datapaths.pop(), None)
         given = self._addresses.allot(self._db)
         self._feed(DynamicAddresses, {port: None if text is None else DynamicAddresses(port, text) for port, text in given.items()})
         if self._is_new:
@@ -156,29 +160,30 @@ class Allotments:
             return
         rows: dict[str, Numbered | None] = dict.fromkeys(request.owner for request in kind.keys.release(lost))
         gone = set(rows)
-        if kind.row is DatapathKey:
-            self._retire(kind.keys, gained, highest)
+        if kind.row in (DatapathKey, allotted.PortKey):
+            self._retire(kind, gained, highest)
         for request, key in kind.keys.allot(gained, highest):
             gone.discard(request.owner)
             rows[request.owner] = None if key is None else kind.row(request.owner, key, request.scope)
         self._feed(kind.row, rows)
         if kind.row is DatapathKey:
             self._feed(LeftOut, {owner: None if row or owner in gone else LeftOut(owner) for owner, row in rows.items()})
-            self._feed(RetiredKeys, {"": RetiredKeys("", kind.keys.retired) if kind.keys.retired else None})
+            self._feed(RetiredKeys, {"": RetiredKeys("", retired) if (retired := kind.keys.retired.get("")) else None})
+            self._gone_datapaths = gone
 
-    def _retire(self, keys: Keys, requests: Iterable[KeyRequest], highest: int) -> None:
-        """A host whose agent is down still sends with the keys of deleted datapaths, so no other datapath may get them. A new compiler
-        finds them in SB_Global, and in the rows of datapaths that were deleted while none was active."""
-        db = self._db
+    def _retire(self, kind: Kind, requests: Iterable[KeyRequest], highest: int) -> None:
+        """A host whose agent is down still uses the keys of deleted datapaths and ports, so no others may get them. A new compiler finds
+        those of datapaths in SB_Global, and in the rows of datapaths that were deleted while none was active."""
+        db, keys = self._db, kind.keys
         keys.retires = any(db.every(sb.Chassis))
-        if not self._is_new:
+        if not (self._is_new and kind.row is DatapathKey):
             return
         tops = filter(None, (db.get(sb.SBGlobal, ref) for ref in db.every(sb.SBGlobal)))
-        keys.retired = max((GlobalOptions.retired_tunid(row.options) for row in tops), default=0)
+        retired = [GlobalOptions.retired_tunid(row.options) for row in tops]
         if keys.retires:
             there = {row.tunnel_key for ref in db.every(sb.DatapathBinding) if (row := db.get(sb.DatapathBinding, ref))}
-            left = there - {self._stored.datapath_key(request) for request in requests}
-            keys.retired = max((keys.retired, *(key for key in left if key <= highest)))
+            retired += (key for key in there - {self._stored.datapath_key(request) for request in requests} if key <= highest)
+        keys.retired[""] = max(retired, default=0)
 
     def _feed(self, table: type[Any], rows: Mapping[str, Any]) -> None:
         """Give the engine those rows that differ; None deletes. The first time, all other rows of the table are deleted."""

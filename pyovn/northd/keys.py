@@ -29,9 +29,9 @@ class Keys:
     """Assigns keys that are unique within a scope: all datapaths are one scope, and the ports of each datapath are another.
 
     An owner keeps the key that it has in the database, also if that is above the limit for new keys. A container's VLAN tag is the lowest
-    free one, and so is a new datapath's key above `retired`. A new port gets the first free key above the highest in use. A key freed in
-    the same round is not reused, because packets for its port may still be in flight. An owner with `requested-tnl-key` takes the key from
-    a holder that did not request it. If the holder requested it too, the owner gets another key until the holder releases it.
+    free one, and so is a new datapath's key above `retired`. A new port gets the first free key above the highest in use or retired. A key
+    freed in the same round is not reused, because packets for its port may still be in flight. An owner with `requested-tnl-key`
+    takes the key from a holder that did not request it. If the holder requested it too, the owner gets another until that one is free.
     """
 
     def __init__(
@@ -61,8 +61,8 @@ class Keys:
         """Keys freed in a scope since the last assignment there, by owner."""
         self.retires = False
         """Whether keys that are freed raise `retired`."""
-        self.retired = 0
-        """Keys up to this one are given out again only when no higher one is free: a host that is behind may still use them."""
+        self.retired: dict[str, int] = {}
+        """By scope: keys up to this one are given out again only when no higher one is free. A host that is behind may still use them."""
         self.highest = 0
         """The limit at the last assignment."""
         self.problems: dict[tuple[str, str], Problem] = {}
@@ -109,7 +109,8 @@ class Keys:
     def _retire(self) -> None:
         for name, freed in self._freed.items():
             taken = self._scopes[name].taken if name in self._scopes else {}
-            self.retired = max((self.retired, *(key for key in freed.values() if key <= self.highest and key not in taken)))
+            if keys := [key for key in freed.values() if key <= self.highest and key not in taken]:
+                self.retired[name] = max(self.retired.get(name, 0), *keys)
 
     def _one_for_each_owner(self, known: dict[KeyRequest, int]) -> Iterator[KeyRequest]:
         """Requests for a key come first, and among them those that already have the requested key; then those that have any. Of several
@@ -184,21 +185,21 @@ class Keys:
             self._freed.setdefault(request.scope, {})[request.owner] = key
 
     def _next_free(self, request: KeyRequest) -> int | None:
-        scope = self._scope(request)
+        scope, retired = self._scope(request), self.retired.get(request.scope, 0)
         # An owner may get its own key back.
         recent = self._freed.get(request.scope, {}) if self._patient or not self._lowest else {}
         freed = {key for owner, key in recent.items() if owner != request.owner}
         if self._lowest:
             while scope.gapless + 1 in scope.taken:
                 scope.gapless += 1
-            last = max(scope.gapless, self.retired)
+            last = max(scope.gapless, retired)
         else:
             scope.last = scope.last or max(scope.taken, default=0)
-            last = max((scope.last, *freed))
+            last = retired if retired and scope.last >= self.highest else max(scope.last, retired, *freed)
         candidates = chain(range(last + 1, self.highest + 1), range(1, min(last, self.highest) + 1))
         free = next((key for key in candidates if key not in scope.taken and not (self._patient and key in freed)), None)
-        if free is not None and free <= self.retired:
-            self.retired = free - 1
+        if free is not None and free <= retired:
+            self.retired[request.scope] = free - 1
         return free
 
 

@@ -41,6 +41,19 @@ def test_retired_keys_are_given_last() -> None:
     assert allot(keys, ask("e"), ask("f"), ask("g"), highest=4) == {"e": 1, "f": 3, "g": None}
 
 
+def test_a_deleted_ports_key_comes_last_also_after_the_keys_have_wrapped() -> None:
+    keys, given = Keys(nothing_known), []
+    keys.retires = True
+    assert allot(keys, ask("a"), ask("other", scope="elsewhere"), highest=5) == {"a": 1, "other": 1}
+    assert allot(keys, ask("top", 5), highest=5) == {"top": 5}
+    for _ in range(5):
+        given += allot(keys, ask("b"), highest=5).values()
+        list(keys.release((ask("b"),)))
+        allot(keys, highest=5)
+    assert given == [2, 3, 4, 2, 3]
+    assert allot(keys, ask("more", scope="elsewhere"), highest=5) == {"more": 2}
+
+
 def test_keys_that_are_there_stay() -> None:
     keys = Keys(lambda request: 5 if request.owner == "old" else None)
     assert allot(keys, ask("new"), ask("old")) == {"old": 5, "new": 6}
