@@ -44,7 +44,7 @@ def test_a_server_has_its_options(options, words):
 
 def test_a_member_of_a_cluster_creates_it_or_joins():
     first = ovn.server("sb", ovn_settings("--db-sb-cluster-local-addr=10.0.0.1", "--db-sb-election-timer=2000"))
-    create = ("create-cluster", "/var/x/ovnsb_db.db", "/usr/share/ovn/ovn-sb.ovsschema", "tcp:10.0.0.1:6644")
+    create = ("create-cluster", "/var/x/ovnsb_db.db", "/usr/share/pyovn/ovn-sb.ovsschema", "tcp:10.0.0.1:6644")
     assert first.file.cluster == ("--election-timer=2000", *create)
     assert first.init
     second = ovn.server("sb", ovn_settings("--db-sb-cluster-local-addr=10.0.0.2", "--db-sb-cluster-remote-addr=10.0.0.1"))

@@ -91,7 +91,11 @@ _SERVERS = {
 }  # fmt: skip
 
 
-def ovn_defaults(ovn: Folders, ovs: Folders, share: str = "/usr/share/ovn") -> dict[str, str]:
+SHARE = "/usr/share/pyovn"
+"""The folder of the default schemas. Without such files, the built-in ones are used, whichever release of the reference is installed."""
+
+
+def ovn_defaults(ovn: Folders, ovs: Folders) -> dict[str, str]:
     """The options of ovn-ctl."""
     found = {
         "ovn-manage-ovsdb": "yes", "monitor": "yes", "ovn-user": "", "db-cluster-schema-upgrade": "yes", "db-sb-relay-remote": "",
@@ -102,7 +106,7 @@ def ovn_defaults(ovn: Folders, ovs: Folders, share: str = "/usr/share/ovn") -> d
         found |= {
             f"db-{name}-sock": f"{ovn.run}/{file}.sock", f"db-{name}-pidfile": f"{ovn.run}/{file}.pid",
             f"db-{name}-ctrl-sock": f"{ovn.run}/{file}.ctl", f"db-{name}-file": f"{ovn.databases}/{file}.db",
-            f"db-{name}-schema": f"{share}/ovn-{name}.ovsschema", f"db-{name}-addr": "0.0.0.0", f"db-{name}-port": str(port),
+            f"db-{name}-schema": f"{SHARE}/ovn-{name}.ovsschema", f"db-{name}-addr": "0.0.0.0", f"db-{name}-port": str(port),
             f"db-{name}-sync-from-proto": "tcp", f"db-{name}-sync-from-addr": "", f"db-{name}-sync-from-port": str(port),
             f"db-{name}-probe-interval-to-active": "60000", f"db-{name}-election-timer": "", f"db-{name}-config-file": "",
             f"db-{name}-create-insecure-remote": "no", f"db-{name}-use-remote-in-db": "yes", f"db-{name}-detach": "yes",
@@ -120,7 +124,7 @@ def ovn_defaults(ovn: Folders, ovs: Folders, share: str = "/usr/share/ovn") -> d
     return found
 
 
-def ovs_defaults(ovs: Folders, share: str = "/usr/share/openvswitch") -> dict[str, str]:
+def ovs_defaults(ovs: Folders) -> dict[str, str]:
     """The options of ovs-ctl."""
     found = dict.fromkeys(
         ("system-id", "system-type", "system-version", "external-id", "ovs-user", "ovsdb-server-options", "ovs-vswitchd-options",
@@ -130,4 +134,4 @@ def ovs_defaults(ovs: Folders, share: str = "/usr/share/openvswitch") -> dict[st
     found |= {"ovsdb-server": "yes", "ovs-vswitchd": "yes", "rotate": "no", "supervised": ""}
     found |= {"delete-bridges": "no", "delete-transient-ports": "no"}
     found |= {"ovsdb-server-priority": "-10", "ovs-vswitchd-priority": "-10"}
-    return found | {"db-file": f"{ovs.databases}/conf.db", "db-sock": f"{ovs.run}/db.sock", "db-schema": f"{share}/vswitch.ovsschema"}
+    return found | {"db-file": f"{ovs.databases}/conf.db", "db-sock": f"{ovs.run}/db.sock", "db-schema": f"{SHARE}/vswitch.ovsschema"}
