@@ -42,7 +42,7 @@ class TableData:
     weak_links: list[Link] = field(default_factory=list)
     weak_sources: list[Link] = field(default_factory=list)
     references: dict[str, int] = field(default_factory=dict)
-    loosened: set[tuple[TableData, str]] = field(default_factory=set)
+    loosened: list[tuple[TableData, str]] = field(default_factory=list)
     readers: dict[str, Reader] = field(default_factory=dict)
     settlers: dict[str, Reader] = field(default_factory=dict)
     writers: dict[str, Callable[[Any], Any]] = field(default_factory=dict)
@@ -179,7 +179,7 @@ class Link:
         for uuid in after - before:
             if uuid != itself:
                 counts[uuid] = counts.get(uuid, 0) + 1
-        for uuid in before - after:
+        for uuid in sorted(before - after):
             if uuid != itself:
                 self._release(uuid)
 
@@ -191,12 +191,12 @@ class Link:
         else:
             del counts[uuid]
             if not self.target.schema.is_root:
-                self.target.loosened.add((self.target, uuid))
+                self.target.loosened.append((self.target, uuid))
 
 
 def tables_data(tables: Mapping[str, type[Table]]) -> dict[str, TableData]:
     """Empty tables, linked by their references."""
-    loosened: set[tuple[TableData, str]] = set()
+    loosened: list[tuple[TableData, str]] = []
     made = {name: _like(_prototype(table), loosened) for name, table in tables.items()}
     for data in made.values():
         for columns in data.schema.indexes:
@@ -231,7 +231,7 @@ def _prototype(table: type[Table]) -> TableData:
     return data
 
 
-def _like(other: TableData, loosened: set[tuple[TableData, str]]) -> TableData:
+def _like(other: TableData, loosened: list[tuple[TableData, str]]) -> TableData:
     return TableData(
         other.table, other.schema, loosened=loosened, readers=other.readers, settlers=other.settlers, writers=other.writers,
         defaults=other.defaults, plain=other.plain, immutable=other.immutable, kept=other.kept, fetch_kept=other.fetch_kept,

@@ -8,7 +8,6 @@ databases go quiet, and daemons that start afresh change no row and no flow.
 
 from __future__ import annotations
 
-import re
 from functools import cache
 from hashlib import sha256
 from random import Random
@@ -184,7 +183,7 @@ def start():
 
 
 def play(seed, steps):
-    """Play steps on a copy of the start, then heal and check. Returns the time at the end, and a digest of the databases' records."""
+    """Play steps on a copy of the start, then heal and check. Returns the time at the end, and a digest of the databases' files."""
     history = start()
 
     def on_copy():
@@ -192,10 +191,8 @@ def play(seed, steps):
         history.site.random.seed(seed)
         for step in (*steps, ["heal", ""], ["start-afresh", ""]):
             history.step(*step)
-        files = (bytes(file.data) for node in history.net.nodes.values() for file in node.disk.files.values())
-        # The rows that a transaction deletes are in no fixed order within its record, so neither is its checksum fixed.
-        records = [sorted(re.split(rb"[{},]", line)) for data in files for line in data.splitlines() if not line.startswith(b"OVSDB ")]
-        return f"{history.net.now} {sha256(repr(records).encode()).hexdigest()}"
+        files = b"".join(file.data for node in history.net.nodes.values() for file in node.disk.files.values())
+        return f"{history.net.now} {sha256(files).hexdigest()}"
 
     return forked(on_copy)
 

@@ -6,27 +6,15 @@ import re
 
 from pyovn.openflow.action_text import format_actions
 from pyovn.openflow.match_text import format_match
-from pyovn.openflow.message import FlowStatsReply, FlowStatsRequest, GroupDescReply, GroupDescRequest
+from pyovn.vswitch.model.bridge import every_rule
 
 VARIES = re.compile("priority=180,conj_id|table=(66|67|69|79),")
 """Any router on a physical network may win the flow of priority 180. The four tables have what was learned from packets."""
 
 
-def _ask(node, request, reply):
-    """The replies of a host's switch, without time passing."""
-    channel, replies = node.switch.open_channel("br-int"), []
-    channel.send(request)
-    while not replies or replies[-1].more:
-        node.switch.tick(node.world.now)
-        replies += [message for _, message in channel.take() if isinstance(message, reply)]
-    channel.close()
-    node.switch_bell()
-    return replies
-
-
 def flows_of(node):
-    """The flows of a host's integration bridge."""
-    return [flow for reply in _ask(node, FlowStatsRequest(), FlowStatsReply) for flow in reply.flows]
+    """The flows that packets see in a host's integration bridge, also while its switch is frozen."""
+    return list(every_rule(node.switch.ofproto.bridges["br-int"]))
 
 
 class Tables:
@@ -34,7 +22,7 @@ class Tables:
 
     def __init__(self, node):
         self._flows = {(flow.table, flow.priority, flow.match, flow.actions) for flow in flows_of(node)}
-        groups = (group for reply in _ask(node, GroupDescRequest(), GroupDescReply) for group in reply.groups)
+        groups = (group.config for group in node.switch.ofproto.bridges["br-int"].groups.values())
         self._groups = {group.group_id: f"{group.type} {group.buckets}" for group in groups}
 
     def missing_from(self, other):

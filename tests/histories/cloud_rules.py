@@ -27,7 +27,7 @@ class Rules:
         """The first violation. It is not raised at once, because daemons isolate exceptions."""
         self.commits = []
         """What has been written since somebody cleared the list."""
-        self._keys, self._guarded, self._sets = {}, {}, {}
+        self._keys, self._owners, self._guarded, self._sets = {}, {}, {}, {}
         self._switches = {}
         """The switch of each VM's host at the time when it was plugged."""
         self._acknowledged = None
@@ -64,6 +64,7 @@ class Rules:
     def went_back(self):
         """A database has lost its latest commits. Keys may be given anew then, while hosts still use the earlier ones."""
         self._keys.clear()
+        self._owners.clear()
         self._guarded.clear()
         self._has_lost_keys = True
 
@@ -112,10 +113,10 @@ class Rules:
     def _sent(self, agent, send, message, xid=None):
         flow = message.message if type(message) is BundleAdd else message
         if type(flow) is FlowMod and flow.cookie in self._sets and flow.command is FlowCommand.ADD:
-            row = agent.sb.store.rows(sb.LogicalFlow).get(self._sets[flow.cookie])
+            row = agent.db.get(sb.LogicalFlow, self._sets[flow.cookie])
             for sign, name in SETS.findall(row.match) if row else ():
                 table = sb.AddressSet if sign == "$" else sb.PortGroup
-                names = [row.name for row in agent.sb.store.rows(table).values()]
+                names = [agent.db.get(table, ref).name for ref in agent.db.every(table)]
                 self.require("a flow waits for its sets", any(each.endswith(name) for each in names), f"{sign}{name} is not among {names}")
         return send(message, xid)
 
@@ -129,6 +130,10 @@ class Rules:
                     self._sets[int(new.uuid[:8], 16)] = new.uuid
             elif type(new) is sb.DatapathBinding:
                 self._keeps(new.nb_uuid, new.tunnel_key)
+                self.require("no key is given again", self._owners.setdefault(new.tunnel_key, new.nb_uuid) == new.nb_uuid, new)
+            elif type(old) is sb.DatapathBinding and not self.site.central.sb.tables["Chassis"].rows:
+                # Without hosts, nobody can still use the key.
+                self._owners.pop(old.tunnel_key, None)
             elif type(new) is sb.PortBinding and "born" in new.external_ids:
                 self._keeps((new.logical_port, new.external_ids["born"], new.datapath), new.tunnel_key)
             elif type(new) is nb.LogicalSwitchPort and old is not None and old.dynamic_addresses:
@@ -147,7 +152,7 @@ class Rules:
         if not (guard and port and port.external_ids["born"] == guard[0] and self._switches[host, vm] is node.switch):
             return
         datapath = node.sb.rows(sb.DatapathBinding).get(port.datapath)
-        if datapath and self.site.is_serving(f"ovs-vswitchd {host}") and self.site.plan[f"host {vm}"] == host:
+        if datapath and self.site.daemons[f"ovs-vswitchd {host}"].running and self.site.plan[f"host {vm}"] == host:
             keys = datapath.tunnel_key, port.tunnel_key
             acls = (flow.match for flow in flows_of(node) if flow.priority == ACL_PRIORITY)
             found = {(match.get(FIELDS["metadata"])[0], match.get(FIELDS["reg15"])[0]) for match in acls}
