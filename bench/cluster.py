@@ -19,6 +19,7 @@ from pyovn.schemas import nb
 BACKENDS = 3
 """Pods behind a service."""
 
+
 @dataclass(frozen=True, slots=True)
 class Shape:
     """How large the cluster is."""
@@ -103,9 +104,7 @@ def node(shape: Shape, number: int) -> Iterator[Insert]:
     yield insert(nb.LogicalSwitch, uuid(SWITCH, number), name=f"node-{number}", ports=ports, load_balancer_group=[GROUPED])
     yield route(BACK, number, subnet(number), join_ip(number), policy="src-ip")
     match = f'inport == "rtos-{number}" && ip4.dst == {outside_ip(number)}'
-    yield insert(
-        nb.LogicalRouterPolicy, uuid(REROUTE, number), priority=1004, match=match, action="reroute", nexthops=[pod_ip(number, 0)]
-    )
+    yield insert(nb.LogicalRouterPolicy, uuid(REROUTE, number), priority=1004, match=match, action="reroute", nexthops=[pod_ip(number, 0)])
     yield from gateway(number)
 
 

@@ -1,6 +1,6 @@
 """The query engine's figures: build 25,000 rows × 10 generators, change one row; the same with twice the rows.
 
-    python bench/query.py
+python bench/query.py
 """
 
 from __future__ import annotations

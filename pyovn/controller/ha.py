@@ -74,9 +74,7 @@ WRONG = each((vswitch.Port, _wrong))
 
 def bfd_operations(db: Engine) -> list[Operation]:
     """The operations that enable and disable BFD on tunnels."""
-    return [
-        Update(vswitch.Interface, by_uuid(interface), {"bfd": dict(wanted)}) for interface, wanted in db.items(WRONG)
-    ]
+    return [Update(vswitch.Interface, by_uuid(interface), {"bfd": dict(wanted)}) for interface, wanted in db.items(WRONG)]
 
 
 @query

@@ -98,5 +98,3 @@ def parse_microflow(text: str, scope: Scope, port_key: Callable[[str], int | Non
     if not _status(expression, known):
         raise LogicalError(f"Constraints are ambiguous: {format_expression(expression)}.")
     return known.flow
-
-

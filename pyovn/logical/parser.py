@@ -200,9 +200,7 @@ def _check_nominal(symbol: Symbol, operator: str, value: int | str) -> None:
                 f"e.g. `{name}' or `{name} == 1' but not `!{name}' or `{name} == 0'."
             )
     elif operator != "==":
-        raise LogicalError(
-            f"Nominal field {symbol.name} may only be tested for equality (taking enclosing `!' operators into account)."
-        )
+        raise LogicalError(f"Nominal field {symbol.name} may only be tested for equality (taking enclosing `!' operators into account).")
 
 
 def _compare(ref: FieldRef, operator: str, constant: Constant | str) -> Compare:

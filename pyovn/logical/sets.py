@@ -108,9 +108,7 @@ def absorb(cubes: Iterable[Cube]) -> tuple[Cube, ...]:
         inner = _within(distinct, tops.pop())
         return tuple(cube for cube in distinct if cube not in inner) if inner else tuple(distinct)
     wider = {mask: [other for other in masks if other != mask and other & mask == other] for mask in masks}
-    return tuple(
-        (value, mask) for value, mask in distinct if not any((value & other, other) in distinct for other in wider[mask])
-    )
+    return tuple((value, mask) for value, mask in distinct if not any((value & other, other) in distinct for other in wider[mask]))
 
 
 def _cross(left: Sequence[Cube], right: Sequence[Cube]) -> tuple[Cube, ...]:

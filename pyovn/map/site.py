@@ -184,7 +184,10 @@ class Site:
         host = headers.get("host", "")
         if not self._is_own(name_of(host)):
             return "This server is not asked for by this name. Start it with --name=NAME to allow that."
-        if headers.get("sec-fetch-site", "none") not in ("none", "same-origin") or headers.get("origin", f"http://{host}") != f"http://{host}":
+        if (
+            headers.get("sec-fetch-site", "none") not in ("none", "same-origin")
+            or headers.get("origin", f"http://{host}") != f"http://{host}"
+        ):
             return "This page is not shown to other sites. Type its address."
         return ""
 

@@ -21,7 +21,7 @@ def parse_mapping(text: str, *, needs_source: bool = True) -> Mapping:
     name, colon, rest = text.partition(":")
     if not colon:
         if needs_source:
-            raise ValueError(f'Expected \':\' separator for: "{text}"')
+            raise ValueError(f"Expected ':' separator for: \"{text}\"")
         if not name:
             raise ValueError("Empty port name in distributed mode")
         return Mapping(name, "", "")

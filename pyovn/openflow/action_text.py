@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
     from pyovn.openflow.action import Actions
     from pyovn.openflow.ports import Names
+
     ActionPrinter = Callable[[Any, Names], str]
     ActionParser = Callable[[str, Names], Action]
     """Takes the text in parentheses or after the colon."""

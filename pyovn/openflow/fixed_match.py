@@ -99,4 +99,3 @@ def _checked11(asked: dict[str, tuple[int, int]]) -> Match:
     if meets(match, Need.ICMPV4) and max(match.at(slot.TP_SRC), match.at(slot.TP_DST)) > 0xFF:
         raise OpenFlowError(Fault.OFPBMC_BAD_FIELD, "ICMP type or code of more than 8 bits")
     return match
-

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from pyovn.value import Value
+
     Members = dict[str, Any]
     """The members of a structure by name."""
     Conversion = tuple[Callable[[Any], Any], Callable[[Any], Any]]

@@ -18,7 +18,6 @@ Asked = int | tuple[int, int]
 ETH_ARP, ETH_RARP, ETH_IPV4, ETH_IPV6 = 0x0806, 0x8035, 0x0800, 0x86DD
 
 
-
 class Match(Value, frozen=True, gc=False):
     """A match; equal matches compare and hash equal, however they were written."""
 

@@ -198,7 +198,7 @@ def _parse_string(text: str) -> str:
         parsed = json.loads(text, strict=False)
     except ValueError:
         inside = text[1:-1]
-        fact = "end with backslash" if re.search(r'(^|[^\\])(\\\\)*\\$', inside) else 'include unescaped "'
+        fact = "end with backslash" if re.search(r"(^|[^\\])(\\\\)*\\$", inside) else 'include unescaped "'
         raise OvsdbError("", f"{text}: quoted string may not {fact}") from None
     assert isinstance(parsed, str)
     if "\0" in parsed:

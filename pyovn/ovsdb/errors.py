@@ -36,6 +36,4 @@ class OvsdbError(Exception):
 
 def error_from_json(answer: dict[str, Any]) -> OvsdbError:
     """The inverse of `OvsdbError.to_json`."""
-    return OvsdbError(
-        str(answer["error"]), str(answer.get("details", "")), syntax=answer.get("syntax"), io_error=answer.get("io-error")
-    )
+    return OvsdbError(str(answer["error"]), str(answer.get("details", "")), syntax=answer.get("syntax"), io_error=answer.get("io-error"))

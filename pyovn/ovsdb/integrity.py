@@ -189,8 +189,7 @@ def _history(data: TableData, touched: dict[str, Table | None], columns: tuple[s
         return "was inserted by this transaction."
     if _key_text(data, old, columns) == _key_text(data, data.rows[uuid], columns):
         return (
-            "existed in the database before this transaction, which modified some of the row's columns "
-            "but not any columns in this index."
+            "existed in the database before this transaction, which modified some of the row's columns but not any columns in this index."
         )
     return f"had the following index values before the transaction: {_key_text(data, old, columns)}."
 

@@ -160,5 +160,3 @@ def by_uuid(uuid: str) -> list[Condition]:
 
 EVERY: list[Condition] = []
 """The condition that matches every row."""
-
-

@@ -59,9 +59,7 @@ def parse(data: bytes) -> Dhcp4:
     options: dict[int, bytes] = {}
     for code, value in read_options(data[_HEADER.size :]):
         options[code] = options.get(code, b"") + value
-    return Dhcp4(
-        op, xid, int.from_bytes(chaddr[:6], "big"), options, secs, flags, ciaddr, yiaddr, siaddr, giaddr, sname, file, hops
-    )
+    return Dhcp4(op, xid, int.from_bytes(chaddr[:6], "big"), options, secs, flags, ciaddr, yiaddr, siaddr, giaddr, sname, file, hops)
 
 
 def read_options(data: bytes) -> Iterator[tuple[int, bytes]]:

@@ -133,9 +133,7 @@ def self_sign(name: str, *, force: bool) -> None:
     """Sign a request with its own key."""
     certificate = Path(f"{name}-cert.pem")
     _free(certificate, force=force)
-    openssl(
-        "x509", "-req", "-in", f"{name}-req.pem", "-signkey", f"{name}-privkey.pem", "-sha512", "-days", DAYS, "-out", str(certificate)
-    )
+    openssl("x509", "-req", "-in", f"{name}-req.pem", "-signkey", f"{name}-privkey.pem", "-sha512", "-days", DAYS, "-out", str(certificate))
 
 
 def verify(name: str, pki: Path, kind: str) -> str:

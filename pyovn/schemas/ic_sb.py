@@ -95,7 +95,15 @@ class DatapathBinding(Table, table="Datapath_Binding", indexes=(("nb_ic_uuid", "
     """Key-value pairs for the cloud management system."""
 
 
-class PortBinding(Table, table="Port_Binding", indexes=(("transit_switch", "tunnel_key"), ("logical_port",),), root=True):
+class PortBinding(
+    Table,
+    table="Port_Binding",
+    indexes=(
+        ("transit_switch", "tunnel_key"),
+        ("logical_port",),
+    ),
+    root=True,
+):
     """A port of a transit switch or router, for the other availability zones."""
 
     logical_port: str

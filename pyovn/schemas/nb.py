@@ -203,7 +203,15 @@ class NetworkFunctionHealthCheck(Table, table="Network_Function_Health_Check", i
     """Key-value pairs for the cloud management system."""
 
 
-class NetworkFunction(Table, table="Network_Function", indexes=(("name",), ("id",),), root=True):
+class NetworkFunction(
+    Table,
+    table="Network_Function",
+    indexes=(
+        ("name",),
+        ("id",),
+    ),
+    root=True,
+):
     """A network function: a VM through which packets are sent, in at one port and out at another."""
 
     name: str
@@ -225,7 +233,15 @@ class NetworkFunction(Table, table="Network_Function", indexes=(("name",), ("id"
     """Key-value pairs for the cloud management system."""
 
 
-class NetworkFunctionGroup(Table, table="Network_Function_Group", indexes=(("name",), ("id",),), root=True):
+class NetworkFunctionGroup(
+    Table,
+    table="Network_Function_Group",
+    indexes=(
+        ("name",),
+        ("id",),
+    ),
+    root=True,
+):
     """A group of network functions, one of which is active."""
 
     name: str
@@ -341,9 +357,22 @@ class LoadBalancer(Table, table="Load_Balancer", root=True):
     ip_port_mappings: dict[str, str]
     """For each backend that is checked: its logical port and the source address of the checks."""
 
-    selection_fields: tuple[Annotated[str, OneOf(
-        "eth_dst", "eth_src", "ip_dst", "ip_src", "ipv6_dst", "ipv6_src", "tp_dst", "tp_src",
-    )], ...]
+    selection_fields: tuple[
+        Annotated[
+            str,
+            OneOf(
+                "eth_dst",
+                "eth_src",
+                "ip_dst",
+                "ip_src",
+                "ipv6_dst",
+                "ipv6_src",
+                "tp_dst",
+                "tp_src",
+            ),
+        ],
+        ...,
+    ]
     """The header fields that are hashed to choose a backend; if empty, all of the connection's."""
 
     options: dict[str, str]
@@ -621,9 +650,23 @@ class LogicalRouterStaticRoute(Table, table="Logical_Router_Static_Route"):
     bfd: Annotated[Ref[BFD], WEAK] | None
     """The BFD session; the route is used only while it is up."""
 
-    selection_fields: tuple[Annotated[str, OneOf(
-        "eth_dst", "eth_src", "ip_dst", "ip_proto", "ip_src", "ipv6_dst", "ipv6_src", "tp_dst", "tp_src",
-    )], ...]
+    selection_fields: tuple[
+        Annotated[
+            str,
+            OneOf(
+                "eth_dst",
+                "eth_src",
+                "ip_dst",
+                "ip_proto",
+                "ip_src",
+                "ipv6_dst",
+                "ipv6_src",
+                "tp_dst",
+                "tp_src",
+            ),
+        ],
+        ...,
+    ]
     """For ECMP routes, the header fields that are hashed to choose one."""
 
     options: dict[str, str]

@@ -161,7 +161,15 @@ class LogicalDPGroup(Table, table="Logical_DP_Group"):
     """The members."""
 
 
-class MulticastGroup(Table, table="Multicast_Group", indexes=(("datapath", "tunnel_key"), ("datapath", "name"),), root=True):
+class MulticastGroup(
+    Table,
+    table="Multicast_Group",
+    indexes=(
+        ("datapath", "tunnel_key"),
+        ("datapath", "name"),
+    ),
+    root=True,
+):
     """A multicast group: packets to it are sent to all its ports."""
 
     datapath: Ref[DatapathBinding]
@@ -244,7 +252,15 @@ class DatapathBinding(Table, table="Datapath_Binding", indexes=(("tunnel_key",),
     """The name, the northbound row, and settings for ovn-controller."""
 
 
-class PortBinding(Table, table="Port_Binding", indexes=(("datapath", "tunnel_key"), ("logical_port",),), root=True):
+class PortBinding(
+    Table,
+    table="Port_Binding",
+    indexes=(
+        ("datapath", "tunnel_key"),
+        ("logical_port",),
+    ),
+    root=True,
+):
     """A logical port and its location."""
 
     logical_port: str

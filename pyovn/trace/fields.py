@@ -98,5 +98,3 @@ def dec_ttl(step: Step, action: fields.DecTtl) -> None:
 def load_note(step: Step, action: fields.OvnFieldLoad) -> None:
     """`icmp4.frag_mtu = N;`"""
     step.say(Kind.CHANGE, f"{format_ref(action.target)} = {action.value.value}")
-
-

@@ -163,5 +163,3 @@ def select(step: Step, action: balance.Select) -> None:
     inner = _continue(step, f"select: {format_ref(action.target)} = {value}{note}")
     write_bits(inner.flow, subfield_of(action.target), value)
     inner.next()
-
-

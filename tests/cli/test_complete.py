@@ -104,7 +104,7 @@ def test_a_file_is_for_bash_to_complete(bench: Bench) -> None:
     [
         ("ovn-nbctl ", ["ovn-nbctl", ""]),
         ("a  b", ["a", "b"]),
-        ("a 'b c' \"d\\\"e\" f\\ g", ["a", "b c", 'd"e', "f g"]),
+        ('a \'b c\' "d\\"e" f\\ g', ["a", "b c", 'd"e', "f g"]),
         ("a 'b ", ["a", "b "]),
     ],
 )
@@ -126,8 +126,8 @@ def place(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Place]:
     for name, module in (("ovn-nbctl", "ovn_nbctl:main"), ("ovs-appctl", "ovs_appctl:main")):
         file, function = module.split(":")
         (bin_folder / name).write_text(
-            f"#!/bin/sh\nPYTHONPATH={ROOT} exec {sys.executable} -S -c 'import sys; sys.argv[0] = \"{name}\"; "
-            f"from pyovn.programs.{file} import {function} as main; main()' \"$@\"\n"
+            f'#!/bin/sh\nPYTHONPATH={ROOT} exec {sys.executable} -S -c \'import sys; sys.argv[0] = "{name}"; '
+            f'from pyovn.programs.{file} import {function} as main; main()\' "$@"\n'
         )
         (bin_folder / name).chmod(0o755)
     assert here.run("ovn-nbctl", "ls-add", "sw 0", "--", "ls-add", "sw1").returncode == 0

@@ -45,7 +45,9 @@ TRACE = """\
 def test_each_step_is_followed_by_what_its_cookie_means():
     out, err = StringIO(), StringIO()
     assert run([], {}, TRACE.splitlines(keepends=True), out=out, err=err, connect=Server) == 0
-    assert out.getvalue() == f"""\
+    assert (
+        out.getvalue()
+        == f"""\
  8. reg14=0x1, priority 2001, cookie 0x2a
     resubmit(,9)
   * Logical datapaths:
@@ -57,6 +59,7 @@ def test_each_step_is_followed_by_what_its_cookie_means():
   * Logical datapath: "sw0" ({SWITCH})
   * Port Binding: logical_port "vm1", tunnel_key 7
 """
+    )
 
 
 def test_a_missing_database_is_named_and_the_rest_explained():

@@ -290,7 +290,10 @@ for number in 1 2 3 4; do ovn-nbctl lsp-add ls p$number -- lsp-set-addresses p$n
 """,
     (("hv1", "p1"), ("hv1", "p2", "encap-ip=127.0.3.1"), ("hv2", "p3", "encap-ip=127.0.1.2"), ("hv2", "p4")),
     (
-        "set", "Open_vSwitch", ".", "external_ids:ovn-encap-ip=127.0.1.{n},127.0.3.{n},127.0.2.{n}",
+        "set",
+        "Open_vSwitch",
+        ".",
+        "external_ids:ovn-encap-ip=127.0.1.{n},127.0.3.{n},127.0.2.{n}",
         "external_ids:ovn-encap-ip-default=127.0.2.{n}",
     ),
 )
@@ -406,8 +409,13 @@ ovn-nbctl lsp-add red vm1 -- lsp-set-addresses vm1 "00:00:00:00:01:01 10.0.0.11"
 ovn-nbctl lsp-add blue vm2 -- lsp-set-addresses vm2 "00:00:00:00:02:02 10.1.0.12" unknown
 """,
     (("hv1", "vm1"), ("hv1", "vm2")),
-    ("set", "Open_vSwitch", ".", "external_ids:ovn-evpn-vxlan-ports=4789,4790",
-     "external_ids:ovn-evpn-local-ip=10-192.0.2.{n},20-fd00::{n}"),
+    (
+        "set",
+        "Open_vSwitch",
+        ".",
+        "external_ids:ovn-evpn-vxlan-ports=4789,4790",
+        "external_ids:ovn-evpn-local-ip=10-192.0.2.{n},20-fd00::{n}",
+    ),
     """
 ip link set lo up
 for vni in 10 20; do

@@ -66,9 +66,7 @@ def end(pid_file: Path, how: signal.Signals = signal.SIGKILL) -> None:
 def make_cluster(place: Place) -> str:
     """Start the servers and the compiler; what that prints."""
     env = {**place.env, "PATH": f"{place.folder}/bin:{os.environ['PATH']}", "REAL_SERVER": SERVER, "REAL_TOOL": TOOL}
-    done = subprocess.run(
-        ["sh", "-e", SCRIPT], env=env, cwd=place.folder, capture_output=True, text=True, timeout=PATIENCE_S, check=False
-    )
+    done = subprocess.run(["sh", "-e", SCRIPT], env=env, cwd=place.folder, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
     assert done.returncode == 0, done.stderr
     return done.stdout
 

@@ -65,7 +65,7 @@ def guarded(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Network]:
     need()
     folder: Path = tmp_path_factory.mktemp("protocols")
     with network(folder) as net:
-        net.run("underlay", "central 192.168.9.100", "nb() { on central ovn-nbctl \"$@\"; }", "nb ls-add net0")
+        net.run("underlay", "central 192.168.9.100", 'nb() { on central ovn-nbctl "$@"; }', "nb ls-add net0")
         for number, machine in enumerate(ADDRESSES, 1):
             mac, address = f"02:00:00:00:00:0{number}", ADDRESSES[machine]
             net.run(

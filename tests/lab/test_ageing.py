@@ -44,7 +44,7 @@ def test_a_neighbor_that_is_only_sent_to_is_asked():
     assert known(net) == {"192.0.2.1"}
     asked = listen(net, "node1", "ens9", lambda frame: frame[12:14] == b"\x08\x06" and frame[21] == 1 and frame[28:32] != frame[38:42])
     # What is no answer, to a machine that is silent but for ARP.
-    datagram = bytes.fromhex("020000000101" "020000000001" "0800" "4500001c0001000040110000" "0a000001" "c0000201" "1111222200080000")
+    datagram = bytes.fromhex("02000000010102000000000108004500001c00010000401100000a000001c00002011111222200080000")
     for _ in range(12):
         net.nodes["node1"].inject("vm1", datagram)
         net.world.run(AGE_S / 4)

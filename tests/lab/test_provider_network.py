@@ -9,8 +9,8 @@ from pyovn.lab.lan import physical_mac
 from pyovn.packet.ethernet import TYPE_ARP
 from tests.lab.provider import answers, listen, provider_network, settle
 
-UDP4 = bytes.fromhex("0800" "4500001c0001000040110000" "0a000001" "c6336401" "1111222200080000")
-UDP6 = bytes.fromhex("86dd" "6000000000081140" "fd000000000000000000000000000001" "20010db8000900000000000000000001" "1111222200080001")
+UDP4 = bytes.fromhex("08004500001c00010000401100000a000001c63364011111222200080000")
+UDP6 = bytes.fromhex("86dd6000000000081140fd00000000000000000000000000000120010db80009000000000000000000011111222200080001")
 OUT = physical_mac("out", "eth0").to_bytes(6, "big")
 SIX, FOUR = bytes.fromhex("20010db8000100000000000000000001"), bytes((192, 0, 2, 1))
 
@@ -37,7 +37,7 @@ def test_a_next_hop_of_either_family_is_asked_for_in_its_own_way_and_gets_the_pa
     net.must("node1", f"ovn-nbctl lr-route-add r1 {route}")
     settle(net)
     asked, sent = listen(net, "node1", "ens9", question), listen(net, "node1", "ens9", lambda frame: frame[-8:-4] == packet[-8:-4])
-    net.nodes["node1"].inject("vm1", bytes.fromhex("020000000101" "020000000001") + packet)
+    net.nodes["node1"].inject("vm1", bytes.fromhex("020000000101020000000001") + packet)
     net.world.run(1)
     assert list(map(question, asked))[:1] == [next_hop]
     if next_hop == SIX:

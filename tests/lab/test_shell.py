@@ -19,7 +19,7 @@ def host_shell() -> Shell:
 
 PRINTED = [
     ('a=(x "y z"); a+=(w); i=1; echo ${a[i]} ${#a[@]}; for e in "${a[@]}"; do echo $e; done', "y z 3\nx\ny z\nw\n"),
-    ('declare -A ip=([a]=1); ip[b]=2; k=b; echo ${ip[$k]} ${!ip[@]}', "2 a b\n"),
+    ("declare -A ip=([a]=1); ip[b]=2; k=b; echo ${ip[$k]} ${!ip[@]}", "2 a b\n"),
     ("n=1; ((n++)); let n*=3; for ((i=0; i<2; i++)); do n=$((n+i)); done; ((n > 6)) && echo $n", "7\n"),
     ("seq 3 | grep -e 1 -e 3", "1\n3\n"),
     ("""echo '{"a":[{"n":1},{"n":2}]}' | jq -c '.a | map(.n + 1), length, (.[] | select(.n > 1)), .[5].n'""", '[2,3]\n2\n{"n":2}\nnull\n'),

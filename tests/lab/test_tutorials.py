@@ -22,9 +22,7 @@ WRONG = [
 
 
 @pytest.mark.parametrize(("page", "message"), WRONG)
-def test_a_page_that_cannot_be_played_has_one_message(
-    page: str, message: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_a_page_that_cannot_be_played_has_one_message(page: str, message: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     file = tmp_path / "page.md"
     file.write_text(page)
     assert main([str(file) if "\n" in page else page]) == 1

@@ -24,8 +24,7 @@ TERMS = [
     "eth.mcast", "!eth.bcast", "ip.first_frag", "!ip.is_frag", "ip.ttl == {0, 1}", "1", "0", "flags.loopback", "eth.src == $set3",
 ]  # fmt: skip
 PACKET = (
-    "ip4.src == 10.0.0.2 && ip4.dst == 10.0.0.3 && udp.dst == 5 && reg0 == 45 && ct.new && ip.ttl == 1 && vlan.vid == 0"
-    ' && inport == "{}"'
+    'ip4.src == 10.0.0.2 && ip4.dst == 10.0.0.3 && udp.dst == 5 && reg0 == 45 && ct.new && ip.ttl == 1 && vlan.vid == 0 && inport == "{}"'
 )
 
 

@@ -16,7 +16,7 @@ ovn-nbctl set logical_router_port lr0-sw0 options:dynamic-routing-redistribute=c
 ovn-nbctl lr-add beside -- lrp-add beside beside-public 00:00:00:00:0b:01 172.168.0.220/24
 ovn-nbctl lsp-add-router-port public public-beside beside-public
 ovn-nbctl set logical_router beside options:dynamic-routing=true options:dynamic-routing-redistribute='"nat,lb"' options:chassis=hv1
-"""
+"""  # fmt: skip
 
 AT_PUBLIC = f"datapath={found('datapath_binding', 'external_ids:name=lr0')} logical_port={found('port_binding', 'logical_port=lr0-public')}"
 
@@ -26,7 +26,7 @@ ovn-sbctl create learned_route {AT_PUBLIC} ip_prefix=192.168.8.0/24 nexthop=172.
 ovn-sbctl create learned_route {AT_PUBLIC} ip_prefix=192.168.8.0/24 nexthop=172.168.0.9
 ovn-sbctl create learned_route {AT_PUBLIC} ip_prefix=192.168.7.0/24 nexthop=172.168.0.8
 ovn-sbctl create learned_route {AT_PUBLIC} ip_prefix=0.0.0.0/0 nexthop=172.168.0.8
-"""
+"""  # fmt: skip
 
 VPN = """
 ovn-nbctl ls-add sw

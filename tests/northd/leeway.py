@@ -185,7 +185,9 @@ SOURCES = frozenset(("eth_src", "ip4_src", "ip6_src"))
 
 EXCUSES: Excuses = {
     "Logical_Flow": (
-        (frozenset(("external_ids",)), chosen_hint), (frozenset(("actions",)), chosen_way), (frozenset(("match",)), before_chains),
+        (frozenset(("external_ids",)), chosen_hint),
+        (frozenset(("actions",)), chosen_way),
+        (frozenset(("match",)), before_chains),
     ),
     "IP_Multicast": ((SOURCES, lasting_source),),
     "Port_Binding": ((frozenset(("tunnel_key",)), used_key),),

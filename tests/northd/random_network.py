@@ -100,7 +100,7 @@ def serve_dhcp(draft: Draft) -> Iterator[str]:
         draft.dhcp = True
         yield (
             "ovn-nbctl create dhcp_options cidr=10.0.0.0/16 "
-            "options='lease_time=\"3600\" server_id=\"10.0.0.254\" server_mac=\"c0:ff:ee:00:00:01\"'"
+            'options=\'lease_time="3600" server_id="10.0.0.254" server_mac="c0:ff:ee:00:00:01"\''
         )
     _, port = draft.random.choice(draft.ports)
     yield f'ovn-nbctl lsp-set-dhcpv4-options {port} $(ovn-nbctl --bare --columns=_uuid find dhcp_options cidr="10.0.0.0/16")'

@@ -132,7 +132,8 @@ WORDS: dict[str, Draw] = {
     "Logical_Router_Port.name": lambda drawn: drawn.name("rp", 8),
     "Logical_Router_Port.mac": lambda drawn: drawn.mac(),
     "Logical_Router_Port.networks": lambda drawn: [
-        "set", sorted({f"{drawn.ipv4()}/24", *([f"{drawn.ipv6()}/64"] if drawn.random.random() < 0.3 else [])}),
+        "set",
+        sorted({f"{drawn.ipv4()}/24", *([f"{drawn.ipv6()}/64"] if drawn.random.random() < 0.3 else [])}),
     ],
     "ACL.match": lambda drawn: drawn.match(),
     "ACL.tier": lambda drawn: drawn.number(0, 3) if drawn.random.random() < 0.2 else 0,
@@ -233,8 +234,19 @@ SAID_BACK = frozenset(
 """Columns that are the compiler's to write."""
 
 OFTEN = {
-    "Logical_Switch": 3, "Logical_Switch_Port": 12, "Logical_Router": 3, "Logical_Router_Port": 8, "ACL": 4, "Load_Balancer": 4, "NAT": 4,
-    "Logical_Router_Static_Route": 4, "Logical_Router_Policy": 3, "Gateway_Chassis": 2, "Port_Group": 2, "DHCP_Options": 2,
-    "Network_Function": 3, "Network_Function_Group": 2,
+    "Logical_Switch": 3,
+    "Logical_Switch_Port": 12,
+    "Logical_Router": 3,
+    "Logical_Router_Port": 8,
+    "ACL": 4,
+    "Load_Balancer": 4,
+    "NAT": 4,
+    "Logical_Router_Static_Route": 4,
+    "Logical_Router_Policy": 3,
+    "Gateway_Chassis": 2,
+    "Port_Group": 2,
+    "DHCP_Options": 2,
+    "Network_Function": 3,
+    "Network_Function_Group": 2,
 }
 """Tables that are changed more often than the others."""

@@ -42,14 +42,14 @@ ovn-nbctl lrp-add lr0 lr0-sw5 00:00:00:00:ff:06 fd06::1/64
 ovn-nbctl set logical_router_port lr0-sw5 ipv6_ra_configs:address_mode=slaac ipv6_ra_configs:send_periodic=true \
 ipv6_ra_configs:max_interval=2 ipv6_ra_configs:min_interval=1 ipv6_ra_configs:mtu=1500
 ovn-nbctl set logical_router_port lr0-sw4 ipv6_ra_configs:send_periodic=true
-"""
+"""  # fmt: skip
 
 DELEGATION = AT_A_GATEWAY_PORT + """
 ovn-nbctl set logical_router_port lr0-public 'networks="172.168.0.200/24","fd33::1/64"' options:prefix_delegation=true
 ovn-nbctl set logical_router_port lr0-sw0 options:prefix=true
 ovn-sbctl set port_binding lr0-sw0 options:ipv6_ra_pd_list="1:aef0::/64,2:aef1::/64"
 ovn-nbctl set logical_router_port lr0-sw1 options:prefix_delegation=true options:prefix=true
-"""
+"""  # fmt: skip
 
 BFD = AT_A_GATEWAY_PORT + """
 ovn-nbctl create bfd logical_port=lr0-public dst_ip=172.168.0.9
@@ -70,7 +70,7 @@ ovn-sbctl set bfd $(ovn-sbctl --bare --columns=_uuid find bfd dst_ip=172.168.0.2
 ovn-sbctl set bfd $(ovn-sbctl --bare --columns=_uuid find bfd dst_ip=172.168.0.23) status=up
 ovn-nbctl set bfd $(ovn-nbctl --bare --columns=_uuid find bfd dst_ip=172.168.0.9) min_tx=1 detect_mult=9
 ovn-nbctl set bfd $(ovn-nbctl --bare --columns=_uuid find bfd dst_ip=172.168.0.23) status=admin_down
-"""
+"""  # fmt: skip
 
 COPP_NAMES = (
     "arp", "arp-resolve", "dhcpv4-opts", "dhcpv6-opts", "dns", "event-elb", "icmp4-error", "icmp6-error", "igmp", "nd-na", "nd-ns",
@@ -110,7 +110,7 @@ ovn-nbctl lr-copp-add copp inside
 ovn-nbctl lrp-add inside inside-sw0 00:00:00:00:ff:31 10.0.0.31/24 fd10::31/64
 ovn-nbctl lsp-add sw0 sw0-inside -- lsp-set-type sw0-inside router -- lsp-set-addresses sw0-inside router \
 -- lsp-set-options sw0-inside router-port=inside-sw0
-"""
+"""  # fmt: skip
 
 GROUPS_OF_ROUTES = AT_A_GATEWAY_ROUTER + """
 ovn-nbctl --ecmp lr-route-add gw1 1.0.0.0/24 192.168.209.1
@@ -139,7 +139,7 @@ ovn-nbctl lr-route-add gw1 192.168.192.0/19 172.18.100.9
 ovn-nbctl set logical_router_static_route $(ovn-nbctl --bare --columns=_uuid find logical_router_static_route \
 ip_prefix=192.168.192.0/19) options:origin=connected
 ovn-nbctl lr-route-add gw1 fd98::/64 172.18.100.9
-"""
+"""  # fmt: skip
 
 NEXT_HOPS = AT_A_GATEWAY_ROUTER + """
 ovn-nbctl set nb_global . options:ecmp_nexthop_monitor_enable=true
@@ -149,7 +149,7 @@ ovn-nbctl --ecmp-symmetric-reply lr-route-add gw1 fd99::/64 fd22::9
 ovn-nbctl lr-route-del gw1 1.0.1.0/24 192.168.209.1
 ovn-sbctl create mac_binding logical_port=gw1-outside ip=192.168.209.2 mac='"00:00:00:00:99:02"' \
 datapath=$(ovn-sbctl --bare --columns=_uuid find datapath_binding external_ids:name=gw1)
-"""
+"""  # fmt: skip
 
 ECMP_POLICIES = AT_A_GATEWAY_PORT + """
 ovn-nbctl lr-policy-add lr0 13 "ip4.src == 10.0.3.0/24" reroute 172.168.0.9,172.168.0.10
@@ -167,7 +167,7 @@ ovn-nbctl set logical_router_policy $(ovn-nbctl --bare --columns=_uuid find logi
 output_port=$(ovn-nbctl --bare --columns=_uuid find logical_router_port name=lr0-public)
 ovn-nbctl --chain=inner lr-policy-add lr0 5 "ip4.dst == 1.1.1.1" jump deeper
 ovn-nbctl --chain=deeper lr-policy-add lr0 5 "ip4.dst == 1.1.1.1" allow pkt_mark=99999999999
-"""
+"""  # fmt: skip
 
 RELAY = AT_A_GATEWAY_PORT + """
 ovn-nbctl create dhcp_relay name=relay servers=172.16.1.1
@@ -177,13 +177,13 @@ ovn-nbctl lsp-add sw0 off -- lsp-set-addresses off "00:00:01:00:00:09 10.0.0.9" 
 ovn-nbctl set logical_switch sw1 other_config:dhcp_relay_port=sw1-lr0
 ovn-nbctl create dhcp_options cidr=20.0.0.0/24 options='lease_time="3600" server_id="20.0.0.254" server_mac="c0:ff:ee:00:00:01"'
 ovn-nbctl lsp-set-dhcpv4-options sw1-port1 $(ovn-nbctl --bare --columns=_uuid find dhcp_options cidr="20.0.0.0/24")
-"""
+"""  # fmt: skip
 
 RELAY_AT_A_GATEWAY_ROUTER = AT_A_GATEWAY_ROUTER + """
 ovn-nbctl create dhcp_relay name=relay servers=172.16.1.1
 ovn-nbctl set logical_router_port gw1-ls1 dhcp_relay=$(ovn-nbctl --bare --columns=_uuid find dhcp_relay name=relay)
 ovn-nbctl set logical_switch ls1 other_config:dhcp_relay_port=ls1-gw1
-"""
+"""  # fmt: skip
 
 STATELESS_AND_MORE = AT_A_GATEWAY_PORT + """
 ovn-nbctl --stateless lr-nat-add lr0 dnat_and_snat 172.168.0.205 20.0.0.5
@@ -199,7 +199,7 @@ ovn-nbctl set logical_router lr0 options:disable_garp_rarp=true
 ovn-nbctl set logical_router lr0 options:requested-tnl-key=77
 ovn-nbctl set nb_global . options:use_common_zone=true
 ovn-nbctl set nb_global . options:mac_binding_removal_limit=10 options:fdb_removal_limit=20
-"""
+"""  # fmt: skip
 
 COMMIT_ALL = AT_A_GATEWAY_ROUTER + """
 ovn-nbctl lr-nat-add gw1 snat 192.168.209.120 172.18.0.0/16
@@ -211,7 +211,7 @@ ovn-nbctl set nat $(ovn-nbctl --bare --columns=_uuid find nat external_ip=192.16
 ovn-nbctl lb-add lb1 192.168.209.30:80 172.18.100.10:80
 ovn-nbctl lr-lb-add gw1 lb1
 ovn-nbctl set logical_router gw1 options:mac_binding_age_threshold="10.0.0.0/8:60;30"
-"""
+"""  # fmt: skip
 
 ADD_ROUTE = AT_A_GATEWAY_PORT + """
 ovn-nbctl lr-add lr9
@@ -227,13 +227,13 @@ ovn-nbctl set logical_router lr8 options:chassis=hv1
 ovn-nbctl lrp-add lr8 lr8-public 00:00:20:20:12:98 fd98::1/64
 ovn-nbctl lsp-add public public-lr8 -- lsp-set-type public-lr8 router -- lsp-set-addresses public-lr8 router \
 -- lsp-set-options public-lr8 router-port=lr8-public
-"""
+"""  # fmt: skip
 
 ODD_TRANSLATIONS = AT_A_GATEWAY_PORT + """
 ovn-nbctl lsp-add sw0 vip -- lsp-set-type vip virtual -- set logical_switch_port vip options:virtual-ip=10.0.0.50 \
 options:virtual-parents=sw0-port1
 ovn-nbctl lr-nat-add lr0 dnat_and_snat 172.168.0.50 10.0.0.50 vip 00:00:00:00:00:50
-"""
+"""  # fmt: skip
 
 ROUTING_DAEMON = AT_A_GATEWAY_PORT + """
 ovn-nbctl lsp-add public daemon -- lsp-set-addresses daemon unknown
@@ -241,14 +241,14 @@ ovn-nbctl set logical_router_port lr0-public options:routing-protocol-redirect=d
 ovn-nbctl create bfd logical_port=lr0-public dst_ip=172.168.0.9
 ovn-nbctl set logical_router_port lr0-sw0 options:routing-protocol-redirect=daemon options:routing-protocols=BGP
 ovn-nbctl set logical_router_port lr0-sw1 options:routing-protocol-redirect=sw1-port1 options:routing-protocols=RIP
-"""
+"""  # fmt: skip
 
 STATIC_MACS = AT_A_GATEWAY_PORT + r"""
 ovn-nbctl create static_mac_binding logical_port=lr0-public ip=172.168.0.77 mac='"00:00:00:00:00:77"'
 ovn-nbctl create static_mac_binding logical_port=lr0-sw0 ip=10.0.0.78 mac='"00:00:00:00:00:78"' override_dynamic_mac=true
 ovn-nbctl create static_mac_binding logical_port=lr0-sw0 ip="fd00\:\:78" mac='"00:00:00:00:00:79"'
 ovn-nbctl create static_mac_binding logical_port=nowhere ip=10.0.0.99 mac='"00:00:00:00:00:99"'
-"""
+"""  # fmt: skip
 
 BALANCERS_OF_A_GATEWAY_PORT = AT_A_GATEWAY_PORT + """
 ovn-nbctl lb-add lb1 172.168.0.30:80 10.0.0.3:80,20.0.0.3:80
@@ -262,7 +262,7 @@ ovn-nbctl set load_balancer lb2 options:affinity_timeout=60
 ovn-nbctl set load_balancer lb3 options:use_stateless_nat=true
 ovn-nbctl set load_balancer lb4 options:use_stateless_nat=true selection_fields=ip_src,tp_src
 ovn-nbctl lr-nat-add lr0 dnat_and_snat 172.168.0.30 20.0.0.6
-"""
+"""  # fmt: skip
 
 BALANCERS_WITHOUT_CONNTRACK = AT_A_GATEWAY_PORT + """
 ovn-nbctl lrp-add lr0 lr0-out2 00:00:20:20:12:14 172.169.0.200/24
@@ -275,7 +275,7 @@ ovn-nbctl --reject lb-add lb5 172.168.0.34:80 ""
 ovn-nbctl lb-add lb6 [fd33::10]:80 [fd10::3]:80,[fd10::4]:80
 for i in 1 2 3 4 5 6; do ovn-nbctl set load_balancer lb$i options:use_stateless_nat=true -- lr-lb-add lr0 lb$i; done
 ovn-nbctl set load_balancer lb4 selection_fields=ip_src,tp_src
-"""
+"""  # fmt: skip
 
 ANNOUNCED = AT_A_GATEWAY_PORT + """
 ovn-nbctl lsp-set-options public-lr0 router-port=lr0-public nat-addresses=router
@@ -287,7 +287,7 @@ ovn-nbctl lsp-set-options sw0-lr0 router-port=lr0-sw0 nat-addresses=router
 ovn-nbctl lsp-set-options sw1-lr0 router-port=lr0-sw1 nat-addresses="00:00:00:00:aa:bb 1.1.1.1"
 ovn-nbctl set logical_router_port lr0-sw1 options:reside-on-redirect-chassis=true
 ovn-nbctl set logical_switch_port public-lr0 options:exclude-router-ips-from-garp=true
-"""
+"""  # fmt: skip
 
 REDIRECTS = AT_A_GATEWAY_PORT + """
 ovn-nbctl set logical_router_port lr0-sw0 options:reside-on-redirect-chassis=true
@@ -297,7 +297,7 @@ ovn-nbctl lr-nat-add lr0 snat 172.168.0.201 20.0.0.0/24
 ovn-nbctl lsp-add-localnet-port sw1 ln-sw1 phys3
 ovn-nbctl set logical_router_port lr0-sw1 options:redirect-type=bridged
 ovn-nbctl lrp-set-enabled lr0-sw1 disabled
-"""
+"""  # fmt: skip
 
 CAN_ALL = " ".join(f"other_config:{feature}=true" for feature in FEATURES.values())
 AT_A_GATEWAY_PORT_OF_TODAY = AT_A_GATEWAY_PORT + f"ovn-sbctl set chassis hv1 {CAN_ALL} -- set chassis hv2 {CAN_ALL}\n"
@@ -309,7 +309,7 @@ TRACKED_WITH_CONDITIONS = AT_A_GATEWAY_PORT_OF_TODAY + PORT_CONDITIONS
 
 ALL_COMMITTED = AT_A_GATEWAY_PORT_OF_TODAY + PORT_KINDS + """
 ovn-nbctl set logical_router lr0 options:ct-commit-all=true
-"""
+"""  # fmt: skip
 
 ALL_COMMITTED_AT_A_GATEWAY_ROUTER = AT_A_GATEWAY_ROUTER_OF_TODAY + """
 ovn-nbctl lr-nat-add gw1 snat 192.168.209.120 172.18.0.0/16
@@ -319,7 +319,7 @@ ovn-nbctl --stateless lr-nat-add gw1 dnat_and_snat 192.168.209.124 172.18.100.12
 ovn-nbctl lb-add lb1 192.168.209.30:80 172.18.100.10:80
 ovn-nbctl lr-lb-add gw1 lb1
 ovn-nbctl set logical_router gw1 options:mac_binding_age_threshold="10.0.0.0/8:60;30" options:ct-zone-limit=100
-"""
+"""  # fmt: skip
 
 COMMON_ZONE = AT_A_GATEWAY_PORT_OF_TODAY + PORT_KINDS + """
 ovn-nbctl set nb_global . options:use_common_zone=true
@@ -327,12 +327,12 @@ ovn-nbctl lb-add lb1 172.168.0.30:80 10.0.0.3:80 -- lr-lb-add lr0 lb1
 ovn-nbctl lr-nat-add lr0 dnat_and_snat 172.168.0.209 20.0.0.9 sw1-port1 00:00:02:00:00:99
 ovn-nbctl --portrange lr-nat-add lr0 snat 172.168.0.202 30.0.0.0/24 5000-6000
 ovn-nbctl lsp-set-options public-lr0 router-port=lr0-public
-"""
+"""  # fmt: skip
 
 MEASURED = AT_A_GATEWAY_PORT_OF_TODAY + GATEWAY_MTU.partition("ovn-nbctl set logical_router_port lr0-sw0")[0] + """
 ovn-nbctl set logical_switch_port ln-public tag_request=7
 ovn-nbctl set logical_router_port lr0-public options:gateway_mtu_bypass=tcp
-"""
+"""  # fmt: skip
 
 LINK_LOCAL_GIVEN = """
 ovn-nbctl ls-add sw

@@ -232,7 +232,6 @@ ovn-nbctl mirror-del m3
 """
 
 
-
 def heard(address: str, chassis: str, port: str) -> str:
     """A chassis has heard that somebody behind a port of the switch `sw` asks for a group."""
     found = {
@@ -255,15 +254,15 @@ ovn-nbctl lsp-add sw p3
 ovn-nbctl set logical_switch sw other_config:mcast_snoop=true other_config:mcast_querier=true other_config:mcast_eth_src=00:00:00:00:00:99 \
 other_config:mcast_ip4_src=10.0.0.99 other_config:mcast_ip6_src='"fe80::99"'
 ovn-sbctl chassis-add hv1 geneve 10.0.0.1 -- chassis-add hv2 geneve 10.0.0.2
-{heard('239.0.1.68', 'hv1', 'p1')}
+{heard("239.0.1.68", "hv1", "p1")}
 ovn-nbctl --wait=sb sync
-{heard('ff0a::1', 'hv1', 'p2')}
+{heard("ff0a::1", "hv1", "p2")}
 ovn-nbctl --wait=sb sync
-{heard('239.0.1.68', 'hv2', 'p2')}
+{heard("239.0.1.68", "hv2", "p2")}
 ovn-nbctl --wait=sb sync
-{heard('mrouters', 'hv2', 'p3')}
+{heard("mrouters", "hv2", "p3")}
 ovn-nbctl --wait=sb sync
-{heard('224.0.0.7', 'hv2', 'p3')}
+{heard("224.0.0.7", "hv2", "p3")}
 ovn-nbctl --wait=sb sync
 ovn-nbctl lsp-add sw p4
 ovn-nbctl set logical_switch_port p4 options:mcast_flood=true
@@ -283,13 +282,13 @@ ovn-nbctl lsp-set-type afar remote
 ovn-nbctl meter-add m1 drop 10 pktps 5
 ovn-nbctl copp-add protected igmp m1
 ovn-nbctl ls-copp-add protected sw
-"""
+"""  # fmt: skip
 
 SNOOPED_QUIET = SNOOPED + """
 ovn-nbctl lsp-del p4
 ovn-nbctl set logical_switch sw other_config:mcast_snoop=false
 ovn-nbctl set logical_switch_port p1 options:mcast_flood=true
-"""
+"""  # fmt: skip
 
 ROUTERS_AROUND = """
 ovn-nbctl lr-add lr
@@ -306,12 +305,12 @@ ovn-nbctl lsp-add-router-port sx sx-lr lr-sx
 RELAYED = SNOOPED.replace(heard("239.0.1.68", "hv1", "p1"), ROUTERS_AROUND + """
 ovn-nbctl set logical_router lr options:mcast_relay=true
 ovn-nbctl lrp-set-gateway-chassis lr-sx hv1
-""" + heard("239.0.1.68", "hv1", "p1"))
+""" + heard("239.0.1.68", "hv1", "p1"))  # fmt: skip
 
 RELAYED_AND_FLOODED = RELAYED + """
 ovn-nbctl set logical_router_port lr-sx options:mcast_flood=true
 ovn-nbctl set logical_switch sx other_config:mcast_snoop=true
-"""
+"""  # fmt: skip
 
 WITHOUT_A_WIRE = """
 ovn-sbctl chassis-add hv1 geneve 10.0.0.1
@@ -399,11 +398,11 @@ DROPS_BY_APP = DROPS + """
 ovn-nbctl create sampling_app type=drop id=42
 ovn-nbctl set nb_global . options:debug_drop_domain_id=7
 ovn-nbctl lr-policy-add lr 10 "ip4.src == 10.0.0.0/24" drop
-"""
+"""  # fmt: skip
 
 UNSAMPLED_AGAIN = DROPS + """
 ovn-nbctl set nb_global . options:debug_drop_collector_set=0
-"""
+"""  # fmt: skip
 
 CT_TRANSLATED = """
 ovn-nbctl ls-add sw
@@ -548,12 +547,12 @@ ovn-sbctl set service_monitor nf-p2 status=online -- set service_monitor nf-p4 s
 ovn-sbctl set service_monitor nf-p4 status=online
 ovn-sbctl set service_monitor nf-p2 status=offline
 ovn-sbctl set service_monitor nf-p2 status=online
-"""
+"""  # fmt: skip
 
 FAILED_FUNCTIONS = PROBED_FUNCTIONS + """
 ovn-sbctl set port_binding nf-p1 up=false
 ovn-sbctl set service_monitor nf-p4 status=error
-"""
+"""  # fmt: skip
 
 SWITCH_NETWORKS: dict[str, str] = {
     "names": NAMES,

@@ -94,9 +94,7 @@ def test_samples_carry_point_and_collector() -> None:
     observed = "reg0[13] = 1; reg3 = 5; reg9 = 0; reg8[0..7] = 1; reg8[8..15] = 0; reg8[19..20] = 0; "
     check_among(rows, EVAL, f"1001 (tcp) -> reg8[17] = 1; {observed}next;")
     sample = "sample(probability=10,collector_set=3,obs_domain=42,obs_point=reg3);"
-    check_among(
-        rows, Stage.LS_IN_ACL_SAMPLE, f"900 ip && reg8[0..7] == 1 && reg8[19..20] == 0 -> flags.pkt_sampled = 1; {sample} next;"
-    )
+    check_among(rows, Stage.LS_IN_ACL_SAMPLE, f"900 ip && reg8[0..7] == 1 && reg8[19..20] == 0 -> flags.pkt_sampled = 1; {sample} next;")
 
 
 def test_refusals_may_be_metered() -> None:

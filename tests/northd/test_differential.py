@@ -155,8 +155,21 @@ def written(node: Central) -> Dump:
 @pytest.mark.parametrize(
     "name",
     [
-        "gateway router", "nat at a gateway port", "kinds of ports", "dynamic", "comings and goings", "balanced routers", "acls of groups",
-        "health checks", "mirrors", "relayed", "shaped", "templates", "without a wire", "announced routes", "vpn",
+        "gateway router",
+        "nat at a gateway port",
+        "kinds of ports",
+        "dynamic",
+        "comings and goings",
+        "balanced routers",
+        "acls of groups",
+        "health checks",
+        "mirrors",
+        "relayed",
+        "shaped",
+        "templates",
+        "without a wire",
+        "announced routes",
+        "vpn",
     ],
 )
 def test_taking_over_from_the_reference_writes_nothing_but_what_it_has_wrong(name: str) -> None:

@@ -67,8 +67,11 @@ LEASE = {"server_id": "10.0.0.1", "server_mac": "00:00:00:00:00:01", "lease_time
         ([ACL("a", name="web", direction="from-lport", match='outport == "vm"'), *switch(port("vm"))], "web", "known to to-lport"),
         (switch(port("vm", f"{MAC} 10.0.0.2", port_security=(f"{MAC} 10.0.0.3",))), "vm", f"does not allow {MAC} 10.0.0.2"),
         (switch(port("vm", f"{MAC} 10.0.0.2", port_security=("00:00:00:00:00:02",))), "vm", f"does not allow {MAC} 10.0.0.2"),
-        ([DHCPOptions("v4", cidr="10.0.0.0/24", options=LEASE), *switch(port("vm", f"{MAC} 10.9.0.2", dhcpv4_options="v4"))], "vm",
-         "dhcpv4_options are for 10.0.0.0/24, where the port has no address"),
+        (
+            [DHCPOptions("v4", cidr="10.0.0.0/24", options=LEASE), *switch(port("vm", f"{MAC} 10.9.0.2", dhcpv4_options="v4"))],
+            "vm",
+            "dhcpv4_options are for 10.0.0.0/24, where the port has no address",
+        ),
         ([DHCPOptions("v4", cidr="10.0.0.0/24", options=LEASE | {"dns_sever": "10.0.0.1"})], "10.0.0.0/24", "did you mean dns_server?"),
         ([DHCPOptions("v4", cidr="10.0.0.0/24", options=LEASE | {"mtu": "big"})], "10.0.0.0/24", 'options:mtu "big" cannot be sent'),
         (switch(port("a", f"{MAC} 10.0.0.1"), port("b", "00:00:00:00:00:02 10.0.0.1")), "b", "addresses: 10.0.0.1 is a's already"),

@@ -48,9 +48,7 @@ ADD_ROUTER = [Insert(nb.LogicalRouter, {"name": "lr"})]
         ([Update(nb.LogicalSwitchPort, by_uuid("vm"), {"external_ids": {"a": "b"}})], ("sync_to_sb_pb",), ("lflow", "lr_nat")),
     ],
 )
-def test_a_part_counts_rounds_in_which_it_had_something_to_do(
-    said: Sequence[Operation], busy: Sequence[str], idle: Sequence[str]
-) -> None:
+def test_a_part_counts_rounds_in_which_it_had_something_to_do(said: Sequence[Operation], busy: Sequence[str], idle: Sequence[str]) -> None:
     pair, statistics = counting()
     statistics.clear()
     pair.say(*said)
@@ -102,9 +100,7 @@ def test_what_is_shown() -> None:
 
 def test_every_node_is_made_of_queries_that_there_are() -> None:
     names = {
-        f"{module.name}.{name}"
-        for module in walk_packages(northd.__path__, "pyovn.northd.")
-        for name in vars(import_module(module.name))
+        f"{module.name}.{name}" for module in walk_packages(northd.__path__, "pyovn.northd.") for name in vars(import_module(module.name))
     }
     for node, parts in NODES.items():
         for part in parts:

@@ -68,7 +68,8 @@ NEEDS = [
     ("vlan_tci=0", Need.VLAN, False),
     ("icmp6,icmp_type=135,icmp_code=0", Need.ND_SOLICIT, True),
     ("icmp6,icmp_type=136,icmp_code=0", Need.ND_SOLICIT, False),
-    ("icmp6,icmp_type=136", Need.ND_ADVERT, True), ("icmp6,icmp_type=136,icmp_code=1", Need.ND_ADVERT, False),
+    ("icmp6,icmp_type=136", Need.ND_ADVERT, True),
+    ("icmp6,icmp_type=136,icmp_code=1", Need.ND_ADVERT, False),
     ("mpls", Need.MPLS, True),
 ]
 

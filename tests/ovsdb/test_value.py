@@ -133,7 +133,7 @@ KIND_ATOMS = {
     "integer": st.integers(-(2**63), 2**63 - 1),
     "real": st.floats(allow_nan=False, allow_infinity=False),
     "boolean": st.booleans(),
-    "string": st.text(alphabet="ab01-_.\"\\ ,={}[]\n\tné𝄞", max_size=6),
+    "string": st.text(alphabet='ab01-_."\\ ,={}[]\n\tné𝄞', max_size=6),
     "uuid": st.uuids().map(str),
 }
 

@@ -46,6 +46,6 @@ def test_controllers_may_come_by_themselves_and_speak_what_the_bridge_speaks(tmp
             made.settimeout(PATIENCE_S)
             made.connect(str(host.folder / "br0.controller"))
             # A greeting of version 4 alone.
-            assert made.recv(100) == bytes.fromhex("0400001000000001" "0001000800000010")
+            assert made.recv(100) == bytes.fromhex("04000010000000010001000800000010")
     finally:
         host.end()

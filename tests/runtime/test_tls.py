@@ -27,8 +27,6 @@ from tests.waiting import PATIENCE_S
 pytestmark = pytest.mark.skipif(shutil.which("openssl") is None, reason="no openssl to make certificates with")
 
 
-
-
 def certify(folder: Path, name: str) -> TlsSettings:
     """A key and its certificate, which is its own authority."""
     subject = ["-subj", f"/CN={name}", "-days", "2", "-keyout", f"{name}-key.pem", "-out", f"{name}.pem"]
@@ -97,7 +95,12 @@ def test_a_stranger_is_refused(loop: Loop, identity: TlsSettings, stranger: TlsS
 
 
 INCOMPLETE: list[dict[str, str]] = [
-    {"private_key": ""}, {"certificate": ""}, {"ca_cert": ""}, {"private_key": "/no"}, {"ca_cert": "/no"}, {"private_key": "db:x,y,z"},
+    {"private_key": ""},
+    {"certificate": ""},
+    {"ca_cert": ""},
+    {"private_key": "/no"},
+    {"ca_cert": "/no"},
+    {"private_key": "db:x,y,z"},
 ]
 
 
@@ -253,8 +256,10 @@ def test_an_end_is_told_from_a_cut(loop, identity):
     listener = listen(loop, Remote("pssl", host="127.0.0.1", port=0), accept, tls=Tls(identity))
 
     def insist():
-        with socket.create_connection(("127.0.0.1", listener.port)) as plain, \
-                Tls(identity).client().wrap_socket(plain, suppress_ragged_eofs=False) as client:
+        with (
+            socket.create_connection(("127.0.0.1", listener.port)) as plain,
+            Tls(identity).client().wrap_socket(plain, suppress_ragged_eofs=False) as client,
+        ):
             heard.append(client.recv(100))
             heard.append(client.recv(100))
 

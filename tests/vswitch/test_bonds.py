@@ -129,6 +129,7 @@ def test_links_are_waited_for() -> None:
 
 def test_a_moved_machine_is_found_and_our_own_announcements_move_nobody() -> None:
     """An ARP that tells everybody where a machine is comes back from the outside for a moment, or comes because it is there now."""
+
     def announce(guest: int) -> bytes:
         body = bytes.fromhex("0001080006040002") + guest.to_bytes(6, "big") + bytes((10, 0, 0, 1)) + bytes(6) + bytes((10, 0, 0, 1))
         return ethernet(guest, BROADCAST, 0x0806, body)

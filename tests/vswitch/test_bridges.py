@@ -53,7 +53,8 @@ ERRORS: list[tuple[PortSpec, int, str | None]] = [
     (("x", "geneve", {"remote_ip": "here"}), -1, "x: geneve type requires valid 'remote_ip' argument"),
     (("x", "vxlan", {"remote_ip": "224.0.0.1"}), -1, "x: multicast remote_ip=224.0.0.1 not allowed"),
     (
-        ("x", "geneve", {"remote_ip": "192.0.2.1", "local_ip": "::1"}), -1,
+        ("x", "geneve", {"remote_ip": "192.0.2.1", "local_ip": "::1"}),
+        -1,
         "x: remote_ip=192.0.2.1 and local_ip=::1 are not of the same address family",
     ),
     (("x", "geneve", {"remote_ip": "192.0.2.1", "local_ip": "flow"}), -1, "x: local_ip=flow needs remote_ip=flow"),

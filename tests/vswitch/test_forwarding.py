@@ -240,4 +240,3 @@ def test_as_the_reference_does(name: str, peer: Reference) -> None:
     if name == "translated, then turned round by force":
         need_reference()
     assert ours(case) == peer.course(lines(case), case.arrivals)
-

@@ -1,8 +1,8 @@
 """The small network on which mistakes are made, and what works on it before.
 
-    vm1 10.0.1.2 on node1 ─ web ─ r1 ─ db ─ vm2 10.0.2.2 on node2
-    vm3 10.0.1.3 on node2 ─┘      │
-                                outside ─ physical network physnet1 ─ outside 172.16.0.254, behind it 1.1.1.1
+vm1 10.0.1.2 on node1 ─ web ─ r1 ─ db ─ vm2 10.0.2.2 on node2
+vm3 10.0.1.3 on node2 ─┘      │
+                            outside ─ physical network physnet1 ─ outside 172.16.0.254, behind it 1.1.1.1
 """
 
 from __future__ import annotations

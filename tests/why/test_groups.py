@@ -88,8 +88,11 @@ def test_a_port_on_no_host_gets_nothing_unless_hosts_do_not_count(net):
         ("", "outside db", "there is no machine in outside"),
         ("", "vm1 10.0.1.2", "both ends are vm1"),
         ("lsp-set-options vm1 hostname=www -- lsp-set-options vm3 hostname=www", "www vm2", "www fits 2 ports; name one of them: vm1, vm3"),
-        ("lsp-set-addresses vm2 '02:00:00:00:02:02 10.0.1.2'", "internet 10.0.1.2",
-         "10.0.1.2 is the address of 2 ports; name one of them: vm1, vm2"),
+        (
+            "lsp-set-addresses vm2 '02:00:00:00:02:02 10.0.1.2'",
+            "internet 10.0.1.2",
+            "10.0.1.2 is the address of 2 ports; name one of them: vm1, vm2",
+        ),
     ],
 )
 def test_unclear_names(net, commands, words, message):

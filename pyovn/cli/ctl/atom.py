@@ -142,13 +142,13 @@ def parse_string(text: str) -> str:
     if text[0] != '"':
         return text
     if len(text) < 2 or text[-1] != '"':
-        raise CommandError(f'{text}: missing quote at end of quoted string')
+        raise CommandError(f"{text}: missing quote at end of quoted string")
     try:
         value = value_of(text)
     except ValueError:
         raise CommandError(f"{text}: invalid quoted string") from None
     if not isinstance(value, str):
-        raise CommandError(f"{text}: quoted string may not include unescaped \"")
+        raise CommandError(f'{text}: quoted string may not include unescaped "')
     return value
 
 

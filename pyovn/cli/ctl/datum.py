@@ -168,7 +168,7 @@ def parse(column: Column, given: str, symbols: dict[str, str], *, any_count: boo
         reader.at += 1
         reader.skip(" ")
     if reader.next:
-        raise CommandError(f'{given}: trailing garbage at "{given[reader.at:]}"')
+        raise CommandError(f'{given}: trailing garbage at "{given[reader.at :]}"')
     check_count(column, given, len(pairs), any_count)
     return collect(column, given, pairs)
 

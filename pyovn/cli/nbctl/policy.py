@@ -133,9 +133,7 @@ def lr_policy_list(nb: Rows, router: str) -> str:
         chains.setdefault(policy["chain"] or "", []).append(policy)
     if list(chains) == [""]:
         return "Routing Policies\n" + "".join(policy_line(nb, policy) for policy in chains[""])
-    sections = [
-        f"Chain {chain or '<Default>'}:\n" + "".join(policy_line(nb, policy) for policy in rows) for chain, rows in chains.items()
-    ]
+    sections = [f"Chain {chain or '<Default>'}:\n" + "".join(policy_line(nb, policy) for policy in rows) for chain, rows in chains.items()]
     return "Routing Policies\n" + ("" if "" in chains else "\n") + "\n".join(sections)
 
 

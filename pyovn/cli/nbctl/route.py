@@ -120,9 +120,7 @@ def settle(existing: list[Row], columns: dict[str, Any], way: str, *, several: b
     if not existing:
         return False
     if not may_exist:
-        raise CommandError(
-            f"duplicate prefix: {columns['ip_prefix']} (policy: {way}). Use option --ecmp to allow this for ECMP routing."
-        )
+        raise CommandError(f"duplicate prefix: {columns['ip_prefix']} (policy: {way}). Use option --ecmp to allow this for ECMP routing.")
     for column in ("ip_prefix", "nexthop", "output_port", "policy", "bfd"):
         if column in columns or column == "output_port":
             existing[0][column] = columns.get(column)

@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from pyovn.cli.ofctl.call import OfctlCall
     from pyovn.cli.ofctl.client import OpenFlowClient
     from pyovn.openflow.message_registry import Message
+
     Parsed = TypeVar("Parsed")
     Kind = TypeVar("Kind")
 

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from pyovn.cli.ofctl.call import OfctlCall
     from pyovn.cli.ofctl.client import OpenFlowClient
     from pyovn.openflow.ports import Names
+
     FlowSet = dict[tuple[int, int, str], tuple[str, FlowMod]]
     """Flows by table, descending priority and match, each with the text of all else that is compared."""
 

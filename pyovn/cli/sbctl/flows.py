@@ -32,7 +32,7 @@ class Placed:
 
 
 def datapath_name(datapath: Row) -> str:
-    """"NAME" aka "OTHER" (UUID)."""
+    """In the form `"NAME" aka "OTHER" (UUID)`."""
     ids = datapath["external_ids"]
     names = [f'"{ids[key]}"' for key in ("name", "name2") if key in ids]
     return " aka ".join(names) + f" ({datapath.uuid})"

@@ -56,9 +56,7 @@ def port_bindings(sb: Rows, datapath: Row | None) -> list[Line]:
 def mac_bindings(sb: Rows, datapath: Row | None) -> list[Line]:
     """logical_port, ip and mac."""
     rows = rows_of(sb, "MAC_Binding", datapath, "logical_port", "ip", "mac")
-    return [
-        (row, f"{home_text(sb, row, datapath)}logical_port={row['logical_port']}, ip={row['ip']}, mac={row['mac']}\n") for row in rows
-    ]
+    return [(row, f"{home_text(sb, row, datapath)}logical_port={row['logical_port']}, ip={row['ip']}, mac={row['mac']}\n") for row in rows]
 
 
 def multicast_groups(sb: Rows, datapath: Row | None) -> list[Line]:

@@ -47,9 +47,7 @@ def add_bond(vs: Rows, bridge: str, bond: str, *rest: str, may_exist: bool = Fal
         made["bond_fake_iface"] = True
 
 
-def make_port(
-    vs: Rows, bridge: str, name: str, wanted: tuple[list[str], list[str]], *, may_exist: bool, asked: str
-) -> Row | None:
+def make_port(vs: Rows, bridge: str, name: str, wanted: tuple[list[str], list[str]], *, may_exist: bool, asked: str) -> Row | None:
     """Add a port with its interfaces and settings; returns None if it exists."""
     interfaces, settings = wanted
     if not name:

@@ -67,4 +67,3 @@ def hearing_rules(db: Engine, tunnel: Tunnel) -> Iterator[Rule]:
         ):
             match = Match.of({"in_port": tunnel.ofport, **what, **chosen})
             yield Rule(OFTable.PHYSICAL_TO_LOGICAL, 120, match, heard, cookie_of(ref))
-

@@ -50,7 +50,7 @@ def arping(call: Call) -> Outcome:
 def _device(call: Call, name: str, asked: object) -> Guest:
     found = [guest for guest in call.devices if name in ("", guest.name)]
     if not found:
-        raise ToolError(f"Interface \"{name}\" not found" if name else "no device", 2)
+        raise ToolError(f'Interface "{name}" not found' if name else "no device", 2)
     return next((guest for guest in found if any(asked in own.network for own in guest.addresses)), found[0])
 
 

@@ -33,7 +33,7 @@ def parse_url(text: str) -> Url:
     """`[http://]HOST[:PORT][/PATH]`, or UrlError with curl's words."""
     scheme, colons, _ = text.partition("://")
     if colons and scheme != "http":
-        raise UrlError(f"Protocol \"{scheme}\" not supported or disabled in libcurl")
+        raise UrlError(f'Protocol "{scheme}" not supported or disabled in libcurl')
     try:
         parts = urlsplit(text if colons else f"http://{text}")
         host, port = parts.hostname or "", parts.port

@@ -23,8 +23,10 @@ _BARE = re.compile(r"(?:~\s?)?(?P<mark>[#$%>])\s+(?P<command>\S.*)")
 _WORD = re.compile(r"\s*(?:[A-Za-z_]\w*=\S*\s+)*(?P<word>[^\s;|&<>()]+)")
 _ASSIGNMENT = re.compile(r"\s*[A-Za-z_]\w*=(?:[$`\"'\w/.{(\[-]|$)")
 _IP = re.compile(r"\s*(?:\S*/)?ip(?:\s+-\S+(?:\s+\S+)?)*\s+(?:a|addr|address|l|link|r|ro|route|n|neigh|netns|rule|tun\w+|maddr)\b")
-_COMPOUND = re.compile(r"for \w+ in |for ?\(\(|(?:while|until) (?:\[|:|true|read|!|.*;\s*do\b)"
-                       r"|if (?:\[|!|.*;\s*then\b)|case \S+ in\b|[({](?:\s|$)")
+_COMPOUND = re.compile(
+    r"for \w+ in |for ?\(\(|(?:while|until) (?:\[|:|true|read|!|.*;\s*do\b)"
+    r"|if (?:\[|!|.*;\s*then\b)|case \S+ in\b|[({](?:\s|$)"
+)
 """How a command with a keyword begins; other lines with such a word are text."""
 _KEYWORDS = {"for", "while", "until", "if", "case", "{", "("}
 _PROSE = re.compile(r"(?<![\s.:$/])[.。:：,，!?]\s*$|\s(?:is|are|the|was|will|can|you|we|this|that)\s|[^\x00-\x7f]{4}")

@@ -20,10 +20,7 @@ REASONS = {
     "connections are shown by `ovs-dpctl dump-conntrack` here": "conntrack",
     "it needs openssl; in the lab, `ssl:` connects without certificates": "ovs-pki openssl",
     "the lab's files have no links; use `cp`": "ln",
-    NO_PROCESSES: (
-        "mount umount fdisk lsblk df du useradd usermod groupadd passwd chpasswd ps top htop free lscpu lspci dmesg"
-        " journalctl"
-    ),
+    NO_PROCESSES: ("mount umount fdisk lsblk df du useradd usermod groupadd passwd chpasswd ps top htop free lscpu lspci dmesg journalctl"),
 }
 
 

@@ -251,5 +251,3 @@ def read_relay_check(reader: Reader, target: FieldRef) -> DhcpRelayCheck:
         found.append(address.value)
         cursor.expect(ending)
     return DhcpRelayCheck(keyword, target, *found)
-
-

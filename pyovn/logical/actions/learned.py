@@ -98,9 +98,7 @@ class CommitLbAffinity(Value, frozen=True):
     def format(self) -> str:
         """The call."""
         protocol = f"proto = {self.protocol}, " if self.protocol else ""
-        return (
-            f'commit_lb_aff(vip = "{self.vip.format()}", backend = "{self.backend.format()}", {protocol}timeout = {self.timeout_s});'
-        )
+        return f'commit_lb_aff(vip = "{self.vip.format()}", backend = "{self.backend.format()}", {protocol}timeout = {self.timeout_s});'
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
         """`learn` a flow that loads the backend into registers for the client's next connections."""

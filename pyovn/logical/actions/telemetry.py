@@ -56,9 +56,7 @@ class Sample(Value, frozen=True):
     def format(self) -> str:
         """The call."""
         point = format_ref(self.point) if isinstance(self.point, FieldRef) else f"${self.point}" if self.point == COOKIE else self.point
-        return (
-            f"sample(probability={self.probability},collector_set={self.collector_set},obs_domain={self.domain},obs_point={point});"
-        )
+        return f"sample(probability={self.probability},collector_set={self.collector_set},obs_domain={self.domain},obs_point={point});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
         """`sample` to a collector set that exists on this host; the datapath's key is part of the observation domain."""

@@ -171,7 +171,7 @@ def port(db: Engine, ref: str) -> Iterator[Problem]:
 def _daemon(db: Engine, name: str, port: topology.RouterPort) -> Iterator[Problem]:
     if daemon(db, port) is None:
         who = port.options[RouterPortOptions.routing_protocol_redirect]
-        fact = f'Option \'routing-protocol-redirect\' "{who}" is no port of the same switch'
+        fact = f"Option 'routing-protocol-redirect' \"{who}\" is no port of the same switch"
         yield Problem(PORT, name, f"{fact}; nothing is redirected", nbctl("set", PORT, name, "options:routing-protocol-redirect=PORT"))
     elif not protocols(port):
         fact = "Option 'routing-protocol-redirect' is set but no known protocols were set via 'routing-protocols'"

@@ -63,4 +63,3 @@ def _translated(db: Engine, side: SwitchPort, port: RouterPort) -> list[str]:
         central += vips(db, port.router)
     together = [" ".join((port.mac, *central)) + on_gateway(port).removeprefix(" &&")] if central else []
     return alone + together
-

@@ -89,4 +89,3 @@ def constant_rows(db: Engine, ref: str) -> Iterator[Wanted]:
         yield wanted(sb.RBACPermission, table, table=table, authorization=authorization, insert_delete=may_insert, update=columns)
     permissions = {table: Key(sb.RBACPermission, table) for table, *_ in PERMISSIONS}
     yield wanted(sb.RBACRole, ROLE, name=ROLE, permissions=permissions)
-

@@ -92,10 +92,7 @@ def tag_of(db: Engine, row: nb.LogicalSwitchPort) -> int | None:
     return row.tag_request or (given.key if given else None)
 
 
-TYPES = {
-    name: name
-    for name in ("", "external", "l2gateway", "localnet", "localport", "remote", "virtual", "vtep")
-} | {"switch": "patch"}
+TYPES = {name: name for name in ("", "external", "l2gateway", "localnet", "localport", "remote", "virtual", "vtep")} | {"switch": "patch"}
 """The Port_Binding type for each type of switch port."""
 
 

@@ -48,7 +48,9 @@ KEY_OF: dict[type[Table], KeyOf] = {
     sb.StaticMACBinding: lambda ledger, row: row.uuid,
     sb.ECMPNexthop: lambda ledger, row: (ledger.key_of(row.port), row.nexthop),
     sb.AdvertisedRoute: lambda ledger, row: (
-        ledger.key_of(row.datapath), ledger.key_of(row.logical_port), row.ip_prefix,
+        ledger.key_of(row.datapath),
+        ledger.key_of(row.logical_port),
+        row.ip_prefix,
         ledger.key_of(row.tracked_port) if row.tracked_port else "",
     ),
     sb.AdvertisedMACBinding: lambda ledger, row: (ledger.key_of(row.logical_port), row.ip, row.mac),

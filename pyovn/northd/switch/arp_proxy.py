@@ -74,9 +74,7 @@ def replies(db: Engine, port: SwitchPort) -> Iterator[Flow]:
         yield Flow(Stage.LS_IN_ARP_RSP, 30, f"{asked} arp.op == 1 && arp.tpa == {{{networks}}}", arp_reply(mac), hint=port.uuid)
     if found.ipv6:
         targets = ", ".join(f"{network.address}/{network.prefix}" for network in found.ipv6)
-        groups = ", ".join(
-            f"{network.address}/{network.prefix}, {network.solicited_node}/{network.prefix}" for network in found.ipv6
-        )
+        groups = ", ".join(f"{network.address}/{network.prefix}, {network.solicited_node}/{network.prefix}" for network in found.ipv6)
         match = f"{asked} nd_ns && ip6.dst == {{ {groups} }} && nd.target == {{ {targets} }}"
         advert = f"eth.src = {mac}; ip6.src = nd.target; nd.target = nd.target; nd.tll = {mac}; {SEND_BACK}"
         meter = controller_meter(db, port.switch, "nd-na")

@@ -36,7 +36,7 @@ def _alg(text: str, names: Names) -> int:
 
 _CT = Keywords(
     Ct(),
-    "invalid argument to \"ct\" action: `{}'",
+    'invalid argument to "ct" action: `{}\'',
     Keyword("commit", "commit"),
     Keyword("force", "force"),
     Keyword("table", "table", _table, format_table),

@@ -21,7 +21,7 @@ from tests.controller.services.frames import dhcp, solicit6, udp4
 
 DATAPATH, PORT = "d" * 8 + "-0000-4000-8000-000000000001", "e" * 8 + "-0000-4000-8000-000000000001"
 METADATA = Match.of({"metadata": 3, "reg14": 1, "reg15": 1, "reg0": 0x0A000001})
-OFFER = bytes.fromhex("0001de10" "00000063" "0a00000b" "36040a000001")
+OFFER = bytes.fromhex("0001de10000000630a00000b36040a000001")
 
 
 GATEWAY_PORT = "e" * 8 + "-0000-4000-8000-000000000002"

@@ -13,7 +13,7 @@ from pyovn.logical.actions.reader import ActionContext
 from pyovn.packet.checksum import checksum
 from tests.controller.services.frames import dhcp
 
-USERDATA = bytes.fromhex("0a00000b" "33040000 0e10" "0104ffffff00" "03040a000001" "36040a000001".replace(" ", ""))
+USERDATA = bytes.fromhex("0a00000b33040000 0e100104ffffff0003040a00000136040a000001".replace(" ", ""))
 OFFER = parse_offer(USERDATA)
 LEASE = bytes.fromhex("330400000e100104ffffff0003040a00000136040a000001")
 TAIL = bytes.fromhex("00000000ff00000000")
@@ -46,8 +46,8 @@ def test_replies(frame: bytes, kind: int, address: bytes, options: bytes) -> Non
 
 FILES = [
     # offered, whether iPXE asks (option 175), the file it boots: what firmware gets loads iPXE
-    ("43026161" "fe026262", False, b"bb"),
-    ("43026161" "fe026262", True, b"aa"),
+    ("43026161fe026262", False, b"bb"),
+    ("43026161fe026262", True, b"aa"),
     ("43026161", False, b"aa"),
     ("fe026262", True, b"bb"),
 ]

@@ -74,7 +74,7 @@ def test_firmware_and_ipxe_boot_different_files(offered: tuple[tuple[int, str], 
     assert made[66:] == CLIENT_ID + bytes.fromhex("003b0001" + file)
 
 
-NAMES = [("", ""), ("0027000100", "00270006" "04" "0361626300"), ("0027000101", "00270006" "06" "0361626300")]
+NAMES = [("", ""), ("0027000100", "00270006040361626300"), ("0027000101", "00270006060361626300")]
 
 
 @pytest.mark.parametrize(("asked", "answered"), NAMES)

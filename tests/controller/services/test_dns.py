@@ -56,7 +56,7 @@ def question(text: str, *, flags: str = "0100", counts: str = "0001000000000000"
         (question("03766d32036f766e036f7267000001"), None),
         (question(VM1 + "0010"), None),
         (question(VM1 + "0001", flags="8100"), None),
-        (question("02313131013103313638033139320" "7696e2d61646472046172706100000c"), None),
+        (question("023131310131033136380331393207696e2d61646472046172706100000c"), None),
     ],
     ids=["A", "AAAA, in capitals", "ANY", "with an option", "another name", "another type", "an answer", "another pointer"],
 )
@@ -79,12 +79,12 @@ def test_a_pointer() -> None:
 @pytest.mark.parametrize(
     ("name", "kind", "owned", "answered"),
     [
-        ("0466697665" "036f726700", "001c", True, (5, 0)),
-        ("0466697665" "036f726700", "0001", True, (0, 1)),
-        ("0466697665" "036f726700", "001c", False, None),
-        ("0466697665" "036f726700", "0010", True, None),
-        ("03736978" "036f726700", "0001", True, (5, 0)),
-        ("04736576656e" "036f726700", "001c", True, None),
+        ("0466697665036f726700", "001c", True, (5, 0)),
+        ("0466697665036f726700", "0001", True, (0, 1)),
+        ("0466697665036f726700", "001c", False, None),
+        ("0466697665036f726700", "0010", True, None),
+        ("03736978036f726700", "0001", True, (5, 0)),
+        ("04736576656e036f726700", "001c", True, None),
     ],
 )
 def test_a_name_that_the_network_owns_has_no_other_addresses(name: str, kind: str, owned: bool, answered: tuple[int, int] | None) -> None:

@@ -20,7 +20,7 @@ def test_an_arp_request_takes_the_packet_s_place() -> None:
 def test_an_ipv6_packet_may_have_an_ipv4_next_hop_and_the_reverse() -> None:
     request, question = arp_request(solicit6()), solicitation(udp4(), B6)
     assert request is not None and question is not None
-    assert request[12:].hex() == "0806" "0001080006040001" + CLIENT.hex() + "00" * 4 + "00" * 6 + "00" * 4
+    assert request[12:].hex() == "08060001080006040001" + CLIENT.hex() + "00" * 4 + "00" * 6 + "00" * 4
     assert question == solicitation(solicit6(), B6)
 
 

@@ -80,7 +80,7 @@ def test_who_is_only_sent_to_is_asked(packets):
     assert not list(refresher.operations(LATER))
     (question,) = refresher.tick(0.0)
     assert isinstance(question, PacketOut)
-    assert question.data.hex() == "ffffffffffff" "020000000001" "0806" "0001080006040001" "020000000001" "0a000001" + "00" * 6 + "0a000009"
+    assert question.data.hex() == "ffffffffffff020000000001080600010800060400010200000000010a000001" + "00" * 6 + "0a000009"
 
 
 def test_a_port_asks_from_its_address_in_the_neighbor_s_network():

@@ -63,8 +63,7 @@ def test_an_abort_has_the_tag_that_the_peer_takes(frame: bytes, answer: tuple[in
 
 
 CUT = bytes.fromhex(
-    "00000000002100000000001108004500002500004000ff840000c0a8010bc0a801158b403039000000008211260101000014000000010000000000010001"
-    "00000001"
+    "00000000002100000000001108004500002500004000ff840000c0a8010bc0a801158b40303900000000821126010100001400000001000000000001000100000001"
 )
 """An INIT chunk that is longer than its IP packet says."""
 NO_ERROR = bytes.fromhex(
@@ -76,9 +75,7 @@ def test_odd_packets_are_refused_as_ovn_does() -> None:
     """The answers are those of OVN 26.03."""
     aborted, unreachable = refusal(CUT), refusal(NO_ERROR)
     assert aborted is not None and unreachable is not None
-    assert aborted.hex() == (
-        "000000000011000000000021080045000024000040003f84b7e5c0a80115c0a8010b30398b400000000110fe95b606000004"
-    )
+    assert aborted.hex() == ("000000000011000000000021080045000024000040003f84b7e5c0a80115c0a8010b30398b400000000110fe95b606000004")
     assert unreachable[:58].hex() == (
         "00000000001100000000002186dd6000000000383afffe80000000000000020001fffe000002fe80000000000000020001fffe0000010101617b"
     )

@@ -44,7 +44,5 @@ def test_the_same_as_whole(text: str) -> None:
 def test_a_port_is_another_one_elsewhere() -> None:
     """What stands for a name is asked for each time."""
     statements = read_statements('outport = "lsp1"; output;', Pipeline.INGRESS, TABLE)
-    loads = [
-        encode_statements(statements, Pipeline.INGRESS, TABLE, {"lsp1": key}.get, lambda: environment(Numbers()))[0] for key in (5, 6)
-    ]
+    loads = [encode_statements(statements, Pipeline.INGRESS, TABLE, {"lsp1": key}.get, lambda: environment(Numbers()))[0] for key in (5, 6)]
     assert loads[0] != loads[1]

@@ -15,8 +15,13 @@ ALL = [f"lives 10.0.0.2 {MACS[2]}", f"lives fd00::2 {MACS[2]}", f"side 10.0.0.1 
 @pytest.mark.parametrize(
     ("vni", "kinds", "expected"),
     [
-        ("10", "ip", ALL), ("10", "fdb,ip", ALL), ("10", "fdb", []),
-        ("0", "ip", ALL), ("16777216", "ip", []), ("-1", "ip", []), ("some", "ip", []),
+        ("10", "ip", ALL),
+        ("10", "fdb,ip", ALL),
+        ("10", "fdb", []),
+        ("0", "ip", ALL),
+        ("16777216", "ip", []),
+        ("-1", "ip", []),
+        ("some", "ip", []),
     ],
 )
 def test_addresses_of_machines_and_routers_are_announced(vni: str, kinds: str, expected: list[str]) -> None:

@@ -22,11 +22,7 @@ def placed(*datapaths: str, flow: Flow = FLOW) -> tuple[Placed, ...]:
 
 def asked(table: FlowTable) -> list[Operation]:
     """What the table wants to be done, row by row."""
-    return [
-        one
-        for operation in table.operations()
-        for one in (operation.inserts() if isinstance(operation, InsertRows) else (operation,))
-    ]
+    return [one for operation in table.operations() for one in (operation.inserts() if isinstance(operation, InsertRows) else (operation,))]
 
 
 def follow(table: FlowTable, operations: list[Operation]) -> None:

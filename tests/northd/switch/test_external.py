@@ -14,9 +14,7 @@ ROWS = [
 
 
 def test_its_frames_come_in_by_the_wire() -> None:
-    check_among(
-        ROWS, Stage.LS_IN_CHECK_PORT_SEC, f'75 inport == "wire" && eth.src == {MAC} -> flags.localnet = 1; inport = "afar"; next;'
-    )
+    check_among(ROWS, Stage.LS_IN_CHECK_PORT_SEC, f'75 inport == "wire" && eth.src == {MAC} -> flags.localnet = 1; inport = "afar"; next;')
 
 
 def test_only_its_chassis_lets_it_reach_the_router() -> None:

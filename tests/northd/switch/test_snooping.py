@@ -35,6 +35,4 @@ def test_what_nobody_asked_for_goes_to_routers_that_relay_and_to_who_gets_everyt
 
 def test_a_zone_hears_what_another_says() -> None:
     rows = switch(port("afar", type="remote"), other_config={"mcast_snoop": "true", "interconn-ts": "ts"})
-    check_among(
-        rows, Stage.LS_OUT_PRE_LB, '120 inport == "afar" && igmp && flags.igmp_loopback == 0 -> clone { igmp; }; next;'
-    )
+    check_among(rows, Stage.LS_OUT_PRE_LB, '120 inport == "afar" && igmp && flags.igmp_loopback == 0 -> clone { igmp; }; next;')
