@@ -1,14 +1,16 @@
-# pyovn: `make demo` plays tutorials on networks in one process, `make test` runs all tests, `make check` is what CI runs.
+# pyovn: `make demo` plays tutorials on networks in one process, `make test` and `make test-long` run the tests.
 PYTHON ?= $(shell for p in python3.14 python3.13 python3.12 python3.11 python3; do command -v $$p >/dev/null && $$p -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && echo $$p && break; done)
 VENV := .venv
 BIN := $(VENV)/bin
-SYSTEM_PACKAGES := openvswitch-switch openvswitch-common ovn-common iproute2 iputils-ping isc-dhcp-client tcpdump curl ethtool
+SYSTEM_PACKAGES := openvswitch-switch openvswitch-common ovn-common iproute2 iputils-ping isc-dhcp-client tcpdump curl ethtool tshark
 BROWSER := chromium
 TESTS ?= tests
 COMPILED_TESTS := tests/ovsdb tests/query tests/northd tests/runtime
 WORKERS ?= 2
+# Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
+PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: demo test test-kernels check check-compiled compiled pure lint tidy system bench simulate clean
+.PHONY: demo test test-long test-kernels check check-compiled compiled pure lint tidy system bench simulate clean
 
 # The demo needs only msgspec, so the first time it plays while the package is installed.
 demo:
@@ -20,14 +22,18 @@ demo:
 	@echo 'The programs are in $(BIN); `. $(BIN)/activate` puts them on your PATH.'
 
 test: $(VENV)/.developing system
-	$(BIN)/python -m pytest $(TESTS) -n $(WORKERS) --dist loadfile
+	$(PYTEST) $(TESTS) -m 'not long'
+
+# Networks of real processes, more seeds and the slower comparisons with Open vSwitch; tests/schedule.py says which.
+test-long: $(VENV)/.developing system
+	$(PYTEST) $(TESTS) -m long
 
 # The switch on Linux's openvswitch module: this machine's, or that of Debian's kernels in QEMU.
 test-kernels: $(VENV)/.developing system
 	@sh tests/integration/system.sh iperf3 qemu-system-x86 cpio kmod xz-utils
 	tests/kernels/run.sh 6.1 6.12
 
-check: lint tidy test
+check: lint test
 
 # Compiles the modules that setup.py lists with mypyc, in place. Python imports them instead of the sources until `make pure`.
 compiled: $(VENV)/.developing
@@ -40,10 +46,11 @@ pure:
 check-compiled: $(VENV)/.developing
 	@command -v $(CC) >/dev/null || { echo "there is no C compiler here: the compiled modules are not tried"; exit 0; }; \
 	$(MAKE) compiled || exit 1; \
-	$(BIN)/python -m pytest tests/test_tidy.py $(COMPILED_TESTS) -n $(WORKERS) --dist loadfile; status=$$?; $(MAKE) pure; exit $$status
+	$(PYTEST) tests/test_tidy.py::test_compiled_modules_are_those_of_the_sources $(COMPILED_TESTS); status=$$?; $(MAKE) pure; exit $$status
 
 lint: $(VENV)/.developing
 	$(BIN)/ruff check pyovn tests bench setup.py
+	$(BIN)/ruff format --check pyovn tests bench setup.py
 	$(BIN)/mypy
 
 tidy: $(VENV)/.developing

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import logging
 import os
 import socket
@@ -14,7 +15,7 @@ from hypothesis.internal.conjecture import providers
 
 from pyovn.failure import forget_told
 from pyovn.runtime.daemon.logging import VlogFormatter
-from tests import leftovers
+from tests import leftovers, schedule
 from tests.integration.needs import missing
 from tests.integration.traffic import inside
 
@@ -26,6 +27,24 @@ settings.load_profile("any machine")
 if not EXPLORES:
     # Hypothesis also draws from the literals of all loaded modules, so any edit or earlier test would change the examples.
     providers._get_local_constants = lambda: providers._local_constants
+
+
+def pytest_configure(config):
+    config.addinivalue_line("markers", "long: belongs to `make test-long`; see tests/schedule.py")
+    # Otherwise pytest-xdist begins with the files that have the most tests, which are the quickest.
+    config.option.loadscopereorder = False
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection_modifyitems(items):
+    items.sort(key=schedule.rank)
+    for item in filter(schedule.is_long, items):
+        item.add_marker(pytest.mark.long)
+
+
+def pytest_collection_finish():
+    """The garbage collector need not search all modules and cases again and again."""
+    gc.freeze()
 
 
 class Ear(logging.Handler):
@@ -61,6 +80,14 @@ def own_log():
         if handler not in before and isinstance(handler.formatter, VlogFormatter):
             logging.root.removeHandler(handler)
             logging.root.setLevel(level)
+
+
+@pytest.fixture(autouse=True)
+def own_collector():
+    """A program that runs within a test sets the garbage collector for itself, not for later tests."""
+    before = gc.get_threshold()
+    yield
+    gc.set_threshold(*before)
 
 
 @pytest.fixture(autouse=True, scope="module")
