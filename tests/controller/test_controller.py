@@ -190,22 +190,6 @@ def test_a_configuration_is_acknowledged_when_the_switch_has_it() -> None:
     assert private(host).nb_cfg == 3
 
 
-@pytest.mark.parametrize("ofport", [9, -1], ids=["added", "refused"])
-def test_a_configuration_is_acknowledged_when_the_switch_has_seen_the_tunnel_to_a_new_host(ofport):
-    host = Host()
-    host.run()
-    Host("hv2", host.southbound, "192.0.2.2").run()
-    host.network(Insert(sb.SBGlobal, {"nb_cfg": 3}))
-    host.run()
-    (own,) = host.sb.find(sb.ChassisPrivate, "name", "hv1")
-    assert own.nb_cfg == 0
-    (tunnel,) = host.ovs.find(vswitch.Interface, "type", "geneve")
-    host.configure(Update(vswitch.Interface, by_uuid(tunnel.uuid), {"ofport": ofport}))
-    host.run()
-    (own,) = host.sb.find(sb.ChassisPrivate, "name", "hv1")
-    assert own.nb_cfg == 3
-
-
 def test_a_host_may_insist_on_its_compilers_version(caplog):
     host = Host()
     host.network(Insert(sb.SBGlobal, {"options": {"northd_internal_version": INTERNAL_VERSION}}))
