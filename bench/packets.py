@@ -2,9 +2,10 @@
 
     sudo .venv/bin/python bench/packets.py [--only NAME ...] [--seconds S] [--rounds N] [--internal] [--json]
 
-Two VMs on two logical switches, a router between them, stateful ACLs on both; on one host, then on two with Geneve between
-them. Everything is in network namespaces that end with this program. `--only` takes names of figures, of what is compared, and
-`one-host` or `two-hosts`: `--only python tcp one-host` gives one figure. `PYOVN_REFERENCE` names another Open vSwitch than the system's.
+Two VMs on two logical switches, a router between them, stateful ACLs on both; on one host, then on two with a tunnel on a
+wire of 1,500 bytes. It needs a C compiler. Everything is in network namespaces that end with this program.
+`--only` takes names of figures, of what is compared, and `one-host` or `two-hosts`: `--only python tcp one-host` gives one figure.
+`PYOVN_REFERENCE` names another Open vSwitch than the system's.
 """
 
 from __future__ import annotations
@@ -42,10 +43,10 @@ def chosen(all_of: dict[str, object], only: list[str]) -> list[str]:
 
 
 def measure(nets: dict[str, Network], figures: list[str], hosts: int, options: argparse.Namespace) -> Measured:
-    """Several rounds, in each of which every network has its turn with every figure."""
+    """For each figure several rounds, in each of which every network has its turn."""
     measured: Measured = {}
-    for turn, figure, (name, network) in itertools.product(range(options.rounds), figures, nets.items()):
-        if figure == "restart" and not has_switch(network):
+    for figure, turn, (name, network) in itertools.product(figures, range(options.rounds), nets.items()):
+        if (figure == "restart" and not has_switch(network)) or (figure == "million" and (name, hosts) != ("ebpf", 1)):
             continue
         found = attempt(figure, Way(network, *TARGETS[hosts]), options.seconds)
         told = ", ".join(f"{row} {value:.4g}" for row, value in found.items())
@@ -71,11 +72,11 @@ def main() -> None:
     names = [*FIGURES, *available, *PLACES]
     parser.add_argument("--only", nargs="+", default=[], choices=names, metavar="NAME", help=", ".join(names))
     parser.add_argument("--seconds", type=float, default=1.0, help="how long each measurement takes (default: 1)")
-    parser.add_argument("--rounds", type=int, default=3, help="how many there are of each, of which the median counts (default: 3)")
+    parser.add_argument("--rounds", type=int, default=5, help="how many there are of each, of which the median counts (default: 5)")
     parser.add_argument("--internal", action="store_true", help="machines have ports of type internal, not veth pairs")
     parser.add_argument("--json", action="store_true", help="print every value of every round")
     options = parser.parse_args()
-    if reason := missing("ping", "ethtool", "nft"):
+    if reason := missing("ping", "ethtool", "nft", "cc"):
         say(f"packets: {reason}")
         return
     signal.signal(signal.SIGTERM, lambda number, frame: sys.exit(128 + number))
@@ -84,7 +85,7 @@ def main() -> None:
     results = {}
     for place in chosen(PLACES, options.only):
         hosts = PLACES[place]
-        wanted = {name: available[name] for name in chosen(available, options.only) if available[name].hosts >= hosts}
+        wanted = {name: available[name] for name in chosen(available, options.only) if hosts in available[name].hosts}
         say(f"{place}: {', '.join(wanted)}")
         figures = chosen(FIGURES, options.only)
         if options.internal and "restart" not in options.only:

@@ -2,7 +2,6 @@
 
 LONG = (
     "tests/cli/test_wrong.py",
-    "tests/vswitch/conntrack/test_reference.py",
     "tests/vswitch/test_forwarding.py::test_as_the_reference_does",
     "tests/vswitch/test_mirrors.py::test_the_reference_copies_the_same",
 )

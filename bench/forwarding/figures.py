@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
+import socket
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
@@ -12,14 +14,18 @@ from pathlib import Path
 
 from reference import resident_megabytes
 
+from forwarding import exchanges
 from forwarding.peers import put_first
+from pyovn.runtime.linux.netlink import Netlink
 from tests.integration import traffic
 from tests.integration.network import Network
 from tests.integration.traffic import during, inside, working
 
-WARM_S, SETTLE_S = 0.2, 1.0
-CLIENTS = 4
-"""So many at once open connections, so that the time one of them waits is not what is measured."""
+WARM_S = 0.2
+LIMITED, LOGGED = 7001, 7002
+"""The ports with a rate limit above the rate, and with a logged ACL."""
+VIP, OUTSIDE = "172.18.0.100", "192.0.2.50"
+MANY, SLOTS, ZONES = 1_000_000, 1_250_000, ",".join(map(str, range(40)))
 
 SWITCH = "ovs-vswitchd"
 SMALL = 64
@@ -56,9 +62,9 @@ Measure = Callable[[], tuple[float, float]]
 
 
 @contextlib.contextmanager
-def streaming(way: Way, seconds: float, streams: int) -> Iterator[Measure]:
+def streaming(way: Way, seconds: float, streams: int, port: int = 0) -> Iterator[Measure]:
     """So many streams; whoever asks is told their Gbit/s from then on, and the seconds of all processors for each Gbit."""
-    with traffic.connections(*way.ends, streams) as ends:
+    with traffic.connections(*way.ends, streams, port) as ends:
         near, far = zip(*ends)
 
         def measure() -> tuple[float, float]:
@@ -71,9 +77,9 @@ def streaming(way: Way, seconds: float, streams: int) -> Iterator[Measure]:
             yield measure
 
 
-def bulk(way: Way, seconds: float, streams: int) -> tuple[float, float]:
+def bulk(way: Way, seconds: float, streams: int, port: int = 0) -> tuple[float, float]:
     """What `streaming` measures, once."""
-    with streaming(way, seconds, streams) as measure:
+    with streaming(way, seconds, streams, port) as measure:
         return measure()
 
 
@@ -88,9 +94,9 @@ def tcp4(way: Way, seconds: float) -> Found:
     return {"tcp4": bulk(way, seconds, 4)[0]}
 
 
-def udp(way: Way, seconds: float) -> Found:
+def udp(way: Way, seconds: float, port: int = 0) -> Found:
     """Small datagrams that arrive, thousands a second, while more are sent than can arrive; what each costs the first host's switch."""
-    with traffic.datagrams(*way.ends) as (near, far), working(partial(traffic.shoot, near, SMALL)):
+    with traffic.datagrams(*way.ends, port) as (near, far), working(partial(traffic.shoot, near, SMALL)):
         traffic.catch(far, during(WARM_S))
         began, worked = time.monotonic(), switch_s(way.network)
         count = traffic.catch(far, during(seconds))
@@ -105,28 +111,59 @@ def ping(way: Way, seconds: float) -> Found:
     return {"ping": times[len(times) // 2], "ping99": times[len(times) * 99 // 100]}
 
 
-def connection_rate(client: str, server: str, address: str, seconds: float) -> float:
-    """Connections a second that are opened, used for a byte each way, and closed."""
-    with traffic.listening(server, address) as listener, inside(client):
-        clients = [partial(traffic.connect, listener.getsockname())] * CLIENTS
-        with working(partial(traffic.answer, listener), *clients) as (_, *workers):
-            began = time.monotonic()
-            time.sleep(seconds)
-            took = time.monotonic() - began
-            return sum(each.stop() for each in workers) / took
+def metered(name: str, port: int) -> Callable[[Way, float], Found]:
+    """A stream and small datagrams to a port."""
+    return lambda way, seconds: {f"tcp-{name}": bulk(way, seconds, 1, port)[0], f"udp-{name}": udp(way, seconds, port)["udp"]}
 
 
-def connect(way: Way, seconds: float) -> Found:
-    """New connections a second."""
-    return {"connect": connection_rate(*way.ends, seconds)}
+def forget_connections(network: Network) -> None:
+    """Empty the hosts' tables, which a few seconds of short exchanges would fill."""
+    for host in network.folder.glob("run/hv*"):
+        if has_switch(network):
+            network.run(f"on {host.name} ovs-appctl dpctl/flush-conntrack")
+            continue
+        with inside(network.namespace(host.name)), contextlib.closing(Netlink(12)) as netfilter:
+            netfilter.request(0x102, bytes(4))  # IPCTNL_MSG_CT_DELETE
 
 
-def connect_beside(way: Way, seconds: float) -> Found:
-    """New connections a second from another machine, while one stream runs."""
-    _, server, address = way.ends
-    with traffic.connections(*way.ends) as ((near, far),), working(partial(traffic.pour, [near]), partial(traffic.drain, [far])):
-        time.sleep(SETTLE_S)
-        return {"connect-beside": connection_rate(way.network.namespace("vm4"), server, address, seconds)}
+def short(name: str, protocol: str, target: str = "", size: int = 1) -> Callable[[Way, float], Found]:
+    """Exchanges a second: new TCP connections, or UDP queries from new ports. Those named `beside` go on beside a stream."""
+
+    def measure(way: Way, seconds: float) -> Found:
+        network = way.network
+        forget_connections(network)
+        with contextlib.ExitStack() as stack:
+            stack.enter_context(exchanges.serving(network.namespace("vm5" if target == OUTSIDE else way.machine)))
+            if name.endswith("beside"):
+                ((near, far),) = stack.enter_context(traffic.connections(*way.ends))
+                stack.enter_context(working(partial(traffic.pour, [near]), partial(traffic.drain, [far])))
+            rate, failed = exchanges.rate(network.namespace("vm4"), protocol, target or way.address, size, seconds)
+        return {name: rate, "failed": failed}
+
+    return measure
+
+
+def million(way: Way, seconds: float) -> Found:
+    """With a million connections in the table: new ones beside the rate with none, the kernel's memory for each, the daemon's time."""
+    network, (client, _, address) = way.network, way.ends
+    network.run(f"on hv1 ovs-appctl dpctl/ct-set-maxconns {SLOTS}")
+    empty = short("query", "udp")(way, seconds / 2)["query"]
+    forget_connections(network)
+    # Each datagram makes a connection in two zones. The ports of the exchanges are left out.
+    for _ in range(MANY // 2 // 50_000):
+        with inside(client), socket.socket(type=socket.SOCK_DGRAM) as sender:
+            for port in range(10_000, 60_000):
+                sender.sendto(b"", (address, port))
+    assert sum(map(int, re.findall(r"count=(\d+)", network.run(f"on hv1 ovs-appctl dpctl/ct-get-limits zone={ZONES}")))) > 0.99 * MANY
+    began, worked = time.monotonic(), switch_s(network)
+    time.sleep(3 * seconds)
+    share = 100 * (switch_s(network) - worked) / (time.monotonic() - began)
+    with exchanges.serving(network.namespace(way.machine)):
+        rate, failed = exchanges.rate(network.namespace("vm4"), "udp", address, 1, seconds / 2)
+    descriptors = [file.read_text() for file in Path(f"/proc/{network.pid('hv1', SWITCH)}/fdinfo").iterdir()]
+    maps = {found for text in descriptors for found in re.findall(r"memlock:\s*(\d+)\nmap_id:\s*(\d+)", text)}
+    memory = sum(int(size) for size, _ in maps) / MANY
+    return {"million": 100 * rate / empty, "million-memory": memory, "million-daemon": share, "failed": failed}
 
 
 def restart(way: Way, _: float) -> Found:
@@ -185,10 +222,17 @@ FIGURES: dict[str, Callable[[Way, float], Found]] = {
     "tcp4": tcp4,
     "udp": udp,
     "ping": ping,
-    "connect": connect,
-    "connect-beside": connect_beside,
+    "limited": metered("limited", LIMITED),
+    "logged": metered("logged", LOGGED),
+    **{
+        name + suffix: short(name + suffix, protocol, target)
+        for name, protocol in (("connect", "tcp"), ("query", "udp"))
+        for suffix, target in (("", ""), ("-balanced", VIP), ("-snat", OUTSIDE), ("-beside", VIP))
+    },
+    "fragments": short("fragments", "udp", size=3000),
     "flood": beside(["172.18.200.20"], "flood"),
     "scan": beside([f"172.18.200.{host}" for host in range(2, 255)], "scan"),
     "restart": restart,
+    "million": million,
 }
 """In the order in which they are taken: what disturbs most comes last."""

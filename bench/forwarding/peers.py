@@ -14,7 +14,7 @@ from startup import found
 from tests.integration.network import Network, network
 
 REFERENCE = Path(os.environ.get("PYOVN_REFERENCE", "/usr"))
-ROUTED = "$HERE/routed.sh"
+BENCH = Path(__file__).parent
 
 
 @dataclass(frozen=True)
@@ -22,10 +22,10 @@ class Peer:
     """What carries packets; `settings` are those of `hosts.sh`."""
 
     title: str
-    script: str = ROUTED
+    script: str = "services.sh"
     settings: dict[str, str] = field(default_factory=dict)
-    hosts: int = 2
-    """On how many hosts it can be."""
+    hosts: tuple[int, ...] = (1, 2)
+    """On how many hosts it is measured."""
 
 
 def open_vswitch() -> dict[str, str]:
@@ -39,11 +39,12 @@ def open_vswitch() -> dict[str, str]:
 
 def peers() -> dict[str, Peer]:
     """All that can be had here, by the names that the command line takes."""
+    ebpf = {"SWITCH_CONFIG": "datapath-provider=ebpf"}
     had = {
-        "ebpf": Peer("ours, eBPF"),
-        "megaflows": Peer("ours, eBPF megaflows", settings={"SWITCH_CONFIG": "datapath-provider=ebpf"}),
+        "ebpf": Peer("ours, eBPF", settings=ebpf),
+        "vxlan": Peer("ours, eBPF with VXLAN", settings=ebpf | {"ENCAP": "vxlan"}, hosts=(2,)),
         "python": Peer("ours, Python", settings={"SWITCH_CONFIG": "fast-path=false"}),
-        "kernel": Peer("the kernel alone", f"{Path(__file__).parent}/kernel.sh", hosts=1),
+        "kernel": Peer("the kernel alone", "kernel.sh"),
     }
     try:
         had["ovs"] = Peer("Open vSwitch", settings=open_vswitch())
@@ -69,7 +70,7 @@ def networks(wanted: dict[str, Peer], hosts: int, devices: str) -> Iterator[dict
         made = {}
         for name, peer in wanted.items():
             folder = Path(stack.enter_context(TemporaryDirectory(prefix="packets")))
-            made[name] = stack.enter_context(network(folder, DEVICES=devices, HOSTS=str(hosts), **peer.settings))
-            made[name].run(f'. "{peer.script}"')
+            made[name] = stack.enter_context(network(folder, BENCH=str(BENCH), DEVICES=devices, HOSTS=str(hosts), **peer.settings))
+            made[name].run(f'. "$BENCH/{peer.script}"')
             put_first(made[name])
         yield made

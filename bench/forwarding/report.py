@@ -1,4 +1,4 @@
-"""The table: medians, and how they stand beside the fastest peer and beside what is wanted."""
+"""The table: medians with their ranges, and how they stand beside the fastest peer and beside what is wanted."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import statistics
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-OURS = ("ebpf", "python")
+OURS = ("ebpf", "vxlan", "python")
 
 Measured = dict[str, dict[str, list[float]]]
 """What each round found, by the row's name and the peer's."""
@@ -28,15 +28,30 @@ ROWS = {
     "cpu": Row("processor seconds a Gbit", less_is_better=True),
     "udp": Row("64-byte UDP received, 1000/s"),
     "switch": Row("the switch's processor time for each of them, µs", less_is_better=True),
+    "tcp-limited": Row("TCP with a rate limit above the rate, Gbit/s"),
+    "udp-limited": Row("64-byte UDP with that limit, 1000/s"),
+    "tcp-logged": Row("TCP with a logged ACL, Gbit/s"),
+    "udp-logged": Row("64-byte UDP with that ACL, 1000/s"),
     "ping": Row("ping, median, µs", less_is_better=True),
     "ping99": Row("ping, 99th percentile, µs", less_is_better=True),
     "connect": Row("new TCP connections a second"),
-    "connect-beside": Row("the same beside another machine's stream"),
+    "connect-balanced": Row("the same to a load balancer"),
+    "connect-snat": Row("the same through SNAT"),
+    "connect-beside": Row("the same to a load balancer, beside another machine's stream"),
+    "query": Row("UDP queries a second, each from a new port"),
+    "query-balanced": Row("the same to a load balancer"),
+    "query-snat": Row("the same through SNAT"),
+    "query-beside": Row("the same to a load balancer, beside another machine's stream"),
+    "fragments": Row("UDP queries of 3,000 bytes a second"),
+    "failed": Row("connections and queries that failed in a measurement", comparable=False),
     "flood": Row("left of TCP beside 3,000 new connections a second, %", comparable=False),
     "flood-memory": Row("memory that the switch takes for them, MB", comparable=False),
     "scan": Row("left of TCP beside a scan of a network's ports, %", comparable=False),
     "scan-memory": Row("memory that the switch takes for it, MB", comparable=False),
     "restart": Row("lost at 10,000/s while the switch is killed and started", comparable=False),
+    "million": Row("left of the queries with a million connections, %", comparable=False),
+    "million-memory": Row("bytes of all maps for each of them", comparable=False),
+    "million-daemon": Row("the daemon's share of a core meanwhile, %", comparable=False),
 }
 
 
@@ -62,24 +77,15 @@ class Target:
         return f"{said}: {'yes' if good else 'no'}"
 
 
-EVERYWHERE = {
-    "connect": Target(least=1, beside="ovs"),
+PYTHON = dict.fromkeys(("tcp", "tcp4"), Target(least=1, beside="ovs")) | {"udp": Target(least=0.5, beside="ovs")}
+EBPF = {
+    **{row: Target(least=0.9, beside="kernel") for row in ROWS if row.startswith(("tcp", "udp", "connect", "query"))},
+    "fragments": Target(least=0.25, beside="kernel"),
+    "ping": Target(most=1.2, beside="kernel"),
     "restart": Target(most=0),
-}
-PYTHON = EVERYWHERE | {"tcp": Target(least=1, beside="ovs"), "tcp4": Target(least=1, beside="ovs"), "udp": Target(least=0.5, beside="ovs")}
-
-
-def like(peer: str, least: float, slowest_ping: float) -> dict[str, Target]:
-    """What is wanted of the kernel's path."""
-    rates = dict.fromkeys(("tcp", "tcp4", "udp"), Target(least=least, beside=peer))
-    return EVERYWHERE | rates | {"ping": Target(most=slowest_ping, beside=peer)}
-
-
-TARGETS = {
-    (1, "ebpf"): like("kernel", 0.9, 1.2),
-    (2, "ebpf"): like("ovs", 3, 1),
-    (1, "python"): PYTHON,
-    (2, "python"): PYTHON,
+    "million": Target(least=80),
+    "million-memory": Target(most=300),
+    "million-daemon": Target(most=2),
 }
 
 
@@ -88,23 +94,26 @@ def medians(found: dict[str, list[float]]) -> dict[str, float]:
     return {peer: statistics.median(values) for peer, values in found.items() if values}
 
 
-def standing(row: str, peer: str, hosts: int, values: dict[str, float]) -> str:
+def standing(row: str, peer: str, values: dict[str, float]) -> str:
     """One of ours beside the fastest of the others, and beside its target."""
     others = {name: value for name, value in values.items() if name not in OURS}
     said = []
     if ROWS[row].comparable and others and peer in values:
         fastest = (min if ROWS[row].less_is_better else max)(others, key=others.__getitem__)
         said.append(f"{values[peer] / others[fastest]:.2g} × {fastest}")
-    target = TARGETS[hosts, peer].get(row)
+    target = (PYTHON if peer == "python" else EBPF).get(row)
     if target and peer in values and (judged := target.judge(values[peer], others)):
         said = [judged] if said and judged.startswith(said[0]) else [*said, judged]
     return "; ".join(said)
 
 
-def number(value: float | None) -> str:
+def cell(values: list[float] | None) -> str:
+    """The median and the range."""
+    return f"{number(statistics.median(values))} ({number(min(values))} to {number(max(values))})" if values else ""
+
+
+def number(value: float) -> str:
     """Three digits that count."""
-    if value is None:
-        return ""
     return f"{value:,.0f}" if abs(value) >= 100 or value == int(value) else f"{value:.3g}"
 
 
@@ -116,8 +125,8 @@ def table(measured: Measured, hosts: int, titles: dict[str, str]) -> Iterator[st
     for row in ROWS:
         if row in measured:
             values = medians(measured[row])
-            stands = [standing(row, name, hosts, values) for name in ours]
-            lines.append([ROWS[row].title, *(number(values.get(name)) for name in titles), *stands])
+            stands = [standing(row, name, values) for name in ours]
+            lines.append([ROWS[row].title, *(cell(measured[row].get(name)) for name in titles), *stands])
     widths = [max(map(len, column)) for column in zip(*lines)]
     for line in lines:
-        yield "| " + " | ".join(cell.ljust(width, "-" if cell == "---" else " ") for cell, width in zip(line, widths)) + " |"
+        yield "| " + " | ".join(text.ljust(width, "-" if text == "---" else " ") for text, width in zip(line, widths)) + " |"

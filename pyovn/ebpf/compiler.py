@@ -11,7 +11,7 @@ import inspect
 import linecache
 import operator
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
 from functools import cache
 from typing import Any
@@ -97,8 +97,16 @@ def _definitions(path: str) -> dict[int, ast.FunctionDef]:
 def _parse(function: Any) -> tuple[list[ast.stmt], Counter[str]]:
     """A function's statements, and how often each name is assigned."""
     tree = _definitions(function.__code__.co_filename)[function.__code__.co_firstlineno]
-    stores = [node.id for node in ast.walk(tree) if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store)]
-    return tree.body, Counter([*stores, *_signature(function).parameters])
+    return tree.body, Counter([*_assigned(tree.body), *_signature(function).parameters])
+
+
+def _assigned(statements: list[ast.stmt]) -> Iterator[str]:
+    for node in statements:
+        match node:
+            case ast.Assign([ast.Name(name)]) | ast.AugAssign(ast.Name(name)) | ast.For(ast.Name(name)):
+                yield name
+        if isinstance(node, ast.If | ast.For):
+            yield from _assigned(node.body + node.orelse)
 
 
 _signature = cache(inspect.signature)

@@ -1,1 +1,1 @@
-"""The part of the eBPF datapath that runs in the kernel, in the language of `pyovn.ebpf`. `programs` has the entry points."""
+"""The part of the eBPF datapath that runs in the kernel, in the language of `pyovn.ebpf`. Begin with `programs`."""

@@ -6,17 +6,17 @@ from enum import IntEnum, auto
 from typing import Annotated
 
 from pyovn.ebpf.language import Array, Struct, clear, i64, separate, sizeof, u32, view
-from pyovn.kernel_datapath import encap
+from pyovn.kernel_datapath import encap, tunnel_devices
 from pyovn.kernel_datapath.conntrack import Ct, track
 from pyovn.kernel_datapath.counters import AGAIN, GO_ON, REDIRECT, REDIRECT_NEIGHBOR, STOP, Reason, count, drop
-from pyovn.kernel_datapath.encap import Encap
+from pyovn.kernel_datapath.encap import Encap, Path
 from pyovn.kernel_datapath.flow_table import look_up
 from pyovn.kernel_datapath.headers import Ethernet
 from pyovn.kernel_datapath.index import NUMBER, mix
 from pyovn.kernel_datapath.key import MAX_FORKS, Headers, Key, Packet, Tag, Words
 from pyovn.kernel_datapath.meter import METERS, admits
 from pyovn.kernel_datapath.rewrite import lacks_sctp_ports, retag, rewrite, size_of_tags
-from pyovn.kernel_datapath.settings import PORTS, SETTINGS
+from pyovn.kernel_datapath.settings import BY_DAEMON, PORTS, SETTINGS
 from pyovn.kernel_datapath.skb import Skb
 from pyovn.kernel_datapath.tuples import has_ports
 from pyovn.kernel_datapath.upcall import send_up
@@ -24,6 +24,8 @@ from pyovn.packet.slot import VLAN_PRESENT
 
 MAX_ACTIONS, CHANGES = 1 << 17, 4
 FIRST_SOURCE_PORT, SOURCE_PORTS = 32768, 28233
+_MIN_MTU = 576
+"""A datagram of this size needs no look at its path."""
 
 
 class Kind(IntEnum):
@@ -38,6 +40,7 @@ class Kind(IntEnum):
     OUTPUT = auto()
     """The port. `other` is the priority that selects the device's queue, also for a tunnel."""
     TUNNEL = auto()
+    """The port."""
     HASH = auto()
     """The basis."""
     CLONE = auto()
@@ -96,7 +99,7 @@ def step(skb: Skb, packet: Packet) -> int:
         packet.current.key.recirc_id = action.number
         return recirculate(skb, packet)
     if kind == Kind.CT:
-        if packet.current.key.frag:
+        if packet.current.key.frag and SETTINGS[0].gathered_families >> packet.wire.ends.family & 1:
             _upcall(skb, packet, Reason.UPCALL_FRAGMENT, index)
             return STOP
         outcome = track(packet, view(action.arguments, Ct))
@@ -209,35 +212,62 @@ def _output(skb: Skb, packet: Packet, action: Action, index: int) -> int:
         return _upcall(skb, packet, Reason.UPCALL_SCTP_CHECKSUM, index)
     skb.mark = packet.current.key.pkt_mark
     skb.priority = action.other
+    port = PORTS[action.number]
     if action.kind == Kind.TUNNEL:
-        is_sent = _tunnel(skb, packet, view(action.arguments, Encap))
-        return REDIRECT_NEIGHBOR if is_sent else _upcall(skb, packet, Reason.UPCALL_TUNNEL, index)
-    ifindex = PORTS[action.number].ifindex
-    if not ifindex:
+        outcome = _tunnel(skb, packet, view(action.arguments, Encap), port.ifindex)
+        return _upcall(skb, packet, Reason.UPCALL_TUNNEL, index) if outcome == AGAIN else outcome
+    if port.ifindex == BY_DAEMON:
+        return _upcall(skb, packet, Reason.UPCALL_TAP, index)
+    if not port.ifindex:
         count(Reason.DROP_NO_PORT)
-    elif not _finish_frame(skb, packet):
+        return GO_ON
+    if not _finish_frame(skb, packet):
         return drop(Reason.DROP_REWRITE_FAILED)
-    elif _is_last(packet):
-        packet.device = ifindex
-        return REDIRECT
-    else:
-        skb.clone_redirect(ifindex, 0)
-    return GO_ON
+    if skb.length > sizeof(Ethernet) + sizeof(Tag) + port.mtu and not skb.gso_size:
+        port.too_long.total.add(1)
+        port.too_long_octets.total.add(packet.length)
+        count(Reason.DROP_TOO_LONG)
+        return GO_ON
+    return _send(skb, packet, port.ifindex)
 
 
 def _is_last(packet: Packet) -> bool:
     return not packet.current.action and not packet.forks
 
 
+def _send(skb: Skb, packet: Packet, ifindex: int) -> int:
+    if _is_last(packet):
+        packet.device = ifindex
+        return REDIRECT
+    skb.clone_redirect(ifindex, 0)
+    return GO_ON
+
+
 @separate
-def _tunnel(skb: Skb, packet: Packet, how: Encap) -> bool:
-    """False if the daemon has to send the frame, or to tell its sender that it is too long. The kernel finds the next hop only for the
-    frame itself, not for a copy."""
-    key = packet.current.key
-    if not _is_last(packet) or not packet.wire.ends.family or packet.layers.l3 != sizeof(Ethernet) or size_of_tags(key.headers):
-        return False
+def _tunnel(skb: Skb, packet: Packet, how: Encap, device: int) -> int:
+    """AGAIN if the daemon has to send the frame, or to tell its sender that it is too long."""
+    length = _longest(skb, packet) + encap.overhead(how) - sizeof(Ethernet)
+    if device and how.ends.family and (length <= _MIN_MTU or how.may_fragment):
+        return _by_device(skb, packet, how, device)
     path = encap.PATHS.get(how.ends)
-    if path is None or _longest(skb, packet) + encap.overhead(how) > sizeof(Ethernet) + path.mtu:
+    if path is None or length > path.mtu:
+        return AGAIN
+    if device:
+        return _by_device(skb, packet, how, device)
+    return REDIRECT_NEIGHBOR if _encapsulate(skb, packet, how, path) else AGAIN
+
+
+@separate
+def _by_device(skb: Skb, packet: Packet, how: Encap, device: int) -> int:
+    return _send(skb, packet, device) if _finish_frame(skb, packet) and tunnel_devices.write_outer(skb, packet, how) else AGAIN
+
+
+def _encapsulate(skb: Skb, packet: Packet, how: Encap, path: Path) -> bool:
+    """The kernel finds the next hop only for the frame itself, not for a copy."""
+    key = packet.current.key
+    if how.needs_host or not path.ifindex or not _is_last(packet):
+        return False
+    if not packet.wire.ends.family or packet.layers.l3 != sizeof(Ethernet) or size_of_tags(key.headers):
         return False
     if not rewrite(skb, packet) or (size_of_tags(packet.wire) and not retag(skb, packet)):
         return False

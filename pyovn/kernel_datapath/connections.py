@@ -82,7 +82,7 @@ def _digest(ends: Tuple) -> int:
 
 
 def _bucket(digest: int) -> Bucket:
-    return CONNECTION_INDEX[digest & buckets_for(SETTINGS[0].connection_slots) - 1]
+    return CONNECTION_INDEX[(digest & NUMBER) * SETTINGS[0].connection_buckets >> 32]
 
 
 @separate
@@ -144,10 +144,11 @@ def claim(ends: Tuple, place: int, now: int) -> int:
 def take_slot(now: int) -> int:
     """Own a slot that is free or has expired; NOWHERE if the table is full."""
     hand = _HAND[0]
+    usable = SETTINGS[0].usable_slots
     for attempt in range(_SLOT_TRIES):
-        hand.slot = (random32() if attempt else hand.slot + 1) & SETTINGS[0].connection_slots - 1
+        hand.slot = random32() * usable >> 32 if attempt or hand.slot + 1 >= usable else hand.slot + 1
         state = CONNECTIONS[hand.slot].state.value
-        if state <= now and _empty(hand.slot, state):
+        if usable and state <= now and _empty(hand.slot, state):
             return hand.slot
     return NOWHERE
 

@@ -9,9 +9,8 @@ from pyovn.kernel_datapath.counters import AGAIN, GO_ON, Reason, drop
 from pyovn.kernel_datapath.key import Label, Packet, Tracked, Tuple
 from pyovn.kernel_datapath.nat import DNAT, SNAT, Nat, choose_reply, nat_bits, translate
 from pyovn.kernel_datapath.settings import SETTINGS
-from pyovn.kernel_datapath.stages import Stage
-from pyovn.kernel_datapath.tuples import NO_TYPE, counterpart, has_ports, invert, is_icmp, is_request
-from pyovn.packet.flow import SCTP, TCP, UDP
+from pyovn.kernel_datapath.tuples import NO_TYPE, counterpart, has_ports, invert, is_icmp
+from pyovn.packet.flow import TCP
 
 NEW, ESTABLISHED, RELATED, IS_REPLY, INVALID, TRACKED = (1 << bit for bit in range(6))
 """Bits of `ct_state`."""
@@ -125,29 +124,14 @@ def _continue(packet: Packet, ct: Ct, connection: Connection, place: int, state:
 def _next_stage(packet: Packet, connection: Connection, direction: int, stage: int) -> int:
     protocol = packet.wanted.protocol
     is_replied = connection.is_replied | direction
-    if protocol == TCP:
-        flags = packet.current.key.headers.tcp_flags
-        is_expected = flags & stages.RST != 0 and packet.sequence == connection.acknowledged[1 - direction]
-        stage = stages.next_tcp_stage(stage, flags, direction, is_expected)
-        if flags & stages.ACK and connection.acknowledged[direction] != packet.acknowledgment:
-            connection.acknowledged[direction] = packet.acknowledgment
-        return Stage.TCP_UNACK if stage == Stage.TCP_ESTABLISHED and not is_replied else stage
-    if not is_replied:
-        return stage
-    if protocol == UDP:
-        return Stage.UDP_MULTIPLE if packet.now // SECOND - connection.began_s > stages.STREAM_S else stage
-    return Stage.ICMP_REPLY if is_icmp(protocol) else Stage.SCTP_ESTABLISHED if protocol == SCTP else stage
-
-
-def _first_stage(packet: Packet) -> int:
-    protocol = packet.wanted.protocol
-    if packet.current.quote.family:
-        return stages.INVALID
-    if protocol == TCP:
-        return stages.first_tcp_stage(packet.current.key.headers.tcp_flags)
-    if is_icmp(protocol):
-        return Stage.ICMP_FIRST if is_request(protocol, packet.wanted.dport) else stages.INVALID
-    return Stage.UDP_FIRST if protocol == UDP else Stage.SCTP_FIRST if protocol == SCTP else Stage.OTHER
+    if protocol != TCP:
+        return stages.next_datagram_stage(stage, protocol, is_replied, packet.now // SECOND - connection.began_s > stages.STREAM_S)
+    flags = packet.current.key.headers.tcp_flags
+    is_expected = flags & stages.RST != 0 and packet.sequence == connection.acknowledged[1 - direction]
+    stage = stages.next_tcp_stage(stage, flags, direction, is_replied, is_expected)
+    if stage > stages.INVALID and flags & stages.ACK and connection.acknowledged[direction] != packet.acknowledgment:
+        connection.acknowledged[direction] = packet.acknowledgment
+    return stage
 
 
 def state_for(zone: int, stage: int, now: int) -> int:
@@ -158,8 +142,8 @@ def state_for(zone: int, stage: int, now: int) -> int:
 @separate
 def _track_new(packet: Packet, ct: Ct) -> int:
     tracked = packet.current.key.ct
-    stage = _first_stage(packet)
-    if stage == stages.INVALID:
+    stage = stages.first_stage(packet.wanted.protocol, packet.current.key.headers.tcp_flags, packet.wanted.dport)
+    if stage == stages.INVALID or packet.current.quote.family:
         return _tell_invalid(tracked, ct)
     if not ct.commit:
         clear(tracked)

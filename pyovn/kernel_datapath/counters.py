@@ -17,13 +17,17 @@ class Reason(IntEnum):
     UPCALL_REFRAGMENT = auto()
     UPCALL_SCTP_CHECKSUM = auto()
     UPCALL_TUNNEL = auto()
-    """The host's stack has to send it: see `encap`."""
+    """The daemon's sockets have to send it."""
+    UPCALL_TAP = auto()
     LOST_OVER_BUDGET = auto()
     LOST_QUEUE_FULL = auto()
     DROP_RUNT = auto()
     DROP_INHERITED_MISS = auto()
     """A previous daemon's flow has led to a recirculation without a flow."""
     DROP_NO_PORT = auto()
+    DROP_TOO_LONG = auto()
+    DROP_TUNNEL_OPTIONS = auto()
+    """There are more than the key has room for."""
     DROP_REWRITE_FAILED = auto()
     DROP_TOO_MANY_TAGS = auto()
     DROP_TOO_MANY_COPIES = auto()

@@ -1,4 +1,4 @@
-"""Tunnels: Geneve (RFC 8926) and VXLAN (RFC 7348), over IPv4 and IPv6.
+"""Tunnels without a device of the kernel: Geneve (RFC 8926) and VXLAN (RFC 7348), over IPv4 and IPv6.
 
 The program adds and removes the headers itself, but only between ends that the daemon has entered in `PATHS` and `PEERS`, and only for
 untagged IP. The daemon's sockets carry the rest, and so do all that the host's IPsec policies cover.
@@ -16,8 +16,9 @@ from pyovn.kernel_datapath.skb import RECOMPUTE_CSUM, Skb
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, UDP
 
 MAX_PATHS = 1 << 14
+_DEFAULT_TTL = 64
 _ECN, _ECT_1, _ECT_0, _CE = 3, 1, 2, 3
-_GENEVE_OAM, _TRANSPARENT_ETHERNET, _VXLAN_HAS_VNI = 0x80, 0x6558, 0x0800
+GENEVE_OAM, _TRANSPARENT_ETHERNET, _VXLAN_HAS_VNI = 0x80, 0x6558, 0x0800
 _AFTER_MAC, _KEEP_GSO_SIZE = 1, 1
 _OUTER_IPV4, _OUTER_IPV6, _INNER_IPV4, _INNER_IPV6 = 1 << 1, 1 << 2, 1 << 7, 1 << 8
 _UDP_AND_ETHERNET = 1 << 4 | 1 << 6 | sizeof(Ethernet) << 56
@@ -46,7 +47,12 @@ class Encap(Struct):
     option_bytes: u8
     tos: u8
     ttl: u8
+    """0 is the packet's."""
     may_fragment: u8
+    inherits_tos: u8
+    has_checksum: u8
+    needs_host: u8
+    """Whether the datagrams have to pass the host's IP stack."""
 
 
 class Path(Struct):
@@ -54,6 +60,7 @@ class Path(Struct):
 
     src: Address
     ifindex: u32
+    """0 if IPsec may apply."""
     mtu: u32
 
 
@@ -73,6 +80,16 @@ def overhead(encap: Encap) -> int:
     return sizeof(Ethernet) + (sizeof(Ipv4) if encap.ends.family == 4 else sizeof(Ipv6)) + sizeof(Udp) + _FIXED + encap.option_bytes
 
 
+def outer_tos(packet: Packet, encap: Encap) -> int:
+    """Without ECN."""
+    return (packet.wire.tos if encap.inherits_tos else encap.tos) & ~_ECN
+
+
+def outer_ttl(packet: Packet, encap: Encap) -> int:
+    """Never 0."""
+    return encap.ttl if encap.ttl else packet.wire.ttl if packet.wire.ttl else _DEFAULT_TTL
+
+
 @separate
 def encapsulate(skb: Skb, packet: Packet, encap: Encap, src: Address, source_port: int) -> bool:
     """Put the headers before a frame that agrees with its key, or in the place of those that it came with. False, with the frame as it
@@ -86,12 +103,13 @@ def encapsulate(skb: Skb, packet: Packet, encap: Encap, src: Address, source_por
     at = sizeof(Ethernet) + (sizeof(Ipv4) if is_ipv4 else sizeof(Ipv6))
     length = skb.length - at
     inner_ecn = packet.wire.tos & _ECN
-    tos = encap.tos & ~_ECN | (_ECT_0 if inner_ecn == _CE else inner_ecn)
+    tos = outer_tos(packet, encap) | (_ECT_0 if inner_ecn == _CE else inner_ecn)
     skb.store_bytes(0, Ethernet(type=ETH_IPV4 if is_ipv4 else ETH_IPV6), sizeof(Ethernet), 0)
     if is_ipv4:
-        _store_ipv4(skb, encap, src, tos, length)
+        _store_ipv4(skb, encap, Ipv4(0x45, tos, sizeof(Ipv4) + length, ttl=outer_ttl(packet, encap), src=src.low))
     else:
-        _store_ipv6(skb, encap, src, tos, length)
+        ip = Ipv6(6 << 28 | tos << 20, length, UDP, outer_ttl(packet, encap), src, encap.ends.dst)
+        skb.store_bytes(sizeof(Ethernet), ip, sizeof(ip), RECOMPUTE_CSUM)
     udp = Udp(length=length)
     udp.ports.src = source_port
     udp.ports.dst = encap.ends.dport
@@ -101,19 +119,15 @@ def encapsulate(skb: Skb, packet: Packet, encap: Encap, src: Address, source_por
     return True
 
 
-def _store_ipv4(skb: Skb, encap: Encap, src: Address, tos: int, length: int) -> None:
-    ip = Ipv4(0x45, tos, sizeof(Ipv4) + length, ttl=encap.ttl, protocol=UDP, src=src.low, dst=encap.ends.dst.low)
+def _store_ipv4(skb: Skb, encap: Encap, ip: Ipv4) -> None:
+    ip.protocol = UDP
+    ip.dst = encap.ends.dst.low
     if encap.may_fragment:
         ip.identification = random32()
     else:
         ip.fragment = 0x4000
     ip.checksum = ~fold(sum_of_header(ip))
     skb.store_bytes(sizeof(Ethernet), ip, sizeof(ip), 0)
-
-
-def _store_ipv6(skb: Skb, encap: Encap, src: Address, tos: int, length: int) -> None:
-    ip = Ipv6(6 << 28 | tos << 20, length, UDP, encap.ttl, src, encap.ends.dst)
-    skb.store_bytes(sizeof(Ethernet), ip, sizeof(ip), RECOMPUTE_CSUM)
 
 
 @separate
@@ -130,16 +144,21 @@ def decapsulate(skb: Skb, packet: Packet) -> bool:
 
 
 @separate
-def parse_tunnel(skb: Skb, packet: Packet) -> bool:
-    """Make the key of the frame in a datagram, without changing anything; False if the datagram is left to the host."""
+def parse_tunnel(skb: Skb, packet: Packet, link: int) -> bool:
+    """Make the key of the frame in a datagram; False if the datagram is left to the host. It has `link` bytes of Ethernet header, and
+    gets one if it has none; nothing else changes."""
     key = packet.current.key
-    at = _parse_outer(skb, packet.wanted, key.tunnel)
+    at = _parse_outer(skb, packet.wanted, key.tunnel, link)
     if not at:
         return False
     peer = PEERS.get(packet.wanted)
     header = Header()
     if peer is None or skb.load_bytes(at, header, _FIXED):
         return False
+    if not link:
+        if skb.change_head(sizeof(Ethernet), 0):
+            return False
+        at += sizeof(Ethernet)
     key.in_port = peer.port
     key.tunnel.vni = header.vni >> 8
     if peer.is_geneve:
@@ -149,14 +168,14 @@ def parse_tunnel(skb: Skb, packet: Packet) -> bool:
         if size:
             skb.load_bytes(at + _FIXED, key.tunnel.options, below(size - 1, MAX_OPTION_BYTES) + 1)
         key.tunnel.option_bytes = size
-        key.tunnel.is_oam = header.flags & _GENEVE_OAM != 0
+        key.tunnel.is_oam = header.flags & GENEVE_OAM != 0
     elif header.flags != _VXLAN_HAS_VNI:
         return False
     packet.layers.l2 = at + _FIXED + key.tunnel.option_bytes
     return parse(skb, packet) and _can_decapsulate(skb, packet) and _take_congestion(packet)
 
 
-def _parse_outer(skb: Skb, ends: Tuple, tunnel: Tunnel) -> int:
+def _parse_outer(skb: Skb, ends: Tuple, tunnel: Tunnel, link: int) -> int:
     """The offset of what follows UDP; 0 if this is not a whole datagram for the device's host."""
     if skb.vlan_present or skb.pkt_type:
         return 0
@@ -164,7 +183,7 @@ def _parse_outer(skb: Skb, ends: Tuple, tunnel: Tunnel) -> int:
     ip = Ipv6()
     if swap16(skb.protocol) == ETH_IPV4:
         ip4 = view(ip, Ipv4)
-        skb.load_bytes(sizeof(Ethernet), ip4, sizeof(ip4))
+        skb.load_bytes(link, ip4, sizeof(ip4))
         if ip4.protocol != UDP or ip4.version != 0x45 or ip4.fragment & 0x3FFF or fold(sum_of_header(ip4)) != 0xFFFF:
             return 0
         ends.family = 4
@@ -172,16 +191,16 @@ def _parse_outer(skb: Skb, ends: Tuple, tunnel: Tunnel) -> int:
         ends.dst.low = ip4.dst
         tunnel.tos = ip4.tos
         tunnel.ttl = ip4.ttl
-        at = sizeof(Ethernet) + sizeof(ip4)
+        at = link + sizeof(ip4)
     else:
-        if swap16(skb.protocol) != ETH_IPV6 or skb.load_bytes(sizeof(Ethernet), ip, sizeof(ip)) or ip.protocol != UDP:
+        if swap16(skb.protocol) != ETH_IPV6 or skb.load_bytes(link, ip, sizeof(ip)) or ip.protocol != UDP:
             return 0
         ends.family = 6
         ends.src = ip.src
         ends.dst = ip.dst
         tunnel.tos = ip.first >> 20
         tunnel.ttl = ip.ttl
-        at = sizeof(Ethernet) + sizeof(ip)
+        at = link + sizeof(ip)
     udp = view(ip, Udp)
     skb.load_bytes(at, udp, sizeof(udp))
     ends.dport = udp.ports.dst

@@ -182,6 +182,8 @@ class Packet(Struct):
     """The tuple that connection tracking looks for."""
     is_single: i64
     """Whether to stop after one action."""
+    is_going_up: i64
+    """Whether a copy is on its way to the daemon, past the program at the uplink's egress."""
     device: i64
     """Where the frame itself goes in the end."""
     forks: i64

@@ -1,30 +1,36 @@
-"""The two programs: `receive` at the ingress of devices, and `sweep`, which the daemon runs."""
+"""The program that takes the frames of devices."""
 
 from __future__ import annotations
 
-from pyovn.ebpf.language import Array, PerCpu, Struct, clear, coarse_ns, i64, separate
-from pyovn.kernel_datapath import connections, encap
+from pyovn.ebpf.language import PerCpu, clear, coarse_ns, separate, sizeof, swap16
+from pyovn.kernel_datapath import encap, tunnel_devices
 from pyovn.kernel_datapath.actions import recirculate, step
 from pyovn.kernel_datapath.counters import GO_ON, REDIRECT, REDIRECT_NEIGHBOR, STOP, Reason, drop
 from pyovn.kernel_datapath.flow_table import look_up
+from pyovn.kernel_datapath.headers import Ethernet
 from pyovn.kernel_datapath.key import Key, Packet
 from pyovn.kernel_datapath.parse import parse
-from pyovn.kernel_datapath.settings import DEVICES, SETTINGS, UNDERLAY, UPLINK, Device
+from pyovn.kernel_datapath.settings import DEVICES, FILTERED_PORT, IP_UNDERLAY, SETTINGS, TUNNEL_DEVICE, UNDERLAY, UPLINK, Device
 from pyovn.kernel_datapath.skb import NEXT_PROGRAM, SHOT, Skb, redirect, redirect_neigh
 from pyovn.kernel_datapath.upcall import EXECUTIONS
 
 _ROUNDS, _STEPS = 128, 64
 """A packet gets so many actions. The verifier walks every round of a loop; for loops in two functions, its work adds up while the rounds
 multiply."""
+_VLAN_ID = 0xFFF
 _PACKET = PerCpu("packet", Packet, 1)
 
 
 def receive(skb: Skb) -> int:
-    """Nothing that comes in by a port reaches the host's own stack."""
-    role = DEVICES.get(Device(skb.ifindex))
-    if role is None:
-        return NEXT_PROGRAM
+    """Nothing that comes in by a port reaches the host's own stack, but for the frames of its VLAN devices."""
     packet = _PACKET[0]
+    if packet.is_going_up:
+        return NEXT_PROGRAM
+    role = DEVICES.get(Device(skb.ingress_ifindex))
+    # These differ at the uplink's egress.
+    is_late = skb.ifindex != skb.ingress_ifindex
+    if role is None or (role.kind == FILTERED_PORT) != is_late:
+        return SHOT if is_late else NEXT_PROGRAM
     _reset(packet)
     outcome = _resume(skb, packet) if role.kind == UPLINK else _arrive(skb, packet, role.kind, role.port)
     if outcome == GO_ON:
@@ -39,8 +45,12 @@ def receive(skb: Skb) -> int:
 def _arrive(skb: Skb, packet: Packet, kind: int, port: int) -> int:
     key = packet.current.key
     key.pkt_mark = skb.mark
-    if kind == UNDERLAY:
-        return _begin(skb, packet) if encap.parse_tunnel(skb, packet) else NEXT_PROGRAM
+    if kind in (UNDERLAY, IP_UNDERLAY):
+        return _begin(skb, packet) if encap.parse_tunnel(skb, packet, sizeof(Ethernet) * (kind == UNDERLAY)) else NEXT_PROGRAM
+    if skb.vlan_present and DEVICES.get(Device(skb.ifindex, swap16(skb.vlan_proto) << 16 | skb.vlan_tci & _VLAN_ID)) is not None:
+        return NEXT_PROGRAM
+    if kind == TUNNEL_DEVICE and not tunnel_devices.read_outer(skb, packet):
+        return drop(Reason.DROP_TUNNEL_OPTIONS)
     key.in_port = port
     return _begin(skb, packet) if parse(skb, packet) else drop(Reason.DROP_RUNT)
 
@@ -114,50 +124,3 @@ def _next_copy(packet: Packet) -> bool:
     packet.forks -= 1
     packet.current = packet.waiting[packet.forks]
     return True
-
-
-ROW = 64
-SWEPT_AT_ONCE = ROW * ROW
-ALL_ZONES = -1
-
-
-class Sweep(Struct):
-    """Which connections `sweep` ends: those in some slots and a zone that expire until a time."""
-
-    first: i64
-    last: i64
-    zone: i64
-    until: i64
-
-
-SWEEP = Array("sweep", Sweep, 1)
-
-
-def sweep(skb: Skb) -> int:
-    """Keeps the zones' counts fresh, and flushes. Finding room for a new connection does not depend on it."""
-    request = SWEEP[0]
-    now = coarse_ns()
-    for row in range(ROW):
-        _sweep_row(request, request.first + row * ROW, now)
-    return 0
-
-
-@separate
-def _sweep_row(request: Sweep, first: int, now: int) -> None:
-    for column in range(ROW):
-        if first + column > request.last:
-            break
-        connection = connections.CONNECTIONS[first + column]
-        if connection.exists and connection.state.value <= request.until:
-            _sweep_slot(request, first + column, now)
-
-
-@separate
-def _sweep_slot(request: Sweep, slot: int, now: int) -> None:
-    connection = connections.CONNECTIONS[slot]
-    # A packet may renew the connection meanwhile.
-    for _ in range(4):
-        state = connection.state.value
-        is_meant = request.zone == ALL_ZONES or request.zone == connection.tuples[connections.ORIGINAL].zone
-        if state > request.until or not connection.exists or not is_meant or connections.end(slot, state, now):
-            break

@@ -7,6 +7,7 @@ from typing import Annotated
 from pyovn.ebpf.language import Array, Atomic, Hash, Struct, i64, u8, u32
 
 MAX_PORTS = 16384
+BY_DAEMON = -1
 
 
 class Settings(Struct):
@@ -23,33 +24,56 @@ class Settings(Struct):
     can_change_family: i64
     """Whether the kernel can take IPv6 out of IPv4 and the other way round (Linux 6.3)."""
     vlan_limit: i64
-    connection_slots: i64
-    """A power of two."""
+    connection_buckets: i64
+    usable_slots: i64
+    """New connections get one of so many first slots of the table."""
+    gathered_families: i64
+    """A bit for each IP version whose fragments the daemon reassembles for connection tracking."""
     default_zone_limit: i64
     short_search_until: i64
     """See `nat`."""
+
+
+class Tally(Struct):
+    """A number that programs add to."""
+
+    total: Atomic
+    told: i64
+
+    def take(self) -> int:
+        """What has been added since the last call; not for programs."""
+        before, self.told = self.told, self.total.value
+        return self.told - before
 
 
 class Port(Struct):
     """A port, by its number."""
 
     ifindex: i64
-    """0 for tunnels."""
+    """0 without a device; BY_DAEMON for one that only the daemon can write to."""
+    mtu: i64
     upcalls: Atomic
     served: i64
     """How many of these the daemon has dealt with."""
-    lost: Atomic
+    lost: Tally
+    too_long: Tally
+    too_long_octets: Tally
+    """The frames that it was to send, but that exceeded its MTU."""
     name: Annotated[list[u8], 32]
     """By which the next daemon finds the number that this one's flows have."""
 
 
 class Device(Struct):
-    """A device."""
+    """A device, or one of its VLANs."""
 
     ifindex: u32
+    tag: u32
+    """Ethernet type and VLAN id."""
 
 
-PORT, UNDERLAY, UPLINK = range(3)
+PORT, FILTERED_PORT, TUNNEL_DEVICE, UNDERLAY, IP_UNDERLAY, UPLINK, HOST_VLAN = range(7)
+"""A filtered port's frames pass other tools' filters first, and come back by the uplink's egress. By the underlay's devices, with or
+without Ethernet headers, datagrams arrive for `encap`. A host's VLAN has a VLAN device."""
 
 
 class Role(Struct):

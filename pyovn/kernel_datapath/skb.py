@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Annotated, ClassVar
 
-from pyovn.ebpf.language import Context, Struct, helper, u32
+from pyovn.ebpf.language import Context, Struct, be16, helper, u8, u32
 
 NEXT_PROGRAM, SHOT = -1, 2
 """Results of a program: leave the frame to other programs and the host; drop it."""
@@ -12,6 +12,24 @@ RECOMPUTE_CSUM = 1
 """For `store_bytes`: update a network card's sum over the whole packet."""
 PSEUDO_HEADER, ZERO_IS_NONE = 0x10, 0x20
 """For `l4_csum_replace`."""
+
+
+class Quad(Struct):
+    """An IPv6 address, or in the first part an IPv4 address in the host's byte order."""
+
+    at: Annotated[list[u32], 4]
+
+
+class TunnelKey(Struct):
+    """struct bpf_tunnel_key."""
+
+    vni: u32
+    remote: Quad
+    tos: u8
+    ttl: u8
+    flags: be16
+    label: u32
+    local: Quad
 
 
 class Skb(Context):
@@ -55,6 +73,26 @@ class Skb(Context):
 
     @helper(19)
     def vlan_pop(self) -> int:
+        raise NotImplementedError
+
+    @helper(20)
+    def get_tunnel_key(self, into: TunnelKey, size: int, flags: int) -> int:
+        raise NotImplementedError
+
+    @helper(21)
+    def set_tunnel_key(self, key: TunnelKey, size: int, flags: int) -> int:
+        raise NotImplementedError
+
+    @helper(29)
+    def get_tunnel_options(self, into: Struct, size: int) -> int:
+        raise NotImplementedError
+
+    @helper(30)
+    def set_tunnel_options(self, options: Struct, size: int) -> int:
+        raise NotImplementedError
+
+    @helper(43)
+    def change_head(self, size: int, flags: int) -> int:
         raise NotImplementedError
 
     @helper(50)

@@ -1,11 +1,16 @@
-"""The stages in the life of a connection, and their time-outs, as Linux's connection tracking has them.
+"""The stages in the life of a connection, and their time-outs, as Linux's connection tracking has them. The Python datapath
+calls the same functions.
 
 TCP's windows are not followed. Only a reset has to carry the number that its receiver expects (RFC 5961, 3.2) to close a connection.
 """
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from enum import IntEnum, auto
+
+from pyovn.kernel_datapath.tuples import is_icmp, is_request
+from pyovn.packet.flow import SCTP, TCP, UDP
 
 FIN, SYN, RST, ACK = 1, 2, 4, 16
 
@@ -33,10 +38,15 @@ class Stage(IntEnum):
     OTHER = auto()
 
 
-TIMEOUTS_S = dict(zip(Stage, (120, 60, 432000, 120, 60, 30, 120, 10, 300, 30, 120, 30, 30, 10, 210, 600), strict=True))
+_TIMEOUTS_S = dict(zip(Stage, (120, 60, 432000, 120, 60, 30, 120, 10, 300, 30, 120, 30, 30, 10, 210, 600), strict=True))
 STREAM_S = 2
 INVALID, REOPEN = 0, -1
 """In place of a stage: the segment does not belong to the connection; it begins a new one with the same tuple."""
+
+
+def timeouts_of(policy: Mapping[str, int]) -> dict[int, int]:
+    """Seconds until an idle connection expires, by stage, under a timeout policy; not for programs."""
+    return {stage: policy.get(stage.name.lower()) or default for stage, default in _TIMEOUTS_S.items()}
 
 
 def are_valid(flags: int) -> bool:
@@ -45,13 +55,26 @@ def are_valid(flags: int) -> bool:
     return flags in (ACK, SYN, SYN | ACK, FIN | ACK, RST, RST | ACK)
 
 
-def first_tcp_stage(flags: int) -> int:
-    """The stage of a connection that begins with this segment, or INVALID."""
-    flags &= FIN | SYN | RST | ACK
-    return Stage.TCP_SYN_SENT if flags == SYN else Stage.TCP_UNACK if flags == ACK else INVALID
+def first_stage(protocol: int, flags: int, icmp_type: int) -> int:
+    """The stage of a connection that begins with this packet, or INVALID."""
+    if protocol == TCP:
+        flags &= FIN | SYN | RST | ACK
+        return Stage.TCP_SYN_SENT if flags == SYN else Stage.TCP_UNACK if flags == ACK else INVALID
+    if is_icmp(protocol):
+        return Stage.ICMP_FIRST if is_request(protocol, icmp_type) else INVALID
+    return Stage.UDP_FIRST if protocol == UDP else Stage.SCTP_FIRST if protocol == SCTP else Stage.OTHER
 
 
-def next_tcp_stage(stage: int, flags: int, is_reply: int, is_expected: int) -> int:
+def next_datagram_stage(stage: int, protocol: int, is_replied: int, is_old: int) -> int:
+    """The stage after a packet that is not TCP. `is_old`: the connection began more than `STREAM_S` ago."""
+    if not is_replied:
+        return stage
+    if protocol == UDP:
+        return Stage.UDP_MULTIPLE if is_old else stage
+    return Stage.ICMP_REPLY if is_icmp(protocol) else Stage.SCTP_ESTABLISHED if protocol == SCTP else stage
+
+
+def next_tcp_stage(stage: int, flags: int, is_reply: int, is_replied: int, is_expected: int) -> int:
     """The stage after a segment with valid flags, INVALID or REOPEN. `is_expected` is about its sequence number."""
     is_open = stage in (Stage.TCP_ESTABLISHED, Stage.TCP_UNACK)
     if flags & RST:
@@ -68,5 +91,5 @@ def next_tcp_stage(stage: int, flags: int, is_reply: int, is_expected: int) -> i
             return Stage.TCP_FIN_WAIT
         return Stage.TCP_LAST_ACK if stage in (Stage.TCP_FIN_WAIT, Stage.TCP_CLOSE_WAIT) else stage
     if is_open or (stage == Stage.TCP_SYN_RECV and not is_reply):
-        return Stage.TCP_ESTABLISHED
+        return Stage.TCP_ESTABLISHED if is_replied else Stage.TCP_UNACK
     return Stage.TCP_CLOSE_WAIT if stage == Stage.TCP_FIN_WAIT else Stage.TCP_TIME_WAIT if stage == Stage.TCP_LAST_ACK else stage

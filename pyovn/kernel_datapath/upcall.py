@@ -39,7 +39,7 @@ def send_up(skb: Skb, packet: Packet, reason: int, action: int) -> None:
     """Send a copy of a frame that agrees with its key."""
     port = PORTS[packet.current.key.in_port]
     if port.upcalls.value - port.served >= BUDGET:
-        port.lost.add(1)
+        port.lost.total.add(1)
         count(Reason.LOST_OVER_BUDGET)
         return
     number = _take_ticket(packet.now)
@@ -49,19 +49,22 @@ def send_up(skb: Skb, packet: Packet, reason: int, action: int) -> None:
         ticket.branch = packet.current
         ticket.branch.action = action
         port.upcalls.add(1)
-        if _send(skb, number):
+        if _send(skb, packet, number):
             count(reason)
             return
         port.upcalls.add(-1)
         ticket.taken.value = 0
-    port.lost.add(1)
+    port.lost.total.add(1)
     count(Reason.LOST_QUEUE_FULL)
 
 
-def _send(skb: Skb, number: int) -> bool:
+def _send(skb: Skb, packet: Packet, number: int) -> bool:
     if skb.vlan_push(swap16(ETH_QINQ), number):
         return False
-    failed = skb.clone_redirect(SETTINGS[0].uplink, 0)
+    uplink = SETTINGS[0].uplink
+    packet.is_going_up = True
+    failed = skb.clone_redirect(uplink, 0)
+    packet.is_going_up = False
     skb.vlan_pop()
     return not failed
 

@@ -31,7 +31,7 @@ class Packet:
     """A packet in a pipeline. Any field of `flow` may be written at any time. The frame may be longer than the MTU or have an unfinished
     checksum: `offload` describes this, `whole_frames` finishes it."""
 
-    __slots__ = ("_frame", "_inner", "_layers", "_offload", "_seen", "flow", "vlan_limit")
+    __slots__ = ("_frame", "_inner", "_layers", "_offload", "_seen", "flow", "reassembled", "vlan_limit")
 
     def __init__(self, frame: bytes, in_port: int = 0, vlan_limit: int = 1, offload: Offload | None = None) -> None:
         self._frame = frame
@@ -39,6 +39,8 @@ class Packet:
         self._inner = 0
         """The length of the frame that this one carries, to which the offloads belong."""
         self.vlan_limit = vlan_limit
+        self.reassembled: tuple[int, int] | None = None
+        """If it was made of fragments: the length of the longest, and their identification."""
         self.flow: Flow = [0] * slot.SLOTS
         self._layers = dissect(frame, self.flow, vlan_limit)
         self._seen = self.flow[_HEADER_SLOTS]
@@ -98,7 +100,7 @@ class Packet:
         """An independent copy."""
         other = Packet.__new__(Packet)
         other._frame, other._layers, other._offload, other._seen = self._frame, self._layers, self._offload, self._seen
-        other.flow, other.vlan_limit, other._inner = self.flow.copy(), self.vlan_limit, self._inner
+        other.flow, other.vlan_limit, other._inner, other.reassembled = self.flow.copy(), self.vlan_limit, self._inner, self.reassembled
         return other
 
     def push_vlan(self, tpid: int = ETH_VLAN) -> None:

@@ -17,6 +17,8 @@ from pyovn.packet.tcp import SYN
 SAFE_MTU = 1280
 """The sender's TCP segment size is lost, so segments are made for the least MTU of IPv6."""
 
+_IP_IN_IP = {4: b"\x08\x00", 41: b"\x86\xdd"}
+_VXLAN, _GENEVE_ETHERNET = b"\x08\0\0\0", b"\x65\x58"
 _IPV4, _IPV6 = Struct(">BxH2xHxB2x8s").unpack_from, Struct(">4xHBx32s").unpack_from
 
 
@@ -24,15 +26,38 @@ def left_open(frame: bytes, datagram_size: int = 0) -> Offload | None:
     """The offloads of a frame, if its TCP or UDP checksum is unfinished. A socket does tell the size of UDP segments."""
     l3, l4, end, protocol, addresses = _layout(frame)
     offset = CHECKSUM_AT.get(protocol)
+    if protocol in _IP_IN_IP:
+        return _open_within(bytes(12) + _IP_IN_IP[protocol] + frame[l4:end], end)
     if offset is None or not l4 + offset + 2 <= end <= len(frame) or any(frame[end:]):
         return None
-    if int.from_bytes(frame[l4 + offset : l4 + offset + 2]) != (pseudo_header(int.from_bytes(addresses), 0, protocol, end - l4) or 0xFFFF):
-        return None
+    if not _is_open(frame, l4, end, protocol, addresses):
+        return _open_within(_carried(frame[l4 + 8 : end]), end) if protocol == UDP else None
     if protocol == UDP:
         return Offload(l4, offset, UDP_SEGMENTS if datagram_size else 0, datagram_size)
     if end - l3 <= SAFE_MTU or end < len(frame) or frame[l4 + 13] & SYN:
         return Offload(l4, offset)
     return Offload(l4, offset, TCP_V4 if len(addresses) == 8 else TCP_V6, SAFE_MTU - (l4 - l3) - 4 * (frame[l4 + 12] >> 4))
+
+
+def _carried(payload: bytes) -> bytes:
+    """The frame in a datagram that looks like one of VXLAN or Geneve."""
+    if payload[:4] == _VXLAN:
+        return payload[8:]
+    return payload[8 + 4 * payload[0] :] if payload[2:4] == _GENEVE_ETHERNET else b""
+
+
+def _open_within(inner: bytes, end: int) -> Offload | None:
+    """The unfinished checksum of a frame in the sender's own tunnel, which ends at `end`. Linux has segmented such a frame."""
+    _, l4, last, protocol, addresses = _layout(inner)
+    offset = CHECKSUM_AT.get(protocol)
+    if offset is None or not l4 + offset + 2 <= last == len(inner) or not _is_open(inner, l4, last, protocol, addresses):
+        return None
+    return Offload(end - last + l4, offset)
+
+
+def _is_open(frame: bytes, l4: int, end: int, protocol: int, addresses: bytes) -> bool:
+    at = l4 + CHECKSUM_AT[protocol]
+    return int.from_bytes(frame[at : at + 2]) == (pseudo_header(int.from_bytes(addresses), 0, protocol, end - l4) or 0xFFFF)
 
 
 def is_one_packet(frame: bytes) -> bool:

@@ -66,7 +66,7 @@ def _dummies(process: Process, switch: Switch) -> Dummies:
     from pyovn.runtime.switch.dummy_commands import offer_dummies
 
     dummies = Dummies(process, switch)
-    # Tests rely on TCP sequence checks. With real devices they are off by default, as they keep connections from the fast path.
+    # Tests rely on TCP sequence checks. With real devices they are off by default, as only the Python datapath has them.
     switch.userspace.conntrack.checks_sequence = True
     offer_dummies(process.commands, dummies)
     offer_time(process.commands, process.loop)

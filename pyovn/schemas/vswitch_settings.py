@@ -137,7 +137,7 @@ class SwitchSettings(Settings, of="Open_vSwitch.other_config"):
         "datapath-provider", "auto", "module", "ebpf", "shortcuts", "python", default="auto", readers=(SWITCH,), only_here=True
     )
     """What forwards packets: Linux's openvswitch module, eBPF programs, or the daemon itself. `auto` takes the module if the host
-    has it and has not run without it since it was booted, and else `shortcuts`: the daemon, with eBPF for established connections."""
+    has it and has not run without it since it was booted, else eBPF if the kernel takes its programs. `shortcuts` is the same as `ebpf`."""
 
     flow_restore_wait = Flag("flow-restore-wait", readers=(AGENT,))
     """No effect on this switch. Open vSwitch forwards nothing while it is set, so that a controller can restore its flows."""

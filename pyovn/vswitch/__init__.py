@@ -8,8 +8,8 @@ that depended on the change.
     config/      the database's bridges and ports          sessions/    OpenFlow requests
     model/       bridges, ports, tables: `Ofproto`         tables/      changes of flows, groups and meters
     xlate/       translation                               datapath/    its interface, upcalls, the revalidator
-    userspace/   the datapath in Python, with `conntrack/`, `tunnel/` and `fastpath/`
+    userspace/   the datapath in Python, with `conntrack/` and `tunnel/`
     text/        traces and dumps                          commands/    ovs-appctl
 
-Begin with `switch.py`, `datapath/interface.py` and `xlate/translate.py`. The datapaths in the kernel are in `pyovn.runtime.switch`.
+Begin with `switch.py`, `datapath/interface.py` and `xlate/translate.py`. The datapaths in the kernel are in `pyovn.runtime`.
 """

@@ -230,6 +230,8 @@ class Datagram(NamedTuple):
     tos: int = 0
     ttl: int = 0
     size: int = 0
+    device: int = 0
+    """The index of the device by which it came."""
 
 
 make_transmit, make_unfinished = maker(Transmit), maker(Unfinished)

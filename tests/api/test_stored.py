@@ -6,10 +6,8 @@ from pathlib import Path
 import pytest
 
 from pyovn.lab import load
-from pyovn.runtime.switch import ebpf_maps
-from pyovn.vswitch.conntrack.entry import Conntrack
-from pyovn.vswitch.conntrack.record import restore
-from pyovn.vswitch.fastpath.program import PORT
+from pyovn.runtime.ebpf.connections import pack, unpack
+from pyovn.vswitch.conntrack import record
 
 DATA = Path(__file__).with_name("data")
 RESTART = json.loads((DATA / "restart.json").read_text())
@@ -32,11 +30,10 @@ def test_a_topology_file_with_every_key_and_its_check_file(name):
 
 @pytest.mark.parametrize("stored", RESTART["connections"], ids=["translated tcp", "udp over ipv6"])
 def test_a_connection_survives_a_restart(stored):
-    found = restore(Conntrack(), bytes.fromhex(stored["record"]), 0.0)
+    ((_, found),) = unpack(pack([record.read_record(bytes.fromhex(stored["record"]), 0.0)]), 0.0)
     assert (list(found.key), list(found.answer)) == (stored["original"], stored["reply"])
     assert (found.mark, found.label) == (stored["mark"], stored["label"])
 
 
-def test_the_maps_of_ports_and_connections_are_taken_over():
-    assert {name: list(ebpf_maps._SHAPES[name][1:3]) for name in RESTART["maps"]} == RESTART["maps"]
-    assert PORT.unpack(bytes.fromhex(RESTART["port"]["record"]))[0] == RESTART["port"]["number"]
+def test_the_map_of_connections_is_recognized():
+    assert RESTART["maps"][record.MAP_NAME][1] == record.RECORD.size

@@ -40,11 +40,11 @@ def linear_length(veths, sender: str, receiver: str, address: str) -> int | None
 
 def test_buffers_of_machines_and_of_the_host_keep_their_layout(veths):
     need_fast_path(veths)
-    connect(veths)
+    connect(veths, kind="geneve")
     veths.guest("a", "g3", "10.0.0.3")
     if linear_length(veths, "b", "a", "192.0.2.1") is None:
         pytest.skip("veth pairs do not pass GSO buffers of UDP")
     assert linear_length(veths, "g1", "g3", "10.0.0.3") == HEADERS
-    # A connection through the tunnel puts a program on the host's own device.
+    # Without a Geneve device, a connection through the tunnel puts a program on the host's own device.
     with exchange(veths, "g1", "g2", "10.0.0.2"):
         assert linear_length(veths, "b", "a", "192.0.2.1") == HEADERS

@@ -16,12 +16,12 @@ DIRECTIONS = {"a": "out", "b": "in"}
 
 
 @pytest.fixture
-def ends(veths, version):
+def ends(veths, version, kind):
     """The hosts' addresses."""
     need_fast_path(veths)
     if veths.run("sh", "-c", "ip xfrm policy flush || echo no", host="a"):
         pytest.skip("the kernel has no IPsec policies")
-    connect(veths, version)
+    connect(veths, version, kind)
     return [UNDERLAYS[version][0].format(number) for number in (1, 2)]
 
 
@@ -32,7 +32,7 @@ def xfrm(veths, host, *lines):
         appctl(veths, host, "version")
 
 
-@pytest.mark.parametrize(("host", "version"), [("a", 4), ("b", 6)])
+@pytest.mark.parametrize(("host", "version", "kind"), [("a", 4, "geneve"), ("b", 6, "geneve"), ("a", 6, "vxlan")])
 def test_policies_come_and_go_while_a_connection_is_in_the_kernel(veths, ends, host):
     (a, b), way = ends, DIRECTIONS[host]
     network = "192.0.2.0/24" if "." in a else "fd00::/64"
@@ -51,7 +51,7 @@ def test_policies_come_and_go_while_a_connection_is_in_the_kernel(veths, ends, h
         assert not passes(near, far)
 
 
-@pytest.mark.parametrize("version", [4])
+@pytest.mark.parametrize(("version", "kind"), [(4, "geneve")])
 def test_policies_for_other_traffic_leave_tunnels_in_the_kernel(veths, ends):
     a, b = ends
     others = (
@@ -66,6 +66,7 @@ def test_policies_for_other_traffic_leave_tunnels_in_the_kernel(veths, ends):
         assert traffic.answered(near, far, PATIENCE_S)
 
 
+@pytest.mark.parametrize("kind", ["geneve"])
 @pytest.mark.parametrize(("host", "version", "is_stopped"), [("a", 6, True), ("b", 4, False)])
 def test_policies_stop_the_entries_of_a_previous_daemon(veths, ends, host, is_stopped):
     """The bridge has no flows after the restart, so the entries would stay for a while."""

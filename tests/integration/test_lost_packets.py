@@ -10,8 +10,8 @@ from contextlib import ExitStack, closing, contextmanager
 
 import pytest
 
+from pyovn.kernel_datapath.upcall import BUDGET, MAX_TICKETS
 from pyovn.runtime.linux.devices import open_packet
-from pyovn.runtime.switch.fastpath import BUDGET
 from tests.integration.test_system_ports import veths as veths
 from tests.integration.traffic import inside
 from tests.integration.two_switches import FRAME, appctl, need_fast_path, silent_port, tunnel
@@ -43,24 +43,27 @@ def counted(veths):
 
 @pytest.mark.parametrize(
     ("fast", "ports", "frames"),
-    [("true", 1, FLOOD), ("true", 5, BUDGET), ("false", 1, FLOOD)],
-    ids=["a port's budget", "the uplink's queue", "a packet socket"],
+    [("true", 1, FLOOD), ("true", MAX_TICKETS // BUDGET + 1, BUDGET), ("false", 1, FLOOD)],
+    ids=["a port's budget", "all tickets", "a packet socket"],
 )
 def test_frames_of_ports(veths, fast, ports, frames):
     need_fast_path(veths)
-    veths.vsctl("a", "set", "open_vswitch", ".", f"other_config:fast-path={fast}", "--", "set-fail-mode", "br0", "secure")
+    veths.vsctl("a", "set", "open_vswitch", ".", f"other_config:fast-path={fast}")
+    veths.program("ovs_ofctl", "add-flow", "br0", "actions=drop", host="a")
     with ExitStack() as stack:
         ends = []
         for number in range(ports):
-            silent_port(veths, f"p{number}")
+            silent_port(veths, f"p{number}", "--no-wait")
             with inside(f"{veths.name}-a"):
                 ends.append(stack.enter_context(closing(open_packet(f"p{number}-peer", is_deaf=True))))
+        veths.vsctl("a", "set", "bridge", "br0", "external_ids:ports=added")
         with stalled(veths):
             sent = sum(end.write(FRAME) for end in ends for _ in range(frames))
     eventually(lambda: sum(counted(veths)[:2]) == sent)
     lost, received, dropped = counted(veths)
     assert lost > 0 < received
-    assert (dropped > 0) == (frames > BUDGET)
+    assert dropped == lost
+    assert fast == "false" or received == min(ports * BUDGET, MAX_TICKETS)
 
 
 def test_datagrams_of_tunnels(veths):

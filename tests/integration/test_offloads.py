@@ -6,9 +6,10 @@ import socket
 import pytest
 
 from tests.integration import traffic
-from tests.integration.test_fast_path import add_second_host, pair  # noqa: F401
+from tests.integration.test_ebpf_provider import add_second_host, pair  # noqa: F401
 from tests.integration.test_mixed_hosts import carried
 from tests.integration.test_system_ports import veths  # noqa: F401
+from tests.integration.two_switches import tunnel
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
@@ -16,7 +17,7 @@ DATA = random.Random(1).randbytes(2_000_000)
 UDP_SEGMENT = 103
 
 
-def join(pair, underlay):  # noqa: F811
+def join(pair, underlay, kind="vxlan"):  # noqa: F811
     """A tunnel between the hosts, whose addresses are on the device `underlay`."""
     add_second_host(pair)
     for number, host in enumerate("ab", 1):
@@ -24,7 +25,7 @@ def join(pair, underlay):  # noqa: F811
         if underlay != "wire":
             pair.vsctl(host, "add-br", underlay, "--", "add-port", underlay, "wire")
         pair.run("sh", "-ec", f"ip addr add 192.0.2.{number}/24 dev {underlay}; ip link set {underlay} mtu 1600 up", host=host)
-        pair.vsctl(host, "add-port", "br0", "tun", "--", "set", "interface", "tun", "type=vxlan", f"options:remote_ip=192.0.2.{3 - number}")
+        tunnel(pair, host, f"192.0.2.{3 - number}", kind)
 
 
 def every_mixture(pair):  # noqa: F811
@@ -53,15 +54,16 @@ def check_traffic(pair, address):  # noqa: F811
             assert b"".join(heard) == DATA[:1000]
 
 
-@pytest.mark.parametrize("underlay", ["wire", "br-ex"])
-def test_between_hosts(pair, underlay):  # noqa: F811
-    join(pair, underlay)
+@pytest.mark.parametrize(("underlay", "kind"), [("wire", "vxlan"), ("wire", "geneve"), ("br-ex", "geneve")])
+def test_between_hosts(pair, underlay, kind):  # noqa: F811
+    join(pair, underlay, kind)
     for _ in every_mixture(pair):
         check_traffic(pair, "10.0.0.3")
 
 
-def test_in_a_tunnel_of_the_machines_own(pair):  # noqa: F811
-    join(pair, "wire")
+@pytest.mark.parametrize("kind", ["vxlan", "geneve"])
+def test_in_a_tunnel_of_the_machines_own(pair, kind):  # noqa: F811
+    join(pair, "wire", kind)
     for own, other in ((1, 3), (3, 1)):
         made = f"ip link add own up type vxlan id 1 remote 10.0.0.{other} dstport 4789 dev eth0 && ip addr add 10.1.0.{own}/24 dev own"
         if pair.run("sh", "-c", f"{made} || echo missing", host=f"g{own}"):

@@ -18,7 +18,7 @@ from tests.waiting import eventually
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 OVERHEAD = {4: 50, 6: 70}
-"""Of VXLAN, by the underlay's IP version."""
+"""Of VXLAN, and of Geneve without options, by the underlay's IP version."""
 
 
 def learned(veths, address):
@@ -32,9 +32,11 @@ def sent(veths):
     return int(found[1]), int(found[2].replace("?", "0"))
 
 
-@pytest.mark.parametrize(("fast", "version"), [("true", 4), ("true", 6), ("false", 4)])
-def test_tcp_finds_the_mtu_of_a_tunnel(veths, fast, version):
-    connect(veths, version)
+@pytest.mark.parametrize(
+    ("fast", "version", "kind"), [("true", 4, "vxlan"), ("true", 4, "geneve"), ("true", 6, "geneve"), ("false", 4, "vxlan")]
+)
+def test_tcp_finds_the_mtu_of_a_tunnel(veths, fast, version, kind):
+    connect(veths, version, kind)
     for number, host in enumerate("ab", 1):
         veths.vsctl(host, "set", "open_vswitch", ".", f"other_config:fast-path={fast}")
         ip(veths, f"g{number}", f"addr add fc00::{number}/64 dev eth0 nodad")
@@ -43,8 +45,8 @@ def test_tcp_finds_the_mtu_of_a_tunnel(veths, fast, version):
         assert learned(veths, address) == [1500 - OVERHEAD[version]]
 
 
-@pytest.mark.parametrize("version", [4, 6])
-def test_a_narrow_link_within_the_underlay_is_learned_from_the_kernels_datagrams(veths, version):
+@pytest.mark.parametrize(("version", "kind"), [(4, "geneve"), (6, "vxlan")])
+def test_a_narrow_link_within_the_underlay_is_learned_from_the_kernels_datagrams(veths, version, kind):
     """The connection is in the kernel before its first long datagram."""
     need_fast_path(veths)
     second_host(veths)
@@ -55,7 +57,7 @@ def test_a_narrow_link_within_the_underlay_is_learned_from_the_kernels_datagrams
         cable(veths, host, "r", f"wire{number}", mtu)
         ip(veths, "r", f"addr add {form.format(number, 1)}{suffix} dev wire{number}")
         ip(veths, host, f"addr add {form.format(number, 2)}{suffix} dev wire{number}", f"route add default via {form.format(number, 1)}")
-        tunnel(veths, host, form.format(3 - number, 2))
+        tunnel(veths, host, form.format(3 - number, 2), kind)
     # The socket hears of the error, too.
     with exchange(veths, "g1", "g2", "10.0.0.2") as (near, _), suppress(OSError):
         eventually(lambda: learned(veths, "10.0.0.2") or not near.send(bytes(1400)))

@@ -9,10 +9,11 @@ from contextlib import closing
 import pytest
 
 from pyovn.runtime.linux.devices import open_packet
-from pyovn.runtime.switch import inherited
+from pyovn.runtime.switch import takeover
 from tests.integration import traffic
+from tests.integration.test_system_ports import send_bulk
 from tests.integration.test_system_ports import veths as veths
-from tests.integration.two_switches import FRAME, exchange, ip, need_fast_path, passes, silent_port, stop_switch
+from tests.integration.two_switches import FRAME, exchange, ip, need_fast_path, passes, silent_port, start_with, stop_switch
 from tests.waiting import PATIENCE_S, eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
@@ -43,7 +44,9 @@ def test_devices_outlast_restarts_with_and_without_the_fast_path_until_the_final
     veths.vsctl("a", "set", "open_vswitch", ".", "other_config:fast-path=false", "--", "del-br", "br0")
     veths.vsctl("a", "add-br", "br0", "--", "add-port", "br0", "tap0", "--", "set", "interface", "tap0", "type=tap")
     veths.machine("a", "m1", "10.0.0.1")
-    ip(veths, "a", "addr add 10.0.0.2/24 dev br0", "link set br0 up", "addr add 10.0.1.2/24 dev tap0")
+    ip(veths, "a", "addr add 10.0.0.2/24 dev br0", "link set br0 up", "addr add 10.0.1.2/24 dev tap0", "link set tap0 up")
+    ip(veths, "m1", "addr add 10.0.1.1/24 dev m1")
+    veths.run("sh", "-c", "echo 1 >/proc/sys/net/ipv4/conf/all/arp_ignore", host="a")
     before = devices(veths, "a"), devices(veths, "m1")
     for fast in ("false", "true", "false"):
         stop_switch(veths, "a")
@@ -51,6 +54,7 @@ def test_devices_outlast_restarts_with_and_without_the_fast_path_until_the_final
         veths.start_switch("a")
         assert (devices(veths, "a"), devices(veths, "m1")) == before
         assert "3 received" in veths.ping("m1", "10.0.0.2")
+        send_bulk(veths, "m1", "a", "10.0.1.2")
     # What is no longer a port goes, also if that was decided in the switch's absence.
     stop_switch(veths, "a")
     veths.vsctl("a", "--no-wait", "del-port", "m1")
@@ -82,12 +86,7 @@ def test_frames_that_arrive_during_a_start_are_not_taken_for_another_ports(veths
 
 def start_waiting(veths, seconds):
     """Start the switch with another limit for its wait for flows."""
-    site = veths.folder / "site"
-    site.mkdir()
-    (site / "sitecustomize.py").write_text(f"import {inherited.__name__} as module; module.MAX_WAIT_S = {seconds}")
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("PYTHONPATH", str(site), prepend=":")
-        veths.start_switch("a")
+    start_with(veths, f"import {takeover.__name__} as module; module.MAX_WAIT_S = {seconds}")
 
 
 def test_old_connections_last_until_there_are_flows_and_then_obey_them(veths, connection):

@@ -109,17 +109,19 @@ def working(*works: Callable[[Going], object]) -> Iterator[list[Worker[Any]]]:
 # ---------------------------------------------------------------------------------------------------- streams
 
 
-def listening(namespace: str, address: str) -> socket.socket:
-    """A TCP server there, on a port that is free."""
+def listening(namespace: str, address: str, port: int = 0) -> socket.socket:
+    """A TCP server there, by default on a port that is free."""
     with inside(namespace):
-        return socket.create_server((address, 0), backlog=512)
+        return socket.create_server((address, port), backlog=512)
 
 
 @contextlib.contextmanager
-def connections(client: str, server: str, address: str, number: int = 1) -> Iterator[list[tuple[socket.socket, socket.socket]]]:
+def connections(
+    client: str, server: str, address: str, number: int = 1, port: int = 0
+) -> Iterator[list[tuple[socket.socket, socket.socket]]]:
     """TCP connections between two namespaces: both ends of each."""
     with contextlib.ExitStack() as stack:
-        listener = stack.enter_context(listening(server, address))
+        listener = stack.enter_context(listening(server, address, port))
         with inside(client):
             near = [stack.enter_context(socket.create_connection(listener.getsockname(), 120)) for _ in range(number)]
         far = {peer: stack.enter_context(end) for end, peer in (listener.accept() for _ in range(number))}
@@ -153,29 +155,6 @@ def drain(ends: Sequence[socket.socket], going: Going) -> int:
         with contextlib.suppress(BlockingIOError):
             count += end.recv_into(room, PIECE, socket.MSG_TRUNC)
     return count
-
-
-def connect(address: tuple[str, int], going: Going) -> int:
-    """Open one connection after the other, with a byte there and back; how many."""
-    count = 0
-    while going():
-        with socket.socket() as end, contextlib.suppress(OSError):
-            end.settimeout(1)
-            end.connect(address)
-            end.send(b"?")
-            count += len(end.recv(1))
-    return count
-
-
-def answer(listener: socket.socket, going: Going) -> None:
-    """Answer each connection's byte and close it."""
-    listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_DEFER_ACCEPT, 1)
-    listener.settimeout(0.1)
-    while going():
-        with contextlib.suppress(OSError):
-            end, _ = listener.accept()
-            with end:
-                end.send(end.recv(1))
 
 
 def knock(addresses: Sequence[str], rate: int, going: Going) -> int:
@@ -220,7 +199,7 @@ class _Batch:
 
 
 @contextlib.contextmanager
-def datagrams(client: str, server: str, address: str) -> Iterator[tuple[socket.socket, socket.socket]]:
+def datagrams(client: str, server: str, address: str, port: int = 0) -> Iterator[tuple[socket.socket, socket.socket]]:
     """Both ends of an exchange of UDP that connection tracking knows as established."""
     with contextlib.ExitStack() as stack:
         ends = []
@@ -228,7 +207,7 @@ def datagrams(client: str, server: str, address: str) -> Iterator[tuple[socket.s
             with inside(namespace):
                 ends.append(stack.enter_context(socket.socket(socket.AF_INET, socket.SOCK_DGRAM)))
         near, far = ends
-        far.bind((address, 0))
+        far.bind((address, port))
         far.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 16 << 20)
         near.connect(far.getsockname())
         assert answered(near, far, PATIENCE_S), f"no datagram comes from {server} to {client} and back"

@@ -1,4 +1,4 @@
-"""Two hosts without OVN: a machine on each, and a tunnel between their bridges that the kernel fast path can carry."""
+"""Two hosts without OVN: a machine on each, and a tunnel between their bridges that the eBPF datapath can carry."""
 
 from __future__ import annotations
 
@@ -28,8 +28,10 @@ def appctl(veths: Veths, host: str, *words: str) -> str:
 
 
 def need_fast_path(veths: Veths) -> None:
-    if " shortcuts" not in appctl(veths, "a", "dpif/show"):
-        pytest.skip("the kernel takes no programs")
+    provider = appctl(veths, "a", "dpif/show-provider")
+    if not provider.startswith("eBPF"):
+        assert re.search("^Linux|not permitted|not implemented|not provided for", provider), provider
+        pytest.skip(provider)
 
 
 @contextmanager
@@ -46,10 +48,22 @@ def stop_switch(veths: Veths, host: str, *options: str) -> None:
         appctl(veths, host, "exit", *options)
 
 
+def start_with(veths: Veths, code: str) -> None:
+    """Start host a's switch, in a process that runs this code first."""
+    site = veths.folder / "site"
+    site.mkdir()
+    (site / "sitecustomize.py").write_text(code)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("PYTHONPATH", str(site), prepend=":")
+        veths.start_switch("a")
+
+
 def to_daemon(veths: Veths, host: str) -> int:
     """The number of packets that the kernel has passed to a host's daemon, from ports and from tunnels."""
     text = veths.run("cat", "/proc/net/dev", "/proc/net/snmp", "/proc/net/snmp6", host=host)
-    return sum(map(int, re.findall(r"(?:ovs-uplink:(?:\s*\d+\b){9}|Udp:|Udp6InDatagrams)\s+(\d+)", text)))
+    # The datagrams of tunnel devices count as received, too.
+    sockets = "" if "_sys_" in text else "|Udp:|Udp6InDatagrams"
+    return sum(map(int, re.findall(rf"(?:ovs-uplink:(?:\s*\d+\b){{9}}{sockets})\s+(\d+)", text)))
 
 
 def into_kernel(veths: Veths, near: socket.socket, far: socket.socket) -> None:
@@ -98,11 +112,11 @@ def cable(veths: Veths, one: str, other: str, name: str = "wire", mtu: int = 150
     ip(veths, other, f"link set {name} up")
 
 
-def silent_port(veths: Veths, name: str) -> None:
+def silent_port(veths: Veths, name: str, *options: str) -> None:
     """A port of host a's br0 whose other end, `NAME-peer`, is on the same host and sends nothing by itself."""
     steps = (f"link set {end} {what}" for what in ("addrgenmode none", "up") for end in (name, f"{name}-peer"))
     ip(veths, "a", f"link add {name} type veth peer name {name}-peer", *steps)
-    veths.vsctl("a", "add-port", "br0", name)
+    veths.vsctl("a", *options, "add-port", "br0", name)
 
 
 def second_host(veths: Veths) -> None:
@@ -114,17 +128,17 @@ def second_host(veths: Veths) -> None:
     veths.guest("b", "g2", "10.0.0.2")
 
 
-def tunnel(veths: Veths, host: str, remote: str) -> None:
-    """The VXLAN port `tun`."""
-    options = "type=vxlan", f'options:remote_ip="{remote}"', "options:key=5", "options:csum=false"
+def tunnel(veths: Veths, host: str, remote: str, kind: str = "vxlan") -> None:
+    """The port `tun`, with VXLAN's UDP port. Where the kernel has only VXLAN devices, the kind decides whether one is used."""
+    options = f"type={kind}", "options:dst_port=4789", f'options:remote_ip="{remote}"', "options:key=5", "options:csum=false"
     veths.vsctl(host, "add-port", "br0", "tun", "--", "set", "interface", "tun", *options)
 
 
-def connect(veths: Veths, version: int = 4) -> None:
+def connect(veths: Veths, version: int = 4, kind: str = "vxlan") -> None:
     """Both hosts on one cable, with addresses that end in 1 and 2; every MTU is 1500."""
     second_host(veths)
     cable(veths, "a", "b")
     address, length = UNDERLAYS[version]
     for number, host in enumerate("ab", 1):
         ip(veths, host, f"addr add {address.format(number)}/{length} dev wire" + " nodad" * (version == 6))
-        tunnel(veths, host, address.format(3 - number))
+        tunnel(veths, host, address.format(3 - number), kind)

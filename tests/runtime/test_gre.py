@@ -16,5 +16,5 @@ def test_a_packet_comes_without_its_ip_header(version: int, address: str) -> Non
     gre = open_gre(version=version)
     sent = b"\0\0\x65\x58hello"
     gre.send(sent, (address, 0), Way(address, ttl=9))
-    eventually(lambda: Datagram(sent, address, 0, address, 0, 9) in [one._replace(source_port=0) for one in gre.read()])
+    eventually(lambda: Datagram(sent, address, 0, address, 0, 9) in [one._replace(source_port=0, device=0) for one in gre.read()])
     gre.close()

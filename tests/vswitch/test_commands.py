@@ -34,8 +34,8 @@ def test_connections_are_shown(board: Board) -> None:
     ends = "orig=(src=10.0.0.1,dst=10.0.0.2,sport=1000,dport=80),reply=(src=10.0.0.2,dst=10.0.0.1,sport=80,dport=1000)"
     assert f"tcp,{ends},zone=5,mark=7,protoinfo=(state=SYN_SENT)" in ask(board, "dpctl/dump-conntrack")
     board.now += 4.5
-    states = "protoinfo=(state_orig=SYN_SENT,state_reply=CLOSED)"
-    assert f"tcp,{ends},zone=5,timeout=25,mark=7,{states}" in ask(board, "dpctl/dump-conntrack", "-m", "-s")
+    states = "protoinfo=(state_orig=SYN_SENT,state_reply=SYN_SENT)"
+    assert f"tcp,{ends},zone=5,timeout=115,mark=7,{states}" in ask(board, "dpctl/dump-conntrack", "-m", "-s")
     assert ask(board, "dpctl/ct-stats-show") == ["Connections Stats:", "    Total: 3", "  TCP: 2", "  UDP: 1"]
 
 
@@ -104,7 +104,7 @@ def test_the_database_says_how_long_and_how_many(board: Board) -> None:
         board.send("p1", udp("10.0.0.1", "10.0.0.2", port, 53))
     assert ask(board, "dpctl/ct-get-limits") == ["default limit=0", "zone=5,limit=5,count=5"]
     lines = ask(board, "dpctl/dump-conntrack", "-s")
-    assert sorted(line.partition("timeout=")[2].partition(",")[0] for line in lines) == ["1", "1", "30", "30", "60"]
+    assert sorted(line.partition("timeout=")[2].partition(",")[0] for line in lines) == ["1", "1", "120", "120", "30"]
     board.transact(Mutate(db.Datapath, EVERY, [Mutation("ct_zones", "delete", (5,))]))
     assert ask(board, "dpctl/ct-get-limits") == ["default limit=0"]
 

@@ -6,10 +6,12 @@ from struct import pack
 
 import pytest
 
+from pyovn.packet.fragmentation import reassemble
+from pyovn.packet.packet import Packet
 from pyovn.vswitch.commands.command import CommandRefused
 from pyovn.vswitch.commands.fragments import COMMANDS
 from pyovn.vswitch.conntrack import entry as conntrack
-from pyovn.vswitch.conntrack.fragments import LIFE_S, MAX_WAITING
+from pyovn.vswitch.conntrack.fragments import LIFE_S, MAX_WAITING, _part_of
 from tests.vswitch.board import Board, address, ethernet, make_board, parse_rule, tcp, udp
 
 A, B, VIP = "10.0.0.1", "10.0.0.2", "10.0.0.9"
@@ -58,6 +60,17 @@ def stateful(*rules: str) -> Board:
     return board
 
 
+def whole(frames: list[bytes]) -> bytes | None:
+    """The packet of these fragments."""
+    return reassemble(sorted(map(Packet, set(frames)), key=lambda packet: _part_of(packet).start))
+
+
+def joined(sent: list[tuple[str, bytes]]) -> tuple[str, bytes | None]:
+    """The one port by which fragments left, and their packet."""
+    (port,) = {port for port, _ in sent}
+    return port, whole([frame for _, frame in sent])
+
+
 def count(board: Board) -> int:
     return len(list(conntrack.connections(board.switch.userspace.conntrack)))
 
@@ -78,7 +91,8 @@ def test_all_leave_when_the_last_has_come(arrivals: list[bytes]) -> None:
         assert board.send("p1", frame) == []
         assert count(board) == 0
     sent = board.send("p1", arrivals[-1])
-    assert sorted(sent) == sorted(("p2", frame) for frame in set(arrivals))
+    assert joined(sent) == ("p2", whole(arrivals))
+    assert max(len(frame) for _, frame in sent) <= max(map(len, arrivals))
     assert count(board) == 1
 
 
@@ -106,34 +120,31 @@ def test_a_fragment_that_cannot_be_one_is_dropped() -> None:
     assert len(board.send("p1", SECOND) + board.send("p1", LAST)) == 3
 
 
-def test_what_the_first_is_told_holds_for_all() -> None:
-    """Also where the tracker believes nothing of it: a TCP header that is cut up, flags that nobody sends."""
-    whole = tcp(A, B, 1000, 80, SYN) + bytes(60)
-    whole = whole[:16] + (len(whole) - 14).to_bytes(2, "big") + whole[18:]
-    for frame, size in ((whole, 8), (whole[:47] + b"\x03" + whole[48:], 24)):
-        board = stateful()
-        parts = [fragment(frame, 0, size), fragment(frame, size, None)]
-        assert board.send("p1", parts[0]) == []
-        assert board.send("p1", parts[1]) == [("p3", part) for part in parts]
+def test_later_tables_see_the_whole_packet() -> None:
+    """It is no fragment there, and has the TCP header that was cut up."""
+    segment = tcp(A, B, 1000, 80, SYN) + bytes(60)
+    segment = segment[:16] + (len(segment) - 14).to_bytes(2, "big") + segment[18:]
+    board = stateful("ip,nw_frag=yes actions=ct(table=0,zone=5)", "tcp,nw_frag=no,tp_dst=80,ct_state=+new actions=output:2")
+    parts = [fragment(segment, 0, 8), fragment(segment, 8, None)]
+    assert board.send("p1", parts[0]) == []
+    assert joined(board.send("p1", parts[1])) == ("p2", whole(parts))
 
 
 def test_all_have_their_addresses_translated() -> None:
     """As a load balancer does it: the port decides, which only the first fragment has."""
     board = stateful(
         "ip,ct_state=-trk actions=ct(table=1,zone=5)",
-        f"table=1,ip,ct_state=+new,ct_nw_dst={VIP},ct_nw_proto=17,ct_tp_dst=53 actions=ct(commit,table=2,zone=5,nat(dst={B}:54))",
+        f"table=1,ip,ct_state=+new,nw_proto=17,nw_dst={VIP},udp_dst=53 actions=ct(commit,table=2,zone=5,nat(dst={B}:54))",
         "table=2,ip,nw_dst=10.0.0.2 actions=output:2",
     )
     asked = udp(A, VIP, 1000, 53, bytes(range(200)))
     assert board.send("p1", fragment(asked, 64, None)) == []
     sent = board.send("p1", fragment(asked, 0, 64))
-    assert [port for port, _ in sent] == ["p2", "p2"]
-    assert all(frame[30:34] == address(B) for _, frame in sent)
-    assert [frame[34:] for _, frame in sent] == [udp(A, B, 1000, 54, bytes(range(200)))[34:98], asked[98:]]
+    assert len(sent) == 2 and joined(sent) == ("p2", udp(A, B, 1000, 54, bytes(range(200))))
 
 
 def test_a_second_translation_in_the_zone_changes_nothing() -> None:
-    """As a router's load balancer with source NAT asks for it; the fragments wait twice."""
+    """As a router's load balancer with source NAT asks for it."""
     board = stateful(
         f"ip,ct_state=-trk actions=ct(commit,table=1,zone=5,nat(dst={B}:54))",
         "table=1,ip actions=ct(commit,table=2,zone=5,nat(src=10.0.0.7))",
@@ -178,7 +189,6 @@ def test_a_flood_takes_no_more_room_than_there_is() -> None:
 
 
 def test_what_became_of_fragments_is_counted_and_their_limits_can_be_set() -> None:
-    """Each is tracked twice here: the second time to commit its connection."""
     board = stateful()
     answers = {command.name.removeprefix("dpctl/ipf-"): command.answer for command in COMMANDS}
     for frame in (FIRST, SECOND, LAST, FIRST, fragment(LONG, 56, 128)):
@@ -187,7 +197,7 @@ def test_what_became_of_fragments_is_counted_and_their_limits_can_be_set() -> No
     assert board.send("p1", FIRST) == []
     shown = answers["get-status"](board.switch, [], 0.0).splitlines()
     assert [line.strip() for line in shown[6:13]] == [
-        "min v4 frag size: 400", "v4 frags accepted: 7", "v4 frags completed: 6", "v4 frags expired: 0", "v4 frags too small: 1",
+        "min v4 frag size: 400", "v4 frags accepted: 4", "v4 frags completed: 3", "v4 frags expired: 0", "v4 frags too small: 1",
         "v4 frags overlapped: 1", "v4 frags purged: 0",
     ]  # fmt: skip
     answers["set-disabled"](board.switch, ["v4"], 0.0)

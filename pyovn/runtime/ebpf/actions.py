@@ -17,6 +17,7 @@ from pyovn.runtime.ebpf import keys
 from pyovn.runtime.linux.shaping import priority_of
 from pyovn.vswitch.datapath import actions as dp
 from pyovn.vswitch.datapath.actions import DpAction, Shape
+from pyovn.vswitch.model.dp_ports import datapath_name
 from pyovn.vswitch.model.meters import MeterState
 from pyovn.vswitch.tunnel.encap import header_of
 
@@ -25,7 +26,7 @@ _LINK_SLOTS = frozenset((slot.PKT_MARK, slot.ETH_SRC, slot.ETH_DST, slot.VLAN_TC
 _IP_SLOTS = _LINK_SLOTS | {slot.NW_TOS, slot.NW_TTL, slot.TP_SRC, slot.TP_DST}
 _WRITABLE = {ETH_IPV4: _IP_SLOTS | {slot.NW_SRC, slot.NW_DST}, ETH_IPV6: _IP_SLOTS | {slot.IPV6_SRC, slot.IPV6_DST, slot.IPV6_LABEL}}
 _NAT_KINDS = {"": nat.AS_COMMITTED, "src": nat.SNAT, "dst": nat.DNAT}
-_Subject: TypeAlias = dp.TunnelOutput | MeterState
+_Subject: TypeAlias = dp.Output | dp.TunnelOutput | MeterState
 
 
 class UnsupportedError(Exception):
@@ -72,9 +73,10 @@ def _encode(action: DpAction, rest: Steps, eth_type: int, ports: Mapping[str, in
         case dp.SetFields(slots):
             return _set(slots, rest, eth_type)
         case dp.Output(port, 0, queue):
-            return _before(Kind.OUTPUT, rest, ports.get(port.name, 0), priority_of(queue))
+            return _before(Kind.OUTPUT, rest, ports.get(port.name, 0), priority_of(queue), subject=action)
         case dp.TunnelOutput(max_len=0):
-            return _before(Kind.TUNNEL, rest, 0, priority_of(action.queue), bytes(_encap(action)), subject=action)
+            number = ports.get(datapath_name(action.port), 0)
+            return _before(Kind.TUNNEL, rest, number, priority_of(action.queue), bytes(_encap(action)), subject=action)
         case dp.Ct(then=point):
             after = rest if point is None else _on_copy(_before(Kind.RECIRC, (), point.recirc_id), rest)
             return _before(Kind.CT, after, arguments=bytes(_ct(action)))
@@ -134,12 +136,9 @@ def _ct(action: dp.Ct) -> conntrack.Ct:
 
 
 def path_key(action: dp.TunnelOutput) -> Tuple | None:
-    """The key in `PATHS`; None if only the daemon can send such datagrams. The program writes no UDP checksum, which over IPv6 has to be
-    asked for (RFC 8926, 3.3)."""
+    """The key in `PATHS`; None if only the daemon can send such datagrams."""
     config = action.port.tunnel
-    if config is None or not config.port or config.ipsec or config.tos is None or not config.ttl:
-        return None
-    if (action.family == 6 and config.has_checksum(6)) or len(header_of(action)) > len(bytes(Header())):
+    if config is None or not config.port or len(header_of(action)) > len(bytes(Header())):
         return None
     return Tuple(address(action.local), address(action.remote), 0, config.port, 0, action.family)
 
@@ -150,4 +149,7 @@ def _encap(action: dp.TunnelOutput) -> Encap:
         return Encap()
     header = header_of(action)
     padded = Header.from_buffer_copy(header.ljust(len(bytes(Header())), b"\0"))
-    return Encap(ends, padded, len(header) - 8, config.tos, config.ttl, config.may_fragment)
+    has_checksum = config.has_checksum(action.family)
+    # The program itself writes no UDP checksum, which over IPv6 has to be asked for (RFC 8926, 3.3).
+    flags = config.may_fragment, config.tos is None, has_checksum, config.ipsec or (has_checksum and action.family == 6)
+    return Encap(ends, padded, len(header) - 8, config.tos or 0, config.ttl or 0, *flags)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import secrets
 import time
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -12,16 +13,18 @@ from pyovn.coverage import counter
 from pyovn.kernel_datapath.counters import Reason
 from pyovn.packet import slot
 from pyovn.packet.flow import SCTP
-from pyovn.packet.fragmentation import fragment, reassemble
+from pyovn.packet.fragmentation import fragment
+from pyovn.packet.offload import whole_frames
 from pyovn.packet.packet import Packet
 from pyovn.runtime.ebpf import keys
 from pyovn.runtime.ebpf.actions import UnsupportedError, encode
 from pyovn.runtime.ebpf.connections import KernelConnections
 from pyovn.runtime.ebpf.kernel import Kernel, Upcall
+from pyovn.runtime.ebpf.ports import Ports
 from pyovn.runtime.ebpf.tables import REST_S, Actions, ActionTable, FlowTable, FullError, KernelFlow
 from pyovn.runtime.ebpf.tunnels import Tunnels
 from pyovn.vswitch.conntrack import fragments
-from pyovn.vswitch.datapath.actions import Ct, DpAction, Meter, Output, TunnelOutput, flattened
+from pyovn.vswitch.datapath.actions import DpAction, Meter, Output, TunnelOutput, flattened
 from pyovn.vswitch.datapath.interface import DpPacket, Usage
 from pyovn.vswitch.datapath.megaflow import Megaflow
 from pyovn.vswitch.model.port import BridgePort
@@ -54,14 +57,13 @@ class EbpfDatapath:
     first_id = 0
     """A previous process's flows are told apart by their generation."""
 
-    def __init__(self, kernel: Kernel, tunnels: Tunnels) -> None:
+    def __init__(self, kernel: Kernel, ports: Ports, tunnels: Tunnels, waiting: fragments.Fragments) -> None:
         settings = kernel.settings
-        self._kernel, self._tunnels = kernel, tunnels
-        self.connections = KernelConnections(kernel.maps, settings, kernel.sweep)
-        self.description = f"eBPF (room for {settings.connection_slots:,} connections)"
+        self._kernel, self._ports, self._tunnels, self._fragments = kernel, ports, tunnels, waiting
+        self.connections = KernelConnections(kernel)
+        self.description = "eBPF"
         self._flows, self._actions = FlowTable(kernel.maps, settings.secret), ActionTable(kernel.maps)
         self._installed: dict[Megaflow, _Installed] = {}
-        self._fragments = fragments.Fragments()
         self.inherited = list(self._flows.inherit())
         """The flows of a previous process."""
         for flow in self.inherited:
@@ -93,6 +95,15 @@ class EbpfDatapath:
         for megaflow, installed in self._installed.items():
             self._collect(megaflow, installed)
 
+    def count_too_long(self, ports: Iterable[BridgePort]) -> None:
+        """Take the frames that exceeded the ports' MTUs out of what these have sent."""
+        self.count_ports()
+        for port in ports:
+            counted = self._kernel.ports[self._kernel.numbers.get(port.name, 0)]
+            packets, octets = counted.too_long.take(), counted.too_long_octets.take()
+            port.tx_packets, port.tx_bytes = max(port.tx_packets - packets, 0), max(port.tx_bytes - octets, 0)
+            port.tx_dropped += packets
+
     def put(self, megaflow: Megaflow, packet: DpPacket) -> None:
         """See `Datapath`."""
         _count_received(megaflow, 1, len(packet.frame))
@@ -102,7 +113,7 @@ class EbpfDatapath:
         if key & mask in installed.flows:
             return
         try:
-            actions = self._place((*map(Meter, megaflow.policers), *megaflow.actions), keys.ETH_TYPE.of(key))
+            actions = self._place(_actions_of(megaflow), keys.ETH_TYPE.of(key))
             installed.flows[key & mask] = self._flows.put(key, mask, actions.first), actions
             actions.users += 1
         except FullError:
@@ -114,8 +125,24 @@ class EbpfDatapath:
         return self._actions.place(encode(actions, eth_type, self._kernel.numbers))
 
     def modify(self, changes: Sequence[tuple[Megaflow, Megaflow]]) -> Iterable[Usage]:
-        """See `Datapath`. The next packet puts the new megaflow."""
-        return self.delete([old for old, _ in changes])
+        """See `Datapath`."""
+        usages = []
+        for old, new in changes:
+            installed = self._installed.get(old)
+            if installed is not None and not new.is_slow:
+                usages.append(self._usage(old, installed))
+                with suppress(FullError, UnsupportedError):
+                    self._change(installed, _actions_of(new))
+                    self._installed[new] = self._installed.pop(old)
+        return [*(usage for usage in usages if usage.packets), *self.delete([old for old, _ in changes])]
+
+    def _change(self, installed: _Installed, actions: Sequence[DpAction]) -> None:
+        for key, (flow, old) in installed.flows.items():
+            new = self._place(actions, keys.ETH_TYPE.of(key))
+            self._flows.array[flow.number].first_action = new.first
+            installed.flows[key] = flow, new
+            old.users -= 1
+            new.users += 1
 
     def delete(self, megaflows: Sequence[Megaflow]) -> Iterable[Usage]:
         """See `Datapath`."""
@@ -170,45 +197,55 @@ class EbpfDatapath:
             REFUSED.count += 1
         return True
 
-    def take(self, upcall: Upcall, now: float) -> DpPacket | None:
-        """The packet for the switch; None if the kernel only needed help with an action."""
-        key = upcall.key
-        packet = Packet(upcall.frame, vlan_limit=2 if _TAG.of(key) else self._kernel.settings.vlan_limit)
+    def take(self, upcall: Upcall, now: float) -> Iterator[DpPacket]:
+        """The packets for the switch; none if the kernel only needed help with an action."""
+        key, step, port = upcall.key, self._actions.steps.get(upcall.action), self._kernel.names.get(upcall.port)
+        is_stale = upcall.action and (step is None or time.monotonic_ns() - upcall.sent_ns > REST_S * 1e9)
+        if is_stale or port is None or key & keys.GENERATION.bits != self._generation:
+            STALE.count += 1
+            return
+        subject = step and step.subject
+        if upcall.reason is Reason.UPCALL_TAP and isinstance(subject, Output):
+            self._ports.write(subject.port.name, upcall.frame, upcall.offload)
+            return
+        frames = [upcall.frame] if upcall.offload is None else whole_frames(upcall.frame, upcall.offload)
+        if upcall.reason is Reason.UPCALL_TUNNEL and isinstance(subject, TunnelOutput):
+            self._tunnels.send(subject, frames, now)
+            return
+        for packet in (self._parse(frame, key) for frame in frames):
+            if upcall.reason in (Reason.UPCALL_MISS, Reason.UPCALL_USERSPACE):
+                frame, tunnel = packet.frame, keys.read_metadata(key, packet.flow)
+                ids = keys.RECIRC_ID.of(key), step.number if step else 0
+                yield DpPacket(frame, packet.flow, port, *ids, tunnel, _Handle(key, upcall.mru))
+            else:
+                self._help(packet, upcall, now)
+
+    def _parse(self, frame: bytes, key: int) -> Packet:
+        """The kernel cannot write the ports of SCTP."""
+        packet = Packet(frame, vlan_limit=2 if _TAG.of(key) else self._kernel.settings.vlan_limit)
         flow = packet.flow
         if flow[slot.NW_PROTO] == SCTP and packet.layers.l4 >= 0:
             fields = keys.fields_for(flow[slot.ETH_TYPE])
             flow[slot.TP_SRC], flow[slot.TP_DST] = fields[slot.TP_SRC].of(key), fields[slot.TP_DST].of(key)
-        step = self._actions.steps.get(upcall.action)
-        is_stale = upcall.action and time.monotonic_ns() - upcall.sent_ns > REST_S * 1e9
-        is_ours = key & keys.GENERATION.bits == self._generation
-        port = self._kernel.names.get(keys.IN_PORT.of(key))
-        if is_stale or port is None or not is_ours:
-            STALE.count += 1
-        elif upcall.reason in (Reason.UPCALL_MISS, Reason.UPCALL_USERSPACE):
-            frame, tunnel = packet.frame, keys.read_metadata(key, flow)
-            return DpPacket(frame, flow, port, keys.RECIRC_ID.of(key), step.number if step else 0, tunnel, _Handle(key, upcall.mru))
-        elif upcall.reason is Reason.UPCALL_FRAGMENT:
-            self._gather(packet, upcall, now)
-        elif upcall.reason is not Reason.UPCALL_TUNNEL:
-            for frame in fragment(packet, upcall.mru, secrets.randbits(32)) if upcall.mru and packet.layers.l4 >= 0 else (packet.frame,):
-                self._kernel.execute(frame, key, upcall.action, is_single=True)
-        elif step is not None and isinstance(step.subject, TunnelOutput):
-            self._tunnels.send(step.subject, packet.frame, now)
-        return None
+        return packet
 
-    def _gather(self, packet: Packet, upcall: Upcall, now: float) -> None:
-        """The whole packet goes on at the action `ct`, as in Linux's module."""
-        # Fragments wait for those of the same port.
-        parts = fragments.gather(self._fragments, fragments.part_of(packet, Ct(keys.IN_PORT.of(upcall.key)), ()), now)
-        if parts and (frame := reassemble([part.packet for part in parts])) is not None:
-            mru = max(part.packet.layers.end - part.packet.layers.l3 for part in parts)
-            self._kernel.execute(frame, upcall.key, upcall.action, mru)
+    def _help(self, packet: Packet, upcall: Upcall, now: float) -> None:
+        """Fragments wait for those of the same port, and the whole packet goes on at the action `ct`, as in Linux's module. Any other
+        packet goes back to its output."""
+        if upcall.reason is not Reason.UPCALL_FRAGMENT:
+            for frame in fragment(packet, upcall.mru, secrets.randbits(32)) if upcall.mru and packet.layers.l4 >= 0 else (packet.frame,):
+                self._kernel.execute(frame, upcall.key, upcall.action, is_single=True)
+        elif (whole := fragments.gather(self._fragments, packet, upcall.port, now)) is not None:
+            self._kernel.execute(whole.frame, upcall.key, upcall.action, whole.mru)
 
     def tidy(self, now: float) -> None:
         """Free what is not needed any more."""
         self._actions.tidy()
         fragments.expire(self._fragments, now)
-        self.connections.sweep()
+
+
+def _actions_of(megaflow: Megaflow) -> tuple[DpAction, ...]:
+    return *map(Meter, megaflow.policers), *megaflow.actions
 
 
 def _count_received(megaflow: Megaflow, packets: int, octets: int) -> None:

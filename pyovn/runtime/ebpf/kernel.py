@@ -3,7 +3,6 @@ takes it over if its layout is the same."""
 
 from __future__ import annotations
 
-import errno
 import os
 import platform
 import re
@@ -11,30 +10,32 @@ import secrets
 import time
 from collections import deque
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, closing, suppress
-from itertools import count
+from contextlib import ExitStack, closing
+from itertools import compress, count
 from struct import Struct
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from pyovn.ebpf.compiler import compile_program
-from pyovn.ebpf.language import Map
-from pyovn.kernel_datapath import programs, upcall
+from pyovn.ebpf.language import offsetof
+from pyovn.kernel_datapath import programs, upcall, upkeep
 from pyovn.kernel_datapath.connections import CONNECTION_INDEX, CONNECTIONS, buckets_for
 from pyovn.kernel_datapath.counters import Reason
-from pyovn.kernel_datapath.settings import DEVICES, MAX_PORTS, PORTS, SETTINGS, UPLINK, Device, Role
+from pyovn.kernel_datapath.settings import DEVICES, IP_UNDERLAY, MAX_PORTS, PORTS, SETTINGS, UNDERLAY, UPLINK, Device, Port, Role
 from pyovn.kernel_datapath.skb import SHOT, Skb
-from pyovn.packet import offload
-from pyovn.packet.offload import HEADER_SIZE
+from pyovn.packet import offload as offloads
+from pyovn.packet.offload import HEADER_SIZE, Offload
 from pyovn.runtime.ebpf import keys
-from pyovn.runtime.linux import ingress_programs, netdev
+from pyovn.runtime.linux import bpf, ingress_programs, netdev
 from pyovn.runtime.linux.bpf_loader import Maps
 from pyovn.runtime.linux.devices import open_tap
 from pyovn.runtime.linux.netdev import NetdevError
 
-UPLINK_NAME = "ovs-ebpf"
-FAMILY, LAYOUT = "ov_", 1
-"""The names of programs and maps begin with these. `LAYOUT` changes with the layout or the meaning of any map."""
-_PREFIX = f"{FAMILY}{LAYOUT}"
+UPLINK_NAME = "ovs-uplink"
+LAYOUT = 2
+"""Part of the names of programs and maps. It changes with the layout or the meaning of any map. A change of `Connection` also needs a
+conversion in `leftovers`."""
+RELEASE = [int(each) for each in re.findall(r"\d+", platform.release())[:2]]
+"""Linux's."""
 _TAG, _TAG_TYPE = Struct(">HH"), 0x88A8
 _TICKET = Struct(f"=qqII{keys.SIZE}s")
 """A `Ticket` up to the end of its key."""
@@ -44,50 +45,59 @@ _LOST_AFTER_NS = 10_000_000_000
 
 
 class Upcall(NamedTuple):
-    """A frame from the kernel, with finished checksums."""
+    """A frame from the kernel."""
 
     frame: bytes
+    offload: Offload | None
     reason: Reason
     action: int
     mru: int
     key: int
+    port: int
     sent_ns: int
-
-
-def default_slots() -> int:
-    """One connection for 64 KB of the host's memory, as a power of two; each takes 192 bytes."""
-    wanted = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") >> 16
-    return 1 << max(16, wanted.bit_length() - 1)
+    is_first: bool
+    """Of the frames with its ticket."""
 
 
 class Kernel:
     """`OSError` or `NetdevError` if the kernel does not take the programs."""
 
     def __init__(self, connection_slots: int) -> None:
-        """A table of connections that is there already keeps its size."""
+        """A table of connections that is there already stays, unless it is smaller."""
         if platform.machine() != "x86_64":
             raise NetdevError(f"the order of memory accesses on {platform.machine()} is not provided for")
         with ExitStack() as opened:
             self.uplink = open_tap(UPLINK_NAME)
             opened.callback(lambda: self.uplink.close())
-            index = index_of(UPLINK_NAME)
-            lengths: dict[Map[Any], int] = {CONNECTIONS: connection_slots, CONNECTION_INDEX: buckets_for(connection_slots)}
-            self.maps = opened.enter_context(closing(Maps(_PREFIX, ingress_programs.maps_at(index, FAMILY), lengths)))
-            self._receive, self.sweep = (self._load(each, opened) for each in (programs.receive, programs.sweep))
+            self.maps = opened.enter_context(closing(self._inherit(connection_slots)))
+            self.program, self.upkeep = (self._load(each, opened) for each in (programs.receive, upkeep.upkeep))
             self.settings, self.ports, self.devices = self.maps.array(SETTINGS)[0], self.maps.array(PORTS), self.maps.hash(DEVICES)
             self._upcalls, self._executions = self.maps.array(upcall.UPCALLS), self.maps.array(upcall.EXECUTIONS)
+            self.slots = self.maps.array(CONNECTIONS).length
             self._configure()
             self._use_uplink()
             self._opened = opened.pop_all()
         self._read: deque[int] = deque()
         self._is_read: set[int] = set()
         self._sent = count()
-        stored = ((bytes(self.ports[number].name).rstrip(b"\0"), number) for number in range(1, MAX_PORTS))
-        self.numbers = {os.fsdecode(name): number for name, number in stored if name}
+        first_bytes = self.ports.memory[offsetof(Port, "name") :: self.ports.stride]
+        stored = ((bytes(self.ports[number].name).rstrip(b"\0"), number) for number in compress(count(), first_bytes))
+        self.numbers = {os.fsdecode(name): number for name, number in stored}
         """Of ports by name, also those of a previous process. 0 is for the switch's own packets."""
         self.names = {0: "", **{number: name for name, number in self.numbers.items()}}
         self._last_number = max(self.names)
         self.reclaim_tickets(0)
+        for number in self.names:
+            self.ports[number].served = self.ports[number].upcalls.value
+
+    def _inherit(self, slots: int) -> Maps:
+        prefix, found = f"{ingress_programs.FAMILY}{LAYOUT}", ingress_programs.maps_at(netdev.must_read_link(UPLINK_NAME).ifindex)
+        table = found.get(prefix + CONNECTIONS.name)
+        self.has_new_table = table is None or table.entries < slots
+        for name in list(found):
+            if not name.startswith(prefix) or self.has_new_table:
+                os.close(found.pop(name).descriptor)
+        return Maps(prefix, found, {CONNECTIONS: slots, CONNECTION_INDEX: buckets_for(slots)})
 
     def _load(self, main: Callable[[Skb], int], opened: ExitStack) -> int:
         program = self.maps.load(compile_program(main, SHOT))
@@ -98,14 +108,16 @@ class Kernel:
         settings = self.settings
         settings.secret = settings.secret or secrets.randbits(63)
         settings.vlan_limit = settings.vlan_limit or 1
-        settings.connection_slots = self.maps.array(CONNECTIONS).length
-        settings.can_change_family = [int(each) for each in re.findall(r"\d+", platform.release())[:2]] >= [6, 3]
+        settings.connection_buckets, settings.usable_slots = buckets_for(self.slots), self.slots
+        settings.can_change_family = RELEASE >= [6, 3]
 
     def _use_uplink(self) -> None:
         netdev.silence(UPLINK_NAME)
+        netdev.set_queue_length(UPLINK_NAME, upcall.MAX_TICKETS)
         netdev.set_up(UPLINK_NAME)
-        self.settings.uplink = index_of(UPLINK_NAME)
+        self.settings.uplink = netdev.must_read_link(UPLINK_NAME).ifindex
         self.attach(self.settings.uplink, Role(UPLINK))
+        ingress_programs.attach(self.program, self.settings.uplink, bpf.EGRESS)
         self.uplink.persist(True)
 
     def renew_uplink(self) -> None:
@@ -118,14 +130,23 @@ class Kernel:
     def attach(self, ifindex: int, role: Role) -> None:
         """Let the program take what comes in at a device."""
         self.devices.put(Device(ifindex), role)
-        ingress_programs.attach(self._receive, ifindex, FAMILY)
+        ingress_programs.attach(self.program, ifindex)
+
+    def attach_underlay(self) -> None:
+        """Replace the program of a previous process at the underlay's devices."""
+        for device, role in list(self.devices.items()):
+            if role.kind in (UNDERLAY, IP_UNDERLAY):
+                try:
+                    self.attach(device.ifindex, role)
+                except OSError:
+                    self.devices.remove(device)
 
     def detach(self, ifindex: int) -> None:
         """Leave a device to the host."""
-        ingress_programs.detach(ifindex, FAMILY)
+        ingress_programs.detach(ifindex)
         self.devices.remove(Device(ifindex))
 
-    def add_port(self, name: str, ifindex: int = 0) -> int:
+    def add_port(self, name: str, ifindex: int = 0, mtu: int = 0) -> int:
         """The number of a port. A new one gets the number that has been free for longest."""
         if name not in self.numbers:
             free = ((self._last_number + step) % MAX_PORTS for step in range(MAX_PORTS))
@@ -133,7 +154,7 @@ class Kernel:
                 raise NetdevError(f"the datapath has {MAX_PORTS - 1} ports")
             self.numbers[name], self.names[number], self._last_number = number, name, number
         port = self.ports[self.numbers[name]]
-        port.name[:], port.ifindex = list(os.fsencode(name).ljust(len(port.name), b"\0")), ifindex
+        port.name[:], port.mtu, port.ifindex = list(os.fsencode(name).ljust(len(port.name), b"\0")), mtu, ifindex
         return self.numbers[name]
 
     def remove_port(self, name: str) -> None:
@@ -154,20 +175,19 @@ class Kernel:
             if not sent_ns:
                 continue
             key = int.from_bytes(stored)
-            self._note(number, keys.IN_PORT.of(key))
-            header = offload.shortened(data[:HEADER_SIZE], _TAG.size)
-            frame, unfinished = offload.read(header, data[HEADER_SIZE : HEADER_SIZE + 12] + data[HEADER_SIZE + 16 :])
-            for whole in (frame,) if unfinished is None else offload.whole_frames(frame, unfinished):
-                yield Upcall(whole, Reason(reason), action, mru, key, sent_ns)
+            header = offloads.shortened(data[:HEADER_SIZE], _TAG.size)
+            frame, unfinished = offloads.read(header, data[HEADER_SIZE : HEADER_SIZE + 12] + data[HEADER_SIZE + 16 :])
+            yield Upcall(frame, unfinished, Reason(reason), action, mru, key, keys.IN_PORT.of(key), sent_ns, self._is_first(number))
 
-    def _note(self, ticket: int, port: int) -> None:
-        if ticket not in self._is_read:
-            self.ports[port].served += 1
-            self._is_read.add(ticket)
-            self._read.append(ticket)
-            if len(self._read) > _KEPT_TICKETS:
-                self._is_read.remove(oldest := self._read.popleft())
-                self._upcalls.words[oldest * self._upcalls.stride // 8] = 0
+    def _is_first(self, ticket: int) -> bool:
+        if ticket in self._is_read:
+            return False
+        self._is_read.add(ticket)
+        self._read.append(ticket)
+        if len(self._read) > _KEPT_TICKETS:
+            self._is_read.remove(oldest := self._read.popleft())
+            self._upcalls.words[oldest * self._upcalls.stride // 8] = 0
+        return True
 
     def reclaim_tickets(self, age_ns: int = _LOST_AFTER_NS) -> list[int]:
         """Free the tickets of frames that never came; returns their ports. A frame that comes after all is ignored."""
@@ -180,11 +200,14 @@ class Kernel:
                 port.served, ticket.taken.value = min(port.served + 1, port.upcalls.value), 0
         return ports
 
-    def execute(self, frame: bytes, key: int, action: int, mru: int = 0, *, is_single: bool = False) -> bool:
+    def execute(
+        self, frame: bytes, key: int, action: int, mru: int = 0, *, is_single: bool = False, offload: Offload | None = None
+    ) -> bool:
         """Let a frame with the metadata of a key go on at an action, or without one find its flow. False if the kernel refuses it."""
         number = next(self._sent) % self._executions.length
         self._executions[number] = _TICKET.pack(0, is_single, action, mru, key.to_bytes(keys.SIZE))
-        return self.uplink.write(frame[:12] + _TAG.pack(_TAG_TYPE, number) + frame[12:])
+        tagged = frame[:12] + _TAG.pack(_TAG_TYPE, number) + frame[12:]
+        return self.uplink.write(tagged, offload and offload._replace(start=offload.start + _TAG.size))
 
     def close(self, *, is_final: bool) -> None:
         """Unless it is final, the kernel goes on forwarding by the flows that it has."""
@@ -193,17 +216,3 @@ class Kernel:
                 self.detach(device.ifindex)
             self.uplink.persist(False)
         self._opened.close()
-
-
-def remove_leftovers() -> None:
-    """Remove what a previous process has left in the kernel, whose program would take the frames of another datapath's ports."""
-    if netdev.read_link(UPLINK_NAME) is not None:
-        with suppress(OSError, NetdevError):
-            Kernel(default_slots()).close(is_final=True)
-
-
-def index_of(device: str) -> int:
-    """`NetdevError` if there is no such device."""
-    if (state := netdev.read_link(device)) is None:
-        raise NetdevError(os.strerror(errno.ENODEV))
-    return state.ifindex

@@ -1,157 +1,143 @@
-"""The devices of the eBPF datapath, and its work at intervals."""
+"""The eBPF datapath as a provider: its start, its upcalls, and its work at intervals."""
 
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable
+import os
 
 from pyovn.coverage import counter
+from pyovn.failure import LeftOut
 from pyovn.kernel_datapath.counters import COUNTERS, Reason
-from pyovn.kernel_datapath.settings import PORT, Role
+from pyovn.runtime.ebpf.connections import SLOT_SIZE, pack
 from pyovn.runtime.ebpf.datapath import EbpfDatapath
-from pyovn.runtime.ebpf.kernel import UPLINK_NAME, Kernel, default_slots, index_of
+from pyovn.runtime.ebpf.kernel import UPLINK_NAME, Kernel, Upcall
+from pyovn.runtime.ebpf.leftovers import Leftovers
+from pyovn.runtime.ebpf.ports import Ports
 from pyovn.runtime.ebpf.tunnels import Tunnels
 from pyovn.runtime.linux import netdev
-from pyovn.runtime.linux.devices import PacketPort, open_packet
-from pyovn.runtime.linux.ingress_drop import Barrier
-from pyovn.runtime.linux.internal import InternalPorts, near_end
-from pyovn.runtime.linux.netdev import LinkState
+from pyovn.runtime.linux.netdev import LinkState, NetdevError
 from pyovn.runtime.switch.provider import Surroundings
-from pyovn.vswitch.datapath.interface import DpPacket
+from pyovn.runtime.switch.takeover import Takeover
+from pyovn.vswitch.conntrack import entry
+from pyovn.vswitch.datapath.interface import Connections
 from pyovn.vswitch.effects import Effect
-from pyovn.vswitch.model.bridge import has_rules
 from pyovn.vswitch.model.ofproto import count_lost
 
 log = logging.getLogger("bridge")
 
 TURN_S, PATH_MTU_S = 1.0, 10.0
-MAX_INHERITED_S = 15.0
-"""How long a previous process's flows go on while the bridges have no OpenFlow flows."""
+_MEMORY = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+DEFAULT_SLOTS, MAX_SLOTS = 1 << max(16, (_MEMORY >> 16).bit_length() - 1), min(_MEMORY >> 10, 1 << 24)
+"""One connection for about 64 KB of the host's memory, and at most one for each KB. Each takes 192 bytes."""
 
 
 class EbpfProvider:
-    """See `Provider`. It is also the `Source` of upcalls. `OSError` or `NetdevError` if the kernel does not take the programs."""
+    """See `Provider`. `OSError` or `NetdevError` if the kernel does not take the programs."""
 
-    def __init__(self, around: Surroundings) -> None:
+    def __init__(self, around: Surroundings, leftovers: Leftovers) -> None:
         self._loop, self._switch, self._intake, *_ = around
-        self._kernel = Kernel(default_slots())
-        self._tunnels = Tunnels(self._kernel, self._watch)
-        self.datapath = EbpfDatapath(self._kernel, self._tunnels)
-        self._devices: dict[str, tuple[PacketPort, int]] = {}
-        """With their indexes. A socket keeps its device in promiscuous mode."""
-        self._internal, self._barrier = InternalPorts(), Barrier()
-        self._counters = self._kernel.maps.array(COUNTERS)
+        self._leftovers, self._renew = leftovers, around.renew
+        tracker = self._tracker = around.switch.userspace.conntrack
+        self._chosen_most = tracker.chosen_most
+        kernel = self._kernel = Kernel(min(max(DEFAULT_SLOTS, tracker.chosen_most or 0), MAX_SLOTS))
+        self._ports, self._tunnels = Ports(kernel, around), Tunnels(kernel, around)
+        self.datapath = EbpfDatapath(kernel, self._ports, self._tunnels, tracker.fragments)
+        slots = leftovers.take_connections(is_wanted=kernel.has_new_table)
+        if kernel.has_new_table:
+            self.datapath.connections.adopt((pack(entry.connections(tracker)) + slots)[: kernel.slots * SLOT_SIZE])
+        entry.flush(tracker, lambda connection: True)
+        _copy_limits(around.switch.userspace.connections, self.datapath.connections)
+        tracker.default_most, tracker.is_followed = kernel.slots, True
+        self._counters = kernel.maps.array(COUNTERS)
         self._counted = {reason: self._counters[reason].value for reason in Reason}
-        self._lost = {number: self._kernel.ports[number].lost.value for number in self._kernel.names}
         self._turn_at = self._paths_at = self._loop.now()
-        self._inherited_until = self._loop.now() + MAX_INHERITED_S
-        self._empty: set[str] = set()
-        self._has_ports = False
-        self._intake.add(self, lose=self._lose_uplink)
+        self._takeover = Takeover(self._switch.ofproto, self._loop.now())
+        self._intake.watch(kernel.uplink.fileno(), self._read)
 
-    def _watch(self, descriptor: int, read: Callable[[], None] | None) -> None:
-        if read is None:
-            self._loop.forget(descriptor)
-        else:
-            self._loop.watch_read(descriptor, read)
+    def _read(self) -> None:
+        try:
+            for upcall in self._kernel.read():
+                self._intake.put(upcall.port, upcall, self._serve)
+        except NetdevError:
+            log.warning("%s was deleted, and is made again", UPLINK_NAME)
+            self._intake.forget(self._kernel.uplink.fileno())
+            self._kernel.renew_uplink()
+            self._ports.follow_uplink()
+            self._intake.watch(self._kernel.uplink.fileno(), self._read)
 
-    def fileno(self) -> int:
-        """See `Source`."""
-        return self._kernel.uplink.fileno()
-
-    def read(self) -> list[DpPacket]:
-        """See `Source`."""
-        now = self._loop.now()
-        return [packet for upcall in self._kernel.read() if (packet := self.datapath.take(upcall, now)) is not None]
-
-    def dropped(self) -> int:
-        """See `Source`. What is lost is counted by port."""
-        return 0
-
-    def _lose_uplink(self, reason: str) -> None:
-        log.warning("%s is gone (%s), and is made again", UPLINK_NAME, reason)
-        self._intake.remove(self)
-        self._kernel.renew_uplink()
-        self._intake.add(self, lose=self._lose_uplink)
+    def _serve(self, upcall: Upcall, now: float) -> None:
+        self._kernel.ports[upcall.port].served += upcall.is_first
+        with LeftOut(lambda: "a packet from the kernel"):
+            for packet in self.datapath.take(upcall, now):
+                self._switch.receive(None, packet, now)
 
     def open_device(self, name: str, kind: str) -> str:
-        """See `Provider`. The devices that the switch creates are veth pairs."""
-        if kind != "system":
-            self._internal.make(name)
-        device = name if kind == "system" else near_end(name)
-        index, port = index_of(device), open_packet(device, is_deaf=True)
-        try:
-            self._kernel.attach(index, Role(PORT, self._kernel.add_port(name, index)))
-        except OSError as error:
-            port.close()
-            raise netdev.refusal(error) from None
-        self._devices[name] = port, index
-        self._barrier.open_at(device)
-        return device
+        """See `Provider`."""
+        return self._ports.open_device(name, kind)
 
     def close_device(self, name: str, *, delete: bool) -> None:
         """See `Provider`."""
-        if name in self._devices:
-            port, index = self._devices.pop(name)
-            port.close()
-            if delete:
-                self._kernel.detach(index)
-        if delete:
-            self._internal.remove(name)
-            if name in self._kernel.numbers:
-                self._kernel.remove_port(name)
+        self._ports.close_device(name, delete=delete)
 
     def link(self, name: str) -> LinkState | None:
         """See `Provider`."""
-        if name not in self._devices:
-            return None
-        return netdev.read_link(name) if self._devices[name][0].name == name else self._internal.state(name)
+        return self._ports.link(name)
 
     def carry_out(self, effects: list[Effect]) -> list[Effect]:
-        """See `Provider`. Nothing ties inherited flows to OpenFlow flows, so they go as soon as a bridge gets any."""
-        self._kernel.settings.vlan_limit = self._switch.ofproto.vlan_limit
-        if self.datapath.inherited and self._has_ports:
-            were_empty, self._empty = self._empty, {name for name, each in self._switch.ofproto.bridges.items() if not has_rules(each)}
-            if not self._empty or not self._empty >= were_empty or self._loop.now() >= self._inherited_until:
-                self.datapath.delete_inherited()
+        """See `Provider`."""
+        if self.datapath.inherited and self._takeover.is_over(self._loop.now()):
+            self.datapath.delete_inherited()
         return effects
 
     def forget_strangers(self) -> None:
         """See `Provider`."""
-        self._has_ports = True
-        indexes = {index for _, index in self._devices.values()}
-        for device, role in list(self._kernel.devices.items()):
-            if role.kind == PORT and device.ifindex not in indexes:
-                self._kernel.detach(device.ifindex)
-        for name in {*self._internal.names(), *self._kernel.numbers} - {*self._devices, *self._tunnels.names()}:
-            self.close_device(name, delete=True)
+        self._takeover.configured()
+        self._ports.forget_strangers(set(self._tunnels.users))
+        self._kernel.attach_underlay()
+        self._leftovers.remove(but=self._kernel.program)
 
     def turn(self, now: float) -> None:
         """See `Provider`."""
-        if now < self._turn_at:
+        tracker, settings = self._tracker, self._kernel.settings
+        if tracker.chosen_most != self._chosen_most and min(tracker.most, MAX_SLOTS) > self._kernel.slots:
+            self._renew()
             return
-        self._turn_at = now + TURN_S
-        self.datapath.tidy(now)
-        self._count()
+        settings.vlan_limit, settings.usable_slots = self._switch.ofproto.vlan_limit, min(tracker.most, self._kernel.slots)
+        settings.gathered_families = sum(1 << version for version, is_enabled in tracker.fragments.enabled.items() if is_enabled)
+        self._tunnels.close_unused()
+        if now >= self._turn_at:
+            self._turn_at = now + TURN_S
+            self.datapath.tidy(now)
+            self.datapath.connections.sweep(TURN_S / tracker.sweep_s)
+            self._count()
+            self._repair(now)
+
+    def _repair(self, now: float) -> None:
         if (state := netdev.read_link(UPLINK_NAME)) is not None and not state.up:
             log.warning("%s was set down, and is set up again", UPLINK_NAME)
             netdev.set_up(UPLINK_NAME)
+        self._tunnels.repair()
+        self._ports.check_some()
         if now >= self._paths_at:
             self._paths_at = now + PATH_MTU_S
-            self._tunnels.look_at_paths()
+            self._tunnels.underlay.look_at_paths()
 
     def _count(self) -> None:
-        for reason, before in self._counted.items():
-            self._counted[reason] = self._counters[reason].value
+        before, self._counted = self._counted, {reason: self._counters[reason].value for reason in Reason}
+        news = {reason for reason in Reason if self._counted[reason] != before[reason]}
+        for reason in Reason:
             ours = counter(f"ebpf_{reason.name.lower()}")
-            if reason is Reason.DROP_CONNTRACK_FULL and self._counted[reason] > before and not ours.count:
-                log.warning("the table of connections is full; new ones are dropped")
-            ours.count += self._counted[reason] - before
-        for number in self._kernel.reclaim_tickets():
-            count_lost(self._switch.ofproto, self._kernel.names.get(number), 1)
-        for number, name in self._kernel.names.items():
-            before, self._lost[number] = self._lost.get(number, 0), self._kernel.ports[number].lost.value
-            count_lost(self._switch.ofproto, name, self._lost[number] - before)
+            if reason is Reason.DROP_CONNTRACK_FULL and reason in news and not ours.count:
+                log.warning("the table of connections is full, and new ones are dropped; dpctl/ct-set-maxconns enlarges it")
+            ours.count += self._counted[reason] - before[reason]
+        ofproto, kernel = self._switch.ofproto, self._kernel
+        for number in kernel.reclaim_tickets():
+            count_lost(ofproto, kernel.names.get(number), 1)
+        if news & {Reason.LOST_OVER_BUDGET, Reason.LOST_QUEUE_FULL}:
+            for number, name in kernel.names.items():
+                count_lost(ofproto, name, kernel.ports[number].lost.take())
+        if Reason.DROP_TOO_LONG in news:
+            self.datapath.count_too_long(port for _, port in ofproto.by_device.values())
 
     def due(self) -> float:
         """See `Provider`."""
@@ -159,10 +145,18 @@ class EbpfProvider:
 
     def close(self, *, is_final: bool) -> None:
         """See `Provider`."""
-        self._intake.remove(self)
-        for name in list(self._devices):
-            self.close_device(name, delete=is_final)
-        self._tunnels.close()
-        self._internal.close()
-        self._barrier.end(is_final=is_final)
+        self._tracker.default_most, self._tracker.is_followed = entry.MAX_CONNECTIONS, False
+        self._tracker.limits.clear()
+        _copy_limits(self.datapath.connections, self._switch.userspace.connections)
+        self._intake.forget(self._kernel.uplink.fileno())
+        self._intake.drop_waiting()
+        self._ports.close(is_final=is_final)
+        self._tunnels.close(is_final=is_final)
         self._kernel.close(is_final=is_final)
+
+
+def _copy_limits(old: Connections, new: Connections) -> None:
+    default, limits = old.limits(())
+    new.set_limit(None, default)
+    for zone, limit, _ in limits:
+        new.set_limit(zone, limit)

@@ -1,180 +1,172 @@
-"""The tunnels of the eBPF datapath. The first packet between two ends passes the daemon's sockets, and so the host's firewall and IPsec;
-then the program gets the ends, and keeps them until the host's routes or policies change."""
+"""The tunnels of the eBPF datapath: by a device of the kernel for each UDP port, or where it has none by the program and sockets.
+
+The daemon's sockets send what the kernel cannot: GRE, the first packet on a path whose MTU it has to know, and packets that are too long,
+whose senders they tell. Without a device they also receive the first packet from each host.
+"""
 
 from __future__ import annotations
 
-import socket
-from collections.abc import Callable
+import errno
+import logging
+import os
+from collections import Counter
 from contextlib import suppress
-from functools import partial
 
 from pyovn.coverage import counter
-from pyovn.kernel_datapath.encap import PATHS, PEERS, Path, Peer
-from pyovn.kernel_datapath.key import Tuple
-from pyovn.kernel_datapath.settings import UNDERLAY, Role
+from pyovn.kernel_datapath.encap import Peer
+from pyovn.kernel_datapath.settings import TUNNEL_DEVICE, Role
 from pyovn.packet.packet import Packet
+from pyovn.packet.untold_offload import left_open
 from pyovn.runtime.ebpf import keys
-from pyovn.runtime.ebpf.actions import address, path_key
+from pyovn.runtime.ebpf.actions import path_key
 from pyovn.runtime.ebpf.kernel import Kernel
+from pyovn.runtime.ebpf.underlay import Underlay
 from pyovn.runtime.linux import netdev
-from pyovn.runtime.linux.ipsec import IN, OUT, Flow, Policies
-from pyovn.runtime.linux.routes import Routes
-from pyovn.runtime.switch.tunnel_sockets import Receiver, TunnelSockets
+from pyovn.runtime.linux.netdev import NetdevError
+from pyovn.runtime.linux.udp import UdpError, open_udp
+from pyovn.runtime.openvswitch.vports import delete_device, make_tunnel_device
+from pyovn.runtime.switch.provider import Surroundings
+from pyovn.runtime.switch.tunnel_sockets import TunnelSockets
 from pyovn.vswitch.datapath.actions import TunnelOutput
-from pyovn.vswitch.datapath.interface import TunnelKey
+from pyovn.vswitch.datapath.interface import DatapathError, TunnelKey
 from pyovn.vswitch.effects import Datagram
 from pyovn.vswitch.model.dp_ports import datapath_name
 from pyovn.vswitch.model.port import BridgePort, Kind
 from pyovn.vswitch.tunnel import encap
 from pyovn.vswitch.userspace.unsent import error_for
 
+log = logging.getLogger("bridge")
+
 INVALID = counter("ebpf_drop_invalid_datagram")
 
 
 class Tunnels:
-    """The sockets of tunnels, and the ends that the program knows."""
+    """The datapath's ports for tunnels: one for each kind and UDP port."""
 
-    def __init__(self, kernel: Kernel, watch: Callable[[int, Callable[[], None] | None], None]) -> None:
-        """`watch` is told what to call when a descriptor is readable, or None."""
-        self._kernel, self._watch = kernel, watch
-        self._paths, self._peers = kernel.maps.hash(PATHS), kernel.maps.hash(PEERS)
-        self._sockets, self._routes, self._policies = TunnelSockets(), Routes(), Policies()
-        self._sockets.join_datagrams(False)
-        self._ports: dict[int, list[BridgePort]] = {}
-        """By UDP port."""
-        self._entered: set[tuple[int, bytes]] = set()
-        for descriptor in (*self._routes.filenos(), *self._policies.filenos()):
-            watch(descriptor, self._follow_host)
-        self._check_inherited()
-
-    def _check_inherited(self) -> None:
-        """The host may have changed since a previous process entered its ends."""
-        for ends, path in list(self._paths.items()):
-            if (found := self._path_for(ends)) is None or found != path:
-                self._paths.remove(ends)
-        for ends, _ in list(self._peers.items()):
-            if not self._hear(ends):
-                self._peers.remove(ends)
+    def __init__(self, kernel: Kernel, around: Surroundings) -> None:
+        self._kernel, self._intake = kernel, around.intake
+        self.underlay, self._sockets = Underlay(kernel, around.loop), TunnelSockets(joins_datagrams=False)
+        self.users: Counter[str] = Counter()
+        """The number of tunnels by the datapath's port."""
+        self._names: dict[int, dict[Kind, str]] = {}
+        """These ports by UDP port and kind."""
+        self._devices: dict[str, int] = {}
+        """The indexes of those that have a device."""
+        self._encrypted: set[BridgePort] = set()
 
     def add(self, port: BridgePort, udp_port: int) -> None:
-        """Receive a tunnel's datagrams."""
-        self._kernel.add_port(datapath_name(port))
-        if udp_port not in self._ports:
-            for receiver in self._sockets.open(udp_port):
-                self._watch(receiver.fileno(), partial(self._read, receiver))
-        self._ports.setdefault(udp_port, []).append(port)
+        """Receive a tunnel's datagrams; `DatapathError` if its UDP port is taken."""
+        name = datapath_name(port)
+        if name not in self.users:
+            self.close_unused()
+            try:
+                self._open(name, port.kind, udp_port)
+            except (OSError, NetdevError, UdpError) as error:
+                raise DatapathError(error.strerror if isinstance(error, OSError) else str(error)) from None
+        self.users[name] += 1
         if port.tunnel is not None and port.tunnel.ipsec:
-            self.forget_ends()
+            self._encrypted.add(port)
+            self.underlay.forget_peers()
 
-    def names(self) -> set[str]:
-        """Of the datapath's ports."""
-        return {datapath_name(port) for ports in self._ports.values() for port in ports}
+    def _open(self, name: str, kind: Kind, udp_port: int) -> None:
+        if not self._devices.keys().isdisjoint(self._names.get(udp_port, {}).values()):
+            raise UdpError(os.strerror(errno.EADDRINUSE))
+        has_device = bool(udp_port) and self._make_device(name, kind, udp_port)
+        if udp_port not in self._names:
+            for receiver in self._sockets.open(udp_port, receives=not has_device):
+                self._intake.add(receiver, serve=self._serve)
+        if not has_device:
+            self._kernel.add_port(name)
+        self._names.setdefault(udp_port, {})[kind] = name
+
+    def _make_device(self, name: str, kind: Kind, udp_port: int) -> bool:
+        """False if the kernel has no such devices."""
+        if netdev.read_link(name) is None:
+            # A device that comes and goes because its port is taken would be a reason to try again.
+            open_udp(udp_port).close()
+        elif owner := netdev.owner_of(name):
+            raise NetdevError(f"{os.strerror(errno.EBUSY)}: {name} is part of {owner}")
+        try:
+            make_tunnel_device(name, kind, udp_port)
+        except OSError as error:
+            if error.errno == errno.EOPNOTSUPP:
+                return False
+            delete_device(name)
+            raise
+        netdev.silence(name)
+        ifindex = self._devices[name] = netdev.must_read_link(name).ifindex
+        self._kernel.attach(ifindex, Role(TUNNEL_DEVICE, self._kernel.add_port(name, ifindex)))
+        return True
 
     def remove(self, port: BridgePort) -> None:
-        """Stop receiving a tunnel's datagrams."""
-        udp_port = next(number for number, ports in self._ports.items() if port in ports)
-        self._ports[udp_port].remove(port)
-        if not self._ports[udp_port]:
-            del self._ports[udp_port]
-            self._sockets.close_port(udp_port, self._unwatch)
-            self.forget_ends()
+        """A tunnel is gone. Its datapath port stays until `close_unused`, because the tunnel may only be changing."""
+        self.users[datapath_name(port)] -= 1
+        self._encrypted.discard(port)
 
-    def _unwatch(self, receiver: Receiver) -> None:
-        self._watch(receiver.fileno(), None)
+    def close_unused(self) -> None:
+        """Close the datapath's ports that no tunnel has."""
+        if all(self.users.values()):
+            return
+        for udp_port, names in list(self._names.items()):
+            for kind, name in list(names.items()):
+                if not self.users[name]:
+                    del self.users[name], names[kind]
+                    self._kernel.remove_port(name)
+                    self._delete_device(name)
+            if not names:
+                del self._names[udp_port]
+                self._sockets.close_port(udp_port, self._intake.remove)
+        self.underlay.forget_peers()
 
-    def _read(self, receiver: Receiver) -> None:
-        for datagram in receiver.read():
-            if (port := self._receive(datagram)) is not None and datagram.port:
-                self._enter_peer(datagram, port)
+    def _delete_device(self, name: str) -> None:
+        if name in self._devices:
+            delete_device(name)
+            self._kernel.detach(self._devices.pop(name))
 
-    def _receive(self, datagram: Datagram) -> BridgePort | None:
-        """Pass a datagram's frame to the kernel; returns a port of its kind."""
-        for port in {each.kind: each for each in self._ports.get(datagram.port, ())}.values():
+    def repair(self) -> None:
+        """Make the devices again that somebody has deleted or set down."""
+        for udp_port, kind, name in ((port, *each) for port, names in self._names.items() for each in names.items()):
+            link = netdev.read_link(name)
+            if name in self._devices and (link is None or not link.up or link.ifindex != self._devices[name]):
+                with suppress(OSError, NetdevError, UdpError):
+                    self._kernel.detach(self._devices[name])
+                    self._make_device(name, kind, udp_port)
+                    log.warning("%s was deleted or set down, and has been made again", name)
+
+    def _serve(self, datagram: Datagram, now: float) -> None:
+        if (peer := self._receive(datagram)) is not None and datagram.port and not self._encrypted:
+            self.underlay.enter_peer(datagram, peer)
+
+    def _receive(self, datagram: Datagram) -> Peer | None:
+        """Pass a datagram's frame to the kernel; returns what the program has to know for others like it."""
+        for kind, name in self._names.get(datagram.port, {}).items():
             with suppress(encap.TunnelError):
-                got = encap.decode(port.kind, datagram.payload)
+                got, number = encap.decode(kind, datagram.payload), self._kernel.numbers[name]
                 ends = datagram.family, datagram.remote, datagram.local, got.key
-                key, packet = keys.tunnel_part(TunnelKey(*ends, datagram.tos, datagram.ttl, got.oam, got.options)), Packet(got.frame)
+                key = keys.tunnel_part(TunnelKey(*ends, datagram.tos, datagram.ttl, got.oam, got.options))
+                packet = Packet(got.frame, offload=left_open(got.frame))
                 if key is not None and encap.take_congestion(packet.flow, datagram.tos):
-                    self._kernel.execute(packet.frame, key | self._kernel.numbers[datapath_name(port)] << keys.IN_PORT.shift, 0)
-                    return port
+                    self._kernel.execute(packet.frame, key | number << keys.IN_PORT.shift, 0, offload=packet.offload)
+                    return Peer(number, kind is Kind.GENEVE)
         INVALID.count += 1
         return None
 
-    def _enter_peer(self, datagram: Datagram, port: BridgePort) -> None:
-        ends = Tuple(address(datagram.remote), address(datagram.local), 0, datagram.port, 0, datagram.family)
-        has_ipsec = any(each.tunnel and each.tunnel.ipsec for each in self._ports[datagram.port])
-        if self._is_new(IN, ends) and not has_ipsec and self._hear(ends):
-            with suppress(OSError):
-                self._peers.put(ends, Peer(self._kernel.numbers[datapath_name(port)], port.kind is Kind.GENEVE))
-
-    def _hear(self, ends: Tuple) -> bool:
-        """Attach the program where datagrams with these ends are expected; False if it may not or cannot take them."""
-        remote, local = _addresses(ends)
-        route = self._routes.find(remote, local)
-        if route is None or self._policies.cover(Flow(IN, remote + local, ends.dport)):
-            return False
-        # Datagrams that arrive at a port go through the pipeline.
-        if any(device.ifindex == route.device and role.kind != UNDERLAY for device, role in self._kernel.devices.items()):
-            return False
-        with suppress(OSError):
-            if netdev.is_ethernet(socket.if_indextoname(route.device)):
-                self._kernel.attach(route.device, Role(UNDERLAY))
-                return True
-        return False
-
-    def send(self, action: TunnelOutput, frame: bytes, now: float) -> None:
-        """Send a frame that the program could not. The switch has counted it already."""
+    def send(self, action: TunnelOutput, frames: list[bytes], now: float) -> None:
+        """Send the frames of a packet that the program could not, and has counted as sent."""
         port, counted = action.port, (action.port.tx_packets, action.port.tx_bytes)
-        datagrams = encap.datagrams(action, [frame], now)
+        datagrams = encap.datagrams(action, frames, now)
         port.tx_packets, port.tx_bytes = counted
-        for unsent in self._sockets.send(datagrams):
-            port.tx_packets, port.tx_bytes, port.tx_dropped = port.tx_packets - 1, port.tx_bytes - len(frame), port.tx_dropped + 1
-            header = datagrams[0].payload[: -len(frame)]
-            if (error := error_for(datagrams[0], frame, len(header), unsent.mtu)) is not None:
-                self._receive(Datagram(action.remote, unsent.local, action.family, datagrams[0].port, header + error, ttl=datagrams[0].ttl))
-        if (ends := path_key(action)) is not None and self._is_new(OUT, ends) and (path := self._path_for(ends)) is not None:
-            with suppress(OSError):
-                self._paths.put(ends, path)
+        for unsent in self._sockets.send(datagrams)[:1]:
+            port.tx_packets, port.tx_bytes, port.tx_dropped = port.tx_packets - 1, port.tx_bytes - len(frames[0]), port.tx_dropped + 1
+            first, header = datagrams[0], encap.header_of(action)
+            if (error := error_for(first, frames[0], len(header), unsent.mtu)) is not None:
+                self._receive(Datagram(action.remote, unsent.local, action.family, first.port, header + error, ttl=first.ttl))
+        if (ends := path_key(action)) is not None:
+            self.underlay.enter_path(ends)
 
-    def _path_for(self, ends: Tuple) -> Path | None:
-        local, remote = _addresses(ends)
-        route = self._routes.find(remote, local if any(local) else b"")
-        if route is None or not route.source or self._policies.cover(Flow(OUT, route.source + remote, ends.dport)):
-            return None
-        return Path(address(int.from_bytes(route.source)), route.device, route.mtu)
-
-    def _is_new(self, direction: int, ends: Tuple) -> bool:
-        is_new = (direction, bytes(ends)) not in self._entered and len(self._entered) < 2 * PATHS.length
-        if is_new:
-            self._entered.add((direction, bytes(ends)))
-        return is_new
-
-    def _follow_host(self) -> None:
-        if self._policies.changed() | self._routes.changed():
-            self.forget_ends()
-
-    def look_at_paths(self) -> None:
-        """A path MTU expires without notice."""
-        if self._routes.widened():
-            self.forget_ends()
-
-    def forget_ends(self) -> None:
-        """The next packet between any two ends passes the daemon."""
-        self._entered.clear()
-        for table in (self._paths, self._peers):
-            for ends, _ in list(table.items()):
-                table.remove(ends)
-
-    def close(self) -> None:
-        """Close the sockets."""
-        for descriptor in (*self._routes.filenos(), *self._policies.filenos()):
-            self._watch(descriptor, None)
-        for udp_port in self._ports:
-            self._sockets.close_port(udp_port, self._unwatch)
-        self._routes.close()
-        self._policies.close()
-
-
-def _addresses(ends: Tuple) -> tuple[bytes, bytes]:
-    size = 4 if ends.family == 4 else 16
-    return bytes(ends.src)[-size:], bytes(ends.dst)[-size:]
+    def close(self, *, is_final: bool) -> None:
+        """Close the sockets; unless it is final, the devices stay."""
+        self._sockets.close(self._intake.remove)
+        self.underlay.close()
+        for name in list(self._devices) if is_final else ():
+            self._delete_device(name)

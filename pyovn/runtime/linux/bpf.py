@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import ctypes
 import errno
-import mmap
 import os
 import platform
 import struct
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import TypeAlias
 
@@ -17,14 +16,15 @@ Buffer: TypeAlias = "ctypes.Array[ctypes.c_char]"
 _LIBC = ctypes.CDLL(None, use_errno=True)
 _SYSCALL = {"x86_64": 321, "aarch64": 280, "ppc64le": 361, "s390x": 351, "riscv64": 280}.get(platform.machine())
 _ATTRIBUTES_SIZE = 144
-_MAP_CREATE, _MAP_LOOKUP, _MAP_UPDATE, _MAP_DELETE, _, _PROG_LOAD, _, _, _PROG_ATTACH, _PROG_DETACH, _TEST_RUN = range(11)
-_PROG_BY_ID, _MAP_BY_ID, _OBJ_INFO, _PROG_QUERY, _LOOKUP_BATCH, _UPDATE_BATCH, _DELETE_BATCH = 13, 14, 15, 16, 24, 26, 27
+_MAP_CREATE, _, _MAP_UPDATE, _MAP_DELETE, _, _PROG_LOAD, _, _, _PROG_ATTACH, _PROG_DETACH, _TEST_RUN = range(11)
+_PROG_BY_ID, _MAP_BY_ID, _OBJ_INFO, _PROG_QUERY, _LOOKUP_BATCH = 13, 14, 15, 16, 24
 _BTF_LOAD = 18
 HASH, ARRAY, PER_CPU_ARRAY = 1, 2, 6
 MAX_NAME = 15
-_SCHED_CLS, _TCX_INGRESS = 3, 46
+_SCHED_CLS = 3
+INGRESS, EGRESS = 46, 47
+"""The hooks of tcx."""
 _MAPPABLE = 1 << 10
-_BATCH = struct.Struct("=16xQQII16x")
 _PORTION = 8192
 
 
@@ -113,42 +113,14 @@ class Map:
         """Add or replace an entry; `BpfError` with E2BIG if the map is full."""
         _must(_MAP_UPDATE, "IIQQQ", self.descriptor, 0, _buffer(key), _buffer(value), 0)
 
-    def get(self, key: bytes) -> bytes | None:
-        """The value, or None."""
-        value = _buffer(bytes(self.value_size))
-        return value.raw if self._there(_MAP_LOOKUP, key, value) else None
-
     def remove(self, key: bytes) -> bool:
         """Remove an entry; False if it does not exist."""
-        return self._there(_MAP_DELETE, key, None)
+        result, _ = _call(_MAP_DELETE, "IIQ", self.descriptor, 0, _buffer(key))
+        if result not in (0, -errno.ENOENT):
+            raise _failure(_MAP_DELETE, result)
+        return result == 0
 
-    def put_many(self, keys: Collection[bytes], values: Collection[bytes]) -> int:
-        """Add or replace entries until the map is full; returns their number."""
-        return self._batch(_UPDATE_BATCH, keys, values, errno.E2BIG)
-
-    def remove_many(self, keys: Sequence[bytes]) -> None:
-        """Remove those entries that exist."""
-        while keys:
-            keys = keys[self._batch(_DELETE_BATCH, keys, (), errno.ENOENT) + 1 :]
-
-    def _batch(self, command: int, keys: Collection[bytes], values: Collection[bytes], harmless: int) -> int:
-        """The number of entries that a command took before it met the error `harmless`. Each new connection comes here, so attributes,
-        keys and values share one buffer."""
-        room = bytearray().join((bytes(_BATCH.size), *keys, *values))
-        start = ctypes.c_char.from_buffer(room)
-        at = ctypes.addressof(start) + _BATCH.size
-        _BATCH.pack_into(room, 0, at, at + len(keys) * self.key_size, len(keys), self.descriptor)
-        if _LIBC.syscall(_SYSCALL, command, ctypes.byref(start), _BATCH.size) == 0:
-            return len(keys)
-        if ctypes.get_errno() != harmless:
-            raise _failure(command, -ctypes.get_errno())
-        return int(_BATCH.unpack_from(room)[2])
-
-    def memory(self) -> memoryview:
-        """The first value of an array, shared with the kernel."""
-        return memoryview(mmap.mmap(self.descriptor, self.value_size))
-
-    def portions(self) -> Iterator[tuple[bytes, bytes]]:
+    def _portions(self) -> Iterator[tuple[bytes, bytes]]:
         """All (keys, values) in batches of concatenated bytes. The kernel iterates by bucket, so every entry that stays is returned exactly
         once."""
         keys, values = _buffer(bytes(self.key_size * _PORTION)), _buffer(bytes(self.value_size * _PORTION))
@@ -164,15 +136,9 @@ class Map:
 
     def items(self) -> Iterator[tuple[bytes, bytes]]:
         """All keys, with their values."""
-        for keys, values in self.portions():
+        for keys, values in self._portions():
             for key_at, at in zip(range(0, len(keys), self.key_size), range(0, len(values), self.value_size)):
                 yield keys[key_at : key_at + self.key_size], values[at : at + self.value_size]
-
-    def _there(self, command: int, key: bytes, value: Buffer | None) -> bool:
-        result, _ = _call(command, "IIQQQ", self.descriptor, 0, _buffer(key), value, 0)
-        if result not in (0, -errno.ENOENT):
-            raise _failure(command, result)
-        return result == 0
 
 
 def create_map(kind: int, key_size: int, value_size: int, entries: int, name: str) -> Map:
@@ -182,30 +148,27 @@ def create_map(kind: int, key_size: int, value_size: int, entries: int, name: st
     return Map(descriptor, key_size, value_size, entries)
 
 
-def attach(program: int, ifindex: int, *, is_first: bool = False) -> None:
-    """Attach a program to the ingress of a device in this network namespace (Linux 6.6). It stays attached, with its maps, until it is
-    detached or the device is deleted."""
-    result, _ = _call(_PROG_ATTACH, _ATTACHING, ifindex, program, _TCX_INGRESS, _BEFORE * is_first, 0, 0, 0)
+def attach(program: int, ifindex: int, hook: int = INGRESS) -> None:
+    """Attach a program to a device in this network namespace, before all others (Linux 6.6). It stays attached, with its maps, until it
+    is detached or the device is deleted."""
+    result, _ = _call(_PROG_ATTACH, _ATTACHING, ifindex, program, hook, _BEFORE, 0, 0, 0)
     if result not in (0, -errno.EEXIST):
         raise _failure(_PROG_ATTACH, result)
 
 
-def detach(program: int, ifindex: int) -> bool:
+def detach(program: int, ifindex: int, hook: int = INGRESS) -> bool:
     """Detach a program; False if it was not attached."""
-    return _call(_PROG_DETACH, _ATTACHING, ifindex, program, _TCX_INGRESS, 0, 0, 0, 0)[0] == 0
+    return _call(_PROG_DETACH, _ATTACHING, ifindex, program, hook, 0, 0, 0, 0)[0] == 0
 
 
 _ATTACHING, _BEFORE = "IIIIIIQ", 1 << 3
 
 
-def attached(ifindex: int) -> list[int]:
-    """Descriptors of the programs attached to a device's ingress; the caller closes them."""
+def attached(ifindex: int, hook: int = INGRESS) -> tuple[int, ...]:
+    """The ids of the programs attached to a device."""
     ids = _buffer(bytes(4 * _MAX_PROGRAMS))
-    result, attributes = _call(_PROG_QUERY, "IIIIQIIQQQ", ifindex, _TCX_INGRESS, 0, 0, ids, _MAX_PROGRAMS, 0, None, None, None)
-    if result < 0:
-        return []
-    (count,) = struct.unpack_from("=I", attributes, 24)
-    return [open_program(number) for number in struct.unpack_from(f"={count}I", ids.raw)]
+    result, attributes = _call(_PROG_QUERY, "IIIIQIIQQQ", ifindex, hook, 0, 0, ids, _MAX_PROGRAMS, 0, None, None, None)
+    return () if result < 0 else struct.unpack_from(f"={struct.unpack_from('=I', attributes, 24)[0]}I", ids.raw)
 
 
 def open_program(number: int) -> int:

@@ -19,7 +19,8 @@ from typing import Protocol
 from pyovn.packet import offload as offloads
 from pyovn.packet.offload import HEADER_SIZE, Offload
 from pyovn.runtime.linux.batch import NUMBER, shared, shared_sender
-from pyovn.runtime.linux.netdev import NetdevError, name_field, owner_of, refusal, socket_drops, tx_dropped
+from pyovn.runtime.linux.device_users import TYPE_AND_VLAN_ID
+from pyovn.runtime.linux.netdev import NetdevError, disable_lro, name_field, owner_of, refusal, socket_drops, tx_dropped
 from pyovn.runtime.linux.shaping import priority_of
 from pyovn.vswitch.effects import Transmit, Unfinished, make_unfinished
 
@@ -126,6 +127,8 @@ class PacketPort:
 
     def __init__(self, name: str, sock: socket.socket) -> None:
         self.name = name
+        self.ignored_tags: frozenset[int] = frozenset()
+        """Frames with these Ethernet types and VLAN ids in their outer tags are not read."""
         self._sock = sock
         self._queues: dict[int, socket.socket] = {}
 
@@ -142,7 +145,10 @@ class PacketPort:
             if header != last or (offload is not None and offload.kind):
                 last, (content, offload) = header, offloads.read(header, frame)
             got = content if offload is None else make_unfinished((content, offload))
-            frames.append(_tagged(got, _tag_of(beside)) if beside and beside[_STATUS_AT] & _VLAN_VALID else got)
+            if not beside or not beside[_STATUS_AT] & _VLAN_VALID:
+                frames.append(got)
+            elif int.from_bytes(tag := _tag_of(beside)) & TYPE_AND_VLAN_ID not in self.ignored_tags:
+                frames.append(_tagged(got, tag))
         return frames
 
     def dropped(self) -> int:
@@ -259,6 +265,7 @@ def open_packet(name: str, *, is_deaf: bool = False) -> PacketPort:
         sock.setsockopt(_SOL_PACKET, _PACKET_ADD_MEMBERSHIP, member)
     except OSError as error:
         raise NetdevError(os.strerror(errno.ENODEV if error.errno is None else error.errno)) from None
+    disable_lro(name)
     return PacketPort(name, sock)
 
 

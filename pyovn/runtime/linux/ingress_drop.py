@@ -10,8 +10,10 @@ import errno
 import logging
 import os
 import struct
+from collections.abc import Iterable
 from contextlib import suppress
 
+from pyovn.runtime.linux.device_users import TYPE_AND_VLAN_ID
 from pyovn.runtime.linux.netlink import ACK, CREATE, DUMP, REQUEST, Netlink, attribute, attributes
 
 log = logging.getLogger("netdev")
@@ -22,6 +24,8 @@ _NETFILTER = 12
 _NFTABLES, _NETDEV = 10, 5
 _BATCH_BEGIN, _BATCH_END = 0x10, 0x11
 _NEW_TABLE, _DELETE_TABLE, _NEW_CHAIN, _GET_CHAIN, _DELETE_CHAIN = (_NFTABLES << 8 | number for number in (0, 2, 3, 4, 5))
+_NEW_RULE, _DELETE_RULES, _APPEND = _NFTABLES << 8 | 6, _NFTABLES << 8 | 8, 0x800
+_VERDICT_REGISTER, _REGISTER, _ACCEPT = 0, 1, 1
 _OWNED, _LASTING = 0x2, 0x4
 _EDGE = struct.pack(">BBH", 0, 0, _NFTABLES)
 _FAMILY = struct.pack(">BBH", _NETDEV, 0, 0)
@@ -36,20 +40,36 @@ class Barrier:
     def __init__(self) -> None:
         self._netlink: Netlink | None = None
         self._closed: set[str] = set()
-        self._is_refused = False
+        self._is_refused = self._lasts = False
 
-    def close_at(self, name: str) -> None:
-        """Keep a device's packets from the host's stack; if the kernel does not support this, that is logged once."""
-        hook = attribute(1, struct.pack(">I", 0)) + attribute(2, struct.pack(">i", 0)) + attribute(3, os.fsencode(name) + b"\0")
-        body = _chain(name) + attribute(4 | _NESTED, hook) + attribute(5, struct.pack(">I", 0)) + attribute(7, b"filter\0")
+    def close_at(self, name: str, tags: Iterable[int]) -> None:
+        """Keep a device's packets from the host's stack, except those with the tags of its VLAN devices. If the kernel does not support
+        this, that is logged once."""
         try:
-            self._session().exchange(*_batch(_NEW_CHAIN, body, CREATE))
+            self._set(name, [*map(_accept_tag, tags)])
         except OSError as error:
             if not self._is_refused:
                 reason = os.strerror(error.errno or errno.EIO)
                 log.warning("the host's own network stack hears every frame that arrives at a port, for nftables stops none (%s)", reason)
             self._is_refused = True
-            return
+
+    def forward(self, name: str, tags: Iterable[int], ifindex: int) -> bool:
+        """The same, but send the packets by another device; False if that would not go on after the end of the process."""
+        register = _number(1, _REGISTER)
+        rule = _expression(b"immediate", register, _value(2, struct.pack("=I", ifindex))) + _expression(b"fwd", register)
+        with suppress(OSError):
+            if self._session() and self._lasts:
+                self._set(name, [*map(_accept_tag, tags), rule])
+                return True
+        return False
+
+    def _set(self, name: str, rules: list[bytes]) -> None:
+        """Create a device's chain, whose policy is to drop, or replace its rules."""
+        hook = _number(1, 0) + _number(2, 0) + attribute(3, os.fsencode(name) + b"\0")
+        chain = _NEW_CHAIN, CREATE, _chain(name) + attribute(4 | _NESTED, hook) + _number(5, 0) + attribute(7, b"filter\0")
+        of_chain = _OURS + attribute(2, CHAIN + os.fsencode(name) + b"\0")
+        added = [(_NEW_RULE, CREATE | _APPEND, of_chain + attribute(4 | _NESTED, rule)) for rule in rules]
+        self._session().exchange(*_batch(chain, (_DELETE_RULES, 0, of_chain), *added))
         self._closed.add(name)
 
     def open_at(self, name: str) -> None:
@@ -73,20 +93,20 @@ class Barrier:
         if self._netlink is not None:
             if is_final:
                 with suppress(OSError):
-                    self._netlink.exchange(*_batch(_DELETE_TABLE, _OURS))
+                    self._netlink.exchange(*_batch((_DELETE_TABLE, 0, _OURS)))
             self._netlink.close()
 
     def _remove(self, name: str) -> None:
         """Remove a device's chain, unless the kernel has already removed it with the device."""
         with suppress(OSError):
-            self._session().exchange(*_batch(_DELETE_CHAIN, _chain(name)))
+            self._session().exchange(*_batch((_DELETE_CHAIN, 0, _chain(name))))
 
     def _session(self) -> Netlink:
         """A netlink session that owns the table, so that flushing the host's own rules does not remove it."""
         if self._netlink is None:
             netlink = Netlink(_NETFILTER)
             try:
-                _own(netlink)
+                self._lasts = _own(netlink)
             except OSError:
                 netlink.close()
                 raise
@@ -94,16 +114,17 @@ class Barrier:
         return self._netlink
 
 
-def _own(netlink: Netlink) -> None:
-    """Create the table or take it over. Without an owner it persists since Linux 6.9; ownership exists since 5.12."""
+def _own(netlink: Netlink) -> bool:
+    """Create the table or take it over. Returns whether it has an owner (Linux 5.12) and outlasts it (6.9)."""
     for flags in (_OWNED | _LASTING, _OWNED, 0):
         try:
-            netlink.exchange(*_batch(_NEW_TABLE, _OURS + attribute(2, struct.pack(">I", flags)), CREATE))
+            netlink.exchange(*_batch((_NEW_TABLE, CREATE, _OURS + _number(2, flags))))
         except OSError as error:
             if flags and error.errno in (errno.EINVAL, errno.EOPNOTSUPP):
                 continue
             raise
-        return
+        return bool(flags & _LASTING)
+    return False
 
 
 def _stopped(netlink: Netlink) -> set[str]:
@@ -117,6 +138,31 @@ def _chain(name: str) -> bytes:
     return _OURS + attribute(3, CHAIN + os.fsencode(name) + b"\0")
 
 
-def _batch(kind: int, body: bytes, flags: int = 0) -> list[tuple[int, int, bytes]]:
-    """nftables takes batches of commands; this is a batch of one."""
-    return [(_BATCH_BEGIN, REQUEST, _EDGE), (kind, REQUEST | ACK | flags, _FAMILY + body), (_BATCH_END, REQUEST, _EDGE)]
+def _accept_tag(tag: int) -> bytes:
+    """The expressions of a rule: load the bytes of the outer tag, mask and compare them, accept."""
+    register, mask = _number(1, _REGISTER), TYPE_AND_VLAN_ID.to_bytes(4)
+    verdict = attribute(2 | _NESTED, attribute(2 | _NESTED, _number(1, _ACCEPT)))
+    return (
+        _expression(b"payload", register, _number(2, 0), _number(3, 12), _number(4, 4))
+        + _expression(b"bitwise", register, _number(2, _REGISTER), _number(3, 4), _value(4, mask), _value(5, bytes(4)))
+        + _expression(b"cmp", register, _number(2, 0), _value(3, tag.to_bytes(4)))
+        + _expression(b"immediate", _number(1, _VERDICT_REGISTER), verdict)
+    )
+
+
+def _expression(name: bytes, *parts: bytes) -> bytes:
+    return attribute(1 | _NESTED, attribute(1, name + b"\0") + attribute(2 | _NESTED, b"".join(parts)))
+
+
+def _number(kind: int, number: int) -> bytes:
+    return attribute(kind, number.to_bytes(4))
+
+
+def _value(kind: int, data: bytes) -> bytes:
+    return attribute(kind | _NESTED, attribute(1, data))
+
+
+def _batch(*commands: tuple[int, int, bytes]) -> list[tuple[int, int, bytes]]:
+    """nftables carries out a batch of commands (type, flags, body) as a whole. Only the last one is acknowledged."""
+    messages = [(kind, REQUEST | flags | ACK * (at == len(commands)), _FAMILY + body) for at, (kind, flags, body) in enumerate(commands, 1)]
+    return [(_BATCH_BEGIN, REQUEST, _EDGE), *messages, (_BATCH_END, REQUEST, _EDGE)]

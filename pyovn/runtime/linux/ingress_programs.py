@@ -1,79 +1,101 @@
-"""eBPF programs at the ingress of devices: by tcx, or before Linux 6.6 as filters of tc. They stay when the process ends."""
+"""The switch's eBPF programs at devices: by tcx, or before Linux 6.6 as filters of tc. They stay when the process ends."""
 
 from __future__ import annotations
 
 import errno
 import os
 import struct
-from contextlib import closing, suppress
+from collections.abc import Iterator
+from contextlib import ExitStack, closing, contextmanager, suppress
 
 from pyovn.runtime.linux import bpf
 from pyovn.runtime.linux.netlink import CREATE, DUMP, EXCLUSIVE, Netlink, attribute, attributes
 
+FAMILY = "ov_"
+"""The names of the switch's programs and maps begin with this."""
+_OURS = FAMILY, "ovs_ports", "ovs_flows"
+"""With the programs of pyovn 26.3.0."""
+
 _NEW_QDISC, _NEW_FILTER, _DELETE_FILTER, _GET_FILTER = 36, 44, 45, 46
 _MESSAGE, _NUMBER = struct.Struct("=B3xiIII"), struct.Struct("=I")
-_CLSACT_HANDLE, _CLSACT, _INGRESS = 0xFFFF0000, 0xFFFFFFF1, 0xFFFFFFF2
+_CLSACT_HANDLE, _CLSACT = 0xFFFF0000, 0xFFFFFFF1
+_PARENTS = {bpf.INGRESS: 0xFFFFFFF2, bpf.EGRESS: 0xFFFFFFF3}
 _HANDLE, _FIRST_FOR_ALL_PROTOCOLS = 0x6F7673, 1 << 16 | 0x0300
 _KIND, _OPTIONS, _DESCRIPTOR, _FLAGS, _ID, _DIRECT_ACTION = 1, 2, 6, 8, 11, 1
 
 
-def attach(program: int, ifindex: int, family: str) -> None:
-    """Attach a program before those of other tools, in the place of those whose names begin with `family`."""
-    former = _by_tcx(ifindex, family)
-    try:
-        bpf.attach(program, ifindex, is_first=True)
-    except bpf.BpfError as error:
-        if error.errno != errno.EINVAL:
-            raise
-        _add_filter(program, ifindex)
-    for each in former:
-        # The kernel does not attach a program twice, so this may be the new one.
-        if bpf.id_of(each) != bpf.id_of(program):
-            bpf.detach(each, ifindex)
-        os.close(each)
+def attach(program: int, ifindex: int, hook: int = bpf.INGRESS) -> None:
+    """Attach a program before those of other tools, in the place of the switch's others. Nothing happens if it is there."""
+    with _programs(ifindex, hook) as (former, _):
+        if [*map(bpf.id_of, former)] == [bpf.id_of(program)]:
+            return
+        try:
+            bpf.attach(program, ifindex, hook)
+        except bpf.BpfError as error:
+            if error.errno != errno.EINVAL:
+                raise
+            _add_filter(program, ifindex, hook)
+        for each in former:
+            if bpf.id_of(each) != bpf.id_of(program):
+                bpf.detach(each, ifindex, hook)
 
 
-def detach(ifindex: int, family: str) -> None:
-    """Detach such programs, if the device exists."""
-    for each in _by_tcx(ifindex, family):
-        bpf.detach(each, ifindex)
-        os.close(each)
+def detach(ifindex: int, but: int = -1) -> bool:
+    """Detach the switch's programs from a device's ingress, except one; False if there was none."""
+    with _programs(ifindex) as (ours, _):
+        doomed = [each for each in ours if but < 0 or bpf.id_of(each) != bpf.id_of(but)]
+        has_filter = sum(bpf.detach(each, ifindex) for each in doomed) < len(doomed)
+    if has_filter:
+        with suppress(OSError), closing(Netlink()) as netlink:
+            netlink.request(_DELETE_FILTER, _filter(ifindex, bpf.INGRESS))
+    return bool(doomed)
+
+
+def maps_at(ifindex: int) -> dict[str, bpf.Map]:
+    """The maps of the switch's program at a device, by name; none if there is none."""
+    with _programs(ifindex) as (ours, _):
+        return bpf.maps_of(ours[0]) if ours else {}
+
+
+def has_others(ifindex: int) -> bool:
+    """Whether other tools have programs or filters at a device's ingress."""
+    with _programs(ifindex) as (_, others):
+        return bool(others)
+
+
+@contextmanager
+def _programs(ifindex: int, hook: int = bpf.INGRESS) -> Iterator[tuple[list[int], int]]:
+    """Descriptors of the switch's programs at a device, and the number of other programs and filters."""
+    filters = _filters(ifindex, hook)
+    ours, every = [], [*bpf.attached(ifindex, hook), *filters]
+    with ExitStack() as opened:
+        for number in filter(None, every):
+            # It may be gone by now.
+            with suppress(FileNotFoundError, bpf.BpfError):
+                opened.callback(os.close, program := bpf.open_program(number))
+                ours += [program] * bpf.name_of(program).startswith(_OURS)
+        yield ours, len(every) - len(ours)
+
+
+def _filters(ifindex: int, hook: int) -> list[int]:
+    """The id of the program for the switch's filter, 0 for each other."""
+    found = []
     with suppress(OSError), closing(Netlink()) as netlink:
-        netlink.request(_DELETE_FILTER, _filter(ifindex))
-
-
-def maps_at(ifindex: int, family: str) -> dict[str, bpf.Map]:
-    """The maps of such a program, by name; none if there is none."""
-    programs = _by_tcx(ifindex, family)
-    with suppress(OSError), closing(Netlink()) as netlink:
-        for reply in netlink.request(_GET_FILTER, _MESSAGE.pack(0, ifindex, 0, _INGRESS, 0), DUMP):
+        for reply in netlink.request(_GET_FILTER, _MESSAGE.pack(0, ifindex, 0, _PARENTS[hook], 0), DUMP):
             options = dict(attributes(dict(attributes(reply.body[_MESSAGE.size :])).get(_OPTIONS, b"")))
-            if _MESSAGE.unpack_from(reply.body)[2] == _HANDLE and _ID in options:
-                programs.append(bpf.open_program(*_NUMBER.unpack(options[_ID])))
-    found = bpf.maps_of(programs[0]) if programs else {}
-    for each in programs:
-        os.close(each)
+            if handle := _MESSAGE.unpack_from(reply.body)[2]:
+                found.append(_NUMBER.unpack(options[_ID])[0] if handle == _HANDLE and _ID in options else 0)
     return found
 
 
-def _by_tcx(ifindex: int, family: str) -> list[int]:
-    ours = []
-    for program in bpf.attached(ifindex):
-        if bpf.name_of(program).startswith(family):
-            ours.append(program)
-        else:
-            os.close(program)
-    return ours
+def _filter(ifindex: int, hook: int) -> bytes:
+    return _MESSAGE.pack(0, ifindex, _HANDLE, _PARENTS[hook], _FIRST_FOR_ALL_PROTOCOLS) + attribute(_KIND, b"bpf\0")
 
 
-def _filter(ifindex: int) -> bytes:
-    return _MESSAGE.pack(0, ifindex, _HANDLE, _INGRESS, _FIRST_FOR_ALL_PROTOCOLS) + attribute(_KIND, b"bpf\0")
-
-
-def _add_filter(program: int, ifindex: int) -> None:
+def _add_filter(program: int, ifindex: int, hook: int) -> None:
     with closing(Netlink()) as netlink:
         with suppress(FileExistsError):
             qdisc = _MESSAGE.pack(0, ifindex, _CLSACT_HANDLE, _CLSACT, 0) + attribute(_KIND, b"clsact\0")
             netlink.request(_NEW_QDISC, qdisc, CREATE | EXCLUSIVE)
         options = attribute(_DESCRIPTOR, _NUMBER.pack(program)) + attribute(_FLAGS, _NUMBER.pack(_DIRECT_ACTION))
-        netlink.request(_NEW_FILTER, _filter(ifindex) + attribute(_OPTIONS, options), CREATE)
+        netlink.request(_NEW_FILTER, _filter(ifindex, hook) + attribute(_OPTIONS, options), CREATE)

@@ -12,7 +12,7 @@ import struct
 from collections.abc import Iterator
 from contextlib import suppress
 
-from pyovn.runtime.linux.netdev import LinkState, name_field, refusal, set_up, silence
+from pyovn.runtime.linux.netdev import LinkState, NetdevError, name_field, refusal, set_up, silence
 from pyovn.runtime.linux.netlink import CREATE, DUMP, EXCLUSIVE, Netlink, attribute, attributes
 
 _NEW_LINK, _DELETE_LINK, _GET_LINK = 16, 17, 18
@@ -53,11 +53,15 @@ class InternalPorts:
         set_up(near)
 
     def state(self, name: str) -> LinkState | None:
-        """The far end's state, in whatever namespace it is; None if the port has no pair. Its link is up while both ends are."""
+        """The far end's state, in whatever namespace it is; None if the port has no pair. Its link is up while both ends are, so a near
+        end that somebody has set down is set up again."""
         near = self._ask(_named(near_end(name)))
         if near is None:
             return None
-        _, _, said = near
+        _, flags, said = near
+        if not flags & _UP:
+            with suppress(NetdevError):
+                set_up(near_end(name))
         where = attribute(_NAMESPACE, said[_PEER_NAMESPACE]) if _PEER_NAMESPACE in said else b""
         far = self._ask(_LINK.pack(0, 0, *_NUMBER.unpack(said[_PEER]), 0, 0) + where) if _PEER in said else None
         if far is None:

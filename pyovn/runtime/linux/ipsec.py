@@ -1,4 +1,4 @@
-"""The host's IPsec policies (ip-xfrm(8)). The kernel applies them in its IP stack, which the fast path bypasses."""
+"""The host's IPsec policies (ip-xfrm(8)). The kernel applies them in its IP stack, which an eBPF program can bypass."""
 
 from __future__ import annotations
 

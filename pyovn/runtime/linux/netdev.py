@@ -8,6 +8,7 @@ import os
 import socket
 import struct
 import sys
+from array import array
 from contextlib import closing, suppress
 from dataclasses import dataclass
 
@@ -16,9 +17,10 @@ from pyovn.runtime.linux.netlink import Netlink, attribute, attributes
 _SIOCGIFFLAGS, _SIOCSIFFLAGS = 0x8913, 0x8914
 _SIOCGIFMTU, _SIOCSIFMTU = 0x8921, 0x8922
 _SIOCSIFHWADDR, _SIOCGIFHWADDR = 0x8924, 0x8927
-_SIOCGIFINDEX = 0x8933
+_SIOCGIFINDEX, _SIOCSIFTXQLEN, _SIOCETHTOOL = 0x8933, 0x8943, 0x8946
+_ETHTOOL_GFLAGS, _ETHTOOL_SFLAGS, _ETH_FLAG_LRO = 0x25, 0x26, 1 << 15
 _IFF_UP, _IFF_RUNNING = 0x1, 0x40
-_ARPHRD_ETHER = 1
+ARPHRD_ETHER, ARPHRD_NONE = 1, 0xFFFE
 _GET_LINK, _IFLA_IFNAME, _IFLA_MASTER, _IFLA_LINKINFO, _IFLA_STATS64 = 18, 3, 10, 18, 23
 _IFLA_INFO_KIND = 1
 _TX_DROPPED = struct.Struct("=56xQ")
@@ -51,6 +53,13 @@ def read_link(name: str) -> LinkState | None:
     except OSError:
         return None
     return LinkState(name, ifindex, mac.hex(":"), mtu, bool(flags & _IFF_UP), bool(flags & _IFF_RUNNING))
+
+
+def must_read_link(name: str) -> LinkState:
+    """The same; `NetdevError` if it does not exist."""
+    if (state := read_link(name)) is None:
+        raise NetdevError(os.strerror(errno.ENODEV))
+    return state
 
 
 def read_attributes(netlink: Netlink, name: str) -> dict[int, bytes]:
@@ -86,9 +95,9 @@ def is_tap(name: str) -> bool:
     return False
 
 
-def is_ethernet(name: str) -> bool:
-    """Whether a device's packets have an Ethernet header; `OSError` if it does not exist."""
-    return bool(struct.unpack_from("H", _ioctl(_SIOCGIFHWADDR, name), 16)[0] == _ARPHRD_ETHER)
+def hardware_type(name: str) -> int:
+    """The kind of a device's link-layer header; `OSError` if it does not exist."""
+    return int(struct.unpack_from("H", _ioctl(_SIOCGIFHWADDR, name), 16)[0])
 
 
 def tx_dropped(name: str) -> int:
@@ -115,7 +124,7 @@ def set_up(name: str, up: bool = True) -> None:
 def set_mac(name: str, mac: str) -> None:
     """Set the Ethernet address (`aa:bb:cc:dd:ee:ff`)."""
     try:
-        _ioctl(_SIOCSIFHWADDR, name, struct.pack("H6s", _ARPHRD_ETHER, bytes.fromhex(mac.replace(":", ""))))
+        _ioctl(_SIOCSIFHWADDR, name, struct.pack("H6s", ARPHRD_ETHER, bytes.fromhex(mac.replace(":", ""))))
     except OSError as error:
         raise refusal(error) from None
 
@@ -126,6 +135,22 @@ def set_mtu(name: str, mtu: int) -> None:
         _ioctl(_SIOCSIFMTU, name, struct.pack("i", mtu))
     except OSError as error:
         raise refusal(error) from None
+
+
+def set_queue_length(name: str, frames: int) -> None:
+    """Set how many frames may wait to be sent; `OSError` if that fails."""
+    _ioctl(_SIOCSIFTXQLEN, name, struct.pack("i", frames))
+
+
+def disable_lro(name: str) -> None:
+    """Turn large receive offload off, if the device has it: it joins frames in a way that cannot be undone for forwarding."""
+    request = array("I", (_ETHTOOL_GFLAGS, 0))
+    pointer = struct.pack("P", request.buffer_info()[0])
+    with suppress(OSError):
+        _ioctl(_SIOCETHTOOL, name, pointer)
+        if request[1] & _ETH_FLAG_LRO:
+            request[0], request[1] = _ETHTOOL_SFLAGS, request[1] & ~_ETH_FLAG_LRO
+            _ioctl(_SIOCETHTOOL, name, pointer)
 
 
 def silence(name: str) -> None:

@@ -1,4 +1,4 @@
-"""Path MTU discovery (RFC 1191, RFC 8201) for the datagrams that the kernel fast path sends.
+"""Path MTU discovery (RFC 1191, RFC 8201) for the datagrams that the eBPF datapath sends.
 
 The kernel learns a path MTU only from ICMP errors about a socket's packets, and these datagrams have no socket. A raw socket for UDP
 stands in: it counts as the sender of every datagram, and a filter keeps it from receiving any.

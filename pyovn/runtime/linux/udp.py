@@ -51,6 +51,8 @@ class Datagram(NamedTuple):
     tos: int = 0
     ttl: int = 0
     size: int = 0
+    device: int = 0
+    """The index of the device by which it came."""
 
 
 class Way(NamedTuple):
@@ -101,8 +103,8 @@ class UdpPort:
         try:
             for _ in range(BATCH):
                 payload, beside, _, address = receive(LONGEST_DATAGRAM, 256)
-                destination, tos, ttl, size = _heard(tuple(beside))
-                datagrams.append(Datagram(payload, address[0], address[1], destination, tos, ttl, size if size < len(payload) else 0))
+                destination, tos, ttl, size, device = _heard(tuple(beside))
+                datagrams.append(Datagram(payload, address[0], address[1], destination, tos, ttl, size * (size < len(payload)), device))
                 if not self._poll.poll(0):
                     break
         except OSError:
@@ -130,13 +132,6 @@ class UdpPort:
                 raise
             for at in range(0, len(payload), size):
                 self.send(payload[at : at + size], to, way, flow=flow)
-
-    def path(self, to: tuple[str, int], way: Way) -> tuple[int, str]:
-        """The path MTU for datagrams, less the headers of the host's IPsec, and their source address; `OSError` without a route."""
-        with socket.socket(self._sock.family, socket.SOCK_DGRAM) as probe:
-            probe.bind((way.source, 0))
-            probe.connect(to)
-            return probe.getsockopt(*_PATH_MTU[self._version]), probe.getsockname()[0]
 
     def close(self) -> None:
         """Close the sockets."""
@@ -172,6 +167,15 @@ class UdpPort:
         return sender
 
 
+def path(version: int, to: tuple[str, int], source: str) -> tuple[int, str]:
+    """The path MTU for datagrams, less the headers of the host's IPsec, and their source address; `OSError` without a route."""
+    with socket.socket(_FAMILIES[version], socket.SOCK_DGRAM) as probe:
+        probe.bind((source, 0))
+        probe.connect(to)
+        return probe.getsockopt(*_PATH_MTU[version]), probe.getsockname()[0]
+
+
+_FAMILIES = {4: socket.AF_INET, 6: socket.AF_INET6}
 _FRAGMENTS = {4: (_IP, _IP_MTU_DISCOVER), 6: (_IPV6, _IPV6_MTU_DISCOVER)}
 _PATH_MTU = {4: (_IP, _IP_MTU), 6: (_IPV6, _IPV6_MTU)}
 _SERVICE = {4: (_IP, _IP_TOS), 6: (_IPV6, _IPV6_TCLASS)}
@@ -195,7 +199,7 @@ def open_udp(port: int, *, version: int = 4) -> UdpPort:
 def bound_socket(kind: int, protocol: int, port: int, version: int) -> socket.socket:
     """A socket that reports each packet's destination address and header fields; `UdpError` if it cannot be opened."""
     try:
-        sock = socket.socket(socket.AF_INET6 if version == 6 else socket.AF_INET, kind | socket.SOCK_NONBLOCK, protocol)
+        sock = socket.socket(_FAMILIES[version], kind | socket.SOCK_NONBLOCK, protocol)
     except OSError as error:
         raise UdpError(os.strerror(error.errno or 0)) from None
     try:
@@ -234,15 +238,15 @@ def _told(version: int, source: str, tos: int | None, ttl: int) -> Ancillary:
 
 
 @lru_cache(maxsize=4096)
-def _heard(beside: Ancillary) -> tuple[str, int, int, int]:
-    """Parse control messages: destination address, type of service, TTL, and segment size."""
-    destination, tos, ttl, size = "", 0, 0, 0
+def _heard(beside: Ancillary) -> tuple[str, int, int, int, int]:
+    """Parse control messages: destination address, type of service, TTL, segment size, and device."""
+    destination, tos, ttl, size, device = "", 0, 0, 0, 0
     for level, kind, data in beside:
         match level, kind:
             case (0, 8):
-                destination = socket.inet_ntoa(data[8:12])
+                destination, (device,) = socket.inet_ntoa(data[8:12]), struct.unpack_from("i", data)
             case (41, 50):
-                destination = socket.inet_ntop(socket.AF_INET6, data[:16])
+                destination, (device,) = socket.inet_ntop(socket.AF_INET6, data[:16]), struct.unpack_from("i", data, 16)
             case (0, 1):
                 tos = data[0]
             case (41, 67):
@@ -251,7 +255,7 @@ def _heard(beside: Ancillary) -> tuple[str, int, int, int]:
                 (ttl,) = struct.unpack("i", data)
             case (17, 104):
                 (size,) = struct.unpack_from("i", data)
-    return destination, tos, ttl, size
+    return destination, tos, ttl, size, device
 
 
 class GreSocket(UdpPort):

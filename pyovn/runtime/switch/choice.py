@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import logging
+from collections.abc import Callable
 
-from pyovn.runtime.ebpf.kernel import remove_leftovers
+from pyovn.runtime.ebpf.leftovers import UPLINKS, Leftovers
 from pyovn.runtime.ebpf.provider import EbpfProvider
 from pyovn.runtime.linux import netdev
 from pyovn.runtime.linux.netdev import NetdevError
 from pyovn.runtime.openvswitch.families import Families
 from pyovn.runtime.openvswitch.provider import ModuleProvider, delete_datapath, existing_ports
-from pyovn.runtime.switch.fastpath import UPLINK
 from pyovn.runtime.switch.provider import Provider, Surroundings
 from pyovn.runtime.switch.userspace import UserspaceProvider
 from pyovn.vswitch.effects import UseDatapath
@@ -18,26 +18,40 @@ from pyovn.vswitch.effects import UseDatapath
 log = logging.getLogger("bridge")
 
 
-def open_provider(wanted: UseDatapath, around: Surroundings, present: Provider | None) -> Provider:
-    """The best provider that the settings and the host allow; `present` if that is it. Its description says why."""
-    if wanted.provider != "ebpf" and not isinstance(present, EbpfProvider):
-        remove_leftovers()
+def open_provider(wanted: UseDatapath, around: Surroundings, present: Provider | None, end: Callable[[bool], None]) -> Provider:
+    """The best provider that the settings and the host allow; `present` if that is it. Its description says why.
+
+    Otherwise `end` is called to close that one, with whether it is final. The eBPF and the Python datapath take over each other's devices
+    and connections.
+    """
     module = _module(wanted, around, present)
     if not isinstance(module, str):
+        if module is not present:
+            end(True)
+            Leftovers(around.loop.now()).remove()
         return module
     if wanted.provider == "module":
         log.error("other_config:datapath-provider=module cannot be followed: %s", module)
-    if wanted.provider == "ebpf":
+    refusal = "TCP sequence numbers are checked" if around.switch.userspace.conntrack.checks_sequence else ""
+    refusal = wanted.reason if wanted.provider == "python" else refusal
+    if not isinstance(present, UserspaceProvider if refusal else EbpfProvider):
+        end(isinstance(present, ModuleProvider))
+        present, refusal = _open_own(around, refusal)
+    assert isinstance(present, UserspaceProvider | EbpfProvider)
+    around.switch.userspace.refusal = refusal
+    present.datapath.description = f"Python ({'; '.join(dict.fromkeys((module, refusal)))})" if refusal else f"eBPF ({module})"
+    return present
+
+
+def _open_own(around: Surroundings, refusal: str) -> tuple[Provider, str]:
+    """The eBPF datapath; or the Python datapath, with the reason against the other."""
+    leftovers = Leftovers(around.loop.now())
+    if not refusal:
         try:
-            return present if isinstance(present, EbpfProvider) else EbpfProvider(around)
+            return EbpfProvider(around, leftovers), ""
         except (OSError, NetdevError) as error:
-            log.warning("the eBPF datapath cannot be used (%s)", error)
-            remove_leftovers()
-    provider = present if isinstance(present, UserspaceProvider) else UserspaceProvider(around)
-    refusal = provider.use_ebpf(wanted.provider != "python") or (wanted.reason if wanted.provider == "python" else "")
-    provider.datapath.shortcuts.alone = refusal
-    provider.datapath.description = f"Python ({'; '.join(dict.fromkeys((module, refusal)))})" if refusal else f"eBPF shortcuts ({module})"
-    return provider
+            refusal = f"the kernel takes no programs ({error})"
+    return UserspaceProvider(around, leftovers), refusal
 
 
 def _module(wanted: UseDatapath, around: Surroundings, present: Provider | None) -> Provider | str:
@@ -68,6 +82,6 @@ def _against(wanted: UseDatapath, families: Families) -> str:
     if ports:
         return "the module's datapath has the bridges of another switch"
     # Another provider would make the devices of internal ports anew, without their addresses.
-    if any(map(netdev.read_link, (UPLINK, *wanted.bridges))):
+    if any(map(netdev.read_link, (*UPLINKS, *wanted.bridges))):
         return "the host has run without the openvswitch module since it was booted"
     return ""

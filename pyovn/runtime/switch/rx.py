@@ -1,4 +1,4 @@
-"""Reads packets from devices, tunnels and the fast path's uplink, and passes them to the switch.
+"""Reads packets from devices, tunnels and the kernel's datapaths, and passes them to the switch.
 
 Ports share the daemon by fair queueing: of those with waiting packets, the one that has had the least time is served next. So a scan or
 a flood gets all the time that nobody else wants, and no more than any other port that does.
@@ -12,12 +12,11 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from operator import attrgetter
-from typing import Any, Protocol
+from typing import Any, Protocol, TypeAlias
 
 from pyovn.machine import NEVER
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.linux.netdev import NetdevError
-from pyovn.runtime.switch.fastpath import COUNT_S, FastPath
 from pyovn.vswitch.datapath.interface import DpPacket
 from pyovn.vswitch.effects import Datagram, Unfinished
 from pyovn.vswitch.model.ofproto import count_lost
@@ -26,12 +25,15 @@ from pyovn.vswitch.switch import Switch
 STAY_S = 0.01
 """Under continuous traffic, the loop's other tasks run only at this interval, because a turn costs as much as several packets."""
 SLICE_S, BULK_SLICE_S = 0.001, 0.004
-"""How long a port is served at a time. Without the fast path the daemon carries bulk TCP, whose bursts are cheaper in one piece."""
+"""How long upcalls from a shared descriptor, and how long a source is served at a time. Bursts of bulk TCP are cheaper in one piece."""
 
 MANY = 8
 """This many frames in one read may be a burst of one connection."""
-MAX_WAITING = 512
-"""The number of a port's frames from the uplink that may wait; the kernel drops further ones."""
+COUNT_S = 1.0
+"""The interval for counting what the kernel has dropped."""
+
+Serve: TypeAlias = Callable[[Any, float], None]
+"""Takes a packet in the switch's place, with the time."""
 
 
 class Source(Protocol):
@@ -53,10 +55,11 @@ class Queue:
 
     name: str | None
     """The port; None for a tunnel socket, which all tunnels share."""
-    source: Source
-    lose: Callable[[str], None] | None
+    serve: Serve | None
+    slice_s: float
+    lose: Callable[[str], None] | None = None
     """Called with the reason if the device has disappeared."""
-    dropped: int
+    dropped: int = 0
     """What the source said last."""
     packets: deque[Any] = field(default_factory=deque)
     served_s: float = 0.0
@@ -74,47 +77,51 @@ class Intake:
         self._epoll = select.epoll()
         self._readers: dict[int, Callable[[], None]] = {}
         self._queues: dict[Source, Queue] = {}
-        self._ports: dict[str | None, Queue] = {}
+        self._shared: dict[int, Queue] = {}
+        """The queues of `put`."""
         self._waiting: set[Queue] = set()
         self._least_s = 0.0
         """The least `served_s` of the last round. A queue that was empty goes on from there: it saves up no time."""
-        self._heard: set[Queue] = set()
-        """The queues whose source was read since their drops were counted."""
-        self._fast: FastPath | None = None
-        self._slice_s = BULK_SLICE_S
+        self._heard: set[Source] = set()
+        """The sources that were read since their drops were counted."""
         self._left_at = self._count_at = 0.0
         loop.watch_read(self._epoll.fileno(), self._read)
 
-    def add(self, source: Source, name: str | None = None, lose: Callable[[str], None] | None = None) -> None:
+    def add(self, source: Source, name: str | None = None, lose: Callable[[str], None] | None = None, serve: Serve | None = None) -> None:
         """Read the device of a port, or a tunnel socket."""
-        queue = self._queues[source] = Queue(name, source, lose, source.dropped())
-        if name is not None:
-            self._ports[name] = queue
-        self._watch(source.fileno(), partial(self._read_source, queue))
+        queue = self._queues[source] = Queue(name, serve, BULK_SLICE_S, lose, source.dropped())
+        self.watch(source.fileno(), partial(self._read_source, source, queue))
 
     def remove(self, source: Source) -> None:
         """Stop reading, before the source is closed."""
         queue = self._queues.pop(source)
         count_lost(self._switch.ofproto, queue.name, len(queue.packets))
         queue.packets.clear()
-        self._ports.pop(queue.name, None)
         self._waiting.discard(queue)
-        self._heard.discard(queue)
-        self._forget(source.fileno())
+        self._heard.discard(source)
+        self.forget(source.fileno())
 
-    def use_uplink(self, fast: FastPath | None) -> None:
-        """Begin or end reading the uplink."""
-        if self._fast is not None:
-            self._forget(self._fast.fileno())
-        self._fast, self._slice_s = fast, BULK_SLICE_S if fast is None else SLICE_S
-        if fast is not None:
-            self._watch(fast.fileno(), partial(self._read_uplink, fast))
+    def put(self, port: int, packet: Any, serve: Serve) -> None:
+        """Queue a packet from a descriptor that ports share. The kernel has to limit how many of each port wait."""
+        if port not in self._shared:
+            self._shared[port] = Queue(None, serve, SLICE_S)
+        self._shared[port].packets.append(packet)
+        self._waiting.add(self._shared[port])
 
-    def _watch(self, descriptor: int, read: Callable[[], None]) -> None:
+    def drop_waiting(self) -> None:
+        """Forget the packets of `put`."""
+        while self._shared:
+            queue = self._shared.popitem()[1]
+            queue.packets.clear()
+            self._waiting.discard(queue)
+
+    def watch(self, descriptor: int, read: Callable[[], None]) -> None:
+        """Call `read` whenever a descriptor has packets."""
         self._readers[descriptor] = read
         self._epoll.register(descriptor, select.EPOLLIN)
 
-    def _forget(self, descriptor: int) -> None:
+    def forget(self, descriptor: int) -> None:
+        """Stop that."""
         del self._readers[descriptor]
         self._epoll.unregister(descriptor)
 
@@ -132,8 +139,9 @@ class Intake:
             self._read()
         if self._heard and now >= self._count_at:
             self._count_at = now + COUNT_S
-            for queue in self._heard:
-                before, queue.dropped = queue.dropped, queue.source.dropped()
+            for source in self._heard:
+                queue = self._queues[source]
+                before, queue.dropped = queue.dropped, source.dropped()
                 count_lost(self._switch.ofproto, queue.name, max(0, queue.dropped - before))
             self._heard.clear()
 
@@ -156,35 +164,27 @@ class Intake:
                     return
             events = self._epoll.poll(0 if self._waiting else SLICE_S, 64)
 
-    def _read_source(self, queue: Queue) -> None:
+    def _read_source(self, source: Source, queue: Queue) -> None:
         """Further packets of a queue that is not empty wait in the kernel."""
         if queue.packets:
             return
         try:
-            queue.packets += queue.source.read()
+            queue.packets += source.read()
         except NetdevError as error:
             if queue.lose is not None:
                 queue.lose(str(error))
             return
-        self._heard.add(queue)
+        self._heard.add(source)
         self._waiting.add(queue)
-
-    def _read_uplink(self, fast: FastPath) -> None:
-        for name, frames in fast.read().items():
-            if (queue := self._ports.get(name)) is not None:
-                queue.packets += frames
-                self._waiting.add(queue)
-                if len(queue.packets) >= MAX_WAITING:
-                    fast.mute(name)
 
     def _serve_round(self) -> float:
         """Serve, for about one slice, the queues that are less than a slice ahead of the last one; returns the time."""
         now = self._loop.now()
-        end, queues = now + self._slice_s, sorted(self._waiting, key=_SERVED)
+        end, queues = now + BULK_SLICE_S, sorted(self._waiting, key=_SERVED)
         if queues and queues[0].served_s > self._least_s:
             self._least_s = queues[0].served_s
         for queue in queues:
-            if now >= end or queue.served_s >= self._least_s + self._slice_s:
+            if now >= end or queue.served_s >= self._least_s + queue.slice_s:
                 break
             began, now = now, self._serve(queue, now)
             queue.served_s = max(queue.served_s, self._least_s) + now - began
@@ -192,17 +192,16 @@ class Intake:
 
     def _serve(self, queue: Queue, now: float) -> float:
         """Forward a queue's packets, until its slice is over; returns the time."""
-        switch, name, packets, clock, end = self._switch, queue.name, queue.packets, self._loop.now, now + self._slice_s
-        if name is not None and len(packets) >= MANY and not isinstance(packets[0], DpPacket):
+        switch, name, packets, clock, end = self._switch, queue.name, queue.packets, self._loop.now, now + queue.slice_s
+        if name is not None and queue.serve is None and len(packets) >= MANY and not isinstance(packets[0], DpPacket):
             for _ in range(switch.receive_alike(name, packets, now)):
                 packets.popleft()
+        serve = queue.serve or partial(switch.receive, name)
         while packets:
-            switch.receive(name, packets.popleft(), now)
+            serve(packets.popleft(), now)
             if packets and clock() >= end:
                 break
         self._carry_out()
         if not packets:
             self._waiting.discard(queue)
-            if self._fast is not None and name is not None:
-                self._fast.renew(name)
         return clock()

@@ -80,6 +80,8 @@ class SwitchTask:
         if dummies is None:
             process.loop.add(self._survey)
         self._has_begun = False
+        self._checks_sequence = False
+        """The setting when the provider was chosen."""
         self.is_final = False
         """Whether the kernel's datapath must end with this process."""
         self._watch = netlink.Watch(netlink.LINKS)
@@ -97,6 +99,8 @@ class SwitchTask:
         has_news = self._carry_out() or said
         if self._claim.is_held and not self.switch.leads:
             self._claim.release()
+        if self._provider is not None and self._checks_sequence != self.switch.userspace.conntrack.checks_sequence:
+            self._choose(self._devices)
         if self._provider is not None:
             if not self._has_begun and self.switch.is_settled:
                 self._has_begun = True
@@ -161,40 +165,40 @@ class SwitchTask:
 
     def _use_datapath(self, wanted: UseDatapath) -> None:
         """The choice is made at the first bridge, and again when its setting changes."""
-        before, old = self._chosen, self._provider
-        if self._dummies is not None or (
-            wanted.provider and (not wanted.bridges or (self._devices and wanted.provider == before.provider))
-        ):
+        is_same = wanted.provider == self._chosen.provider
+        if self._dummies is not None or (wanted.provider and (not wanted.bridges or (self._devices and is_same))):
             return
         self._chosen = wanted
-        new = open_provider(wanted, self._around, old) if wanted.provider else None
+        if wanted.provider:
+            self._choose(self._devices)
+        else:
+            self._end(False)
+
+    def _choose(self, devices: dict[str, _Device]) -> None:
+        """A new provider gets the devices that the old one had."""
+        old, self._checks_sequence = self._provider, self.switch.userspace.conntrack.checks_sequence
+        new = self._provider = open_provider(self._chosen, self._around, old, self._end)
         if new is not old:
-            self._begin(new, self._end(is_final=new is not None))
-        if new is not None:
-            log.info("datapath provider: %s", new.datapath.description)
+            for name, device in devices.items():
+                self._move(name, device)
+            self.switch.use_datapath(new.datapath)
+        log.info("datapath provider: %s", new.datapath.description)
 
     def _renew(self) -> None:
-        devices = self._end(is_final=False)
-        self._begin(open_provider(self._chosen, self._around, None), devices)
+        devices = self._devices
+        self._end(False)
+        self._choose(devices)
 
-    def _end(self, *, is_final: bool) -> dict[str, _Device]:
-        """Close the provider; returns the devices that it had."""
-        devices, self._devices, self._ports_of, self._has_begun = self._devices, {}, {}, False
+    def _end(self, is_final: bool) -> None:
+        """Close the provider."""
+        self._devices, self._ports_of, self._has_begun = {}, {}, False
         if self._provider is not None:
             self.switch.use_datapath(self.switch.userspace)
             self._provider.close(is_final=is_final)
         self._provider = None
-        return devices
-
-    def _begin(self, provider: Provider | None, devices: dict[str, _Device]) -> None:
-        self._provider = provider
-        if provider is not None:
-            for name, device in devices.items():
-                self._move(name, device)
-            self.switch.use_datapath(provider.datapath)
 
     def _move(self, name: str, device: _Device) -> None:
-        """Give a port's device to the new provider. One that the switch creates is made again, without the host's addresses."""
+        """Give a port's device to the new provider. One that the module has or needs is made again, without the host's addresses."""
         link = device.link
         self._open(OpenDevice(name, device.kind, mac_number(link.mac), link.mtu))
         if name in self._devices:

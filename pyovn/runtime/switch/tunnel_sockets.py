@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import errno
-import logging
+import os
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import lru_cache
@@ -12,12 +12,10 @@ from itertools import groupby
 from typing import NamedTuple
 
 from pyovn.runtime.linux.shaping import priority_of
-from pyovn.runtime.linux.udp import UdpError, UdpPort, Way, open_gre, open_udp
+from pyovn.runtime.linux.udp import UdpError, UdpPort, Way, open_gre, open_udp, path
 from pyovn.vswitch.effects import Datagram, Udp, Unsent
 from pyovn.vswitch.tunnel.arrivals import PREFIX_SIZE
 from pyovn.vswitch.tunnel.encap import MAX_BYTES, MAX_SEGMENTS
-
-log = logging.getLogger("bridge")
 
 
 class Receiver(NamedTuple):
@@ -35,8 +33,8 @@ class Receiver(NamedTuple):
         """Some received datagrams."""
         port, number, version = self
         return [
-            Datagram(_number(source), _number(destination), version, number, payload, tos, ttl, size)
-            for payload, source, _, destination, tos, ttl, size in port.read()
+            Datagram(_number(source), _number(destination), version, number, payload, tos, ttl, size, device)
+            for payload, source, _, destination, tos, ttl, size, device in port.read()
         ]
 
     def dropped(self) -> int:
@@ -47,29 +45,27 @@ class Receiver(NamedTuple):
 class TunnelSockets:
     """The open UDP ports; port 0 is GRE."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, joins_datagrams: bool = True) -> None:
+        """`joins_datagrams` enables GRO for received datagrams."""
         self._ports: dict[tuple[int, int], UdpPort] = {}
-        self._joins = True
+        self._deaf: set[int] = set()
+        self._joins = joins_datagrams
 
-    def open(self, number: int) -> list[Receiver]:
-        """Open a port."""
-        opened = []
-        for version in (4, 6):
-            try:
-                port = open_udp(number, version=version) if number else open_gre(version=version)
-            except UdpError as error:
-                log.warning("could not listen on %s of IPv%d (%s)", f"UDP port {number}" if number else "GRE", version, error)
-                continue
+    def open(self, number: int, *, receives: bool = True) -> list[Receiver]:
+        """Open a port, perhaps only for sending; `UdpError` if it is taken. The kernel may lack IPv6."""
+        opened = {4: open_udp(number * receives) if number else open_gre()}
+        try:
+            opened[6] = open_udp(number * receives, version=6) if number else open_gre(version=6)
+        except UdpError as error:
+            if str(error) == os.strerror(errno.EADDRINUSE):
+                opened[4].close()
+                raise
+        for version, port in opened.items():
             port.join_datagrams(self._joins)
             self._ports[number, version] = port
-            opened.append(Receiver(port, number, version))
-        return opened
-
-    def join_datagrams(self, is_wanted: bool) -> None:
-        """Enable or disable GRO for received datagrams."""
-        self._joins = is_wanted
-        for port in self._ports.values():
-            port.join_datagrams(is_wanted)
+        if not receives:
+            self._deaf.add(number)
+        return [Receiver(port, number, version) for version, port in opened.items() if receives]
 
     def send(self, datagrams: Sequence[Udp]) -> list[Unsent]:
         """Send datagrams in order; returns those that the kernel refused."""
@@ -84,7 +80,7 @@ class TunnelSockets:
             try:
                 port.send(payload, to, way, flow=source, size=size)
             except OSError as error:
-                unsent.append(_too_long(datagram, port, to, way) if error.errno == errno.EMSGSIZE else Unsent(datagram))
+                unsent.append(_too_long(datagram, to, way) if error.errno == errno.EMSGSIZE else Unsent(datagram))
         return unsent
 
     def close_port(self, number: int, forget: Callable[[Receiver], None]) -> None:
@@ -92,8 +88,10 @@ class TunnelSockets:
         for version in (4, 6):
             port = self._ports.pop((number, version), None)
             if port is not None:
-                forget(Receiver(port, number, version))
+                if number not in self._deaf:
+                    forget(Receiver(port, number, version))
                 port.close()
+        self._deaf.discard(number)
 
     def close(self, forget: Callable[[Receiver], None]) -> None:
         """Close all ports."""
@@ -113,9 +111,9 @@ def joined(datagrams: Sequence[Udp]) -> Iterator[Udp]:
             yield alike[0]._replace(payload=b"".join([each.payload for each in alike[at : at + most]]), size=size)
 
 
-def _too_long(datagram: Udp, port: UdpPort, to: tuple[str, int], way: Way) -> Unsent:
+def _too_long(datagram: Udp, to: tuple[str, int], way: Way) -> Unsent:
     with suppress(OSError):
-        mtu, source = port.path(to, way)
+        mtu, source = path(datagram.family, to, way.source)
         return Unsent(datagram, mtu, _number(source))
     return Unsent(datagram)
 

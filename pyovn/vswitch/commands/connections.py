@@ -95,9 +95,9 @@ def show_statistics(switch: Switch, words: list[str], now: float) -> str:
 
 
 def python_conntrack(switch: Switch) -> Conntrack:
-    """For settings that only the Python datapath has."""
-    if switch.ofproto.datapath is not switch.userspace:
-        raise CommandRefused("only the Python datapath has this setting (Operation not supported)")
+    """For settings that the module does not have."""
+    if switch.ofproto.datapath is not switch.userspace and not switch.userspace.conntrack.is_followed:
+        raise CommandRefused("the openvswitch module does not have this setting (Operation not supported)")
     return switch.userspace.conntrack
 
 

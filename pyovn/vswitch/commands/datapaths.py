@@ -63,14 +63,10 @@ def show_dpif(switch: Switch, words: list[str], now: float) -> str:
 
 def _carrier(switch: Switch) -> Iterator[str]:
     """Whether the kernel or this process forwards established connections."""
-    shortcuts = switch.userspace.shortcuts
     if switch.ofproto.datapath is not switch.userspace:
         yield f"  fast path: in the kernel, by {switch.ofproto.datapath.description}"
-    elif shortcuts.has_kernel:
-        offloaded = sum(shortcut.number != 0 for shortcut in shortcuts.every)
-        yield f"  fast path: in the kernel, {offloaded} of {len(shortcuts.every)} shortcuts"
-    elif shortcuts.alone:
-        yield f"  fast path: none, {shortcuts.alone}"
+    elif switch.userspace.refusal:
+        yield f"  fast path: none, {switch.userspace.refusal}"
 
 
 def _port(switch: Switch, bridge: Bridge, port: BridgePort) -> str:

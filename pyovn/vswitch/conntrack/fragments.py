@@ -1,8 +1,5 @@
-"""Fragments in connection tracking: only the first one has ports, so all wait until their datagram is complete, and are then tracked
-together.
-
-They are not reassembled: each fragment is forwarded as it came. Overlapping fragments are dropped (RFC 5722).
-"""
+"""Fragments in connection tracking: only the first one has ports, so all wait until their datagram is complete, which then goes on as one
+packet. Overlapping fragments are dropped (RFC 5722)."""
 
 from __future__ import annotations
 
@@ -14,8 +11,8 @@ from typing import NamedTuple, TypeAlias
 from pyovn.machine import NEVER
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, fragment_header
+from pyovn.packet.fragmentation import reassemble
 from pyovn.packet.packet import Packet
-from pyovn.vswitch.datapath.actions import Ct, DpAction
 
 LIFE_S = 30.0
 """Maximum seconds until all fragments have arrived (RFC 8200, 4.5, allows twice that)."""
@@ -29,24 +26,30 @@ LONGEST = 0xFFFF
 KINDS = ("accepted", "completed", "expired", "too small", "overlapped", "purged")
 
 Datagram: TypeAlias = tuple[int, ...]
-"""Zone, source, destination, identification, and for IPv4 the protocol."""
+"""Zone, identification, source, destination, and for IPv4 the protocol."""
 
 
 class Part(NamedTuple):
-    """A fragment, its range in the datagram, and the operations that follow for it."""
+    """A fragment, and its range in the datagram."""
 
     start: int
     end: int
     is_last: bool
     packet: Packet
-    how: Ct
-    rest: tuple[DpAction, ...]
-    """The operations after connection tracking."""
 
     @property
     def version(self) -> int:
         """The IP version."""
-        return 4 if self.packet.flow[slot.ETH_TYPE] == ETH_IPV4 else 6
+        return version_of(self.packet)
+
+
+class Whole(NamedTuple):
+    """A reassembled datagram."""
+
+    frame: bytes
+    mru: int
+    """The length of its longest fragment."""
+    identification: int
 
 
 @dataclass(slots=True, eq=False)
@@ -73,17 +76,28 @@ class Fragments:
     """Counters by IP version and kind (see `KINDS`)."""
 
 
-def gather(fragments: Fragments, part: Part, now: float) -> list[Part]:
-    """Add a fragment; returns all fragments if the datagram is complete. Invalid fragments are dropped."""
+def version_of(packet: Packet) -> int:
+    """The IP version of a fragment."""
+    return 4 if packet.flow[slot.ETH_TYPE] == ETH_IPV4 else 6
+
+
+def gather(fragments: Fragments, packet: Packet, zone: int, now: float) -> Whole | None:
+    """Add a fragment, which must not be changed while it waits; returns its datagram if that is complete."""
+    datagram = _datagram_of(packet, zone)
+    packets = [part.packet for part in _add(fragments, datagram, _part_of(packet), now)]
+    if not packets or (frame := reassemble(packets)) is None:
+        return None
+    return Whole(frame, max(each.layers.end - each.layers.l3 for each in packets), datagram[1])
+
+
+def _add(fragments: Fragments, datagram: Datagram, part: Part, now: float) -> list[Part]:
+    """All fragments, if this was the last one missing. Invalid fragments are dropped."""
     size, version = part.end - part.start, part.version
-    if not fragments.enabled[version]:
-        return [part]
     if size <= 0 or part.end > LONGEST or (size % 8 and not part.is_last):
         return []
     if not part.is_last and part.packet.layers.end - part.packet.layers.l3 < fragments.least[version]:
         fragments.seen[version, "too small"] += 1
         return []
-    datagram = _datagram_of(part)
     expire(fragments, now)
     gathering = fragments.gatherings.setdefault(datagram, Gathering(now))
     parts = gathering.parts
@@ -114,7 +128,7 @@ def _has_room(parts: list[Part], place: int, part: Part) -> bool:
     return not parts or not (parts[-1].is_last if place == len(parts) else part.is_last)
 
 
-def part_of(packet: Packet, how: Ct, rest: tuple[DpAction, ...]) -> Part:
+def _part_of(packet: Packet) -> Part:
     """The range of a fragment in its datagram."""
     frame, layers = packet.frame, packet.layers
     if packet.flow[slot.ETH_TYPE] == ETH_IPV4:
@@ -124,17 +138,16 @@ def part_of(packet: Packet, how: Ct, rest: tuple[DpAction, ...]) -> Part:
         header = fragment_header(frame, layers)
         word = int.from_bytes(frame[header + 2 : header + 4], "big")
         start, more, payload = word & 0xFFF8, word & 1, header + 8
-    return Part(start, start + layers.end - payload, not more, packet, how, rest)
+    return Part(start, start + layers.end - payload, not more, packet)
 
 
-def _datagram_of(part: Part) -> Datagram:
-    packet, zone = part.packet, part.how.zone
+def _datagram_of(packet: Packet, zone: int) -> Datagram:
     flow, frame, layers = packet.flow, packet.frame, packet.layers
     if flow[slot.ETH_TYPE] == ETH_IPV4:
         ident = int.from_bytes(frame[layers.l3 + 4 : layers.l3 + 6], "big")
-        return zone, flow[slot.NW_SRC], flow[slot.NW_DST], ident, flow[slot.NW_PROTO]
+        return zone, ident, flow[slot.NW_SRC], flow[slot.NW_DST], flow[slot.NW_PROTO]
     header = fragment_header(frame, layers)
-    return zone, flow[slot.IPV6_SRC], flow[slot.IPV6_DST], int.from_bytes(frame[header + 4 : header + 8], "big")
+    return zone, int.from_bytes(frame[header + 4 : header + 8], "big"), flow[slot.IPV6_SRC], flow[slot.IPV6_DST]
 
 
 def expire(fragments: Fragments, now: float) -> float:

@@ -14,11 +14,11 @@ _ECHO = {
 }
 """ICMP requests and their replies, by protocol and type (RFC 792, RFC 4443)."""
 
-_QUERIES = {ICMP: (8, 13, 15, 17), ICMPV6: (128,)}
 _ERRORS = {ICMP: (3, 4, 5, 11, 12), ICMPV6: (1, 2, 3, 4)}
 
 
-WITH_PORTS = (TCP, UDP, SCTP)
+WITH_PORTS = {TCP: 20, UDP: 8, SCTP: 12}
+"""With the least size of their headers."""
 
 
 class Key(NamedTuple):
@@ -50,7 +50,7 @@ def key_of(flow: Flow, frame: bytes, layers: Layers, zone: int) -> Key | None:
         return None
     if protocol in WITH_PORTS:
         sport, dport = flow[slot.TP_SRC], flow[slot.TP_DST]
-        return Key(zone, family, protocol, src, dst, sport, dport) if sport and dport else None
+        return make_key((zone, family, protocol, src, dst, sport, dport)) if layers.end - layers.l4 >= WITH_PORTS[protocol] else None
     if protocol not in _ECHO:
         return Key(zone, family, protocol, src, dst, 0, 0)
     if flow[slot.TP_SRC] in _ECHO[protocol] and layers.end - layers.l4 >= 8:
@@ -65,11 +65,6 @@ def reversed_key(key: Key) -> Key:
     if protocol in _ECHO:
         return Key(zone, family, protocol, dst, src, sport, _ECHO[protocol][dport])
     return make_key((zone, family, protocol, dst, src, dport, sport))
-
-
-def begins(key: Key) -> bool:
-    """Whether a connection can begin with this packet; it cannot with an ICMP reply."""
-    return key.protocol not in _QUERIES or key.dport in _QUERIES[key.protocol]
 
 
 class Inner(NamedTuple):

@@ -5,147 +5,142 @@ ct_state bits are those of Open vSwitch.
 
 from __future__ import annotations
 
+from dataclasses import dataclass, field
+
+from pyovn.kernel_datapath import stages
 from pyovn.packet import slot
 from pyovn.packet.flow import ICMP, ICMPV6, TCP, Flow
 from pyovn.packet.packet import Packet
-from pyovn.vswitch.conntrack import fragments, nat, tcp, window
-from pyovn.vswitch.conntrack.entry import Conntrack, CtEntry, begin, find, note_packet, remove, write_marks
-from pyovn.vswitch.conntrack.fragments import Part
-from pyovn.vswitch.conntrack.key import Inner, Key, begins, key_of, quoted, reversed_key
-from pyovn.vswitch.conntrack.tcp import Update
-from pyovn.vswitch.datapath.actions import Ct, DpAction
+from pyovn.vswitch.conntrack import nat, window
+from pyovn.vswitch.conntrack.entry import NO_SEGMENT, Conntrack, CtEntry, advance, begin, find, read_segment, remove, write_marks
+from pyovn.vswitch.conntrack.key import Inner, Key, key_of, quoted, reversed_key
+from pyovn.vswitch.datapath.actions import Ct
 
 NEW, ESTABLISHED, RELATED, REPLY, INVALID, TRACKED, SNAT, DNAT = (1 << bit for bit in range(8))
 
 
-def track_fragment(tracker: Conntrack, packet: Packet, how: Ct, rest: tuple[DpAction, ...], now: float) -> list[Part]:
-    """Keep a fragment, with the `rest` of its actions, until its datagram is complete.
+@dataclass(slots=True, eq=False)
+class Visits:
+    """What the answers to a packet depended on. While that stays, the next packets with the same headers get the same answers."""
 
-    Returns all fragments if it is: they share the first one's ct_state and translation, and its `CommitError`.
-    """
-    parts = fragments.gather(tracker.fragments, fragments.part_of(packet, how, rest), now)
-    if not parts:
-        tracker.sweep_at = min(tracker.sweep_at, now + fragments.LIFE_S)
-        return []
-    first = parts[0].packet.flow
-    track(tracker, parts[0].packet, parts[0].how, now)
-    for part in parts[1:]:
-        for at in _TOLD:
-            part.packet.flow[at] = first[at]
-    return parts
+    found: list[tuple[CtEntry, bool, int]] = field(default_factory=list)
+    """Connections, each with whether the packet was a reply, and its `version` then."""
+    absent: list[Key] = field(default_factory=list)
+    is_unique: bool = False
+    """Whether they also depended on something else."""
 
 
-_TOLD = (slot.NW_SRC, slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST, *range(slot.CT_STATE, slot.CT_TP_DST + 1))
-
-
-def track(tracker: Conntrack, packet: Packet, how: Ct, now: float) -> CtEntry | None:
-    """Track a packet: set its ct fields, translate its addresses, and commit its connection if asked. Returns the connection that its own
-    headers belong to; `CommitError` if the packet must be dropped."""
-    return _stays_translated(tracker, packet, how, now) or _track(tracker, packet, how, now)
-
-
-def _track(tracker: Conntrack, packet: Packet, how: Ct, now: float) -> CtEntry | None:
-    frame, layers, flow = packet.frame, packet.layers, packet.flow
+def track(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visits | None = None) -> None:
+    """Track a packet: set its ct fields, translate its addresses, and commit its connection if asked. `CommitError` if the packet must be
+    dropped."""
+    flow, visits = packet.flow, visits or Visits()
+    if flow[slot.CT_STATE] & (SNAT | DNAT) and flow[slot.CT_ZONE] == how.zone and _stays_translated(tracker, packet, how, now, visits):
+        return
+    frame, layers = packet.frame, packet.layers
     forget(flow)
-    flow[slot.CT_ZONE] = how.zone
+    flow[slot.CT_STATE], flow[slot.CT_ZONE] = TRACKED | INVALID, how.zone
     key = key_of(flow, frame, layers, how.zone)
-    if key is None:
-        inner = quoted(flow, frame, layers, how.zone)
-        if inner is None or not _track_error(tracker, packet, inner, how=how, now=now):
-            flow[slot.CT_STATE] = TRACKED | INVALID
-        return None
-    connection = find(tracker, key, now)
-    if connection is not None and how.force and how.commit and key != connection.key:
+    if key is not None and (key.protocol != TCP or stages.are_valid(flow[slot.TCP_FLAGS])):
+        _track(tracker, packet, key, how, now=now, visits=visits)
+        return
+    visits.is_unique = True
+    if (inner := quoted(flow, frame, layers, how.zone)) is not None:
+        _track_error(tracker, packet, inner, how=how, now=now)
+
+
+def _track(tracker: Conntrack, packet: Packet, key: Key, how: Ct, *, now: float, visits: Visits) -> None:
+    flow, connection = packet.flow, find(tracker, key, now)
+    segment = read_segment(packet.frame, packet.layers.l4) if key.protocol == TCP else NO_SEGMENT
+    if connection is not None:
+        is_reply = key != connection.key
+        if is_reply and how.force and how.commit:
+            stage = stages.REOPEN
+        elif connection.windows is None or _fits(tracker, connection, packet, is_reply=is_reply):
+            stage = advance(tracker, connection, is_reply, segment, now)
+        else:
+            stage = stages.INVALID
+        visits.is_unique |= stage in _UNSTEADY or connection.windows is not None
+        if stage == stages.INVALID:
+            return
+        if stage != stages.REOPEN:
+            _tell(packet, key, connection, how, ESTABLISHED | REPLY * is_reply if connection.replied else NEW)
+            visits.found.append((connection, is_reply, connection.version))
+            return
         remove(tracker, connection)
-        connection = None
-    state = NEW
-    if connection is not None:
-        state, connection = _continue(tracker, connection, key, packet, now=now)
-    elif not _may_begin(key, flow):
-        state = INVALID
-    if connection is None and state == NEW and how.commit:
-        connection = begin(tracker, key, flow[slot.TCP_FLAGS], how.nat, now=now)
+    visits.absent.append(key)
+    if stages.first_stage(key.protocol, segment[2], key.dport) == stages.INVALID:
+        visits.is_unique |= key.protocol == TCP
+    elif not how.commit:
+        flow[slot.CT_STATE] = TRACKED | NEW
+        _describe(flow, key, None)
+    else:
+        connection = begin(tracker, key, segment[2], how.nat, now=now)
+        connection.acknowledged[0], visits.is_unique = segment[1], True
         if tracker.checks_sequence and key.protocol == TCP:
-            connection.windows = window.begin(window.read(frame, layers))
-    flow[slot.CT_STATE] = state | TRACKED
-    _describe(flow, key, connection)
-    if connection is not None:
-        if how.commit:
-            write_marks(tracker, connection, how)
-            flow[slot.CT_MARK], flow[slot.CT_LABEL] = connection.mark, connection.label
-        # As in Linux, only a commit translates a new packet.
-        # Load balancers with affinity drop the first one, and need its repetition as it was.
-        if how.nat is not None and not state & INVALID and (how.commit or state != NEW):
-            _translate(packet, key, connection)
-    return None if state & INVALID else connection
+            connection.windows = window.begin(window.read(packet.frame, packet.layers))
+        _tell(packet, key, connection, how, NEW)
 
 
-def _stays_translated(tracker: Conntrack, packet: Packet, how: Ct, now: float) -> CtEntry | None:
-    """The connection of a packet that this zone has translated before, which therefore matches neither direction's key.
+_UNSTEADY = frozenset((stages.INVALID, stages.REOPEN, stages.Stage.TCP_SYN_SENT))
+"""After any other stage, all valid segments without SYN continue the connection."""
+
+
+def _tell(packet: Packet, key: Key, connection: CtEntry, how: Ct, state: int) -> None:
+    """Set the fields of a packet that has a connection."""
+    packet.flow[slot.CT_STATE] = TRACKED | state
+    if how.commit:
+        write_marks(connection, how)
+    _describe(packet.flow, key, connection)
+    # As in Linux, only a commit translates a new packet.
+    # Load balancers with affinity drop the first one, and need its repetition as it was.
+    if how.nat is not None and (how.commit or state != NEW):
+        _translate(packet, key, connection)
+
+
+def _stays_translated(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visits) -> bool:
+    """Track a packet that this zone has translated before, which therefore matches neither direction's key. False if it has to be tracked
+    as it is.
 
     A connection is translated once, when it is committed; later requests have no effect.
     """
     flow = packet.flow
-    if not flow[slot.CT_STATE] & (SNAT | DNAT) or flow[slot.CT_ZONE] != how.zone:
-        return None
     # The packet looks like a reversed packet of the other direction. So the packet in an ICMP error looks like one of its own direction.
     key = key_of(flow, packet.frame, packet.layers, how.zone)
     inner = quoted(flow, packet.frame, packet.layers, how.zone) if key is None else None
     wanted = reversed_key(key) if key is not None else inner.key if inner is not None else None
-    connection = find(tracker, wanted, now) if wanted is not None else None
+    if wanted is None:
+        return False
+    connection = find(tracker, wanted, now)
     if connection is None:
-        return None
+        visits.absent.append(wanted)
+        return False
     if how.force and how.commit and wanted == connection.key:
         remove(tracker, connection)
-        return None
+        return False
     if how.commit:
-        write_marks(tracker, connection, how)
+        write_marks(connection, how)
     flow[slot.CT_MARK], flow[slot.CT_LABEL] = connection.mark, connection.label
-    return connection
+    visits.is_unique |= all(connection is not each for each, _, _ in visits.found)
+    return True
 
 
-def _may_begin(key: Key, flow: Flow) -> bool:
-    return begins(key) if key.protocol != TCP else tcp.may_begin(flow[slot.TCP_FLAGS])
-
-
-def _continue(tracker: Conntrack, connection: CtEntry, key: Key, packet: Packet, *, now: float) -> tuple[int, CtEntry | None]:
-    """The relation of a packet to an existing connection. If the packet begins a new connection, the old one is removed."""
-    reply = key == connection.answer and key != connection.key
-    after, update = None, None
-    if connection.progress is not None:
-        after, update = tcp.advance(connection.progress, packet.flow[slot.TCP_FLAGS], reply=reply)
-        if update is Update.AGAIN:
-            remove(tracker, connection)
-            return NEW, None
-        if update is Update.INVALID or (update is Update.VALID and not _fits(tracker, connection, packet, reply=reply)):
-            return INVALID, connection
-    note_packet(tracker, connection, after, reply, now)
-    return told_of(connection, update, reply=reply), connection
-
-
-def _fits(tracker: Conntrack, connection: CtEntry, packet: Packet, *, reply: bool) -> bool:
-    """Whether a TCP segment has valid sequence numbers; always true if they are not checked."""
+def _fits(tracker: Conntrack, connection: CtEntry, packet: Packet, *, is_reply: bool) -> bool:
+    """Whether a TCP segment has valid sequence numbers. A SYN that begins the connection anew may have any."""
+    segment = window.read(packet.frame, packet.layers)
+    is_anew = stages.next_tcp_stage(connection.stage, segment.flags, is_reply, True, True) == stages.REOPEN
     if not tracker.checks_sequence:
         connection.windows = None
-    if connection.windows is None or connection.progress is None:
-        return True
-    return window.takes(connection.windows, window.read(packet.frame, packet.layers), connection.progress, reply=reply)
+    return connection.windows is None or is_anew or window.takes(connection.windows, segment, connection.stage, reply=is_reply)
 
 
-def told_of(connection: CtEntry, update: Update | None, *, reply: bool) -> int:
-    """The ct_state of a packet of this connection; `update` is its effect on the TCP state."""
-    begins = update is Update.NEW if update is not None else not (reply or connection.replied)
-    return NEW if begins else ESTABLISHED | REPLY if reply else ESTABLISHED
-
-
-def _track_error(tracker: Conntrack, packet: Packet, inner: Inner, *, how: Ct, now: float) -> bool:
-    """Track an ICMP error as part of the connection of the packet that it contains; False if there is none."""
+def _track_error(tracker: Conntrack, packet: Packet, inner: Inner, *, how: Ct, now: float) -> None:
+    """Track an ICMP error as part of the connection of the packet that it contains, if there is one."""
     # The packet in the error has already left the tracker, so it looks like a reversed packet of the other direction.
     connection = find(tracker, reversed_key(inner.key), now)
     target = packet.flow[slot.NW_DST if inner.key.family == 4 else slot.IPV6_DST]
     # An ICMP error must be sent to the sender of the packet that it contains. Others are forged.
     if connection is None or target != inner.key.src:
-        return False
+        return
     came_back = reversed_key(inner.key)
     reply = came_back == connection.answer
     packet.flow[slot.CT_STATE] = TRACKED | RELATED | (REPLY if reply else 0)
@@ -161,7 +156,6 @@ def _track_error(tracker: Conntrack, packet: Packet, inner: Inner, *, how: Ct, n
         frame = packet.frame
         packet.frame = nat.rewrite_quote(frame, packet.layers, inner, original)
         flow[slot.CT_STATE] |= _nat_bits(connection, reply=reply)
-    return True
 
 
 def _describe(flow: Flow, key: Key, connection: CtEntry | None) -> None:

@@ -10,8 +10,8 @@ from dataclasses import dataclass, field
 from struct import Struct
 from typing import NamedTuple
 
+from pyovn.kernel_datapath.stages import ACK, FIN, RST, SYN, Stage
 from pyovn.packet.flow import Layers
-from pyovn.vswitch.conntrack.tcp import ACK, FIN, RST, SYN, Phase, Progress
 
 SLACK = 0xFFFF + 1500
 """By how many bytes an acknowledgement may differ from the expected range."""
@@ -21,6 +21,8 @@ UNHEARD = 1
 
 _HEADER = Struct(">4xIIBBH")
 _MAX_SCALE = 14
+_CLOSED = frozenset((Stage.TCP_CLOSE_WAIT, Stage.TCP_LAST_ACK, Stage.TCP_TIME_WAIT, Stage.TCP_CLOSE))
+"""The stages in which at least one end has closed."""
 
 
 class Segment(NamedTuple):
@@ -42,6 +44,7 @@ class End:
     high: int = UNHEARD
     window: int = 1
     scale: int | None = None
+    is_heard: bool = False
 
 
 @dataclass(slots=True)
@@ -81,19 +84,18 @@ def _scale(options: bytes) -> int | None:
 def begin(segment: Segment) -> Windows:
     """The state after the first segment of a connection."""
     low = segment.seq + segment.size & _LAST
-    first = End(low, low + 1 & _LAST, max(segment.window, 1), segment.scale)
+    first = End(low, low + 1 & _LAST, max(segment.window, 1), segment.scale, is_heard=True)
     if segment.flags & SYN:
         return Windows(first)
     first.window, first.scale = first.window << _MAX_SCALE, _MAX_SCALE
     return Windows(first, End(window=1 << _MAX_SCALE, scale=_MAX_SCALE), is_picked_up=True)
 
 
-def takes(windows: Windows, segment: Segment, before: Progress, *, reply: bool) -> bool:
+def takes(windows: Windows, segment: Segment, stage: int, *, reply: bool) -> bool:
     """Whether a segment is valid; updates the state if so."""
     sender, receiver = (windows.second, windows.first) if reply else (windows.first, windows.second)
-    sender_phase, receiver_phase = (before.second, before.first) if reply else (before.first, before.second)
     end = segment.seq + segment.size & _LAST
-    if sender_phase is Phase.CLOSED:
+    if not sender.is_heard:
         if not windows.is_picked_up:
             _agree_on_scale(sender, receiver, segment)
         sender.low = segment.seq
@@ -114,11 +116,11 @@ def takes(windows: Windows, segment: Segment, before: Progress, *, reply: bool) 
             receiver.high = ack + max(window, 1) & _LAST
     elif not (
         # An end that has not sent anything, or has closed, does not limit the other end much.
-        (receiver_phase is Phase.CLOSED or max(sender_phase, receiver_phase) >= Phase.FIN_ACKED)
+        (not receiver.is_heard or stage in _CLOSED)
         and _ahead(sender.high, end) >= -SLACK and _ahead(seq, sender.low) >= -SLACK
     ):  # fmt: skip
         return False
-    sender.window = max(sender.window, window)
+    sender.window, sender.is_heard = max(sender.window, window), True
     if _ahead(end, sender.low) > 0:
         sender.low = end
     return True

@@ -7,12 +7,13 @@ from typing import Any
 
 from pyovn.packet import slot
 from pyovn.packet.coalesce import coalesce
+from pyovn.packet.fragmentation import fragment
 from pyovn.packet.offload import Offload, is_cut_fine, is_of, whole_frames
 from pyovn.packet.packet import MPLS_TYPES, Packet
 from pyovn.packet.untold_offload import is_one_packet, left_open
+from pyovn.vswitch.conntrack import fragments
 from pyovn.vswitch.conntrack import table as conntrack
 from pyovn.vswitch.conntrack.entry import CommitError
-from pyovn.vswitch.conntrack.key import key_of
 from pyovn.vswitch.datapath import megaflow_cache
 from pyovn.vswitch.datapath.actions import (
     CheckPktLen,
@@ -36,15 +37,14 @@ from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.datapath.revalidator import revalidate
 from pyovn.vswitch.datapath.upcalls import new_megaflow, packet_out, reshape, to_userspace
 from pyovn.vswitch.effects import Datagram, Transmit, Unfinished
-from pyovn.vswitch.fastpath import carry, course
-from pyovn.vswitch.fastpath.headers import exact_key
-from pyovn.vswitch.fastpath.shortcut import Came, Trail
 from pyovn.vswitch.model import liveness
 from pyovn.vswitch.model.frozen_state import FROM_THE_START, fresh_state
 from pyovn.vswitch.model.meters import admits
+from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.tunnel import encap
 from pyovn.vswitch.tunnel.arrivals import Arrival, arrival_of
-from pyovn.vswitch.userspace.cached_forward import by_course, by_one_shortcut, by_shortcut, count_sent
+from pyovn.vswitch.userspace.exact_match import Trail
+from pyovn.vswitch.userspace.headers import exact_key
 from pyovn.vswitch.userspace.state import DatapathState, PortCache
 
 MAX_RECIRC_DEPTH = 32
@@ -69,10 +69,8 @@ def receive_frame(dp: DatapathState, interface: str, frame: bytes, now: float, o
         port.rx_dropped += 1
         return
     key = exact_key(frame)
-    shortcut = ingress.shortcuts.get(key)
-    if shortcut is not None and by_shortcut(dp, shortcut, frame, offload, now):
-        return
-    if ingress.courses and port.monitor is None and by_course(dp, ingress, key, frame, offload, now=now):
+    entry = ingress.entries.get(key)
+    if entry is not None and dp.cache.forward(dp.conntrack, entry, frame, offload, now):
         return
     packet = Packet(frame, 0, dp.ofproto.vlan_limit, offload)
     if offload is not None and not is_of(offload, frame, packet.flow[slot.NW_PROTO], packet.layers.l4):
@@ -84,7 +82,7 @@ def receive_frame(dp: DatapathState, interface: str, frame: bytes, now: float, o
     port.rx_bytes += len(frame)
     if port.monitor is not None and liveness.hear(dp.ofproto.liveness, port.monitor, frame, 0, now):
         return
-    _slow_path(dp, ingress, packet, Came(port, key, frame), now)
+    _by_megaflows(dp, ingress, packet, key, now)
 
 
 def receive_alike(dp: DatapathState, interface: str, frames: Sequence[bytes | Unfinished], now: float) -> int:
@@ -92,7 +90,7 @@ def receive_alike(dp: DatapathState, interface: str, frames: Sequence[bytes | Un
     ingress = dp.ports.get(interface)
     if ingress is None or ingress.port.is_deaf or ingress.port.policers:
         return 0
-    return by_one_shortcut(dp, ingress, frames, b"", now)
+    return dp.cache.forward_alike(dp.conntrack, ingress.entries, frames, b"", now)
 
 
 def receive_outgoing(dp: DatapathState, interface: str, frame: bytes, now: float) -> None:
@@ -129,7 +127,7 @@ def receive_datagram(dp: DatapathState, datagram: Datagram, now: float) -> None:
             receive_datagram(dp, datagram._replace(payload=payload[at : at + size], size=0), now)
         return
     frames = [payload[at + arrival.size : at + size] for at in starts]
-    done = by_one_shortcut(dp, dp.ports[arrival.port.name], frames, arrival.prefix, now)
+    done = dp.cache.forward_alike(dp.conntrack, dp.ports[arrival.port.name].entries, frames, arrival.prefix, now)
     for frame, offload in coalesce(frames[done:]):
         _receive_inner(dp, datagram, arrival, frame, offload, now=now)
 
@@ -144,13 +142,11 @@ def _receive_inner(dp: DatapathState, datagram: Datagram, arrival: Arrival, fram
     key = exact_key(frame) if arrival.is_steady else b""
     if key:
         key = arrival.prefix + key
-        shortcut = ingress.shortcuts.get(key)
-        if shortcut is not None and by_shortcut(dp, shortcut, frame, offload, now):
+        entry = ingress.entries.get(key)
+        if entry is not None and dp.cache.forward(dp.conntrack, entry, frame, offload, now):
             return
     if port.monitor is not None and liveness.hear(dp.ofproto.liveness, port.monitor, frame, got.key, now):
         port.rx_packets += 1
-        return
-    if ingress.courses and by_course(dp, ingress, key, frame, offload, now=now):
         return
     packet = Packet(frame, 0, dp.ofproto.vlan_limit, offload)
     if offload is not None and not is_of(offload, frame, packet.flow[slot.NW_PROTO], packet.layers.l4):
@@ -165,20 +161,18 @@ def _receive_inner(dp: DatapathState, datagram: Datagram, arrival: Arrival, fram
         return
     port.rx_packets += 1
     port.rx_bytes += len(frame)
-    _slow_path(dp, ingress, packet, Came(port, key, frame, arrival), now)
+    _by_megaflows(dp, ingress, packet, key, now)
 
 
-def _slow_path(dp: DatapathState, ingress: PortCache, packet: Packet, came: Came, now: float) -> None:
-    """Run a packet through the pipeline; packets like it get a shortcut or a course if possible."""
-    dp.trail = trail = Trail()
+def _by_megaflows(dp: DatapathState, ingress: PortCache, packet: Packet, key: bytes, now: float) -> None:
+    """Follow a packet's megaflows. If it has an `exact_key`, those like it may get an entry of the cache."""
+    trail = dp.trail = Trail(packet.frame) if key else None
     enter(dp, ingress.point, packet, now)
     dp.trail = None
-    carry.sweep(dp)
-    if trail.is_refused or not all(map(dp.ofproto.changes.every.__contains__, trail.megaflows)):
-        return
-    if came.key and trail.sent:
-        carry.offer(dp, came, trail, now)
-    course.learn(dp.shortcuts, ingress.courses, came, trail)
+    if dp.ofproto.changes.invalidated:
+        revalidate(dp.ofproto)
+    if trail is not None and trail.sent and (entry := dp.cache.entry_for(dp.conntrack, ingress.port, trail)) is not None:
+        dp.cache.keep(ingress.entries, key, entry)
 
 
 def enter(dp: DatapathState, point: RecircPoint, packet: Packet, now: float, depth: int = 0) -> None:
@@ -200,35 +194,13 @@ def enter(dp: DatapathState, point: RecircPoint, packet: Packet, now: float, dep
     if megaflow.learning:
         learn(ofproto, megaflow, now)
     if dp.trail is not None:
-        dp.trail.megaflows.append(megaflow)
-        dp.trail.lengths.append(packet.length)
+        dp.trail.passes.append((megaflow, packet.length - len(dp.trail.received)))
     execute(dp, packet, megaflow.actions, now, depth)
 
 
 def execute(dp: DatapathState, packet: Packet, actions: Sequence[DpAction], now: float, depth: int = 0) -> None:
-    """Carry out the actions of a megaflow, up to a commit that fails."""
-    if dp.trail is not None:
-        dp.trail.actions += actions
-    try:
-        if packet.flow[slot.NW_FRAG]:
-            _execute_fragment(dp, packet, actions, now, depth)
-            return
-        for action in actions:
-            if not _EXECUTE[type(action)](dp, packet, action, now, depth):
-                return
-    except CommitError:
-        if dp.trail is not None:
-            dp.trail.is_refused = True
-
-
-def _execute_fragment(dp: DatapathState, packet: Packet, actions: Sequence[DpAction], now: float, depth: int) -> None:
-    """Carry out a megaflow's actions on a fragment, which waits for the others before connection tracking."""
-    for number, action in enumerate(actions, 1):
-        if isinstance(action, Ct):
-            for part in conntrack.track_fragment(dp.conntrack, packet, action, tuple(actions[number:]), now):
-                _leave_tracker(dp, part.packet, part.how, now, depth)
-                _execute_fragment(dp, part.packet, part.rest, now, depth)
-            return
+    """Carry out the actions of a megaflow, up to one that drops the packet."""
+    for action in actions:
         if not _EXECUTE[type(action)](dp, packet, action, now, depth):
             return
 
@@ -245,20 +217,30 @@ def _output(dp: DatapathState, packet: Packet, action: Output, now: float, depth
     port, frame, offload = action.port, packet.frame, packet.offload
     if dp.trail is not None:
         dp.trail.sent, dp.trail.is_open = frame, offload is not None
-    if action.max_len or (offload is not None and packet.flow[slot.ETH_TYPE] in MPLS_TYPES):
+    if action.max_len or packet.reassembled or (offload is not None and packet.flow[slot.ETH_TYPE] in MPLS_TYPES):
         # The kernel does not segment frames with MPLS labels.
-        for whole in packet.whole_frames():
+        for whole in _frames_of(packet):
             part = whole[: action.max_len or None]
-            count_sent(port, part)
+            _count_sent(port, part)
             dp.ofproto.effects.append(Transmit(port.name, part, queue=action.queue))
         return True
-    count_sent(port, frame)
+    _count_sent(port, frame)
     dp.ofproto.effects.append(Transmit(port.name, frame, offload, action.queue))
     return True
 
 
+def _count_sent(port: BridgePort, frame: bytes) -> None:
+    port.tx_packets += 1
+    port.tx_bytes += len(frame)
+
+
+def _frames_of(packet: Packet) -> list[bytes]:
+    """What goes on the wire: segments, or fragments as long as those that the packet was made of."""
+    return fragment(packet, *packet.reassembled) if packet.reassembled and packet.layers.l4 >= 0 else packet.whole_frames()
+
+
 def _tunnel_output(dp: DatapathState, packet: Packet, action: TunnelOutput, now: float, depth: int) -> bool:
-    frame, frames = packet.frame, packet.whole_frames()
+    frame, frames = packet.frame, _frames_of(packet)
     if dp.trail is not None:
         dp.trail.sent, dp.trail.is_open = frame, packet.offload is not None
     dp.ofproto.effects.extend(encap.datagrams(action, [each[: action.max_len] for each in frames] if action.max_len else frames, now))
@@ -271,22 +253,32 @@ def _clone(dp: DatapathState, packet: Packet, action: Clone, now: float, depth: 
 
 
 def _ct(dp: DatapathState, packet: Packet, action: Ct, now: float, depth: int) -> bool:
-    connection = conntrack.track(dp.conntrack, packet, action, now)
-    if dp.trail is not None:
-        dp.trail.connections.append((connection, None if connection is None else connection.state))
-        flow = packet.flow
-        if connection is None:
-            dp.trail.unknown.append(key_of(flow, packet.frame, packet.layers, action.zone))
-        dp.trail.tracks.append((action, (flow[slot.CT_STATE], flow[slot.CT_MARK], flow[slot.CT_LABEL])))
-    _leave_tracker(dp, packet, action, now, depth)
-    return True
-
-
-def _leave_tracker(dp: DatapathState, packet: Packet, action: Ct, now: float, depth: int) -> None:
+    if packet.flow[slot.NW_FRAG] and not _reassemble(dp, packet, action.zone, now):
+        return False
+    try:
+        conntrack.track(dp.conntrack, packet, action, now, None if dp.trail is None else dp.trail.visits)
+    except CommitError:
+        if dp.trail is not None:
+            dp.trail.visits.is_unique = True
+        return False
     if action.then is not None:
         enter(dp, action.then, packet if action.last else packet.copy(), now, depth + 1)
     if not action.last:
         conntrack.forget(packet.flow)
+    return True
+
+
+def _reassemble(dp: DatapathState, packet: Packet, zone: int, now: float) -> bool:
+    """As in Linux, the fragment that completes a datagram becomes the whole of it, and goes on. False for the others."""
+    tracker = dp.conntrack
+    if not tracker.fragments.enabled[fragments.version_of(packet)]:
+        return True
+    whole = fragments.gather(tracker.fragments, packet.copy(), zone, now)
+    if whole is None:
+        tracker.sweep_at = min(tracker.sweep_at, now + fragments.LIFE_S)
+        return False
+    packet.frame, packet.reassembled = whole.frame, (whole.mru, whole.identification)
+    return True
 
 
 def _ct_clear(dp: DatapathState, packet: Packet, action: CtClear, now: float, depth: int) -> bool:
@@ -295,10 +287,10 @@ def _ct_clear(dp: DatapathState, packet: Packet, action: CtClear, now: float, de
 
 
 def _check_pkt_len(dp: DatapathState, packet: Packet, action: CheckPktLen, now: float, depth: int) -> bool:
-    # As in Open vSwitch, the length is that of the IP packet with its Ethernet header; for a long frame, that of its segments.
-    is_longer = packet.longest > action.length
+    # As in Open vSwitch, the length is that of the IP packet with its Ethernet header; or that of its longest segment or fragment.
+    is_longer = (packet.layers.l3 + packet.reassembled[0] if packet.reassembled else packet.longest) > action.length
     if dp.trail is not None:
-        dp.trail.is_longer |= is_longer
+        dp.trail.visits.is_unique |= is_longer
     enter(dp, action.longer if is_longer else action.other, packet.copy(), now, depth + 1)
     return True
 

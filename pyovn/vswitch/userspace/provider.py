@@ -6,26 +6,25 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from pyovn.kernel_datapath.stages import Stage, timeouts_of
 from pyovn.openflow.message import CtFlush
 from pyovn.packet import slot
 from pyovn.packet.packet import Packet
 from pyovn.vswitch.conntrack import entry
-from pyovn.vswitch.conntrack.entry import SILENCE_S, CtEntry
+from pyovn.vswitch.conntrack.entry import CtEntry
 from pyovn.vswitch.conntrack.selection import matches
-from pyovn.vswitch.conntrack.tcp import Phase
 from pyovn.vswitch.datapath.actions import DpAction
 from pyovn.vswitch.datapath.interface import Connection, DpPacket, Usage, ZoneLimit
 from pyovn.vswitch.datapath.megaflow import Megaflow
 from pyovn.vswitch.effects import CloseUdp, OpenUdp
-from pyovn.vswitch.fastpath import carry
-from pyovn.vswitch.fastpath.shortcut import drop, drop_chain
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.userspace import forward
 from pyovn.vswitch.userspace.state import DatapathState, PortCache
 
-_TCP_STATES = {
-    Phase.CLOSED: "CLOSED", Phase.SYN_SENT: "SYN_SENT", Phase.ESTABLISHED: "ESTABLISHED", Phase.FIN_SENT: "CLOSING",
-    Phase.FIN_ACKED: "FIN_WAIT_2", Phase.RESET: "TIME_WAIT",
+_TCP_STATES: dict[int, str] = {
+    Stage.TCP_SYN_SENT: "SYN_SENT", Stage.TCP_SYN_RECV: "SYN_RECV", Stage.TCP_ESTABLISHED: "ESTABLISHED", Stage.TCP_UNACK: "ESTABLISHED",
+    Stage.TCP_FIN_WAIT: "FIN_WAIT_1", Stage.TCP_CLOSE_WAIT: "CLOSE_WAIT", Stage.TCP_LAST_ACK: "LAST_ACK", Stage.TCP_TIME_WAIT: "TIME_WAIT",
+    Stage.TCP_CLOSE: "CLOSING",
 }  # fmt: skip
 
 
@@ -34,6 +33,8 @@ class UserspaceDatapath(DatapathState):
     """See `Datapath`. It counts and learns for each packet, so it reports no usage."""
 
     description: str = "Python"
+    refusal: str = ""
+    """Why a host has no datapath in the kernel."""
     first_id: int = 0
     udp_ports: Counter[int] = field(default_factory=Counter)
     """The number of tunnels by their UDP port."""
@@ -45,7 +46,7 @@ class UserspaceDatapath(DatapathState):
 
     def add_port(self, port: BridgePort) -> None:
         """See `Datapath`."""
-        self.ports[port.name] = PortCache(port, self.ofproto.ingress_ports[port.name].point, self.shortcuts.by_port.setdefault(port, {}))
+        self.ports[port.name] = PortCache(port, self.ofproto.ingress_ports[port.name].point)
         if port.tunnel is not None:
             self.arrivals.clear()
             self.udp_ports[port.tunnel.port] += 1
@@ -54,9 +55,7 @@ class UserspaceDatapath(DatapathState):
 
     def remove_port(self, port: BridgePort) -> None:
         """See `Datapath`."""
-        for shortcut in tuple(self.ports.pop(port.name).shortcuts.values()):
-            drop(self.shortcuts, shortcut)
-        del self.shortcuts.by_port[port]
+        del self.ports[port.name]
         if port.tunnel is not None:
             self.arrivals.clear()
             self.udp_ports[port.tunnel.port] -= 1
@@ -74,20 +73,13 @@ class UserspaceDatapath(DatapathState):
         return self.delete([old for old, _ in changes])
 
     def delete(self, megaflows: Sequence[Megaflow]) -> Iterable[Usage]:
-        """Remove the shortcuts that were made of them."""
-        for megaflow in megaflows:
-            for chain in tuple(megaflow.handle or ()):
-                drop_chain(self.shortcuts, chain)
-        carry.settle(self)
+        """See `Datapath`."""
+        self.cache.forget(megaflows)
         return ()
 
     def dump(self, now: float) -> Iterator[Usage | None]:
-        """Add the packets of shortcuts to their megaflows."""
-        rules = (rule for bridge in self.ofproto.bridges.values() for rule in bridge.timed)
-        if now >= self.ofproto.rules_at and any(0 < rule.idle_timeout < 3 and now >= rule.expires for rule in rules):
-            # The kernel's counters are up to a second old, which is too much for these.
-            carry.collect_all(self, now)
-        carry.settle(self)
+        """Add the packets of the cache to their megaflows."""
+        self.cache.turn(now)
         return iter(())
 
     def execute(self, packet: DpPacket, actions: Sequence[DpAction], now: float) -> bool:
@@ -98,14 +90,12 @@ class UserspaceDatapath(DatapathState):
         return True
 
     def tick(self, now: float) -> None:
-        """Remove idle shortcuts and expired connections."""
-        carry.tick(self, now)
+        """Remove expired connections."""
         entry.tick(self.conntrack, now)
-        carry.sweep(self)
 
     def due(self) -> float:
         """When `tick` is needed next."""
-        return min(self.shortcuts.look_at, self.conntrack.sweep_at)
+        return self.conntrack.sweep_at
 
 
 class UserspaceConnections:
@@ -116,12 +106,11 @@ class UserspaceConnections:
 
     def dump(self, zone: int | None, now: float) -> Iterable[Connection]:
         """See `Connections`."""
-        return [_connection(each, now) for each in entry.connections(self._tracker) if zone in (None, each.key.zone)]
+        return [describe(each, now) for each in entry.connections(self._tracker) if zone in (None, each.key.zone) and each.expires > now]
 
     def flush(self, request: CtFlush) -> None:
         """See `Connections`."""
-        if request.zone is None or request.zone in self._tracker.zone_counts:
-            entry.flush(self._tracker, lambda each: matches(request, each.key, each.answer, each.mark, each.label))
+        entry.flush(self._tracker, lambda each: matches(request, each.key, each.answer, each.mark, each.label), request.zone)
 
     def limits(self, zones: Sequence[int]) -> tuple[int, list[ZoneLimit]]:
         """See `Connections`."""
@@ -139,11 +128,10 @@ class UserspaceConnections:
 
     def set_timeouts(self, policies: Mapping[int, Mapping[str, int]]) -> None:
         """See `Connections`."""
-        self._tracker.policies = {zone: {**SILENCE_S, **policy} for zone, policy in policies.items()}
+        self._tracker.policies = {zone: timeouts_of(policy) for zone, policy in policies.items()}
 
 
-def _connection(connection: CtEntry, now: float) -> Connection:
-    progress = connection.progress
-    phases = () if progress is None else (max(progress.first, progress.second), progress.first, progress.second)
-    states = tuple(_TCP_STATES[phase] for phase in phases)
+def describe(connection: CtEntry, now: float) -> Connection:
+    """A connection as the interface has it."""
+    states = (_TCP_STATES[connection.stage],) * 3 if connection.stage in _TCP_STATES else ()
     return Connection(connection.key, connection.answer, connection.mark, connection.label, connection.expires - now, states)

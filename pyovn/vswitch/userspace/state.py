@@ -6,13 +6,11 @@ from dataclasses import dataclass, field
 
 from pyovn.vswitch.conntrack.entry import Conntrack
 from pyovn.vswitch.datapath.recirc import RecircPoint
-from pyovn.vswitch.fastpath.course import Courses
-from pyovn.vswitch.fastpath.openings import Openings
-from pyovn.vswitch.fastpath.shortcut import Shortcut, Shortcuts, Trail
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.ofproto import Ofproto, tunnels_from
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.tunnel.arrivals import Arrival
+from pyovn.vswitch.userspace.exact_match import Entry, ExactMatchCache, Trail
 
 
 @dataclass(slots=True, eq=False)
@@ -21,25 +19,25 @@ class PortCache:
 
     port: BridgePort
     point: RecircPoint
-    shortcuts: dict[bytes, Shortcut]
+    entries: dict[bytes, Entry] = field(default_factory=dict)
     """By `exact_key`."""
-    courses: Courses = field(default_factory=dict)
-    """For packets without a shortcut."""
 
 
 @dataclass(eq=False)
 class DatapathState:
-    """Connections, and the caches in front of the megaflows."""
+    """Connections, and the cache in front of the megaflows."""
 
     ofproto: Ofproto
     conntrack: Conntrack = field(default_factory=Conntrack)
     ports: dict[str, PortCache] = field(default_factory=dict)
-    shortcuts: Shortcuts = field(default_factory=Shortcuts)
-    openings: Openings = field(default_factory=Openings)
+    cache: ExactMatchCache = field(init=False)
     trail: Trail | None = None
-    """The trail of the current packet, if it may become a shortcut."""
+    """The trail of the current packet, if it may get an entry of the cache."""
     arrivals: dict[tuple[object, ...], Arrival] = field(default_factory=dict)
     """Cached tunnel ports for datagrams."""
+
+    def __post_init__(self) -> None:
+        self.cache = ExactMatchCache(self.ofproto)
 
     def tunnels_from(self, remote: int) -> list[tuple[Bridge, BridgePort]]:
         """The tunnel ports that may receive datagrams from an address."""

@@ -14,6 +14,7 @@ from pyovn.vswitch.conntrack.entry import CommitError, Conntrack
 from pyovn.vswitch.conntrack.table import DNAT, ESTABLISHED, INVALID, NEW, RELATED, REPLY, SNAT, TRACKED
 from pyovn.vswitch.datapath.actions import Ct, Nat
 from tests.vswitch.board import address, icmp, ipv4, tcp, udp
+from tests.vswitch.conntrack import frames
 
 A, B, C = "10.0.0.1", "10.0.0.2", "192.0.2.9"
 FIN, SYN, RST, ACK = 1, 2, 4, 16
@@ -48,37 +49,49 @@ def answer(flags: int) -> bytes:
     return tcp(B, A, 80, 1000, flags)
 
 
+HANDSHAKE = [Step(segment(SYN), "new"), Step(answer(SYN | ACK), "est rpl"), Step(segment(ACK), "est")]
 SEQUENCES: dict[str, list[Step]] = {
     "udp": [Step(OUT, "new"), Step(OUT, "new"), Step(BACK, "est rpl"), Step(OUT, "est"), Step(BACK, "est rpl")],
     "nothing is remembered without a commit": [Step(OUT, "new", commit=False), Step(BACK, "new", commit=False)],
-    "an unanswered connection ends": [Step(OUT, "new"), Step(BACK, "new", at=60.0)],
+    "an unanswered connection ends": [Step(OUT, "new"), Step(BACK, "new", at=30.0)],
     "an answered one is kept by each packet": [
-        Step(OUT, "new"), Step(BACK, "est rpl", at=1.0), Step(OUT, "est", at=30.0), Step(OUT, "est", at=59.0), Step(OUT, "new", at=90.0),
+        Step(OUT, "new"), Step(BACK, "est rpl", at=1.0), Step(OUT, "est", at=30.0), Step(OUT, "est", at=149.0), Step(OUT, "new", at=269.0),
     ],
+    "a query and its answer are no stream": [Step(OUT, "new"), Step(BACK, "est rpl", at=1.0), Step(BACK, "new", at=31.0)],
+    "other protocols stay for ten minutes": [Step(TUNNEL, "new"), Step(TUNNEL_BACK, "est rpl", at=599.0), Step(TUNNEL, "new", at=1199.0)],
     "ping": [Step(PING, "new"), Step(PONG, "est rpl"), Step(PING, "est")],
     "an answer begins nothing": [Step(PONG, "inv")],
     "tcp": [
         Step(segment(SYN), "new"), Step(answer(SYN | ACK), "est rpl"), Step(segment(ACK), "est"), Step(answer(ACK), "est rpl"),
         Step(segment(FIN | ACK), "est"), Step(answer(FIN | ACK), "est rpl"), Step(segment(ACK), "est"),
     ],
-    "a connection stays for a day": [
-        Step(segment(SYN), "new"), Step(answer(SYN | ACK), "est rpl"), Step(segment(ACK), "est"), Step(answer(ACK), "est rpl", at=80000.0),
+    "a connection stays for five days": [
+        Step(segment(SYN), "new"), Step(answer(SYN | ACK), "est rpl"), Step(segment(ACK), "est"), Step(answer(ACK), "est rpl", at=431000.0),
     ],
     "addresses are used again": [
         Step(segment(SYN), "new"), Step(answer(SYN | ACK), "est rpl"), Step(segment(FIN | ACK), "est"),
         Step(answer(FIN | ACK), "est rpl"), Step(segment(ACK), "est"), Step(segment(SYN), "new"),
     ],
     "a reset ends it soon": [
-        Step(segment(SYN), "new"), Step(answer(RST | ACK), "est rpl"), Step(segment(ACK), "new", at=30.0),
+        Step(segment(SYN), "new"), Step(answer(RST | ACK), "est rpl"), Step(segment(ACK), "new", at=10.0),
     ],
     "picked up in the middle": [Step(segment(ACK), "new"), Step(answer(ACK), "est rpl")],
-    "a beginning is said again": [Step(segment(SYN), "new"), Step(segment(SYN), "new"), Step(segment(ACK), "est")],
-    "both begin": [Step(segment(SYN), "new"), Step(answer(SYN), "new"), Step(segment(SYN | ACK), "est"), Step(answer(ACK), "est rpl")],
+    "a beginning is said again": [Step(segment(SYN), "new"), Step(segment(SYN), "new"), Step(segment(ACK), "inv")],
+    "both begin": [Step(segment(SYN), "new"), Step(answer(SYN), "est rpl"), Step(segment(SYN | ACK), "est")],
     "an answer to a SYN nobody saw": [Step(answer(SYN | ACK), "inv")],
     "impossible flags": [Step(segment(SYN | FIN), "inv"), Step(segment(0), "inv")],
     "a protocol without ports": [Step(TUNNEL, "new"), Step(ipv4(B, A, 50, b""), "new"), Step(TUNNEL_BACK, "est rpl"), Step(TUNNEL, "est")],
     "not IP": [Step(b"\2" * 12 + b"\x08\x06" + bytes(28), "inv")],
-    "a port is missing": [Step(udp(A, B, 0, 53), "inv")],
+    "port 0": [Step(udp(A, B, 0, 53), "new")],
+    "a stray reset is forgotten": [
+        *HANDSHAKE, Step(frames.tcp(4, 2, 1, (80, 1000), RST, seq=999), "est rpl"), Step(answer(ACK), "est rpl", at=200.0),
+        Step(segment(ACK), "est", at=9000.0),
+    ],
+    "a reset with the right number is not": [*HANDSHAKE, Step(answer(RST), "est rpl"), Step(segment(ACK), "new", at=10.0)],
+    "a handshake after a half close": [
+        *HANDSHAKE, Step(segment(FIN | ACK), "est"), Step(answer(ACK), "est rpl"), Step(segment(SYN), "est"), *HANDSHAKE[1:],
+        Step(answer(ACK), "est rpl", at=9000.0),
+    ],
 }  # fmt: skip
 
 
@@ -129,9 +142,7 @@ def test_translation(want: Nat, out: tuple[str, int, str, int], reply: bytes, ba
     assert returned.flow[slot.CT_NW_SRC] == number(A) and returned.flow[slot.CT_TP_DST] == 53
 
 
-@pytest.mark.parametrize(
-    "want", [Nat("src", number(C)), Nat("dst", number(C)), Nat("src", number(C), 0, 4000, 4010)]
-)
+@pytest.mark.parametrize("want", [Nat("src", number(C)), Nat("dst", number(C)), Nat("src", number(C), 0, 4000, 4010)])
 def test_a_protocol_without_ports_has_its_addresses_translated_and_nothing_else(want: Nat) -> None:
     tracker = Conntrack()
     out = pass_through(tracker, TUNNEL, want).frame
@@ -214,6 +225,17 @@ def test_silence_is_swept() -> None:
     assert len(list(entry.connections(tracker))) == 1
     entry.tick(tracker, 70.0)
     assert not tracker.by_key and tracker.sweep_at == float("inf")
+
+
+def test_a_sweep_takes_several_turns(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(entry, "SWEPT_AT_ONCE", 4)
+    tracker, left = Conntrack(), []
+    for port in range(10):
+        ct.track(tracker, Packet(udp(A, B, 1000 + port, 53)), Ct(port % 3, True), 0.0)
+    while tracker.sweep_at <= 70.0:
+        entry.tick(tracker, 70.0)
+        left.append(sum(tracker.zone_counts.values()))
+    assert left == [6, 2, 0]
 
 
 @pytest.mark.parametrize("frame", [OUT, segment(SYN), PING, icmp(C, A, 3, 3, bytes(4) + OUT[14:42])])

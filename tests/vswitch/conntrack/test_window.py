@@ -52,7 +52,7 @@ def test_what_does_not_fit_is_invalid(family: int, what: str) -> None:
     tracker = connected(family, checks_sequence=True)
     assert say(tracker, wrong) & INVALID
     (connection,) = connections(tracker)
-    assert connection.silence_s == 86400
+    assert connection.expires == 432000
     assert say(tracker, tcp(family, 1, 2, PORTS, ACK, seq=NEXT, ack=THEIRS + 1, size=1000)) & ESTABLISHED
     assert say(tracker, tcp(family, 1, 2, PORTS, RST, seq=NEXT + 1000, ack=0)) & ESTABLISHED
     assert say(connected(family), wrong) & ESTABLISHED

@@ -7,12 +7,12 @@ import pytest
 from pyovn.packet.offload import Offload
 from pyovn.runtime.switch.tunnel_sockets import joined
 from pyovn.vswitch.effects import Datagram, Udp, Unfinished
-from pyovn.vswitch.fastpath.headers import exact_key
 from pyovn.vswitch.tunnel.encap import encode_geneve
+from pyovn.vswitch.userspace.headers import exact_key
 from tests.packet.test_offload import unfinished as left_to_hardware
 from tests.vswitch.board import make_board, parse_rule, udp
 from tests.vswitch.conntrack import frames as samples
-from tests.vswitch.fastpath.test_shortcuts import counters
+from tests.vswitch.userspace.test_exact_match import counters
 
 REMOTE = 0xC0000202
 
@@ -38,7 +38,7 @@ def random_burst(random, lengths):
 def test_bursts_change_nothing(actions):
     random, together = Random(1), 0
     warm, cold = pair = [make_board("p1", "p2", ("p3", "geneve", {"remote_ip": "192.0.2.2"})) for _ in range(2)]
-    cold.switch.userspace.shortcuts.limit = 0
+    cold.switch.userspace.cache.is_enabled = False
     for board in pair:
         board.ask(parse_rule(f"udp,tp_dst=53 actions={actions.format(**board.numbers())}"))
     for _ in range(30):

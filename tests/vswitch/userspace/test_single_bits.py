@@ -4,8 +4,8 @@ import pytest
 
 from tests.vswitch.board import parse_rule
 from tests.vswitch.conntrack.frames import tcp, udp
-from tests.vswitch.fastpath.test_courses import FIREWALL, beginning, tracked
-from tests.vswitch.fastpath.test_shortcuts import make_pair
+from tests.vswitch.userspace.test_exact_match import make_pair
+from tests.vswitch.userspace.test_firewalls import FIREWALL, beginning, tracked
 
 PORTS, BACK = (1000, 80), (80, 1000)
 SYN, ACK = 2, 16
@@ -28,7 +28,7 @@ def test_no_bit_is_left_out(family, protocol):
     size = len(talk[0][1])
     for step in (*talk, *talk[-2:], *talk[-2:]):
         assert warm.send(*step) == cold.send(*step) != []
-    assert warm.switch.userspace.shortcuts.every
+    assert warm.switch.userspace.ports["p1"].entries
     for at in range(8 * size):
         port, frame = talk[-1 - at % 2]
         turned = bytearray(frame)

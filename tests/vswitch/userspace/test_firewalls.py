@@ -1,4 +1,4 @@
-"""Whatever goes by a course must come out as it would by the tables, and leave the same connections, whoever begins or ends them."""
+"""Connections through two stateful firewalls must come out of the exact-match cache as by the megaflows, and leave the same entries."""
 
 from random import Random
 
@@ -6,9 +6,9 @@ import pytest
 
 from pyovn.vswitch.conntrack.entry import connections
 from pyovn.vswitch.datapath.revalidator import refresh
-from pyovn.vswitch.fastpath.course import MAX_MASKS
+from pyovn.vswitch.userspace import exact_match, forward
 from tests.vswitch.board import Board, ipv6, make_board, parse_rule, tcp, udp
-from tests.vswitch.fastpath.test_shortcuts import counters, make_pair
+from tests.vswitch.userspace.test_exact_match import counters, make_pair
 
 ACK, SYN, SYN_ACK, FIN_ACK, RST = 0x10, 0x02, 0x12, 0x11, 0x04
 FLAGS = (SYN, SYN, SYN_ACK, SYN_ACK, ACK, ACK, ACK, FIN_ACK, RST, 0)
@@ -68,12 +68,11 @@ def tracked(board: Board) -> list[tuple[object, ...]]:
     """All connections with everything that is known of them."""
     refresh(board.switch.ofproto, board.now)
     found = connections(board.switch.userspace.conntrack)
-    return sorted((each.key, each.answer, each.replied, each.mark, each.label, each.expires, str(each.progress and each.progress.first),
-                   str(each.progress and each.progress.second)) for each in found)  # fmt: skip
+    return sorted((each.key, each.answer, each.replied, each.mark, each.label, each.expires, each.stage) for each in found)
 
 
 @pytest.mark.parametrize("seed", range(60))
-def test_courses_change_nothing(seed):
+def test_the_cache_changes_nothing(seed):
     random = Random(seed)
     pair = make_pair()
     for board in pair:
@@ -95,30 +94,14 @@ def test_courses_change_nothing(seed):
     assert tracked(pair[0]) == tracked(pair[1])
 
 
-def test_whoever_begins_like_others_asks_no_table():
-    board = make_board("p1", "p2", "p3")
+def test_only_the_handshake_passes_the_megaflows(monkeypatch):
+    board, passed, enter = make_board("p1", "p2", "p3"), [], forward._by_megaflows
     board.ask(*(parse_rule(rule) for rule in (*FIREWALL, *beginning())))
-    ofproto = board.switch.ofproto
-    for client in range(1000, 1003):
-        asked = ofproto.hits + ofproto.misses
-        for port, (src, dst), ports, flags in (
-            ("p1", (1, 2), (client, 443), SYN), ("p2", (2, 1), (443, client), SYN_ACK), ("p1", (1, 2), (client, 443), ACK),
-            ("p1", (1, 2), (client, 443), FIN_ACK), ("p2", (2, 1), (443, client), FIN_ACK), ("p1", (1, 2), (client, 443), ACK),
-        ):  # fmt: skip
-            assert len(board.send(port, tcp(HOSTS[src], HOSTS[dst], *ports, flags))) == 1
-        if client > 1000:
-            assert ofproto.hits + ofproto.misses == asked
-
-
-def test_courses_of_earlier_flows_do_not_add_up():
-    board = make_board("p1", "p2", "p3")
-    board.ask(*(parse_rule(rule) for rule in (*FIREWALL, *beginning())))
-    for bits in range(1, 33):
-        for port in ("tp_src", "tp_dst"):
-            mask = 0xFFFF << 16 - bits & 0xFFFF if bits <= 16 else 1 << bits - 17
-            board.ask(parse_rule(f"table=1,priority=20,tcp,{port}={0x8000 & mask:#x}/{mask:#x} actions=drop"))
-            board.send("p1", tcp(HOSTS[1], HOSTS[2], 1000 + bits, 443, SYN))
-    assert 0 < len(board.switch.userspace.ports["p1"].courses) <= MAX_MASKS
+    monkeypatch.setattr(forward, "_by_megaflows", lambda *arguments: (passed.append(flags), enter(*arguments)))
+    for sender, flags in ((1, SYN), (2, SYN_ACK), (1, ACK), (1, ACK), (2, ACK), (1, FIN_ACK), (2, FIN_ACK), (1, ACK)):
+        ports = (1000, 443) if sender == 1 else (443, 1000)
+        assert len(board.send(f"p{sender}", tcp(HOSTS[sender], HOSTS[3 - sender], *ports, flags))) == 1
+    assert passed == [SYN, SYN_ACK, ACK]
 
 
 @pytest.mark.parametrize("action", ["mod_nw_dst:10.0.0.2", "mod_tp_dst:80"])
@@ -130,11 +113,15 @@ def test_a_field_is_set_although_the_first_packet_had_that_value(action):
         assert warm.send("p1", frame) == cold.send("p1", frame)
 
 
-def test_one_port_cannot_take_all_shortcuts():
+def test_the_cache_is_bounded_by_port_and_empties_itself(monkeypatch):
+    monkeypatch.setattr(exact_match, "MAX_ENTRIES", 90)
     board = make_board("p1", "p2", "p3")
     board.ask(parse_rule("actions=output:3"))
-    board.switch.userspace.shortcuts.limit = 90
-    for port, count in (("p1", 200), ("p2", 5)):
+    for port, count in (("p2", 5), ("p1", 200)):
         for client in range(count):
             assert board.send(port, udp(HOSTS[1], HOSTS[2], 1000 + client, 53))
-    assert [len(board.switch.userspace.ports[port].shortcuts) for port in ("p1", "p2")] == [80, 5]
+    entries = [board.switch.userspace.ports[port].entries for port in ("p1", "p2")]
+    assert list(map(len, entries)) == [20, 5]
+    board.now += 2 * exact_match.LIFE_S
+    board.settle()
+    assert not any(entries)

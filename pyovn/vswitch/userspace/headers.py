@@ -1,7 +1,7 @@
 """The headers by which an exact-match entry is found: those of plain TCP, UDP and ping packets.
 
 All header fields are part of the key, because a megaflow may depend on any of them. Malformed packets, fragments, and packets with IP
-options or extension headers go through the pipeline.
+options or extension headers get no entry.
 """
 
 from __future__ import annotations
@@ -13,13 +13,6 @@ from typing import NamedTuple
 
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMP, ICMPV6, TCP, UDP
-from pyovn.vswitch.conntrack.tcp import ACK, FIN, RST, SYN, continues, may_begin
-
-FLAGS = ACK | RST | SYN | FIN
-"""The TCP flags that connection tracking reads."""
-CONTINUING, ONLY_ACK = sum(1 << flags for flags in range(FLAGS + 1) if continues(flags)), 1 << ACK
-BEGINNING = sum(1 << flags for flags in range(FLAGS + 1) if may_begin(flags))
-"""Sets of TCP segments, with a bit for each combination of `FLAGS`."""
 
 _ECHOES = {ICMP: (8, 0), ICMPV6: (128, 129)}
 
@@ -38,9 +31,9 @@ class Headers(NamedTuple):
     ports: bytes
 
     @property
-    def flags_at(self) -> int:
-        """The offset of the TCP flags in the frame; 0 for other protocols."""
-        return (47 if self.eth_type == ETH_IPV4 else 67) + 4 * (self.vlan is not None) if self.protocol == TCP else 0
+    def tcp_at(self) -> int:
+        """The offset of the TCP header in the frame; 0 for other protocols."""
+        return (34 if self.eth_type == ETH_IPV4 else 54) + 4 * (self.vlan is not None) if self.protocol == TCP else 0
 
 
 FIXED = frozenset(
@@ -54,7 +47,7 @@ headers."""
 
 
 def read_headers(frame: bytes) -> Headers | None:
-    """The headers of a frame with at most one tag; None if it must go through the pipeline."""
+    """The headers of a frame with at most one tag; None if it gets no entry."""
     vlan, at = None, 14
     if frame[12:14] == b"\x81\x00":
         vlan, at = int.from_bytes(frame[14:16], "big"), 18

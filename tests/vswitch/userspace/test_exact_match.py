@@ -1,4 +1,4 @@
-"""Whatever goes by a shortcut must come out as it would by the tables, however tables, connections and packets change."""
+"""Whatever goes by the exact-match cache must come out as it would by the tables, however tables, connections and packets change."""
 
 from random import Random
 
@@ -14,9 +14,9 @@ ACK, SYN, SYN_ACK, FIN_ACK, RST = 0x10, 0x02, 0x12, 0x11, 0x04
 
 
 def make_pair() -> tuple[Board, Board]:
-    """Two equal switches, of which the second always asks its tables."""
+    """Two equal switches, of which the second has no exact-match cache."""
     pair = make_board(*PORTS), make_board(*PORTS)
-    pair[1].switch.userspace.shortcuts.limit = 0
+    pair[1].switch.userspace.cache.is_enabled = False
     return pair
 
 
@@ -60,7 +60,7 @@ def random_frame(random: Random) -> bytes:
 
 
 @pytest.mark.parametrize("seed", range(60))
-def test_shortcuts_change_nothing(seed):
+def test_the_cache_changes_nothing(seed):
     random = Random(seed)
     pair, rules = make_pair(), random_rules(random)
     for board in pair:
@@ -98,11 +98,10 @@ def test_machines_that_come_leave_the_ways_of_others():
     for _ in range(2):
         board.send("p1", there)
         board.send("p2", back)
-    every = board.switch.userspace.shortcuts.every
-    kept = {shortcut for shortcut in every if shortcut.key[:12] in (there[:12], back[:12])}
+    kept = [entry.chain for port in PORTS for entry in board.switch.userspace.ports[port].entries.values()]
     assert len(kept) == 2
     for number in range(1000, 22_000):
         board.send("p3", there[:6] + number.to_bytes(6, "big") + b"\x88\xb5" + bytes(46))
-    assert len(kept & every) == 2
+    assert all(chain.exit for chain in kept)
     board.send("p3", back)
-    assert len(kept & every) == 0, "one that moves takes its ways along"
+    assert not any(chain.exit for chain in kept), "one that moves takes its ways along"

@@ -1,9 +1,9 @@
-"""With OVN's own flows, established connections bypass the pipeline, whichever features the network uses."""
+"""With OVN's own flows, established connections take the exact-match cache, whichever features the network uses."""
 
 import pytest
 
 from pyovn.lab import load
-from pyovn.vswitch.fastpath import carry
+from pyovn.vswitch.userspace import forward
 
 NETWORK = """
 switch:
@@ -36,13 +36,13 @@ FEATURES = {
 
 
 @pytest.mark.parametrize("feature", FEATURES)
-def test_only_the_first_packets_go_through_the_pipeline(feature, monkeypatch):
-    net, (commands, more), slow, offer = load(NETWORK), FEATURES[feature], [], carry.offer
+def test_only_the_first_packets_pass_the_megaflows(feature, monkeypatch):
+    net, (commands, more), slow, enter = load(NETWORK), FEATURES[feature], [], forward._by_megaflows
     net.must("node1", f"ovn-nbctl --wait=hv {commands}")
     net.must("outside", "ip addr add 198.51.100.2/24 dev eth0")
     for server in ("near", "db", "outside"):
         net.must(server, "iperf3 -s -D")
-    monkeypatch.setattr(carry, "offer", lambda *arguments: (slow.append(1), offer(*arguments)))
+    monkeypatch.setattr(forward, "_by_megaflows", lambda *arguments: (slow.append(1), enter(*arguments)))
     counts = {}
     for address in ("10.0.1.3", "fd01::3", "10.0.2.2", "fd02::2", "198.51.100.1", *more):
         for command in (f"iperf3 -n 60K -c {address}", f"ping -c 40 -i 0.01 {address}"):

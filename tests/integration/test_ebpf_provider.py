@@ -1,0 +1,306 @@
+"""The eBPF datapath on its host: seen in the counters, unharmed by the daemon's end, exchanged for Python and back, beside other tools."""
+
+from __future__ import annotations
+
+import os
+import re
+import signal
+import socket
+import struct
+import time
+from contextlib import ExitStack, closing, contextmanager
+
+import pytest
+
+from pyovn.runtime.ebpf import kernel
+from pyovn.runtime.ebpf.kernel import RELEASE
+from pyovn.runtime.ebpf.provider import DEFAULT_SLOTS
+from pyovn.runtime.linux import bpf
+from pyovn.runtime.linux.devices import open_tap
+from pyovn.runtime.linux.internal import near_end
+from tests.api.test_stored import RESTART
+from tests.integration import traffic
+from tests.integration.needs import need
+from tests.integration.test_system_ports import Veths, send_bulk, veths  # noqa: F401
+from tests.integration.two_switches import FEW, appctl, ending, exchange, ip, need_fast_path, start_with, stop_switch, to_daemon, tunnel
+from tests.vswitch.test_daemon import our
+from tests.waiting import PATIENCE_S, eventually
+
+pytestmark = [pytest.mark.integration, pytest.mark.slow]
+
+
+def ask(veths: Veths, *words: str) -> str:  # noqa: F811
+    """A management command."""
+    return appctl(veths, "a", *words)
+
+
+@pytest.fixture
+def pair(veths):  # noqa: F811
+    """Two machines, one on a veth and one on an internal port, whose connections the kernel carries."""
+    veths.guest("a", "g1", "10.0.0.1")
+    veths.machine("a", "m2", "10.0.0.2")
+    need_fast_path(veths)
+    return veths
+
+
+def carried(veths: Veths) -> int:  # noqa: F811
+    """How many bytes the bridge's one rule has counted."""
+    return sum(map(int, re.findall(r"n_bytes=(\d+)", ask(veths, "bridge/dump-flows", "br0"))))
+
+
+def pid_of(veths: Veths, daemon: str) -> int:  # noqa: F811
+    return int((veths.folder / f"a/{daemon}.pid").read_text())
+
+
+def kill(veths: Veths, daemon: str) -> None:  # noqa: F811
+    with ending(veths, "a", daemon) as pid:
+        os.kill(pid, signal.SIGKILL)
+
+
+def test_rules_count_what_the_kernel_carries(pair):
+    before = carried(pair)
+    send_bulk(pair, "g1", "m2", "10.0.0.2")
+    assert to_daemon(pair, "a") < FEW
+    eventually(lambda: carried(pair) - before > 20_000_000)
+
+
+def test_a_connection_goes_on_while_no_daemon_runs(pair):
+    """Every datagram arrives, in order, from before the daemon's end until the next one has the connection."""
+    with exchange(pair, "g1", "m2", "10.0.0.2") as (near, far):
+        far.settimeout(PATIENCE_S)
+
+        def send(going):
+            count = 0
+            while going():
+                near.send(b"%8d" % count)
+                while len(got := far.recv(100)) == 1:
+                    pass
+                assert int(got) == count
+                count += 1
+                time.sleep(0.005)
+            return count
+
+        with traffic.working(send) as (sender,):
+            kill(pair, "ovs-vswitchd")
+            before = received(pair, "m2")
+            eventually(lambda: received(pair, "m2") > before + 20)
+            pair.start_switch("a")
+            eventually(lambda: "ipv4" in ask(pair, "dpctl/dump-flows"))
+            assert sender.stop() > 20
+
+
+def received(veths: Veths, machine: str) -> int:  # noqa: F811
+    """The number of datagrams that a machine's programs have read."""
+    return int(re.search(r"Udp: (\d+)", veths.run("cat", "/proc/net/snmp", host=machine))[1])
+
+
+NAT = """
+priority=1 actions=normal
+udp,nw_dst=10.0.0.2 actions=ct(commit,zone=3,nat(src=10.0.0.1:10000-59999,random),exec(set_field:9->ct_mark),table=1)
+udp,nw_dst=10.0.0.1 actions=ct(zone=3,nat,table=1)
+table=1,udp,ct_mark=9 actions=normal
+"""
+
+
+def add_flows(veths, text):  # noqa: F811
+    (veths.folder / "flows").write_text(text)
+    veths.program("ovs_ofctl", "add-flows", "br0", f"{veths.folder}/flows", host="a")
+
+
+@contextmanager
+def exchange_by_nat(pair):
+    """Both ends of a stream of UDP, which may be silent for two minutes. A new connection would get another random port."""
+    with ExitStack() as stack:
+        ends = []
+        for machine in ("g1", "m2"):
+            with traffic.inside(f"{pair.name}-{machine}"):
+                ends.append(stack.enter_context(socket.socket(type=socket.SOCK_DGRAM)))
+        ends[1].bind(("", 53))
+        ends[0].connect(("10.0.0.2", 53))
+        eventually(lambda: traffic.answered(*ends) and re.search(r"timeout=1\d\d", ask(pair, "dpctl/dump-conntrack", "-s")))
+        yield ends
+
+
+def test_connections_and_limits_outlast_each_change_of_the_datapath(pair):
+    add_flows(pair, NAT)
+    ask(pair, "dpctl/ct-set-limits", "zone=3,limit=77")
+    setting = "set", "open_vswitch", "."
+    changes = [
+        (lambda: pair.vsctl("a", *setting, "other_config:fast-path=false"), "fast path: none, other_config:fast-path=false"),
+        (lambda: pair.vsctl("a", *setting, "other_config:fast-path=true", "other_config:datapath-provider=shortcuts"), "by eBPF"),
+        (lambda: ask(pair, "dpctl/ct-enable-tcp-seq-chk"), "fast path: none, TCP sequence numbers are checked"),
+        (lambda: ask(pair, "dpctl/ct-disable-tcp-seq-chk"), "by eBPF"),
+        (lambda: ask(pair, "dpctl/ct-set-maxconns", str(DEFAULT_SLOTS + 1000)), "by eBPF"),
+    ]
+    with exchange_by_nat(pair) as (near, far):
+        before = ask(pair, "dpctl/dump-conntrack")
+        for change, shown in changes:
+            change()
+            eventually(lambda shown=shown: shown in ask(pair, "dpif/show"))
+            assert traffic.answered(near, far, PATIENCE_S)
+            assert ask(pair, "dpctl/dump-conntrack") == before != ""
+            assert "zone=3,limit=77,count=1" in ask(pair, "dpctl/ct-get-limits")
+    assert int(ask(pair, "dpctl/ct-get-maxconns")) == DEFAULT_SLOTS + 1000
+
+
+def test_a_daemon_with_another_layout_of_maps_takes_the_connections_over(pair):
+    add_flows(pair, NAT)
+    with exchange_by_nat(pair) as (near, far):
+        before = ask(pair, "dpctl/dump-conntrack")
+        stop_switch(pair, "a")
+        start_with(pair, f"import {kernel.__name__} as module; module.LAYOUT = 9")
+        add_flows(pair, NAT)
+        assert traffic.answered(near, far, PATIENCE_S)
+        assert ask(pair, "dpctl/dump-conntrack") == before != ""
+    with traffic.inside(f"{pair.name}-a"):
+        for device in ("g1", kernel.UPLINK_NAME):
+            (number,) = bpf.attached(socket.if_nametoindex(device))
+            with open(bpf.open_program(number)) as program:
+                assert bpf.name_of(program.fileno()) == "ov_9receive"
+
+
+def test_an_update_from_the_first_release_keeps_devices_and_connections(pair):
+    """A program with its name and its map of connections stands in for that release's, and drops all frames."""
+    stored = RESTART["connections"][0]
+    pair.vsctl("a", "set", "open_vswitch", ".", "other_config:fast-path=false")
+    stop_switch(pair, "a")
+    pair.vsctl("a", "--no-wait", "remove", "open_vswitch", ".", "other_config", "fast-path")
+    with traffic.inside(f"{pair.name}-a"), closing(open_tap(kernel.UPLINK_NAME)) as uplink:
+        uplink.persist(True)
+        records = bpf.create_map(bpf.HASH, *RESTART["maps"]["ovs_connections"], 10, "ovs_connections")
+        records.put(bytes(8), bytes.fromhex(stored["record"]))
+        code = struct.pack("<BBhi8xBBhiB7x", 0x18, 0x11, 0, records.descriptor, 0xB7, 0, 0, 2, 0x95)
+        with open(records.descriptor), open(bpf.load_program(code, "ovs_ports")) as program:
+            for device in ("g1", "lo", kernel.UPLINK_NAME):
+                bpf.attach(program.fileno(), socket.if_nametoindex(device))
+        uplink.close()
+        pair.start_switch("a")
+        eventually(lambda: not bpf.attached(socket.if_nametoindex("lo")))
+        assert len(bpf.attached(socket.if_nametoindex("g1"))) == 1
+    assert re.search(r"sport=40000,dport=80\),reply=.*sport=8080.*zone=7,mark=2,.*ESTABLISHED", ask(pair, "dpctl/dump-conntrack"))
+    assert "3 received" in pair.ping("g1", "10.0.0.2")
+
+
+def test_devices_of_its_own_are_repaired(pair):
+    add_second_host(pair)
+    for number, host in enumerate("ab", 1):
+        ip(pair, host, f"addr add 192.0.2.{number}/24 dev wire", "link set wire up")
+        tunnel(pair, host, f"192.0.2.{3 - number}")
+    damages = [f"set {kernel.UPLINK_NAME} down", f"del {kernel.UPLINK_NAME}", f"set {near_end('m2')} down"]
+    if "vxlan_sys_4789" in pair.run("ip", "link", host="a"):
+        damages += ["set vxlan_sys_4789 down", "del vxlan_sys_4789"]
+    for damage in damages:
+        ip(pair, "a", f"link {damage}")
+        ask(pair, "revalidator/purge")
+        pair.run("ping", "-c", "1", "-i", "0.1", "-w", str(PATIENCE_S), "10.0.0.3", host="m2")
+
+
+def test_other_tools_see_a_ports_frames_first(pair):
+    """A mirror by tc, and a program that accepts everything. The host's own stack still gets nothing."""
+    ip(pair, "a", "link add copy up type veth peer name copied", "link set copied up")
+    need("tc", "nft")
+    mirror = "tc filter add dev g1 parent ffff: protocol ip u32 match u32 0 0 action mirred egress mirror dev copy"
+    if RELEASE < [6, 9] or pair.run("sh", "-c", f"tc qdisc add dev g1 ingress && {mirror} || echo no", host="a"):
+        pytest.skip("the kernel has no such filters, or no lasting tables")
+    with traffic.inside(f"{pair.name}-a"), open(bpf.load_program(struct.pack("<B7xB7x", 0xB7, 0x95), "accept")) as program:
+        bpf.attach(program.fileno(), socket.if_nametoindex(near_end("m2")))
+    eventually(lambda: pair.run("nft", "list", "ruleset", host="a").count("fwd to") == 2)
+    send_bulk(pair, "g1", "m2", "10.0.0.2")
+    assert int(re.search(r"Sent (\d+) bytes", pair.run("tc", "-s", "filter", "show", "dev", "g1", "ingress", host="a"))[1]) > 20_000_000
+    assert to_daemon(pair, "a") < FEW
+    assert re.search(r"Ip: \d+ \d+ 0 ", pair.run("cat", "/proc/net/snmp", host="a"))
+    pair.run("tc", "qdisc", "del", "dev", "g1", "ingress", host="a")
+    eventually(lambda: pair.run("nft", "list", "ruleset", host="a").count("fwd to") == 1)
+    assert "3 received" in pair.ping("g1", "10.0.0.2")
+
+
+def test_a_device_that_is_moved_away_works_there(pair):
+    pair.namespace("c")
+    ip(pair, "a", f"link set g1 netns {pair.name}-c")
+    ip(pair, "c", "addr add 10.0.0.9/24 dev g1", "link set g1 up")
+    assert "3 received" in pair.ping("g1", "10.0.0.9")
+
+
+@pytest.mark.parametrize("fast", ["true", "false"])
+def test_a_tunnel_works_once_its_udp_port_is_free(pair, fast):
+    pair.vsctl("a", "set", "open_vswitch", ".", f"other_config:fast-path={fast}")
+    with traffic.inside(f"{pair.name}-a"), socket.socket(type=socket.SOCK_DGRAM) as holder:
+        holder.bind(("", 4789))
+        pair.vsctl("a", "--no-wait", "add-port", "br0", "tun", "--", "set", "interface", "tun", "type=vxlan", "options:remote_ip=127.0.0.2")
+        eventually(lambda: "Address already in use" in pair.vsctl("a", "show") + (pair.folder / "a/ovs-vswitchd.log").read_text())
+    ip(pair, "a", "link add any type veth")
+    eventually(lambda: ":4789" in pair.run("ss", "-4lun", host="a") and "error" not in pair.vsctl("a", "show"))
+
+
+def test_a_final_end_leaves_nothing_behind(pair):
+    ask(pair, "exit", "--cleanup")
+    eventually(lambda: "ovs" not in pair.run("ip", "-brief", "link", host="a"))
+    assert "m2" not in pair.run("ip", "-brief", "link", host="a")
+
+
+def add_second_host(pair):
+    """Host b with machine g3, and the device `wire` on both hosts."""
+    pair.namespace("b")
+    pair.start("b")
+    pair.vsctl("b", "add-br", "br0")
+    pair.guest("b", "g3", "10.0.0.3")
+    pair.run("ip", "link", "add", "wire", "type", "veth", "peer", "name", "wire", "netns", f"{pair.name}-b", host="a")
+
+
+def test_all_tunnels_are_the_kernels(pair):
+    add_second_host(pair)
+    for number, host in enumerate("ab", 1):
+        addresses = f"ip addr add 192.0.2.{number}/24 dev wire && ip addr add fd00::{number}/64 dev wire nodad"
+        pair.run("sh", "-c", f"{addresses} && ip link set wire mtu 1600 up", host=host)
+        pair.program("ovs_ofctl", "add-tlv-map", "br0", "{class=0x102,type=0x80,len=4}->tun_metadata0", host=host)
+        pair.program("ovs_ofctl", "add-flow", "br0", "actions=set_field:7->tun_metadata0,normal", host=host)
+    for kind, network in (("vxlan", "fd00::"), ("geneve", "fd00::"), ("vxlan", "192.0.2."), ("geneve", "192.0.2.")):
+        for other, host in enumerate("ba", 1):
+            options = f"type={kind}", f'options:remote_ip="{network}{other}"', "options:csum=false"
+            pair.vsctl(host, "--may-exist", "add-port", "br0", "tun", "--", "set", "interface", "tun", *options)
+        assert "3 received" in pair.ping("g1", "10.0.0.3")
+        before = to_daemon(pair, "a") + to_daemon(pair, "b")
+        send_bulk(pair, "g1", "g3", "10.0.0.3")
+        assert to_daemon(pair, "a") + to_daemon(pair, "b") - before < FEW, (kind, network)
+
+
+def test_a_daemon_without_the_fast_path_removes_that_of_the_last(pair):
+    with traffic.datagrams(f"{pair.name}-g1", f"{pair.name}-m2", "10.0.0.2") as (near, far):
+        assert traffic.answered(near, far, PATIENCE_S)
+        kill(pair, "ovs-vswitchd")
+        pair.vsctl("a", "--no-wait", "set", "open_vswitch", ".", "other_config:fast-path=false", "--", "set-fail-mode", "br0", "secure")
+        pair.start_switch("a")
+        near.send(b"forbidden")
+        with pytest.raises(TimeoutError):
+            while far.recv(100) != b"forbidden":
+                pass
+    assert "ovs-uplink" not in pair.run("ip", "-brief", "link", host="a")
+
+
+def test_ports_and_fast_path_go_over_with_the_lock(pair):
+    """The database restarts, and a second daemon gets the lock before the first one has noticed."""
+    folder, first = pair.folder / "a", pid_of(pair, "ovs-vswitchd")
+    os.kill(first, signal.SIGSTOP)
+    try:
+        kill(pair, "ovsdb-server")
+        pair.daemon("a", "ovsdb_server", "ovsdb-server", f"--remote=punix:{folder}/db.sock", f"{folder}/conf.db")
+        pair.daemon("a", "ovs_vswitchd", "second", f"unix:{folder}/db.sock")
+    finally:
+        os.kill(first, signal.SIGCONT)
+    eventually(lambda: "in the kernel" in pair.program("ovs_appctl", "-t", f"{folder}/second.ctl", "dpif/show", host="a"))
+    send_bulk(pair, "g1", "m2", "10.0.0.2")
+    assert to_daemon(pair, "a") < FEW
+    assert "NORMAL" in pair.program("ovs_ofctl", "dump-flows", "br0", host="a")
+
+
+def test_a_daemon_that_may_not_load_programs_says_so_and_forwards(pair):
+    need("setpriv")
+    folder = pair.folder / "a"
+    stop_switch(pair, "a", "--cleanup")
+    options = "--detach", f"--unixctl={folder}/ovs-vswitchd.ctl", f"--log-file={folder}/alone.log"
+    pair.run("setpriv", "--bounding-set=-bpf,-sys_admin", "--inh-caps=-all", *our("ovs_vswitchd"), *options, host="a")
+    pair.guest("a", "g3", "10.0.0.3")
+    assert "3 received" in pair.ping("g1", "10.0.0.3")
+    assert "fast path: none, the kernel takes no programs" in ask(pair, "dpif/show")
+    assert (folder / "alone.log").read_text().count("the kernel takes no programs") == 1
+    assert "ovs-uplink" not in pair.run("ip", "-brief", "link", host="a")
