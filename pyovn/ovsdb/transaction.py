@@ -250,13 +250,17 @@ def _wait(transaction: Transaction, operation: Wait) -> Result:
     wanted = [{**data.defaults, **_settled(transaction, data, _plain(row))} for row in operation.rows]
     wanted = [{name: _uuid_or(row, given, name) for name in columns} for row, given in zip(wanted, operation.rows)]
     # As in a select, rows that are equal in these columns count once.
-    equal = all(row in wanted for row in found) and all(row in found for row in wanted)
+    equal = set(map(_frozen, found)) == set(map(_frozen, wanted))
     if equal == (operation.until == "=="):
         return NOTHING
     if operation.timeout_ms is not None and transaction.elapsed_ms >= operation.timeout_ms:
         waited_ms = operation.timeout_ms if transaction.elapsed_ms == float("inf") else int(transaction.elapsed_ms)
         raise OvsdbError("timed out", f'"wait" timed out after {waited_ms} ms' if operation.timeout_ms else '"where" clause test failed')
     raise MustWait
+
+
+def _frozen(row: Mapping[str, Any]) -> tuple[Any, ...]:
+    return tuple(frozenset(value.items()) if isinstance(value, dict) else value for value in row.values())
 
 
 def _plain(row: Mapping[str, Any]) -> dict[str, Any]:
