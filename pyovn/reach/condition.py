@@ -130,7 +130,7 @@ def _compare(compare: Compare) -> Sieve:
         return sieve_of(simplify(compare, lambda port: False))
     if isinstance(value, str):
         same = _port_is(symbol.subfield().field.slot, value)
-    elif symbol.source is not None and symbol.source.parts > 1:
+    elif symbol.source is not None and symbol.source.parts > 1 and len(terms_of(symbol, (value, mask))) > 1:
         # An address in a wide register is compared as a whole: its parts alone would be scattered sets.
         same = _bits_are(symbol.subfield(), value, mask)
     else:

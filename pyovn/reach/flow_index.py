@@ -17,9 +17,6 @@ from pyovn.reach.space import TARGET, Box, members, spread
 from pyovn.reach.values import Bits, dimension_of, number_at, read, whole_origin
 from pyovn.trace.network import Row
 
-FEW = 6
-"""So many flows need no index."""
-
 _OCTET = r"(?:0|[1-9]\d*)"
 _COMPARISON = re.compile(
     r'(?:^|&& |\()((?:in|out)port(?= == ")|eth\.(?:src|dst)(?= == \w\w:)|(?:ip4\.(?:src|dst)|arp\.tpa|reg0)(?= == \{?\d+\.)'
@@ -36,7 +33,9 @@ _INNERMOST = re.compile(r"\([^()]*\)")
 _NAMES = ("inport", "outport", "eth.src", "eth.dst", "ip4.src", "ip4.dst", "arp.tpa", "reg0", "xxreg0")
 _FIELDS = {name: SYMBOLS[name].subfield() for name in _NAMES}
 _IPV6_FIELDS = {name: SYMBOLS[name].subfield() for name in ("ip6.src", "ip6.dst", "nd.target")}
-_FORMATS: dict[int, Callable[[int], str]] = {32: format_ipv4, 48: format_ethernet, 128: format_ipv6}
+_FORMATS: dict[int, Callable[[int], str]] = {
+    bits: lru_cache(maxsize=1 << 14)(show) for bits, show in ((32, format_ipv4), (48, format_ethernet), (128, format_ipv6))
+}
 
 _UNKNOWN = ("", -1, "")
 
@@ -50,7 +49,8 @@ def keys_of(match: str) -> tuple[tuple[str, int, str], ...]:
     found = _COMPARISON.findall(text) if removed else None
     if not found:
         return (_UNKNOWN,)
-    for field, port, address, _ in reversed(found):
+    # Requests of ARP all have the same eth.dst, and many ports send them at once.
+    for field, port, address, _ in found[:1] if found[0][0] == "arp.tpa" and found[0][2] else reversed(found):
         if port or (address and field in _FIELDS and field != "xxreg0"):
             return ((field, -1, port or address),)
     field, ipv6 = found[-1][0], found[-1][0] == "xxreg0" or found[-1][0] in _IPV6_FIELDS
@@ -67,10 +67,12 @@ def _networks(field: str, text: str, ipv6: bool) -> tuple[tuple[str, int, str], 
 class FlowIndex:
     """Flows of one table by uuid."""
 
-    __slots__ = ("_filed", "_sorted", "flows")
+    __slots__ = ("_filed", "_sorted", "flows", "top")
 
     def __init__(self, flows: dict[str, Row]) -> None:
         self.flows = flows
+        self.top = -1
+        """No flow on file has a higher priority, apart from the `unkeyed` ones."""
         self._filed: dict[tuple[str, int], dict[str, list[Row]]] = {}
         """By field and mask, and then by value; empty until it is needed."""
         self._sorted: dict[tuple[str, int], list[tuple[int, str]]] = {}
@@ -90,22 +92,28 @@ class FlowIndex:
         for flow in flows:
             for field, mask, value in keys_of(flow["match"]):
                 self._filed.setdefault((field, mask), {}).setdefault(value, []).append(flow)
+                if field and flow["priority"] > self.top:
+                    self.top = flow["priority"]
 
-    def candidates(self, fields: list[Bits], boxes: list[Box], name_of: Callable[[int], str]) -> list[Row]:
-        """The flows that some of these packets may match. `name_of` names a port by its number."""
+    def unkeyed(self) -> list[Row]:
+        """The flows that the index cannot tell anything about."""
         if not self._filed:
             self._file(self.flows.values())
+        return self._filed.get(_UNKNOWN[:2], {}).get(_UNKNOWN[2], [])
+
+    def candidates(self, fields: list[Bits], boxes: list[Box], name_of: Callable[[int], str]) -> list[Row]:
+        """Of the other flows, those that some of these packets may match. `name_of` names a port by its number."""
         found: list[Row] = []
         for (field, mask), buckets in self._filed.items():
-            if field in _IPV6_FIELDS and fields[slot.ETH_TYPE] != ETH_IPV6:
+            if not field or (field in _IPV6_FIELDS and fields[slot.ETH_TYPE] != ETH_IPV6):
                 continue
-            source = _FIELDS.get(field) or _IPV6_FIELDS.get(field)
-            value = read(fields, source) if source else ()
+            source = _FIELDS.get(field) or _IPV6_FIELDS[field]
+            value = read(fields, source)
             if isinstance(origin := value and whole_origin(value), WideSource):
                 found += {id(flow): flow for key in self._within(field, mask, origin, boxes) for flow in buckets[key]}.values()
                 continue
             values = _numbers(value, boxes, len(buckets))
-            show = _FORMATS[source.bits] if source and not field.endswith("port") else name_of
+            show = name_of if field.endswith("port") else _FORMATS[source.bits]
             for key in buckets if values is None else map(show, {value & mask for value in values}):
                 found += buckets.get(key, ())
         return found

@@ -3,13 +3,19 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
-from functools import partial
-from typing import TypeAlias
+from collections.abc import Callable, Iterable, Iterator
+from functools import lru_cache, partial
+from operator import itemgetter
+from typing import NamedTuple, TypeAlias
 
-from pyovn.reach.flow_index import FEW, FlowIndex
+from pyovn.packet import slot
+from pyovn.reach.conjuncts import KEPT
+from pyovn.reach.flow_index import FlowIndex
 from pyovn.reach.memory import KeptFromRows
+from pyovn.reach.registers import Term, guard_of, loads_of
 from pyovn.reach.rows import FetchedRows, RowChange, only
+from pyovn.reach.space import Box
+from pyovn.reach.values import Bits
 from pyovn.trace.network import Row, as_list
 
 TableId: TypeAlias = tuple[str, int]
@@ -24,26 +30,59 @@ LARGE = 32
 
 def precedence(flow: Row) -> tuple[int, bool, str]:
     """Sorts flows as they are tried. Which of two with the same priority applies is undefined: here one that drops."""
-    return -flow["priority"], not _DROPS.search(flow["actions"]), flow["match"]
+    return -flow["priority"], _lets_pass(flow["actions"]), flow["match"]
+
+
+@lru_cache(maxsize=KEPT)
+def _lets_pass(actions: str) -> bool:
+    return not _DROPS.search(actions)
+
+
+class Outlook(NamedTuple):
+    """What a table does with packets that have certain registers."""
+
+    flows: list[Row]
+    """Those outside the indexes that they may match, in order."""
+    loads: tuple[Term, ...] | None
+    """If they all take the first, and it only sets registers: what it writes."""
 
 
 class LogicalTable:
-    """The flows of one table of one datapath: a few in order, or many in indexes."""
+    """The flows of one table of some datapaths: those with addresses and ports in indexes, the others in order."""
 
-    __slots__ = ("few", "indexes", "is_idle")
+    __slots__ = ("_guarded", "_indexes", "_listed", "_outlooks", "_parts", "_top")
 
     def __init__(self, parts: list[FlowIndex]) -> None:
         rest: dict[str, Row] = {}
         for part in parts:
             rest |= part.flows if len(part.flows) <= LARGE else {}
-        self.indexes = [part for part in parts if len(part.flows) > LARGE] + ([FlowIndex(rest)] if len(rest) > FEW else [])
-        self.few = [] if len(rest) > FEW else sorted(rest.values(), key=precedence)
-        self.is_idle = not self.indexes and [(flow["match"], flow["actions"]) for flow in self.few[:1]] == [("1", "next;")]
-        """Whether all packets just go on to the next table."""
+        self._parts, indexes = parts, [*(part for part in parts if len(part.flows) > LARGE), FlowIndex(rest)]
+        flows = sorted((flow for index in indexes for flow in index.unkeyed()), key=precedence)
+        self._listed = [(flow, guard_of(flow["match"])) for flow in flows]
+        self._indexes = [index for index in indexes if index.top >= 0]
+        self._top = max(index.top for index in indexes)
+        self._guarded = itemgetter(slot.ETH_TYPE, *{at for _, guard in self._listed for at, _, _ in guard.terms})
+        self._outlooks: dict[object, Outlook] = {}
+
+    def outlook(self, fields: list[Bits]) -> Outlook:
+        """What the registers of some packets tell."""
+        key = self._guarded(fields)
+        return self._outlooks.get(key) or self._outlooks.setdefault(key, self._look(fields))
+
+    def _look(self, fields: list[Bits]) -> Outlook:
+        left = [(flow, verdict) for flow, guard in self._listed if (verdict := guard.verdict(fields)) is not False]
+        flows, rival = [flow for flow, _ in left], max(self._top, left[1][0]["priority"] if len(left) > 1 else -1)
+        loads = loads_of(flows[0]["actions"]) if left and left[0][1] and flows[0]["priority"] > rival else None
+        return Outlook(flows, loads)
+
+    def candidates(self, fields: list[Bits], boxes: list[Box], name_of: Callable[[int], str]) -> list[Row]:
+        """The flows that some of these packets may match, in order. `name_of` names a port by its number."""
+        listed, keyed = self.outlook(fields).flows, [flow for index in self._indexes for flow in index.candidates(fields, boxes, name_of)]
+        return sorted(keyed + listed, key=precedence) if keyed else listed
 
     def any_uuid(self) -> str:
         """The uuid of one of the flows; empty if there is none."""
-        return str(self.few[0]["_uuid"]) if self.few else next((uuid for index in self.indexes for uuid in index.flows), "")
+        return next((uuid for part in self._parts for uuid in part.flows), "")
 
 
 class LogicalTables:
@@ -54,24 +93,32 @@ class LogicalTables:
         self._flows: dict[str, dict[TableId, FlowIndex]] = {}
         """By home."""
         self._homes: dict[str, set[str]] = {}
-        """By datapath."""
+        self._parts: dict[str, dict[TableId, list[FlowIndex]]] = {}
+        """Both by datapath."""
         self._tables: dict[tuple[str, TableId], LogicalTable] = {}
+        self._shared: dict[frozenset[FlowIndex], LogicalTable] = {}
+        """The same by their parts: most tables are alike on all switches."""
 
-    def table(self, datapath: str, table: TableId) -> LogicalTable:
+    def table(self, place: tuple[str, TableId]) -> LogicalTable:
         """One table of a datapath."""
-        found = self._tables.get((datapath, table))
+        found = self._tables.get(place)
         if found is None:
-            parts = [part for home in self._homes_of(datapath) if (part := self._flows[home].get(table))]
-            found = self._tables[datapath, table] = LogicalTable(parts)
+            parts = (self._parts.get(place[0]) or self._parts_of(place[0])).get(place[1], [])
+            key = frozenset(parts)
+            found = self._tables[place] = self._shared[key] = self._shared.get(key) or LogicalTable(parts)
         return found
 
-    def _homes_of(self, datapath: str) -> set[str]:
+    def _parts_of(self, datapath: str) -> dict[TableId, list[FlowIndex]]:
         if datapath not in self._homes:
             groups = self._southbound.prefetch("Logical_DP_Group", "datapaths", [datapath], columns="").found.get(datapath, {})
             self._fetch("logical_datapath", [datapath])
             self._fetch("logical_dp_group", groups)
             self._homes[datapath] = {datapath, *groups}
-        return self._homes[datapath]
+        parts = self._parts[datapath] = {}
+        for home in self._homes[datapath]:
+            for table, part in self._flows[home].items():
+                parts.setdefault(table, []).append(part)
+        return parts
 
     def _fetch(self, column: str, homes: Iterable[str]) -> None:
         missing = [home for home in homes if home not in self._flows]
@@ -94,6 +141,8 @@ class LogicalTables:
         gained += [each for _, new in flows if new for each in self._put(new, new)]
         for datapath, flow in lost + gained:
             self._tables.pop((datapath, (flow["pipeline"], flow["table_id"])), None)
+            self._parts.pop(datapath, None)
+            self._shared.clear()
         # A flow that has only moved to another home is no news for the datapaths of both.
         before, after = ({(datapath, *map(flow.get, COLUMNS)): (datapath, flow) for datapath, flow in some} for some in (lost, gained))
         return [before.get(key) or after[key] for key in before.keys() ^ after.keys()]

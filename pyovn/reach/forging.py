@@ -15,9 +15,10 @@ from pyovn.logical.tables import Pipeline
 from pyovn.packet import slot
 from pyovn.reach import exchange, headers
 from pyovn.reach.addresses import SOMEBODY, PortAddress, mac_in
+from pyovn.reach.conjuncts import KEPT
 from pyovn.reach.flows import TableId
 from pyovn.reach.headers import DESTINATION, ETH_DST, ETH_SRC, IP_DST, IP_SRC
-from pyovn.reach.matches import KEPT, match_sieve
+from pyovn.reach.matches import match_sieve
 from pyovn.reach.network import ANY_HOST, MACHINES, OUTWARD, PAIRED, ReadNetwork
 from pyovn.reach.output import on_wire
 from pyovn.reach.outside import physical_ports, routed_to
@@ -163,14 +164,15 @@ class Attack:
     """What becomes of some packets of forgers, which are elements of the dimension of senders. Raises `Undecidable`."""
 
     def __init__(
-        self, network: ReadNetwork, forgers: Mapping[int, Forger], watch: Watch, packets: list[Box], *, tracing: bool = False
-    ) -> None:
+        self, network: ReadNetwork, forgers: Mapping[int, Forger], watch: Watch, packets: list[Box], *, tracing: bool = False,
+        max_steps: int = MAX_STEPS,
+    ) -> None:  # fmt: skip
         self.network, self.forgers, self.watch = network, forgers, watch
         self._party = Party(network, SENDER, {element: each.member for element, each in forgers.items()})
         nobody = Party(network, TARGET, {0: PartyMember(None, PortAddress(0, watch.ipv6, 0))})
         watched = {name: addresses.ranges() for name, addresses in watch.ports.items()}
         scene = Scene(network, self._party, nobody, tracing=tracing, visits={} if network.memory.watching else None, watched=watched)
-        self.scene, limit = scene, network.steps + MAX_STEPS
+        self.scene, limit = scene, network.steps + max_steps
         self.delivered: list[PacketSet] = []
         self.reflected: list[PacketSet] = []
         self._returned: dict[tuple[Any, ...], list[Box]] = {}

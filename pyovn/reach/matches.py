@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 from functools import lru_cache, partial
 
 from pyovn.logical.actions.environment import Action
@@ -12,56 +11,44 @@ from pyovn.logical.actions.reader import ActionContext
 from pyovn.logical.annotate import annotate
 from pyovn.logical.lexer import LogicalError
 from pyovn.logical.parser import NO_SCOPE, Scope, parse
-from pyovn.logical.sets import merge
+from pyovn.logical.sets import Range, merge
 from pyovn.logical.symbols import SYMBOLS
 from pyovn.logical.tables import Pipeline
 from pyovn.reach.addresses import parse_address
 from pyovn.reach.condition import ALWAYS, NEVER, Sieve, among, every, sieve_of
+from pyovn.reach.conjuncts import KEPT, conjuncts
 from pyovn.reach.memory import remembered
 from pyovn.reach.network import ReadNetwork
 from pyovn.reach.packets import PacketSet
 from pyovn.reach.space import Box, Divided
-from pyovn.reach.values import INPORT, OUTPORT
+from pyovn.reach.values import INPORT, OUTPORT, within
 from pyovn.trace.network import as_list
 
 _IN_GROUP = re.compile(r"(in|out)port == @([A-Za-z_][\w.]*)")
 _IN_SET = re.compile(r"ip([46])\.(src|dst) == \$([A-Za-z_][\w.]*)")
 _SET = re.compile(r"([$@])([A-Za-z_][\w.]*)")
-_STRUCTURE = re.compile(r'"(?:[^"\\]|\\.)*"|[()]|&&|\|\||/[/*]')
 _IN_LABEL = re.compile(r"\bct_label\.(blocked|natted|skip_snat|force_snat|ecmp_reply_port)\b")
 """Bits that releases up to 24.03 may keep in a connection's label, and later ones keep in its mark."""
-KEPT = 1 << 15
-
-
-def conjuncts(match: str) -> Iterator[str]:
-    """The parts of a match that all have to hold, also those within parentheses."""
-    text, depth, start, closed = match.strip(), 0, 0, 0
-    if "&&" not in text:
-        yield text
-        return
-    parts = []
-    for found in _STRUCTURE.finditer(text):
-        depth += (found[0] == "(") - (found[0] == ")")
-        if found[0][0] == "/" or depth < 0 or (found[0] == "||" and not depth):
-            yield text
-            return
-        if found[0] == "&&" and not depth:
-            parts.append(text[start : found.start()])
-            start = found.end()
-        closed = closed or (0 if depth else found.end())
-    if parts:
-        for part in (*parts, text[start:]):
-            yield from conjuncts(part)
-    else:
-        yield from conjuncts(text[1:-1]) if text.startswith("(") and closed == len(text) and text.count("(") < 100 else (text,)
 
 
 @lru_cache(maxsize=KEPT)
 def match_sieve(match: str) -> Sieve:
     """What a match asks for. One that the agents cannot read matches nothing."""
     parts = sorted(conjuncts(_IN_LABEL.sub(r"ct_mark.\1", match)), key=_cost)
-    later = [partial(_sift_named if "$" in part or "@" in part else _sift_plain, part) for part in parts]
-    return every([_plain(parts[0]), *later[1:]] if later[0].func is _sift_plain else later)
+    later = list(map(_later, parts))
+    return every(later if "$" in parts[0] or "@" in parts[0] else [_plain(parts[0]), *later[1:]])
+
+
+@lru_cache(maxsize=KEPT)
+def is_unreadable(match: str) -> bool:
+    """Whether a part of a match does not parse; those with sets and variables are not looked at."""
+    return any(_plain(part) is NEVER for part in conjuncts(_IN_LABEL.sub(r"ct_mark.\1", match)) if part != "0" and not {*"$@^"} & {*part})
+
+
+def _later(part: str) -> Sieve:
+    if in_group := _IN_GROUP.fullmatch(part):
+        return partial(_sift_group, INPORT if in_group[1] == "in" else OUTPORT, in_group[2])
+    return partial(_sift_named if "$" in part or "@" in part else _sift_plain, part)
 
 
 def _cost(part: str) -> int:
@@ -75,6 +62,17 @@ def _sift_plain(part: str, network: ReadNetwork, packets: PacketSet, boxes: list
 
 def _sift_named(part: str, network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
     return _named(network, part, packets.datapath.key if "@" in part else 0)(network, packets, boxes)
+
+
+def _sift_group(at: int, name: str, network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
+    return within(packets.fields[at], _members(network, packets.datapath.key, name), boxes)
+
+
+@remembered
+def _members(network: ReadNetwork, datapath_key: int, name: str) -> tuple[Range, ...]:
+    """The numbers of a group's ports on one datapath."""
+    rows = network.southbound.where("Port_Group", "name", f"{datapath_key}_{name}")
+    return merge((port, port) for row in rows for port in map(network.port_number, as_list(row["ports"])))
 
 
 @lru_cache(maxsize=KEPT)
@@ -100,11 +98,7 @@ def _named(network: ReadNetwork, part: str, datapath_key: int) -> Sieve:
             sets[sign][name] = as_list(row[column])
     if (simple := _IN_SET.fullmatch(part)) and (sieve := _in_addresses(simple[1], simple[2], tuple(sets["$"].get(simple[3], ())))):
         return sieve
-    simple = _IN_GROUP.fullmatch(part)
-    if simple is None:
-        return _parsed(part, Scope(sets["$"], sets["@"]))
-    ports = map(network.port_number, sets["@"].get(simple[2], ()))
-    return among(INPORT if simple[1] == "in" else OUTPORT, merge((port, port) for port in ports))
+    return _parsed(part, Scope(sets["$"], sets["@"]))
 
 
 @lru_cache(maxsize=256)

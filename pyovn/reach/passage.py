@@ -30,6 +30,8 @@ class Passage:
         """What is lost by chance: not every backend or next hop gets it and replies."""
         self.strayed: list[tuple[Scene, PacketSet]] = []
         """Requests and replies that leave the network by another port than their receiver's."""
+        self.arrivals: list[PacketSet] = []
+        """The requests as they arrive."""
         self._hops: list[tuple[Bits, list[Box]]] = []
         pings = [as_echo(ipv6=scene.sender.ipv6) for box in traffic if is_ping(box)]
         for boxes in filter(None, ([box for box in traffic if not is_ping(box)], pings)):
@@ -41,6 +43,7 @@ class Passage:
         self._note_risk(sending)
         self._note_strays(self.scene, sending)
         self._hops.append((sending.packets.fields[slot.ETH_DST], as_traffic(box for each in sending.arrivals for box in each.boxes)))
+        self.arrivals += sending.arrivals
         for arrival in sending.arrivals:
             answered = understood(sending.packets, arrival)[0] if arrival.is_echo_reply else []
             for back in () if arrival.is_echo_reply else replies(self.scene, arrival):

@@ -8,6 +8,8 @@ from functools import lru_cache
 
 from pyovn.logical.sets import Range, merge
 
+SHORT = 400
+"""For sets with fewer bounds, finding the result of an operation again is quicker than computing it."""
 MAX_SCATTER = 12
 """A mask may leave so many bits open above its lowest one; each doubles the number of ranges."""
 
@@ -42,15 +44,10 @@ class RangeSet(tuple[int, ...]):
     def __and__(self, other: RangeSet) -> RangeSet:
         if self is other:
             return self
-        short, long = (self, other) if len(self) < len(other) else (other, self)
-        bounds: list[int] = []
-        for first, end in zip(short[::2], short[1::2]):
-            low, high = bisect_right(long, first), bisect_left(long, end)
-            bounds += (first,) * (low % 2) + long[low:high] + (end,) * (high % 2)
-        return RangeSet(bounds)
+        return (_kept_common if len(self) + len(other) < SHORT else _common)(self, other)
 
     def __xor__(self, other: RangeSet) -> RangeSet:
-        return RangeSet(sorted(set(self).symmetric_difference(other)))
+        return (_kept_either if len(self) + len(other) < SHORT else _either)(self, other)
 
     def __or__(self, other: RangeSet) -> RangeSet:
         return self ^ (other - self)
@@ -59,6 +56,20 @@ class RangeSet(tuple[int, ...]):
         return self ^ (self & other)
 
 
+def _common(one: RangeSet, other: RangeSet) -> RangeSet:
+    short, long = (one, other) if len(one) < len(other) else (other, one)
+    bounds: list[int] = []
+    for first, end in zip(short[::2], short[1::2]):
+        low, high = bisect_right(long, first), bisect_left(long, end)
+        bounds += (first,) * (low % 2) + long[low:high] + (end,) * (high % 2)
+    return RangeSet(bounds)
+
+
+def _either(one: RangeSet, other: RangeSet) -> RangeSet:
+    return RangeSet(sorted(set(one).symmetric_difference(other)))
+
+
+_kept_common, _kept_either = lru_cache(maxsize=1 << 12)(_common), lru_cache(maxsize=1 << 12)(_either)
 NOTHING = RangeSet()
 
 

@@ -74,6 +74,8 @@ def cut(value: Bits, offset: int, bits: int) -> Bits:
     """Some bits of a value."""
     if isinstance(value, int):
         return value >> offset & (1 << bits) - 1
+    if not offset and len(value) == 1 and value[0].bits == bits:
+        return value
     found: list[tuple[Bits, int]] = []
     start = 0
     for piece in value:
@@ -104,6 +106,9 @@ def read(fields: list[Bits], source: Subfield) -> Bits:
     field = source.field
     if field.parts == 1:
         return cut(fields[field.slot], field.shift + source.offset, source.bits)
+    number, offset = divmod(source.offset, 32)
+    if offset + source.bits <= 32:
+        return cut(fields[field.slot + field.parts - 1 - number], offset, source.bits)
     slots = range(field.slot + field.parts - 1, field.slot - 1, -1)
     return cut(join((fields[at], 32) for at in slots), source.offset, source.bits)
 
@@ -116,6 +121,11 @@ def write(fields: list[Bits], target: Subfield, value: Bits) -> None:
         fields[at] = _put(fields[at], WIDTHS[at], field.shift + target.offset, target.bits, value)
         if at == slot.VLAN_TCI and field.bits < 16:
             fields[at] = _put(fields[at], WIDTHS[at], 12, 1, 1)
+        return
+    number, offset = divmod(target.offset, 32)
+    if offset + target.bits <= 32:
+        at = field.slot + field.parts - 1 - number
+        fields[at] = _put(fields[at], 32, offset, target.bits, value)
         return
     whole = _put(read(fields, Subfield(field, 0, field.bits)), field.bits, target.offset, target.bits, value)
     for number, at in enumerate(range(field.slot + field.parts - 1, field.slot - 1, -1)):
@@ -130,7 +140,7 @@ def bits_of(origin: BitSource) -> Bits:
 def whole_origin(value: Bits) -> BitSource | None:
     """The origin of which a value has all bits and nothing else."""
     origin = None if isinstance(value, int) or len(value) > 1 else value[0].origin
-    return origin if origin is not None and value == bits_of(origin) else None
+    return origin if origin is not None and value == ((origin.bits, origin, 0),) else None
 
 
 def dimension_of(value: Bits) -> int | None:

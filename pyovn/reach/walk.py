@@ -16,13 +16,13 @@ from pyovn.logical.sets import Range
 from pyovn.logical.tables import Pipeline
 from pyovn.logical.templates import expand_templates
 from pyovn.packet import slot
-from pyovn.reach.flows import LogicalTable, TableId, precedence
+from pyovn.reach.flows import TableId
 from pyovn.reach.matches import actions_of, match_sieve
 from pyovn.reach.network import ANY_HOST, NO_HOST, ReadNetwork
 from pyovn.reach.packets import PacketSet
 from pyovn.reach.parties import Party
 from pyovn.reach.space import Box, Divided, is_to_itself, tidy
-from pyovn.reach.values import HOST, Bits, cases, cut
+from pyovn.reach.values import HOST, Bits, cases, cut, number_at
 from pyovn.trace.network import Row
 from pyovn.value import Value, replace
 
@@ -96,10 +96,12 @@ class SetWalk:
 
     def send(self, packets: PacketSet) -> None:
         """Let packets continue at their place."""
-        place = packets.hops, packets.pipeline + packets.table, packets.datapath.uuid
         if packets.hops > MAX_HOPS:
             self.lost.append(packets)
-        elif place in self._waiting:
+            return
+        packets = self._hurried(packets)
+        place = packets.hops, packets.pipeline + packets.table, packets.datapath.uuid
+        if place in self._waiting:
             self._waiting[place].append(packets)
         else:
             heappush(self._order, place)
@@ -110,24 +112,26 @@ class SetWalk:
         packets.table += 1
         self.send(packets)
 
-    def _table(self, packets: PacketSet) -> LogicalTable:
-        """The next table that does something."""
+    def _hurried(self, packets: PacketSet) -> PacketSet:
+        """The packets in the next table that does more than test and set their registers."""
+        table_at, visits, uuid, word = self.network.tables.table, self.scene.visits, packets.datapath.uuid, _WORDS[packets.pipeline]
         while True:
-            place = packets.datapath.uuid, (_WORDS[packets.pipeline], packets.table)
-            if self.scene.visits is not None:
-                self.scene.visits.setdefault(place, []).append(packets)
-            table = self.network.tables.table(*place)
-            if not table.is_idle:
-                return table
+            place, fields = (uuid, (word, packets.table)), packets.fields
+            if visits is not None:
+                visits.setdefault(place, []).append(packets)
+            flows, loads = table_at(place).outlook(fields)
+            if loads is None or (loads and not all(isinstance(fields[at], int) for at, _, _ in loads)):
+                return packets
+            if loads or self.scene.tracing:
+                packets = self._matched(flows[0], packets, packets.boxes)
+            for at, value, mask in loads:
+                packets.fields[at] = number_at(fields[at], 0) & ~mask | value
             packets.table += 1
 
     def _visit(self, packets: PacketSet) -> None:
         """Divide packets among the flows of their table."""
-        table = self._table(packets)
-        flows = table.few
-        for index in table.indexes:
-            flows = flows + index.candidates(packets.fields, packets.boxes, self.network.port_number.names.__getitem__)
-        if left := self._try_all(sorted(flows, key=precedence) if table.indexes else flows, packets):
+        table = self.network.tables.table((packets.datapath.uuid, (_WORDS[packets.pipeline], packets.table)))
+        if left := self._try_all(table.candidates(packets.fields, packets.boxes, self.network.port_number.names.__getitem__), packets):
             self.lost.append(self._matched({"_uuid": table.any_uuid()}, packets, left))
 
     def _try_all(self, flows: list[Row], packets: PacketSet) -> list[Box]:

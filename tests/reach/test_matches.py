@@ -13,6 +13,7 @@ from pyovn.logical.parser import NO_SCOPE
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4
 from pyovn.reach.flow_index import FlowIndex
+from pyovn.reach.flows import LogicalTable
 from pyovn.reach.matches import match_sieve
 from pyovn.reach.network import ReadNetwork
 from pyovn.reach.origins import BitSource, Tabulated
@@ -26,6 +27,7 @@ ATOMS = (
     "ip4.dst == 10.0.0.0/31", "ip4.dst == {10.0.0.1, 10.0.1.0/24}", "ip4.dst == 10.0.0.1/255.255.0.255", "ip4.dst == 167772161", "tcp",
     "ip4.dst == 0.0.0.0/0", "ip4.dst[0]", "tcp.dst == 80", "udp.dst > 80", "80 <= tcp.dst < 443", "tcp.dst[0] == 1", "tcp.dst != {80, 443}",
     "ip6.dst == ::1", "1 /* && ip4.dst == 10.0.0.9 && */", "eth.dst == 00:00:00:00:00:0A", "eth.dst == 00:00:00:00:00:0a",
+    "1", "ip4", "ip6", "arp", "ip", "reg0[3] == 0", "reg0[3] == 1", "!reg9[0]", "reg8 == 0", "ct.est", "!ct.trk", "arp.tpa == 10.0.0.1",
 )  # fmt: skip
 
 
@@ -55,7 +57,9 @@ def test_a_set_is_divided_as_each_of_its_packets() -> None:
             except LogicalError:
                 expected = False
             assert (holds(inside, point), holds(outside, point)) == (expected, not expected), (match, point)
-            assert not expected or FlowIndex({"": {"match": match}}).candidates(flow, [], network.port_number.names.__getitem__), match
+            table = LogicalTable([FlowIndex({"": {"match": match, "priority": 0, "actions": "next;"}})])
+            assert not expected or table.candidates(flow, [], network.port_number.names.__getitem__), match
+            assert expected or table.outlook(flow).loads is None, match
 
 
 @pytest.mark.parametrize(

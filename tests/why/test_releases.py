@@ -16,7 +16,8 @@ from pyovn.ovsdb.row import tables_of
 from pyovn.programs import graph, why
 from pyovn.programs.ctl import connect
 from pyovn.reach.condition import NEVER
-from pyovn.reach.matches import _plain, actions_of, conjuncts
+from pyovn.reach.conjuncts import conjuncts
+from pyovn.reach.matches import _plain, actions_of
 from pyovn.reach.store import fetch_in
 from pyovn.runtime.client.database_copy import CopyError, read_database
 from pyovn.schemas import nb, sb
