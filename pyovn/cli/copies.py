@@ -58,12 +58,23 @@ def whole_tables(client: Client, module: ModuleType) -> list[Selection]:
 
 def selected(client: Client, module: ModuleType, selections: Sequence[Selection]) -> list[Change]:
     """Rows of a server, read in one transaction, as insertions."""
+    return as_insertions(module, select(client, module, selections))
+
+
+def select(client: Client, module: ModuleType, selections: Sequence[Selection]) -> dict[str, list[Any]]:
+    """The same by table, as the server sends them."""
     answers = client.call("transact", [module.SCHEMA, *({"op": "select", "table": table, "where": where} for table, where in selections)])
-    updates: dict[str, dict[str, Any]] = {}
+    found: dict[str, list[Any]] = {}
     for (table, _), answer in zip(selections, answers):
         if "error" in answer:
             raise ServerError(answer)
-        updates.setdefault(table, {}).update((row["_uuid"][1], {"initial": row}) for row in answer["rows"])
+        found.setdefault(table, []).extend(answer["rows"])
+    return found
+
+
+def as_insertions(module: ModuleType, tables: dict[str, list[Any]]) -> list[Change]:
+    """The result of `select` as rows of this release."""
+    updates = {table: {row["_uuid"][1]: {"initial": row} for row in rows} for table, rows in tables.items()}
     return Copy(module.SCHEMA, tables_of(module), {}).replace_all(updates, form="update2")
 
 

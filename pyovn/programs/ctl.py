@@ -53,6 +53,13 @@ def open_switch(remote: str, tls: Mapping[str, str]) -> Switch:
     return OpenFlowClient(dial_switch(remote, tls), remote)
 
 
+def read_file(name: str) -> str:
+    """The text of a file of expectations."""
+    from pyovn.programs.why import ThisHost
+
+    return ThisHost().read(name)
+
+
 def run_as_process(program: Program) -> NoReturn:
     """Run a ctl program on the arguments of this process, and end it."""
     from pyovn.cli.ctl.session import run
@@ -68,7 +75,7 @@ def run_as_process(program: Program) -> NoReturn:
         status = run_by_daemon(program, words, os.environ, out=sys.stdout, err=sys.stderr)
         if status is not None:
             end(status)
-    end(run(program, words, os.environ, out=sys.stdout, err=sys.stderr, connect=connect, open_switch=open_switch))
+    end(run(program, words, os.environ, out=sys.stdout, err=sys.stderr, connect=connect, open_switch=open_switch, read_file=read_file))
 
 
 def complete(program: Program, words: list[str]) -> int:

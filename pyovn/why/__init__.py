@@ -7,5 +7,6 @@ For groups (`groups.py`), `survey.py` follows all traffic of well-behaved machin
 judges `must` by that. For `never` it also asks `exposure.py`, where senders forge; `watched.py` has the argument that nothing is missed
 there, and `witness.py` picks a packet to show.
 
-`preview.py` commits a change to copies of the databases, and `difference.py` compares the networks before and after.
+`preview.py` commits a change to copies of the databases, and `consequences.py` gathers what follows: `difference.py` and `unusual.py`
+compare the networks before and after, and `dependencies.py` names what no flow tells. `gate.py` holds the change to expectations.
 """

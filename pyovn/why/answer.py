@@ -12,6 +12,7 @@ from pyovn.reach.traffic import BadTraffic, parse_traffic
 from pyovn.reach.walk import Scene
 from pyovn.value import replace
 from pyovn.why.causes.ordered import causes
+from pyovn.why.causes.owners import owner_of
 from pyovn.why.depends import depends
 from pyovn.why.endpoints import check_sender, find_end, member_of, unknown_name
 from pyovn.why.entry import aliases, entry_of, seen_from_outside
@@ -119,4 +120,5 @@ def _no(question: Question, found: list[Cause]) -> Answer:
     first, *more = distinct.values()
     ways = hops(question, question.there), hops(question, question.back)
     seen = dict.fromkeys([*(cause.sentence for cause in more), *notes(question)])
-    return Answer(*about, False, first.sentence, *ways, first.row, first.remedy, notes=tuple(seen), certain=first.certain)
+    owner = first.owner or owner_of(question, first.row)
+    return Answer(*about, False, first.sentence, *ways, first.row, first.remedy, notes=tuple(seen), certain=first.certain, owner=owner)

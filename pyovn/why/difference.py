@@ -4,27 +4,37 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from typing import NamedTuple
+from typing import NamedTuple, TypeAlias
 
 from pyovn.ovsdb.change import Change
+from pyovn.reach import forging
 from pyovn.reach.links import links
-from pyovn.reach.network import PHYSICAL, ReadNetwork
-from pyovn.reach.space import Box, subtract
+from pyovn.reach.network import PHYSICAL, TRANSLATED, ReadNetwork
+from pyovn.reach.outside import physical_ports
+from pyovn.reach.ranges import Undecidable
+from pyovn.reach.space import PROTOCOL, SENDER, Box, subtract, tidy
 from pyovn.reach.traffic import ALL
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import FlowIds
 from pyovn.trace.network import as_list
-from pyovn.why.endpoints import End, plain_address
+from pyovn.value import Value
+from pyovn.why.endpoints import INTERNET, NEIGHBOR, End, plain_address
 from pyovn.why.entry import balanced, external_addresses
+from pyovn.why.exposure import Arrival, ExposureTerms, arrivals
 from pyovn.why.groups import OUTSIDE, EndGroup, EndSet, ends_in, everybody
 from pyovn.why.listing import TrafficLine, lines
-from pyovn.why.survey import Reachability, SurveyTerms
+from pyovn.why.survey import Landing, Reachability, SurveyTerms
+from pyovn.why.unusual import only_in
+from pyovn.why.witness import Exposed
 
-MAX_STEPS = 600_000
-"""After so much work no more pairs are followed, unless all are asked for."""
 AT_ONCE = 10
 """To so many switches or addresses traffic is followed in one go."""
+BEYOND = frozenset([INTERNET, NEIGHBOR])
 _ADDRESS = re.compile(r"[0-9a-f]*[.:][0-9a-f.:]+")
+
+Task: TypeAlias = tuple[list[EndSet], list[EndSet]]
+"""The senders of one switch and some targets, each before and after."""
+Pair: TypeAlias = tuple[Reachability, Reachability]
 
 
 class FlowText(NamedTuple):
@@ -38,6 +48,16 @@ class FlowText(NamedTuple):
     actions: str
     is_for_row: bool
     """Whether it stands for a northbound row, and is not one of the defaults around those."""
+
+
+class TrafficChange(Value, frozen=True):
+    """Some traffic that fares otherwise."""
+
+    change: str
+    ipv6: bool
+    line: TrafficLine
+    receiver: str = ""
+    """The machine that gains or loses it, if it is sent to another address."""
 
 
 def flow_difference(networks: tuple[ReadNetwork, ReadNetwork], changes: list[Change]) -> list[dict[FlowText, set[str]]]:
@@ -68,8 +88,9 @@ class Comparison:
         for change in changes:
             self._note(change)
         self._parts: list[tuple[bool, Reachability, Reachability]] = []
-        self.pairs = self.followed = 0
-        """How many pairs of ends the change may touch, and how many of them were followed."""
+        self._arrivals: list[list[Arrival]] = [[], []]
+        self.left_out: list[str] = []
+        """What the change may touch, and was not followed."""
 
     def _note(self, change: Change) -> None:
         for row in (change.old, change.new):
@@ -77,24 +98,46 @@ class Comparison:
                 self._touched.add(row.datapath)
             elif isinstance(row, sb.PortGroup):
                 self._touched |= {each.uuid for each in self._networks[1].switches() if row.name.startswith(f"{each.key}_")}
+            elif isinstance(row, sb.LogicalFlow) and TRANSLATED in row.tags:
+                # The same text may match other packets.
+                self._is_anywhere = True
         self._is_anywhere |= change.table in (sb.AddressSet, sb.ChassisTemplateVar, sb.FDB)
         old, new = (set(row.addresses if isinstance(row, sb.AddressSet) else ()) for row in (change.old, change.new))
         self._named |= set(map(plain_address, old ^ new))
 
-    def follow(self, *, everything: bool) -> None:
-        """Follow the pairs, all or as many as `MAX_STEPS` allow."""
-        for senders, targets in self._tasks() if self._touched or self._is_anywhere else ():
-            pairs = max(len(some) * len(others) - len(some & others) for some, others in zip(senders, targets))
-            self.pairs += pairs
-            if pairs and (everything or sum(network.steps for network in self._networks) < MAX_STEPS):
-                self.followed += pairs
+    def follow(self, max_steps: int | None, *, unusual: bool) -> None:
+        """Follow the pairs, all or until so much work is done: first their ordinary traffic, and then the `unusual`."""
+        tasks, pairs, followed = list(self._tasks()) if self._touched or self._is_anywhere else [], 0, 0
+        for senders, targets in tasks:
+            count = max(len(some) * len(others) - len(some & others) for some, others in zip(senders, targets))
+            pairs += count
+            if count and self._steps_left(max_steps) > 0:
+                followed += count
                 for ipv6 in (False, True):
                     terms = SurveyTerms(ALL, on_hosts=False, families=(ipv6,))
                     before, after = (Reachability(*side, terms) for side in zip(self._networks, senders, targets))
                     self._parts.append((ipv6, before, after))
+        if followed != pairs:
+            self.left_out.append(f"of {pairs:,} pairs, only the {followed:,} nearest to the change were followed, with ordinary packets")
+        if followed != pairs or not unusual:
+            return
+        try:
+            self._arrivals = [self._arriving(at, tasks, self._steps_left(max_steps)) for at in range(2)]
+        except Undecidable as error:
+            reason = str(error) if self._steps_left(max_steps) > 0 else "they are too many"
+            self.left_out.append(f"unusual packets were not followed: {reason}")
 
-    def _tasks(self) -> Iterator[tuple[list[EndSet], list[EndSet]]]:
-        """The senders of one switch and some targets, each before and after."""
+    def _steps_left(self, max_steps: int | None) -> int:
+        return forging.MAX_STEPS if max_steps is None else max_steps - sum(network.steps for network in self._networks)
+
+    def _arriving(self, side: int, tasks: list[Task], max_steps: int) -> list[Arrival]:
+        """Whatever the senders of any task can get to the targets of any."""
+        both = [frozenset().union(*(task[at][side] for task in tasks)) for at in range(2)]
+        senders, targets = (frozenset(end for end in ends if end.port) | (BEYOND if INTERNET in ends else frozenset()) for ends in both)
+        return list(arrivals(self._networks[side], senders, targets, ExposureTerms(ALL, max_steps=max_steps))) if all(both) else []
+
+    def _tasks(self) -> Iterator[Task]:
+        """All pairs that the change may touch."""
         linked = self._linked()
         groups = [{home: ends for home, ends in everybody(each).items() if self._is_anywhere or home in linked} for each in self._networks]
         named = {home for group in groups for home, ends in group.items() if any(self._named.intersection(end.addresses) for end in ends)}
@@ -113,10 +156,12 @@ class Comparison:
 
     def _linked(self) -> set[str]:
         """The datapaths from which packets can come to those that change."""
-        found, turn = {OUTSIDE}, self._touched
+        found, turn, physical = {OUTSIDE}, self._touched, {each for network in self._networks for each in physical_ports(network)}
         while turn:
             found |= turn
             turn = {other for network in self._networks for each in turn for other in links(network).get(each, ())} - found
+            # Machines on one physical network reach each other without a link.
+            turn |= (physical if physical & found else set()) - found
         return found
 
     def _is_confined(self) -> bool:
@@ -128,25 +173,67 @@ class Comparison:
             for network, datapath in changed
         )  # fmt: skip
 
-    def differences(self) -> Iterator[tuple[str, bool, TrafficLine]]:
-        """What has become of which traffic, and whether that is IPv6."""
+    def differences(self) -> tuple[tuple[TrafficChange, ...], tuple[TrafficChange, ...]]:
+        """What has become of which traffic; and of the machines that get it, where it is sent to other addresses than theirs."""
+        traffic: list[TrafficChange] = []
+        behind: list[TrafficChange] = []
+        told: dict[bool, list[Box]] = {False: [], True: []}
         for ipv6 in (False, True):
             parts = [(before, after) for family, before, after in self._parts if family == ipv6]
-            lost = {before: _less(before.answered, after.answered) for before, after in parts}
-            gained = {after: _less(after.answered, before.answered) for before, after in parts}
-            # A machine that moves to another switch is in two parts.
-            all_lost, all_gained = ([box for boxes in side.values() for box in boxes] for side in (lost, gained))
-            kinds = {
-                "lost": {part: subtract(boxes, all_gained) if boxes else [] for part, boxes in lost.items()},
-                "gained": {part: subtract(boxes, all_lost + part.at_risk) if boxes else [] for part, boxes in gained.items()},
-                "only sometimes": {after: _less(_less(after.answered, after.reliable), before.at_risk) for before, after in parts},
-                "now always": {after: _less(_less(after.reliable, before.reliable), gained[after]) for before, after in parts},
-                "gained one way": {after: _less(after.one_way, before.arrives) for before, after in parts},
-                "lost one way": {before: _less(before.one_way, after.arrives) for before, after in parts},
-            }
-            for kind, found in kinds.items():
-                network = self._networks[not kind.startswith("lost")]
-                yield from ((kind, ipv6, line) for line in lines(network, list(found), found.__getitem__))
+            for kind, found in _ordinary(parts).items():
+                is_loss = kind.startswith("lost")
+                traffic += (TrafficChange(kind, ipv6, line) for line in lines(self._networks[not is_loss], list(found), found.__getitem__))
+                told[is_loss] += [box for boxes in found.values() for box in boxes]
+            for (is_loss, landing), found in sorted(_moved(parts).items(), key=lambda each: (not each[0][0], each[0][1])):
+                network, kind = self._networks[not is_loss], "lost" if is_loss else "gained"
+                listed = lines(network, list(found), found.__getitem__)
+                behind += (TrafficChange(kind, ipv6, line, _receiver(network, landing)) for line in listed)
+                receiver = 1 << network.end_number(landing.name)
+                told[is_loss] += ((box[SENDER], receiver, *box[PROTOCOL:]) for boxes in found.values() for box in boxes)
+        return (*traffic, *self._unusual(told)), tuple(behind)
+
+    def _unusual(self, told: dict[bool, list[Box]]) -> Iterator[TrafficChange]:
+        for is_loss, kind in ((True, "lost unusual"), (False, "gained unusual")):
+            network = self._networks[not is_loss]
+            found = list(only_in(self._arrivals[not is_loss], self._arrivals[is_loss], told[is_loss], is_loss=is_loss))
+            for ipv6 in (False, True):
+                exposed = Exposed(network, [each for each in found if each.packets.ipv6 == ipv6])
+                yield from (TrafficChange(kind, ipv6, line) for line in lines(network, [exposed], lambda part: part.boxes))
+
+
+def _ordinary(parts: list[Pair]) -> dict[str, dict[Reachability, list[Box]]]:
+    lost = {before: _less(before.answered, after.answered) for before, after in parts}
+    gained = {after: _less(after.answered, before.answered) for before, after in parts}
+    # A machine that moves to another switch is in two parts.
+    all_lost, all_gained = ([box for boxes in side.values() for box in boxes] for side in (lost, gained))
+    return {
+        "lost": {part: subtract(boxes, all_gained) if boxes else [] for part, boxes in lost.items()},
+        "gained": {part: subtract(boxes, all_lost + part.at_risk) if boxes else [] for part, boxes in gained.items()},
+        "only sometimes": {after: _less(_less(after.answered, after.reliable), before.at_risk) for before, after in parts},
+        "now always": {after: _less(_less(after.reliable, before.reliable), gained[after]) for before, after in parts},
+        "gained one way": {after: _less(after.one_way, before.arrives) for before, after in parts},
+        "lost one way": {before: _less(before.one_way, after.arrives) for before, after in parts},
+    }
+
+
+def _moved(parts: list[Pair]) -> dict[tuple[bool, Landing], dict[Reachability, list[Box]]]:
+    """The traffic that comes out somewhere only before, which is a loss, or only after."""
+    sides: list[dict[Landing, dict[Reachability, list[Box]]]] = [{}, {}]
+    for side, part in (each for pair in parts for each in zip(sides, pair)):
+        for landing, boxes in part.landings():
+            side.setdefault(landing, {}).setdefault(part, []).extend(boxes)
+    found = {}
+    for is_loss, (own, other) in ((True, sides), (False, sides[::-1])):
+        for landing, by_part in own.items():
+            known = [box for boxes in other.get(landing, {}).values() for box in boxes]
+            found[is_loss, landing] = {part: rest for part, boxes in by_part.items() if (rest := tidy(_less(boxes, known)))}
+    return found
+
+
+def _receiver(network: ReadNetwork, landing: Landing) -> str:
+    """`db1 at 10.0.2.2:5432`."""
+    port, address = network.port(landing.name), f"[{landing.address}]" if ":" in landing.address and landing.port else landing.address
+    return f"{(port and port.friendly) or landing.name}{f' at {address}' if address else ''}{f':{landing.port}' if landing.port else ''}"
 
 
 def _portions(groups: list[EndGroup], keys: list[str]) -> list[list[EndSet]]:

@@ -14,7 +14,7 @@ from pyovn.reach.rows import only
 from pyovn.schemas.nb_settings import SwitchPortOptions
 from pyovn.trace.network import LogicalPort, Row, as_list
 from pyovn.why.result import Unclear
-from pyovn.why.words import nearest, some_of
+from pyovn.why.words import nearest, pod_name, some_of
 
 LINK_LOCAL = PortAddress(0xA9FE0000, False, 0xFFFF0000)
 
@@ -83,7 +83,7 @@ def end_of(network: ReadNetwork, port: LogicalPort) -> End:
     name, addresses = port.friendly or port.name, ips_of(port) or tuple(map(str, addresses_in(port.security)))
     row = network.southbound.one("Port_Binding", "logical_port", port.name) if port.kind == "virtual" else None
     holder = network.port(only(row["virtual_parent"]) or "") if row else None
-    return End(port.name, name, holder or port, addresses or (_free_address(network, port),), not addresses)
+    return End(port.name, name, holder or port, addresses or (free_address(network, port),), not addresses)
 
 
 def check_sender(network: ReadNetwork, end: End) -> None:
@@ -97,7 +97,7 @@ def ips_of(port: LogicalPort) -> tuple[str, ...]:
     return tuple(map(str, addresses_in(port.addresses)))
 
 
-def _free_address(network: ReadNetwork, port: LogicalPort) -> str:
+def free_address(network: ReadNetwork, port: LogicalPort) -> str:
     """An address that a machine may have: one from the end of its router's network, and another for each port."""
     routers, ports = [address for _, address in network.routers(port.datapath)], network.ports(port.datapath)
     subnet = next(iter(routers), LINK_LOCAL)
@@ -156,6 +156,7 @@ def _names(row: Row) -> Iterator[str]:
     for key, value in (*row["external_ids"].items(), ("hostname", SwitchPortOptions.hostname(row["options"]))):
         if value and key.endswith(("name", "pod", "vm")) and not key.endswith("network_name") and value != "true":
             yield value
+    yield from filter(None, [pod_name(row["name"], row["external_ids"])])
 
 
 def unknown_name(network: ReadNetwork, text: str) -> Unclear:

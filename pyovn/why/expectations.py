@@ -97,14 +97,15 @@ def check(network: ReadNetwork, expected: Expectation, on_hosts: bool, well_beha
     return CheckResult(expected.line, expected.text, UNCLEAR, doubt) if doubt else found
 
 
-def _groups(network: ReadNetwork, expected: Expectation) -> list[EndGroup]:
+def groups_of(network: ReadNetwork, expected: Expectation) -> list[EndGroup]:
+    """The senders and the targets of a line. Raises `Unclear`."""
     return [find_group(network, text, not expected.must) for text in (expected.source, expected.destination)]
 
 
 @remembered
 def _by_flows(network: ReadNetwork, expected: Expectation, on_hosts: bool, well_behaved: bool) -> CheckResult:
     try:
-        groups = _groups(network, expected)
+        groups = groups_of(network, expected)
         if len(ends_in(groups[0]) | ends_in(groups[1])) == 1:
             raise Unclear("both ends are the same")
         return _must(network, expected, groups, on_hosts) if expected.must else _never(network, expected, groups, well_behaved)
@@ -145,7 +146,7 @@ def _outdated(network: ReadNetwork, expected: Expectation) -> str:
     """Says so if a line depends on hosts whose flows may be others than those that were followed, or that may be off."""
     if not is_compiled(network):
         return NOT_COMPILED
-    late, groups = behind(network), _groups(network, expected)
+    late, groups = behind(network), groups_of(network, expected)
     if late and expected.must:
         terms = SurveyTerms(expected.traffic, absent=late)
         late = late if any(part.missing for part in survey(network, groups[0], groups[1], terms)) else frozenset()

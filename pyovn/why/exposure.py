@@ -11,7 +11,7 @@ from pyovn.packet import slot
 from pyovn.packet.flow import ICMP
 from pyovn.reach import headers
 from pyovn.reach.addresses import SOMEBODY, PortAddress, addresses_in, mac_in, parse_address
-from pyovn.reach.forging import Attack, Forger, Watch
+from pyovn.reach.forging import MAX_STEPS, Attack, Forger, Watch
 from pyovn.reach.headers import ANY_ADDRESS, ANY_MAC, IP_DST, MULTICAST, UNICAST
 from pyovn.reach.memory import remembered
 from pyovn.reach.network import MACHINES, OUTWARD, ReadNetwork
@@ -37,6 +37,7 @@ class ExposureTerms(NamedTuple):
     traffic: tuple[Box, ...]
     well_behaved: bool = False
     """Whether they use only their own addresses, and begin connections as programs do."""
+    max_steps: int = MAX_STEPS
 
 
 class Arrival(NamedTuple):
@@ -80,16 +81,16 @@ def _is_same(sender: End, target: End, watch: Watch) -> bool:
 def _attack(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: ExposureTerms, ipv6: bool) -> Attack | None:
     forgers = _plan(network, senders, targets, terms, ipv6).forgers
     # A load balancer may change the port, so all are sent.
-    packets = divide(headers.all_packets(ipv6=ipv6), PROTOCOL, sum(_protocols(box, ipv6=ipv6) for box in _by_protocol(terms.traffic)))[0]
+    packets = divide(headers.all_packets(ipv6=ipv6), PROTOCOL, sum(protocols_of(box, ipv6=ipv6) for box in _by_protocol(terms.traffic)))[0]
     packets = headers.well_behaved(packets, ipv6=ipv6) if terms.well_behaved else packets
-    return Attack(network, forgers, watch_of(network, targets, ipv6), packets) if forgers else None
+    return Attack(network, forgers, watch_of(network, targets, ipv6), packets, max_steps=terms.max_steps) if forgers else None
 
 
 def _by_protocol(traffic: tuple[Box, ...]) -> list[Box]:
     return tidy([(-1, -1, box[PROTOCOL], -1, -1) for box in traffic])
 
 
-def _protocols(traffic: Box, *, ipv6: bool) -> int:
+def protocols_of(traffic: Box, *, ipv6: bool) -> int:
     """The protocol numbers that some traffic means. `icmp` is the family's own, and `other` all that have no name."""
     found, icmp = int(traffic[PROTOCOL]), 1 << headers.icmp_of(ipv6=ipv6)
     named = icmp | sum(1 << number for number in PROTOCOLS.values())
@@ -102,7 +103,7 @@ def _asked(packets: PacketSet, traffic: tuple[Box, ...]) -> list[Box]:
     for kind in traffic:
         has_ports = not is_ping(kind) and not kind[PROTOCOL] & OTHERS and kind[PORT] != ANY_PORT
         is_any = not has_ports or (isinstance(port, int) and kind[PORT] >> port & 1)
-        found += headers.restricted(left, {PROTOCOL: _protocols(kind, ipv6=packets.ipv6), PORT: -1 if is_any else kind[PORT]})
+        found += headers.restricted(left, {PROTOCOL: protocols_of(kind, ipv6=packets.ipv6), PORT: -1 if is_any else kind[PORT]})
     return found
 
 

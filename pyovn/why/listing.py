@@ -90,6 +90,8 @@ def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyT
     homeless = {end.port.friendly or end.port.name for end in ends if end.port and network.host_of(end.port) == NO_HOST}
     doubt, reached = next((answer for part in parts for _, answer in doubts[part]), None), bool(passes or sometimes)
     example = doubt or (explained(network, *first, on_hosts=terms.on_hosts) if first else None)
+    # From outside, a single question is about a machine's floating address, which has a line of its own.
+    example = None if example and example.reached else example
     return TrafficTable(
         source, destination, describe(terms.traffic), reached, passes, sometimes,
         lines(network, parts, lambda part: subtract(part.one_way, unknown[part])), lines(network, parts, blocked.__getitem__),

@@ -38,6 +38,8 @@ class Passed(Value, frozen=True):
     """The first eight digits of the uuid of the flow's northbound row."""
     description: str = ""
     """What the compiler says of a flow that drops."""
+    number: int = -1
+    """That of the table."""
 
     @property
     def stage(self) -> Stage | None:
@@ -150,7 +152,7 @@ def tables_passed(network: ReadNetwork, last: PacketSet, packet: Sequence[int] =
         stage, hint = FlowIds.stage_name(row["external_ids"]), FlowIds.stage_hint(row["external_ids"])
         if "match" in flow:
             told = flow["_uuid"], flow["priority"], flow["match"], flow["actions"]
-            found.append(Passed(datapath, seen, *told, stage, hint, only(row["flow_desc"]) or ""))
+            found.append(Passed(datapath, seen, *told, stage, hint, only(row["flow_desc"]) or "", flow["table_id"]))
         else:
             found.append(Passed(datapath, seen, stage_name=stage))
     return tuple(found)

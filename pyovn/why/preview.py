@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any
 
+from pyovn.northd.flow import Problem
 from pyovn.northd.northd import Northd
+from pyovn.northd.problems.contents import SHOWN
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.local import Local
 from pyovn.ovsdb.plain import plain
@@ -24,30 +26,35 @@ class Preview:
     def __init__(self, northbound: Local, southbound: Local) -> None:
         self.compiler = Northd(northbound, southbound)
         self.compiler.tick(0.0)
-        self._stores = Local(northbound.database), Local(southbound.database)
-        self.fetches = fetch_in(self._stores[0], tables_of(nb)), fetch_in(self._stores[1], tables_of(sb))
+        self.stores = Local(northbound.database), Local(southbound.database)
+        self.fetches = fetch_in(self.stores[0], tables_of(nb)), fetch_in(self.stores[1], tables_of(sb))
         self.rows: list[Change] = []
-        """What the transaction itself has changed,"""
+        """What the transactions themselves have changed,"""
         self.northbound: list[Change] = []
         self.southbound: list[Change] = []
         """and all changes, with the compiler's."""
 
     def transact(self, operations: Sequence[Any]) -> Any:
         """Commit operations to the northbound copy, and compile; returns the error that a server would reply with, or None."""
-        northbound, southbound = self._stores
+        northbound, southbound = self.stores
         northbound.take_changes()
         southbound.take_changes()
         results = transact_json(northbound.database, operations) or []
-        self.rows = northbound.take_changes()
+        own = northbound.take_changes()
         self.compiler.tick(0.0)
-        self.northbound, self.southbound = _net([*self.rows, *northbound.take_changes()]), _net(southbound.take_changes())
+        self.rows, self.northbound = _net([*self.rows, *own]), _net([*self.northbound, *own, *northbound.take_changes()])
+        self.southbound = _net([*self.southbound, *southbound.take_changes()])
         return next((result for result in results if result and "error" in result), None)
 
+    def problems(self) -> set[Problem]:
+        """All that `ovn-nbctl problems` would print."""
+        return {*self.compiler.problems, *self.compiler.db.items(SHOWN)}
+
     def networks(self) -> tuple[ReadNetwork, ReadNetwork]:
-        """The network before and after the transaction, with the same numbers for the same ends."""
+        """The network before and after the transactions, with the same numbers for the same ends."""
         before = ReadNetwork(_undone(self.fetches[0], self.northbound), _undone(self.fetches[1], self.southbound))
         after = ReadNetwork(*self.fetches)
-        after.end_number = before.end_number
+        after.end_number, after.forger_number = before.end_number, before.forger_number
         return before, after
 
 

@@ -47,7 +47,7 @@ class Answer(Value, frozen=True):
     remedy: tuple[str, ...] = ()
     """For a no: the commands that would change it."""
     depends: tuple[str, ...] = ()
-    """For a yes: what it depends on."""
+    """What a yes depends on, or a remedy that was tried."""
     notes: tuple[str, ...] = ()
     """What else was seen on the way."""
     passes: str = ""
@@ -56,6 +56,13 @@ class Answer(Value, frozen=True):
     """False for a no that depends on what no database knows, and for a yes by a host that may be off."""
     packet: str = ""
     """The microflow of a packet that its sender has chosen to get through."""
+    owner: tuple[str, ...] = ()
+    """The object of Neutron or Kubernetes behind the row, and the command that would change that."""
+    effect: str = ""
+    """What the remedy does in a copy of the databases; empty if it was not tried."""
+    opens: tuple[str, ...] = ()
+    closes: tuple[str, ...] = ()
+    """The other traffic that it lets through, and that it stops."""
 
 
 class Cause(Value, frozen=True):
@@ -65,6 +72,7 @@ class Cause(Value, frozen=True):
     row: Row | None = None
     remedy: tuple[str, ...] = ()
     certain: bool = True
+    owner: tuple[str, ...] = ()
 
 
 class Unclear(Exception):

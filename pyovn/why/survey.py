@@ -8,11 +8,15 @@ from typing import NamedTuple
 
 from pyovn.logical.constants import format_ethernet
 from pyovn.logical.lexer import quote
+from pyovn.packet import slot
+from pyovn.reach.addresses import text_of
 from pyovn.reach.memory import remembered
-from pyovn.reach.network import ReadNetwork
+from pyovn.reach.network import OUTWARD, ReadNetwork
 from pyovn.reach.parties import Party, PartyMember
 from pyovn.reach.passage import Passage
-from pyovn.reach.space import PROTOCOL, SENDER, TARGET, Box, is_to_itself, subtract, tidy
+from pyovn.reach.space import PROTOCOL, SENDER, TARGET, Box, divide, is_to_itself, subtract, tidy
+from pyovn.reach.traffic import as_traffic
+from pyovn.reach.values import OUTPORT, cases
 from pyovn.reach.walk import Scene, Visits
 from pyovn.trace.network import LogicalPort
 from pyovn.why.endpoints import End, check_sender, member_of
@@ -36,6 +40,14 @@ class SurveyTerms(NamedTuple):
     """IPv4 and IPv6."""
     absent: frozenset[int] = frozenset()
     """See `Scene`."""
+
+
+class Landing(NamedTuple):
+    """A port at which traffic comes out, with the address and port that it has been given, if any."""
+
+    name: str
+    address: str
+    port: int
 
 
 class Reachability:
@@ -76,6 +88,21 @@ class Reachability:
         tried = {(each.scene.sender.everybody, each.scene.receiver.everybody) for each in others}
         boxes = [box for each in own for box in each.answered] if tried else []
         return _real(subtract(subtract(boxes, subtract(boxes, tried)), (box for each in others for box in each.answered)))
+
+    def assumed(self) -> set[tuple[str, str]]:
+        """The next hops that somebody is assumed to have, each with the port that leads there."""
+        found = ((hop, each.ipv6) for passage in self.passages for each in passage.arrivals for hop in each.assumed)
+        return {(text_of(address, ipv6=ipv6), port) for (address, port), ipv6 in found if isinstance(address, int)}
+
+    def landings(self) -> Iterator[tuple[Landing, list[Box]]]:
+        """Where the traffic comes out that is sent to mere addresses; not where it leaves for the outside as it was sent."""
+        for scene, each in ((passage.scene, each) for passage in self.passages for each in passage.arrivals if not each.is_echo_reply):
+            outport, address, port = each.fields[OUTPORT], each.destination, each.fields[slot.TP_DST]
+            there = scene.network.port_at(outport) if isinstance(outport, int) else None
+            for target, boxes in cases(scene.receiver.ip, divide(each.boxes, TARGET, scene.receiver.portless)[0]):
+                text = text_of(address, ipv6=each.ipv6) if isinstance(address, int) and address != target else ""
+                if there is not None and (text or there.kind not in OUTWARD):
+                    yield Landing(there.name, text, port if isinstance(port, int) and text else 0), as_traffic(boxes)
 
     def witness(self, sender: int, target: int, probe: PacketKind) -> tuple[End, End, str, str] | None:
         """A packet that arrives: both ends with just its addresses, and its microflow for `ovn-trace` and `inject-pkt`."""

@@ -98,10 +98,11 @@ class Witness(NamedTuple):
             yield f"from {text_of(source, ipv6=ipv6)}"
         if text_of(destination, ipv6=ipv6) not in self.arrival.target.addresses or self.arrival.target == INTERNET:
             yield f"to {text_of(destination, ipv6=ipv6)}"
-        icmp = fields[slot.TP_SRC], fields[slot.TP_DST]
+        icmp, target, hop = (fields[slot.TP_SRC], fields[slot.TP_DST]), self.arrival.target.port, fields[slot.ETH_DST]
+        is_detour = target is not None and target.datapath == self.port.datapath and hop != mac_in(target.addresses)
         found = {
             f"from the MAC address {format_ethernet(fields[slot.ETH_SRC])}": fields[slot.ETH_SRC] != own.mac,
-            f"to the MAC address {format_ethernet(fields[slot.ETH_DST])}": fields[slot.ETH_DST] >> MULTICAST_BIT & 1,
+            f"to the MAC address {format_ethernet(hop)}": hop >> MULTICAST_BIT & 1 or is_detour,
             f"from port {kind.source_port}": kind.number in NAMES and not CLIENT_PORTS >> kind.source_port & 1,
             "to port 0": kind.number in NAMES and not kind.port,
             f"of type {icmp[0]}, code {icmp[1]}": kind.number == ICMP and icmp != (ANSWERS[headers.icmp_of(ipv6=ipv6)][0], 0),

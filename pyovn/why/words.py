@@ -4,17 +4,23 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from shlex import quote
 
 from pyovn.trace.network import Datapath
 
+_BLANK = re.compile(r"\b(?:DEVICE|EXTERNAL_IP|HOST|IP|IPV[46]|MAC|MATCH|NETWORK|NEXTHOP|PORT|ROUTER(?:PORT)?|SUBNET|SWITCH|VLAN|VM)\b")
 _DIGITS = re.compile("[0-9]+")
 
 
 def nbctl(*words: object) -> str:
     """An ovn-nbctl command line."""
     return " ".join(["ovn-nbctl", *(quote(str(word)) for word in words)])
+
+
+def is_complete(remedy: Sequence[str]) -> bool:
+    """Whether a remedy changes the northbound database, and has no word in capitals that the reader has to fill in."""
+    return len(remedy) == 1 and remedy[0].startswith("ovn-nbctl ") and "--wait" not in remedy[0] and not _BLANK.search(remedy[0])
 
 
 def set_port(name: str, column: str, value: str) -> str:
@@ -35,6 +41,12 @@ def vsctl(*words: object) -> str:
 def called(datapath: Datapath) -> str:
     """What people call a switch or router."""
     return datapath.friendly or datapath.name
+
+
+def pod_name(port: str, ids: Mapping[str, str]) -> str:
+    """`NAMESPACE/POD` for the port of a pod; else empty."""
+    namespace = ids.get("namespace") if ids.get("pod") == "true" else None
+    return f"{namespace}/{port.rpartition(f'{namespace}_')[2]}" if namespace else ""
 
 
 def place(datapath: Datapath) -> str:

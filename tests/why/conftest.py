@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from pyovn.why.difference import Comparison
 from tests.why.small_network import in_lab, restore, rows_of
 
 
@@ -18,3 +19,9 @@ def net(shared):
     """What a test changes in the northbound database is taken back."""
     yield shared[0]
     restore(*shared)
+
+
+@pytest.fixture
+def ordinary_only(monkeypatch):
+    """Previews leave out unusual packets, which take most of their time."""
+    monkeypatch.setattr(Comparison, "_arriving", lambda *_: [])

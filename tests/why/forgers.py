@@ -116,6 +116,11 @@ class Site:
         fields = random.sample([*choices, *[f"{ip}.dst"] * 3], random.choice((0, 1, 1, 2, 3)))
         return packet | {field: random.choice(choices[field]) for field in fields}
 
+    def is_genuine(self, sender: str, packet: dict[str, int]) -> bool:
+        """Whether a packet has its sender's own addresses."""
+        source = packet.get("ip4.src", packet.get("ip6.src"))
+        return packet["eth.src"] == number(self.macs[sender]) and source in map(number, self.addresses[sender])
+
     def receivers(self, sender: str, packet: dict[str, int]) -> set[str]:
         """Send a packet as the first of its connection; returns on whose wires it comes out, apart from the answers to it."""
         for node in self.lab.hosts():

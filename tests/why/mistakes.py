@@ -202,12 +202,12 @@ MISTAKES = (
     Mistake(
         "policy that drops", "lr-policy-add r1 100 'ip4.src == 10.0.1.0/24 && ip4.dst == 10.0.2.0/24' drop",
         "the routing policy 100 of r1 drops it: ip4.src == 10.0.1.0/24 && ip4.dst == 10.0.2.0/24",
-        "ovn-nbctl lr-policy-del r1 100 'ip4.src == 10.0.1.0/24 && ip4.dst == 10.0.2.0/24'",
+        "ovn-nbctl lr-policy-add r1 101 'ip4.src == 10.0.1.2 && ip4.dst == 10.0.2.2 && icmp4' allow",
     ),
     Mistake(
         "policy to nobody", "lr-policy-add r1 100 'ip4.dst == 10.0.2.0/24' reroute 10.0.1.77",
         "nobody has the address 10.0.1.77, to which policy 100 of r1 reroutes it",
-        "ovn-nbctl lr-policy-del r1 100 'ip4.dst == 10.0.2.0/24'",
+        "ovn-nbctl lr-policy-add r1 101 'ip4.src == 10.0.1.2 && ip4.dst == 10.0.2.2 && icmp4' allow",
     ),
     Mistake(
         "no route back", f"{FAR}\n{MOVE}",
@@ -300,17 +300,17 @@ MISTAKES = (
     Mistake(
         "default deny", "acl-add db to-lport 1000 'outport == \"vm2\" && ip4' drop",
         'ACL to-lport 1000 of switch db drops it: outport == "vm2" && ip4',
-        "ovn-nbctl acl-add db to-lport 1001 'outport == \"vm2\" && ip4.src == 10.0.1.2 && icmp4' allow-related",
+        "ovn-nbctl acl-add db to-lport 1001 'outport == \"vm2\" && ip4.src == 10.0.1.2 && icmp4' allow",
     ),
     Mistake(
         "port group that denies", "pg-add web_pg vm1 -- acl-add web_pg from-lport 900 'inport == @web_pg && ip4' drop",
         "ACL from-lport 900 of port group web_pg drops it: inport == @web_pg && ip4",
-        "ovn-nbctl acl-add web_pg from-lport 901 'inport == \"vm1\" && ip4.dst == 10.0.2.2 && icmp4' allow-related",
+        "ovn-nbctl acl-add web_pg from-lport 901 'inport == \"vm1\" && ip4.dst == 10.0.2.2 && icmp4' allow",
     ),
     Mistake(
         "reject", "acl-add db to-lport 1000 icmp4 reject",
         "ACL to-lport 1000 of switch db rejects it: icmp4",
-        "ovn-nbctl acl-add db to-lport 1001 'outport == \"vm2\" && ip4.src == 10.0.1.2 && icmp4' allow-related",
+        "ovn-nbctl acl-add db to-lport 1001 'outport == \"vm2\" && ip4.src == 10.0.1.2 && icmp4' allow",
     ),
     Mistake(
         "another port allowed", "acl-add db to-lport 1001 'tcp.dst == 8080' allow-related -- acl-add db to-lport 1000 tcp drop",
@@ -333,27 +333,27 @@ MISTAKES = (
     Mistake(
         "reply dropped", "acl-add web to-lport 1000 'ip4.src == 10.0.2.0/24' drop",
         "ACL to-lport 1000 of switch web drops it on the way back: ip4.src == 10.0.2.0/24",
-        "ovn-nbctl acl-add web from-lport 1001 'inport == \"vm1\" && ip4.dst == 10.0.2.2 && icmp4' allow-related",
+        "ovn-nbctl acl-add web to-lport 1001 'outport == \"vm1\" && ip4.src == 10.0.2.2 && icmp4.type == 0' allow",
     ),
     Mistake(
         "default_acl_drop", "set NB_Global . options:default_acl_drop=true -- acl-add db to-lport 1000 'tcp.dst == 22' allow-related",
         "no ACL of switch db allows it, and NB_Global has default_acl_drop=true",
-        "ovn-nbctl remove NB_Global . options default_acl_drop",
+        "ovn-nbctl acl-add db from-lport 1 'inport == \"db-r1\" && ip4.src == 10.0.1.2 && ip4.dst == 10.0.2.2 && icmp4' allow",
     ),
     Mistake(
         "highest priority", "acl-add db to-lport 32767 icmp4 drop",
         "ACL to-lport 32767 of switch db drops it: icmp4",
-        "ovn-nbctl acl-del db to-lport 32767 icmp4",
+        "ovn-nbctl set ACL UUID priority=32766 -- acl-add db to-lport 32767 'outport == \"vm2\" && ip4.src == 10.0.1.2 && icmp4' allow",
     ),
     Mistake(
         "later tier", "--tier=1 acl-add db to-lport 10 'outport == \"vm2\" && icmp4' drop -- --tier=0 acl-add db to-lport 10 tcp allow",
         'ACL to-lport 10 of switch db drops it: outport == "vm2" && icmp4',
-        "ovn-nbctl --tier=1 acl-add db to-lport 11 'outport == \"vm2\" && ip4.src == 10.0.1.2 && icmp4' allow-related",
+        "ovn-nbctl --tier=1 acl-add db to-lport 11 'outport == \"vm2\" && ip4.src == 10.0.1.2 && icmp4' allow",
     ),
     Mistake(
         "the same ACL on another switch", "acl-add outside to-lport 7 ip4 drop -- acl-add db to-lport 7 ip4 drop",
         "ACL to-lport 7 of switch db drops it: ip4",
-        "ovn-nbctl acl-add db to-lport 8 'outport == \"vm2\" && ip4.src == 10.0.1.2 && icmp4' allow-related",
+        "ovn-nbctl acl-add db to-lport 8 'outport == \"vm2\" && ip4.src == 10.0.1.2 && icmp4' allow",
     ),
     # Load balancers
     Mistake(
@@ -397,8 +397,33 @@ MISTAKES = (
         "lb-add lb1 10.0.9.9:80 10.0.2.2:81 -- ls-lb-add web lb1 -- set Load_Balancer lb1 ip_port_mappings:10.0.2.2=vm2:10.0.2.250 "
         "-- --id=@h create Load_Balancer_Health_Check 'vip=\"10.0.9.9:80\"' -- add Load_Balancer lb1 health_check @h",
         "health checks say that all backends of load balancer lb1 are offline: 10.0.2.2:81",
-        "ovn-nbctl clear Load_Balancer lb1 health_check",
         question="vm1 10.0.9.9 tcp/80", works="",
+    ),
+    Mistake(
+        "health check from another machine's address",
+        "lb-add lb1 10.0.9.9:80 10.0.1.3:81 -- ls-lb-add web lb1 -- set Load_Balancer lb1 ip_port_mappings:10.0.1.3=vm3:10.0.1.2 "
+        "-- --id=@h create Load_Balancer_Health_Check 'vip=\"10.0.9.9:80\"' -- add Load_Balancer lb1 health_check @h",
+        "health checks say that all backends of load balancer lb1 are offline: 10.0.1.3:81; "
+        "the probes' source 10.0.1.2 is no free address of the subnet",
+        "ovn-nbctl set Load_Balancer lb1 'ip_port_mappings:10.0.1.3=\"vm3:10.0.1.254\"'",
+        question="vm1 10.0.9.9 tcp/80", works="",
+    ),
+    Mistake(
+        "backend that calls its own load balancer", "lb-add lb1 10.0.9.9:80 10.0.1.2:80 -- lr-lb-add r1 lb1",
+        "it returns to its sender with the sender's own address 10.0.1.2", "ovn-nbctl ls-lb-add web lb1",
+        question="vm1 10.0.9.9 tcp/80", works=GET,
+    ),
+    Mistake(
+        "allowing ACL that does not parse", "acl-add db to-lport 5 ip drop -- acl-add db to-lport 6 'icmp4.tpye == 8' allow",
+        "ACL to-lport 5 of switch db drops it, and the ACL 6 that may be meant to allow it does not parse: icmp4.tpye == 8",
+        "ovn-nbctl set ACL UUID match=MATCH", works="",
+    ),
+    Mistake(
+        "snat without a gateway, to a neighbor", "lrp-del-gateway-chassis r1-outside node1",
+        "only a route outside brings replies back to 10.0.1.2: r1 has a snat rule for it, but no port with a gateway chassis, "
+        "where it would apply",
+        "ovn-nbctl lrp-set-gateway-chassis r1-outside node1",
+        question="vm1 172.16.0.254", works="node1# ip netns exec vm1 ping -c 2 -W 1 172.16.0.254", is_in_flows=False,
     ),
     Mistake(
         "reply past the load balancer", "lb-add lb1 10.0.9.9:80 10.0.1.3:80 -- lr-lb-add r1 lb1",

@@ -106,7 +106,7 @@ RARE_MISTAKES = (
     Mistake(
         "policy in a chain", "lr-policy-add r1 9 ip4 jump inner -- --chain=inner lr-policy-add r1 5 icmp4 drop",
         "the routing policy 5 of r1 drops it: icmp4",
-        "ovn-nbctl --chain=inner lr-policy-del r1 5 icmp4",
+        "ovn-nbctl --chain=inner lr-policy-add r1 6 'ip4.src == 10.0.1.2 && ip4.dst == 10.0.2.2 && icmp4' allow",
     ),
     Mistake(
         "snat to another network", "lr-nat-del r1 -- lr-nat-add r1 snat 172.17.0.1 10.0.0.0/16",
@@ -124,13 +124,13 @@ RARE_MISTAKES = (
     Mistake(
         "port group called like a switch", "pg-add db vm2 -- --type=port-group acl-add db to-lport 5 'outport == @db && ip' drop",
         "ACL to-lport 5 of port group db drops it: outport == @db && ip",
-        "ovn-nbctl --type=port-group acl-add db to-lport 6 'outport == \"vm2\" && ip4.src == 10.0.1.2 && icmp4' allow-related",
+        "ovn-nbctl --type=port-group acl-add db to-lport 6 'outport == \"vm2\" && ip4.src == 10.0.1.2 && icmp4' allow",
     ),
     Mistake(
         "reply dropped at a router's port, on one of two switches with a name",
         "acl-add web from-lport 5 'ip4.src == 10.0.2.2' drop -- --add-duplicate ls-add web",
         "ACL from-lport 5 of switch web drops it on the way back: ip4.src == 10.0.2.2",
-        "ovn-nbctl acl-add UUID from-lport 6 'inport == \"web-r1\" && ip4.src == 10.0.2.2 && ip4.dst == 10.0.1.2 && icmp4' allow",
+        "ovn-nbctl acl-add UUID from-lport 6 'inport == \"web-r1\" && ip4.src == 10.0.2.2 && ip4.dst == 10.0.1.2 && icmp4.type == 0' allow",
     ),
     # Load balancers
     Mistake(

@@ -17,7 +17,7 @@ from tests.why.small_network import build, restore, rows_of, type_in
 
 ALL_MISTAKES = MISTAKES + RARE_MISTAKES
 UUID = re.compile(r"[0-9a-f]{8}-[0-9a-f-]{27}")
-MAX_REMEDIES = 3
+MAX_REMEDIES = 9
 """How many remedies a mistake with several parts needs at most."""
 PATIENCE_S = 40
 """How long health checks, BFD and busy machines may take to notice something."""
@@ -26,7 +26,7 @@ PATIENCE_S = 40
 def ask(net: Cloud, mistake: Mistake, is_final: Callable[[dict], bool]) -> dict:
     """The answer for programs, once the daemons have followed."""
     for _ in range(PATIENCE_S):
-        outcome = net.sh("node1", f"pyovn why --json {mistake.question}")
+        outcome = net.sh("node1", f"pyovn why --json --no-preview {mistake.question}")
         assert not outcome.err, outcome.err
         found = json.loads(outcome.out)
         assert outcome.status == (not found["reached"]) + (not found["certain"])

@@ -34,6 +34,9 @@ TLS = frozenset(
 )  # fmt: skip
 
 
+ONLY_HERE = ("preview", "check", "well-behaved")
+"""Options that must not make an abbreviation ambiguous that the reference's programs accept."""
+
 LONGEST_TIMEOUT_S = 2**31 - 1
 
 
@@ -52,8 +55,8 @@ class Options:
     """The global options and their defaults."""
 
     __slots__ = (
-        "action", "bare_words", "daemon", "database", "dry_run", "leader_only", "oneline", "preview", "print_wait_time", "retry",
-        "shuffle", "style", "timeout_s", "tls", "verbose", "wait", "waits_for",
+        "action", "bare_words", "check", "daemon", "database", "dry_run", "json", "leader_only", "oneline", "preview", "print_wait_time",
+        "retry", "shuffle", "style", "timeout_s", "tls", "verbose", "wait", "waits_for", "well_behaved",
     )  # fmt: skip
 
     def __init__(self, waits_for: tuple[str, ...] = ()) -> None:
@@ -69,6 +72,11 @@ class Options:
         self.oneline = False
         self.preview = ""
         """`some` or `all` of what the commands would do is printed, and nothing is committed."""
+        self.json = False
+        """The preview is for programs."""
+        self.check = ""
+        """A file of expectations that the commands must not break."""
+        self.well_behaved = False
         self.print_wait_time = False
         self.retry = False
         self.shuffle = True
@@ -93,6 +101,8 @@ def parse(program: Program, argv: list[str]) -> tuple[Options, list[Call]]:
     options, local, words = parse_front(program, argv)
     if options.action:
         return options, []
+    if (options.json and not options.preview) or (options.well_behaved and not options.check):
+        raise CommandError("--json goes with --preview, and --well-behaved with --check")
     calls = []
     for number, segment in enumerate(split(words) or [[]]):
         calls.append(parse_command(program, segment, local if number == 0 else {}))
@@ -179,8 +189,7 @@ def short_option(known: dict[str, bool | None], argv: list[str], at: int) -> tup
 def whole_name(known: dict[str, bool | None], word: str, given: str) -> str:
     """The full name of an option or unambiguous prefix."""
     found = [word] if word in known else [name for name in known if name.startswith(word)]
-    # `--preview` must not make an abbreviation ambiguous that the reference's programs accept.
-    found = [name for name in found if name != "preview"] or found
+    found = [name for name in found if name not in ONLY_HERE] or found
     if not found:
         raise WrongOption("unknown", word, given)
     if len(found) > 1:
@@ -286,7 +295,7 @@ FLAGS: dict[str, tuple[str, object]] = {
     "help": ("action", "help"), "version": ("action", "version"), "commands": ("action", "commands"), "options": ("action", "options"),
     "leader-only": ("leader_only", True), "no-leader-only": ("leader_only", False), "shuffle-remotes": ("shuffle", True),
     "no-shuffle-remotes": ("shuffle", False), "dry-run": ("dry_run", True), "oneline": ("oneline", True),
-    "retry": ("retry", True), "print-wait-time": ("print_wait_time", True),
+    "retry": ("retry", True), "print-wait-time": ("print_wait_time", True), "json": ("json", True), "well-behaved": ("well_behaved", True),
 }  # fmt: skip
 
 
@@ -344,9 +353,16 @@ def set_preview(options: Options, text: str) -> None:
     options.preview = text or "some"
 
 
+def set_check(options: Options, text: str) -> None:
+    """--check."""
+    if not text:
+        raise CommandError("--check needs a file of expectations")
+    options.check = text
+
+
 VALUES: dict[str, Callable[[Options, str], None]] = {
     "timeout": set_timeout, "wait": set_wait, "no-wait": no_wait, "db": set_database, "max-column-width": set_column_width,
     "no-headings": no_headings, "pretty": set_pretty, "format": lambda options, text: options.style.set_format(text),
     "data": lambda options, text: options.style.set_data(text), "bare": lambda options, _text: options.style.set_bare(),
-    "verbose": lambda options, text: options.verbose.append(text or "any:any:dbg"), "preview": set_preview,
+    "verbose": lambda options, text: options.verbose.append(text or "any:any:dbg"), "preview": set_preview, "check": set_check,
 }  # fmt: skip

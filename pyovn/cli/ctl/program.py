@@ -12,10 +12,11 @@ from __future__ import annotations
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Mapping, Sequence
     from typing import Any
 
     from pyovn.cli.client import Client, Writer
+    from pyovn.cli.ctl.grammar import Options
     from pyovn.cli.ctl.rows import Key, Rows
 
     Function = Callable[..., Any]
@@ -109,6 +110,17 @@ def takes(options: str) -> dict[str, bool | None]:
     return {word.rstrip("=?"): {"=": True, "?": None}.get(word[-1], False) for word in options.split()}
 
 
+class Foresight:
+    """What is known of a transaction before its commit."""
+
+    def __init__(self, text: str, refusal: str = "", guards: Sequence[Any] = ()) -> None:
+        self.text = text
+        self.refusal = refusal
+        """Why it must not be committed; empty if it may."""
+        self.guards = guards
+        """Operations that fail unless the rows are still those from which this is known."""
+
+
 class Program:
     """One ctl program."""
 
@@ -131,7 +143,7 @@ class Program:
         options_variable: str = "",
         daemon_variable: str = "",
         after_commit: Callable[[Client, Rows, Writer, Mapping[str, str]], int] | None = None,
-        preview: Callable[[Rows, bool], str] | None = None,
+        foresee: Callable[[Rows, Options, str], Foresight] | None = None,
     ) -> None:
         self.name = name
         self.title = title
@@ -158,8 +170,8 @@ class Program:
         """The environment variable with the daemon's control socket; empty if the program has no daemon mode."""
         self.after_commit = after_commit
         """What to check after waiting (ovs-vsctl: interfaces that could not be opened)."""
-        self.preview = preview
-        """What --preview prints about the commands that have run; with `True`, all of it."""
+        self.foresee = foresee
+        """What --preview and --check find out about the commands that have run, given the text of the file of --check."""
 
     @property
     def module_name(self) -> str:

@@ -14,12 +14,12 @@ from pyovn.cli.table import Grid, json_text, render
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping
     from typing import Any
 
     from pyovn.cli.client import Client, Connect, OpenSwitch, Writer
     from pyovn.cli.ctl.grammar import Call, Options
-    from pyovn.cli.ctl.program import Program
+    from pyovn.cli.ctl.program import Foresight, Program
     from pyovn.cli.ctl.progress import Progress
 
 SIGALRM_STATUS = 142
@@ -27,14 +27,24 @@ SIGALRM_STATUS = 142
 
 QUOTED = frozenset(' "\\\n')
 
+MAX_CHECKS = 10
+"""How often --check begins again because somebody else has committed meanwhile."""
+
 MAX_FORESEEN = 1000
 """Among so many commands, look-ups of names share a round trip."""
+
+
+def no_file(name: str) -> str:
+    """For callers that offer no files."""
+    raise CommandError(f"{name}: no files can be read here")
 
 
 class Session:
     """The program, environment and streams of one run."""
 
-    __slots__ = ("argv", "calls", "client", "connect", "env", "err", "open_switch", "options", "program", "schema", "status", "warned")
+    __slots__ = (
+        "argv", "calls", "client", "connect", "env", "err", "open_switch", "options", "program", "read_file", "schema", "status", "warned",
+    )  # fmt: skip
 
     def __init__(self, program: Program, argv: list[str], env: Mapping[str, str], err: Writer) -> None:
         self.program = program
@@ -42,6 +52,7 @@ class Session:
         self.env = env
         self.err = err
         self.open_switch: OpenSwitch | None = None
+        self.read_file: Callable[[str], str] = no_file
         self.connect: Connect
         self.status = 0
         self.warned = 1
@@ -61,10 +72,11 @@ def run(
     err: Writer,
     connect: Connect,
     open_switch: OpenSwitch | None = None,
+    read_file: Callable[[str], str] = no_file,
 ) -> int:
     """Run the program; returns the exit status."""
     session = Session(program, argv, env, err)
-    session.open_switch = open_switch
+    session.open_switch, session.read_file = open_switch, read_file
     try:
         return answer(session, out, connect)
     except CommandError as error:
@@ -158,7 +170,7 @@ def target_of(session: Session) -> Target:
 
 def transact(session: Session) -> tuple[Rows, str, int | None]:
     """Run the commands until they are committed; returns the rows, the output, and the counter to wait for (None: nothing changed)."""
-    watching = False
+    watching, checks, expectations = False, 0, session.read_file(session.options.check) if session.options.check else ""
     while True:
         db = Rows(session.client, session.schema, session.program.keys)
         db.env, db.tls, db.open_switch, db.connect = session.env, session.options.tls, session.open_switch, session.connect
@@ -176,15 +188,31 @@ def transact(session: Session) -> tuple[Rows, str, int | None]:
             continue
         finally:
             say_warnings(session, db)
-        if session.options.preview and session.program.preview:
-            return db, show(session, printed, {}) + session.program.preview(db, session.options.preview == "all"), None
+        found = foreseen(session, db, expectations, checks := checks + 1)
+        if found is not None and (found.refusal or session.options.preview):
+            said = "" if session.options.json else show(session, printed, {})
+            return db, said + found.text if session.options.preview else "", None
         operations = [] if session.options.dry_run else db.operations()
+        operations = [*found.guards, *operations] if found and operations else operations
         if not operations and not forced(session):
             return db, show(session, printed, {}), None
         done = commit(session, operations)
         if done is not None:
             uuids, goal = done
             return db, show(session, printed, uuids), goal
+
+
+def foreseen(session: Session, db: Rows, expectations: str, attempt: int) -> Foresight | None:
+    """What --preview or --check find; None without them. Without a preview, all is said on `err`."""
+    options, program = session.options, session.program
+    if program.foresee is None or not (options.preview or options.check):
+        return None
+    if attempt > MAX_CHECKS:
+        raise CommandError(f"the database has changed during each of {MAX_CHECKS} checks; nothing was committed")
+    found = program.foresee(db, options, expectations)
+    session.err.write(("" if options.preview else found.text) + (f"{program.name}: {found.refusal}\n" if found.refusal else ""))
+    session.status = int(bool(found.refusal))
+    return found
 
 
 def run_commands(session: Session, db: Rows) -> list[Any]:

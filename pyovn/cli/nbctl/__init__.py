@@ -10,6 +10,8 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from pyovn.cli.client import Connect, Writer
+    from pyovn.cli.ctl.grammar import Options
+    from pyovn.cli.ctl.program import Foresight
     from pyovn.cli.ctl.rows import Key, Rows
 
 FAMILIES = {
@@ -99,14 +101,14 @@ def default_remote(env: Mapping[str, str]) -> str:
     return f"unix:{env.get('OVN_RUNDIR') or '/var/run/ovn'}/ovnnb_db.sock"
 
 
-def preview(db: Rows, everything: bool) -> str:
-    """What --preview prints; only this option loads the compiler."""
+def foresee(db: Rows, options: Options, expected: str) -> Foresight:
+    """For --preview and --check; only these options load the compiler."""
     from pyovn.cli.packages import reach_packages
 
     reach_packages()
-    from pyovn.cli.why.preview import consequences
+    from pyovn.cli.why import preview
 
-    return consequences(db, everything=everything)
+    return preview.foresee(db, options, expected)
 
 
 PROGRAM = Program(
@@ -116,14 +118,14 @@ PROGRAM = Program(
     families=FAMILIES,
     package="pyovn.cli.nbctl",
     options=OPTIONS,
-    global_options=f"{CLUSTER} {WAITING} preview?",
+    global_options=f"{CLUSTER} {WAITING} preview? json check= well-behaved",
     keys=KEYS,
     root="NB_Global",
     default_remote=default_remote,
     database_variable="OVN_NB_DB",
     options_variable="OVN_NBCTL_OPTIONS",
     daemon_variable="OVN_NB_DAEMON",
-    preview=preview,
+    foresee=foresee,
 )
 
 

@@ -38,6 +38,8 @@ TRAFFIC
 
 OPTIONS
   --packets           below each line of a table, one of its packets for ovn-trace
+  --preview           try the remedy on a copy also in a large network, and with forged packets
+  --no-preview        do not try it, also in a small one
   --direct            read the databases, and do not ask this machine's ovn-northd
 {OPTIONS_HELP}
 
@@ -50,7 +52,7 @@ INTERFACE = ("name", "external_ids", "error", "mtu", "options", "status", "bfd_s
 
 def run(argv: Sequence[str], env: Mapping[str, str], *, out: Writer, err: Writer, connect: Connect, host: HostAccess | None = None) -> int:
     """The whole command; returns the exit status."""
-    return QuestionRun(env, out, err, connect, host).run("pyovn why", "from= to= packets direct", argv, _why)
+    return QuestionRun(env, out, err, connect, host).run("pyovn why", "from= to= packets direct preview no-preview", argv, _why)
 
 
 def _why(call: QuestionRun) -> int:
@@ -71,7 +73,7 @@ def _why(call: QuestionRun) -> int:
         from pyovn.cli.why.replies import about_groups, about_pair
 
         network = call.network()
-        status, text = about_pair(network, words, options, interfaces) or about_groups(network, words, options)
+        status, text = about_pair(network, words, options, interfaces, call.copy) or about_groups(network, words, options)
     call.out.write(text)
     return int(status)
 

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from pyovn.cli.client import CommandError, Unreachable
 from pyovn.cli.why.invocation import NO, NORTHBOUND, OPTIONS_HELP, SOUTHBOUND, WRONG, YES, HostAccess, QuestionRun, is_file
 from pyovn.cli.why.servers import ServedDatabase
-from pyovn.cli.why.text import as_json, as_text, example_lines, limit_lines, traffic_lines
+from pyovn.cli.why.text import HEADING, as_json, as_text, limit_lines, result_lines
 from pyovn.reach import rows
 from pyovn.reach.network import ReadNetwork
 from pyovn.reach.passage import take_southbound
@@ -124,8 +124,8 @@ class CheckReport:
         if news and "json" in options:
             self._call.out.write(as_json({"ok": holding == len(self.results), "results": news}, None if "watch" in options else 2))
         elif news:
-            lines = (line for each in news for line in _result_lines(each, "" if "all" in options else "--all"))
-            heading = "" if before else "LINE  RESULT   EXPECTATION"
+            lines = (line for each in news for line in result_lines(each, "" if "all" in options else "--all"))
+            heading = "" if before else HEADING
             limits = limit_lines("Not examined", dict.fromkeys(text for each in news for text in each.not_examined))
             self._call.out.write(as_text([heading, *lines, f"{holding} of {len(self.results)} hold", *limits]))
         return max(STATUS[each.result] for each in self.results)
@@ -135,11 +135,3 @@ def _gist(found: CheckResult) -> object:
     """What makes a result another: not the example."""
     lines = *found.against, *found.unknown, *found.only_ipv4, *found.only_ipv6
     return found.error, [(line.senders, line.targets, line.traffic) for line in lines]
-
-
-def _result_lines(found: CheckResult, more: str) -> Iterator[str]:
-    yield f"{found.line:4}  {OK if found.result == OK else found.result.upper():7}  {found.expectation}"
-    kind = "missing" if found.expectation.startswith("must") else "arrives"
-    kinds = {kind: found.against, "unknown": found.unknown, "IPv4 only": found.only_ipv4, "IPv6 only": found.only_ipv6}
-    yield from (f"      {line}" for line in traffic_lines(kinds, more))
-    yield from (f"        {line}" for line in (example_lines(found.example) if found.example else filter(None, [found.error])))

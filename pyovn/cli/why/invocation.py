@@ -17,9 +17,11 @@ if TYPE_CHECKING:
     from types import ModuleType
 
     from pyovn.cli.client import Client, Connect, Writer
+    from pyovn.ovsdb.change import Change
     from pyovn.ovsdb.local import Local
     from pyovn.reach.network import ReadNetwork
     from pyovn.reach.rows import Fetch
+    from pyovn.why.preview import Preview
 
 YES, NO, WRONG = 0, 1, 2
 """The exit status."""
@@ -66,6 +68,8 @@ class QuestionRun:
         self.options: dict[str, str] = {}
         self.words: list[str] = []
         self._clients: list[Client] = []
+        self._files: dict[ModuleType, Local] = {}
+        self._copy: Preview | None = None
 
     def run(self, name: str, options: str, argv: Sequence[str], command: Callable[[QuestionRun], int]) -> int:
         """Parse a command line that has these options besides the common ones, and carry it out; returns the exit status."""
@@ -93,7 +97,7 @@ class QuestionRun:
                 self.words.append(argv[at])
                 at += 1
         self.words += argv[at + 1 :]
-        if is_file(self.remote(NORTHBOUND)) and "sb" not in self.options:
+        if self._is_compiled_here():
             self.options["no-hosts"] = ""
 
     def seconds(self, option: str) -> int:
@@ -124,13 +128,21 @@ class QuestionRun:
         """The network in both databases."""
         from pyovn.reach.network import ReadNetwork
 
-        if is_file(self.remote(NORTHBOUND)) and "sb" not in self.options:
-            return ReadNetwork(*self._compiled())
+        if self._is_compiled_here():
+            return ReadNetwork(*self.copy().fetches)
         both = NORTHBOUND, SOUTHBOUND
         servers = {database: self.open(database) for database in both if not is_file(self.remote(database))}
         network = ReadNetwork(*(servers[database].fetch if database in servers else self._of_file(database) for database in both))
         network.chores = [server.listen for server in servers.values()]
         return network
+
+    def _is_compiled_here(self) -> bool:
+        return is_file(self.remote(NORTHBOUND)) and "sb" not in self.options
+
+    def _file(self, schema: ModuleType) -> Local:
+        if schema not in self._files:
+            self._files[schema] = self.host.database(schema, self.remote(schema.SCHEMA))
+        return self._files[schema]
 
     def _of_file(self, database: str) -> Fetch:
         reach_packages()
@@ -139,15 +151,27 @@ class QuestionRun:
         from pyovn.schemas import nb, sb
 
         schema = nb if database == NORTHBOUND else sb
-        return fetch_in(self.host.database(schema, self.remote(database)), tables_of(schema))
+        return fetch_in(self._file(schema), tables_of(schema))
 
-    def _compiled(self) -> tuple[Fetch, Fetch]:
+    def copy(self) -> Preview:
+        """Copies of both databases, compiled here."""
         reach_packages()
         from pyovn.cli.copies import scratch
         from pyovn.schemas import nb, sb
         from pyovn.why.preview import Preview
 
-        return Preview(self.host.database(nb, self.remote(NORTHBOUND)), scratch(sb)).fetches
+        if self._copy is None:
+            self._copy = Preview(scratch(nb, self._rows(nb)), scratch(sb, [] if self._is_compiled_here() else self._rows(sb)))
+        return self._copy
+
+    def _rows(self, schema: ModuleType) -> list[Change]:
+        """All rows of a database but logical flows."""
+        from pyovn.cli.copies import selected, whole_tables
+
+        if is_file(self.remote(schema.SCHEMA)):
+            return [each for each in self._file(schema).take_changes() if each.table.__table__ != "Logical_Flow"]
+        client = self.open(schema.SCHEMA).client
+        return selected(client, schema, [each for each in whole_tables(client, schema) if each[0] != "Logical_Flow"])
 
 
 def is_file(remote: str) -> bool:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
+from typing import TYPE_CHECKING
 
 from pyovn.cli.why.invocation import NO, WRONG, YES
 from pyovn.cli.why.text import answer_lines, as_json, as_text, table_lines
@@ -14,10 +15,23 @@ from pyovn.why.groups import single_end
 from pyovn.why.listing import passing, table_of
 from pyovn.why.question import Question, kind_of
 from pyovn.why.survey import SurveyTerms
+from pyovn.why.words import is_complete
+
+if TYPE_CHECKING:
+    from pyovn.why.preview import Preview
+
+SMALL = {"Datapath_Binding": 40, "Port_Binding": 200}
 
 
-def about_pair(network: ReadNetwork, words: Sequence[str], options: Collection[str], interfaces: Sequence[Row]) -> tuple[int, str] | None:
-    """The answer about one packet between two ends; None if the question is about more."""
+def is_small(network: ReadNetwork) -> bool:
+    """Whether a network is compiled so quickly that remedies are tried unasked."""
+    return all(len(network.southbound.where(table, columns="")) <= limit for table, limit in SMALL.items())
+
+
+def about_pair(
+    network: ReadNetwork, words: Sequence[str], options: Collection[str], interfaces: Sequence[Row], copy: Callable[[], Preview] | None
+) -> tuple[int, str] | None:
+    """The answer about one packet between two ends. None if the question is about more, or if a remedy is to be tried without `copy`."""
     traffic = traffic_of(words[2:] or ["icmp"])
     start = single_end(network, words[0]) if is_one_kind(traffic) and "packets" not in options else None
     goal = single_end(network, words[1], start) if start else None
@@ -27,6 +41,13 @@ def about_pair(network: ReadNetwork, words: Sequence[str], options: Collection[s
     found = decide(question)
     if not words[2:] and (found.certain or found.reached) and found.destination == goal.name:
         found = replace(found, passes=passing(question))
+    if is_complete(found.remedy) and "no-preview" not in options and ("preview" in options or is_small(network)):
+        if copy is None:
+            return None
+        preview = copy()
+        from pyovn.cli.why.remedy import tried
+
+        found = tried(found, preview, words[0], words[1], thoroughly="preview" in options)
     status = WRONG if not found.certain else YES if found.reached else NO
     return status, as_json(found) if "json" in options else as_text(answer_lines(found))
 

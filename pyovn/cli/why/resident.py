@@ -27,14 +27,14 @@ def _readers(northbound: Store, southbound: Store) -> tuple[Fetch, Fetch, KeptFr
 
 def reply(northbound: Store, southbound: Store, remotes: Sequence[str], request: str) -> str:
     """Exit status and text as JSON. Nothing leaves the question to the asker: if it is about other databases than those at `remotes`, if
-    the copies may be out of date, or if it is about groups, which would keep the compiler from its work."""
+    the copies may be out of date, or if groups or a remedy to try would keep the compiler from its work."""
     asked, words, options, interfaces = json.loads(request)
     if asked != list(remotes) or not all(store.connected and store.synced for store in (northbound, southbound)):
         return ""
     *fetches, indexes = _readers(northbound, southbound)
     network = ReadNetwork(*fetches, indexes=indexes)
     try:
-        found = about_pair(network, words, options, interfaces)
+        found = about_pair(network, words, options, interfaces, None)
     except Unclear:
         return ""
     finally:

@@ -19,7 +19,7 @@ class ServedDatabase:
     """A database behind a client. Tables that an older release does not have are empty, and so are its missing columns."""
 
     def __init__(self, client: Client, name: str) -> None:
-        self._client, self._name = client, name
+        self.client, self._name = client, name
         self._schema: dict[str, Any] | None = None
         """The server's tables, once they are needed."""
         self._watched: Mapping[str, str] = {}
@@ -28,7 +28,7 @@ class ServedDatabase:
     def _known(self, table: str, columns: Sequence[str]) -> list[str]:
         """Those of the columns that the server has."""
         if self._schema is None:
-            self._schema = self._client.call("get_schema", [self._name])["tables"]
+            self._schema = self.client.call("get_schema", [self._name])["tables"]
         theirs = self._schema.get(table)
         return [column for column in columns if column == "_uuid" or column in theirs["columns"]] if theirs else []
 
@@ -38,7 +38,7 @@ class ServedDatabase:
         if not asked or not conditions:
             return [[] for _ in conditions]
         selects = ({"op": "select", "table": table, "where": [each] if each else [], "columns": asked} for each in conditions)
-        results = self._client.call("transact", [self._name, *selects])
+        results = self.client.call("transact", [self._name, *selects])
         error = next((result for result in results if result and "error" in result), None)
         if error is None:
             return [_plain_rows(result["rows"], columns) for result in results]
@@ -50,11 +50,11 @@ class ServedDatabase:
         """Have the server report changes of these tables' columns from now on."""
         self._watched, known = tables, {table: self._known(table, columns.split()) for table, columns in tables.items()}
         requests = {table: {"columns": columns, "select": {"initial": False}} for table, columns in known.items() if columns}
-        self._client.call("monitor", [self._name, "why", requests])
+        self.client.call("monitor", [self._name, "why", requests])
 
     def listen(self, seconds: float = 0) -> None:
         """Take what the server has sent, and answer its probes; waits that long for the first message."""
-        while notifications := self._client.wait(0 if self._updates else seconds):
+        while notifications := self.client.wait(0 if self._updates else seconds):
             self._updates += [params[1] for method, params in notifications if method == "update"]
 
     def transactions(self, seconds: float) -> list[list[RowChange]]:

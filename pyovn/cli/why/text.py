@@ -4,14 +4,19 @@ from __future__ import annotations
 
 import json
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from pyovn.printable import printable
 from pyovn.why.listing import TrafficLine, TrafficTable
 from pyovn.why.result import Answer, Hop
-from pyovn.why.words import counted, some_of
+from pyovn.why.words import counted, is_complete, some_of
+
+if TYPE_CHECKING:
+    from pyovn.why.expectations import CheckResult
 
 MAX_NAMES, MAX_LINES, WIDEST_COLUMN = 4, 12, 48
+HEADING = "LINE  RESULT   EXPECTATION"
+NOT_TRIED = "not tried; with --preview, ovn-nbctl shows what else it opens"
 
 
 def as_text(lines: Iterable[str]) -> str:
@@ -21,10 +26,11 @@ def as_text(lines: Iterable[str]) -> str:
 
 def as_json(found: object, indent: int | None = 2) -> str:
     """Values for programs."""
-    return json.dumps(found, indent=indent, default=_fields) + "\n"
+    return json.dumps(found, indent=indent, default=fields_of) + "\n"
 
 
-def _fields(value: Any) -> dict[str, Any]:
+def fields_of(value: Any) -> dict[str, Any]:
+    """The members of a value's JSON."""
     return {name: getattr(value, name) for name in value.__struct_fields__ if not name.endswith("_briefly")}
 
 
@@ -49,7 +55,11 @@ def _details(found: Answer) -> Iterator[str]:
         "back": [] if is_mirrored else [" → ".join(map(_place, found.back))],
         "row": [f"{found.row.table} {found.row.name}, column {found.row.column}"] if found.row else [],
         "packet": [found.packet],
+        "owner": found.owner,
         "change": found.remedy,
+        "effect": [found.effect or (NOT_TRIED if is_complete(found.remedy) else "")],
+        "opens": found.opens,
+        "closes": found.closes,
         "passes": [found.passes],
         "depends": found.depends,
         "also": found.notes,
@@ -100,3 +110,12 @@ def _cells(kind: str, line: TrafficLine, more: str) -> list[str]:
     sides = (some_of(names, MAX_NAMES if more else len(names)) for names in (line.senders_briefly, line.targets_briefly))
     senders, targets = map(printable, sides)
     return [kind, senders, f"→ {targets}", f"{line.traffic}, such as {line.how}" if line.how else line.traffic]
+
+
+def result_lines(found: CheckResult, more: str) -> Iterator[str]:
+    """Whether an expectation holds, and what is against it."""
+    yield f"{found.line:4}  {found.result if found.result == 'ok' else found.result.upper():7}  {found.expectation}"
+    kind = "missing" if found.expectation.startswith("must") else "arrives"
+    kinds = {kind: found.against, "unknown": found.unknown, "IPv4 only": found.only_ipv4, "IPv6 only": found.only_ipv6}
+    yield from (f"      {line}" for line in traffic_lines(kinds, more))
+    yield from (f"        {line}" for line in (example_lines(found.example) if found.example else filter(None, [found.error])))

@@ -8,12 +8,13 @@ from functools import partial
 
 from pyovn.cli import detrace, icnbctl, icsbctl, nbctl, ovn_debug, sbctl, trace, vsctl, vtepctl
 from pyovn.cli.ctl import session
+from pyovn.cli.ctl.program import Program as CtlProgram
 from pyovn.cli.version import version_text
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.appctl import appctl, dpctl
 from pyovn.lab.ovn_tools.database_tools import graph, ovsdb_client, ovsdb_tool, undo
 from pyovn.lab.ovn_tools.openflow import ofctl, open_switch
-from pyovn.lab.ovn_tools.questions import check, why
+from pyovn.lab.ovn_tools.questions import NodeAccess, check, why
 from pyovn.lab.ovn_tools.run import Main, NodeRun, as_program
 from pyovn.lab.ovn_tools.starting import DAEMONS, daemon, ovn_ctl, ovs_ctl
 from pyovn.lab.shell import Program
@@ -35,6 +36,10 @@ def _connected(program: Callable[..., int], run: NodeRun) -> int:
 
 def _with_switch(program: Callable[..., int], run: NodeRun) -> int:
     return _connected(partial(program, open_switch=partial(open_switch, run.node)), run)
+
+
+def _ctl(program: CtlProgram, run: NodeRun) -> int:
+    return _with_switch(partial(session.run, program, read_file=NodeAccess(run).read), run)
 
 
 def _with_version(main: Main, run: NodeRun) -> int:
@@ -67,7 +72,7 @@ _OTHERS: dict[str, Main] = {
     **dict.fromkeys(DAEMONS, daemon),
 }  # fmt: skip
 MAINS: dict[str, Main] = {
-    **{module.PROGRAM.name: partial(_with_switch, partial(session.run, module.PROGRAM)) for module in _CTL},
+    **{module.PROGRAM.name: partial(_ctl, module.PROGRAM) for module in _CTL},
     **{name: partial(_with_version, main) for name, main in _OTHERS.items()},
     "ovn-debug": lambda run: ovn_debug.run(run.words, run.out, run.err),
     "ovs-ofctl": ofctl,

@@ -5,19 +5,21 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.northd.pipeline import Stage
+from pyovn.reach.addresses import parse_address
 from pyovn.reach.network import PHYSICAL
 from pyovn.reach.rows import only
 from pyovn.trace.network import Datapath, as_list
 from pyovn.trace.network import Row as Columns
+from pyovn.value import replace
 from pyovn.why.causes.outside import by_nat, without_gateway
 from pyovn.why.causes.permissions import by_stateless
-from pyovn.why.endpoints import plain_address
+from pyovn.why.endpoints import free_address, owners, plain_address
 from pyovn.why.entry import without_port
 from pyovn.why.packet_trace import Leg, Passed
 from pyovn.why.question import Question
 from pyovn.why.result import Cause, Row
 from pyovn.why.stages import REFUSING
-from pyovn.why.words import called, nbctl, place
+from pyovn.why.words import atom, called, nbctl, place
 
 STAGES = (Stage.LS_IN_LB, Stage.LR_IN_DNAT)
 """Where backends are chosen."""
@@ -46,8 +48,24 @@ def without_backend(question: Question, leg: Leg, last: Passed) -> Cause:
     if not backends:
         remedy = nbctl("--may-exist", "lb-add", _name(question, row), vip, "IP:PORT")
         return Cause(f"load balancer {_name(question, row)} has no backends for {vip}", decided, (remedy,))
-    remedy = nbctl("clear", "Load_Balancer", _name(question, row), "health_check")
-    return Cause(f"health checks say that all backends of load balancer {decided.name} are offline: {backends}", decided, (remedy,))
+    fact = f"health checks say that all backends of load balancer {decided.name} are offline: {backends}"
+    return next(_unprobed(question, decided, backends, fact), Cause(fact, decided))
+
+
+def _unprobed(question: Question, decided: Row, backends: str, fact: str) -> Iterator[Cause]:
+    """Backends whose answers to probes go elsewhere, because the probes' source is not a free address of their subnet."""
+    network, addresses = question.network, set(map(without_port, backends.split(",")))
+    (rows,) = question.northbound.fetch("Load_Balancer", [["_uuid", "==", ["uuid", decided.uuid]]], ("ip_port_mappings",))
+    for key, mapping in (each for row in rows for each in row["ip_port_mappings"].items() if without_port(each[0]) in addresses):
+        port, source = network.port(mapping.partition(":")[0]), parse_address(without_port(mapping.partition(":")[2]))
+        subnets = [own for _, own in network.routers(port.datapath)] if port else []
+        if port is None or source is None or source.ipv6:
+            continue
+        is_taken = any(each.datapath == port.datapath for each in owners(network, str(source)))
+        if is_taken or (subnets and not any(own.covers(source) for own in subnets)):
+            setting = f"ip_port_mappings:{atom(key)}={atom(f'{port.name}:{free_address(network, port)}')}"
+            told, row = f"{fact}; the probes' source {source} is no free address of the subnet", replace(decided, column="ip_port_mappings")
+            yield Cause(told, row, (nbctl("set", "Load_Balancer", decided.name, setting),))
 
 
 def nowhere_balanced(question: Question, leg: Leg, address: str) -> Cause | None:
@@ -149,6 +167,12 @@ def misunderstood(question: Question, back: Leg) -> Iterator[Cause]:
         found = None if question.there.port.kind in PHYSICAL else _attached(question, switch, row, fact)
         found = found or by_stateless(question, switch, fact) or Cause(fact, Row("Load_Balancer", name, "vips", row["_uuid"]))
     yield found or by_nat(question, question.there, fact)
+
+
+def hairpin(question: Question, there: Leg) -> Cause:
+    """A packet that a router has sent back to its sender. Only a switch's load balancer gives it another source."""
+    row, fact = used(question, there), f"it returns to its sender with the sender's own address {there.seen_source}"
+    return (row and _attached(question, question.network.datapath(there.port.datapath), row, fact)) or by_nat(question, there, fact)
 
 
 def _more(question: Question, leg: Leg, row: Columns) -> str:

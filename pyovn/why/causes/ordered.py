@@ -6,11 +6,11 @@ from collections.abc import Iterator
 
 from pyovn.northd.pipeline import Stage
 from pyovn.reach.values import OUTPORT
-from pyovn.why.causes.balancing import bypassed, misunderstood
+from pyovn.why.causes.balancing import bypassed, hairpin, misunderstood
 from pyovn.why.causes.dropped import dropped
 from pyovn.why.causes.hosts import on_way
 from pyovn.why.causes.machines import absent
-from pyovn.why.causes.outside import by_nat, unanswerable, unknown_outside, untranslated
+from pyovn.why.causes.outside import unanswerable, unknown_outside, unmasked, untranslated
 from pyovn.why.causes.permissions import unclaimable
 from pyovn.why.endpoints import INTERNET
 from pyovn.why.question import Question
@@ -38,8 +38,10 @@ def causes(question: Question) -> Iterator[Cause]:
         elif back is None:
             yield from misunderstood(question, there)
         elif there.seen_source == there.seen_destination:
-            yield by_nat(question, there, f"it returns to its sender with the sender's own address {there.seen_source}")
+            yield hairpin(question, there)
+            return
         yield from unanswerable(question, there)
+        yield from unmasked(question, there)
     yield from absent(question, there.departed if there and there.arrived else question.goal.port)
     if back is not None:
         yield from on_way(question, back)

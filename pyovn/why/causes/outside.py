@@ -12,6 +12,7 @@ from pyovn.reach.network import PHYSICAL, bridge_mappings
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.trace.network import LogicalPort, as_list
 from pyovn.trace.network import Row as Columns
+from pyovn.value import replace
 from pyovn.why.causes.route_commands import network_of
 from pyovn.why.endpoints import INTERNET, ips_of
 from pyovn.why.entry import balanced, external_addresses
@@ -30,9 +31,18 @@ def unknown_outside(question: Question) -> Iterator[Cause]:
         yield Cause(f"{address} is a private address, to which the internet has no route; name a machine outside by its address")
     else:
         router, free = _free_address(question, port)
-        remedy = nbctl("lr-nat-add", router, "dnat_and_snat", free, address)
+        remedy = _published(question, router, free, address)
         fact = f"{question.goal.name} has only the address {address}, which nobody outside can reach: no NAT rule gives it another"
         yield Cause(fact, Row("Logical_Router", router, "nat"), (remedy,))
+
+
+def _published(question: Question, router: str, outside: str, inside: str) -> str:
+    """The command that gives a machine an address outside: by a load balancer for one port, else by NAT."""
+    traffic = question.traffic
+    if not traffic.port:
+        return nbctl("lr-nat-add", router, "dnat_and_snat", outside, inside)
+    name, ends = f"{question.goal.name}-{traffic.protocol}-{traffic.port}", (f"[{ip}]" if ":" in ip else ip for ip in (outside, inside))
+    return nbctl("lb-add", name, *(f"{ip}:{traffic.port}" for ip in ends), traffic.protocol, "--", "lr-lb-add", router, name)
 
 
 def _free_address(question: Question, machine: LogicalPort) -> tuple[str, str]:
@@ -87,6 +97,18 @@ def by_nat(question: Question, there: Leg, fact: str) -> Cause:
     if question.back and (rule := _applied(question, question.back, Stage.LR_OUT_SNAT)):
         return Cause(f"{fact}: the {rule['type']} rule for {rule['logical_ip']} translates only the reply", _rule(rule, "logical_ip"))
     return Cause(fact)
+
+
+def unmasked(question: Question, leg: Leg) -> Iterator[Cause]:
+    """A packet to a neighbor outside that keeps its source, because the snat rule for it has no place to apply."""
+    if not leg.arrived or leg.departed is None or leg.departed.kind not in PHYSICAL or leg.seen_source != leg.source:
+        return
+    for router in dict.fromkeys(table.datapath for table in leg.tables if table.datapath.is_router):
+        if port := next((port for port, _ in question.network.routers(leg.departed.datapath) if port.datapath == router.uuid), None):
+            fact = f"only a route outside brings replies back to {leg.source}: {called(router)} has a snat rule for it"
+            found = without_gateway(question, port.datapath, leg.departed.datapath, fact)
+            if found and any(is_within(leg.source, rule["logical_ip"]) for rule in _sources(question, router.northbound)):
+                yield replace(found, certain=False)
 
 
 def unanswerable(question: Question, leg: Leg) -> Iterator[Cause]:

@@ -10,15 +10,17 @@ from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_ARP, ETH_IPV6, ICMP, ICMPV6, Flow
 from pyovn.reach.addresses import addresses_in, parse_address, text_of
+from pyovn.reach.matches import is_unreadable
 from pyovn.reach.network import MACHINES
 from pyovn.reach.rows import only
 from pyovn.reach.traffic import NAMES
 from pyovn.reach.values import INPORT, OUTPORT
 from pyovn.schemas.nb_settings import ACLOptions
-from pyovn.trace.network import Datapath
+from pyovn.trace.network import Datapath, LogicalPort
 from pyovn.trace.network import Row as Columns
 from pyovn.value import Value
 from pyovn.why.causes.machines import disabled
+from pyovn.why.causes.owners import DEFAULT_DROP, security_groups
 from pyovn.why.endpoints import ips_of
 from pyovn.why.packet_trace import Leg, Passed
 from pyovn.why.question import Question
@@ -78,12 +80,16 @@ def by_acl(question: Question, leg: Leg, last: Passed) -> Cause:
     if is_invalid:
         fact = f"{who} the reply from {leg.seen_source} as invalid: it fits no request that conntrack has seen at this port"
         return Cause(fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound))
+    if broken := _unreadable(question, chosen):
+        fact = f"{who} it{_when(question, leg)}, and the ACL {broken['priority']} that may be meant to allow it does not parse"
+        decided = Row("ACL", f"{broken['direction']} {broken['priority']}", "match", broken["_uuid"])
+        return Cause(f"{fact}: {broken['match']}", decided, (nbctl("set", "ACL", broken["_uuid"], "match=MATCH"),))
     if acl is None or acl.row["action"] not in ("drop", "reject"):
         return _by_default(question, leg, last)
     row = acl.row
     decided = Row("ACL", f"{acl.holder} {row['direction']} {row['priority']}", "match", row["_uuid"])
-    remedy = _allow(question, leg, last, acl)
-    return Cause(f"{who} it{_when(question, leg)}: {row['match']}", decided, (remedy,))
+    owner = security_groups(question, leg, _port_at(question, leg, last), row["direction"]) if acl.holder == DEFAULT_DROP else ()
+    return Cause(f"{who} it{_when(question, leg)}: {row['match']}", decided, (_allow(question, leg, last, acl),), owner=owner)
 
 
 def by_stateless(question: Question, switch: Datapath, fact: str) -> Cause | None:
@@ -106,7 +112,28 @@ def _when(question: Question, leg: Leg) -> str:
 def _by_default(question: Question, leg: Leg, last: Passed) -> Cause:
     """`default_acl_drop`."""
     fact = f"no ACL of {place(last.datapath)} allows it{_when(question, leg)}, and NB_Global has default_acl_drop=true"
-    return Cause(fact, Row("NB_Global", ".", "options"), (nbctl("remove", "NB_Global", ".", "options", "default_acl_drop"),))
+    options = {ACLOptions.apply_after_lb: "true"} if last.stage == Stage.LS_IN_ACL_AFTER_LB_ACTION else {}
+    # `acl-add` takes two ACLs that differ only in this option for the same.
+    lowest = {"direction": "from-lport" if last.is_ingress else "to-lport", "priority": len(options), "tier": 0, "options": options}
+    return Cause(fact, Row("NB_Global", ".", "options"), (_allow(question, leg, last, HeldAcl(lowest, "switch", "")),))
+
+
+def _unreadable(question: Question, table: Passed) -> Columns | None:
+    """An allowing ACL that would come first in a table if its match could be parsed."""
+    network, (direction, pipeline) = question.network, ("from-lport", "ingress") if table.is_ingress else ("to-lport", "egress")
+    flows = network.tables.table((table.datapath.uuid, (pipeline, table.number))) if table.stage in ACL_EVAL else None
+    for flow in flows.candidates(list(table.packet), [], network.port_number.names.__getitem__) if flows else ():
+        if flow["priority"] > table.priority and is_unreadable(flow["match"]):
+            rows = question.northbound.where("ACL", "priority", flow["priority"] - PRIORITY_OFFSET)
+            fitting = [row for row in rows if row["direction"] == direction and row["match"] in flow["match"] and "allow" in row["action"]]
+            if fitting:
+                return fitting[0]
+    return None
+
+
+def _port_at(question: Question, leg: Leg, table: Passed) -> LogicalPort:
+    """The port whose ACLs a table has."""
+    return question.network.port_at(table.packet[INPORT if table.is_ingress else OUTPORT]) or leg.port
 
 
 def _allow(question: Question, leg: Leg, last: Passed, held: HeldAcl) -> str:
@@ -115,11 +142,10 @@ def _allow(question: Question, leg: Leg, last: Passed, held: HeldAcl) -> str:
     is_ambiguous = all(question.northbound.where(table, "name", holder, columns="") for table in ("Logical_Switch", "Port_Group"))
     options = [f"--type={held.kind.replace(' ', '-')}"] if is_ambiguous else []
     options += [f"--tier={acl['tier']}"] if acl["tier"] else []
-    if acl["priority"] == HIGHEST:
-        return nbctl(*options, "acl-del", holder, acl["direction"], acl["priority"], acl["match"])
-    port = question.network.port_at(last.packet[INPORT if acl["direction"] == "from-lport" else OUTPORT]) or leg.port
-    # A reply needs no ACL if the request has a stateful one, at the same port in the other direction. Routers' ports have no state.
-    is_reply, is_tracked = leg is question.back and leg.resolved, port.kind in MACHINES
+    # A reply needs no ACL if the request has a stateful one, at the same port in the other direction. Routers' ports have no state, and
+    # the first stateful ACL of a switch would let replies pass all its others.
+    port, is_reply = _port_at(question, leg, last), leg is question.back and leg.resolved
+    is_tracked = port.kind in MACHINES and any(each.packet[slot.CT_STATE] for each in leg.tables if each.datapath is last.datapath)
     is_turned = is_reply and is_tracked
     direction = OPPOSITE[acl["direction"]] if is_turned else acl["direction"]
     options += ["--apply-after-lb"] if ACLOptions.apply_after_lb(acl["options"]) and not is_turned else []
@@ -127,12 +153,17 @@ def _allow(question: Question, leg: Leg, last: Passed, held: HeldAcl) -> str:
     packet = last.packet.copy()
     if not is_reply and packet[slot.CT_MARK] and question.network.translates_acls():
         packet[slot.TP_DST] = packet[slot.CT_TP_DST]
-    traffic = _traffic(packet, (far,) if is_tracked else ("src", "dst"), is_reply=is_reply, is_turned=is_turned)
-    verdict = "allow-related" if is_tracked and traffic != "arp" else "allow"
-    return nbctl(*options, "acl-add", holder, direction, acl["priority"] + 1, f"{side} == {quote(port.name)} && {traffic}", verdict)
+    traffic = match_for(packet, (far,) if port.kind in MACHINES else ("src", "dst"), is_reply=is_reply, is_turned=is_turned)
+    match, verdict = f"{side} == {quote(port.name)} && {traffic}", "allow-related" if is_tracked and traffic != "arp" else "allow"
+    return nbctl(*make_room("ACL", acl), *options, "acl-add", holder, direction, min(acl["priority"] + 1, HIGHEST), match, verdict)
 
 
-def _traffic(packet: Flow, sides: tuple[str, ...], *, is_reply: bool, is_turned: bool) -> str:
+def make_room(table: str, row: Columns) -> tuple[str, ...]:
+    """The first command of a chain that puts something above an ACL or a policy, if that has the highest priority."""
+    return ("set", table, row["_uuid"], f"priority={HIGHEST - 1}", "--") if row["priority"] == HIGHEST else ()
+
+
+def match_for(packet: Flow, sides: tuple[str, ...], *, is_reply: bool, is_turned: bool = False) -> str:
     """A match on a packet's service and some of its addresses; with `is_turned`, on those of the request that it answers."""
     if packet[slot.ETH_TYPE] == ETH_ARP:
         return "arp"
@@ -141,7 +172,8 @@ def _traffic(packet: Flow, sides: tuple[str, ...], *, is_reply: bool, is_turned:
     slots = {"src": target, "dst": source} if is_turned else {"src": source, "dst": target}
     addresses = " && ".join(f"ip{6 if ipv6 else 4}.{side} == {text_of(packet[slots[side]], ipv6=ipv6)}" for side in sides)
     if protocol in (ICMP, ICMPV6):
-        return f"{addresses} && icmp{6 if ipv6 else 4}"
+        kind = f".type == {packet[slot.TP_SRC]}" if is_reply and not is_turned else ""
+        return f"{addresses} && icmp{6 if ipv6 else 4}{kind}"
     if protocol not in NAMES:
         return f"{addresses} && ip.proto == {protocol}"
     service = packet[slot.TP_SRC if is_reply else slot.TP_DST]
@@ -150,8 +182,7 @@ def _traffic(packet: Flow, sides: tuple[str, ...], *, is_reply: bool, is_turned:
 
 def by_port_security(question: Question, leg: Leg, last: Passed) -> Cause:
     """A disabled port, or addresses that a port may not use."""
-    sends = last.is_ingress
-    port = question.network.port_at(last.packet[INPORT if sends else OUTPORT]) or leg.port
+    sends, port = last.is_ingress, _port_at(question, leg, last)
     row = question.northbound.named("Logical_Switch_Port", port.name)
     if row is not None and only(row["enabled"]) is False:
         return next(disabled(question, port, row))

@@ -14,6 +14,7 @@ from pyovn.reach.values import INPORT
 from pyovn.schemas.nb_settings import RouterPortOptions
 from pyovn.trace.network import Datapath, as_list
 from pyovn.trace.network import Row as Columns
+from pyovn.why.causes.permissions import HIGHEST, make_room, match_for
 from pyovn.why.endpoints import ips_of
 from pyovn.why.packet_trace import Leg, Passed
 from pyovn.why.question import Question
@@ -49,10 +50,11 @@ def route_change(question: Question, leg: Leg, last: Passed, route: Columns) -> 
     return nbctl("--may-exist", *options, *words, *port)
 
 
-def policy_removal(question: Question, router: Datapath, policy: Columns) -> str:
-    """The command that removes a routing policy."""
-    options = [f"--chain={chain}" for chain in as_list(policy["chain"])]
-    return nbctl(*options, "lr-policy-del", question.record(router), policy["priority"], policy["match"])
+def policy_exception(question: Question, leg: Leg, table: Passed, policy: Columns) -> str:
+    """The command that adds a routing policy above another, for just this traffic."""
+    options = *make_room("Logical_Router_Policy", policy), *(f"--chain={chain}" for chain in as_list(policy["chain"]))
+    match = match_for(table.packet, ("src", "dst"), is_reply=leg is question.back)
+    return nbctl(*options, "lr-policy-add", question.record(table.datapath), min(policy["priority"] + 1, HIGHEST), match, "allow")
 
 
 def destination_of(table: Passed) -> str:

@@ -78,7 +78,7 @@ def by_policy(question: Question, leg: Leg, last: Passed) -> Cause:
     if row is None:
         return Cause(f"a routing policy of {name} drops packets to {destination_of(last)}")
     decided = Row(POLICY, f"{name} {row['priority']}", "match", row["_uuid"])
-    remedy = commands.policy_removal(question, last.datapath, row)
+    remedy = commands.policy_exception(question, leg, last, row)
     return Cause(f"the routing policy {row['priority']} of {name} drops it: {row['match']}", decided, (remedy,))
 
 
@@ -144,7 +144,7 @@ def _chosen(question: Question, leg: Leg, tables: list[Passed]) -> Cause | None:
         if policy is not None and policy["action"] == "reroute":
             fact = f"{', '.join(as_list(policy['nexthops']))}, to which policy {policy['priority']} of {name} reroutes it"
             decided = Row(POLICY, f"{name} {policy['priority']}", "nexthops", policy["_uuid"])
-            return Cause(fact, decided, (commands.policy_removal(question, router, policy),))
+            return Cause(fact, decided, (commands.policy_exception(question, leg, table, policy),))
         if table.stage in ROUTING and (route := question.of_router(table, ROUTE, "static_routes")):
             fact = f"{route['nexthop']}, the next hop of {name}'s route {route['ip_prefix']}"
             return Cause(fact, _route(router, route), (commands.route_change(question, leg, table, route),))

@@ -1,0 +1,77 @@
+"""Tries the remedy of an answer on copies of the databases: whether it works, what has to follow it, and what else it opens."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator, Sequence
+from io import StringIO
+from typing import Any
+
+from pyovn.cli import nbctl
+from pyovn.cli.client import ServerError
+from pyovn.cli.copies import ReadOnlyClient
+from pyovn.cli.why.preview import MAX_STEPS
+from pyovn.cli.why.text import MAX_NAMES
+from pyovn.value import replace
+from pyovn.why.answer import answer
+from pyovn.why.consequences import consequences
+from pyovn.why.difference import TrafficChange
+from pyovn.why.preview import Preview
+from pyovn.why.result import Answer, Unclear
+from pyovn.why.words import counted, is_complete, some_of
+
+MAX_COMMANDS, MAX_LINES = 12, 6
+
+
+class _PreviewClient(ReadOnlyClient):
+    """A `Client` whose commits go to a preview."""
+
+    def __init__(self, preview: Preview) -> None:
+        super().__init__(preview.stores[0].database, "the copy")
+        self._preview = preview
+
+    def call(self, method: str, params: list[Any], /) -> Any:
+        if method != "transact" or all(operation["op"] == "select" for operation in params[1:]):
+            return super().call(method, params)
+        if (error := self._preview.transact(params[1:])) is not None:
+            raise ServerError(error)
+        return [{"uuid": ["uuid", ""]} for _ in params[1:]]
+
+
+def tried(found: Answer, preview: Preview, source: str, destination: str, *, thoroughly: bool = False) -> Answer:
+    """A no whose remedy `is_complete`, with the further commands that it needs, and with their effect: on some ordinary
+    traffic, or `thoroughly` as by `ovn-nbctl --preview`."""
+    commands, after, said = list[str](), found, StringIO()
+    while not after.reached and is_complete(after.remedy) and after.remedy[0] not in commands and len(commands) < MAX_COMMANDS:
+        commands.append(after.remedy[0])
+        if nbctl.run(shlex.split(commands[-1])[1:], {}, out=said, err=said, connect=lambda target: _PreviewClient(preview)):
+            return replace(found, remedy=tuple(commands), effect=f"a copy of the database refuses it: {said.getvalue().splitlines()[-1]}")
+        try:
+            after = answer(*preview.fetches, source, destination, found.traffic, on_hosts=False)
+        except Unclear as error:
+            after = replace(found, sentence=str(error), remedy=())
+    changes = consequences(preview, None, MAX_STEPS if thoroughly else MAX_STEPS // 10, unusual=thoroughly)
+    others = [each for each in changes.reachability if not _is_asked(each, found, after)]
+    is_opening = {each: not each.change.startswith(("lost", "only")) for each in others}
+    opens, closes = (tuple(_lines([each for each in others if is_opening[each] == wanted])) for wanted in (True, False))
+    effect = "in a copy of the logical network, it then passes" if after.reached else f"not enough; in a copy, {after.sentence}"
+    limits = changes.left_out or (() if thoroughly else ("forged and unusual packets are followed with --preview",))
+    effect = "; ".join((effect, *(() if opens else ["nothing else was found to open"]), *limits))
+    needs = tuple(f"{each.table} {each.row}: {each.sentence}" for each in changes.dependencies)
+    return replace(found, remedy=tuple(commands), effect=effect, opens=opens, closes=closes, depends=needs)
+
+
+def _is_asked(change: TrafficChange, before: Answer, after: Answer) -> bool:
+    """Whether a change is just the traffic of the question."""
+    line, targets = change.line, {before.destination, after.destination.rpartition("@")[2]}
+    is_pair = line.senders_briefly == (before.source,) and line.pairs == 1 and line.targets_briefly[0] in targets
+    return change.change == "gained" and is_pair and line.traffic == before.traffic
+
+
+def _lines(changes: Sequence[TrafficChange]) -> Iterator[str]:
+    for each in changes[:MAX_LINES]:
+        line, marks = each.line, [word for word in ("one way", "sometimes") if word in each.change] + ["IPv6"] * each.ipv6
+        ends = " → ".join(some_of(names, MAX_NAMES) for names in (line.senders_briefly, line.targets_briefly))
+        yield f"{ends}  {', '.join([line.traffic, *marks, *[f'such as {line.how}'] * bool(line.how)])}"
+    if rest := changes[MAX_LINES:]:
+        yield f"… and {counted(sum(each.line.pairs for each in rest), 'more pair')}; ovn-nbctl --preview=all shows them"

@@ -1,0 +1,97 @@
+"""What a change does to the packets that `never` covers and well-behaved machines do not send: with other addresses, ports or headers.
+
+Any packet counts that arrives only afterwards. Of those that arrive only before, nobody misses the ones with a forged source.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+from pyovn.reach import headers
+from pyovn.reach.forging import Forger
+from pyovn.reach.headers import ANY_ADDRESS, ANY_MAC, ETH_SRC, IP_DST, IP_SRC
+from pyovn.reach.memory import remembered
+from pyovn.reach.network import ReadNetwork
+from pyovn.reach.outside import PUBLIC, physical_ports, subnets
+from pyovn.reach.ranges import RangeSet, exactly
+from pyovn.reach.space import PORT, SENDER, TARGET, Box, divide, members, spread, subtract, tidy
+from pyovn.reach.traffic import ANY_PORT, is_ping
+from pyovn.why.endpoints import INTERNET, NEIGHBOR, End
+from pyovn.why.exposure import Arrival, protocols_of
+from pyovn.why.groups import ends_in, everybody
+from pyovn.why.watched import span_of
+
+
+class _Goal(NamedTuple):
+    target: str
+    ipv6: bool
+
+
+def only_in(some: Iterable[Arrival], others: Iterable[Arrival], told: list[Box], *, is_loss: bool) -> Iterator[Arrival]:
+    """The packets that arrive on one side of a change and not, or less surely, on the other; apart from ordinary traffic that is `told`."""
+    theirs: dict[_Goal, list[Arrival]] = {}
+    for each in others:
+        theirs.setdefault(_Goal(each.target.key, each.packets.ipv6), []).append(each)
+    for each in some:
+        rivals = [other for other in theirs.get(_Goal(each.target.key, each.packets.ipv6), ()) if each.doubt or not other.doubt]
+        known = {box for other in rivals for box in _as_sent_by(each, other)}
+        boxes = subtract([box for box in each.packets.boxes if box not in known], known)
+        boxes = subtract(boxes, _widened(each, told)) if boxes else []
+        boxes = divide(boxes, IP_DST, PUBLIC[each.packets.ipv6])[1] if each.target == NEIGHBOR else boxes
+        boxes = _genuine(each, boxes) if is_loss else boxes
+        yield from [each._replace(packets=each.packets.copy(tidy(boxes)))] if boxes else []
+
+
+def _as_sent_by(own: Arrival, other: Arrival) -> Iterator[Box]:
+    """The packets of another arrival, with the senders' elements of this one. They differ where port security names sources on one side."""
+    yield from other.packets.boxes
+    new = [each for each in members(spread(own.packets.boxes, SENDER)) if each not in other.senders]
+    for element, twin in ((each, twin) for each in new for twin in members(spread(other.packets.boxes, SENDER))):
+        mine, theirs = own.attack.forgers[element], other.attack.forgers[twin]
+        if _door(own.senders[element], mine) != _door(other.senders[twin], theirs) or (mine.sources is None) == (theirs.sources is None):
+            continue
+        address = (mine if mine.sources is None else theirs).member.address
+        pinned = {SENDER: 1 << twin, IP_SRC: exactly([address.ip]), ETH_SRC: exactly([address.mac])}
+        free = {IP_SRC: ANY_ADDRESS[address.ipv6], ETH_SRC: ANY_MAC} if mine.sources is None else {}
+        for box in headers.restricted(other.packets.boxes, dict(pinned)):
+            yield tuple(({SENDER: 1 << element} | free).get(at, values) for at, values in enumerate(box))
+
+
+def _door(end: End, forger: Forger) -> tuple[str, str]:
+    return end.key, forger.member.port.name if forger.member.port else ""
+
+
+def _widened(arrival: Arrival, told: list[Box]) -> Iterator[Box]:
+    """All packets with the ends, protocols and ports of some ordinary traffic."""
+    number, everything = arrival.attack.network.end_number, _everything(ipv6=arrival.packets.ipv6)
+    for box in (box for box in told if box[TARGET] >> number(arrival.target.key) & 1):
+        senders = sum(1 << element for element, end in arrival.senders.items() if box[SENDER] >> number(end.key) & 1)
+        ports = -1 if is_ping(box) or box[PORT] in (ANY_PORT, 1) else box[PORT]
+        yield from [(senders, -1, protocols_of(box, ipv6=arrival.packets.ipv6), -1, ports, *everything)] if senders else []
+
+
+def _everything(*, ipv6: bool) -> Box:
+    """All values of the dimensions after the ports."""
+    return tuple(each if isinstance(each, RangeSet) else -1 for each in headers.all_packets(ipv6=ipv6)[0][PORT + 1 :])
+
+
+def _genuine(arrival: Arrival, boxes: list[Box]) -> list[Box]:
+    """The packets whose source is their sender's own."""
+    network, ipv6, found = arrival.attack.network, arrival.packets.ipv6, []
+    for element in members(spread(boxes, SENDER)):
+        end, forger, own = arrival.senders[element], arrival.attack.forgers[element], dict[int, object]()
+        if end.port is None:
+            own = {IP_SRC: PUBLIC[ipv6] if end == INTERNET else ANY_ADDRESS[ipv6] - PUBLIC[ipv6] - _inside(network, ipv6)}
+        elif forger.sources is not None:
+            own = {IP_SRC: span_of(end, ipv6=ipv6), ETH_SRC: exactly([forger.member.address.mac])}
+        found += headers.restricted(boxes, {SENDER: 1 << element, **own})
+    return found
+
+
+@remembered
+def _inside(network: ReadNetwork, ipv6: bool) -> RangeSet:
+    """The addresses that no neighbor outside has."""
+    closed = [each.uuid for each in network.switches() if each.uuid not in physical_ports(network)]
+    machines = (each for end in ends_in(everybody(network)) if end.port for each in span_of(end, ipv6=ipv6).ranges())
+    return RangeSet.of(machines) | subnets((own for switch in closed for _, own in network.routers(switch)), ipv6=ipv6)
