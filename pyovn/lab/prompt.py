@@ -48,6 +48,8 @@ class Prompt:
     """Writes a file outside the lab."""
     is_watched: bool = False
     """Whether real programs may print on the terminal while they run."""
+    open_map: Callable[[], str] | None = None
+    """Serves the map to browsers; returns its address."""
     typed: list[str] = field(default_factory=list)
     """The lines that changed something."""
     captures: dict[str, Watched] = field(default_factory=dict)
@@ -164,6 +166,14 @@ def on_central_node(command: str) -> Callable[[Prompt, list[str]], Outcome]:
     return run
 
 
+def show_map(prompt: Prompt, words: list[str]) -> Outcome:
+    """The address of the map."""
+    if prompt.open_map is None:
+        raise Mistake("this prompt serves no browsers; `graph` draws the network")
+    prompt.cloud.sync()
+    return Outcome(f"{prompt.open_map()}\n")
+
+
 def tcpdump(prompt: Prompt, words: list[str]) -> Outcome:
     """Begin to watch a cable, or end all captures."""
     cloud, (name, *rest) = prompt.cloud, words or [""]
@@ -278,6 +288,7 @@ class PromptCommand:
 COMMANDS = {
     "show": PromptCommand("", "hosts, switches, routers and VMs", show),
     "graph": PromptCommand("[network|hosts]", "draw what the databases have", on_central_node("graph")),
+    "map": PromptCommand("", "show the network in a browser, until the lab ends", show_map),
     "pingall": PromptCommand("", "who reaches whom", ping_all),
     "why": PromptCommand("VM VM [tcp/PORT]", "the way between two VMs, or what blocks it", on_central_node("why")),
     "tcpdump": PromptCommand("NAME [FILTER]", "show the packets of a VM or host after each line, until `tcpdump off`", tcpdump),

@@ -1,21 +1,18 @@
-"""The part of HTTP/1.1 (RFC 9112) that a server needs that only answers GET and HEAD: bytes to requests, and responses to bytes."""
+"""A connection of a server that only answers GET and HEAD. h11 speaks HTTP/1.1; this says what is refused, and compresses."""
 
 from __future__ import annotations
 
 import gzip
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from http import HTTPStatus
 from urllib.parse import parse_qs, urlsplit
 
-END = b"\r\n\r\n"
-LONGEST_HEAD = 16 * 1024
-"""How many bytes a request may have."""
-WORTH_PACKING = 1024
+import h11
 
-REASONS = {
-    200: "OK", 400: "Bad Request", 403: "Forbidden", 404: "Not Found", 405: "Method Not Allowed", 431: "Request Header Fields Too Large",
-    503: "Service Unavailable",
-}  # fmt: skip
+MAX_HEAD, MAX_WAITING = 16 * 1024, 64 * 1024
+"""How many bytes a request may have, and how many of further ones may wait for its answer."""
+WORTH_PACKING = 1024
 
 
 class BadRequest(Exception):
@@ -36,11 +33,6 @@ class Request:
     headers: Mapping[str, str] = field(default_factory=dict)
     """The header fields by name in lower case; if a field comes twice, both values, separated by a comma."""
 
-    @property
-    def stays(self) -> bool:
-        """Whether the client wants to use the connection again."""
-        return self.headers.get("connection", "").lower() != "close"
-
 
 @dataclass(frozen=True, slots=True)
 class Response:
@@ -51,66 +43,76 @@ class Response:
     status: int = 200
 
 
-def take_request(buffer: bytearray) -> Request | None:
-    """Remove the first request from the bytes that have arrived; None if it is not complete."""
-    end = buffer.find(END)
-    if end < 0:
-        if len(buffer) > LONGEST_HEAD:
-            raise BadRequest(431, "the request is too long")
-        return None
-    head = bytes(buffer[:end])
-    del buffer[: end + len(END)]
-    if len(head) > LONGEST_HEAD:
-        raise BadRequest(431, "the request is too long")
-    first, *lines = head.decode("latin-1").split("\r\n")
-    words = first.split(" ")
-    if len(words) != 3 or not words[2].startswith("HTTP/1."):
-        raise BadRequest(400, "this is no HTTP/1.1 request")
-    headers = _headers(lines)
-    if words[0] not in ("GET", "HEAD"):
+class Connection:
+    """Bytes to requests, and responses to bytes. Each request has its response before the next one is taken."""
+
+    def __init__(self) -> None:
+        self._h11 = h11.Connection(h11.SERVER, max_incomplete_event_size=MAX_HEAD)
+        self._method = ""
+        self._takes_gzip = False
+
+    def receive(self, data: bytes) -> None:
+        """Take bytes of the client's."""
+        if data:
+            self._h11.receive_data(data)
+
+    def take_request(self) -> Request | None:
+        """The next request; None if it is not complete, or the previous one is not answered. Raises `BadRequest`."""
+        try:
+            event = self._h11.next_event()
+        except h11.RemoteProtocolError as error:
+            raise BadRequest(error.error_status_hint, f"this is no HTTP/1.1 request: {error}") from None
+        if not isinstance(event, h11.Request):
+            if len(self._h11.trailing_data[0]) > MAX_WAITING:
+                raise BadRequest(400, "too many requests at once")
+            return None
+        self._method = event.method.decode()
+        request = _request(event)
+        self._takes_gzip = "gzip" in request.headers.get("accept-encoding", "")
+        self._h11.next_event()
+        return request
+
+    def respond(self, response: Response, fields: Mapping[str, str]) -> bytes:
+        """A whole response with these header fields; nothing if another has begun."""
+        if self._h11.our_state not in (h11.IDLE, h11.SEND_RESPONSE):
+            return b""
+        body, more = response.body, {"Content-Type": response.kind}
+        if len(body) > WORTH_PACKING and self._takes_gzip:
+            body, more["Content-Encoding"] = gzip.compress(body, 5, mtime=0), "gzip"
+        data = self.begin(response.status, {**fields, **more, "Content-Length": str(len(body))})
+        data += (b"" if self._method == "HEAD" else self.more(body)) + self._h11.send(h11.EndOfMessage())
+        if self._h11.our_state is self._h11.their_state is h11.DONE:
+            self._h11.start_next_cycle()
+            self._method, self._takes_gzip = "", False
+        return data
+
+    def begin(self, status: int, fields: Mapping[str, str]) -> bytes:
+        """The first part of a response."""
+        return self._h11.send(h11.Response(status_code=status, reason=HTTPStatus(status).phrase, headers=list(fields.items())))
+
+    def more(self, body: bytes) -> bytes:
+        """A further part."""
+        return self._h11.send(h11.Data(data=body))
+
+    @property
+    def is_over(self) -> bool:
+        """Whether the connection has to be closed after the last response."""
+        return self._h11.our_state is h11.MUST_CLOSE
+
+
+def _request(event: h11.Request) -> Request:
+    headers: dict[str, str] = {}
+    for name, value in ((name.decode(), value.decode("latin-1")) for name, value in event.headers):
+        headers[name] = f"{headers[name]}, {value}" if name in headers else value
+    if event.method not in (b"GET", b"HEAD"):
         raise BadRequest(405, "this server only shows; it takes GET and HEAD")
     if headers.get("content-length", "0") != "0" or "transfer-encoding" in headers:
         raise BadRequest(400, "a request here has no body")
-    if words[2] == "HTTP/1.0":
-        headers["connection"] = "close"
-    return _request(words[0], words[1], headers)
-
-
-def _headers(lines: list[str]) -> dict[str, str]:
-    headers: dict[str, str] = {}
-    for line in lines:
-        name, colon, value = line.partition(":")
-        if not colon or not name or name != name.strip() or "\n" in line or "\0" in line:
-            raise BadRequest(400, "a header field is not understood")
-        key = name.lower()
-        headers[key] = f"{headers[key]}, {value.strip()}" if key in headers else value.strip()
-    return headers
-
-
-def _request(method: str, target: str, headers: dict[str, str]) -> Request:
+    if not event.target.startswith(b"/"):
+        raise BadRequest(400, "the address must begin with /")
     try:
-        parts = urlsplit(target)
+        parts = urlsplit(event.target.decode("latin-1"))
         query = parse_qs(parts.query, keep_blank_values=True, max_num_fields=10)
     except ValueError:
         raise BadRequest(400, "the address is not understood") from None
-    if not target.startswith("/"):
-        raise BadRequest(400, "the address must begin with /")
-    return Request(method, parts.path, {name: values[-1] for name, values in query.items()}, headers)
-
-
-def response_bytes(response: Response, fields: Mapping[str, str], request: Request | None = None) -> bytes:
-    """A response with these header fields; without a request, or if that says so, the connection closes after it."""
-    body, more = response.body, dict(fields)
-    if len(body) > WORTH_PACKING and request is not None and "gzip" in request.headers.get("accept-encoding", ""):
-        body = gzip.compress(body, 5, mtime=0)
-        more["Content-Encoding"] = "gzip"
-    more |= {"Content-Type": response.kind, "Content-Length": str(len(body))}
-    if request is None or not request.stays:
-        more["Connection"] = "close"
-    return head_bytes(response.status, more) + (b"" if request is not None and request.method == "HEAD" else body)
-
-
-def head_bytes(status: int, fields: Mapping[str, str]) -> bytes:
-    """The first part of a response."""
-    lines = [f"HTTP/1.1 {status} {REASONS[status]}", *(f"{name}: {value}" for name, value in fields.items())]
-    return "\r\n".join([*lines, "", ""]).encode("latin-1")
+    return Request(event.method.decode(), parts.path, {name: values[-1] for name, values in query.items()}, headers)

@@ -3,7 +3,8 @@
 
 const byId = id => document.getElementById(id);
 const area = byId("picture"), form = byId("why"), answer = byId("answer"), detail = byId("place");
-let state = { ports: [], problems: [] }, scale = 0, way = null;
+const search = byId("search"), MAX_LISTED = 200;
+let state = { ports: [], problems: [], rules: {}, places: {} }, scale = 0, way = null;
 
 // Elements are made with text, never with markup, for names are chosen by users.
 function element(tag, text, ...children) {
@@ -46,7 +47,9 @@ async function refresh() {
   showProblems();
   showWay();
   showChosen();
-  showStatus(state.connected ? "live" : "lost", state.connected ? "live" : "no connection to a database; this is the last known state");
+  showFound();
+  if (!state.connected) showStatus("lost", "no connection to a database; this is the last known state");
+  else showStatus(...(state.live ? ["live", "live"] : ["file", "from a file"]));
 }
 
 function showStatus(kind, text) {
@@ -59,7 +62,7 @@ function showCounts() {
   byId("counts").textContent = Object.entries(names).filter(([kind]) => state.counts[kind]).map(([kind, name]) => {
     const count = state.counts[kind];
     return `${count.toLocaleString("en")} ${name}${count === 1 ? "" : name === "switch" ? "es" : "s"}`;
-  }).join(", ");
+  }).join(", ") || "no switches or routers";
 }
 
 function showProblems() {
@@ -138,8 +141,62 @@ function showPlace(item) {
     return element("li", "", button);
   });
   detail.replaceChildren(element("h2", title[0]), ...title.slice(1).map(text => element("p", text)), element("ul", "", ...list));
+  for (const some of rulesOf(id)) {
+    const rules = some.rules.slice(0, MAX_LISTED).map(rule => element("li", "", element("p", `${rule.title} `, soft(rule.detail))));
+    detail.append(element("h2", `${some.kind}s${some.title && ` of ${some.title}`}: ${some.rules.length}`), element("ul", "", ...rules));
+  }
   detail.dataset.id = id;
 }
+
+const rulesOf = id => (state.places[id] ?? []).map(key => state.rules[key]);
+
+// Search
+
+// Each place, port, ACL and load balancer in which all words occur, with the places that have it.
+function* matches(words) {
+  const fits = (...texts) => words.every(word => texts.join(" ").toLowerCase().includes(word));
+  for (const item of area.querySelectorAll(".place")) {
+    const [title, ...notes] = item.querySelector("title").textContent.split("\n");
+    if (fits(title, ...notes)) yield { title, detail: "", places: [item.dataset.id] };
+  }
+  for (const port of state.ports) {
+    if (fits(port.title, port.name, ...port.addresses)) yield { title: port.title, detail: port.switch, places: port.places.slice(0, 1), port };
+  }
+  for (const [key, some] of Object.entries(state.rules)) {
+    const rules = some.rules.filter(rule => fits(some.kind, some.title, rule.title, rule.detail));
+    const places = rules.length ? Object.keys(state.places).filter(id => state.places[id].includes(key)) : [];
+    for (const rule of rules) yield { title: `${some.kind} ${rule.title}`, detail: rule.detail, places };
+  }
+}
+
+function showFound() {
+  const words = search.value.toLowerCase().split(/\s+/).filter(Boolean), found = words.length ? [...matches(words)] : [];
+  const places = new Set([...new Set(found.map(each => each.places))].flat()), ports = new Set(found.map(each => each.port?.name ?? null));
+  drawing()?.classList.toggle("searched", words.length > 0);
+  for (const item of items()) item.classList.toggle("found", places.has(item.dataset.id) || ports.has(item.dataset.port));
+  const list = found.slice(0, MAX_LISTED).map(each => {
+    const button = element("button", each.title, soft(each.detail));
+    button.type = "button";
+    button.onclick = () => {
+      goTo(each.places[0]);
+      showPlace(place(each.places[0]));
+    };
+    return element("li", "", button);
+  });
+  byId("found").replaceChildren(...(words.length ? [element("h2", `Found: ${found.length}`), element("ul", "", ...list)] : []));
+}
+
+search.oninput = showFound;
+search.onkeydown = event => {
+  if (event.key === "Enter") byId("found").querySelector("button")?.click();
+};
+document.addEventListener("keydown", event => {
+  if (event.key !== "/" || event.target.matches("input")) return;
+  event.preventDefault();
+  search.focus();
+});
+
+// Clicks and keys
 
 function activate(item) {
   const port = state.ports.find(each => each.name === item.dataset.port);
@@ -206,25 +263,43 @@ function showAnswer(found) {
     answer.replaceChildren(element("p", found.refused));
     return;
   }
-  answer.className = found.reached ? "yes" : "no";
-  const verdict = element("p", found.reached ? "Yes. " : found.certain ? "No. " : "Unknown. ", element("span", found.sentence));
+  answer.className = verdictOf(found);
+  const verdict = element("p", { yes: "Yes. ", no: "No. ", unknown: "Unknown. " }[verdictOf(found)], element("span", found.sentence));
   verdict.className = "verdict";
   const steps = found.way.map(hop => element("li", hop.kind === "port" ? hop.title : `${hop.kind} ${hop.title}`, soft(hop.host ? ` on ${hop.host}` : "")));
   answer.replaceChildren(verdict, element("ol", "", ...steps));
   if (found.row) answer.append(element("p", `The row: ${found.row}`));
-  if (found.remedy.length) answer.append(element("p", "To change it:"), element("pre", found.remedy.join("\n")));
+  if (found.owner.length) answer.append(element("p", `Its owner: ${found.owner[0]}`), ...found.owner.slice(1).map(text => element("pre", text)));
+  if (found.remedy.length) {
+    answer.append(element("p", "To change it:"), element("pre", found.remedy.join("\n")), element("p", `Effect: ${found.effect || "not tried"}`));
+  }
+  for (const kind of ["opens", "closes"]) answer.append(...found[kind].map(text => element("p", `It also ${kind} ${text}`)));
   for (const text of [...found.depends, ...found.notes]) answer.append(element("p", text));
   way = found;
   showWay();
 }
 
+const verdictOf = found => !found.certain ? "unknown" : found.reached ? "yes" : "no";
+
+function markStop(box) {
+  const words = document.createElementNS(box.namespaceURI, "text");
+  words.textContent = way.certain ? "✕ dropped here" : "? unknown from here";
+  const { width, height } = box.querySelector(".box").getBBox();
+  for (const [name, value] of Object.entries({ class: "drops", x: width, y: height + 16 })) words.setAttribute(name, value);
+  box.append(words);
+  box.classList.add("way", "stop");
+  box.querySelector(`[data-uuid="${CSS.escape(way.uuid)}"]`)?.classList.add("decides");
+}
+
 function showWay() {
   const svg = drawing();
   if (!svg) return;
-  svg.classList.remove("answered", "yes", "no");
-  for (const item of svg.querySelectorAll(".way")) item.classList.remove("way");
+  svg.classList.remove("answered", "yes", "no", "unknown");
+  for (const item of svg.querySelectorAll(".way, .stop, .decides")) item.classList.remove("way", "stop", "decides");
+  svg.querySelector(".drops")?.remove();
   if (!way || !way.places.length) return;
-  svg.classList.add("answered", way.reached ? "yes" : "no");
+  svg.classList.add("answered", verdictOf(way));
+  if (place(way.stop)) markStop(place(way.stop));
   for (const id of way.places) place(id)?.classList.add("way");
   const pairs = way.places.slice(1).flatMap((id, at) => [`${way.places[at]}|${id}`, `${id}|${way.places[at]}`]);
   for (const wire of svg.querySelectorAll(".wire")) wire.classList.toggle("way", pairs.includes(wire.dataset.ends));

@@ -13,7 +13,7 @@ from typing import Any, Protocol
 
 from pyovn.machine import NEVER, Close, Closed, Opened
 from pyovn.map.files import FILES
-from pyovn.map.http import BadRequest, Request, Response, head_bytes, response_bytes, take_request
+from pyovn.map.http import BadRequest, Connection, Request, Response
 from pyovn.map.view import refusal
 
 JSON, SVG, EVENTS = "application/json", "image/svg+xml", "text/event-stream"
@@ -51,7 +51,7 @@ class _Stream:
     """A browser's connection."""
 
     heard: float
-    buffer: bytearray = field(default_factory=bytearray)
+    connection: Connection = field(default_factory=Connection)
     asks: Request | None = None
     """The question whose answer it waits for."""
     watches: int | None = None
@@ -84,7 +84,7 @@ class Site:
         elif isinstance(data, bytes) and port in self._streams:
             stream = self._streams[port]
             stream.heard = now
-            stream.buffer += data
+            stream.connection.receive(data)
             self._serve(port, stream)
 
     def tick(self, now: float) -> None:
@@ -97,7 +97,7 @@ class Site:
             for port, stream in watchers:
                 if stream.watches != number or is_beat:
                     stream.watches = number
-                    self._effects.append((port, f"data: {number}\n\n".encode()))
+                    self._effects.append((port, stream.connection.more(f"data: {number}\n\n".encode())))
         for port in [port for port, stream in self._streams.items() if self._ends(stream) <= now]:
             self._leave(port, "silent")
 
@@ -124,29 +124,24 @@ class Site:
     def _serve(self, port: int, stream: _Stream) -> None:
         """Answer the requests that have arrived, one after the other."""
         try:
-            while stream.asks is None and stream.watches is None and port in self._streams:
-                request = take_request(stream.buffer)
-                if request is None:
-                    return
+            while port in self._streams and (request := stream.connection.take_request()):
                 self._answer(port, stream, request)
-            if len(stream.buffer) > MAX_WAITING:
-                raise BadRequest(400, "too many requests at once")
         except BadRequest as error:
-            allowed = {"Allow": "GET, HEAD"} if error.status == 405 else {}
-            self._effects.append((port, response_bytes(Response(f"{error}\n".encode(), status=error.status), FIELDS | allowed)))
+            fields = FIELDS | {"Connection": "close"} | ({"Allow": "GET, HEAD"} if error.status == 405 else {})
+            self._effects.append((port, stream.connection.respond(Response(f"{error}\n".encode(), status=error.status), fields)))
             self._leave(port, str(error))
 
     def _answer(self, port: int, stream: _Stream, request: Request) -> None:
         said = self._refusal(request.headers)
         if said:
-            self._send(port, request, Response(f"{said}\n".encode(), status=403))
+            self._send(port, Response(f"{said}\n".encode(), status=403))
         elif request.path == "/events" and request.method == "GET":
             stream.watches = -1
-            self._effects.append((port, head_bytes(200, FIELDS | {"Content-Type": EVENTS})))
+            self._effects.append((port, stream.connection.begin(200, FIELDS | {"Content-Type": EVENTS})))
         elif request.path == "/why":
             self._question(port, stream, request)
         else:
-            self._send(port, request, self._page(request.path))
+            self._send(port, self._page(request.path))
 
     def _page(self, path: str) -> Response:
         if path == "/state":
@@ -160,23 +155,24 @@ class Site:
     def _question(self, port: int, stream: _Stream, request: Request) -> None:
         asked = [request.query.get(name, "").strip() for name in ("from", "to", "traffic")]
         if not asked[0] or not asked[1]:
-            self._send(port, request, Response(refusal("Choose two machines, from which and to which."), JSON))
+            self._send(port, Response(refusal("Choose two machines, from which and to which."), JSON))
             return
         stream.asks = request
 
         def then(answer: bytes) -> None:
             if self._streams.get(port) is stream:
                 stream.asks = None
-                self._send(port, request, Response(answer, JSON))
+                self._send(port, Response(answer, JSON))
                 self._serve(port, stream)
 
         if not self._ask(asked[0], asked[1], asked[2] or "icmp", then):
             stream.asks = None
-            self._send(port, request, Response(refusal("Too many questions wait. Try again in a moment."), JSON, 503))
+            self._send(port, Response(refusal("Too many questions wait. Try again in a moment."), JSON, 503))
 
-    def _send(self, port: int, request: Request, response: Response) -> None:
-        self._effects.append((port, response_bytes(response, FIELDS, request)))
-        if not request.stays:
+    def _send(self, port: int, response: Response) -> None:
+        connection = self._streams[port].connection
+        self._effects.append((port, connection.respond(response, FIELDS)))
+        if connection.is_over:
             self._leave(port, "served")
 
     def _refusal(self, headers: Mapping[str, str]) -> str:
@@ -198,10 +194,6 @@ class Site:
         except ValueError:
             return name in self._names
         return True
-
-
-MAX_WAITING = 64 * 1024
-"""How many bytes of further requests may wait for an answer."""
 
 
 def name_of(host: str) -> str:

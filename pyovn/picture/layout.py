@@ -7,14 +7,22 @@ there are several, the wire to the lower ones runs at their left side. So wires 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from math import sqrt
+from math import ceil, sqrt
 from typing import NamedTuple
+from unicodedata import east_asian_width
 
 from pyovn.picture.picture import Element, Line, Link, Picture, limit_of, lines
 from pyovn.picture.tree import Trees, trees
+from pyovn.printable import printable
 
-WIDTH, GAP = 232, 36
-"""The width of a box, and the space between two."""
+WIDTH, MAX_WIDTH, GAP = 232, 900, 36
+"""The least and the greatest width of a box, and the space between two."""
+TITLE_LETTER, NAME_LETTER, NOTE_LETTER = 9.0, 7.6, 7.0
+"""How wide letters are at most, on average."""
+TITLE_ROOM, LINE_ROOM, NOTE_ROOM = 64, 52, 24
+"""What a box needs beside its title, beside the two texts of a line, and beside a note."""
+RULE_LETTERS = 30
+"""Of matches and backends, a box shows at least so many letters."""
 HEAD, NOTE, LINE, FOOT = 30, 17, 22, 8
 """The heights of a box's title, of a note, of a port, and of the space below."""
 MARGIN, HEADING = 24, 44
@@ -31,6 +39,7 @@ class Box(NamedTuple):
     lines: tuple[Line, ...]
     x: int
     y: int
+    width: int
     height: int
     left: int
     """The left edge of the rectangle of the place and all below it."""
@@ -38,7 +47,7 @@ class Box(NamedTuple):
     @property
     def middle(self) -> int:
         """Where wires meet it."""
-        return self.x + WIDTH // 2
+        return self.x + self.width // 2
 
 
 class Wire(NamedTuple):
@@ -81,20 +90,31 @@ def draw(picture: Picture) -> Drawing:
         headings.append((heading, y + HEADING * 2 // 3))
         forest = trees(places, picture.links)
         listed = {ref: tuple(lines(place, shown)) for ref, place in forest.places.items()}
-        blocks = _blocks(forest, {ref: _height(forest.places[ref], listed[ref]) for ref in listed})
+        sizes = {ref: _size(forest.places[ref], listed[ref]) for ref in listed}
+        blocks = _blocks(forest, sizes)
         # The hosts are as wide as the network above them.
         room = max(width, *(blocks[ref].width for ref in forest.roots), _room([blocks[ref] for ref in forest.roots]))
         corners, width, height = _pack([(ref, blocks[ref]) for ref in forest.roots], room)
-        placed = dict(_boxes(forest, blocks, [(ref, x + MARGIN, top + y + HEADING) for ref, x, top in corners], listed))
+        placed = dict(_boxes(forest, blocks, [(ref, x + MARGIN, top + y + HEADING) for ref, x, top in corners], listed, sizes))
         boxes |= placed
         wires += _wires(forest, placed)
         y += HEADING + height + MARGIN
-    whole = max((box.x + WIDTH for box in boxes.values()), default=WIDTH) + MARGIN
+    whole = max((box.x + box.width for box in boxes.values()), default=WIDTH) + MARGIN
     return Drawing(boxes, tuple(wires), tuple(headings), whole, max(y, MARGIN))
 
 
-def _height(place: Element, listed: Sequence[Line]) -> int:
-    return HEAD + NOTE * len(place.notes) + LINE * len(listed) + FOOT
+def letters(text: str) -> int:
+    """How many letters a text takes the room of; those of East Asia need two."""
+    shown = printable(text)
+    return len(shown) if shown.isascii() else sum(2 if east_asian_width(char) in "WF" else 1 for char in shown)
+
+
+def _size(place: Element, listed: Sequence[Line]) -> Point:
+    """Names are shown whole."""
+    details = (min(letters(line.detail), RULE_LETTERS) if line.uuid else letters(line.detail) for line in listed)
+    needs = [LINE_ROOM + letters(line.title) * NAME_LETTER + detail * NOTE_LETTER for line, detail in zip(listed, details)]
+    needs += [TITLE_ROOM + letters(place.title) * TITLE_LETTER, *(NOTE_ROOM + letters(note) * NOTE_LETTER for note in place.notes)]
+    return min(max(WIDTH, ceil(max(needs)) + 1), MAX_WIDTH), HEAD + NOTE * len(place.notes) + LINE * len(listed) + FOOT
 
 
 def _room(blocks: Sequence[_Block]) -> int:
@@ -115,7 +135,7 @@ def _pack(blocks: Sequence[tuple[str, _Block]], room: int) -> tuple[list[tuple[s
     return corners, widest, y + lowest
 
 
-def _blocks(forest: Trees, heights: dict[str, int]) -> dict[str, _Block]:
+def _blocks(forest: Trees, sizes: dict[str, Point]) -> dict[str, _Block]:
     """The rectangle of every place, from the leaves up."""
     blocks: dict[str, _Block] = {}
     for ref in reversed(forest.places):
@@ -123,20 +143,21 @@ def _blocks(forest: Trees, heights: dict[str, int]) -> dict[str, _Block]:
         corners, width, height = _pack(inner, _room([block for _, block in inner]))
         # Wires to lower rows need a place at the left.
         shift = GAP if corners and corners[-1][2] else 0
-        top, whole = heights[ref] + GAP, max(width + shift, WIDTH)
+        top, whole = sizes[ref][1] + GAP, max(width + shift, sizes[ref][0])
         moved = tuple((other, x + shift + (whole - width - shift) // 2, y + top) for other, x, y in corners)
-        blocks[ref] = _Block(whole, top + height if inner else heights[ref], moved)
+        blocks[ref] = _Block(whole, top + height if inner else sizes[ref][1], moved)
     return blocks
 
 
 def _boxes(
-    forest: Trees, blocks: dict[str, _Block], corners: Sequence[tuple[str, int, int]], listed: dict[str, tuple[Line, ...]]
-) -> Iterator[tuple[str, Box]]:
+    forest: Trees, blocks: dict[str, _Block], corners: Sequence[tuple[str, int, int]], listed: dict[str, tuple[Line, ...]],
+    sizes: dict[str, Point],
+) -> Iterator[tuple[str, Box]]:  # fmt: skip
     waiting = list(reversed(corners))
     while waiting:
         ref, x, y = waiting.pop()
         block, place = blocks[ref], forest.places[ref]
-        yield ref, Box(place, listed[ref], x + (block.width - WIDTH) // 2, y, _height(place, listed[ref]), x)
+        yield ref, Box(place, listed[ref], x + (block.width - sizes[ref][0]) // 2, y, *sizes[ref], x)
         waiting += [(other, x + left, y + top) for other, left, top in reversed(block.inner)]
 
 
@@ -150,4 +171,6 @@ def _wires(forest: Trees, boxes: dict[str, Box]) -> Iterator[Wire]:
         yield Wire(link, (*way, (below.middle, below.y - GAP // 2), (below.middle, below.y)))
     for link in forest.others:
         one, other = sorted((boxes[end] for end in link.ends), key=lambda box: box.y)
-        yield Wire(link, ((one.middle, one.y + one.height), (other.middle, other.y)), is_curve=True)
+        # Beside the middle, where the wires of the trees are.
+        side = GAP if other.middle >= one.middle else -GAP
+        yield Wire(link, ((one.middle + side, one.y + one.height), (other.middle - side, other.y)), is_curve=True)

@@ -11,18 +11,19 @@ from pyovn.northd.flow import Problem
 from pyovn.ovsdb.store import Store
 from pyovn.picture.links import JOINTS, NETWORK, links
 from pyovn.picture.picture import Element, Picture, ShownPort, State
+from pyovn.picture.rules import Rules
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
-OWNED = ("acls", "qos_rules", "load_balancer", "nat", "policies", "static_routes", "forwarding_groups")
-"""What belongs to a switch or router, by column."""
+OWNED = ("qos_rules", "nat", "policies", "static_routes", "forwarding_groups")
+"""What belongs to a switch or router, by column; ACLs and load balancers have lines of their own."""
 
 BOUND = ("", "virtual", "external")
 """Types of ports that are bound to one host."""
 
 TITLES = {nb.LogicalSwitch: "neutron:network_name", nb.LogicalRouter: "neutron:router_name", nb.LogicalSwitchPort: "neutron:port_name"}
 """Where OpenStack has the name that people gave, in `external_ids`."""
-
+METADATA = "metadata service"
 
 Faults = Mapping[str, Sequence[Problem]]
 """Problems by the uuid of their row."""
@@ -34,10 +35,11 @@ def picture(northbound: Store, southbound: Store | None, problems: Sequence[Prob
     for problem in problems:
         faults[problem.uuid].append(problem)
     hosts = _Hosts(southbound)
-    switches = list(_switches(northbound, hosts, faults))
+    rules = Rules(northbound, faults)
+    switches = list(_switches(northbound, hosts, faults, rules))
     found = links(northbound)
     networks = {end for link in found for end in link.ends if end.startswith(NETWORK)}
-    routers = list(_routers(northbound, hosts, faults))
+    routers = list(_routers(northbound, hosts, faults, rules))
     outside = [Element(ref, "physical network", ref.removeprefix(NETWORK)) for ref in sorted(networks)]
     ports = [port for switch in switches for port in switch.ports]
     return Picture((*outside, *routers, *switches, *hosts.places(ports, faults)), tuple(found), tuple(problems))
@@ -51,7 +53,8 @@ def part(whole: Picture, *, hosts: bool) -> Picture:
 
 def title(row: nb.LogicalSwitch | nb.LogicalRouter | nb.LogicalSwitchPort) -> str:
     """The name that people gave the row; its uuid if it has none."""
-    return row.external_ids.get(TITLES[type(row)]) or row.name or row.uuid
+    is_metadata = row.external_ids.get("neutron:device_owner") == "network:distributed"
+    return row.external_ids.get(TITLES[type(row)]) or (METADATA if is_metadata else row.name or row.uuid)
 
 
 def natural(text: str) -> list[tuple[int, str]]:
@@ -89,7 +92,7 @@ class _Hosts:
             yield Element(ref, "host", name, endpoints, tuple(bound[name]), tuple(faults.get(ref, ())))
 
 
-def _switches(store: Store, hosts: _Hosts, faults: Faults) -> Iterator[Element]:
+def _switches(store: Store, hosts: _Hosts, faults: Faults, rules: Rules) -> Iterator[Element]:
     networks = _networks(store)
     ports = store.rows(nb.LogicalSwitchPort)
     for row in sorted(store.rows(nb.LogicalSwitch).values(), key=lambda row: (natural(title(row)), row.uuid)):
@@ -99,7 +102,7 @@ def _switches(store: Store, hosts: _Hosts, faults: Faults) -> Iterator[Element]:
         guests.sort(key=lambda port: natural(port.title))
         wrong = _wrong(row, faults)
         joints = [problem for port in held if port.type in JOINTS for problem in faults.get(port.uuid, ())]
-        yield Element(row.uuid, "switch", name, tuple(networks[row.uuid]), tuple(guests), (*wrong, *joints))
+        yield Element(row.uuid, "switch", name, tuple(networks[row.uuid]), tuple(guests), (*wrong, *joints), rules.of(row))
 
 
 def _port(row: nb.LogicalSwitchPort, switch: str, hosts: _Hosts, faults: Faults) -> ShownPort:
@@ -111,7 +114,7 @@ def _port(row: nb.LogicalSwitchPort, switch: str, hosts: _Hosts, faults: Faults)
     return ShownPort(row.name, title(row), switch, addresses, host, state, tuple(faults.get(row.uuid, ())))
 
 
-def _routers(store: Store, hosts: _Hosts, faults: Faults) -> Iterator[Element]:
+def _routers(store: Store, hosts: _Hosts, faults: Faults, rules: Rules) -> Iterator[Element]:
     ports = store.rows(nb.LogicalRouterPort)
     for row in sorted(store.rows(nb.LogicalRouter).values(), key=lambda row: (natural(title(row)), row.uuid)):
         held = [ports[ref] for ref in row.ports if ref in ports]
@@ -122,7 +125,7 @@ def _routers(store: Store, hosts: _Hosts, faults: Faults) -> Iterator[Element]:
         notes += ["disabled"] if row.enabled is False else []
         wrong = _wrong(row, faults)
         joints = [problem for port in held for problem in faults.get(port.uuid, ())]
-        yield Element(row.uuid, "router", title(row), tuple(notes), (), (*wrong, *joints))
+        yield Element(row.uuid, "router", title(row), tuple(notes), (), (*wrong, *joints), rules.of(row))
 
 
 def _wrong(row: nb.LogicalSwitch | nb.LogicalRouter, faults: Faults) -> Iterator[Problem]:

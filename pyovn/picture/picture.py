@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from itertools import islice
 from typing import Literal, NamedTuple
 
 from pyovn.northd.flow import Problem
 
 Kind = Literal["physical network", "switch", "router", "host"]
 State = Literal["up", "down", "disabled"]
+RuleKind = Literal["load balancer", "ACL"]
 
 
 class ShownPort(NamedTuple):
@@ -28,6 +30,25 @@ class ShownPort(NamedTuple):
     problems: tuple[Problem, ...] = ()
 
 
+class Rule(NamedTuple):
+    """An ACL or a load balancer."""
+
+    uuid: str
+    title: str
+    detail: str
+    problems: tuple[Problem, ...] = ()
+
+
+class RuleSet(NamedTuple):
+    """The ACLs or the load balancers of a switch, a router or a group."""
+
+    id: str
+    kind: RuleKind
+    title: str
+    """Empty for a place's own."""
+    rules: tuple[Rule, ...]
+
+
 class Element(NamedTuple):
     """A box of the picture."""
 
@@ -39,6 +60,7 @@ class Element(NamedTuple):
     """What else is to be known: networks, gateways, tunnel endpoints."""
     ports: tuple[ShownPort, ...] = ()
     problems: tuple[Problem, ...] = ()
+    rules: tuple[RuleSet, ...] = ()
 
 
 class Link(NamedTuple):
@@ -60,14 +82,16 @@ class Picture(NamedTuple):
 
 
 class Line(NamedTuple):
-    """A line in a box: a port, or a number of ports that are not shown one by one."""
+    """A line in a box: a port, an ACL or a load balancer, or a number of them that are not shown one by one."""
 
     title: str
     detail: str
-    state: State
+    state: State | RuleKind
     problems: tuple[Problem, ...] = ()
     port: str = ""
     """The port's name; empty for several ports."""
+    uuid: str = ""
+    """The row of an ACL or load balancer."""
 
 
 FEW, SEVERAL, MANY = 4, 12, 300
@@ -80,8 +104,21 @@ def limit_of(picture: Picture) -> int:
 
 
 def lines(place: Element, limit: int) -> list[Line]:
-    """What a box lists: its ports, or if there are more than `limit`, how many there are in each switch or on each host. Ports with
-    problems are always shown one by one."""
+    """What a box lists: its ports, load balancers and ACLs. Of more than `limit`, only those with problems are shown one by one."""
+    return [*_ports(place, limit), *_rules(place, "load balancer", limit), *_rules(place, "ACL", limit)]
+
+
+def _rules(place: Element, kind: RuleKind, limit: int) -> list[Line]:
+    sets = [each for each in place.rules if each.kind == kind]
+    count, groups = sum(len(each.rules) for each in sets), [each.title for each in sets if each.title]
+    shown = list(islice((rule for each in sets for rule in each.rules if rule.problems or count <= limit), SEVERAL))
+    found, rest = [Line(rule.title, rule.detail, kind, rule.problems, uuid=rule.uuid) for rule in shown], count - len(shown)
+    where = f"of {len(groups)} groups" if len(groups) > 1 else "".join(groups)
+    return [*found, Line(f"{rest:,} {kind}{'s' * (rest > 1)}", where, kind)] if rest else found
+
+
+def _ports(place: Element, limit: int) -> list[Line]:
+    """The ports, or how many there are in each switch or on each host."""
     if len(place.ports) <= limit:
         return [_line(port, place) for port in place.ports]
     wrong = [port for port in place.ports if port.problems][:SEVERAL]

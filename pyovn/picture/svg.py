@@ -4,21 +4,36 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from html import escape
-from unicodedata import east_asian_width
+from itertools import accumulate
 
 from pyovn.northd.flow import Problem
-from pyovn.picture.layout import GAP, HEAD, LINE, NOTE, WIDTH, Box, Drawing, Point, Wire
+from pyovn.picture.layout import (
+    GAP,
+    HEAD,
+    LINE,
+    LINE_ROOM,
+    NAME_LETTER,
+    NOTE,
+    NOTE_LETTER,
+    NOTE_ROOM,
+    TITLE_LETTER,
+    TITLE_ROOM,
+    Box,
+    Drawing,
+    Point,
+    Wire,
+    letters,
+)
 from pyovn.picture.picture import Line
 from pyovn.printable import printable
 
 PADDING, DOT = 12, 4
-TITLE_LETTERS, NOTE_LETTERS, LINE_LETTERS = 20, 30, 28
-"""How many letters fit into a box."""
 ICONS = {
     "physical network": "M2 8h12M8 8V3M4 8v5M12 8v5", "switch": "M2 6h10l-3-3M14 10H4l3 3", "router": "M8 2v12M2 8h12M5 5l6 6M11 5l-6 6",
-    "host": "M3 3h10v4H3zM3 9h10v4H3zM5 5h1M5 11h1",
+    "host": "M3 3h10v4H3zM3 9h10v4H3zM5 5h1M5 11h1", "ACL": "M8 2l5 2v4c0 3-2 5-5 6c-3-1-5-3-5-6V4z",
+    "load balancer": "M1 8h13M6 8l8-5M6 8l8 5",
 }  # fmt: skip
-"""A sign for each kind of place, in a square of 16."""
+"""A sign for each kind of place and rule, in a square of 16."""
 
 
 def svg(drawing: Drawing, style: str = "") -> str:
@@ -42,15 +57,12 @@ def _title(*texts: str) -> str:
     return f"<title>{chr(10).join(map(attribute, texts))}</title>"
 
 
-def cut(text: str, letters: int) -> str:
-    """The text, shortened to the room of this many letters; letters of East Asia need two."""
+def cut(text: str, room: float) -> str:
+    """The text, shortened to the room of so many letters."""
     text = printable(text)
-    room = letters
-    for position, char in enumerate(text):
-        room -= 2 if east_asian_width(char) in "WF" else 1
-        if room < 0:
-            return f"{text[: max(position - 1, 1)]}…"
-    return text
+    if letters(text) <= room:
+        return text
+    return text[: sum(1 for used in accumulate(map(letters, text[: int(room)])) if used <= room - 1)] + "…"
 
 
 def _wire(wire: Wire) -> str:
@@ -76,38 +88,42 @@ def _curve(start: Point, end: Point) -> str:
 
 
 def _box(box: Box) -> str:
-    place = box.place
+    place, width = box.place, box.width
     kind = place.kind.replace(" ", "-")
     return "".join([
         f'<g class="place {kind}{_grade(place.problems)}" data-id="{attribute(place.id)}" transform="translate({box.x} {box.y})">',
         _title(f"{place.kind} {place.title}", *place.notes, *(problem.text for problem in place.problems)),
-        f'<rect class="box" width="{WIDTH}" height="{box.height}" rx="6"/>',
+        f'<rect class="box" width="{width}" height="{box.height}" rx="6"/>',
         f'<path class="icon" transform="translate({PADDING} 8)" d="{ICONS[place.kind]}"/>',
-        f'<text class="title" x="{PADDING + 24}" y="21">{escape(cut(place.title, TITLE_LETTERS))}</text>',
-        _mark(WIDTH - PADDING - DOT, 16) if place.problems else "",
+        f'<text class="title" x="{PADDING + 24}" y="21">{escape(cut(place.title, (width - TITLE_ROOM) / TITLE_LETTER))}</text>',
+        _mark(width - PADDING - DOT, 16) if place.problems else "",
         *_notes(box),
-        *(_line(line, HEAD + NOTE * len(place.notes) + LINE * number) for number, line in enumerate(box.lines)),
+        *(_line(line, width, HEAD + NOTE * len(place.notes) + LINE * number) for number, line in enumerate(box.lines)),
         "</g>",
     ])  # fmt: skip
 
 
 def _notes(box: Box) -> Iterator[str]:
     for number, note in enumerate(box.place.notes):
-        yield f'<text class="note" x="{PADDING}" y="{HEAD + NOTE * number + 11}">{escape(cut(note, NOTE_LETTERS))}</text>'
+        shown = cut(note, (box.width - NOTE_ROOM) / NOTE_LETTER)
+        yield f'<text class="note" x="{PADDING}" y="{HEAD + NOTE * number + 11}">{escape(shown)}</text>'
 
 
-def _line(line: Line, y: int) -> str:
-    room = max(LINE_LETTERS - min(len(line.title), LINE_LETTERS // 2) - 2, 0)
-    detail = cut(line.detail, room)
-    name = cut(line.title, LINE_LETTERS - len(detail) - 2)
-    data = f' data-port="{attribute(line.port)}"' if line.port else ""
+def _line(line: Line, width: int, y: int) -> str:
+    name = cut(line.title, (width - LINE_ROOM) / NAME_LETTER)
+    detail = cut(line.detail, (width - LINE_ROOM - letters(name) * NAME_LETTER) / NOTE_LETTER)
+    data = f' data-port="{attribute(line.port)}"' if line.port else f' data-uuid="{attribute(line.uuid)}"' if line.uuid else ""
+    if line.state in ICONS:
+        kind, sign = "rule", f'<path class="icon" transform="translate({PADDING - 2} 5) scale(.75)" d="{ICONS[line.state]}"/>'
+    else:
+        kind, sign = f"port {line.state}", f'<circle cx="{PADDING + DOT}" cy="{LINE // 2}" r="{DOT}"/>'
     return "".join([
-        f'<g class="port {line.state}{_grade(line.problems)}"{data} transform="translate(0 {y})">',
-        _title(f"{line.title}  {line.detail}", *(problem.text for problem in line.problems)),
-        f'<rect class="row" x="4" width="{WIDTH - 8}" height="{LINE}" rx="4"/>',
-        f'<circle cx="{PADDING + DOT}" cy="{LINE // 2}" r="{DOT}"/>',
+        f'<g class="{kind}{_grade(line.problems)}"{data} transform="translate(0 {y})">',
+        _title(f"{f'{line.state} ' * bool(line.uuid)}{line.title}  {line.detail}", *(problem.text for problem in line.problems)),
+        f'<rect class="row" x="4" width="{width - 8}" height="{LINE}" rx="4"/>',
+        sign,
         f'<text class="name" x="{PADDING + 14}" y="15">{escape(name)}</text>',
-        f'<text class="detail" x="{WIDTH - PADDING}" y="15">{escape(detail)}</text>',
+        f'<text class="detail" x="{width - PADDING}" y="15">{escape(detail)}</text>',
         "</g>",
     ])  # fmt: skip
 

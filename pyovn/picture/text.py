@@ -66,9 +66,10 @@ def _place(place: Element, limit: int, indent: Indent, paint: Paint) -> Iterator
     yield f"{first}{place.kind} {title}  {paint(DIM, notes)}".rstrip()
     yield from (f"{rest}{_warning(problem, paint)}" for problem in place.problems)
     listed = lines(place, limit)
-    width = max((len(printable(line.title)) for line in listed), default=0)
+    width = max((len(printable(line.title)) for line in listed if not line.uuid), default=0)
     for line in listed:
-        yield f"{rest}{printable(line.title):{width}}  {paint(DIM, printable(line.detail))}".rstrip()
+        name = f"{line.state} {line.title}" if line.uuid else line.title
+        yield f"{rest}{printable(name):{width}}  {paint(DIM, printable(line.detail))}".rstrip()
         yield from (f"{rest}  {_warning(problem, paint)}" for problem in line.problems)
 
 

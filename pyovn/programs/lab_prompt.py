@@ -6,6 +6,7 @@ import json
 import sys
 from contextlib import closing, suppress
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from pyovn.cli.options import Options
 from pyovn.lab.cloud import Cloud
@@ -14,10 +15,14 @@ from pyovn.lab.network import Network
 from pyovn.lab.page.encoding import PageError, decode
 from pyovn.lab.paper import Paper
 from pyovn.lab.prompt import Prompt
+from pyovn.lab.shell import Outcome
 from pyovn.lab.topology_file import SMALL, Topology, build, read
 from pyovn.programs.lab_pages import LIMITS, load
 from pyovn.programs.lab_terminal import agrees, progress, refuse, say
 from pyovn.runtime.lab.limits import Exhausted, limited
+
+if TYPE_CHECKING:
+    from pyovn.programs.lab_map import LabMap
 
 HISTORY = ".pyovn_history"
 EXIT = ("exit", "quit")
@@ -56,7 +61,36 @@ def _use(cloud: Cloud, topology: Topology, options: Options) -> int:
     """Build the network and run the lines; without any, ask for them."""
     build(topology, cloud, progress)
     progress()
-    prompt = Prompt(cloud, topology, _write_file, is_watched="json" not in options)
+    with closing(_MappedPrompt(cloud, topology, _write_file, is_watched="json" not in options)) as prompt:
+        return _read(prompt, options)
+
+
+class _MappedPrompt(Prompt):
+    """A prompt whose map, once it is open, follows each line."""
+
+    _map: LabMap | None = None
+
+    def run(self, line: str) -> Outcome:
+        self.open_map = self._open
+        outcome = super().run(line)
+        # While the central node is stopped, the map keeps what it has.
+        with suppress(Mistake, Failed):
+            if self._map is not None:
+                self._map.follow()
+        return outcome
+
+    def _open(self) -> str:
+        from pyovn.programs.lab_map import LabMap
+
+        self._map = self._map or LabMap(self.cloud)
+        return self._map.address
+
+    def close(self) -> None:
+        if self._map is not None:
+            self._map.close()
+
+
+def _read(prompt: Prompt, options: Options) -> int:
     if "command" not in options and sys.stdin.isatty():
         return _ask(prompt, options)
     status = 0

@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from functools import partial
+from contextlib import ExitStack, closing
+from functools import cache, partial
 from types import ModuleType
-from typing import TYPE_CHECKING
 
 from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
 from pyovn.cli.copies import scratch
 from pyovn.cli.options import COMMON, TLS, Option, OptionError, Options, parse_options
+from pyovn.cli.why.remedy import tried
+from pyovn.cli.why.replies import is_small
 from pyovn.cli.why.servers import fetch_through
 from pyovn.daemons.link import Link, Service, listen_on, remotes_of
 from pyovn.daemons.paths import default_nb_db, default_ovs_db, default_sb_db, ovs_paths
@@ -22,11 +24,13 @@ from pyovn.map.metrics import metrics
 from pyovn.map.site import Site, Then
 from pyovn.map.view import View, refusal
 from pyovn.northd.problems.finder import SB_TABLES
+from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.copy import Interest
 from pyovn.ovsdb.replica import Replica
 from pyovn.ovsdb.row import Table, tables_of
 from pyovn.ovsdb.store import Store
 from pyovn.programs.ctl import connect
+from pyovn.reach.network import ReadNetwork
 from pyovn.reach.rows import Fetch
 from pyovn.reach.store import fetch_in
 from pyovn.runtime.client.database_copy import CopyError, is_remote, only, read_database
@@ -39,9 +43,7 @@ from pyovn.schemas import nb, sb, vswitch
 from pyovn.why.answer import answer
 from pyovn.why.preview import Preview
 from pyovn.why.result import Answer, Unclear
-
-if TYPE_CHECKING:
-    from pyovn.cli.client import Client
+from pyovn.why.words import is_complete
 
 NAME = "pyovn map"
 PORT, LOOPBACK = "8642", "127.0.0.1"
@@ -71,7 +73,7 @@ class Questions:
         self._loop = loop
         self._view = view
         self._remotes = remotes
-        """Where the northbound and the southbound database are."""
+        """Where the northbound and the southbound database are; nothing if the view's stores are all there is."""
         self._tls = tls
         self._threads = ThreadPoolExecutor(1)
         self._waiting = 0
@@ -81,12 +83,15 @@ class Questions:
         if self._waiting >= MAX_QUESTIONS:
             return False
         self._waiting += 1
-        self._threads.submit(self._work, [source, destination, traffic], then)
+        # The loop goes on changing a server's copy.
+        store = self._view.northbound
+        rows = [Change(table, row.uuid, None, row) for table in tables_of(nb).values() for row in store.rows(table).values()]
+        self._threads.submit(self._work, [source, destination, traffic], rows, then)
         return True
 
-    def _work(self, words: Sequence[str], then: Then) -> None:
+    def _work(self, words: Sequence[str], rows: list[Change], then: Then) -> None:
         try:
-            found = self._view.answer(self._answer(words))
+            found = self._view.answer(self._answer(words, cache(lambda: Preview(scratch(nb, rows), scratch(sb)))))
         except (CommandError, CopyError, Unclear) as error:
             found = refusal(str(error))
         except Unreachable as error:
@@ -99,29 +104,17 @@ class Questions:
         finally:
             self._loop.post(partial(self._finish, then, found))
 
-    def _answer(self, words: Sequence[str]) -> Answer:
-        """Read the databases by connections of their own: the map's copies have no logical flows."""
-        if self._view.southbound is None:
-            return self._answer_without_hosts(words)
-        clients: list[Client] = []
-        fetches: list[Fetch] = []
-        try:
-            for where, store, module in zip(self._remotes, self._view.stores, (nb, sb)):
-                if is_remote(where):
-                    clients.append(connect(Target(where, module.SCHEMA, tls=self._tls)))
-                    fetches.append(fetch_through(clients[-1], module.SCHEMA))
-                else:
-                    fetches.append(fetch_in(store, tables_of(module)))
-            return answer(fetches[0], fetches[1], *words)
-        finally:
-            for client in clients:
-                client.close()
-
-    def _answer_without_hosts(self, words: Sequence[str]) -> Answer:
-        """Compile a northbound file, as `pyovn why --nb=FILE` does."""
-        if is_remote(self._remotes[0]):
-            raise Unclear("This needs a southbound database, too: start pyovn map with --sb.")
-        return answer(*Preview(read_database(nb, self._remotes[0]), scratch(sb)).fetches, *words, on_hosts=False)
+    def _answer(self, words: Sequence[str], compiled: Callable[[], Preview]) -> Answer:
+        """As `pyovn why` does. Servers are read by connections of their own: the map's copies have no logical flows."""
+        with ExitStack() as clients:
+            has_hosts, fetches = self._view.southbound is not None, list[Fetch]()
+            for where, store, module in zip(self._remotes or ("", ""), self._view.stores, (nb, sb)):
+                client = clients.enter_context(closing(connect(Target(where, module.SCHEMA, tls=self._tls)))) if is_remote(where) else None
+                fetches.append(fetch_through(client, module.SCHEMA) if client else fetch_in(store, tables_of(module)))
+            northbound, southbound = fetches if has_hosts else compiled().fetches
+            found = answer(northbound, southbound, *words, on_hosts=has_hosts)
+            is_tried = is_complete(found.remedy) and is_small(ReadNetwork(northbound, southbound))
+        return tried(found, compiled(), words[0], words[1]) if is_tried else found
 
     def _finish(self, then: Then, found: bytes) -> None:
         self._waiting -= 1
@@ -153,7 +146,7 @@ def _serve(options: Options) -> int:
     southbound = options.last("sb", default_sb_db(os.environ) if is_remote(northbound) else "")
     stores = [_store(network, nb, northbound)]
     stores += [_store(network, sb, southbound, only(*SB_TABLES))] if southbound else []
-    view = View(stores[0], stores[1] if southbound else None)
+    view = View(stores[0], stores[1] if southbound else None, is_live=is_remote(northbound))
     host = _store(network, vswitch, options.last("ovs", default_ovs_db(os.environ)), only(vswitch.Interface))
     databases = dict(zip((nb.SCHEMA, sb.SCHEMA), stores)) | {vswitch.SCHEMA: host}
     tls = {name: options.last(name, "") for name in ("private-key", "certificate", "ca-cert") if name in options}

@@ -11,7 +11,8 @@ from pyovn.map.site import Site
 from pyovn.map.view import View
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network
-from pyovn.why.result import Answer, Hop
+from pyovn.schemas.nb import ACL
+from pyovn.why.result import Answer, Hop, Row
 from tests.map.browser import PROGRAM, Page
 from tests.picture.networks import ROUTED, Databases
 
@@ -26,7 +27,10 @@ def served():
 
     def ask(source, destination, traffic, then):
         way = Hop("port", source, "hv1"), Hop("switch", "web"), Hop("router", "r1"), Hop("switch", "db"), Hop("port", destination)
-        loop.post(lambda: then(view.answer(Answer(source, destination, traffic, True, f"{source} reaches {destination}", way))))
+        found = Answer(source, destination, traffic, True, f"{source} reaches {destination}", way)
+        for acl in network.nb.rows(ACL).values():
+            found = Answer(source, destination, traffic, False, "an ACL drops it", way[:-1], row=Row("ACL", "", "match", acl.uuid))
+        loop.post(lambda: then(view.answer(found)))
         return True
 
     service = Service(Network(loop, "/"), Site(view, ask, str))
@@ -59,6 +63,16 @@ def test_a_person_chooses_two_machines(served, tmp_path):
             page.press(key)
         page.wait("document.querySelector('.verdict')?.textContent === 'Yes. vm3 reaches vm1'")
         assert page.run("document.activeElement.querySelector('title').textContent").startswith("vm1")
+
+        loop.post(lambda: network.run("ovn-nbctl acl-add db to-lport 7 'tcp.dst == 5432' drop"))
+        page.wait("document.querySelector('.rule')")
+        page.click("form > button")
+        page.wait("document.querySelector('.stop .decides .name')?.textContent === 'to-lport 7 drop'")
+        assert page.run("[...document.querySelectorAll('.stop .title, .drops')].map(each => each.textContent)") == ["db", "✕ dropped here"]
+
+        for words, found in (("5432", ["db"]), ("VM 10.0.1.", ["web"]), ("nothing", [])):
+            page.run(f"search.value = {words!r}; search.dispatchEvent(new Event('input'))")
+            assert page.run("[...document.querySelectorAll('.place.found .title')].map(each => each.textContent)") == found
 
         name = "<img src=x onerror=alert(1)>"
         loop.post(lambda: network.run(f"ovn-nbctl lsp-add web '{name}' -- set Logical_Switch web other_config:mcast_snop=true"))

@@ -96,7 +96,7 @@ def test_a_question_is_answered_with_the_places_on_the_way(site, network):
         ({"Host": "OVN.example.org"}, 200),
         ({"Host": "evil.example"}, 403),
         ({"Host": "localhost.evil.example:8642"}, 403),
-        ({"Host": ""}, 403),
+        ({"Host": ""}, 400),
         ({"Sec_Fetch_Site": "same-origin"}, 200),
         ({"Sec_Fetch_Site": "none"}, 200),
         ({"Sec_Fetch_Site": "cross-site"}, 403),
@@ -129,6 +129,17 @@ def test_bad_requests_end_the_connection(site, text, status):
     said, end = Browser(site).send(text)
     assert said.split()[1] == status
     assert isinstance(end, Close)
+
+
+def test_head_and_the_end_of_a_connection(site):
+    (head,) = Browser(site).send("HEAD /page.js HTTP/1.1\r\nHost: localhost\r\n\r\n")
+    assert head.endswith(b"\r\n\r\n") and b"Content-Length: " in head
+    for text in ("GET / HTTP/1.0\r\nHost: localhost\r\n\r\n", "GET / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"):
+        said, end = Browser(site, 2).send(text)
+        assert said.split()[1] == b"200" and isinstance(end, Close)
+    watcher = Browser(site, 3)
+    watcher.send("GET /events HTTP/1.1\r\nHost: localhost\r\n\r\n")
+    assert isinstance(watcher.send("x" * 70_000)[-1], Close)
 
 
 def test_requests_may_come_in_pieces_and_several_at_once(site):

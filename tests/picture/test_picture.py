@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pyovn.northd.flow import Problem
-from pyovn.picture.layout import WIDTH, draw
+from pyovn.picture.layout import draw
 from pyovn.picture.network import part, picture
 from pyovn.picture.picture import Element, Link, Picture, ShownPort, lines
 from pyovn.picture.style import PICTURE
@@ -44,6 +44,18 @@ def test_a_network_as_text():
     assert "vm1  10.0.1.10\n" in text(picture(made.nb, None))
 
 
+def test_acls_load_balancers_and_whole_names():
+    name = "kube-system_coredns-5d78c9869d-7x2kq-of-a-deployment-with-a-long-name"
+    made = Databases(f"""{ROUTED}ovn-nbctl lsp-add web {name} -- lb-add shop 10.9.9.9:80 10.0.1.10:8080 -- lr-lb-add r1 shop
+ovn-nbctl pg-add g vm3 -- acl-add g to-lport 7 'outport == @g' drop -- acl-add web from-lport 3 udp allow""")
+    whole = picture(made.nb, made.sb)
+    assert "│ load balancer shop  10.9.9.9:80 → 10.0.1.10:8080\n" in text(whole)
+    assert "disabled\n    │   ACL to-lport 7 drop  outport == @g\n" in text(whole)
+    assert {name, "shop", "from-lport 3 allow"} < {each.text for each in ElementTree.fromstring(svg(draw(whole))).iter()}
+    (switch,) = (place for place in whole.places if place.title == "db")
+    assert [line[:2] for line in lines(switch, 0)][-1] == ("1 ACL", "port group g")
+
+
 def test_names_are_text():
     evil = "a\x1b[31m<script>alert(1)</script>\u202e&\"'\0"
     problems = (Problem(evil, evil, evil),)
@@ -75,13 +87,13 @@ KINDS = st.sampled_from(("physical network", "switch", "router", "host"))
 )))  # fmt: skip
 def test_boxes_never_overlap(given_network):
     kinds, pairs = given_network
-    places = tuple(Element(str(number), kind, str(number), ("note",) * (number % 3)) for number, kind in enumerate(kinds))
+    places = tuple(Element(str(number), kind, "n" * (number * 7 % 50), ("note",) * (number % 3)) for number, kind in enumerate(kinds))
     links = tuple(Link((str(one), str(other))) for one, other in pairs if "host" not in (kinds[one], kinds[other]))
     drawing = draw(Picture(places, links))
     assert drawing.boxes.keys() == {place.id for place in places}
     assert {frozenset(wire.link.ends) for wire in drawing.wires} == {frozenset(link.ends) for link in links}
     for box in drawing.boxes.values():
-        assert box.x >= 0 and box.x + WIDTH <= drawing.width
+        assert box.x >= 0 and box.x + box.width <= drawing.width
         assert box.y >= 0 and box.y + box.height <= drawing.height
     for one, other in combinations(drawing.boxes.values(), 2):
-        assert one.x + WIDTH <= other.x or other.x + WIDTH <= one.x or one.y + one.height <= other.y or other.y + other.height <= one.y
+        assert any(a.x + a.width <= b.x or a.y + a.height <= b.y for a, b in ((one, other), (other, one)))

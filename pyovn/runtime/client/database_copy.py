@@ -14,7 +14,7 @@ import msgspec
 
 from pyovn.daemons.link import Link, remotes_of
 from pyovn.daemons.paths import ovs_paths
-from pyovn.ovsdb.cluster_file import standalone_file
+from pyovn.ovsdb.cluster_file import database_in, standalone_file
 from pyovn.ovsdb.copy import EVERYTHING, Interest
 from pyovn.ovsdb.database import Database
 from pyovn.ovsdb.database_file import World, converted, database_of
@@ -54,12 +54,20 @@ def is_remote(where: str) -> bool:
 def read_database(module: ModuleType, path: str) -> Local:
     """The database in a file; `CopyError` if there is none. Files of other releases are converted in memory, and a torn
     end is left out with a warning."""
-    schema = schema_of(module)
-    found, contents = read_records(schema.name, path)
+    found, contents = read_records(module.SCHEMA, path)
     if contents.warning:
         sys.stderr.write(f"warning: {contents.warning}. The latest changes may be missing\n")
+    return _of_this_release(module, found)
+
+
+def database_from(module: ModuleType, backup: bytes, name: str) -> Local:
+    """The database in the output of `ovsdb-client backup`."""
+    return _of_this_release(module, database_in(disk_world(tables_for), backup, name))
+
+
+def _of_this_release(module: ModuleType, found: Database) -> Local:
     try:
-        return Local(converted(found, schema, disk_world(lambda _: tables_of(module))))
+        return Local(converted(found, schema_of(module), disk_world(lambda _: tables_of(module))))
     except OvsdbError as error:
         raise CopyError(error.details or str(error)) from None
 
