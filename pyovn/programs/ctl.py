@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import codecs
 import gc
 import os
 import sys
+
+from pyovn.cli.client import CommandError
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -16,6 +19,8 @@ if TYPE_CHECKING:
 
 
 LONGEST_COMPLETION_S = 3
+MAX_FILE_BYTES = 4 << 20
+"""Of a file of expectations: some 100,000 lines."""
 
 
 def connect(target: Target) -> Client:
@@ -31,7 +36,6 @@ def _read(target: Target) -> Client:
     from pyovn.cli.packages import reach_packages
 
     reach_packages()
-    from pyovn.cli.client import CommandError
     from pyovn.cli.copies import ReadOnlyClient
     from pyovn.runtime.client.database_copy import CopyError, read_database
     from pyovn.schemas import nb, sb
@@ -54,10 +58,15 @@ def open_switch(remote: str, tls: Mapping[str, str]) -> Switch:
 
 
 def read_file(name: str) -> str:
-    """The text of a file of expectations."""
-    from pyovn.programs.why import ThisHost
-
-    return ThisHost().read(name)
+    """The text of a small file, or for `-` of the standard input. Raises `CommandError`."""
+    try:
+        with open(0 if name == "-" else name, "rb", closefd=name != "-") as file:
+            data = file.read(MAX_FILE_BYTES + 1)
+    except OSError as error:
+        raise CommandError(f"{name}: {error.strerror}") from None
+    if len(data) > MAX_FILE_BYTES:
+        raise CommandError(f"{name} is larger than {MAX_FILE_BYTES >> 20} MiB")
+    return data.decode("utf-16" if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8", "replace")
 
 
 def run_as_process(program: Program) -> NoReturn:

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import codecs
 import gc
 import os
 import sys
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.why.invocation import HostAccess
-from pyovn.programs.ctl import connect
+from pyovn.programs.ctl import connect, read_file
 from pyovn.runtime.client import blocking
 
 TYPE_CHECKING = False
@@ -23,8 +22,6 @@ COMPILERS = ("ovn-northd", "ovn-central")
 COMPILER_PATIENCE_S = 2.0
 INTERRUPTED, PIPE_CLOSED = 130, 141
 """The exit status as shells show it for SIGINT and SIGPIPE."""
-MAX_FILE_BYTES = 4 << 20
-"""Of a file of expectations: some 100,000 lines."""
 
 
 class ThisHost(HostAccess):
@@ -34,14 +31,7 @@ class ThisHost(HostAccess):
 
     def read(self, name: str) -> str:
         """See `HostAccess`."""
-        try:
-            with open(0 if name == "-" else name, "rb", closefd=name != "-") as file:
-                data = file.read(MAX_FILE_BYTES + 1)
-        except OSError as error:
-            raise CommandError(f"{name}: {error.strerror}") from None
-        if len(data) > MAX_FILE_BYTES:
-            raise CommandError(f"{name} is larger than {MAX_FILE_BYTES >> 20} MiB")
-        return data.decode("utf-16" if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8", "replace")
+        return read_file(name)
 
     def database(self, schema: ModuleType, name: str) -> Local:
         """See `HostAccess`."""

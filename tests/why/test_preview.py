@@ -75,7 +75,7 @@ def test_who_is_behind_a_load_balancer(net, ordinary_only):
         ),
     ],
 )  # fmt: skip
-def test_packets_that_well_behaved_machines_do_not_send_to_each_other(net, before, commands, change, sender, target, how):
+def test_packets_that_well_behaved_machines_do_not_send_to_each_other(net, *, before, commands, change, sender, target, how):
     type_in(net, before)
     lines = [each["line"] for each in previewed(net, commands)["reachability"] if each["change"] == f"{change} unusual"]
     assert any(sender in line["senders"] and target in line["targets"] and how in line["how"] for line in lines), lines

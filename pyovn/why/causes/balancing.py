@@ -55,7 +55,7 @@ def without_backend(question: Question, leg: Leg, last: Passed) -> Cause:
 def _unprobed(question: Question, decided: Row, backends: str, fact: str) -> Iterator[Cause]:
     """Backends whose answers to probes go elsewhere, because the probes' source is not a free address of their subnet."""
     network, addresses = question.network, set(map(without_port, backends.split(",")))
-    (rows,) = question.northbound.fetch("Load_Balancer", [["_uuid", "==", ["uuid", decided.uuid]]], ("ip_port_mappings",))
+    (rows,) = question.northbound.fetch("Load_Balancer", [["_uuid", "==", ["uuid", decided.uuid]]], ("_uuid", "ip_port_mappings"))
     for key, mapping in (each for row in rows for each in row["ip_port_mappings"].items() if without_port(each[0]) in addresses):
         port, source = network.port(mapping.partition(":")[0]), parse_address(without_port(mapping.partition(":")[2]))
         subnets = [own for _, own in network.routers(port.datapath)] if port else []

@@ -29,7 +29,7 @@ def _columns(question: Question, table: str, uuid: str, name: str) -> tuple[str,
     if table not in NORTHBOUND or not (uuid or is_named):
         return "", {}
     condition = ["_uuid", "==", ["uuid", uuid]] if uuid else ["name", "==", name]
-    (rows,) = question.northbound.fetch(table, [condition], ("external_ids", "name") if is_named else ("external_ids",))
+    (rows,) = question.northbound.fetch(table, [condition], ("_uuid", "external_ids", *["name"] * is_named))
     return (rows[0].get("name", ""), rows[0]["external_ids"]) if rows else ("", {})
 
 
