@@ -16,7 +16,6 @@ if TYPE_CHECKING:
     from typing import Any
 
     from pyovn.cli.client import Client, Writer
-    from pyovn.cli.ctl.grammar import Options
     from pyovn.cli.ctl.rows import Key, Rows
 
     Function = Callable[..., Any]
@@ -143,7 +142,7 @@ class Program:
         options_variable: str = "",
         daemon_variable: str = "",
         after_commit: Callable[[Client, Rows, Writer, Mapping[str, str]], int] | None = None,
-        foresee: Callable[[Rows, Options, str], Foresight] | None = None,
+        foresee: Callable[[Rows, Any, str], Foresight] | None = None,
     ) -> None:
         self.name = name
         self.title = title
@@ -171,7 +170,7 @@ class Program:
         self.after_commit = after_commit
         """What to check after waiting (ovs-vsctl: interfaces that could not be opened)."""
         self.foresee = foresee
-        """What --preview and --check find out about the commands that have run, given the text of the file of --check."""
+        """What --preview and --check find out about the commands that have run, given the options and the text of the file of --check."""
 
     @property
     def module_name(self) -> str:
