@@ -13,6 +13,8 @@ pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 PAGE = Path(__file__).parents[2] / "docs" / "clusters.md"
 MACHINES = {"central1": "192.0.2.1", "central2": "192.0.2.2", "central3": "192.0.2.3", "relay": "192.0.2.4"}
+SLOW_ELECTIONS = "start_ovsdb --db-nb-election-timer=4000 --db-sb-election-timer=4000"
+"""With the usual timer of a second, a leader that waits for a processor would be replaced, perhaps within a write."""
 
 
 def follow(net, section):
@@ -28,7 +30,7 @@ def follow(net, section):
 
 def test_the_page(tmp_path):
     need("/usr/sbin/ovsdb-server")
-    text = PAGE.read_text()
+    text = PAGE.read_text().replace("start_ovsdb", SLOW_ELECTIONS, 1)
     assert text.count("```sh") == text.count("```sh\n# on ")
     with network(tmp_path) as net:
         net.run("underlay", *(f"node {name} {address}" for name, address in MACHINES.items()))

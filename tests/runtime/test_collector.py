@@ -20,9 +20,8 @@ class Ring:
 
 @pytest.fixture
 def collector() -> Iterator[Collector]:
-    gc.collect()
+    gc.freeze()
     yield Collector()
-    gc.unfreeze()
     gc.enable()
 
 
