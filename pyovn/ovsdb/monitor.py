@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from dataclasses import replace as with_fields
-from functools import partial
+from functools import lru_cache, partial
 from itertools import groupby
 from operator import attrgetter, itemgetter
 from typing import Any, Literal
@@ -26,7 +26,7 @@ from pyovn.ovsdb.difference import difference
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.jsonrpc import encode_json
 from pyovn.ovsdb.operation import Condition
-from pyovn.ovsdb.row import Table, default_of
+from pyovn.ovsdb.row import Table, default_of, table_schema
 from pyovn.ovsdb.schema import Type
 from pyovn.ovsdb.tabledata import TableData
 from pyovn.ovsdb.value import writer
@@ -199,7 +199,7 @@ def _watched(data: TableData, requests: list[Any], *, conditional: bool) -> Watc
         for name in _all_columns(data) if names is None else _checked(data, names):
             if name in columns:
                 raise syntax_error(names, "column name mentioned more than once")
-            columns[name] = _column(data, name, events)
+            columns[name] = _column(data.table, name, events)
         conditions += [condition_from_json(data.table, given) for given in _member(request, "where", list, where, allowed) or []]
     watched = tuple(columns.values())
     rows = {event: _row2(watched, event) for event in ("initial", "insert")}
@@ -241,10 +241,10 @@ def _checked(data: TableData, names: list[Any]) -> list[str]:
     return names
 
 
-def _column(data: TableData, name: str, events: frozenset[str]) -> WatchedColumn:
-    column = data.schema.columns.get(name) or (UUID_COLUMN if name == "_uuid" else VERSION_COLUMN)
-    write = data.writers.get(name) or writer(column.type)
-    return WatchedColumn(name, ATTRIBUTE.get(name, name), column.type, write, default_of(column.type), events)
+@lru_cache(maxsize=4096)
+def _column(table: type[Table], name: str, events: frozenset[str]) -> WatchedColumn:
+    column = table_schema(table).columns.get(name) or (UUID_COLUMN if name == "_uuid" else VERSION_COLUMN)
+    return WatchedColumn(name, ATTRIBUTE.get(name, name), column.type, writer(column.type), default_of(column.type), events)
 
 
 def _seen(table: WatchedTable, row: Table | None) -> Table | None:

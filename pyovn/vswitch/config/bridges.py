@@ -189,10 +189,13 @@ def _configure_bridge(applied: AppliedConfig, state: BridgeState, wanted: Wanted
         bridge.secure = wanted.secure
         _default_flow(applied, bridge, wanted, now)
     bridge.macs.idle_s, bridge.macs.limit = wanted.mac_idle_s, wanted.mac_limit
+    if wanted.tables != state.wanted.tables or not state.is_offered:
+        for number in wanted.tables.keys() | bridge.tables.keys():
+            configure_table(applied.ofproto, bridge, number, wanted.tables.get(number, NO_SETTINGS), now)
     state.wanted = wanted
     _log_refusals(state)
     applied.unreported[bridge.name] = None
-    _configure_forwarding(applied, bridge, wanted, now)
+    _configure_forwarding(applied, bridge, wanted)
     _configure_mirrors(applied, bridge, wanted.mirrors)
 
 
@@ -212,9 +215,7 @@ def _log_refusals(state: BridgeState) -> None:
     state.logged = lines
 
 
-def _configure_forwarding(applied: AppliedConfig, bridge: Bridge, wanted: WantedBridge, now: float) -> None:
-    for number in wanted.tables.keys() | bridge.tables.keys():
-        configure_table(applied.ofproto, bridge, number, wanted.tables.get(number, NO_SETTINGS), now)
+def _configure_forwarding(applied: AppliedConfig, bridge: Bridge, wanted: WantedBridge) -> None:
     settings = frozenset(wanted.row.flood_vlans), BridgeConfig.forward_bpdu(wanted.row.other_config)
     if settings != (bridge.flood_vlans, bridge.forwards_bpdus):
         bridge.flood_vlans, bridge.forwards_bpdus = settings

@@ -124,6 +124,7 @@ def wanted_interfaces(store: Store, bridge: Bridge, uuid: str) -> list[WantedPor
 def _bridge(store: Store, row: Bridge) -> WantedBridge:
     controllers, mirrors, tables = store.rows(Controller), store.rows(db.Mirror), store.rows(db.FlowTable)
     other = row.other_config
+    settings = {uuid: _table(tables[uuid]) for uuid in dict.fromkeys(row.flow_tables.values()) if uuid in tables}
     return WantedBridge(
         row,
         row.fail_mode == "secure",
@@ -134,7 +135,7 @@ def _bridge(store: Store, row: Bridge) -> WantedBridge:
         _decimal(other.get(BridgeConfig.mac_table_size, ""), 8192),
         tuple(found for uuid in row.mirrors if uuid in mirrors and (found := _mirror(store, mirrors[uuid]))),
         tuple(refused_on_bridge(store, row)),
-        {number: _table(tables[uuid]) for number, uuid in row.flow_tables.items() if uuid in tables and number < TABLES},
+        {number: settings[uuid] for number, uuid in row.flow_tables.items() if uuid in settings and number < TABLES},
     )
 
 
