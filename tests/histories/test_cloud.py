@@ -9,13 +9,24 @@ from random import Random
 
 import pytest
 
-from tests.histories.cloud import HISTORIES, draw, play
+from pyovn.controller import controller
+from pyovn.vswitch.config import bridges
+from pyovn.vswitch.sessions import dispatch
+from tests.histories.cloud import HISTORIES, draw, play, start
 from tests.histories.seeds import seeds
 
 
 @pytest.mark.parametrize("seed", seeds(6))
 def test_a_history(seed):
     HISTORIES.check(seed)
+
+
+def test_a_history_whose_daemons_do_very_little_in_a_turn(monkeypatch):
+    start()
+    monkeypatch.setattr(controller, "CHANGES_A_TURN", 3)
+    monkeypatch.setattr(dispatch, "MAX_STEPS", 7)
+    monkeypatch.setattr(bridges, "MAX_COST", 1)
+    play(1, draw(Random(1), 60))
 
 
 REPLAY = "from random import Random; from tests.histories.cloud import draw, play; print(play(2, draw(Random(2), 40)))"
