@@ -12,9 +12,10 @@ from tempfile import TemporaryDirectory
 
 from tests.integration.traffic import inside
 
-PORTS = "8000", "64"
+PORTS = "8000", "32"
 """The first one and their number: with so many, few exchanges of a second have the same ports."""
-WARM_S = 0.15
+WARM_S, WARM_EXCHANGES, MAX_WARM_UPS = 0.1, 500, 50
+"""Each port needs megaflows of its own, because OVN's flows read it."""
 _FOLDER = TemporaryDirectory(prefix="exchanges")
 
 
@@ -40,9 +41,14 @@ def serving(namespace: str) -> Iterator[None]:
 
 def rate(namespace: str, protocol: str, address: str, size: int, seconds: float) -> tuple[float, int]:
     """Answered exchanges a second, and the number of those that failed."""
-    for duration in (WARM_S, seconds):
-        began = time.monotonic()
+
+    def run(duration: float) -> list[int]:
         with inside(namespace):
-            printed = subprocess.check_output([_program(), protocol, address, *PORTS, str(size), str(duration)])
-    answered, failed = map(int, printed.split())
+            return [*map(int, subprocess.check_output([_program(), protocol, address, *PORTS, str(size), str(duration)]).split())]
+
+    warm = 0
+    for _ in range(MAX_WARM_UPS):
+        warm += run(WARM_S)[0] if warm < WARM_EXCHANGES else 0
+    began = time.monotonic()
+    answered, failed = run(seconds)
     return answered / (time.monotonic() - began), failed
