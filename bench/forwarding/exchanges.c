@@ -91,6 +91,8 @@ static void ask(struct client *client) {
 
 static void begin(struct client *client) {
     *client = (struct client){socket(AF_INET, type | SOCK_NONBLOCK, 0), .began = now()};
+    struct sockaddr_in own = {AF_INET, htons(32768 + begun / ports * 4099 % 32768)}; /* Each comes once in a round. */
+    if (type == SOCK_DGRAM) bind(client->fd, (void *)&own, sizeof own);
     server.sin_port = htons(first + begun++ % ports);
     connect(client->fd, (void *)&server, sizeof server);
     ask(client);
@@ -132,6 +134,7 @@ int main(int count, char **words) {
     if (count != 7 || !inet_aton(words[2], &server.sin_addr)) return 2;
     type = strcmp(words[1], "tcp") ? SOCK_DGRAM : SOCK_STREAM;
     first = atoi(words[3]), ports = atoi(words[4]), bytes = atoi(words[5]);
+    begun = getpid() * 7919L;
     load(atof(words[6]));
     return 0;
 }

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import subprocess
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import cache
 from pathlib import Path
@@ -12,10 +12,10 @@ from tempfile import TemporaryDirectory
 
 from tests.integration.traffic import inside
 
-PORTS = "8000", "32"
-"""The first one and their number: with so many, few exchanges of a second have the same ports."""
-WARM_S, WARM_EXCHANGES, MAX_WARM_UPS = 0.1, 500, 50
-"""Each port needs megaflows of its own, because OVN's flows read it."""
+PORTS = "8000", "4"
+"""The first one and their number: with so many, no two queries of a second have the same ports."""
+WARM_S, WARM_EXCHANGES, MAX_WARM_UPS = 0.1, 5000, 50
+"""A switch first needs some dozen megaflows, because OVN's flows read parts of both ports."""
 _FOLDER = TemporaryDirectory(prefix="exchanges")
 
 
@@ -39,8 +39,8 @@ def serving(namespace: str) -> Iterator[None]:
             server.kill()
 
 
-def rate(namespace: str, protocol: str, address: str, size: int, seconds: float) -> tuple[float, int]:
-    """Answered exchanges a second, and the number of those that failed."""
+def rate(namespace: str, protocol: str, address: str, size: int, seconds: float, *, forget: Callable[[], None]) -> tuple[float, int]:
+    """Answered exchanges a second, and the number of those that failed. `forget` is called after the warm-up."""
 
     def run(duration: float) -> list[int]:
         with inside(namespace):
@@ -49,6 +49,7 @@ def rate(namespace: str, protocol: str, address: str, size: int, seconds: float)
     warm = 0
     for _ in range(MAX_WARM_UPS):
         warm += run(WARM_S)[0] if warm < WARM_EXCHANGES else 0
+    forget()
     began = time.monotonic()
     answered, failed = run(seconds)
     return answered / (time.monotonic() - began), failed

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import os
 import re
 import socket
+import struct
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
@@ -25,7 +27,7 @@ WARM_S = 0.2
 LIMITED, LOGGED = 7001, 7002
 """The ports with a rate limit above the rate, and with a logged ACL."""
 VIP, OUTSIDE = "172.18.0.100", "192.0.2.50"
-MANY, SLOTS, ZONES = 1_000_000, 1_250_000, ",".join(map(str, range(40)))
+MANY, SLOTS, ZONES = 1_000_000, 1_200_000, ",".join(map(str, range(40)))
 
 SWITCH = "ovs-vswitchd"
 SMALL = 64
@@ -130,14 +132,13 @@ def short(name: str, protocol: str, target: str = "", size: int = 1) -> Callable
     """Exchanges a second: new TCP connections, or UDP queries from new ports. Those named `beside` go on beside a stream."""
 
     def measure(way: Way, seconds: float) -> Found:
-        network = way.network
-        forget_connections(network)
+        network, forget = way.network, partial(forget_connections, way.network)
         with contextlib.ExitStack() as stack:
             stack.enter_context(exchanges.serving(network.namespace("vm5" if target == OUTSIDE else way.machine)))
             if name.endswith("beside"):
                 ((near, far),) = stack.enter_context(traffic.connections(*way.ends))
                 stack.enter_context(working(partial(traffic.pour, [near]), partial(traffic.drain, [far])))
-            rate, failed = exchanges.rate(network.namespace("vm4"), protocol, target or way.address, size, seconds)
+            rate, failed = exchanges.rate(network.namespace("vm4"), protocol, target or way.address, size, seconds, forget=forget)
         return {name: rate, "failed": failed}
 
     return measure
@@ -149,17 +150,18 @@ def million(way: Way, seconds: float) -> Found:
     network.run(f"on hv1 ovs-appctl dpctl/ct-set-maxconns {SLOTS}")
     empty = short("query", "udp")(way, seconds / 2)["query"]
     forget_connections(network)
-    # Each datagram makes a connection in two zones. The ports of the exchanges are left out.
-    for _ in range(MANY // 2 // 50_000):
-        with inside(client), socket.socket(type=socket.SOCK_DGRAM) as sender:
-            for port in range(10_000, 60_000):
-                sender.sendto(b"", (address, port))
+    # Each datagram makes a connection in two zones. The first ones bring the megaflows.
+    with inside(client), socket.socket(type=socket.SOCK_RAW, proto=socket.IPPROTO_UDP) as sender:
+        for step in (2000, 1):
+            for target, source in itertools.product(range(9000, 9000 + MANY // 2 // 50_000), range(10_000, 60_000, step)):
+                sender.sendto(struct.pack(">4H", source, target, 8, 0), (address, 0))
+            time.sleep(1)
     assert sum(map(int, re.findall(r"count=(\d+)", network.run(f"on hv1 ovs-appctl dpctl/ct-get-limits zone={ZONES}")))) > 0.99 * MANY
     began, worked = time.monotonic(), switch_s(network)
     time.sleep(3 * seconds)
     share = 100 * (switch_s(network) - worked) / (time.monotonic() - began)
     with exchanges.serving(network.namespace(way.machine)):
-        rate, failed = exchanges.rate(network.namespace("vm4"), "udp", address, 1, seconds / 2)
+        rate, failed = exchanges.rate(network.namespace("vm4"), "udp", address, 1, seconds / 2, forget=lambda: None)
     descriptors = [file.read_text() for file in Path(f"/proc/{network.pid('hv1', SWITCH)}/fdinfo").iterdir()]
     maps = {found for text in descriptors for found in re.findall(r"memlock:\s*(\d+)\nmap_id:\s*(\d+)", text)}
     memory = sum(int(size) for size, _ in maps) / MANY

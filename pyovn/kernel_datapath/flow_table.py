@@ -1,7 +1,8 @@
 """Megaflows: masked keys, each with its actions.
 
-Each pair of input port and recirculation id has a list of the masks that its flows have, mostly one. For each mask, the packet's flow is
-found by a digest of the words that the mask has, so the size of the key costs nothing. Only the daemon writes these tables.
+Each pair of input port and recirculation id has a list of the masks that its flows have, the busiest first. For each mask, the
+packet's flow is found by a digest of the words that the mask has, so the size of the key costs nothing.
+Only the daemon writes these tables.
 """
 
 from __future__ import annotations
@@ -14,6 +15,8 @@ from pyovn.kernel_datapath.key import WORDS, Packet, Words
 from pyovn.kernel_datapath.settings import SETTINGS
 
 MAX_FLOWS, MAX_MASKS, MAX_LISTED_MASKS = 1 << 16, 1 << 12, 255
+DELETED = 1
+"""In the index, an entry that matches nothing. The first 0 ends a bucket."""
 SHARDS = 4
 """Processors share the counters of a flow with few others."""
 
@@ -93,7 +96,10 @@ def _probe(packet: Packet, mask_number: int) -> bool:
     entries = FLOW_INDEX[digest & FLOW_INDEX.length - 1].entries
     wanted = entry_of(digest, 0)
     for position in range(ENTRIES):
-        number = entries[position].value ^ wanted
+        entry = entries[position].value
+        if not entry:
+            break
+        number = entry ^ wanted
         if not number & ~NUMBER and _take(packet, mask, mask_number, number):
             return True
     return False

@@ -239,8 +239,9 @@ class EbpfDatapath:
             self._kernel.execute(whole.frame, upcall.key, upcall.action, whole.mru)
 
     def tidy(self, now: float) -> None:
-        """Free what is not needed any more."""
+        """Free what is not needed any more, and let packets find their masks sooner."""
         self._actions.tidy()
+        self._flows.sort_masks()
         fragments.expire(self._fragments, now)
 
 

@@ -31,7 +31,7 @@ from pyovn.runtime.linux.devices import open_tap
 from pyovn.runtime.linux.netdev import NetdevError
 
 UPLINK_NAME = "ovs-uplink"
-LAYOUT = 2
+LAYOUT = 3
 """Part of the names of programs and maps. It changes with the layout or the meaning of any map. A change of `Connection` also needs a
 conversion in `leftovers`."""
 RELEASE = [int(each) for each in re.findall(r"\d+", platform.release())[:2]]

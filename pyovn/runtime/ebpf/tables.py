@@ -10,11 +10,12 @@ import time
 from collections import Counter, deque
 from collections.abc import Iterator
 from dataclasses import dataclass
+from itertools import takewhile
 from struct import Struct, pack
 
 from pyovn.kernel_datapath import flow_table
 from pyovn.kernel_datapath.actions import ACTIONS, Kind
-from pyovn.kernel_datapath.flow_table import MAX_FLOWS, MAX_LISTED_MASKS, SHARDS, list_of
+from pyovn.kernel_datapath.flow_table import DELETED, MAX_FLOWS, MAX_LISTED_MASKS, SHARDS, list_of
 from pyovn.kernel_datapath.index import ENTRIES, NUMBER, entry_of, mix
 from pyovn.kernel_datapath.meter import METERS, Band, Meter
 from pyovn.openflow.message import MeterFlag
@@ -27,6 +28,7 @@ REST_S = 5.0
 """Also how long an upcall may wait that needs its action."""
 _ACTION, _STATISTICS = Struct("=4I"), Struct("=3q")
 _DROP_BAND = 1
+_FEW_PACKETS = 100
 
 
 class FullError(Exception):
@@ -193,6 +195,8 @@ class FlowTable:
         """Each mask's number and words."""
         self._listed: Counter[tuple[int, int]] = Counter()
         self._mask_users: Counter[int] = Counter()
+        self._hits: Counter[tuple[int, int]] = Counter()
+        """Packets since `sort_masks`, by list and mask."""
 
     def put(self, key: int, mask: int, first_action: int) -> KernelFlow:
         """Add a flow; `FullError` if there is no room."""
@@ -202,7 +206,7 @@ class FlowTable:
         for value in values:
             digest = mix(digest, value)
         start, listed = (digest & flow_table.FLOW_INDEX.length - 1) * ENTRIES, (list_of(words[0]), mask_number)
-        entry_at = next((at for at in range(start, start + ENTRIES) if not self._index[at]), None)
+        entry_at = next((at for at in range(start, start + ENTRIES) if self._index[at] in (0, DELETED)), None)
         masks = self._lists[listed[0]]
         if entry_at is None or (listed not in self._listed and masks.count >= MAX_LISTED_MASKS):
             raise FullError
@@ -229,7 +233,10 @@ class FlowTable:
 
     def delete(self, flow: KernelFlow) -> None:
         """No packet finds the flow afterwards."""
-        self._index[flow.entry_at] = 0
+        self._index[flow.entry_at] = DELETED
+        start = flow.entry_at - flow.entry_at % ENTRIES
+        for at in takewhile(lambda at: self._index[at] in (0, DELETED), reversed(range(start, start + ENTRIES))):
+            self._index[at] = 0
         self._numbers.give_back(flow.number)
         list_number, mask_number = flow.listed
         self._listed[flow.listed] -= 1
@@ -250,13 +257,26 @@ class FlowTable:
         places = ((shard * MAX_FLOWS + flow.number) * _STATISTICS.size for shard in range(SHARDS))
         packets, octets, used = zip(*(_STATISTICS.unpack_from(self._statistics.memory, at) for at in places))
         before, flow.packets, flow.octets = (flow.packets, flow.octets), sum(packets), sum(octets)
+        if flow.packets != before[0] and flow.listed in self._listed:
+            self._hits[flow.listed] += flow.packets - before[0]
         return flow.packets - before[0], flow.octets - before[1], max(used) / 1e9
+
+    def sort_masks(self) -> None:
+        """Move a mask to the front of its list if it has had far more packets than the one there. A packet that reads the list meanwhile
+        may go to the daemon."""
+        hits, self._hits = self._hits, Counter()
+        for (list_number, mask_number), packets in hits.items():
+            listed = self._lists[list_number]
+            masks = listed.masks
+            if (list_number, mask_number) in self._listed and packets > _FEW_PACKETS + 2 * hits[list_number, masks[0]]:
+                at = masks[: listed.count].index(mask_number)
+                masks[0], masks[at] = mask_number, masks[0]
 
     def inherit(self) -> Iterator[KernelFlow]:
         """The flows of a previous process. It may have ended in the middle of a change, so the lists of masks are made anew."""
         lists: dict[int, list[int]] = {}
         for entry_at, entry in enumerate(self._index):
-            if entry:
+            if entry not in (0, DELETED):
                 stored = self.array[entry & NUMBER]
                 flow = KernelFlow(entry & NUMBER, entry_at, (list_of(stored.values[0]), stored.mask))
                 if flow.listed not in self._listed:
