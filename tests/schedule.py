@@ -2,6 +2,7 @@
 
 LONG = (
     "tests/cli/test_wrong.py",
+    "tests/integration/test_ctl_commands.py",
     "tests/vswitch/test_forwarding.py::test_as_the_reference_does",
     "tests/vswitch/test_mirrors.py::test_the_reference_copies_the_same",
 )
