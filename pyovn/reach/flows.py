@@ -50,7 +50,7 @@ class Outlook(NamedTuple):
 class LogicalTable:
     """The flows of one table of some datapaths: those with addresses and ports in indexes, the others in order."""
 
-    __slots__ = ("_guarded", "_indexes", "_listed", "_outlooks", "_parts", "_top")
+    __slots__ = ("_guarded", "_indexes", "_listed", "_outlooks", "_parts", "_top", "is_idle")
 
     def __init__(self, parts: list[FlowIndex]) -> None:
         rest: dict[str, Row] = {}
@@ -63,6 +63,8 @@ class LogicalTable:
         self._top = max(index.top for index in indexes)
         self._guarded = itemgetter(slot.ETH_TYPE, *{at for _, guard in self._listed for at, _, _ in guard.terms})
         self._outlooks: dict[object, Outlook] = {}
+        self.is_idle = not self._indexes and [(flow["match"], flow["actions"]) for flow in flows[:1]] == [("1", "next;")]
+        """Whether all packets just go on to the next table."""
 
     def outlook(self, fields: list[Bits]) -> Outlook:
         """What the registers of some packets tell."""

@@ -119,7 +119,11 @@ class SetWalk:
             place, fields = (uuid, (word, packets.table)), packets.fields
             if visits is not None:
                 visits.setdefault(place, []).append(packets)
-            flows, loads = table_at(place).outlook(fields)
+            table = table_at(place)
+            if table.is_idle:
+                packets.table += 1
+                continue
+            flows, loads = table.outlook(fields)
             if loads is None or (loads and not all(isinstance(fields[at], int) for at, _, _ in loads)):
                 return packets
             if loads or self.scene.tracing:

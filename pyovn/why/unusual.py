@@ -6,41 +6,43 @@ Any packet counts that arrives only afterwards. Of those that arrive only before
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import NamedTuple
 
 from pyovn.reach import headers
+from pyovn.reach.addresses import PortAddress
 from pyovn.reach.forging import Forger
 from pyovn.reach.headers import ANY_ADDRESS, ANY_MAC, ETH_SRC, IP_DST, IP_SRC
 from pyovn.reach.memory import remembered
-from pyovn.reach.network import ReadNetwork
+from pyovn.reach.network import PHYSICAL, ReadNetwork
 from pyovn.reach.outside import PUBLIC, physical_ports, subnets
 from pyovn.reach.ranges import RangeSet, exactly
 from pyovn.reach.space import PORT, SENDER, TARGET, Box, divide, members, spread, subtract, tidy
 from pyovn.reach.traffic import ANY_PORT, is_ping
+from pyovn.reach.values import OUTPORT, is_chosen, number_at
 from pyovn.why.endpoints import INTERNET, NEIGHBOR, End
 from pyovn.why.exposure import Arrival, protocols_of
 from pyovn.why.groups import ends_in, everybody
 from pyovn.why.watched import span_of
 
 
-class _Goal(NamedTuple):
-    target: str
-    ipv6: bool
-
-
 def only_in(some: Iterable[Arrival], others: Iterable[Arrival], told: list[Box], *, is_loss: bool) -> Iterator[Arrival]:
     """The packets that arrive on one side of a change and not, or less surely, on the other; apart from ordinary traffic that is `told`."""
-    theirs: dict[_Goal, list[Arrival]] = {}
+    theirs: dict[tuple[str, bool], list[Arrival]] = {}
     for each in others:
-        theirs.setdefault(_Goal(each.target.key, each.packets.ipv6), []).append(each)
+        theirs.setdefault((each.target.key, each.packets.ipv6), []).append(each)
     for each in some:
-        rivals = [other for other in theirs.get(_Goal(each.target.key, each.packets.ipv6), ()) if each.doubt or not other.doubt]
+        rivals = [other for other in theirs.get((each.target.key, each.packets.ipv6), ()) if each.doubt or not other.doubt]
         known = {box for other in rivals for box in _as_sent_by(each, other)}
         boxes = subtract([box for box in each.packets.boxes if box not in known], known)
         boxes = subtract(boxes, _widened(each, told)) if boxes else []
-        boxes = divide(boxes, IP_DST, PUBLIC[each.packets.ipv6])[1] if each.target == NEIGHBOR else boxes
+        boxes = divide(boxes, IP_DST, PUBLIC[each.packets.ipv6])[1] if _is_also_internet(each) else boxes
         boxes = _genuine(each, boxes) if is_loss else boxes
         yield from [each._replace(packets=each.packets.copy(tidy(boxes)))] if boxes else []
+
+
+def _is_also_internet(arrival: Arrival) -> bool:
+    """Whether the packets with public destinations among those for neighbors are in an arrival at `internet`, too."""
+    port = arrival.attack.network.port_at(number_at(arrival.packets.fields[OUTPORT], 0))
+    return arrival.target == NEIGHBOR and port is not None and port.kind in PHYSICAL and is_chosen(arrival.packets.destination)
 
 
 def _as_sent_by(own: Arrival, other: Arrival) -> Iterator[Box]:
@@ -82,7 +84,7 @@ def _genuine(arrival: Arrival, boxes: list[Box]) -> list[Box]:
     for element in members(spread(boxes, SENDER)):
         end, forger, own = arrival.senders[element], arrival.attack.forgers[element], dict[int, object]()
         if end.port is None:
-            own = {IP_SRC: PUBLIC[ipv6] if end == INTERNET else ANY_ADDRESS[ipv6] - PUBLIC[ipv6] - _inside(network, ipv6)}
+            own = {IP_SRC: PUBLIC[ipv6] if end == INTERNET else _of_neighbors(network, ipv6)}
         elif forger.sources is not None:
             own = {IP_SRC: span_of(end, ipv6=ipv6), ETH_SRC: exactly([forger.member.address.mac])}
         found += headers.restricted(boxes, {SENDER: 1 << element, **own})
@@ -90,8 +92,10 @@ def _genuine(arrival: Arrival, boxes: list[Box]) -> list[Box]:
 
 
 @remembered
-def _inside(network: ReadNetwork, ipv6: bool) -> RangeSet:
-    """The addresses that no neighbor outside has."""
-    closed = [each.uuid for each in network.switches() if each.uuid not in physical_ports(network)]
-    machines = (each for end in ends_in(everybody(network)) if end.port for each in span_of(end, ipv6=ipv6).ranges())
-    return RangeSet.of(machines) | subnets((own for switch in closed for _, own in network.routers(switch)), ipv6=ipv6)
+def _of_neighbors(network: ReadNetwork, ipv6: bool) -> RangeSet:
+    """The addresses that somebody outside may have who is not on the internet: private ones that are not in use inside, or on the link."""
+    outward, closed = list[PortAddress](), list[PortAddress]()
+    for switch in network.switches():
+        (outward if switch.uuid in physical_ports(network) else closed).extend(own for _, own in network.routers(switch.uuid))
+    machines = RangeSet.of(each for end in ends_in(everybody(network)) if end.port for each in span_of(end, ipv6=ipv6).ranges())
+    return (ANY_ADDRESS[ipv6] - PUBLIC[ipv6] - subnets(closed, ipv6=ipv6) | subnets(outward, ipv6=ipv6)) - machines

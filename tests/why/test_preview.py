@@ -4,15 +4,18 @@ from __future__ import annotations
 
 import json
 import os
+from collections import Counter
 
 import pytest
 
 from pyovn.cli.why import preview
 from pyovn.why.consequences import NOT_EXAMINED
-from tests.why.forgers import SECOND, Site
+from tests.why.forgers import OUTSIDE, SECOND, Site
 from tests.why.small_network import rows_of, type_in
 
 FIRST, _, END = os.environ.get("PYOVN_PREVIEW_SEEDS", "0:1").partition(":")
+FRAMES, CHANGES = 15, 2 if "PYOVN_PREVIEW_SEEDS" not in os.environ else 4
+"""For each sender; and for each network."""
 PUBLIC = "lb-add l 172.16.0.30:80 10.0.1.3:80 -- lr-lb-add r1 l"
 
 
@@ -105,25 +108,34 @@ def test_what_no_flow_tells_is_never_called_unchanged(net, monkeypatch, commands
     assert found["verdict"] != "unchanged" and problem in " ".join(each["text"] for each in found["problems"])
 
 
+def is_listed(found, sender, target):
+    """Whether a preview says that something changes between two machines."""
+    senders, targets = ({name, "internet"} if name == OUTSIDE else {name} for name in (sender, target))
+    changes = [each for each in (*found["reachability"], *found["behind"]) if senders & {*each["line"]["senders"]}]
+    return any(targets & {*each["line"]["targets"], each["receiver"].partition(" ")[0]} for each in changes)
+
+
 @pytest.mark.parametrize("seed", range(int(FIRST), int(END)))
-def test_where_no_change_is_found_frames_fare_alike(seed, record_property):
-    """Changes are drawn until one is said to change nothing. No frame arrives only after it, and no genuine one only before."""
-    site, kept, tried = Site(seed), [], 0
-    random, frames = site.random, [(sender, site.random_packet(sender)) for sender in sorted(site.guests) for _ in range(10)]
-    before = [site.receivers(*each) for each in frames]
-    while not kept and (tried := tried + 1) < 8:
+def test_frames_fare_otherwise_only_where_the_preview_says_so(seed, record_property):
+    """So after "no change found", no frame arrives that did not, and none with its sender's own addresses is lost."""
+    site, counts = Site(seed), Counter()
+    random, frames = site.random, [(sender, site.random_packet(sender)) for sender in sorted(site.guests) for _ in range(FRAMES)]
+    after = [site.receivers(*each) for each in frames]
+    for number in range(CHANGES):
         name = random.choice(sorted(site.lab.vms))
         own = " ".join([site.macs[name], *site.addresses[name], *[SECOND] * (name == "b1")])
         others = f"lsp-set-port-security {name}", f"lsp-set-port-security {name} '{own}'", f"pg-set-ports g {name}", f"acl-del {name[0]}"
-        commands = random.choice([site.random_rule(2 + tried), site.random_rule(50 + tried), random.choice(others)])
-        if previewed(site.lab, commands)["verdict"] == "unchanged":
-            site.change(commands)
-            kept.append(commands)
-    for (sender, packet), heard in zip(frames, before) if kept else ():
-        now = site.receivers(sender, packet)
-        assert now == heard if site.is_genuine(sender, packet) else now <= heard, (sender, packet, heard, now, kept, site.commands)
-    record_property("unchanged", len(kept))
-    assert kept or seed, "the seed of every run has to find a change that changes nothing"
+        commands = random.choice([site.random_rule(2 + number), site.random_rule(50 + number), random.choice(others)])
+        found = previewed(site.lab, commands)
+        site.change(commands)
+        before, after = after, [site.receivers(*each) for each in frames]
+        counts[found["verdict"]] += 1
+        for (sender, packet), old, new in zip(frames, before, after):
+            for target in new ^ old if site.is_genuine(sender, packet) else new - old:
+                assert found["left_out"] or is_listed(found, sender, target), (sender, target, packet, old, new, site.commands)
+                counts["frames that differ"] += 1
+    record_property("counts", counts)
+    assert any(after)
 
 
 def test_rows_and_flows(net, ordinary_only):
