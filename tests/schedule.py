@@ -1,6 +1,7 @@
 """Which tests `make test` leaves to `make test-long`, and the order in which the workers take files."""
 
 LONG = (
+    "tests/why/test_preview.py::test_frames_fare_otherwise",
     "tests/cli/test_wrong.py",
     "tests/integration/test_ctl_commands.py",
     "tests/vswitch/test_forwarding.py::test_as_the_reference_does",

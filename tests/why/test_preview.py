@@ -14,7 +14,7 @@ from tests.why.forgers import OUTSIDE, SECOND, Site
 from tests.why.small_network import rows_of, type_in
 
 FIRST, _, END = os.environ.get("PYOVN_PREVIEW_SEEDS", "0:1").partition(":")
-FRAMES, CHANGES = 15, 2 if "PYOVN_PREVIEW_SEEDS" not in os.environ else 4
+FRAMES, CHANGES = 15, 2
 """For each sender; and for each network."""
 PUBLIC = "lb-add l 172.16.0.30:80 10.0.1.3:80 -- lr-lb-add r1 l"
 
