@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 import os
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
@@ -60,7 +61,10 @@ def put_first(network: Network | None = None) -> None:
     pids = [file.read_text().strip() for file in network.folder.glob("run/*/*.pid")] if network else ["self"]
     for pid in pids:
         with suppress(OSError):
-            Path(f"/proc/{pid}/autogroup").write_text("-20")
+            group = Path(f"/proc/{pid}/autogroup")
+            if network is None:  # This one is the shell's too, which goes on afterwards.
+                atexit.register(group.write_text, group.read_text().rpartition(" ")[2])
+            group.write_text("-20")
 
 
 @contextmanager

@@ -44,7 +44,7 @@ case_tunnels() { # All MTUs are 1500, so the sender has to learn the tunnel's.
         read -r kind port network <<<"$tunnel"
         vsctl --may-exist add-port br0 tun -- set interface tun "type=$kind" "options:remote_ip=\"${network}2\"" options:key=7
         batch b "link add far address 02:00:00:00:00:02 up type $kind id 7 dstport $port remote ${network}1" \
-            "addr add 10.0.0.2/24 dev far" "addr add fd00::2/64 dev far"
+            "link set far mtu 1500" "addr add 10.0.0.2/24 dev far" "addr add fd00::2/64 dev far"
         reaches g 10.0.0.2
         reaches g fd00::2
         before=$(upcalls)
@@ -110,7 +110,7 @@ failed=0
 uname -r
 run set_up
 [ $# -gt 0 ] || set -- $(sed -n 's/^case_\(.*\)() {.*/\1/p' "$0")
-[ $failed = 1 ] || for name; do run "case_$name"; done
+for name; do [ $failed = 1 ] || run "case_$name"; done # One that fails leaves its devices in the way.
 if grep -E -A12 'Traceback|left out' "$work/ovs-vswitchd.log"; then failed=1; fi
 [ $failed = 0 ] || grep -E '\|(WARN|ERR)\||provider' "$work/ovs-vswitchd.log" | tail -n 30
 exit $failed
