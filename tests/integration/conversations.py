@@ -63,14 +63,14 @@ def random_flows(dice):
     show = "move:ct_state[0..7]->eth_src[0..7],move:ct_mark[0..7]->eth_src[8..15],move:ct_label[100..107]->eth_src[16..23]"
     marks = f"exec(set_field:{dice.randrange(256)}->ct_mark,load:{dice.randrange(256)}->ct_label[100..107])"
     changes = ["dec_ttl", "mod_nw_tos:32", "mod_vlan_vid:9", "mod_dl_dst:02:00:00:00:00:09", "clone(mod_vlan_vid:5,mod_nw_ttl:9)"]
-    flows = []
+    flows = []  # Table 2 hides `+snat`, which the module alone adds to `+dnat`.
     for ip, backend, outside in (("ip", "10.0.0.9", "10.9.9.9"), ("ipv6", "[fd00::9]", "[fd09::9]")):
         port = dice.choice(["", ":8080"])
         flows += [
             f"{ip},in_port=p1 actions=ct(zone=1,nat,table=1)",
             f"table=1,priority=2,{ip},ct_state=+trk+new actions=ct(commit,zone=1,nat(dst={backend}{port}),{marks},table=2)",
             f"table=1,priority=1,{ip} actions=resubmit(,2)",
-            f"table=2,{ip} actions={show},ct(commit,zone=2,nat(src={outside}),table=3)",
+            f"table=2,{ip} actions={show},load:0->eth_src[6],ct(commit,zone=2,nat(src={outside}),table=3)",
             f"table=3,priority=0,{ip} actions=output:p2",
             f"{ip},in_port=p2 actions=ct(zone=2,nat,table=4)",
             f"table=4,{ip} actions=ct(zone=1,nat,table=5)",
