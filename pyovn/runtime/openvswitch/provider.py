@@ -72,6 +72,8 @@ class ModuleProvider:
                 delete_datapath(families)
             raise
         self.datapath = ModuleDatapath(families, around, features)
+        # Packets that the switch has made belong to the datapath's own port, also when they miss after a recirculation.
+        families.request(families.vport, Cmd.SET, u32(Vport.PORT_NO, 0) + u32(Vport.UPCALL_PID, self.datapath.spare_pid))
         # Open vSwitch's ovs-dpctl changes to upcalls by CPU whenever it runs. They must arrive until `_check` has changed that back.
         self._dispatch(_BY_CPU + u32(Dp.PER_CPU_PIDS, self.datapath.spare_pid))
         self._dispatch(_BY_PORT)
