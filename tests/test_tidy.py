@@ -26,7 +26,7 @@ LAYERS = (
     ("plain_value",), ("machine", "coverage", "failure", "management", "number", "printable", "value"),
     ("packet", "ebpf"), ("kernel_datapath",), ("ovsdb",), ("schemas",), ("query",), ("edits",),
     ("openflow",), ("logical",),
-    ("northd", "controller", "vswitch", "trace", "interconnect", "vtep"), ("reach",), ("why", "picture"), ("map",),
+    ("northd", "controller", "vswitch", "trace", "interconnect", "vtep"), ("reach",), ("why", "picture"), ("map", "observe"),
     ("cli",), ("daemons",), ("lab",), ("runtime",), ("programs",), ("forwards", "manual", "pytest_plugin"),
 )  # fmt: skip
 """The lowest first; a package imports those of earlier rows and itself, but no other of its own row.

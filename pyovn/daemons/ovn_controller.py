@@ -131,7 +131,20 @@ def setup(process: DaemonProcess) -> Controller:
     offer_cluster_reset(process.commands, {"sb": southbound})
     offer_left_out(process.commands, lambda: (*machine.sb.left_out, *machine.ovs.left_out))
     process.commands.register("inject-pkt", lambda words: _inject(machine, words[0]), least=1, most=1, usage="MICROFLOW")
+    offer_observe(process, machine)
     return machine
+
+
+def offer_observe(process: DaemonProcess, machine: Controller) -> None:
+    """Describe packets for `pyovn observe`. Its modules are loaded at the first question."""
+    flows: dict[int, str] = {}
+
+    def answer(words: list[str]) -> str:
+        from pyovn.observe.describe import reply
+
+        return reply(machine.db, flows, words[0])
+
+    process.commands.register("pyovn/observe", answer, least=1, most=1, usage="REQUEST")
 
 
 def overriding_name(process: DaemonProcess) -> str:

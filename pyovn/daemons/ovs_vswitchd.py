@@ -31,6 +31,7 @@ def setup(process: DaemonProcess, attach: Callable[[Switch], Task]) -> Switch:
     replica = process.replica(vswitch, remote, lock=LOCK)
     replica.reconnect.probe_every("")
     switch = Switch(replica)
+    switch.ofproto.epoch_s = process.world.now_ms() / 1000 - process.loop.now()
     process.loop.add(attach(switch))
     process.loop.add(Starting(process, switch))
     for command in COMMANDS:

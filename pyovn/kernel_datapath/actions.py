@@ -5,7 +5,7 @@ from __future__ import annotations
 from enum import IntEnum, auto
 from typing import Annotated
 
-from pyovn.ebpf.language import Array, Struct, clear, i64, separate, sizeof, u32, view
+from pyovn.ebpf.language import Array, Struct, clear, i64, random32, separate, sizeof, u32, view
 from pyovn.kernel_datapath import encap, tunnel_devices
 from pyovn.kernel_datapath.conntrack import Ct, track
 from pyovn.kernel_datapath.counters import AGAIN, GO_ON, REDIRECT, REDIRECT_NEIGHBOR, STOP, Reason, count, drop
@@ -50,7 +50,7 @@ class Kind(IntEnum):
     METER = auto()
     """The meter."""
     USERSPACE = auto()
-    """The userdata."""
+    """The userdata. Of 2**32 packets, `other` are left out at random."""
     PUSH_VLAN = auto()
     """The tag's 32 bits."""
     POP_VLAN = auto()
@@ -132,7 +132,8 @@ def _rare_step(skb: Skb, packet: Packet, action: Action, index: int) -> int:
     elif kind == Kind.METER:
         return GO_ON if admits(METERS[action.number], packet.length) else drop(Reason.DROP_METER)
     elif kind == Kind.USERSPACE:
-        _upcall(skb, packet, Reason.UPCALL_USERSPACE, index)
+        if random32() >= action.other:
+            _upcall(skb, packet, Reason.UPCALL_USERSPACE, index)
     elif kind == Kind.PUSH_VLAN:
         return _push_vlan(key.headers, action.number)
     elif kind == Kind.POP_VLAN:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import importlib
 from collections.abc import Iterator, Mapping
 
-from pyovn.cli import detrace, ovn_debug, ovsdb_tool, trace
+from pyovn.cli import detrace, observe, ovn_debug, ovsdb_tool, trace
 from pyovn.cli.ctl.grammar import SHORT, global_options
 from pyovn.cli.ctl.program import Program as CtlProgram
 from pyovn.cli.ctl.usage import GLOBAL_HELP, option_words
@@ -71,7 +71,7 @@ DAEMONS: Mapping[Program, str] = {
 CTL = ("nbctl", "sbctl", "icnbctl", "icsbctl", "vsctl", "vtepctl")
 """The packages of programs that edit a database."""
 
-_PYOVN_PAGES = "See pyovn-why(1) and pyovn-check(1), and `--preview` in ovn-nbctl(8)."
+_PYOVN_PAGES = "See pyovn-why(1), pyovn-check(1) and pyovn-observe(1), and `--preview` in ovn-nbctl(8)."
 
 
 def pages() -> Iterator[Page]:
@@ -87,6 +87,7 @@ def pages() -> Iterator[Page]:
     yield _ofctl()
     yield Page("pyovn", 1, "plays, checks and explains virtual networks", (Example(pyovn.usage()), Paragraph(_PYOVN_PAGES)))
     yield Page("pyovn-why", 1, "says who reaches whom, or which row keeps them from it", (Example(ask.USAGE),))
+    yield Page("pyovn-observe", 1, "prints a host's drops and new connections as they happen", (Example(observe.USAGE),))
     yield Page("pyovn-check", 1, "tells whether a network is as a file expects", (Example(check.USAGE), Paragraph("See pyovn-why(1).")))
     yield Page("ovn-ctl", 8, "starts, stops and watches the daemons of a central node or host", (Example(ovn_ctl.HELP),))
     yield Page("ovs-dpctl", 8, "shows and changes the datapath", (Example(ovs_dpctl.USAGE),))

@@ -15,6 +15,7 @@ COMMANDS = {
     "lab": ("pyovn.programs.lab:main", "a network in this process: a prompt, a topology file, or pages with commands"),
     "why": ("pyovn.programs.why:main", "say why one machine reaches another, or which row keeps it from that"),
     "check": ("pyovn.programs.why:check", "tell whether all is reachable that a file expects, and nothing that it forbids"),
+    "observe": ("pyovn.programs.observe:main", "print this host's drops, with the row that caused each, and its new connections"),
     "undo": ("pyovn.programs.undo:main", "list the latest commits of the northbound database, and take some back"),
     "map": ("pyovn.programs.map:main", "show the network to browsers as it changes, and figures to Prometheus"),
     "graph": ("pyovn.programs.graph:main", "draw the logical network and the hosts as text or SVG"),

@@ -41,6 +41,14 @@ class Udp(NamedTuple):
     """The tunnel's port."""
 
 
+class Export(NamedTuple):
+    """Send a datagram to a collector, as any program of the host would."""
+
+    address: str
+    port: int
+    payload: bytes
+
+
 class OpenDevice(NamedTuple):
     """Create (internal, tap) or open (system) a network device; answered by `DeviceOpened` or `DeviceFailed`. If it is open, only changes
     are applied."""
@@ -127,6 +135,7 @@ class Disconnect(NamedTuple):
 Effect: TypeAlias = (
     Transmit
     | Udp
+    | Export
     | UseDatapath
     | OpenDevice
     | SetDevice

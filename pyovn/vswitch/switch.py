@@ -16,7 +16,7 @@ from pyovn.openflow.channel import Channel, LocalChannel, channel_pair
 from pyovn.openflow.versions import VERSION_NAMES, VERSIONS
 from pyovn.ovsdb.store import Pending, Store
 from pyovn.schemas.vswitch import OpenvSwitch
-from pyovn.vswitch.config import bridges, ct_zones, fail_open, interfaces
+from pyovn.vswitch.config import bridges, collectors, ct_zones, fail_open, interfaces
 from pyovn.vswitch.config.applied import AppliedConfig
 from pyovn.vswitch.config.report import recount, report
 from pyovn.vswitch.config.wanted import wanted_datapath
@@ -196,6 +196,7 @@ class Switch:
         bridges.begin(self.applied, self.store, leads=self.leads)
         if self.leads:
             ct_zones.configure(self.applied, self.store)
+            collectors.configure(self.ofproto, self.store, self.applied.now)
 
     def use_datapath(self, datapath: Datapath) -> None:
         """Go on with another provider, which has the ports' devices open. Flows stay; megaflows and connections do not."""
@@ -226,7 +227,8 @@ class Switch:
         if self.agent.is_behind or ofproto.changes.invalidated or self.applied.steps or (self.applied.is_outdated and self.store.synced):
             return 0.0
         parts = (self.userspace.due(), ofproto.rounds.at, ofproto.liveness.at, ofproto.bonds.at)
-        return min(ofproto.rules_at, self._macs_at, self._silence.at, self._counters_at, self._report_due(), *parts)
+        exports = (exporter.due() for exporter in ofproto.exporters.values())
+        return min(ofproto.rules_at, self._macs_at, self._silence.at, self._counters_at, self._report_due(), *parts, *exports)
 
     def _bond_changed(self, bond: Bond) -> None:
         """A bond changed its active member: update the database."""
@@ -264,11 +266,19 @@ class Switch:
         if now >= self.ofproto.rules_at and self.agent.request is None:
             revalidator.refresh(self.ofproto, now)
             expire_rules(self.ofproto, now)
+        self._expire_samples(now)
         self._macs_at = NEVER
         for bridge in self.ofproto.bridges.values():
             for gone_key in mac_learning.expire(bridge.macs, now):
                 invalidate(self.ofproto.changes, mac_of(bridge, *gone_key))
             self._macs_at = min(self._macs_at, mac_learning.next_expiry(bridge.macs))
+
+    def _expire_samples(self, now: float) -> None:
+        ofproto, observers = self.ofproto, self.ofproto.observers
+        for exporter in ofproto.exporters.values():
+            ofproto.effects += exporter.expire(now)
+        for name in [name for name, observer in observers.by_name.items() if now >= observer.expires]:
+            observers.forget(name, ofproto.changes)
 
     def _count(self, now: float) -> None:
         """Bring the counters of ports and mirrors up to date, as far as the last round has those of megaflows."""

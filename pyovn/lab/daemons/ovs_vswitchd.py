@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
+from ipaddress import ip_address
 from typing import Any
 
 from pyovn.daemons import ovs_vswitchd
@@ -21,6 +22,7 @@ from pyovn.vswitch.effects import (
     DeviceFailed,
     DeviceOpened,
     DeviceSet,
+    Export,
     OpenBridge,
     OpenDevice,
     SetDevice,
@@ -116,6 +118,8 @@ class Vswitchd(LabDaemon[Switch]):
                 source = effect.local or self.address
                 ports = effect.port, effect.payload, effect.source, effect.may_fragment
                 self.underlay.send(Parcel(source, effect.remote, *ports))
+            elif isinstance(effect, Export):
+                self.underlay.send(Parcel(self.address, int(ip_address(effect.address)), effect.port, effect.payload, effect.port))
             elif isinstance(effect, OpenDevice):
                 self._open(effect)
             elif isinstance(effect, SetDevice):

@@ -21,7 +21,15 @@ from pyovn.lab.shell import Program
 from pyovn.lab.shell.arguments import ToolError
 from pyovn.schemas import vtep
 
-PYOVN: dict[str, Main] = {"check": check, "graph": graph, "undo": undo, "why": why}
+
+def _observe(run: NodeRun) -> int:
+    """Few labs need its modules."""
+    from pyovn.lab.ovn_tools.observe import observe
+
+    return observe(run)
+
+
+PYOVN: dict[str, Main] = {"check": check, "graph": graph, "observe": _observe, "undo": undo, "why": why}
 """The commands of `pyovn`."""
 
 

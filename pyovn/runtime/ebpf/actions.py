@@ -96,6 +96,8 @@ def _encode(action: DpAction, rest: Steps, eth_type: int, ports: Mapping[str, in
             return _before(Kind.METER, rest, subject=meter)
         case dp.Controller(meter=MeterState() as meter, userdata=userdata):
             return _on_copy(_encode(dp.Meter(meter), _before(Kind.USERSPACE, (), userdata), eth_type, ports), rest)
+        case dp.Sample(probability, _, userdata):
+            return _before(Kind.USERSPACE, rest, userdata, int((1 - probability) * 0xFFFFFFFF))
         case dp.Controller(userdata=userdata) | dp.ToBfd(userdata=userdata):
             return _before(Kind.USERSPACE, rest, userdata)
     raise UnsupportedError

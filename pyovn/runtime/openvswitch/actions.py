@@ -43,6 +43,7 @@ class Kernel:
     """See `KernelConnections.timeout_policy`."""
     features: Features
     bfd_pid: int = 0
+    sample_pid: int = 0
 
 
 @dataclass(slots=True)
@@ -90,6 +91,9 @@ class Encoder:
                 yield self._reshape(action)
             case dp.Controller(meter=MeterState() as meter):
                 yield attribute(Action.CLONE, u32(Action.METER, self.kernel.meter_id(meter)) + _userspace(self.pid, action.userdata))
+            case dp.Sample(probability, _, userdata):
+                inside = attribute(uapi.SAMPLE_ATTR_ACTIONS, _userspace(self.kernel.sample_pid, userdata))
+                yield attribute(Action.SAMPLE, u32(uapi.SAMPLE_ATTR_PROBABILITY, int(probability * 0xFFFFFFFF)) + inside)
             case dp.Controller() | dp.ToBfd():
                 yield _userspace(self.kernel.bfd_pid if isinstance(action, dp.ToBfd) else self.pid, action.userdata)
 

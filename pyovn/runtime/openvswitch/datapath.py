@@ -55,11 +55,13 @@ class ModuleDatapath:
         self._names: dict[int, str] = {}
         self._packets: dict[int, tuple[DpPacket, Sequence[DpAction], float]] = {}
         """Those that wait, by their place among the requests."""
-        self._own, self._bfd = UpcallSocket(self._upcall), UpcallSocket(self._upcall)
-        """For packets that the switch has made; for BFD, which no flood may delay."""
+        self._own, self._bfd, self._samples = (UpcallSocket(self._upcall) for _ in range(3))
+        """For packets that the switch has made; for BFD, which no flood may delay; for samples, which must delay nothing."""
         self.spare_pid = self._own.pid
-        self._kernel = Kernel(self._port_number, self.meters.id_of, self.connections.timeout_policy, features, self._bfd.pid)
-        for source in (self._own, self._bfd):
+        self._kernel = Kernel(
+            self._port_number, self.meters.id_of, self.connections.timeout_policy, features, self._bfd.pid, self._samples.pid
+        )
+        for source in (self._own, self._bfd, self._samples):
             self._intake.add(source)
 
     # Ports
@@ -232,7 +234,7 @@ class ModuleDatapath:
         """Close the sockets."""
         for name in list(self.ports):
             self.release(name, delete=False)
-        for source in (self._own, self._bfd):
+        for source in (self._own, self._bfd, self._samples):
             self._intake.remove(source)
             source.close()
         self.connections.close()

@@ -15,6 +15,7 @@ from pyovn.runtime.linux.netdev import LinkState, NetdevError
 from pyovn.runtime.linux.shaping import shape
 from pyovn.runtime.switch.bridge_sessions import Sessions
 from pyovn.runtime.switch.choice import open_provider
+from pyovn.runtime.switch.collectors import Collectors
 from pyovn.runtime.switch.dummy import Dummies
 from pyovn.runtime.switch.host_claim import RETRY_S, HostClaim
 from pyovn.runtime.switch.netdev_status import Survey
@@ -34,6 +35,7 @@ from pyovn.vswitch.effects import (
     DeviceShaped,
     Disconnect,
     Effect,
+    Export,
     OpenBridge,
     OpenDevice,
     SetDevice,
@@ -77,6 +79,7 @@ class SwitchTask:
         """Why devices could not be opened, by name."""
         self._sessions = Sessions(process, switch)
         self._survey = Survey(switch)
+        self._collectors = Collectors()
         if dummies is None:
             process.loop.add(self._survey)
         self._has_begun = False
@@ -124,6 +127,7 @@ class SwitchTask:
         self._sessions.close()
         self._watch.close()
         self._survey.close()
+        self._collectors.close()
         self._claim.release()
 
     def _carry_out(self) -> bool:
@@ -152,6 +156,8 @@ class SwitchTask:
                 self._shape(name, qos)
             case CloseDevice(name):
                 self._close_device(name, delete=True)
+            case Export():
+                self._collectors.send(effect)
             case OpenBridge(bridge):
                 self._sessions.offer(bridge)
             case CloseBridge(bridge):

@@ -8,13 +8,16 @@ from __future__ import annotations
 from pyovn.ovsdb.store import Store
 from pyovn.schemas import vswitch as db
 from pyovn.schemas.vswitch_settings import InterfaceOptions, SwitchSettings
+from pyovn.vswitch.config.collectors import target_of
 
 _LOOPS = "all ports forward, so the network must have no loop"
 
 
 def refused_on_bridge(store: Store, bridge: db.Bridge) -> list[str]:
     """The sentences for a bridge."""
-    collectors = store.rows(db.FlowSampleCollectorSet).values()
+    collectors = [row for row in store.rows(db.FlowSampleCollectorSet).values() if row.bridge == bridge.uuid]
+    exporters = [row for row in store.rows(db.IPFIX).values() if any(each.ipfix == row.uuid for each in collectors)]
+    targets = [target for row in exporters for target in row.targets if target_of(target) is None]
     configs = [top.other_config for top in store.rows(db.OpenvSwitch).values()]
     return _sentences(
         (bridge.stp_enable, "STP", _LOOPS),
@@ -22,7 +25,10 @@ def refused_on_bridge(store: Store, bridge: db.Bridge) -> list[str]:
         (bridge.mcast_snooping_enable, "multicast snooping by the bridge", "NORMAL floods multicast"),
         (bridge.netflow, "NetFlow", "no records are sent"),
         (bridge.sflow, "sFlow", "no samples are sent"),
-        (bridge.ipfix or any(row.bridge == bridge.uuid for row in collectors), "IPFIX", "no samples are sent"),
+        (bridge.ipfix, "IPFIX", "only the action sample, with a Flow_Sample_Collector_Set, sends samples"),
+        (any(row.local_group_id is not None for row in collectors), "psample", "local_group_id has no effect"),
+        (any("virtual_obs_id" in row.other_config for row in exporters), "virtual_obs_id", "IPFIX records go without it"),
+        (targets, f"the IPFIX target {''.join(targets[:1])!r}", "it must be IP:PORT"),
         (any(SwitchSettings.dpdk_init(config) in ("true", "try") for config in configs), "DPDK", "dpdk-init has no effect"),
         (any(map(SwitchSettings.hw_offload, configs)), "hardware offload", "hw-offload has no effect"),
     )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from enum import Enum
 from typing import NamedTuple, TypeAlias
 
@@ -163,7 +163,51 @@ class ToBfd(NamedTuple):
     userdata: int = 0
 
 
-Userspace: TypeAlias = Controller | ToBfd
+class FlowSample(NamedTuple):
+    """What the OpenFlow action `sample` says of its packets."""
+
+    bridge: str
+    collector_set_id: int
+    domain: int
+    point: int
+    in_port: int
+    is_egress: bool
+
+
+class Fate(Enum):
+    """What a megaflow does with its packets, for observers."""
+
+    NEW = "new"
+    """They begin a connection, and leave by a port."""
+    DROPPED = "dropped"
+    TO_CONTROLLER = "to-controller"
+    """They go nowhere else."""
+    TOO_BIG = "too-big"
+    """They are ICMP errors about the MTU, and leave by a port."""
+    GOES_ON = "goes-on"
+
+
+class Observed(NamedTuple):
+    """What observers learn of a megaflow's packets."""
+
+    fate: Fate
+    in_port: str
+    out_port: str
+    trail: tuple[tuple[int, int, int], ...]
+    """The table, cookie and metadata of the last flows."""
+    zones: tuple[int, ...]
+    """The conntrack zones that might refuse their connections."""
+
+
+class Sample(NamedTuple):
+    """Pass a random share of the packets to the daemon: an upcall with `userdata`."""
+
+    probability: float
+    cookie: FlowSample | Observed
+    userdata: int = 0
+
+
+Userspace: TypeAlias = Controller | ToBfd | Sample
 DpAction: TypeAlias = SetFields | Output | TunnelOutput | Clone | Ct | CtClear | CheckPktLen | Reshape | Recirc | Meter | Userspace
 
 _CHANGES = (SetFields, Ct, CtClear, Meter, Reshape)
@@ -193,15 +237,17 @@ def flattened(actions: Iterable[DpAction]) -> Iterator[DpAction]:
             yield action
 
 
-def ids_in(actions: Iterable[DpAction]) -> Iterator[int]:
-    """The recirculation ids and userdata by which the packets of these actions come back."""
+def continuations(actions: Iterable[DpAction]) -> Iterator[RecircPoint]:
+    """The points at which the packets of these actions enter the tables again."""
     for action in flattened(actions):
         match action:
-            case Ct(then=RecircPoint() as point) | Recirc(point):
-                yield point.recirc_id
+            case Ct(then=RecircPoint() as point) | Recirc(point) | Controller(resume=RecircPoint() as point):
+                yield point
             case CheckPktLen(_, longer, other):
-                yield from (longer.recirc_id, other.recirc_id)
-            case Controller(userdata=userdata, resume=RecircPoint() as point):
-                yield from (userdata, point.recirc_id)
-            case Controller(userdata=userdata) | ToBfd(userdata=userdata):
-                yield userdata
+                yield from (longer, other)
+
+
+def ids_in(actions: Sequence[DpAction]) -> Iterator[int]:
+    """The recirculation ids and userdata by which the packets of these actions come back."""
+    yield from (point.recirc_id for point in continuations(actions))
+    yield from (action.userdata for action in flattened(actions) if isinstance(action, Userspace))

@@ -13,7 +13,7 @@ from itertools import islice
 from pyovn.coverage import counter
 from pyovn.machine import NEVER
 from pyovn.vswitch.datapath import megaflow_cache
-from pyovn.vswitch.datapath.actions import ToBfd, ids_in
+from pyovn.vswitch.datapath.actions import Controller, ids_in
 from pyovn.vswitch.datapath.counters import settle
 from pyovn.vswitch.datapath.interface import Usage
 from pyovn.vswitch.datapath.learning import learn
@@ -168,5 +168,5 @@ def forget_points(ofproto: Ofproto, bridge: str | None = None) -> None:
     """Remove all megaflows at the next revalidation, and forget the ids of a bridge, or of all."""
     invalidate_all(ofproto.changes)
     for number, meant in list(ofproto.by_id.items()):
-        if bridge is None or (not isinstance(meant, ToBfd) and meant.state.bridge == bridge):
+        if bridge is None or (isinstance(meant, RecircPoint | Controller) and meant.state.bridge == bridge):
             _forget_id(ofproto, number)

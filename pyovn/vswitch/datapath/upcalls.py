@@ -16,12 +16,15 @@ from pyovn.vswitch.datapath.actions import (
     CtClear,
     DpAction,
     Meter,
+    Observed,
     Output,
     Reshape,
+    Sample,
     SetFields,
     Shape,
     ToBfd,
     TunnelOutput,
+    Userspace,
 )
 from pyovn.vswitch.datapath.counters import count
 from pyovn.vswitch.datapath.interface import DpPacket, TunnelKey
@@ -136,7 +139,9 @@ def execute_with_help(
                 return
             case Controller(meter=meter) if meter is not None and not admits(meter, packet.length, now):
                 pass
-            case Controller() | ToBfd():
+            case Sample(probability) if not is_drawn(ofproto, probability):
+                pass
+            case Controller() | ToBfd() | Sample():
                 to_userspace(ofproto, action, packet.flow, [packet.frame], now)
             case Meter() | CtClear():
                 pass
@@ -165,13 +170,24 @@ _SHAPES: dict[Shape, Callable[[Packet, int], None]] = {
 }
 
 
-def to_userspace(ofproto: Ofproto, action: Controller | ToBfd, flow: Flow, frames: Sequence[bytes], now: float) -> None:
-    """Pass the frames of a packet to controllers or to a BFD session."""
+def to_userspace(ofproto: Ofproto, action: Userspace, flow: Flow, frames: Sequence[bytes], now: float) -> None:
+    """Pass the frames of a packet to controllers, a BFD session, an exporter or observers."""
     if isinstance(action, ToBfd):
         liveness.hear(ofproto.liveness, action.monitor, frames[0], 0, now)
-    else:
+    elif isinstance(action, Controller):
         metadata = metadata_of(action, flow)
         ofproto.packet_ins += [Punt(action, frame, metadata) for frame in frames]
+    elif isinstance(action.cookie, Observed):
+        ofproto.observers.hear(action.cookie, frames[0], now)
+    elif (exporter := ofproto.exporters.get((action.cookie.bridge, action.cookie.collector_set_id))) is not None:
+        for frame in frames:
+            ofproto.effects += exporter.count(action.cookie, action.probability, frame, now)
+
+
+def is_drawn(ofproto: Ofproto, probability: float) -> bool:
+    """Whether the next packet is a sample, by Knuth's linear congruential generator."""
+    ofproto.chance = (ofproto.chance * 6364136223846793005 + 1442695040888963407) % (1 << 64)
+    return ofproto.chance < probability * (1 << 64)
 
 
 def packet_out(ofproto: Ofproto, state: FrozenState, packet: Packet, now: float) -> None:

@@ -64,6 +64,10 @@ class FrozenState(NamedTuple):
     """The tunnel fields that flows have written, as (slot, value, mask). The datapath keeps those that the packet came with."""
     hashed: bool = False
     """Whether `dp_hash` is for the next select group."""
+    is_new: bool = False
+    """Whether the packet has begun a connection in an earlier pass; noted only while somebody observes."""
+    was_committed: bool = False
+    """Whether it comes from `ct(commit)`; the same."""
 
 
 def thaw(flow: Flow, state: FrozenState) -> None:

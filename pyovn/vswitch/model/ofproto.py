@@ -18,8 +18,11 @@ from pyovn.vswitch.model.frozen_state import FROM_THE_START, FrozenState, fresh_
 from pyovn.vswitch.model.liveness import Liveness
 from pyovn.vswitch.model.port import BridgePort, Kind
 from pyovn.vswitch.model.underlay import Underlay
+from pyovn.vswitch.sampling.ipfix import Exporter
+from pyovn.vswitch.sampling.observers import Observers
 
-MAX_ID = (1 << 24) - 1
+MAX_ID = (1 << 23) - 1
+"""Userdata are above this, so that recirculation ids count 1, 2, 3 as in Open vSwitch."""
 
 
 @dataclass(slots=True, eq=False)
@@ -62,7 +65,8 @@ class Ofproto:
     userspace_actions: dict[Userspace, Userspace] = field(default_factory=dict)
     by_id: dict[int, RecircPoint | Userspace] = field(default_factory=dict)
     """What the recirculation ids and the userdata of upcalls stand for, oldest first."""
-    last_id: int = 0
+    last_ids: list[int] = field(default_factory=lambda: [0, 0])
+    """Of recirculation ids, and of userdata."""
     ingress_ports: dict[str, IngressPort] = field(default_factory=dict)
     """All ports by name."""
     by_device: dict[str, tuple[Bridge, BridgePort]] = field(default_factory=dict)
@@ -73,6 +77,13 @@ class Ofproto:
     dp_ports: DatapathPorts = field(default_factory=DatapathPorts)
     effects: list[object] = field(default_factory=list)
     packet_ins: list[object] = field(default_factory=list)
+    exporters: dict[tuple[str, int], Exporter] = field(default_factory=dict)
+    """By bridge and collector set."""
+    observers: Observers = field(default_factory=Observers)
+    chance: int = 0
+    """The state of the generator by which the daemon itself draws samples."""
+    epoch_s: float = 0.0
+    """The time of day at the switch's time 0."""
     hits: int = 0
     misses: int = 0
     lost: int = 0
@@ -89,11 +100,11 @@ class Ofproto:
     """The underlay of tunnels, if they do not use the kernel's."""
 
 
-def _new_id(ofproto: Ofproto) -> int:
+def _new_id(ofproto: Ofproto, *, is_userdata: bool = False) -> int:
     """An unused recirculation id or userdata."""
     while True:
-        ofproto.last_id = ofproto.last_id % MAX_ID + 1
-        if (number := ofproto.datapath.first_id + ofproto.last_id) not in ofproto.by_id:
+        last = ofproto.last_ids[is_userdata] = ofproto.last_ids[is_userdata] % MAX_ID + 1
+        if (number := ofproto.datapath.first_id + is_userdata * MAX_ID + last) not in ofproto.by_id:
             return number
 
 
@@ -110,7 +121,7 @@ def with_userdata(ofproto: Ofproto, action: Userspace) -> Userspace:
     """The action with the number by which its upcalls name it."""
     numbered = ofproto.userspace_actions.get(action)
     if numbered is None:
-        numbered = ofproto.userspace_actions[action] = action._replace(userdata=_new_id(ofproto))
+        numbered = ofproto.userspace_actions[action] = action._replace(userdata=_new_id(ofproto, is_userdata=True))
         ofproto.by_id[numbered.userdata] = numbered
     return numbered
 

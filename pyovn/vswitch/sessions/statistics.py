@@ -11,6 +11,7 @@ from pyovn.openflow.action import Group, Meter
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import ALL_GROUPS, ALL_METERS, ANY_GROUP, Message, MeterFlag
 from pyovn.openflow.messages.queues import ALL_QUEUES
+from pyovn.packet.flow import ETH_IPV4, ETH_IPV6
 from pyovn.vswitch.datapath.revalidator import refresh
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.port import BridgePort
@@ -121,8 +122,19 @@ def _queue_config(call: Call, message: of.QueueConfigRequest) -> Message:
     return of.QueueConfigReply(tuple(of.QueueConfig(*each) for each in _queues(call.bridge, message)), message.port)
 
 
-def _ipfix(call: Call, message: object) -> None:
-    raise OpenFlowError(Fault.NXST_NOT_CONFIGURED, "IPFIX is not supported")
+def _ipfix_bridge(call: Call, message: object) -> None:
+    raise OpenFlowError(Fault.NXST_NOT_CONFIGURED, "IPFIX of a whole bridge is not supported")
+
+
+def _ipfix_flow(call: Call, message: object) -> Message:
+    found = []
+    for (bridge, number), each in sorted(call.ofproto.exporters.items()):
+        packets = sum(each.sampled.values()), each.sampled[ETH_IPV4], each.sampled[ETH_IPV6]
+        counters = each.flows, len(each.records), *packets, 0, 0, 0, each.messages, NOT_COUNTED
+        found += [of.IpfixStats(counters, number)] if bridge == call.bridge.name else []
+    if not found:
+        raise OpenFlowError(Fault.NXST_NOT_CONFIGURED, "the bridge has no collector set")
+    return of.IpfixFlowReply(tuple(found))
 
 
 def _group_numbers(bridge: Bridge, asked: int) -> list[int]:
@@ -189,8 +201,8 @@ HANDLERS: Handlers = {
     of.PortDescRequest: _port_desc,
     of.QueueStatsRequest: _queue_stats,
     of.QueueConfigRequest: _queue_config,
-    of.IpfixBridgeRequest: _ipfix,
-    of.IpfixFlowRequest: _ipfix,
+    of.IpfixBridgeRequest: _ipfix_bridge,
+    of.IpfixFlowRequest: _ipfix_flow,
     of.GroupDescRequest: _group_desc,
     of.GroupStatsRequest: _group_stats,
     of.GroupFeaturesRequest: _group_features,

@@ -19,11 +19,13 @@ from pyovn.vswitch.datapath.actions import (
     Ct,
     CtClear,
     DpAction,
+    FlowSample,
     Meter,
     Nat,
     Output,
     Recirc,
     Reshape,
+    Sample,
     SetFields,
     Shape,
     ToBfd,
@@ -255,6 +257,15 @@ def _tell(op: Controller, words: Words, flow: Flow) -> list[str]:
     return [text if op.meter is None else f"sample(sample=100.0%,actions(meter({words.meter(op.meter)}),{text}))"]
 
 
+def _sample(op: Sample, words: Words, flow: Flow) -> list[str]:
+    if not isinstance(cookie := op.cookie, FlowSample):
+        return [f"userspace(pid=0,observe({cookie.fate.value}))"]
+    ids = f"collector_set_id={cookie.collector_set_id},obs_domain_id={cookie.domain},obs_point_id={cookie.point}"
+    port = f"output_port=4294967295{',egress' * cookie.is_egress}"
+    text = f"userspace(pid=0,flow_sample(probability={round(op.probability * 0xFFFF)},{ids},{port}))"
+    return [text if op.probability == 1 else f"sample(sample={100 * op.probability:.1f}%,actions({text}))"]
+
+
 _WRITE: dict[type[object], Callable[[Any, Words, Flow], list[str]]] = {
     Output: _send,
     TunnelOutput: _encapsulate,
@@ -264,5 +275,6 @@ _WRITE: dict[type[object], Callable[[Any, Words, Flow], list[str]]] = {
     Recirc: _recirc,
     Meter: lambda op, words, flow: [f"meter({words.meter(op.meter)})"],
     Controller: _tell,
+    Sample: _sample,
     ToBfd: lambda op, words, flow: ["userspace(pid=0,slow_path(bfd))"],
 }

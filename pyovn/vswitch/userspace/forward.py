@@ -26,6 +26,7 @@ from pyovn.vswitch.datapath.actions import (
     Output,
     Recirc,
     Reshape,
+    Sample,
     SetFields,
     ToBfd,
     TunnelOutput,
@@ -35,7 +36,7 @@ from pyovn.vswitch.datapath.dp_hash import dp_hash
 from pyovn.vswitch.datapath.learning import learn
 from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.datapath.revalidator import revalidate
-from pyovn.vswitch.datapath.upcalls import new_megaflow, packet_out, reshape, to_userspace
+from pyovn.vswitch.datapath.upcalls import is_drawn, new_megaflow, packet_out, reshape, to_userspace
 from pyovn.vswitch.effects import Datagram, Transmit, Unfinished
 from pyovn.vswitch.model import liveness
 from pyovn.vswitch.model.frozen_state import FROM_THE_START, fresh_state
@@ -319,6 +320,12 @@ def _userspace(dp: DatapathState, packet: Packet, action: Controller | ToBfd, no
     return True
 
 
+def _sample(dp: DatapathState, packet: Packet, action: Sample, now: float, depth: int) -> bool:
+    if is_drawn(dp.ofproto, action.probability):
+        to_userspace(dp.ofproto, action, packet.flow, packet.whole_frames(), now)
+    return True
+
+
 Execute = Callable[[DatapathState, Packet, Any, float, int], bool]
 _EXECUTE: dict[type[object], Execute] = {
     SetFields: _set_fields,
@@ -333,4 +340,5 @@ _EXECUTE: dict[type[object], Execute] = {
     Meter: _meter,
     Controller: _userspace,
     ToBfd: _userspace,
+    Sample: _sample,
 }

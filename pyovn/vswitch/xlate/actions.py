@@ -18,7 +18,7 @@ from pyovn.vswitch.model.action_set import in_order
 from pyovn.vswitch.model.bridge import meter_of
 from pyovn.vswitch.model.frozen_state import is_header
 from pyovn.vswitch.model.meters import CONTROLLER_METER
-from pyovn.vswitch.xlate import learning, output, selection, tags, tracking
+from pyovn.vswitch.xlate import learning, output, sampling, selection, tags, tracking
 from pyovn.vswitch.xlate.context import (
     MAX_PUSHES,
     ActionFrame,
@@ -368,8 +368,12 @@ def _dec_mpls_ttl(xlate: Xlate, action: act.DecMplsTtl, frame: ActionFrame) -> N
         _decrement(xlate, slot.MPLS_LSE, (0,), frame)
 
 
+@performs(act.Sample)
+def _sample(xlate: Xlate, action: act.Sample, frame: ActionFrame) -> None:
+    sampling.sample(xlate, action)
+
+
 @performs(act.Note)
 @performs(act.Conjunction)
-@performs(act.Sample)
 def _nothing(xlate: Xlate, action: object, frame: ActionFrame) -> None:
-    """Notes have no effect; conjunctions belong to the classifier; samples need a collector."""
+    """Notes have no effect; conjunctions belong to the classifier."""

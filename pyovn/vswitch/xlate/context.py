@@ -139,6 +139,8 @@ class Xlate:
     mirrored: set[str] = field(default_factory=set)
     """The mirrors of this bridge that already have the packet."""
     hashed: bool = False
+    is_new: bool = False
+    """See `FrozenState`."""
     is_slow: bool = False
     resubmits: int = 0
     failed: Excess | None = None
@@ -168,7 +170,7 @@ def begin(ofproto: Ofproto, state: FrozenState, packet_flow: Flow, *, explain: b
     xlate.stack.extend(state.stack)
     xlate.action_set.extend(state.action_set)
     xlate.tracked, xlate.tunnelled, xlate.mirrored = state.tracked, state.tunnelled, set(state.mirrored)
-    xlate.was_tracked, xlate.hashed = state.tracked, state.hashed
+    xlate.was_tracked, xlate.hashed, xlate.is_new = state.tracked, state.hashed, state.is_new
     for at, _, mask in state.tunnel:
         xlate.tunnel[at] = mask
         known[at] |= mask
@@ -283,6 +285,7 @@ def frozen(xlate: Xlate, frames: Iterable[ActionFrame | Todo]) -> FrozenState:
         xlate.tunnelled,
         frozenset(xlate.mirrored),
         tuple((at, flow[at] & mask, mask) for at, mask in sorted(xlate.tunnel.items())),
+        is_new=xlate.is_new,
     )
 
 

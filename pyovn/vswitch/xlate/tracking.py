@@ -8,6 +8,7 @@ from pyovn.openflow import action as act
 from pyovn.openflow.fields import Subfield
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4
+from pyovn.vswitch.conntrack.table import NEW
 from pyovn.vswitch.datapath.actions import Ct, CtClear, Nat
 from pyovn.vswitch.model.frozen_state import from_table
 from pyovn.vswitch.xlate.context import ActionFrame, Xlate, commit, consult, forget_connection, freeze, peek, read
@@ -28,12 +29,20 @@ def through_tracker(xlate: Xlate, action: act.Ct) -> None:
     if action.alg:
         peek(xlate, slot.NW_PROTO)
     commit(xlate)
-    then = None
+    then, is_observed = None, action.commit and bool(xlate.ofproto.observers.by_name)
+    if is_observed:
+        note_if_new(xlate)
     if action.table != act.THIS_TABLE:
-        then = freeze(xlate, from_table(action.table), tracked=True)
+        then = freeze(xlate, from_table(action.table), tracked=True, was_committed=is_observed)
     nat = next((translation_of(part) for part in action.actions if isinstance(part, act.Nat)), None)
     xlate.actions.append(Ct(zone & 0xFFFF, action.commit, action.force, mark, label, nat, then, helper=_HELPERS.get(action.alg, "")))
     forget_connection(xlate)
+
+
+def note_if_new(xlate: Xlate) -> None:
+    """For a packet that is committed: whether it begins its connection."""
+    consult(xlate, slot.CT_STATE, NEW)
+    xlate.is_new |= bool(xlate.flow[slot.CT_STATE] & NEW)
 
 
 def clear(xlate: Xlate) -> None:

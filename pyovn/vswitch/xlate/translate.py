@@ -13,6 +13,8 @@ from pyovn.vswitch.xlate import actions
 from pyovn.vswitch.xlate.context import Xlate, begin, depend
 from pyovn.vswitch.xlate.output import arrive, to_bfd
 from pyovn.vswitch.xlate.pipeline import PERFORM, run
+from pyovn.vswitch.xlate.sampling import observe
+from pyovn.vswitch.xlate.tracking import note_if_new
 
 assert actions.__name__ and PERFORM, "the actions are registered when their module is imported"
 
@@ -29,7 +31,11 @@ def translate(ofproto: Ofproto, point: RecircPoint, flow: Flow, *, explain: bool
     if port is None or not (port.is_deaf or to_bfd(xlate, port)):
         if point.state.todo is FROM_THE_START:
             arrive(xlate)
+        if point.state.was_committed:
+            note_if_new(xlate)
         run(xlate)
+        if ofproto.observers.by_name and not explain:
+            observe(xlate)
     megaflow = Megaflow(
         point,
         flow.copy(),

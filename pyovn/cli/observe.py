@@ -1,0 +1,130 @@
+"""`pyovn observe`: takes samples from this host's switch, has the agent describe them, and prints those that are wanted."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from typing import NamedTuple, TextIO
+
+from msgspec import json
+
+from pyovn.cli.client import CommandError
+from pyovn.cli.options import Option, OptionError, parse_options
+from pyovn.observe import text
+from pyovn.observe.describe import without_agent
+from pyovn.observe.event import Answer, Batch, Described, Question, Sampled
+from pyovn.observe.selection import ANY, Selection
+from pyovn.reach.traffic import BadTraffic, parse_traffic
+
+USAGE = """\
+usage: pyovn observe [OPTIONS] [SRC [DST [TRAFFIC...]]]
+       pyovn observe [OPTIONS] [--from SRC] [--to DST] [TRAFFIC...]
+
+Print the packets that this host drops, with the reason, and the connections that begin
+on it, until ^C. It needs the right to use the switch's control socket.
+
+SRC, DST and TRAFFIC are as in `pyovn why`: a port, switch, @group, address or subnet,
+`internet`, `any`, or a list such as any,-web; then icmp, tcp/443, all except udp/53.
+
+OPTIONS
+  --dropped           only drops
+  --new               only new connections
+  --json              a line of JSON for each line
+  -h, --help          display this help message
+
+The switch takes at most 50 samples of drops a second from each port, and 200 in all,
+and as many of new connections. A line says how many packets were left out.
+"""
+OPTIONS = (*map(Option, ("dropped", "new", "json")), Option("from", "required"), Option("to", "required"), Option("help", short="h"))
+INTERVAL_S = 0.5
+SAME_CONNECTION_S = 30.0
+"""Repeated SYNs, the datagrams that nobody has answered, and further pings are no new connection within this time."""
+WRONG = 2
+"""The exit status."""
+
+
+class Surroundings(NamedTuple):
+    """What the command needs of its host."""
+
+    ask: Callable[[str, Sequence[str]], str]
+    """A daemon's reply to a management command; raises `CommandError`."""
+    name: str
+    """Tells this observer from the others."""
+    now: Callable[[], float]
+    clock: Callable[[float], str]
+    """A time of day as text."""
+    out: TextIO
+    err: TextIO
+
+
+class Observation:
+    """A running command. Call `poll` at once and then every `INTERVAL_S`; all raise `CommandError`."""
+
+    def __init__(self, words: Sequence[str], around: Surroundings) -> None:
+        try:
+            self.options = options = parse_options(words, OPTIONS)
+            rest = list(options.operands)
+            is_named = "from" in options or "to" in options
+            senders, receivers = (
+                options.last(side, rest.pop(0) if rest and not (is_named or _is_traffic(rest)) else ANY) for side in ("from", "to")
+            )
+            self._selection = Selection(senders, receivers, rest)
+        except (OptionError, BadTraffic) as error:
+            raise CommandError(str(error), WRONG) from None
+        self._around, self._has_begun, self._has_agent = around, False, True
+        self._connections: dict[tuple[object, ...], float] = {}
+
+    def poll(self) -> None:
+        """Print what has happened since the last call."""
+        around, as_json = self._around, "json" in self.options
+        names = [] if self._has_begun else [*self._selection.names()]
+        if names and (unknown := self._describe([], names).unknown):
+            raise CommandError(f"this host knows no port, switch or port group called {unknown[0]}; an address needs no name", WRONG)
+        batch = json.decode(around.ask("ovs-vswitchd", ["observe/read", around.name]), type=Batch)
+        if batch.began and self._has_begun:
+            around.err.write("pyovn observe: the switch has restarted, or this command has paused; what happened meanwhile is missing\n")
+        self._has_begun = True
+        lines = [*text.lines(self._wanted(batch.events), around.clock, as_json=as_json)]
+        lines += [text.left_out(batch.left_out, around.now(), around.clock, as_json=as_json)] if batch.left_out else []
+        around.out.write("".join(f"{line}\n" for line in lines))
+        around.out.flush()
+
+    def close(self) -> None:
+        """Let the switch end its samples."""
+        with suppress(CommandError):
+            self._around.ask("ovs-vswitchd", ["observe/stop", self._around.name])
+
+    def _wanted(self, events: Sequence[Sampled]) -> Iterator[tuple[Sampled, Described]]:
+        kinds = {kind for kind in ("dropped", "new") if kind in self.options} or {"dropped", "new"}
+        packets = [each for each in events if ("new" if each.fate == "new" else "dropped") in kinds and not self._is_known(each)]
+        oldest = self._around.now() - SAME_CONNECTION_S
+        self._connections = {key: last for key, last in self._connections.items() if last > oldest}
+        for packet, described in zip(packets, self._describe(packets, []).packets if packets else ()):
+            if described is not None and self._selection.has(packet, described):
+                yield packet, described
+
+    def _is_known(self, packet: Sampled) -> bool:
+        if packet.fate != "new":
+            return False
+        key = packet.in_port, packet.out_port, packet.src, packet.dst, packet.protocol, packet.src_port, packet.dst_port, packet.icmp_id
+        is_known, self._connections[key] = key in self._connections, packet.time
+        return is_known
+
+    def _describe(self, packets: list[Sampled], names: list[str]) -> Answer:
+        try:
+            reply = self._around.ask("ovn-controller", ["pyovn/observe", json.encode(Question(packets, names)).decode()])
+        except CommandError:
+            if self._has_agent:
+                self._around.err.write("pyovn observe: pyovn's ovn-controller does not answer here, so there are no names and rows\n")
+            self._has_agent = False
+            return Answer([*map(without_agent, packets)], names)
+        self._has_agent = True
+        return json.decode(reply, type=Answer)
+
+
+def _is_traffic(words: Sequence[str]) -> bool:
+    try:
+        parse_traffic(words)
+    except BadTraffic:
+        return False
+    return True

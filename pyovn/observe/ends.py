@@ -1,0 +1,90 @@
+"""Who is behind an address. Tenants may share addresses, so it is looked for near the packet first, and only in connected networks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import cache
+from ipaddress import ip_interface
+
+from pyovn.observe.event import End
+from pyovn.query import Engine
+from pyovn.schemas import sb, vswitch
+from pyovn.schemas.sb_settings import DatapathIds, PortOptions
+from pyovn.schemas.vswitch_settings import InterfaceIds
+
+
+def name_of(datapath: sb.DatapathBinding) -> str:
+    """What people call a switch or router."""
+    return DatapathIds.name2(datapath.external_ids) or DatapathIds.name(datapath.external_ids) or str(datapath.tunnel_key)
+
+
+class Directory:
+    """The ports that a host has rows of, at one moment."""
+
+    def __init__(self, db: Engine) -> None:
+        self._db = db
+        self._addresses = cache(self._addresses_in)
+        self._groups = cache(self._groups_of)
+
+    def datapath(self, key: int) -> sb.DatapathBinding | None:
+        """The switch or router with a tunnel key."""
+        return next((self._db.get(sb.DatapathBinding, ref) for ref in self._db.find(sb.DatapathBinding, "tunnel_key", key)), None)
+
+    def port(self, name: str) -> sb.PortBinding | None:
+        """A logical port."""
+        return next((self._db.get(sb.PortBinding, ref) for ref in self._db.find(sb.PortBinding, "logical_port", name)), None)
+
+    def behind(self, interface: str) -> sb.PortBinding | None:
+        """The logical port of one of the switch's interfaces, unless containers share it."""
+        rows = (self._db.get(vswitch.Interface, ref) for ref in self._db.find(vswitch.Interface, "name", interface))
+        name = next((InterfaceIds.iface_id(row.external_ids) for row in rows if row is not None), None)
+        return self.port(name) if name and not self._db.find(sb.PortBinding, "parent_port", name) else None
+
+    def owner(self, address: str, near: sb.DatapathBinding | None) -> sb.PortBinding | None:
+        """The nearest port with an IP or Ethernet address."""
+        datapaths: list[str] = [] if near is None else [near.uuid]
+        seen = set(datapaths)
+        for datapath in datapaths:
+            owners, neighbors = self._addresses(datapath)
+            if address in owners:
+                return owners[address]
+            datapaths += sorted(neighbors - seen)
+            seen |= neighbors
+        return None
+
+    def end(self, address: str, port: sb.PortBinding | None) -> End:
+        """An address with what is known of its port."""
+        datapath = None if port is None else self._db.get(sb.DatapathBinding, port.datapath or "")
+        if port is None or datapath is None:
+            return End(address)
+        return End(address, port.logical_port, name_of(datapath), self._groups(port.logical_port))
+
+    def knows(self, name: str) -> bool:
+        """Whether a port, switch or port group is called so, with or without `switch:` or `@`."""
+        switches = (name_of(row) for ref in self._db.every(sb.DatapathBinding) if (row := self._db.get(sb.DatapathBinding, ref)))
+        groups = map(self._group_name, self._db.every(sb.PortGroup))
+        return self.port(name) is not None or name.removeprefix("switch:") in switches or name.removeprefix("@") in groups
+
+    def _addresses_in(self, datapath: str) -> tuple[dict[str, sb.PortBinding], set[str]]:
+        """A datapath's ports by their addresses, and the datapaths that it is connected to."""
+        ports = [row for ref in self._db.find(sb.PortBinding, "datapath", datapath) if (row := self._db.get(sb.PortBinding, ref))]
+        peers = (self.port(name) for port in ports if (name := PortOptions.peer(port.options)))
+        machines_last = sorted(ports, key=lambda port: not port.type)
+        owners = {address: port for port in machines_last if port.type != "chassisredirect" for address in _addresses_of(port)}
+        return owners, {peer.datapath for peer in peers if peer is not None and peer.datapath}
+
+    def _groups_of(self, port: str) -> tuple[str, ...]:
+        return tuple(sorted(set(map(self._group_name, self._db.find(sb.PortGroup, "ports", port)))))
+
+    def _group_name(self, ref: str) -> str:
+        """Southbound groups are called KEY_NAME, one for each switch."""
+        row = self._db.get(sb.PortGroup, ref)
+        return "" if row is None else row.name.partition("_")[2]
+
+
+def _addresses_of(port: sb.PortBinding) -> Iterator[str]:
+    for word in (word for entry in port.mac for word in entry.split()):
+        try:
+            yield str(ip_interface(word).ip)
+        except ValueError:
+            yield word.lower()

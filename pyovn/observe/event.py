@@ -1,0 +1,80 @@
+"""What the switch has seen, and what the agent makes of it."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+
+class Sampled(Struct, frozen=True):
+    """A packet, as `observe/read` tells it."""
+
+    time: float
+    fate: str
+    in_port: str
+    out_port: str
+    trail: tuple[tuple[int, int, int], ...]
+    """The table, cookie and metadata of the last OpenFlow flows."""
+    eth_src: str
+    eth_dst: str
+    eth_type: int
+    src: str = ""
+    dst: str = ""
+    protocol: int = 0
+    src_port: int = 0
+    dst_port: int = 0
+    """For ICMP, these two are type and code."""
+    icmp_id: int = 0
+    zone: int = 0
+    limit: int = 0
+    mtu: int = 0
+    reporter: str = ""
+
+
+class Batch(Struct, frozen=True):
+    """A reply to `observe/read`."""
+
+    began: bool
+    events: list[Sampled]
+    left_out: int
+
+
+class End(Struct, frozen=True):
+    """A sender or receiver; the rest is empty for an address that no port near the packet has."""
+
+    address: str
+    port: str = ""
+    switch: str = ""
+    groups: tuple[str, ...] = ()
+
+
+class Cause(Struct, frozen=True):
+    """Why a packet was dropped, or where a new one went."""
+
+    kind: str
+    text: str
+    row: str = ""
+    """The first digits of the northbound row's uuid, which `ovn-nbctl list` accepts."""
+    logical_flow: str = ""
+
+
+class Described(Struct, frozen=True):
+    """A packet in the network's words."""
+
+    sender: End
+    receiver: End
+    is_dropped: bool
+    cause: Cause
+
+
+class Question(Struct, frozen=True):
+    """What the agent is asked: packets, and names that it shall look for."""
+
+    packets: list[Sampled]
+    names: list[str]
+
+
+class Answer(Struct, frozen=True):
+    """For each packet its description, or None if it is of no interest; the names that the host does not know."""
+
+    packets: list[Described | None]
+    unknown: list[str]

@@ -1,0 +1,87 @@
+"""The commands `observe/read` and `observe/stop`, by which `pyovn observe` gets its packets."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable
+from typing import Any
+
+from pyovn.openflow.value_text import format_ipv4, format_ipv6, format_mac
+from pyovn.packet import slot
+from pyovn.packet.flow import ETH_ARP, ETH_IPV4, ETH_IPV6, ICMP, ICMPV6, dissect, empty_flow
+from pyovn.vswitch.commands.command import Command, CommandRefused
+from pyovn.vswitch.conntrack.key import Key, key_of, quoted
+from pyovn.vswitch.datapath.actions import Fate, Observed
+from pyovn.vswitch.model.changes import invalidate_all
+from pyovn.vswitch.model.ofproto import Ofproto
+from pyovn.vswitch.sampling.observers import LEASE_S, MAX_OBSERVERS, Observer
+from pyovn.vswitch.switch import Switch
+
+
+def read(switch: Switch, words: list[str], now: float) -> str:
+    """`observe/read NAME`: as JSON, what has happened since the last call with this name. The first call begins to watch."""
+    ofproto, observers = switch.ofproto, switch.ofproto.observers
+    is_first = words[0] not in observers.by_name
+    if is_first and len(observers.by_name) >= MAX_OBSERVERS:
+        raise CommandRefused(f"{MAX_OBSERVERS} others are observing this switch")
+    default, limits = ofproto.datapath.connections.limits(())
+    has_limits = bool(default) or any(each.limit for each in limits)
+    if not observers.by_name or has_limits != observers.has_zone_limits:
+        observers.has_zone_limits = has_limits
+        invalidate_all(ofproto.changes)
+    left_out = observers.left_out
+    last = observers.by_name.get(words[0], Observer(now, left_out))
+    observers.by_name[words[0]] = Observer(now + LEASE_S, left_out)
+    full = _full_zones(ofproto, {zone for _, observed, _ in last.waiting for zone in observed.zones}, now)
+    events = [{"time": ofproto.epoch_s + at, **event} for at, observed, frame in last.waiting if (event := _event(observed, frame, full))]
+    return json.dumps({"began": is_first, "events": events, "left_out": left_out - last.left_out_before + last.overflow}) + "\n"
+
+
+def stop(switch: Switch, words: list[str], now: float) -> str:
+    """`observe/stop NAME`."""
+    switch.ofproto.observers.forget(words[0], switch.ofproto.changes)
+    return ""
+
+
+def _full_zones(ofproto: Ofproto, zones: Iterable[int], now: float) -> dict[int, tuple[int, set[Key]]]:
+    """Those of some zones that are at their limit, with the limit and the keys of their connections."""
+    connections, asked = ofproto.datapath.connections, sorted(zones)
+    full = [each for each in connections.limits(asked)[1] if 0 < each.limit <= each.connections] if asked else []
+    return {zone: (limit, {key for each in connections.dump(zone, now) for key in (each.original, each.reply)}) for zone, limit, _ in full}
+
+
+def _event(observed: Observed, frame: bytes, full: dict[int, tuple[int, set[Key]]]) -> dict[str, Any] | None:
+    flow = empty_flow()
+    layers = dissect(frame, flow)
+    key = key_of(flow, frame, layers, 0)
+    event: dict[str, Any] = {
+        "fate": observed.fate.value,
+        "in_port": observed.in_port,
+        "out_port": observed.out_port,
+        "trail": observed.trail,
+    }
+    event |= {"eth_src": format_mac(flow[slot.ETH_SRC]), "eth_dst": format_mac(flow[slot.ETH_DST]), "eth_type": flow[slot.ETH_TYPE]}
+    if flow[slot.ETH_TYPE] == ETH_IPV6:
+        event |= _ends(Key(0, 6, flow[slot.NW_PROTO], flow[slot.IPV6_SRC], flow[slot.IPV6_DST], flow[slot.TP_SRC], flow[slot.TP_DST]))
+    elif flow[slot.ETH_TYPE] in (ETH_IPV4, ETH_ARP):
+        event |= _ends(Key(0, 4, flow[slot.NW_PROTO], flow[slot.NW_SRC], flow[slot.NW_DST], flow[slot.TP_SRC], flow[slot.TP_DST]))
+    event["icmp_id"] = key.sport if key is not None and key.protocol in (ICMP, ICMPV6) else 0
+    for zone in observed.zones:
+        if key is not None and zone in full and key._replace(zone=zone) not in full[zone][1]:
+            return event | {"fate": "zone-full", "zone": zone, "limit": full[zone][0]}
+    if observed.fate is not Fate.TOO_BIG:
+        return None if observed.fate is Fate.GOES_ON else event
+    if (inner := quoted(flow, frame, layers, 0)) is None:
+        return None
+    lost = inner.key._replace(sport=inner.key.dport, dport=0) if inner.key.protocol in (ICMP, ICMPV6) else inner.key
+    mtu = int.from_bytes(frame[layers.l4 + (6 if lost.family == 4 else 4) : layers.l4 + 8], "big")
+    return event | _ends(lost) | {"in_port": observed.out_port, "out_port": "", "mtu": mtu, "reporter": event["src"]}
+
+
+def _ends(key: Key) -> dict[str, Any]:
+    """For ICMP, the ports are type and code."""
+    text = format_ipv4 if key.family == 4 else format_ipv6
+    return {"src": text(key.src), "dst": text(key.dst), "protocol": key.protocol, "src_port": key.sport, "dst_port": key.dport}
+
+
+COMMANDS = (Command("observe/read", "name", 1, 1, read), Command("observe/stop", "name", 1, 1, stop))

@@ -1,0 +1,70 @@
+"""Those who watch drops and new connections, and the packets that wait for them.
+
+Meters in the datapath bound the cost. Each port has one for drops and one for new connections, so a flood hides only its like.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Any
+
+from pyovn.openflow.message import Band, MeterFlag
+from pyovn.vswitch.datapath.actions import Meter, Observed
+from pyovn.vswitch.model import meters
+from pyovn.vswitch.model.changes import Changes, invalidate
+from pyovn.vswitch.model.meters import MeterState
+
+PORT_RATE, HOST_RATE = 50, 200
+"""The samples a second of drops, and as many of new connections."""
+MAX_OBSERVERS, MAX_WAITING = 16, 2000
+LEASE_S = 10.0
+"""An observer that has not read for so long is gone."""
+OBSERVED = ("", "observed")
+"""The dependency of megaflows that were made while somebody watched."""
+
+
+@dataclass(slots=True)
+class Observer:
+    """A reader."""
+
+    expires: float
+    left_out_before: int
+    """`Observers.left_out` when it was last told."""
+    waiting: list[tuple[float, Observed, bytes]] = field(default_factory=list)
+    overflow: int = 0
+
+
+@dataclass(slots=True)
+class Observers:
+    """All readers."""
+
+    by_name: dict[str, Observer] = field(default_factory=dict)
+    has_zone_limits: bool = False
+    _meters: dict[tuple[str | None, bool], MeterState] = field(default_factory=dict)
+
+    def limits(self, port: str, *, is_drop: bool) -> tuple[Meter, ...]:
+        """The actions that keep the samples of a port within its rate and the host's."""
+        for key, rate in (((port, is_drop), PORT_RATE), ((None, is_drop), HOST_RATE)):
+            if key not in self._meters:
+                self._meters[key] = meters.make(0, MeterFlag.PKTPS, (Band(rate),), 0.0)
+        return Meter(self._meters[port, is_drop]), Meter(self._meters[None, is_drop])
+
+    @property
+    def left_out(self) -> int:
+        """The packets that the meters have held back."""
+        return sum(meter.buckets[0].packets for meter in self._meters.values())
+
+    def hear(self, observed: Observed, frame: bytes, now: float) -> None:
+        """Keep a sampled frame for each reader."""
+        for observer in self.by_name.values():
+            if len(observer.waiting) < MAX_WAITING:
+                observer.waiting.append((now, observed, frame))
+            else:
+                observer.overflow += 1
+
+    def forget(self, name: str, changes: Changes[Any]) -> None:
+        """A reader is gone. With the last one, the samples leave the megaflows."""
+        self.by_name.pop(name, None)
+        if not self.by_name:
+            self._meters.clear()
+            invalidate(changes, OBSERVED)

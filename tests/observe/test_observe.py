@@ -1,0 +1,195 @@
+"""`pyovn observe` on simulated hosts: each kind of drop is named with its row, and watching changes no packet's fate."""
+
+import json
+import re
+
+import pytest
+
+from pyovn.lab import load
+from pyovn.vswitch.sampling.observers import LEASE_S, PORT_RATE
+
+TOPOLOGY = """
+switch:
+  web: {subnet: [10.0.1.0/24, "fd00:1::/64"]}
+  db: {subnet: [10.0.2.0/24, "fd00:2::/64"]}
+  other: {subnet: 10.0.2.0/24}
+router:
+  r1: {switches: [web, db]}
+vm:
+  vm1: {switch: web, host: node1}
+  vm2: {switch: web, host: node2}
+  stranger: {switch: other, host: node1}
+  db1: {switch: db, host: node1}
+"""
+DROP_5432 = "acl-add db to-lport 1000 'tcp.dst == 5432' drop"
+
+
+@pytest.fixture
+def net():
+    made = load(TOPOLOGY)
+    made.vms["db1"].serve(80)
+    assert made.vms["vm1"].request(made.vms["db1"], 80)
+    return made
+
+
+def seen(net, act, words="", host="node1"):
+    """The lines that appear while `act` is done, without their times."""
+    net.sync()
+    net.must(host, f"pyovn observe {words} &")
+    act() if callable(act) else net.sh("vm1", act)
+    net.wait(2)
+    return [re.sub(r"^\d\d:\d\d:\d\d  ", "", line) for line in net.must(host, "fg").splitlines() if not line.startswith("pyovn observe")]
+
+
+def send(net, packet, to="db1"):
+    return lambda: net.vms["vm1"].send(packet if to in net.vms else f"ip4.dst == {to} && {packet}", to=net.vms.get(to))
+
+
+DROPS = {
+    "ACL": ([DROP_5432], "tcp.dst == 5432", "db1", "vm1 → db1  tcp/5432  dropped  ACL to-lport 1000 of switch db"),
+    "logged ACL": ([f"--log {DROP_5432}"], "tcp.dst == 5432", "db1", "vm1 → db1  tcp/5432  dropped  ACL to-lport 1000 of switch db"),
+    "stateful ACL of a group": (
+        ["pg-add pg db1", "acl-add pg to-lport 7 'outport == @pg && udp' drop", "acl-add pg to-lport 8 tcp allow-related"],
+        "udp.dst == 53",
+        "db1",
+        "vm1 → db1  udp/53  dropped  ACL to-lport 7 for port group pg on switch db",
+    ),
+    "reject": (["acl-add web from-lport 5 udp reject"], "udp.dst == 9", "db1", "vm1 → db1  udp/9  dropped  ACL from-lport 5 of switch web"),
+    "default": (
+        ["set nb_global . options:default_acl_drop=true", "acl-add db to-lport 1 'tcp || arp' allow"],
+        "udp.dst == 9",
+        "db1",
+        "vm1 → db1  udp/9  dropped  no from-lport ACL of switch db allows it, and default_acl_drop is set",
+    ),
+    "no route": ([], "udp.dst == 9", "8.8.8.8", "vm1 → 8.8.8.8  udp/9  dropped  router r1 has no route to 8.8.8.8"),
+    "discard": (
+        ["lr-route-add r1 8.0.0.0/8 discard"],
+        "udp.dst == 9",
+        "8.8.8.8",
+        "vm1 → 8.8.8.8  udp/9  dropped  a route of router r1 discards it",
+    ),
+    "policy": (["lr-policy-add r1 30 udp drop"], "udp.dst == 9", "db1", "vm1 → db1  udp/9  dropped  policy 30 of router r1"),
+    "TTL": ([], "udp.dst == 9 && ip.ttl == 1", "db1", "vm1 → db1  udp/9  dropped  its TTL ends at router r1"),
+    "no backend": (
+        ["--reject lb-add dns 10.96.0.1:53 '' udp", "ls-lb-add web dns"],
+        "udp.dst == 53",
+        "10.96.0.1",
+        "vm1 → 10.96.0.1  udp/53  dropped  load balancer dns has no backend",
+    ),
+    "unbound": (
+        ["lsp-add db away -- lsp-set-addresses away '02:00:00:00:09:09 10.0.2.99'"],
+        "udp.dst == 9",
+        "10.0.2.99",
+        "vm1 → away  udp/9  dropped  port away is on no host",
+    ),
+}
+
+
+@pytest.mark.parametrize("kind", DROPS)
+def test_a_drop_has_its_cause(net, kind):
+    commands, packet, to, expected = DROPS[kind]
+    for command in commands:
+        net.must("node1", f"ovn-nbctl {command}")
+    assert seen(net, send(net, packet, to), "--dropped vm1") == [expected]
+
+
+def test_a_forger_is_named_by_its_port(net):
+    vm1, vm2 = net.vms["vm1"], net.vms["vm2"]
+    net.nbctl("lsp-set-port-security", "vm1", f"{vm1.mac} {vm1.address}")
+    expected = f"vm1 → db1  udp/9  dropped  port security on switch web: the sender may not use {vm1.mac} {vm2.address}"
+    assert seen(net, send(net, f"ip4.src == {vm2.address} && udp.dst == 9"), "--dropped") == [expected]
+
+
+def test_a_packet_that_is_too_long(net):
+    net.must(
+        "node1",
+        "ovn-nbctl set logical_router_port $(ovn-nbctl --bare --columns=name list logical_router_port | grep db) options:gateway_mtu=1000",
+    )
+    (line,) = seen(net, f"ping -c 1 -s 1200 -M do {net.vms['db1'].address}", "--dropped")
+    assert line.startswith("vm1 → db1  icmp  dropped  longer than the MTU of 1000, says ")
+
+
+def test_a_full_zone(net):
+    net.must("node1", "ovn-nbctl acl-add db to-lport 1 ip allow-related -- set logical_switch_port db1 options:ct-zone-limit=1")
+    lines = seen(net, lambda: [send(net, f"udp.dst == {port}")() for port in (7, 8)], "vm1 db1 udp")
+    assert lines[0] == "vm1 → db1  udp/7  new  out by db1"
+    assert re.fullmatch(r"vm1 → db1  udp/8  dropped  conntrack zone \d+ is full, with 1 connections", lines[1])
+    assert len(lines) == 2
+
+
+def test_connections_are_told_once_by_each_host_and_with_their_backend(net):
+    vm1, vm2, db1 = (net.vms[name] for name in ("vm1", "vm2", "db1"))
+    net.load_balancer("web", "10.96.0.1", 80, db1)
+
+    def act():
+        assert vm1.request("10.96.0.1", 80)
+        assert vm1.request(db1, 80)
+        assert vm1.ping(vm2, count=3).received == 3
+
+    lines = seen(net, act, "--json")
+    told = [
+        (each["from"]["port"], each["to"]["port"], each["traffic"], each["verdict"])
+        for each in map(json.loads, lines)
+        for _ in range(each["count"])
+    ]
+    assert told == [("vm1", "db1", "tcp/80", "new")] * 2 + [("vm1", "vm2", "icmp", "new")]
+    assert seen(net, act, host="node2") == ["vm1 → vm2  icmp  new  out by vm2"]
+
+
+def test_json_names_the_row(net):
+    net.must("node1", f"ovn-nbctl {DROP_5432}")
+    (line,) = seen(net, send(net, "tcp.dst == 5432"), "--json")
+    assert "tcp.dst == 5432" in net.nbctl("get", "acl", json.loads(line)["cause"]["row"], "match")
+
+
+def test_filters(net):
+    net.must("node1", f"ovn-nbctl {DROP_5432}")
+    wanted = ("web db", "10.0.1.0/24 any tcp/5000-6000", "--to db1 tcp", "tcp/5432", "any,-vm2", "switch:web")
+    others = ("vm2", "any,-web", "--to stranger", "--new", "all except tcp", "internet", "fd00::/8")
+    found = {words: len(seen(net, send(net, "tcp.dst == 5432"), words)) for words in (*wanted, *others)}
+    assert found == dict.fromkeys(wanted, 1) | dict.fromkeys(others, 0)
+
+
+@pytest.mark.parametrize(("words", "problem"), [("vm9", "knows no port"), ("any any tcp/x", "tcp/x|x"), ("--drip", "drip")])
+def test_a_wrong_command_line_watches_nothing(net, words, problem):
+    outcome = net.sh("node1", f"pyovn observe {words}")
+    assert (outcome.status, outcome.err.count("\n")) == (2, 1)
+    assert re.search(problem, outcome.err)
+    assert not net.nodes["node1"].switch.ofproto.observers.by_name
+
+
+def test_what_is_left_out_is_counted_and_hides_no_other_port(net):
+    net.must("node1", f"ovn-nbctl {DROP_5432}")
+
+    def flood():
+        net.sh("vm1", "ping -c 1000 -i 0.001 8.8.8.8")
+        net.vms["db1"].send("ip4.dst == 8.8.8.8 && udp.dst == 9")
+
+    told = [json.loads(line) for line in seen(net, flood, "--json")]
+    counts = {port: sum(each["count"] for each in told if each.get("from", {}).get("port") == port) for port in ("vm1", "db1")}
+    assert counts["vm1"] + sum(each.get("left_out", 0) for each in told) == 1000
+    assert (counts["vm1"] <= 3 * PORT_RATE, counts["db1"]) == (True, 1)
+
+
+def test_no_sample_stays_when_nobody_watches(net):
+    def samples():
+        assert net.vms["vm1"].request(net.vms["db1"], 80)
+        return net.must("node1", "ovs-dpctl dump-flows").count("observe(")
+
+    assert not samples()
+    assert seen(net, samples)
+    assert not samples()
+    net.must("node1", "ovs-appctl observe/read killed")
+    assert samples()
+    net.wait(2 * LEASE_S)
+    assert not samples()
+
+
+def test_without_the_agent_there_are_addresses_and_tables(net):
+    net.must("node1", f"ovn-nbctl --wait=hv {DROP_5432}")
+    net.stop("node1", "ovn-controller")
+    net.must("node1", "pyovn observe --dropped &")
+    net.sh("vm1", f"nc -z -w 1 {net.vms['db1'].address} 5432")
+    assert re.search(
+        r"10.0.1.2 → 10.0.2.2  tcp/5432  dropped  at or after the flow with cookie 0x\w+ in OpenFlow table", net.must("node1", "fg")
+    )
