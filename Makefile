@@ -7,6 +7,7 @@ BROWSER := chromium
 TESTS ?= tests
 COMPILED_TESTS := tests/ovsdb tests/query tests/northd tests/runtime
 WORKERS ?= 2
+KERNELS ?= 6.1 6.12
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
@@ -28,10 +29,13 @@ test: $(VENV)/.developing system
 test-long: $(VENV)/.developing system
 	$(PYTEST) $(TESTS) -m long
 
-# The switch on Linux's openvswitch module: this machine's, or that of Debian's kernels in QEMU.
+# The switch's datapaths on a kernel with the openvswitch module: this machine's, or Debian's kernels in QEMU.
 test-kernels: $(VENV)/.developing system
-	@sh tests/integration/system.sh iperf3 qemu-system-x86 cpio kmod xz-utils
-	tests/kernels/run.sh 6.1 6.12
+	@sh tests/integration/system.sh iperf3 conntrack qemu-system-x86 cpio kmod xz-utils
+	@$(MAKE) -s -k -j $(WORKERS) -O $(KERNELS:%=test-kernel-%)
+
+test-kernel-%:
+	tests/kernels/run.sh $* bash tests/kernels/module.sh
 
 check: lint test
 

@@ -2,6 +2,7 @@
 
 import re
 import shlex
+import subprocess
 import sys
 from contextlib import closing
 from pathlib import Path
@@ -86,3 +87,21 @@ def test_a_load_balancer_carries_tcp_between_the_hosts_also_after_restarts_and_w
         run(hosts, SECOND, f"mkdir -p {Path(file).parent}; printf %s {shlex.quote(run(hosts, FIRST, f'cat {file}'))} >{file}")
     run(hosts, SECOND, f"ovs-vsctl set-ssl {' '.join(files)}; ovn-ctl join ssl:192.0.2.1:6642")
     run(hosts, FIRST, f"ovn-nbctl --wait=hv sync; ip netns exec vm1 ping -c 1 -w {PATIENCE_S} 10.0.0.3")
+
+
+def test_on_the_module_also_with_open_vswitch_on_the_second_host(hosts):
+    if subprocess.run("modprobe -qa openvswitch geneve", shell=True, capture_output=True).returncode:
+        pytest.skip("needs the openvswitch module: see docs/datapath.md")
+    needs.need(needs.OPEN_VSWITCH)
+    follow(hosts, PAGE.read_text().partition("## With TLS")[0])
+    for host in (FIRST, SECOND):
+        assert "Linux's openvswitch module" in run(hosts, host, "ovs-appctl dpif/show-provider")
+    in_vm(hosts, SECOND, "vm3", SERVER)
+    assert in_vm(hosts, FIRST, "vm1", CLIENT).strip() == "intact"
+
+    run(
+        hosts, SECOND, f"ovs-ctl --no-ovsdb-server stop; {needs.OPEN_VSWITCH} --pidfile --detach -vconsole:off; ip -n vm3 route flush cache"
+    )
+    assert "pyovn" not in run(hosts, SECOND, "ovs-appctl version")
+    run(hosts, FIRST, "ip -n vm1 route flush cache; ovn-nbctl --wait=hv sync")
+    assert in_vm(hosts, FIRST, "vm1", CLIENT).strip() == "intact"
