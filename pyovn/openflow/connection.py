@@ -16,7 +16,7 @@ from pyovn.openflow.messages.flow_parts import ALL_TABLES
 from pyovn.openflow.messages.packets import PACKET_IN_FORMS, SetPacketInFormat
 from pyovn.openflow.messages.session import EchoReply, EchoRequest, FlowAge, FlowModTableId, Hello, SetFlowFormat
 from pyovn.openflow.versions import OF10, OF11, OF12, VERSIONS
-from pyovn.ovsdb.reconnect import Action, Reconnect
+from pyovn.ovsdb.reconnect import Action, Reconnect, State
 from pyovn.value import replace
 
 TYPE_CHECKING = False
@@ -57,6 +57,7 @@ class Connection:
         """The negotiated version; 0 before that."""
         self.peer = ""
         self._life = life
+        self._now = 0.0
         self._is_logged = False
         self._versions = tuple(versions)
         self._effects: list[bytes | Open | Close] = []
@@ -102,7 +103,7 @@ class Connection:
 
     def receive(self, port: object, data: object, now: float) -> None:
         """See `Machine`."""
-        self._is_logged = traffic_log.isEnabledFor(logging.DEBUG)
+        self._now, self._is_logged = now, traffic_log.isEnabledFor(logging.DEBUG)
         match data:
             case Opened(peer):
                 self.peer = peer
@@ -116,9 +117,10 @@ class Connection:
 
     def tick(self, now: float) -> None:
         """See `Machine`."""
-        self._is_logged = traffic_log.isEnabledFor(logging.DEBUG)
+        self._now, self._is_logged = now, traffic_log.isEnabledFor(logging.DEBUG)
         if now >= self._hello_by:
             self._hang_up("no Hello")
+            return
         match self._life.run(now):
             case Action.CONNECT:
                 if not self._life.failures:
@@ -184,16 +186,15 @@ class Connection:
 
     def _close(self, now: float) -> None:
         self._listening, self._hello_by = False, NEVER
-        if self._life.remotes:
+        if self._life.remotes and self._life.state is not State.BACKOFF:
             self._life.closed(now)
         self.version = 0
         self.channel.connected = False
         self._recent, self._earlier = {}, {}
 
     def _hang_up(self, reason: str) -> None:
-        self._listening, self._hello_by = False, NEVER
-        self.version = 0
-        self.channel.connected = False
+        """Close the stream. It does not report that by `Closed`, so the wait for the next attempt begins here."""
+        self._close(self._now)
         self._buffer.clear()
         self._effects.append(Close(reason))
 

@@ -1,0 +1,26 @@
+"""A session that this end has given up is opened again, though no stream tells of a closing that was asked for."""
+
+import pytest
+
+from pyovn.machine import NEVER, Close, Open, Opened
+from pyovn.openflow.connection import HELLO_S, Connection
+
+REMOTE = "unix:br-int.mgmt"
+FAULTS = {
+    "no Hello": b"",
+    "no common version": bytes.fromhex("0100000800000001"),
+    "a length that cannot be": bytes.fromhex("0600000400000001"),
+}
+
+
+@pytest.mark.parametrize("said", FAULTS.values(), ids=FAULTS)
+def test_it_dials_again_without_probes(said):
+    session = Connection.dialling(REMOTE, probe_interval_s=0.0, versions=(6,))
+    session.tick(0.0)
+    assert session.take() == [Open(REMOTE)]
+    session.receive(None, Opened(REMOTE), 0.0)
+    session.receive(None, said, 0.0)
+    session.tick(HELLO_S)
+    if session.due() < NEVER:
+        session.tick(session.due())
+    assert [type(effect) for effect in session.take() if not isinstance(effect, bytes)][:2] == [Close, Open]
