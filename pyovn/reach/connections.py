@@ -40,6 +40,14 @@ class CommittedFlow(NamedTuple):
     """As its answer will come."""
     mark: Bits = 0
     label: Bits = 0
+    is_answered: bool = False
+    """Whether its answer has come to this zone."""
+
+    @property
+    def is_half_open(self) -> bool:
+        """Whether a port's ACLs have seen only the first packet. Linux takes a TCP client's acknowledgment for invalid then."""
+        is_of_port = not isinstance(self.zone[2], int) or self.zone[2] > 0
+        return is_of_port and not self.is_answered and self.answer == turned(self.sent)
 
 
 def ends_of(fields: Sequence[Bits]) -> Ends:

@@ -65,13 +65,15 @@ def replies(scene: Scene, arrival: PacketSet) -> Iterator[Sending]:
 
 
 def acknowledgment(scene: Scene, request: Sending, reply: PacketSet) -> Sending | None:
-    """Send the third packets of TCP connections whose backend a switch has chosen; None if there are none.
+    """Send the third packets of TCP connections whose backend a switch has chosen, or whose reply has bypassed connection tracking.
 
-    Other connections go on as they began. These come to the sender's ACLs with the VIP at first, and from then on with the backend.
+    None if there are none: other connections go on as they began. The former come to the sender's ACLs with the VIP at first,
+    and from then on with the backend.
     """
     translating = (each.zone[0] for each in reply.connections if each.answer != turned(each.sent))
     boxes = divide(reply.boxes, PROTOCOL, 1 << TCP)[0]
-    if not boxes or all(scene.network.datapath(each).is_router for each in translating):
+    is_half_open = any(each.is_half_open for each in reply.connections)
+    if not boxes or (not is_half_open and all(scene.network.datapath(each).is_router for each in translating)):
         return None
     packets = request.packets.copy(boxes)
     packets.connections, packets.choices, packets.fields[slot.TCP_FLAGS] = reply.connections, reply.choices, tracking.ACK

@@ -75,6 +75,10 @@ def _look_up(packets: PacketSet, zone: Zone, *, nat: bool) -> Iterator[PacketSet
             yield from _unknown(found)
             continue
         state = ct.ESTABLISHED | ct.REPLY if is_reply else ct.ESTABLISHED if found.fields[slot.TCP_FLAGS] == ACK else ct.NEW
+        if is_reply:
+            found.connections = tuple(each._replace(is_answered=True) if each is known else each for each in found.connections)
+        elif state == ct.ESTABLISHED and known.is_half_open:
+            state = ct.INVALID
         if nat and known.answer != turned(known.sent):
             before, after = (known.answer, turned(known.sent)) if is_reply else (known.sent, turned(known.answer))
             state |= _translated(before, after)
@@ -129,7 +133,7 @@ def ct_commit(walk: SetWalk, packets: PacketSet, action: conntrack.CtCommit) -> 
     walk.act(inner, action.actions)
     for found, known, _ in _find(packets, zone, translated=True):
         old = known or _commit(found, zone, ends_of(found.fields))
-        new = CommittedFlow(old.zone, old.sent, old.answer, inner.fields[slot.CT_MARK], inner.fields[slot.CT_LABEL])
+        new = old._replace(mark=inner.fields[slot.CT_MARK], label=inner.fields[slot.CT_LABEL])
         found.connections = tuple(new if each is old else each for each in found.connections)
         ct_clear(walk, found, conntrack.CtClear())
         parts.append(found)

@@ -77,6 +77,9 @@ def by_acl(question: Question, leg: Leg, last: Passed) -> Cause:
     who = f"{acl.title} {acl.row['action']}s" if acl else f"{place(last.datapath)} drops"
     if leg is question.back and leg.resolved and (found := by_stateless(question, last.datapath, f"{who} the reply")):
         return found
+    if is_invalid and leg is question.later:
+        fact = f"{who} it as invalid from the second packet on: the reply has bypassed conntrack, as by an allow-stateless ACL"
+        return Cause(fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound))
     if is_invalid:
         fact = f"{who} the reply from {leg.seen_source} as invalid: it fits no request that conntrack has seen at this port"
         return Cause(fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound))
