@@ -72,6 +72,8 @@ LARGE: tuple[Declared, ...] = (TUNNEL_PORTS, UNNUMBERED, *TUNNEL_CHANGES, UNBOUN
 """Collections with work for each port or tunnel. The first tick would otherwise compute all of them."""
 CHANGES_A_TURN = 500
 """So many units of other collections than flows are computed in one tick; more changed rows than this get ticks of their own."""
+MAX_CATCH_UPS = 3
+"""How often in a row the agent takes in very many changes before it acts on them."""
 
 HOST_QUERIES: tuple[Callable[[Engine], Iterable[Operation]], ...] = (
     flow_table_operations, tunnel_operations, evpn_tunnel_operations, patch_operations, mirror_operations, qos_operations,
@@ -233,7 +235,16 @@ class Controller:
         return not self.is_catching_up
 
     def _catch_up(self) -> Iterator[None]:
-        """Take changes and compute what follows, with pauses if they are many. The stores go on meanwhile, so `_feed` must follow."""
+        """The stores go on during pauses, so many more changes may have come by their end; `_feed` takes the last ones."""
+        for _ in range(MAX_CATCH_UPS):
+            steps = self._take_in()
+            if next(steps, "done"):
+                return
+            yield
+            yield from steps
+
+    def _take_in(self) -> Iterator[None]:
+        """Take changes and compute what follows, with pauses if they are many."""
         host_changes = self.ovs.store.take_changes()
         if len(host_changes) > CHANGES_A_TURN:
             yield

@@ -212,6 +212,15 @@ def test_many_devices_are_opened_and_closed_a_few_at_a_time():
     assert sum(closed) == 150 and max(closed) <= 3
 
 
+def test_a_bond_of_many_members_begins_with_the_one_that_was_active():
+    board, names = make_board(), "vwxyz"
+    members, last = tuple(map(Named, names)), f"02:00:00:00:00:{ord('z'):02x}"
+    bond = Insert(db.Port, {"name": "bond", "interfaces": members, "bond_active_slave": last}, "p")
+    rows = (Insert(db.Interface, {"name": name}, name) for name in names)
+    board.transact(*rows, bond, Mutate(db.Bridge, EVERY, [Mutation("ports", "insert", (Named("p"),))]))
+    assert board.switch.ofproto.bonds.every["bond"].active.name == "z"
+
+
 def test_an_interface_that_two_ports_have_stays_when_one_goes():
     board = make_board("a")
     (first,) = board.store.rows(db.Port).values()

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Iterable, Iterator, Mapping
-from itertools import accumulate
+from itertools import accumulate, groupby
 
 from pyovn.openflow import ports as of
 from pyovn.openflow.action import Output
@@ -174,10 +174,13 @@ def _configure_ports(applied: AppliedConfig, state: BridgeState, ports: Iterable
         yield 1 if entry is None else PORT_COST
     renumber(applied, state, fresh)
     # The bridge's own device is the first, so that its address does not depend on how many others have been opened.
-    for entry in sorted(state.missing.values(), key=lambda entry: (entry.wanted.kind.is_device, entry.wanted.name != state.bridge.name)):
-        if not entry.opening and not entry.refused:
+    missing = sorted(state.missing.values(), key=lambda entry: (entry.wanted.kind.is_device, entry.wanted.name != state.bridge.name))
+    # A bond's members come in one turn, or it would choose its active one among the first.
+    for _, members in groupby(missing, key=lambda entry: entry.wanted.owner.uuid):
+        entries = [entry for entry in members if not entry.opening and not entry.refused]
+        for entry in entries:
             open_missing(applied, state, entry, applied.now)
-            yield _cost(entry.wanted)
+        yield sum(_cost(entry.wanted) for entry in entries)
     configure_bonds(applied, state)
 
 
