@@ -91,7 +91,7 @@ def observed(kinds: dict[str, Callable[[], None]]) -> dict[str, float]:
     """The same costs while `pyovn observe` runs. There is no agent here, whose share is missing."""
     command, env = [sys.executable, "-m", "pyovn.programs.pyovn", "observe"], {"OVS_RUNDIR": "/run", "OVN_RUNDIR": "/run"}
     with subprocess.Popen(command, env=env, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as observer, inside("vm1"):
-        observer.stderr.readline(), observer.stderr.readline()
+        observer.stderr.readline()
         found = {}
         for name in ("a balanced TCP connection", "16 MB by TCP"):
             cost(kinds[name], 1)
