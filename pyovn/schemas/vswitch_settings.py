@@ -438,6 +438,13 @@ class InterfaceConfig(Settings, of="Interface.other_config"):
     """The tunnel leads to a hardware VTEP."""
 
 
+class IPFIXConfig(Settings, of="IPFIX.other_config"):
+    """Settings of an exporter."""
+
+    virtual_obs_id = Text("virtual_obs_id", readers=(SWITCH,))
+    """A name for the observation point. It is not supported: the switch says so, and sends records without it."""
+
+
 class MirrorIds(Settings, of="Mirror.external_ids"):
     """Keys that mark the rows owned by `ovn-controller`."""
 

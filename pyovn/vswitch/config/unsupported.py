@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from pyovn.ovsdb.store import Store
 from pyovn.schemas import vswitch as db
-from pyovn.schemas.vswitch_settings import InterfaceOptions, SwitchSettings
+from pyovn.schemas.vswitch_settings import InterfaceOptions, IPFIXConfig, SwitchSettings
 from pyovn.vswitch.config.collectors import target_of
 
 _LOOPS = "all ports forward, so the network must have no loop"
@@ -27,7 +27,7 @@ def refused_on_bridge(store: Store, bridge: db.Bridge) -> list[str]:
         (bridge.sflow, "sFlow", "no samples are sent"),
         (bridge.ipfix, "IPFIX", "only the action sample, with a Flow_Sample_Collector_Set, sends samples"),
         (any(row.local_group_id is not None for row in collectors), "psample", "local_group_id has no effect"),
-        (any("virtual_obs_id" in row.other_config for row in exporters), "virtual_obs_id", "IPFIX records go without it"),
+        (any(IPFIXConfig.virtual_obs_id(row.other_config) for row in exporters), IPFIXConfig.virtual_obs_id, "IPFIX records go without it"),
         (targets, f"the IPFIX target {''.join(targets[:1])!r}", "it must be IP:PORT"),
         (any(SwitchSettings.dpdk_init(config) in ("true", "try") for config in configs), "DPDK", "dpdk-init has no effect"),
         (any(map(SwitchSettings.hw_offload, configs)), "hardware offload", "hw-offload has no effect"),
