@@ -134,7 +134,7 @@ def test_frames_fare_otherwise_only_where_the_preview_says_so(seed, record_prope
             for target in new ^ old if site.is_genuine(sender, packet) else new - old:
                 assert found["left_out"] or is_listed(found, sender, target), (sender, target, packet, old, new, site.commands)
                 counts["frames that differ"] += 1
-    record_property("counts", counts)
+    record_property("counts", dict(counts))
     assert any(after)
 
 
