@@ -22,12 +22,15 @@ COMPILER = "mypy>=1.18,<3"
 WANTED = os.environ.get("PYOVN_COMPILED", "") not in ("", "0")
 
 COMPILED = [
-    f"pyovn/{room}/{module}.py"
-    for room, modules in {
-        "ovsdb": (
-            "agenda", "atom", "condition", "copy", "database", "difference", "history", "index", "initial", "integrity", "jsonrpc", "log",
-            "members", "mutation", "record", "request", "served", "server", "session", "tabledata", "transaction", "value", "wire",
-        ),
+    f"pyovn/{folder}/{module}.py"
+    for folder, modules in {
+        "core": ("timer_queue",),
+        "ovsdb/data": ("atom", "condition", "difference", "members", "mutation", "value"),
+        "ovsdb/engine": ("database", "history", "index", "integrity", "tabledata", "transaction"),
+        "ovsdb/protocol": ("jsonrpc", "wire"),
+        "ovsdb/storage": ("log", "record"),
+        "ovsdb/serving": ("request", "served", "server", "session"),
+        "ovsdb/client": ("copy", "initial"),
         "query": ("cell", "engine", "live"),
         "northd": ("addresses", "keys"),
         "northd/southbound": ("flow_table", "reconcile"),

@@ -28,7 +28,7 @@ CONNECTIONS = 10_000
 SAMPLES = 1500
 ROWS = 20_000
 READERS = 20
-MOST_MEMORY = 4 << 30
+MAX_MEMORY = 4 << 30
 """The memory limit of a flooded server, so that one which buffers a whole message cannot exhaust the machine's memory."""
 MEGABYTE = 1 << 20
 
@@ -96,7 +96,7 @@ def measure(programs: Path, folder: Path, megabytes: int, connections: int) -> N
     """Print the figures of one server."""
     folder.mkdir()
     with served(programs, folder) as server:
-        resource.prlimit(server.pid, resource.RLIMIT_AS, (MOST_MEMORY, MOST_MEMORY))
+        resource.prlimit(server.pid, resource.RLIMIT_AS, (MAX_MEMORY, MAX_MEMORY))
         with server.connect() as connection:
             ask(connection, transaction(Insert(sb.DatapathBinding, {"tunnel_key": 1}, uuid=DATAPATH)))
             ask(connection, transaction(*flows(ROWS)))

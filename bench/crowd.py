@@ -14,9 +14,9 @@ from reference import transact
 from tenants import vms_of
 
 from pyovn.controller.needs import OF_DATAPATH, PARTICULAR
-from pyovn.ovsdb.history import NO_TRANSACTION
+from pyovn.ovsdb.engine.history import NO_TRANSACTION
 from pyovn.ovsdb.row import tables_of
-from pyovn.runtime.client.blocking import BlockingClient
+from pyovn.programs.client.blocking import BlockingClient
 from pyovn.schemas import sb
 
 MARK = b'"in step"'

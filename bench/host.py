@@ -32,8 +32,8 @@ from reference import resident_megabytes, transact
 from startup import found, reached
 
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, Operation
+from pyovn.ovsdb.protocol.wire import operation_to_json
 from pyovn.ovsdb.row import schema_of
-from pyovn.ovsdb.wire import operation_to_json
 from pyovn.schemas import nb, sb, vswitch
 
 OURS = Path(sys.executable).parent

@@ -20,11 +20,11 @@ from pyovn.lab import Network, load
 from pyovn.packet import slot
 from pyovn.packet.flow import TCP, Flow
 from pyovn.runtime.linux.netlink import attribute
-from pyovn.runtime.openvswitch import keys
-from pyovn.runtime.openvswitch.actions import Encoder, Kernel
-from pyovn.runtime.openvswitch.features import Features
-from pyovn.runtime.openvswitch.uapi import Key
 from pyovn.vswitch.xlate.translate import translate
+from pyovn.vswitchd.openvswitch import keys
+from pyovn.vswitchd.openvswitch.actions import Encoder, Kernel
+from pyovn.vswitchd.openvswitch.features import Features
+from pyovn.vswitchd.openvswitch.uapi import Key
 
 ROOT = Path(__file__).resolve().parent.parent
 TOPOLOGY = """

@@ -22,11 +22,11 @@ from cluster import Shape, cluster
 from reference import Central, central, resident_megabytes
 
 from pyovn.northd.northd import Northd
-from pyovn.ovsdb.database import Database
-from pyovn.ovsdb.local import Local
+from pyovn.ovsdb.client.local import Local
+from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.operation import Operation
 from pyovn.ovsdb.row import schema_of, tables_of
-from pyovn.runtime.daemon.collector import Collector
+from pyovn.runtime.process.collector import Collector
 from pyovn.schemas import nb, sb
 
 REPEAT = 15

@@ -8,9 +8,9 @@ from collections.abc import Callable
 
 from pyovn.openflow.action import Resubmit, set_field
 from pyovn.openflow.match import Match
-from pyovn.openflow.match_text import parse_match
 from pyovn.openflow.message import OF15, FlowMod
 from pyovn.openflow.message_codec import decode, encode
+from pyovn.openflow.text.match_text import parse_match
 from pyovn.packet import slot
 from pyovn.packet.flow import parse_flow
 from pyovn.packet.packet import Packet

@@ -25,12 +25,12 @@ from pathlib import Path
 from typing import Any
 
 from pyovn.ovsdb.bulk import collector_at_rest
-from pyovn.ovsdb.copy import EVERYTHING, Copy
-from pyovn.ovsdb.jsonrpc import Framer, Reply
+from pyovn.ovsdb.client.copy import EVERYTHING, Copy
 from pyovn.ovsdb.operation import Insert, Update, by_uuid
+from pyovn.ovsdb.protocol.jsonrpc import Framer, Reply
+from pyovn.ovsdb.protocol.undecoded import Undecoded, decode_long
+from pyovn.ovsdb.protocol.wire import operation_to_json
 from pyovn.ovsdb.row import schema_of, tables_of
-from pyovn.ovsdb.undecoded import Undecoded, decode_long
-from pyovn.ovsdb.wire import operation_to_json
 from pyovn.schemas import sb
 
 ROWS = 206_000

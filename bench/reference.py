@@ -17,9 +17,9 @@ from typing import Any
 from startup import found, reached
 
 from pyovn.ovsdb.operation import Mutate, Mutation, Operation
+from pyovn.ovsdb.protocol.wire import operation_to_json
 from pyovn.ovsdb.row import schema_of
-from pyovn.ovsdb.wire import operation_to_json
-from pyovn.runtime.client.blocking import BlockingClient
+from pyovn.programs.client.blocking import BlockingClient
 from pyovn.schemas import nb, sb
 
 TIMEOUT_MS = 600_000

@@ -23,7 +23,7 @@ from pathlib import Path
 from typing import Any
 
 from pyovn.ovsdb.row import schema_of
-from pyovn.runtime.client.blocking import BlockingClient, ConnectError, connect
+from pyovn.programs.client.blocking import BlockingClient, ConnectError, connect
 from pyovn.schemas import nb, sb, vswitch
 
 RUNS = 30

@@ -15,7 +15,7 @@ from reference import transact
 from startup import found, reached
 
 from pyovn.ovsdb.row import schema_of
-from pyovn.runtime.client.blocking import BlockingClient
+from pyovn.programs.client.blocking import BlockingClient
 from pyovn.schemas import nb, sb, vswitch
 
 PORTS = 20

@@ -30,7 +30,7 @@ from reference import transact
 from tenants import Central, Host, Node, addresses
 
 from pyovn.ovsdb.operation import Insert, Named
-from pyovn.ovsdb.wire import operation_to_json
+from pyovn.ovsdb.protocol.wire import operation_to_json
 from pyovn.runtime.io.loop import Loop
 from pyovn.schemas import sb
 

@@ -27,7 +27,7 @@ from cluster import END, POD, Shape, cluster, mac, pod_ip
 from reference import Central, transact
 from startup import found
 
-from pyovn.ovsdb.wire import operation_to_json
+from pyovn.ovsdb.protocol.wire import operation_to_json
 
 OURS = Path(sys.executable).parent
 REPEAT = 9

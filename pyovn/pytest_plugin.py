@@ -10,7 +10,7 @@ import pytest
 
 if TYPE_CHECKING:
     from pyovn.lab import Network
-    from pyovn.runtime.lab.lab_sockets import Sockets
+    from pyovn.lab.real.lab_sockets import Sockets
 
 MARKER = "ovn(topology): the network that the fixture `ovn` builds, as the text or path of a topology file"
 
@@ -34,7 +34,7 @@ def ovn(request: pytest.FixtureRequest) -> Network:
 def ovn_sockets(ovn: Network, tmp_path: Path) -> Iterator[Sockets]:
     """Sockets at which programs and libraries outside the lab reach the network's databases. While they are open, simulated time passes
     as fast as real time."""
-    from pyovn.runtime.lab.lab_sockets import serving
+    from pyovn.lab.real.lab_sockets import serving
 
     with serving(ovn, tmp_path) as sockets:
         yield sockets

@@ -13,8 +13,8 @@ import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
-from pyovn.failure import forget_told
-from pyovn.runtime.daemon.logging import VlogFormatter
+from pyovn.core.failure import forget_told
+from pyovn.daemons.real.logging import VlogFormatter
 from tests import leftovers, schedule
 from tests.integration.needs import missing
 from tests.integration.traffic import inside

@@ -6,10 +6,10 @@ import pytest
 
 from pyovn.lab import load
 from pyovn.lab.topology_formats import TopologyFileError
-from pyovn.openflow.action_registry import MAX_NESTING, decode_actions, encode_actions
-from pyovn.openflow.action_text import format_actions, parse_actions
+from pyovn.openflow.actions.registry import MAX_NESTING, decode_actions, encode_actions
 from pyovn.openflow.error import OpenFlowError
 from pyovn.openflow.message import OF15
+from pyovn.openflow.text.action_text import format_actions, parse_actions
 from pyovn.programs import pyovn
 from tests.runtime.processes import Place
 

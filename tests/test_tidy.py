@@ -1,4 +1,4 @@
-"""What a program can check of the project's style: sizes, imports of lower layers only, the operating system only in `runtime`, words."""
+"""What a program can check of the project's style: sizes, imports of lower layers only, no operating system in machines, words."""
 
 from __future__ import annotations
 
@@ -23,25 +23,25 @@ MAX_POSITIONAL = 5
 MAX_FOLDERS = 2
 
 LAYERS = (
-    ("plain_value",), ("machine", "coverage", "failure", "management", "number", "printable", "value"),
-    ("packet", "ebpf"), ("kernel_datapath",), ("ovsdb",), ("schemas",), ("query",), ("edits",),
+    ("core",), ("packet", "ebpf"), ("kernel_datapath",), ("ovsdb",), ("runtime",), ("schemas",), ("query",), ("edits",),
     ("openflow",), ("logical",),
     ("northd", "controller", "vswitch", "trace", "interconnect", "vtep"), ("reach",), ("why", "picture"), ("map", "observe"),
-    ("cli",), ("daemons",), ("lab",), ("runtime",), ("programs",), ("forwards", "manual", "pytest_plugin"),
+    ("cli",), ("daemons",), ("lab", "vswitchd"), ("programs",), ("forwards", "manual", "pytest_plugin"),
 )  # fmt: skip
 """The lowest first; a package imports those of earlier rows and itself, but no other of its own row.
 The one exception: `pyovn.forward` and `forwards/modules.py` name earlier import paths' targets in any row, and import them when used."""
 
 LEVEL = {package: level for level, row in enumerate(LAYERS) for package in row}
 RUNTIME_ONLY = {"socket", "_socket", "ssl", "asyncio", "select", "selectors", "time", "random", "subprocess", "secrets", "signal", "fcntl"}
-"""Modules that only `runtime` imports."""
+ON_THE_SYSTEM = ("runtime/", "controller/kernel/", "daemons/real/", "lab/real/", "vswitchd/", "programs/client/", "programs/services/")
+"""The only folders that import `RUNTIME_ONLY`."""
 SYSTEM = re.compile(
     r"(os|posix|shutil|tempfile|glob|mmap|ctypes|resource|platform|getpass|multiprocessing|urllib\.request|http\.client)(\..*)?"
     r"|pathlib(\.Path)?|(io\.)?open|input|sys\.std(in|out|err)|inspect\.getsource|(.*\.)?(uuid[14]|datetime\.(utc)?now|date(time)?\.today)"
 )
 """The other ways to files, clocks, random numbers and processes. `logging` is not one: a program decides where it writes."""
-AROUND_THE_MACHINES = ("runtime", "programs", "manual", "pytest_plugin")
-"""The packages that may use `SYSTEM`; so may a package's `__main__`, and these modules:"""
+AROUND_THE_MACHINES = (*ON_THE_SYSTEM, "programs/", "manual/", "pytest_plugin.py")
+"""The folders that may use `SYSTEM` and import each other; so may a package's `__main__`, and these modules:"""
 USES_OF_THE_SYSTEM = {
     "pyovn/cli/ctl/session.py": "the time of day, for log lines and the times that `--wait` measures",
     "pyovn/cli/ctl/vlog.py": "the host's name and the process id, for log lines",
@@ -137,13 +137,20 @@ def check_sizes(path: Path, tree: ast.Module, text: str) -> Iterator[str]:
             yield f"{where}: {len(positional)} positional parameters"
 
 
+def is_within(name: str, folders: tuple[str, ...]) -> bool:
+    return name.startswith(tuple(f"pyovn/{folder}" for folder in folders))
+
+
 def check_imports(path: Path, tree: ast.Module) -> Iterator[str]:
     here = package_of(".".join(path.relative_to(ROOT).with_suffix("").parts))
     if name_of(path) == "pyovn/lab/__main__.py":
         here = "programs"  # `python -m pyovn.lab` is a command, and nothing imports it.
     for module in imports(tree):
-        if module.split(".")[0] in RUNTIME_ONLY and here != "runtime":
-            yield f"imports {module}, which only runtime does"
+        if module.split(".")[0] in RUNTIME_ONLY and not is_within(name_of(path), ON_THE_SYSTEM):
+            yield f"imports {module}, which machines must not"
+        is_machine = here != "programs" and not is_within(name_of(path), (*AROUND_THE_MACHINES, "forwards/"))
+        if is_machine and is_within(f"{module.replace('.', '/')}/", AROUND_THE_MACHINES):
+            yield f"imports {module}, which uses the operating system"
         there = package_of(module)
         if there and there in LEVEL and here in LEVEL and there != here:
             if LEVEL[there] >= LEVEL[here]:
@@ -173,7 +180,7 @@ def test_a_use_of_the_system_is_seen(line: str) -> None:
 
 
 def test_only_the_listed_modules_use_the_system() -> None:
-    inner = (path for path in SOURCES if path.relative_to(ROOT).parts[1].removesuffix(".py") not in AROUND_THE_MACHINES)
+    inner = (path for path in SOURCES if not is_within(name_of(path), AROUND_THE_MACHINES))
     found = {name_of(path): uses for path in inner if path.stem != "__main__" and (uses := uses_of_the_system(parsed(path)))}
     assert found.keys() == USES_OF_THE_SYSTEM.keys(), found
 

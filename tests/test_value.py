@@ -6,7 +6,7 @@ from types import ModuleType
 
 import pytest
 
-from pyovn import plain_value, value
+from pyovn.core import plain_value, value
 
 
 @pytest.fixture(params=[value, plain_value], ids=["msgspec", "plain"])

@@ -11,11 +11,11 @@ from pyovn.cli.client import CommandError, ServerError
 from pyovn.northd.northd import Northd
 from pyovn.northd.pipeline import Stage
 from pyovn.ovsdb.change import Change
-from pyovn.ovsdb.copy import Copy
-from pyovn.ovsdb.database import Database
-from pyovn.ovsdb.local import Local
+from pyovn.ovsdb.client.copy import Copy
+from pyovn.ovsdb.client.local import Local
+from pyovn.ovsdb.engine.database import Database
+from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.ovsdb.row import schema_of, tables_of
-from pyovn.ovsdb.wire import transact_json
 from pyovn.schemas import nb, sb
 
 if TYPE_CHECKING:

@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING
 
 from pyovn.cli.copies import compiler_beside, selected
 from pyovn.cli.row_changes import row_title, row_values
+from pyovn.core.printable import printable
 from pyovn.northd.flow_rows import HOLDERS, FlowRows
-from pyovn.printable import printable
 from pyovn.schemas import sb
 
 if TYPE_CHECKING:
     from pyovn.cli.client import Client
 
-MOST_SHOWN = 10
+MAX_SHOWN = 10
 
 
 class RowsBehind:
@@ -31,8 +31,8 @@ class RowsBehind:
         rows = [row for flow in flows if isinstance(flow, sb.LogicalFlow) for row in self._rows.behind(flow, datapath)]
         if not rows:
             yield "no northbound row was found: ovn-northd is behind, or makes this flow differently"
-        for row in sorted(rows, key=row_title)[:MOST_SHOWN]:
+        for row in sorted(rows, key=row_title)[:MAX_SHOWN]:
             yield f"for {row_title(row)}" + (f": {row_values(row)}" if type(row) in HOLDERS else "")
-            yield from (f"  to remove it: {printable(command)}" for command in islice(self._rows.removals(row), MOST_SHOWN))
-        if len(rows) > MOST_SHOWN:
-            yield f"and for {len(rows) - MOST_SHOWN} more rows"
+            yield from (f"  to remove it: {printable(command)}" for command in islice(self._rows.removals(row), MAX_SHOWN))
+        if len(rows) > MAX_SHOWN:
+            yield f"and for {len(rows) - MAX_SHOWN} more rows"

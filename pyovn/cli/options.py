@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.value import Value
+from pyovn.core.value import Value
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -7,11 +7,11 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from datetime import UTC, datetime
 from typing import Any
 
-from pyovn.ovsdb.difference import diff_type
+from pyovn.ovsdb.data.difference import diff_type
+from pyovn.ovsdb.data.schema import DatabaseSchema, TableSchema
+from pyovn.ovsdb.data.schema_json import schema_from_json
+from pyovn.ovsdb.data.value import format_text, from_json
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.schema import DatabaseSchema, TableSchema
-from pyovn.ovsdb.schema_json import schema_from_json
-from pyovn.ovsdb.value import format_text, from_json
 
 SECONDS_UNTIL = 2**31
 """A `_date` below this is in seconds, as in old files; otherwise in milliseconds."""

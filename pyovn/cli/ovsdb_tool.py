@@ -14,12 +14,19 @@ from typing import Any, TextIO
 from pyovn import forward
 from pyovn.cli.options import LOGGING, Option
 from pyovn.cli.ovsdb_log import cluster_log_lines, log_lines
-from pyovn.ovsdb.atom import IDENTIFIER, UUID, syntax_error
-from pyovn.ovsdb.atom import compact as compact_json
-from pyovn.ovsdb.cluster_file import check_address, create_cluster, database_in, join_cluster, read_header, standalone_file
-from pyovn.ovsdb.cluster_log import ClusterLog, cluster_records, contradictions
-from pyovn.ovsdb.database import Database
-from pyovn.ovsdb.database_file import (
+from pyovn.ovsdb.data.atom import IDENTIFIER, UUID, syntax_error
+from pyovn.ovsdb.data.atom import compact as compact_json
+from pyovn.ovsdb.data.schema import DatabaseSchema, canonical
+from pyovn.ovsdb.data.schema_json import VERSION, schema_from_json
+from pyovn.ovsdb.engine.database import Database
+from pyovn.ovsdb.engine.transaction import Transaction
+from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.operation import Operation
+from pyovn.ovsdb.protocol.wire import operation_from_json, outcome_to_json
+from pyovn.ovsdb.serving.rbac import Actor, check_allowed
+from pyovn.ovsdb.storage.cluster_file import check_address, create_cluster, database_in, join_cluster, read_header, standalone_file
+from pyovn.ovsdb.storage.cluster_log import ClusterLog, cluster_records, contradictions
+from pyovn.ovsdb.storage.database_file import (
     World,
     converted,
     create_file,
@@ -31,19 +38,12 @@ from pyovn.ovsdb.database_file import (
     write_new,
     write_over,
 )
-from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.log import CLUSTER_MAGIC, MAGIC, decode, records
-from pyovn.ovsdb.operation import Operation
-from pyovn.ovsdb.rbac import Actor, check_allowed
-from pyovn.ovsdb.record import snapshot
-from pyovn.ovsdb.schema import DatabaseSchema, canonical
-from pyovn.ovsdb.schema_json import VERSION, schema_from_json
-from pyovn.ovsdb.transaction import Transaction
-from pyovn.ovsdb.wire import operation_from_json, outcome_to_json
+from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, MAGIC, decode, records
+from pyovn.ovsdb.storage.record import snapshot
 
 log = logging.getLogger("ovsdb_tool")
 
-LEAST_ELECTION_MS, MOST_ELECTION_MS = 100, 600_000
+MIN_ELECTION_MS, MAX_ELECTION_MS = 100, 600_000
 
 PROGRAM = "ovsdb-tool"
 RELEASE = "3.7.0"
@@ -254,8 +254,8 @@ def create_first(invocation: Invocation, operands: Sequence[str]) -> int:
     election_ms = 0
     if invocation.election_timer:
         election_ms = int(invocation.election_timer) if invocation.election_timer.isdecimal() else 0
-        if not LEAST_ELECTION_MS <= election_ms <= MOST_ELECTION_MS:
-            range_ = f"between {LEAST_ELECTION_MS} and {MOST_ELECTION_MS}"
+        if not MIN_ELECTION_MS <= election_ms <= MAX_ELECTION_MS:
+            range_ = f"between {MIN_ELECTION_MS} and {MAX_ELECTION_MS}"
             raise OvsdbError("ovsdb error", f"election timer must be {range_}, in msec.")
     data = _schema_and_rows(invocation, contents)
     check_address(address)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from pyovn.core.printable import printable
 from pyovn.ovsdb.change import Change, changed_columns
+from pyovn.ovsdb.data.text import format_text
 from pyovn.ovsdb.row import Table, defaults_of, table_schema
-from pyovn.ovsdb.text import format_text
-from pyovn.printable import printable
 
 
 def row_title(row: Table) -> str:

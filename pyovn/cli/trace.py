@@ -140,7 +140,7 @@ def make_request(line: Line, words: Line) -> Request:
 
 def select_through(client: Client, database: str = DATABASE) -> Select:
     """Read rows by `select` operations: the server finds them, so only the needed rows are sent."""
-    from pyovn.ovsdb.plain import plain
+    from pyovn.ovsdb.data.plain import plain
 
     def select(table: str, where: Sequence[list[Any]], columns: Sequence[str]) -> list[Row]:
         operation = {"op": "select", "table": table, "where": list(where), "columns": list(columns)}

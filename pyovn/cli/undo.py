@@ -11,15 +11,15 @@ from typing import TYPE_CHECKING
 from pyovn.cli.client import CommandError, Target
 from pyovn.cli.options import TLS, Option, Options
 from pyovn.cli.row_changes import change_lines, change_title, row_title
+from pyovn.core.printable import printable
 from pyovn.northd.corrections import STATUS_COLUMNS
 from pyovn.ovsdb.change import Change, changed_columns
-from pyovn.ovsdb.database import Committed, Database
-from pyovn.ovsdb.log import Contents
+from pyovn.ovsdb.engine.database import Committed, Database
 from pyovn.ovsdb.operation import Comment, Commit, Operation, Wait, by_uuid
+from pyovn.ovsdb.protocol.wire import operations_to_json
 from pyovn.ovsdb.row import Table, replaced
-from pyovn.ovsdb.undo import PastCommit, UndoConflict, guarded_operations, past_commits, reverted
-from pyovn.ovsdb.wire import operations_to_json
-from pyovn.printable import printable
+from pyovn.ovsdb.storage.log import Contents
+from pyovn.ovsdb.storage.undo import PastCommit, UndoConflict, guarded_operations, past_commits, reverted
 
 if TYPE_CHECKING:
     from pyovn.cli.client import Client, Connect

@@ -12,7 +12,7 @@ from functools import partial
 from typing import NamedTuple
 
 from pyovn.cli.options import Option
-from pyovn.management import Commands
+from pyovn.core.management import Commands
 
 log = logging.getLogger("main")
 
@@ -113,7 +113,9 @@ def offer_without_effect(commands: Commands, program: str) -> None:
         name, *arguments = usage.split()
         if not name.startswith("--"):
             count = len(arguments)
-            commands.register(name, partial(_nothing, name, reason), usage=" ".join((*arguments, "(no effect)")), least=count, most=count)
+            commands.register(
+                name, partial(_nothing, name, reason), usage=" ".join((*arguments, "(no effect)")), min_args=count, max_args=count
+            )
 
 
 def _nothing(name: str, reason: str, _words: list[str]) -> str:

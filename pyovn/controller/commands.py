@@ -8,12 +8,12 @@ from functools import partial
 
 from pyovn.controller import dumps
 from pyovn.controller.controller import Controller
-from pyovn.controller.desired import every_flow
 from pyovn.controller.evpn import dumps as evpn_dumps
-from pyovn.controller.host import is_on
+from pyovn.controller.host.settings import is_on
+from pyovn.controller.ofctrl.desired import every_flow
+from pyovn.core.management import CommandError, Commands
+from pyovn.core.number import whole_number
 from pyovn.logical.actions.groups import group_text
-from pyovn.management import CommandError, Commands
-from pyovn.number import whole_number
 from pyovn.query import Engine
 from pyovn.schemas.vswitch_settings import HostIds
 
@@ -37,7 +37,7 @@ DUMPS: dict[str, Callable[[Engine], str]] = {
 def register(commands: Commands, machine: Controller, is_connected: Callable[[], bool], stop: Callable[[], None]) -> None:
     """Register all commands; `stop` ends the program."""
     offer = commands.register
-    offer("exit", lambda words: _exit(machine, stop, words), usage="[--restart]", most=1)
+    offer("exit", lambda words: _exit(machine, stop, words), usage="[--restart]", max_args=1)
     offer("connection-status", lambda _: "connected\n" if is_connected() else "not connected\n")
     offer("ct-zone-list", lambda _: "".join(f"{name} {zone}\n" for name, zone in machine.zones.of.items()))
     offer("group-table-list", lambda _: _numbers({group_text(spec): number for spec, number in machine.allocators.groups.of.items()}))
@@ -47,7 +47,7 @@ def register(commands: Commands, machine: Controller, is_connected: Callable[[],
     offer("debug/pause", lambda _: _pause(machine, True))
     offer("debug/resume", lambda _: _pause(machine, False))
     offer("debug/status", lambda _: "paused\n" if machine.paused else "running\n")
-    offer("debug/delay-nb-cfg-report", lambda words: _delay(machine, words), usage="SECONDS", least=1, most=1)
+    offer("debug/delay-nb-cfg-report", lambda words: _delay(machine, words), usage="SECONDS", min_args=1, max_args=1)
     for name, dump in DUMPS.items():
         offer(name, partial(_dump, machine, dump))
     offer("debug/dump-lflow-conj-ids", lambda _: dumps.conjunctions(machine.db, every_flow(machine.switch.desired)))

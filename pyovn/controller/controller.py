@@ -12,46 +12,46 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from itertools import chain
 
-from pyovn.controller.additional import companion_operations
-from pyovn.controller.binding import CLAIMED, UNBOUND, UNMARKED, Binding, Marked, binding_operation
-from pyovn.controller.bridge import SECURE, bridge_operations, release_index
-from pyovn.controller.chassis import acknowledge, chassis_operations, chassis_ref, farewell, private_ref, set_keys
-from pyovn.controller.claims import Claims
-from pyovn.controller.conntrack import BY_NEXT_HOP, LET_THROUGH, USERS, CtZones, limit_operations
-from pyovn.controller.desired import put_last
-from pyovn.controller.encaps import HELD, TUNNEL_CHANGES, tunnel_operations
-from pyovn.controller.encaps import MISSING as MISSING_TUNNELS
+from pyovn.controller.binding.additional import companion_operations
+from pyovn.controller.binding.claims import Claims
+from pyovn.controller.binding.ha import bfd_operations
+from pyovn.controller.binding.ports import CLAIMED, UNBOUND, UNMARKED, Binding, Marked, binding_operation
+from pyovn.controller.binding.progress import Progress
+from pyovn.controller.binding.unbound import DEAD_ENDS, leads_nowhere
 from pyovn.controller.evpn.tunnels import evpn_tunnel_operations, held_tunnels
 from pyovn.controller.evpn.vteps import PortKeys
 from pyovn.controller.facts import ALLOCATORS, HOST_DATABASE, PROCESS, Allocators, Fact, HostDatabase, Process
-from pyovn.controller.flow_tables import flow_table_operations, most_prefixes
-from pyovn.controller.groups import METERS, group_mod, meter_mod
-from pyovn.controller.ha import bfd_operations
-from pyovn.controller.host import bridge_name, chassis_name, integration_bridge, open_vswitch
-from pyovn.controller.installed import Switch
-from pyovn.controller.interest import Interest
-from pyovn.controller.interfaces import TUNNEL_PORTS, UNNUMBERED
-from pyovn.controller.mirrors import mirror_operations
-from pyovn.controller.names import PORTS_BY_KEY
+from pyovn.controller.host.bridge import SECURE, bridge_operations, release_index
+from pyovn.controller.host.chassis import acknowledge, chassis_operations, chassis_ref, cleanup_operations, private_ref, set_keys
+from pyovn.controller.host.ct_zones import BY_NEXT_HOP, LET_THROUGH, USERS, CtZones, limit_operations
+from pyovn.controller.host.encaps import HELD, TUNNEL_CHANGES, tunnel_operations
+from pyovn.controller.host.encaps import MISSING as MISSING_TUNNELS
+from pyovn.controller.host.flow_tables import flow_table_operations, most_prefixes
+from pyovn.controller.host.interfaces import TUNNEL_PORTS, UNNUMBERED
+from pyovn.controller.host.mirrors import mirror_operations
+from pyovn.controller.host.patch import MISSING as MISSING_PATCHES
+from pyovn.controller.host.patch import patch_operations
+from pyovn.controller.host.qos import qos_operations
+from pyovn.controller.host.settings import bridge_name, chassis_name, integration_bridge, open_vswitch
+from pyovn.controller.lflow.groups import METERS, group_mod, meter_mod
+from pyovn.controller.lflow.names import PORTS_BY_KEY
+from pyovn.controller.lflow.numbers import take_back
+from pyovn.controller.monitor_conditions import MonitorConditions
 from pyovn.controller.network import foreign_version, is_enabled
-from pyovn.controller.numbers import take_back
-from pyovn.controller.patch import MISSING as MISSING_PATCHES
-from pyovn.controller.patch import patch_operations
+from pyovn.controller.ofctrl.desired import put_last
+from pyovn.controller.ofctrl.installed import Switch
+from pyovn.controller.pinctrl.dispatch import Dispatcher
+from pyovn.controller.pinctrl.garp import ANNOUNCED
 from pyovn.controller.problems import PROBLEMS, complain, problem_operations
-from pyovn.controller.progress import Progress
-from pyovn.controller.qos import qos_operations
 from pyovn.controller.routing import route_operations
 from pyovn.controller.rules import take_some_rules
-from pyovn.controller.services.announce import ANNOUNCED
-from pyovn.controller.services.desk import Desk
-from pyovn.controller.unbound import DEAD_ENDS, leads_nowhere
+from pyovn.core.failure import LeftOut
+from pyovn.core.machine import NEVER
 from pyovn.edits.writer import OPERATIONS, Unit, Writer
-from pyovn.failure import LeftOut
-from pyovn.machine import NEVER
 from pyovn.openflow.connection import Channel
 from pyovn.ovsdb.change import Change
+from pyovn.ovsdb.data.schema import DatabaseSchema
 from pyovn.ovsdb.operation import Mutate, Mutation, Operation, by_uuid
-from pyovn.ovsdb.schema import DatabaseSchema
 from pyovn.ovsdb.store import Store
 from pyovn.query import Engine
 from pyovn.query.declared import Declared
@@ -62,7 +62,7 @@ from pyovn.schemas.vswitch_settings import BridgeIds, InterfaceIds
 log = logging.getLogger("main")
 binding_log = logging.getLogger("binding")
 
-MOST_ROUNDS = 100
+MAX_ROUNDS = 100
 """How often a tick repeats because of changes from its own transactions."""
 
 UNITS_A_TURN = 100
@@ -92,8 +92,8 @@ class Controller:
         self.wall_ms = wall_ms
         self.allocators = Allocators()
         self.switch = Switch(switch, partial(group_mod, self.allocators), partial(meter_mod, self.db, self.allocators))
-        self.desk = Desk(self.db)
-        self.interest = Interest(sb_store, process)
+        self.desk = Dispatcher(self.db)
+        self.interest = MonitorConditions(sb_store, process)
         self.zones = CtZones(self.db)
         self._vteps = PortKeys(self.db)
         self.paused = False
@@ -125,7 +125,7 @@ class Controller:
     def tick(self, now: float) -> None:
         """Process all changes."""
         self._now = now
-        for _ in range(MOST_ROUNDS):
+        for _ in range(MAX_ROUNDS):
             before = self.written
             self._round(now)
             # A database in this process replies at once, and there may be new changes.
@@ -443,7 +443,7 @@ class Controller:
             self.ovs.send([self._take_down()], self._now)
 
     def _farewell(self) -> list[Operation]:
-        return list(farewell(self.db))
+        return list(cleanup_operations(self.db))
 
     def _take_down(self) -> list[Operation]:
         """Remove the tunnels and their index. Patch ports stay, because physical networks do not depend on the agent."""

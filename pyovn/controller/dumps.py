@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from pyovn.controller.addresses import ip_number
-from pyovn.controller.host import chassis_name
-from pyovn.controller.interfaces import INTERFACES, interface_of
-from pyovn.controller.local_datapaths import datapath_key, datapath_name, is_local, local_datapaths, peer_of, port_ref
-from pyovn.controller.names import concerns, is_switch
+from pyovn.controller.binding.local_datapaths import datapath_key, datapath_name, is_local, local_datapaths, peer_of, port_ref
+from pyovn.controller.host.interfaces import INTERFACES, interface_of
+from pyovn.controller.host.settings import chassis_name
+from pyovn.controller.lflow.names import concerns, is_switch
 from pyovn.controller.rule import Rule, cookie_of
 from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from pyovn.controller.numbers import Numbers
+from pyovn.controller.lflow.numbers import Numbers
 from pyovn.logical.actions.environment import GroupSpec
 from pyovn.query import Engine
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from pyovn.controller.interfaces import interface_of, ofport
-from pyovn.controller.names import scope_of
+from pyovn.controller.host.interfaces import interface_of, ofport
+from pyovn.controller.lflow.names import scope_of
 from pyovn.controller.rule import resubmit
 from pyovn.controller.tables import OFTable
 from pyovn.logical.lexer import LogicalError

@@ -10,15 +10,15 @@ from collections.abc import Hashable, Iterator
 from enum import IntEnum
 from typing import NamedTuple
 
-from pyovn.controller.address_sets import SET_NAMES
-from pyovn.controller.binding import PINNED, VIF, is_here
-from pyovn.controller.chassis import chassis_ref
+from pyovn.controller.binding.local_datapaths import LOCAL, datapath_key, is_local, is_peered, local_members, port_ref
+from pyovn.controller.binding.ports import PINNED, VIF, is_here
 from pyovn.controller.facts import Process
-from pyovn.controller.host import chassis_name
-from pyovn.controller.interfaces import INTERFACES
-from pyovn.controller.local_datapaths import LOCAL, datapath_key, is_local, is_peered, local_members, port_ref
-from pyovn.controller.names import PORT_GROUP_NAMES
-from pyovn.controller.variables import expanded
+from pyovn.controller.host.chassis import chassis_ref
+from pyovn.controller.host.interfaces import INTERFACES
+from pyovn.controller.host.settings import chassis_name
+from pyovn.controller.lflow.address_sets import SET_NAMES
+from pyovn.controller.lflow.names import PORT_GROUP_NAMES
+from pyovn.controller.lflow.variables import expanded
 from pyovn.ovsdb.row import Table, tables_of
 from pyovn.query import Engine, each, some
 from pyovn.schemas import sb

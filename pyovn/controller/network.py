@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.controller.host import is_on
+from pyovn.controller.host.settings import is_on
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.query import Engine, index, query
 from pyovn.schemas import sb

@@ -7,15 +7,18 @@ from collections.abc import Iterator
 from shlex import quote
 from typing import NamedTuple
 
-from pyovn.controller.binding import VIF, is_here
-from pyovn.controller.chassis import chassis_ref, holder_of, own_encapsulations, private_ref, set_keys
-from pyovn.controller.encaps import common_type, is_neighbor
+from pyovn.controller.binding.ha import UNHEARD, sessions_of
+from pyovn.controller.binding.local_datapaths import datapath_name, is_local, port_ref
+from pyovn.controller.binding.ports import VIF, is_here
 from pyovn.controller.evpn.switches import SWITCHES, config_of, local_address, parse_local_address
 from pyovn.controller.evpn.tunnels import udp_port
 from pyovn.controller.evpn.vteps import UDP_PORTS, Vtep
 from pyovn.controller.facts import IPSEC_MONITOR, Contested, IpsecMonitor
-from pyovn.controller.ha import UNHEARD, sessions_of
-from pyovn.controller.host import (
+from pyovn.controller.host.chassis import chassis_ref, holder_of, own_encapsulations, private_ref, set_keys
+from pyovn.controller.host.encaps import common_type, is_neighbor
+from pyovn.controller.host.interfaces import interface_of, wanted_version
+from pyovn.controller.host.patch import KEYS, bridge_of
+from pyovn.controller.host.settings import (
     SETTINGS,
     TUNNEL_TYPES,
     bridge_mappings,
@@ -26,10 +29,7 @@ from pyovn.controller.host import (
     setting,
     shares_tunnels,
 )
-from pyovn.controller.interfaces import interface_of, wanted_version
-from pyovn.controller.local_datapaths import datapath_name, is_local, port_ref
 from pyovn.controller.network import foreign_version, is_encrypted
-from pyovn.controller.patch import KEYS, bridge_of
 from pyovn.controller.routing import PARTS, is_contested
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.ovsdb.operation import Mutate, Mutation, Operation, by_uuid

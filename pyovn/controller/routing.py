@@ -11,12 +11,12 @@ from collections.abc import Iterator
 from ipaddress import ip_address, ip_network
 from typing import NamedTuple
 
-from pyovn.controller.binding import is_here
-from pyovn.controller.chassis import chassis_ref
-from pyovn.controller.host import is_true, setting
-from pyovn.controller.interfaces import interface_of
-from pyovn.controller.local_datapaths import gateway_of, is_local, peer_of, port_ref
-from pyovn.number import whole_number
+from pyovn.controller.binding.local_datapaths import gateway_of, is_local, peer_of, port_ref
+from pyovn.controller.binding.ports import is_here
+from pyovn.controller.host.chassis import chassis_ref
+from pyovn.controller.host.interfaces import interface_of
+from pyovn.controller.host.settings import is_true, setting
+from pyovn.core.number import whole_number
 from pyovn.ovsdb.operation import Delete, Insert, Operation, by_uuid
 from pyovn.query import Engine, each, index, query, some
 from pyovn.schemas import sb, vswitch
@@ -47,7 +47,7 @@ class Table(NamedTuple):
     routes: tuple[Route, ...]
 
 
-class Heard(NamedTuple):
+class KernelRoute(NamedTuple):
     """A route that another program has added to a table, with its device."""
 
     prefix: str
@@ -58,7 +58,7 @@ class Heard(NamedTuple):
 class KernelTable(NamedTuple):
     """The routes of other programs in a table; a fact, whose reference is the table's number."""
 
-    routes: tuple[Heard, ...]
+    routes: tuple[KernelRoute, ...]
 
 
 class Speaker(NamedTuple):

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from functools import cache, lru_cache
 
+from pyovn.core.value import Value
 from pyovn.openflow import action
 from pyovn.openflow.action import Action, Actions
 from pyovn.openflow.fields import FIELDS, Subfield, whole
 from pyovn.openflow.match import Match
-from pyovn.value import Value
 
 
 class Rule(Value, frozen=True, gc=False):

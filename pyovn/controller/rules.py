@@ -7,16 +7,16 @@ from collections.abc import Iterator
 from pyovn.controller.evpn.flows import broadcast_rules, ip_rules, mac_rules, vtep_rules
 from pyovn.controller.evpn.vteps import IPS, MACS, REACHABLE, VTEPS
 from pyovn.controller.facts import Process
-from pyovn.controller.interfaces import TUNNEL_PORTS
-from pyovn.controller.logical_flows import GROUPED, ITEMS, OF_MEMBERS, OWN, item_rules, own_rules
+from pyovn.controller.host.interfaces import TUNNEL_PORTS
+from pyovn.controller.lflow.logical_flows import GROUPED, ITEMS, OF_MEMBERS, OWN, item_rules, own_rules
 from pyovn.controller.physical.activation import SHARED, activation_rules
 from pyovn.controller.physical.chassis_mac import chassis_mac_rules, other_chassis_rules
 from pyovn.controller.physical.fixed import fixed_rules
-from pyovn.controller.physical.functions import FUNCTIONS, function_rules
 from pyovn.controller.physical.hairpin import hairpin_rules
 from pyovn.controller.physical.multicast import multicast_rules
 from pyovn.controller.physical.multichassis import ON_SEVERAL, multichassis_rules
 from pyovn.controller.physical.neighbors import fdb_rules, mac_binding_rules, static_mac_binding_rules
+from pyovn.controller.physical.network_functions import FUNCTIONS, function_rules
 from pyovn.controller.physical.port_security import port_security_rules
 from pyovn.controller.physical.ports import port_rules
 from pyovn.controller.physical.tunnels import arrival_rules

@@ -7,21 +7,21 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from dataclasses import replace as with_fields
 
+from pyovn.core.machine import NEVER
+from pyovn.core.transport import Transport
 from pyovn.daemons.endpoints import Endpoints
 from pyovn.daemons.link import Link, remotes_of
-from pyovn.daemons.transport import Transport
-from pyovn.machine import NEVER
 from pyovn.ovsdb.bulk import LARGE
-from pyovn.ovsdb.configuration import CLUSTERED, RELAY, Configuration, DatabaseConfig
-from pyovn.ovsdb.database import Database
-from pyovn.ovsdb.database_file import DatabaseFile, World, create_file, open_file
+from pyovn.ovsdb.data.schema import DatabaseSchema, canonical
+from pyovn.ovsdb.data.schema_json import schema_from_json
+from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.remotes import PLAIN, RemoteOptions, RemoteSpecError, check_spec, first_text
 from pyovn.ovsdb.row import schema_of, tables_of
-from pyovn.ovsdb.schema import DatabaseSchema, canonical
-from pyovn.ovsdb.schema_json import schema_from_json
-from pyovn.ovsdb.server import Server
-from pyovn.ovsdb.source import Backup, Relay, Source
+from pyovn.ovsdb.serving.configuration import CLUSTERED, RELAY, Configuration, DatabaseConfig
+from pyovn.ovsdb.serving.remotes import PLAIN, RemoteOptions, RemoteSpecError, check_spec, first_text
+from pyovn.ovsdb.serving.server import Server
+from pyovn.ovsdb.serving.source import Backup, Relay, Source
+from pyovn.ovsdb.storage.database_file import DatabaseFile, World, create_file, open_file
 from pyovn.schemas import server as server_schema
 
 log = logging.getLogger("ovsdb_server")

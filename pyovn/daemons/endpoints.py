@@ -8,15 +8,15 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from dataclasses import replace as with_fields
 
+from pyovn.core.machine import NEVER
+from pyovn.core.remote import RemoteError, is_passive
+from pyovn.core.transport import ByteStream, StreamListener, Transport
 from pyovn.daemons.link import Service, listen_on
-from pyovn.daemons.remote import RemoteError, is_passive
-from pyovn.daemons.transport import ByteStream, StreamListener, Transport
-from pyovn.machine import NEVER
-from pyovn.ovsdb.database import Database
-from pyovn.ovsdb.reconnect import MAX_BACKOFF_S, Action, Reconnect, State
-from pyovn.ovsdb.remotes import RemoteOptions, databases_of, status_updates, wanted_remotes
-from pyovn.ovsdb.server import Server, default_probe_interval_s
-from pyovn.ovsdb.session import Session
+from pyovn.ovsdb.engine.database import Database
+from pyovn.ovsdb.protocol.reconnect import MAX_BACKOFF_S, Action, Reconnect, State
+from pyovn.ovsdb.serving.remotes import RemoteOptions, databases_of, status_updates, wanted_remotes
+from pyovn.ovsdb.serving.server import Server, default_probe_interval_s
+from pyovn.ovsdb.serving.session import Session
 
 log = logging.getLogger("ovsdb_jsonrpc_server")
 

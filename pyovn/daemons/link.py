@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any, Protocol
 
-from pyovn.daemons.paths import in_folder
-from pyovn.daemons.remote import Remote, RemoteError, parse_remote
-from pyovn.daemons.transport import ByteStream, StreamListener, Transport
-from pyovn.machine import Close, Closed, Machine, Open, Opened, Progress, Reading, Slow
-from pyovn.ovsdb.reconnect import shuffled
+from pyovn.core.machine import Close, Closed, Machine, Open, Opened, Progress, Reading, Slow
+from pyovn.core.paths import in_folder
+from pyovn.core.remote import Remote, RemoteError, parse_remote
+from pyovn.core.transport import ByteStream, StreamListener, Transport
+from pyovn.ovsdb.protocol.reconnect import shuffled
 
 
 class Link:

@@ -10,18 +10,18 @@ from pyovn.controller.commands import register
 from pyovn.controller.controller import Controller
 from pyovn.controller.facts import IPSEC_MONITOR, IpsecMonitor
 from pyovn.controller.facts import Process as Facts
-from pyovn.controller.host import bridge_name, integration_bridge, setting
+from pyovn.controller.host.settings import bridge_name, integration_bridge, setting
 from pyovn.controller.injection import injected
 from pyovn.controller.network import is_encrypted
+from pyovn.core.machine import NEVER
+from pyovn.core.management import CommandError
+from pyovn.core.tls_settings import TlsSettings
 from pyovn.daemons.process import DaemonProcess, SwitchSession
 from pyovn.daemons.standby import offer_cluster_reset, offer_left_out
-from pyovn.daemons.tls_settings import TlsSettings
 from pyovn.logical.lexer import LogicalError
 from pyovn.logical.version import INTERNAL_VERSION
-from pyovn.machine import NEVER
-from pyovn.management import CommandError
-from pyovn.ovsdb.copy import Interest
-from pyovn.ovsdb.replica import Replica
+from pyovn.ovsdb.client.copy import Interest
+from pyovn.ovsdb.client.replica import Replica
 from pyovn.packet.ethernet import mac_text
 from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch
@@ -130,7 +130,7 @@ def setup(process: DaemonProcess) -> Controller:
     register(process.commands, machine, lambda: southbound.connected, process.exit)
     offer_cluster_reset(process.commands, {"sb": southbound})
     offer_left_out(process.commands, lambda: (*machine.sb.left_out, *machine.ovs.left_out))
-    process.commands.register("inject-pkt", lambda words: _inject(machine, words[0]), least=1, most=1, usage="MICROFLOW")
+    process.commands.register("inject-pkt", lambda words: _inject(machine, words[0]), min_args=1, max_args=1, usage="MICROFLOW")
     offer_observe(process, machine)
     return machine
 
@@ -144,7 +144,7 @@ def offer_observe(process: DaemonProcess, machine: Controller) -> None:
 
         return reply(machine.db, flows, words[0])
 
-    process.commands.register("pyovn/observe", answer, least=1, most=1, usage="REQUEST")
+    process.commands.register("pyovn/observe", answer, min_args=1, max_args=1, usage="REQUEST")
 
 
 def overriding_name(process: DaemonProcess) -> str:

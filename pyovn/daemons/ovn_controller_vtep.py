@@ -7,12 +7,12 @@ from collections.abc import Sequence
 from functools import partial
 
 from pyovn.cli.options import Option
-from pyovn.daemons.paths import default_ovs_db, default_sb_db
+from pyovn.core.paths import default_ovs_db, default_sb_db
 from pyovn.daemons.process import DaemonProcess
 from pyovn.daemons.standby import connection, offer_cluster_reset, offer_left_out
 from pyovn.logical.version import INTERNAL_VERSION
-from pyovn.ovsdb.copy import EVERYTHING
-from pyovn.ovsdb.replica import Replica
+from pyovn.ovsdb.client.copy import EVERYTHING
+from pyovn.ovsdb.client.replica import Replica
 from pyovn.schemas import sb, vtep
 from pyovn.vtep.gateway import TABLES, Gateway
 

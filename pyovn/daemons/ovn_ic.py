@@ -8,14 +8,14 @@ from collections.abc import Callable, Mapping, Sequence
 from types import ModuleType
 
 from pyovn.cli.options import Option
-from pyovn.daemons.paths import default_ic_nb_db, default_ic_sb_db, default_nb_db, default_sb_db
+from pyovn.core.paths import default_ic_nb_db, default_ic_sb_db, default_nb_db, default_sb_db
 from pyovn.daemons.process import DaemonProcess
 from pyovn.daemons.standby import follow_lock, offer_left_out, offer_standby
 from pyovn.interconnect.contents import TABLES
 from pyovn.interconnect.interconnect import LOCK, Interconnect
 from pyovn.interconnect.zone import probe_interval
-from pyovn.ovsdb.copy import EVERYTHING
-from pyovn.ovsdb.replica import Replica
+from pyovn.ovsdb.client.copy import EVERYTHING
+from pyovn.ovsdb.client.replica import Replica
 from pyovn.schemas import ic_nb, ic_sb, nb, sb
 
 OPTIONS = (

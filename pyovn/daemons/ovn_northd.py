@@ -6,17 +6,17 @@ import logging
 from collections.abc import Callable, Sequence
 
 from pyovn.cli.options import Option
-from pyovn.daemons.paths import default_nb_db, default_sb_db
+from pyovn.core.failure import LeftOut
+from pyovn.core.management import CommandError
+from pyovn.core.paths import default_nb_db, default_sb_db
 from pyovn.daemons.process import DaemonProcess
 from pyovn.daemons.standby import follow_lock, offer_left_out, offer_standby
-from pyovn.failure import LeftOut
 from pyovn.logical.version import INTERNAL_VERSION
-from pyovn.management import CommandError
 from pyovn.northd import chassis_features
 from pyovn.northd.global_options import global_option
 from pyovn.northd.northd import LOCK, Northd
 from pyovn.northd.statistics import Statistics
-from pyovn.ovsdb.replica import Replica
+from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.store import Store
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import GlobalOptions
@@ -94,7 +94,7 @@ def offer_why(process: DaemonProcess, machine: Northd, remotes: Sequence[str]) -
             return reply(machine.nb, machine.sb, remotes, words[0])
         return ""
 
-    process.commands.register("pyovn/why", answer, least=1, most=1, usage="REQUEST")
+    process.commands.register("pyovn/why", answer, min_args=1, max_args=1, usage="REQUEST")
 
 
 def drive(process: DaemonProcess, nb_store: Store, sb_store: Store, want_lock: Callable[[str | None], None]) -> Northd:
@@ -114,7 +114,7 @@ def register(process: DaemonProcess, machine: Northd, want_lock: Callable[[str |
     machine.on_round = statistics.close_round
     offer = process.commands.register
     offer_standby(process.commands, machine, LOCK, want_lock, {"nb": machine.nb, "sb": machine.sb})
-    offer("inc-engine/show-stats", lambda words: _show(statistics, words), most=2, usage="[NODE [COUNTER]]")
+    offer("inc-engine/show-stats", lambda words: _show(statistics, words), max_args=2, usage="[NODE [COUNTER]]")
     offer("inc-engine/clear-stats", lambda _: statistics.clear())
     offer("inc-engine/recompute", lambda _: _recompute(machine))
     offer("debug/chassis-features-list", lambda _: chassis_features.shown(machine.db))

@@ -6,11 +6,11 @@ import logging
 from collections.abc import Callable
 from functools import partial
 
-from pyovn.daemons.loop import Task
+from pyovn.core.failure import tell_left_out
+from pyovn.core.loop import Task
+from pyovn.core.machine import NEVER
+from pyovn.core.management import CommandError
 from pyovn.daemons.process import DaemonProcess
-from pyovn.failure import tell_left_out
-from pyovn.machine import NEVER
-from pyovn.management import CommandError
 from pyovn.schemas import vswitch
 from pyovn.vswitch.commands.command import Command, CommandRefused
 from pyovn.vswitch.commands.contents import COMMANDS
@@ -36,7 +36,7 @@ def setup(process: DaemonProcess, attach: Callable[[Switch], Task]) -> Switch:
     process.loop.add(Starting(process, switch))
     for command in COMMANDS:
         run = partial(_answer, process, switch, command)
-        process.commands.register(command.name, run, usage=command.usage, least=command.least, most=command.most)
+        process.commands.register(command.name, run, usage=command.usage, min_args=command.min_args, max_args=command.max_args)
     return switch
 
 

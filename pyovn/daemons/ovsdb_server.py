@@ -6,9 +6,9 @@ from pyovn.cli.options import Option
 from pyovn.daemons.dbserver import DatabaseServer, exists
 from pyovn.daemons.ovsdb_server_commands import Desk, RestartState, register
 from pyovn.daemons.process import DaemonProcess, ProgramError
-from pyovn.ovsdb.configuration import Configuration, DatabaseConfig, excluded_tables, relay_operand
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.remotes import PLAIN, RemoteSpecError
+from pyovn.ovsdb.serving.configuration import Configuration, DatabaseConfig, excluded_tables, relay_operand
+from pyovn.ovsdb.serving.remotes import PLAIN, RemoteSpecError
 
 OPTIONS = (
     Option("remote", "required", help="where clients are served, or db:DATABASE,TABLE,COLUMN for a column that says so"),

@@ -9,11 +9,14 @@ from dataclasses import asdict, dataclass, field
 from operator import attrgetter
 from typing import Any, Protocol
 
+from pyovn.core.management import REMOTE_ERRORS, CommandError, Commands, Later
 from pyovn.daemons.dbserver import DatabaseServer, Offer
 from pyovn.daemons.process import DaemonProcess
-from pyovn.management import REMOTE_ERRORS, CommandError, Commands, Later
-from pyovn.ovsdb.condition import ATTRIBUTE
-from pyovn.ovsdb.configuration import (
+from pyovn.ovsdb.data.condition import ATTRIBUTE
+from pyovn.ovsdb.engine.database import Committed
+from pyovn.ovsdb.engine.tabledata import TableData
+from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.serving.configuration import (
     ACTIVE_BACKUP,
     RELAY,
     Configuration,
@@ -23,10 +26,7 @@ from pyovn.ovsdb.configuration import (
     excluded_tables,
     parse_configuration,
 )
-from pyovn.ovsdb.database import Committed
-from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.remotes import RemoteOptions, RemoteSpecError
-from pyovn.ovsdb.tabledata import TableData
+from pyovn.ovsdb.serving.remotes import RemoteOptions, RemoteSpecError
 
 log = logging.getLogger("ovsdb_server")
 
@@ -343,12 +343,12 @@ def register(commands: Commands, desk: Desk) -> None:
     offer(REMOTE_ERRORS, desk.remote_errors)
     offer("ovsdb-server/list-dbs", desk.list_dbs)
     offer("ovsdb-server/reload", desk.reload_file)
-    offer("ovsdb-server/compact", desk.compact, usage="", most=1)
+    offer("ovsdb-server/compact", desk.compact, usage="", max_args=1)
     offer("ovsdb-server/reconnect", desk.reconnect)
     offer("ovsdb-server/sync-status", desk.sync_status)
-    offer("ovsdb-server/get-db-storage-status", desk.storage_status, usage="DB", least=1, most=1)
+    offer("ovsdb-server/get-db-storage-status", desk.storage_status, usage="DB", min_args=1, max_args=1)
     offer("ovsdb-server/disable-monitor-cond", desk.disable_conditions)
-    offer("ovsdb-server/tlog-set", desk.log_table, usage="DB:TABLE on|off", least=2, most=2)
+    offer("ovsdb-server/tlog-set", desk.log_table, usage="DB:TABLE on|off", min_args=2, max_args=2)
     offer("ovsdb-server/tlog-list", desk.list_logged)
     offer("ovsdb-server/perf-counters-show", lambda words: UNSUPPORTED_COUNTERS)
     offer("memory/show", desk.memory_usage)
@@ -356,17 +356,17 @@ def register(commands: Commands, desk: Desk) -> None:
 
 def _register_changes(commands: Commands, desk: Desk) -> None:
     offer = commands.register
-    offer("ovsdb-server/add-remote", desk.add_remote, usage="REMOTE", least=1, most=1)
-    offer("ovsdb-server/remove-remote", desk.remove_remote, usage="REMOTE", least=1, most=1)
-    offer("ovsdb-server/add-db", desk.add_db, usage="DB", least=1, most=1)
-    offer("ovsdb-server/remove-db", desk.remove_db, usage="DB", least=1, most=1)
-    offer("ovsdb-server/set-active-ovsdb-server", desk.set_active, least=1, most=1)
+    offer("ovsdb-server/add-remote", desk.add_remote, usage="REMOTE", min_args=1, max_args=1)
+    offer("ovsdb-server/remove-remote", desk.remove_remote, usage="REMOTE", min_args=1, max_args=1)
+    offer("ovsdb-server/add-db", desk.add_db, usage="DB", min_args=1, max_args=1)
+    offer("ovsdb-server/remove-db", desk.remove_db, usage="DB", min_args=1, max_args=1)
+    offer("ovsdb-server/set-active-ovsdb-server", desk.set_active, min_args=1, max_args=1)
     offer("ovsdb-server/get-active-ovsdb-server", desk.get_active)
     offer("ovsdb-server/connect-active-ovsdb-server", desk.connect_active)
     offer("ovsdb-server/disconnect-active-ovsdb-server", desk.disconnect_active)
-    offer("ovsdb-server/set-active-ovsdb-server-probe-interval", desk.set_active_probe, least=1, most=1)
-    offer("ovsdb-server/set-relay-source-probe-interval", desk.set_relay_probe, least=1, most=1)
-    offer("ovsdb-server/set-sync-exclude-tables", desk.set_excluded, least=1, most=1)
+    offer("ovsdb-server/set-active-ovsdb-server-probe-interval", desk.set_active_probe, min_args=1, max_args=1)
+    offer("ovsdb-server/set-relay-source-probe-interval", desk.set_relay_probe, min_args=1, max_args=1)
+    offer("ovsdb-server/set-sync-exclude-tables", desk.set_excluded, min_args=1, max_args=1)
     offer("ovsdb-server/get-sync-exclude-tables", desk.get_excluded)
 
 

@@ -10,15 +10,15 @@ from typing import Any, Protocol
 from pyovn.cli.options import Options
 from pyovn.cli.version import version_text
 from pyovn.cli.without_effect import offer_without_effect
+from pyovn.core.loop import Task, TaskLoop
+from pyovn.core.machine import Machine
+from pyovn.core.management import Commands
+from pyovn.core.paths import paths_of
+from pyovn.core.transport import Transport
 from pyovn.daemons.link import Link, remotes_of
-from pyovn.daemons.loop import Task, TaskLoop
-from pyovn.daemons.paths import paths_of
-from pyovn.daemons.transport import Transport
-from pyovn.machine import Machine
-from pyovn.management import Commands
 from pyovn.openflow.channel import Channel
-from pyovn.ovsdb.database_file import World
-from pyovn.ovsdb.replica import Replica
+from pyovn.ovsdb.client.replica import Replica
+from pyovn.ovsdb.storage.database_file import World
 
 
 class ProgramError(Exception):

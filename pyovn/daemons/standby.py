@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Protocol
 
-from pyovn.management import LEFT_OUT, Commands
-from pyovn.ovsdb.replica import Replica
+from pyovn.core.management import LEFT_OUT, Commands
+from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.store import Store
 
 

@@ -10,9 +10,9 @@ import logging
 from collections.abc import Collection, Mapping
 from typing import Any, NamedTuple
 
+from pyovn.core.machine import NEVER
 from pyovn.edits.values import Edit, New, Remove, operations
 from pyovn.edits.writer import Key, Units, Writer, subject
-from pyovn.machine import NEVER
 from pyovn.ovsdb.store import Store
 from pyovn.query import Each, Engine
 

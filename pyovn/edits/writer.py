@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from itertools import chain
 from typing import Generic, NamedTuple, TypeVar
 
-from pyovn.machine import NEVER
+from pyovn.core.machine import NEVER
 from pyovn.ovsdb.operation import Delete, Insert, Mutate, Operation, Update
 from pyovn.ovsdb.store import Pending, Store
 

@@ -20,24 +20,60 @@ MODULES = {
     "pyovn.cli.appctl": f"from pyovn.programs.ovs_appctl import main; from pyovn.programs.ovn_appctl import main as main_ovn{_RUN}",
     "pyovn.lab.tutorial": "from pyovn.forwards.tutorial import Played, Step, matches, parse, play",
     "pyovn.logical.actions.neighbours": "from pyovn.logical.actions.neighbors import *",
-    "pyovn.openflow.action_parse": f"from pyovn.openflow.action_text import parse_actions; {_CODEC} parse_action, split_list",
+    "pyovn.openflow.action_parse": f"from pyovn.openflow.text.action_text import parse_actions; {_CODEC} parse_action, split_list",
     "pyovn.openflow.commands": _MESSAGES,
     "pyovn.openflow.flow_codec": f"{_CODEC} counters_size, decode_counters, encode_counters, encode_flow_mod, encode_stats",
     "pyovn.openflow.flow_text": (
-        "from pyovn.openflow.message_text import format_duration;"
+        "from pyovn.openflow.text.message_text import format_duration;"
         "from pyovn.openflow.messages.flow_stats import format_flow_stats, format_rule"
     ),
     "pyovn.openflow.group_codec": f"{_CODEC} sized_entries",
     "pyovn.openflow.match10": f"{_CODEC} can_encode, decode_match10 as decode, encode_match10 as encode; SIZE = 40",
     "pyovn.openflow.packet_codec": f"{_CODEC} decode_packet_in2, encode_packet_in, encode_packet_in2",
-    "pyovn.openflow.port_codec": f"from pyovn.openflow.layout import narrow; {_CODEC} decode_ports, encode_port, encode_ports, wide",
+    "pyovn.openflow.port_codec": f"from pyovn.openflow.wire.layout import narrow; {_CODEC} decode_ports, encode_port, encode_ports, wide",
     "pyovn.openflow.session": f"{_MESSAGES}; from pyovn.openflow.message import Experimenter, Port",
     "pyovn.openflow.statistics": _MESSAGES,
-    "pyovn.runtime.blocking": "from pyovn.runtime.client.blocking import *",
-    "pyovn.runtime.lab_sockets": "from pyovn.runtime.lab.lab_sockets import *",
+    "pyovn.runtime.blocking": "from pyovn.programs.client.blocking import *",
+    "pyovn.runtime.lab_sockets": "from pyovn.lab.real.lab_sockets import *",
     "pyovn.runtime.netlink": "from pyovn.runtime.linux.netlink import *",
     "pyovn.ovsdb.declare": "from pyovn.ovsdb.row import *",
 }
+
+_INTO_FOLDERS = {
+    ("pyovn", "core"): "coverage failure machine management number plain_value printable value",
+    ("pyovn.ovsdb", "client"): "copy initial local replica",
+    ("pyovn.ovsdb", "data"): "atom batch condition difference members mutation plain schema schema_json text value",
+    ("pyovn.ovsdb", "engine"): "database history index insertions integrity lock tabledata transaction",
+    ("pyovn.ovsdb", "protocol"): "jsonrpc reconnect traffic undecoded wire",
+    (
+        "pyovn.ovsdb",
+        "serving",
+    ): "audience clauses configuration guards monitor rbac remotes request rights served server serverdb session source",
+    ("pyovn.ovsdb", "storage"): "cluster_file cluster_log database_file log record undo",
+    ("pyovn.openflow", "actions"): "field_actions instruction standard_actions",
+    ("pyovn.openflow", "text"): (
+        "action_text flow_colors flow_dump flow_formats flow_parse flush_text frame_text group_parse match_text message_text meter_parse "
+        "table_text tokens value_text wire_text"
+    ),
+    ("pyovn.openflow", "wire"): "error_numbers fixed_match layout oxm properties",
+    ("pyovn.programs", "client"): "appctl_complete",
+}
+MOVED = {
+    **{f"{top}.{name}": f"{top}.{folder}.{name}" for (top, folder), names in _INTO_FOLDERS.items() for name in names.split()},
+    "pyovn.logical.alike": "pyovn.logical.match_cache",
+    "pyovn.logical.stand_ins": "pyovn.logical.placeholders",
+    "pyovn.openflow.action_bits": "pyovn.openflow.actions.bitmap",
+    "pyovn.openflow.action_check": "pyovn.openflow.actions.check",
+    "pyovn.openflow.action_codec": "pyovn.openflow.actions.codec",
+    "pyovn.openflow.action_registry": "pyovn.openflow.actions.registry",
+    "pyovn.openflow.subfield_wire": "pyovn.openflow.wire.subfield",
+    "pyovn.ovsdb.agenda": "pyovn.core.timer_queue",
+    "pyovn.ovsdb.followed": "pyovn.ovsdb.serving.relay",
+    "pyovn.runtime.lab.lab_sockets": "pyovn.lab.real.lab_sockets",
+}
+"""Modules that have moved whole. The earlier name stands for the same module object."""
+MODULES |= {old: f"import sys, {new} as moved; sys.modules[__name__] = moved" for old, new in MOVED.items()}
+MODULES["pyovn.runtime.lab"] = "__path__ = []"
 
 
 class _Loader(InspectLoader):

@@ -7,19 +7,19 @@ from struct import Struct
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pyovn.forwards.framing import part_frame, vendor_frame
-from pyovn.openflow import tokens
 from pyovn.openflow.action import Action
-from pyovn.openflow.action_text import parse_actions
 from pyovn.openflow.error import Fault, OpenFlowError
-from pyovn.openflow.fixed_match import STRUCTURES, decode_fixed, encode_fixed
 from pyovn.openflow.match import Match, normalized
 from pyovn.openflow.message import FlowMod, FlowStats, FlowStatsReply, PacketIn, PacketInFormat, PortDesc, PortDescReply
 from pyovn.openflow.message_registry import decode, encode, find_form
 from pyovn.openflow.messages.flow_parts import COUNTERS
 from pyovn.openflow.messages.packets import PACKET_IN_FORMS
 from pyovn.openflow.ports import to_wide
-from pyovn.openflow.properties import encode_property
+from pyovn.openflow.text import tokens
+from pyovn.openflow.text.action_text import parse_actions
 from pyovn.openflow.versions import OF10, OF15
+from pyovn.openflow.wire.fixed_match import STRUCTURES, decode_fixed, encode_fixed
+from pyovn.openflow.wire.properties import encode_property
 
 if TYPE_CHECKING:
     from pyovn.openflow.ports import Names

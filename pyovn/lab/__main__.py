@@ -5,8 +5,8 @@ from __future__ import annotations
 import sys
 from collections.abc import Sequence
 
-from pyovn.programs import lab
-from pyovn.programs.lab_pages import PAGES
+from pyovn.programs.subcommands import lab
+from pyovn.programs.subcommands.lab_pages import PAGES
 
 
 def main(words: Sequence[str]) -> int:

@@ -7,7 +7,7 @@ from pyovn.daemons import ovn_northd
 from pyovn.lab.daemons.process import Host, LabDaemon
 from pyovn.lab.databases import Databases
 from pyovn.northd.northd import Northd
-from pyovn.ovsdb.database import Database
+from pyovn.ovsdb.engine.database import Database
 from pyovn.schemas import ic_nb, ic_sb, nb, sb
 
 

@@ -10,17 +10,17 @@ from types import ModuleType
 from typing import Any
 
 from pyovn.cli.client import ServerError, TimedOut
+from pyovn.core.remote import OVSDB_PORT
+from pyovn.core.transport import ByteStream
 from pyovn.daemons import ovsdb_server
 from pyovn.daemons.dbserver import DatabaseServer
-from pyovn.daemons.remote import OVSDB_PORT
-from pyovn.daemons.transport import ByteStream
 from pyovn.lab.daemons.process import Host, LabDaemon, stored_world
 from pyovn.lab.daemons.streams import LabListener, LabStream, Way
-from pyovn.ovsdb.database import Committed, Database
-from pyovn.ovsdb.database_file import create_file
-from pyovn.ovsdb.jsonrpc import Framer
+from pyovn.ovsdb.engine.database import Committed, Database
+from pyovn.ovsdb.protocol.jsonrpc import Framer
 from pyovn.ovsdb.row import schema_of
-from pyovn.ovsdb.server import Server
+from pyovn.ovsdb.serving.server import Server
+from pyovn.ovsdb.storage.database_file import create_file
 
 _PASSIVE = re.compile(r"p(?:tcp|ssl):([0-9]{0,5})(?::|$)")
 PATIENCE_S = 60.0

@@ -1,4 +1,4 @@
-"""A simulated host's disk (`pyovn.ovsdb.log.Storage`), which can be full, and can lose in a power cut what was not synced."""
+"""A simulated host's disk (`pyovn.ovsdb.storage.log.Storage`), which can be full, and can lose in a power cut what was not synced."""
 
 from __future__ import annotations
 

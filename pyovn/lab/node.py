@@ -12,8 +12,8 @@ from typing import Any
 
 from pyovn.cli.client import Target, Unreachable
 from pyovn.controller.controller import Controller
-from pyovn.daemons.remote import Remote, RemoteError, parse_remote
-from pyovn.daemons.transport import StreamUser
+from pyovn.core.remote import Remote, RemoteError, parse_remote
+from pyovn.core.transport import StreamUser
 from pyovn.lab.central import Central
 from pyovn.lab.daemons.bridge_session import BridgeSession
 from pyovn.lab.daemons.ovn_controller import OvnController
@@ -28,7 +28,7 @@ from pyovn.lab.machine import Machine
 from pyovn.lab.mistake import Mistake
 from pyovn.lab.underlay import JUMBO, UPLINK, Underlay
 from pyovn.lab.world import uuid_source
-from pyovn.ovsdb.database import Database
+from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.operation import Insert
 from pyovn.ovsdb.store import Store
 from pyovn.schemas import vswitch

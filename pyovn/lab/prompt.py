@@ -19,7 +19,7 @@ from pyovn.lab.underlay import UPLINK
 
 STARTING_S = 1.0
 """How long a server or a capture may take to start."""
-MOST_REASONS = 5
+MAX_REASONS = 5
 IPERF_PORT = 5299
 
 
@@ -150,7 +150,7 @@ def ping_all(prompt: Prompt, words: list[str]) -> Outcome:
     width = max(len(cell) for row in rows for cell in row)
     reasons: dict[str, str] = {}
     for (vm, other), ping in pings.items():
-        if not ping and len(reasons) < MOST_REASONS:
+        if not ping and len(reasons) < MAX_REASONS:
             reasons.setdefault(ping.why, f"{vm.name} to {other.name}: {ping.why}")
     result = f"{sum(map(bool, pings.values()))} of {len(pings)} pairs reach each other"
     return _printed([*("  ".join(cell.ljust(width) for cell in row) for row in rows), *reasons.values(), result], int(bool(reasons)))

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from hashlib import blake2b
 from itertools import count
 
-from pyovn.machine import NEVER, Machine
+from pyovn.core.machine import NEVER, Machine
 
 Carry = Callable[[list[object]], None]
 """Carries out a machine's effects."""

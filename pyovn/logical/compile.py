@@ -9,6 +9,7 @@ from itertools import chain
 from operator import attrgetter
 from typing import NamedTuple, TypeAlias
 
+from pyovn.core.value import Value
 from pyovn.logical.annotate import annotate
 from pyovn.logical.expression import Expression
 from pyovn.logical.normalize import Clause, Values, normalize
@@ -19,7 +20,6 @@ from pyovn.logical.symbols import Symbol
 from pyovn.openflow.fields import FIELDS, Field
 from pyovn.openflow.match import Match
 from pyovn.packet import slot
-from pyovn.value import Value
 
 Term: TypeAlias = tuple[int, int, int]
 """(slot, value, mask), as in a `Match`."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from enum import Enum
 from typing import NamedTuple
 
-from pyovn.number import whole_number
+from pyovn.core.number import whole_number
 
 
 class Format(Enum):

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import NamedTuple, TypeAlias
 
+from pyovn.core.value import Value
 from pyovn.logical.lexer import quote
 from pyovn.logical.symbols import Symbol
-from pyovn.value import Value
 
 
 class Compare(NamedTuple):

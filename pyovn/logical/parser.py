@@ -7,6 +7,8 @@ from functools import lru_cache
 from types import MappingProxyType
 from typing import NamedTuple
 
+from pyovn.core.number import whole_number
+from pyovn.core.value import Value
 from pyovn.logical.constants import BadConstant, Constant, parse_constant
 from pyovn.logical.expression import (
     FALSE,
@@ -21,8 +23,6 @@ from pyovn.logical.expression import (
 )
 from pyovn.logical.lexer import END, Cursor, LogicalError, classify
 from pyovn.logical.symbols import SYMBOLS, Level, Symbol
-from pyovn.number import whole_number
-from pyovn.value import Value
 
 MAX_DEPTH = 100
 """Maximum depth of nested parentheses."""

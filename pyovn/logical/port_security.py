@@ -8,12 +8,12 @@ from enum import Enum
 from ipaddress import IPv4Interface, IPv6Interface, ip_interface
 from typing import NamedTuple, TypeAlias
 
+from pyovn.core.number import whole_number
+from pyovn.core.value import Value
 from pyovn.logical.constants import parse_ethernet
-from pyovn.number import whole_number
 from pyovn.openflow.match import ETH_ARP, ETH_IPV4, ETH_IPV6, Asked, Match
 from pyovn.packet import slot
 from pyovn.packet.flow import Flow
-from pyovn.value import Value
 
 Span: TypeAlias = tuple[int, int]
 """A value with a mask."""

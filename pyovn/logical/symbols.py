@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from enum import Enum
 
+from pyovn.core.value import Value
 from pyovn.openflow.fields import FIELDS, Field, Subfield
-from pyovn.value import Value
 
 
 class Level(Enum):

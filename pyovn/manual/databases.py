@@ -8,9 +8,9 @@ from typing import NamedTuple
 
 from pyovn.logical.actions.options import DHCPV4_OPTIONS, DHCPV6_OPTIONS
 from pyovn.manual.page import Entry, Heading, Page, Paragraph, Part
+from pyovn.ovsdb.data.schema import BaseType, Type
 from pyovn.ovsdb.manual import column_docs
 from pyovn.ovsdb.row import Table, table_schema, tables_of
-from pyovn.ovsdb.schema import BaseType, Type
 from pyovn.schemas import settings_for
 from pyovn.schemas.setting import Settings, setting_docs
 

@@ -13,6 +13,7 @@ from pyovn.cli.ofctl import program as ofctl
 from pyovn.cli.options import Option
 from pyovn.cli.ovsdb_client.commands import HELP as CLIENT_COMMANDS
 from pyovn.cli.why import ask, check
+from pyovn.daemons.real.program import Program, shared_options, shown
 from pyovn.manual.page import Entry, Example, Heading, Page, Paragraph, Part
 from pyovn.programs import (
     ovn_central,
@@ -31,7 +32,6 @@ from pyovn.programs import (
     ovsdb_server,
     pyovn,
 )
-from pyovn.runtime.daemon.program import Program, shared_options, shown
 
 DAEMONS: Mapping[Program, str] = {
     ovn_northd.PROGRAM: """

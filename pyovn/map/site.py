@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from ipaddress import ip_address
 from typing import Any, Protocol
 
-from pyovn.machine import NEVER, Close, Closed, Opened
+from pyovn.core.machine import NEVER, Close, Closed, Opened
 from pyovn.map.files import FILES
 from pyovn.map.http import BadRequest, Connection, Request, Response
 from pyovn.map.view import refusal

@@ -9,9 +9,9 @@ from __future__ import annotations
 from functools import lru_cache
 from typing import NamedTuple
 
+from pyovn.core.number import whole_number
 from pyovn.northd.addresses import Network, parse_network
 from pyovn.northd.router.networks import in_network
-from pyovn.number import whole_number
 
 
 class Thresholds(NamedTuple):

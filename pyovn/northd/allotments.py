@@ -8,20 +8,20 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple
 
+from pyovn.core.number import whole_number
 from pyovn.northd import allotted, ipam
 from pyovn.northd.allotted import DatapathKey, DynamicAddresses, LeftOut, Numbered, RetiredKeys
 from pyovn.northd.flow import Problem
 from pyovn.northd.keys import Keys
 from pyovn.northd.router import route_tables, routing_numbers
 from pyovn.northd.southbound.acl_ids import ACL_IDS, MAX_ID
+from pyovn.northd.southbound.bfd import FIRST_PORT, LAST_PORT, SESSION_PORTS, session_of
 from pyovn.northd.southbound.datapaths import DATAPATH_KEYS, KeyRequest
 from pyovn.northd.southbound.global_rows import max_port_key, max_tunnel_id
 from pyovn.northd.southbound.multicast import BELOW_GROUPS, GROUP_KEYS, MAX_GROUPS
 from pyovn.northd.southbound.port_kinds import changes_hands, port_kind
 from pyovn.northd.southbound.ports import MAX_QUEUE, MAX_TAG, PORT_KEYS, QUEUES, TAGS
-from pyovn.northd.southbound.reconcile import Ledger
-from pyovn.northd.southbound.sessions import FIRST_PORT, LAST_PORT, SESSION_PORTS, session_of
-from pyovn.number import whole_number
+from pyovn.northd.southbound.reconcile import Reconciler
 from pyovn.query import Each, Engine
 from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import SwitchPortOptions
@@ -49,7 +49,7 @@ class Kind(NamedTuple):
 class Stored:
     """The number that the southbound database has for the owner of a request, or None."""
 
-    def __init__(self, db: Engine, ledger: Ledger, flows: Iterable[sb.LogicalFlow]) -> None:
+    def __init__(self, db: Engine, ledger: Reconciler, flows: Iterable[sb.LogicalFlow]) -> None:
         self._db = db
         self._ledger = ledger
         self._flows = flows
@@ -127,7 +127,7 @@ def _kinds(stored: Stored) -> tuple[Kind, ...]:
 class Allotments:
     """All that is assigned, from a start on: `flows` are the logical flows at that time. The engine must have been rewound."""
 
-    def __init__(self, db: Engine, ledger: Ledger, flows: Iterable[sb.LogicalFlow]) -> None:
+    def __init__(self, db: Engine, ledger: Reconciler, flows: Iterable[sb.LogicalFlow]) -> None:
         self._db = db
         self._stored = Stored(db, ledger, flows)
         self._kinds = _kinds(self._stored)

@@ -8,7 +8,7 @@ from pyovn.northd.southbound.ageing import DEADLINES, Deadlines
 from pyovn.northd.southbound.flow_table import FlowTable
 from pyovn.northd.southbound.global_rows import progress
 from pyovn.northd.southbound.leftovers import leftovers
-from pyovn.northd.southbound.reconcile import KEY_OF, Ledger
+from pyovn.northd.southbound.reconcile import KEY_OF, Reconciler
 from pyovn.northd.southbound.rows import ROWS
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.operation import Operation
@@ -24,7 +24,7 @@ class Compilation:
         db.rewind()
         self._db = db
         self._southbound = southbound
-        self.ledger = Ledger(row for table in KEY_OF for row in southbound.rows(table).values())
+        self.ledger = Reconciler(row for table in KEY_OF for row in southbound.rows(table).values())
         self.flows = FlowTable(self.ledger)
         for table in (sb.LogicalDPGroup, sb.LogicalFlow):
             rows = southbound.rows(table)

@@ -20,31 +20,31 @@ from pyovn.northd.port_groups import GROUPS_ON_SWITCHES
 from pyovn.northd.router import (
     admission,
     advertisements,
-    committing,
+    bfd,
     connected,
+    ct_commit,
+    ecmp,
     external_addresses,
     force_snat,
     gateway,
-    liveness,
+    mcast_relay,
     nat,
+    nat_flows,
     neighbors,
     own_addresses,
     path_mtu,
     policies,
-    relay,
     resolve,
     routable,
-    route_groups,
     routes,
     routing_daemon,
     static_routes,
-    translation,
     vip_addresses,
 )
 from pyovn.northd.router import defaults as router_defaults
 from pyovn.northd.router import load_balancing as router_balancing
 from pyovn.northd.router.nat import Nat
-from pyovn.northd.router.ways import Destination
+from pyovn.northd.router.route import Destination
 from pyovn.northd.switch import (
     acl,
     acl_stages,
@@ -136,15 +136,15 @@ SWITCH_PORT: tuple[Callable[[Engine, SwitchPort], Iterator[Flow]], ...] = (
 ROUTER: tuple[Callable[[Engine, Router], Iterator[Flow]], ...] = (
     router_defaults.empty_stages,
     admission.admission,
-    translation.tracking,
-    translation.translated_before,
-    committing.everything,
+    nat_flows.tracking,
+    nat_flows.translated_before,
+    ct_commit.everything,
     router_balancing.connections,
     force_snat.forced,
     neighbors.lookup,
     neighbors.learn,
     own_addresses.sanity,
-    relay.forwarding,
+    mcast_relay.forwarding,
     connected.routing,
     resolve.resolution,
 )
@@ -157,17 +157,17 @@ ROUTER_PORT: tuple[Callable[[Engine, RouterPort], Iterator[Flow]], ...] = (
     own_addresses.answers,
     vip_addresses.answers,
     own_addresses.unreachable,
-    own_addresses.too_old,
+    own_addresses.ttl_exceeded,
     connected.connected,
     connected.network_numbers,
     static_routes.port_route_table,
-    route_groups.symmetric_replies,
+    ecmp.symmetric_replies,
     advertisements.answers,
     advertisements.requests,
-    liveness.messages,
+    bfd.messages,
     dhcp_relay.by_router,
     admission.delivery,
-    relay.port_forwarding,
+    mcast_relay.port_forwarding,
     gateway.redirection,
     gateway.one_chassis_listens,
     gateway.bridged,
@@ -188,14 +188,14 @@ ADDRESSING: tuple[Callable[[Engine, Nat], Iterator[Flow]], ...] = (
 """ARP and ND for external addresses of NAT."""
 
 TRANSLATION: tuple[Callable[[Engine, Nat], Iterator[Flow]], ...] = (
-    translation.restored_destinations,
-    translation.destinations,
-    translation.restored_sources,
-    translation.sources,
-    translation.tracked,
-    translation.local_destinations,
-    translation.hairpin,
-    translation.without_detour,
+    nat_flows.unsnat_flows,
+    nat_flows.dnat_flows,
+    nat_flows.undnat_flows,
+    nat_flows.snat_flows,
+    nat_flows.tracked,
+    nat_flows.local_destinations,
+    nat_flows.hairpin,
+    nat_flows.without_detour,
 )
 """Flows of each NAT rule, on the chassis that translates."""
 
@@ -262,7 +262,7 @@ def destination_flows(db: Engine, destination: Destination) -> Iterator[Placed]:
     """Flows for one destination prefix."""
     if _enabled(db, destination.router):
         yield from routes.destination_flows(db, destination)
-        for flow in route_groups.group_flows(db, destination):
+        for flow in ecmp.group_flows(db, destination):
             yield Placed(destination.router, flow)
 
 
@@ -274,7 +274,7 @@ def policy_flows(db: Engine, ref: str) -> Iterator[Placed]:
             yield Placed(router, flow)
 
 
-def nat_flows(db: Engine, ref: str) -> Iterator[Placed]:
+def flows_of_nat(db: Engine, ref: str) -> Iterator[Placed]:
     """Flows of a NAT rule on its router."""
     rule = nat.nat(db, ref)
     if rule is not None and _enabled(db, rule.router):
@@ -315,7 +315,7 @@ def group_flows(db: Engine, ref: str) -> Iterator[Placed]:
 
 def multicast_flows(db: Engine, group: SnoopedGroup) -> Iterator[Placed]:
     """Flows for a learned multicast group."""
-    asked_for = snooping.asked_for if topology.switch(db, group.datapath) else relay.asked_for
+    asked_for = snooping.asked_for if topology.switch(db, group.datapath) else mcast_relay.asked_for
     for flow in asked_for(db, group):
         yield Placed(group.datapath, flow)
 
@@ -384,7 +384,7 @@ _UNITS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Placed]]], ...] = (
     (load_balancers.ON_ROUTERS, router_balancer_flows),
     (LoadBalancer, vip_flows),
     (LogicalRouterPolicy, policy_flows),
-    (NAT, nat_flows),
+    (NAT, flows_of_nat),
     (external_addresses.BESIDE, nat_switch_flows),
 )
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from pyovn.core.number import whole_number
 from pyovn.northd.flow import DROP, Flow
 from pyovn.northd.global_options import global_option
-from pyovn.number import whole_number
 from pyovn.query import Engine, query
 from pyovn.schemas.nb import SamplingApp
 from pyovn.schemas.nb_settings import GlobalOptions

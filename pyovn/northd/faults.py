@@ -7,13 +7,13 @@ from collections.abc import Collection, Container, Iterable, Iterator, Mapping, 
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from pyovn.machine import NEVER
+from pyovn.core.machine import NEVER
+from pyovn.core.printable import printable
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Delete, Insert, InsertRows, Mutate, Operation, Update
 from pyovn.ovsdb.row import Table, table_schema, values_of
 from pyovn.ovsdb.store import Pending, Store
-from pyovn.printable import printable
 from pyovn.schemas import sb
 
 Write = Insert | Update | Mutate | Delete

@@ -9,7 +9,7 @@ from pyovn.northd.bindings import owner
 from pyovn.northd.contents import COLLECTIONS, MEMBERS
 from pyovn.northd.flow import nbctl
 from pyovn.northd.northd import Northd
-from pyovn.northd.places import Member, Place, Placed
+from pyovn.northd.places import FlowScope, Member, Placed
 from pyovn.northd.southbound.flow_table import Identity, identity_of, identity_of_row
 from pyovn.ovsdb.row import Table, tables_of
 from pyovn.query.provenance import Provenance
@@ -45,7 +45,11 @@ class FlowRows:
         here = None if datapath is None else owner(self._compiler.db, datapath)
         found = set[str]()
         for collection, placed in self._wanted.get(identity_of_row(flow), ()):
-            if here is None or here == placed.where or (isinstance(placed.where, Place) and Member(placed.where, here) in self._members):
+            if (
+                here is None
+                or here == placed.where
+                or (isinstance(placed.where, FlowScope) and Member(placed.where, here) in self._members)
+            ):
                 found |= {placed.flow.hint, *(uuid for _, uuid in self._provenance.rows(collection, placed))}
         return [self._rows[uuid] for uuid in found if uuid in self._rows]
 

@@ -8,13 +8,13 @@ from functools import partial
 from itertools import chain
 from typing import NamedTuple
 
+from pyovn.core.number import whole_number
 from pyovn.northd import global_options
 from pyovn.northd.copp import controller_meter
-from pyovn.northd.places import Member, Place
+from pyovn.northd.places import FlowScope, Member
 from pyovn.northd.router.force_snat import named_addresses, uses_port_addresses
 from pyovn.northd.topology import router, router_port, sides_towards_routers, switch, switch_port
 from pyovn.northd.vips import Vip, parse_template, parse_vip
-from pyovn.number import whole_number
 from pyovn.query import Engine, each, index, projection, query
 from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import GlobalOptions, LoadBalancerOptions, SwitchConfig
@@ -67,7 +67,7 @@ class Placed(NamedTuple):
     """A load balancer, by uuid, and the switches or routers that it applies to."""
 
     balancer: str
-    place: Place
+    place: FlowScope
 
 
 class Meters(NamedTuple):
@@ -175,26 +175,26 @@ def is_stateless(db: Engine, switch: str) -> bool:
 
 
 def members_of_switch(db: Engine, ref: str) -> Iterator[Member]:
-    """Each `Place` that a switch belongs to because of its load balancers."""
+    """Each `FlowScope` that a switch belongs to because of its load balancers."""
     if switch(db, ref) is None:
         return
     stateless = is_stateless(db, ref)
     several = [held(db, holder) for holder in (ref, *_lenders(db, ref))]
     for via in dict.fromkeys(via for has in several for via in has.load_balancer):
-        yield Member(Place(via, OnSwitches(_meters(db, ref), stateless)), ref)
+        yield Member(FlowScope(via, OnSwitches(_meters(db, ref), stateless)), ref)
     for via in dict.fromkeys(via for has in several for via in has.load_balancer_group):
-        yield Member(Place(via, OnSwitches(_meters(db, ref), False)), ref)
+        yield Member(FlowScope(via, OnSwitches(_meters(db, ref), False)), ref)
 
 
 def members_of_router(db: Engine, ref: str) -> Iterator[Member]:
-    """Each `Place` that a router belongs to because of its load balancers."""
+    """Each `FlowScope` that a router belongs to because of its load balancers."""
     facts, has = router(db, ref), held(db, ref)
     if facts is None or not facts.enabled:
         return
     forced = uses_port_addresses(db, ref) or bool(named_addresses(db, ref, "lb"))
     traits = OnRouters(_meters(db, ref), forced, _GATEWAYS(db, ref) if has.load_balancer or has.load_balancer_group else ())
     for via in (*has.load_balancer, *has.load_balancer_group):
-        yield Member(Place(via, traits), ref)
+        yield Member(FlowScope(via, traits), ref)
 
 
 def _gateway(db: Engine, ref: str) -> Iterator[tuple[str, tuple[str, str]]]:
@@ -207,11 +207,11 @@ _GATEWAYS = index((nb.LogicalRouterPort, _gateway))
 """A router's distributed gateway ports by name, with their chassis-redirect ports."""
 
 
-def _place_of_switch(db: Engine, ref: str) -> Iterator[tuple[str, Place]]:
+def _place_of_switch(db: Engine, ref: str) -> Iterator[tuple[str, FlowScope]]:
     return ((place.via, place) for place, _ in members_of_switch(db, ref))
 
 
-def _place_of_router(db: Engine, ref: str) -> Iterator[tuple[str, Place]]:
+def _place_of_router(db: Engine, ref: str) -> Iterator[tuple[str, FlowScope]]:
     return ((place.via, place) for place, _ in members_of_router(db, ref))
 
 
@@ -230,7 +230,7 @@ def _on_routers(db: Engine, ref: str) -> Iterator[Placed]:
 
 
 ON_SWITCHES = each((nb.LoadBalancer, _on_switches))
-"""Every load balancer with each `Place` of switches that have it, directly or through a group."""
+"""Every load balancer with each `FlowScope` of switches that have it, directly or through a group."""
 
 ON_ROUTERS = each((nb.LoadBalancer, _on_routers))
 """The same for routers."""

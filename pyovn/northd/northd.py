@@ -12,7 +12,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from pyovn.machine import NEVER
+from pyovn.core.machine import NEVER
 from pyovn.northd.allotments import Fed
 from pyovn.northd.allotted import Report
 from pyovn.northd.compilation import Compilation

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from pyovn.northd.flow import Flow
 
 
-class Place(NamedTuple):
+class FlowScope(NamedTuple):
     """Switches or routers that share a load balancer, group or ACL and have the same traits; the members are listed elsewhere."""
 
     via: str
@@ -21,11 +21,11 @@ class Place(NamedTuple):
 class Member(NamedTuple):
     """A switch or router in a place."""
 
-    place: Place
+    place: FlowScope
     datapath: str
 
 
-Somewhere = str | Place
+Somewhere = str | FlowScope
 """A switch or router by its uuid, or a place."""
 
 

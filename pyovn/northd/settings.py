@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
-from pyovn.number import MOST_DIGITS
+from pyovn.core.number import MAX_DIGITS
 
 _INTEGER = re.compile(r"[+-]?\d+", re.ASCII)
 
@@ -32,7 +32,7 @@ def wrapped(settings: Mapping[str, str], name: str, default: int) -> int:
 
 def _within(settings: Mapping[str, str], name: str, default: int, low: int, high: int) -> int:
     text = settings.get(name, "").strip()
-    return number if _INTEGER.fullmatch(text) and len(text) <= MOST_DIGITS and low <= (number := int(text)) <= high else default
+    return number if _INTEGER.fullmatch(text) and len(text) <= MAX_DIGITS and low <= (number := int(text)) <= high else default
 
 
 def clamped(value: int, low: int, high: int) -> int:

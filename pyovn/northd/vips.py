@@ -8,7 +8,7 @@ from __future__ import annotations
 from ipaddress import ip_address
 from typing import NamedTuple
 
-from pyovn.number import whole_number
+from pyovn.core.number import whole_number
 
 PREFIX = "^"
 """The first character of a variable."""

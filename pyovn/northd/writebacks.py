@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator, Sequence
 from typing import Any, NamedTuple
 
+from pyovn.core.number import whole_number
 from pyovn.northd import bfd, topology
 from pyovn.northd.allotted import DynamicAddresses, Report
 from pyovn.northd.backend_health import Probed, status
@@ -17,14 +18,13 @@ from pyovn.northd.function_health import active
 from pyovn.northd.ipam import is_dynamic
 from pyovn.northd.problems.hosts import REPORTED
 from pyovn.northd.router.advertisements import delegated_prefixes
+from pyovn.northd.southbound.bfd import northbound_state
 from pyovn.northd.southbound.global_rows import completed_options, southbound_cfg
 from pyovn.northd.southbound.port_options import binding_state, chassis_of, is_remote
 from pyovn.northd.southbound.ports import tag_of
-from pyovn.northd.southbound.sessions import northbound_state
-from pyovn.number import whole_number
+from pyovn.ovsdb.data.schema import DatabaseSchema
 from pyovn.ovsdb.operation import EVERY, Insert, Operation, Update
 from pyovn.ovsdb.row import Table
-from pyovn.ovsdb.schema import DatabaseSchema
 from pyovn.query import Engine, each, index, query
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import GlobalIds, RouterPortOptions

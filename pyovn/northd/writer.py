@@ -10,7 +10,7 @@ import logging
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from pyovn.machine import NEVER
+from pyovn.core.machine import NEVER
 from pyovn.northd.faults import RETRY_S, Fault, Operations, Write, blame, by_subject, split
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.errors import OvsdbError

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from msgspec import DecodeError, json
 
+from pyovn.core.management import CommandError
 from pyovn.logical.tables import Table
-from pyovn.management import CommandError
 from pyovn.observe.causes import Passed, cause_of, is_refusal
 from pyovn.observe.ends import Directory, name_of
 from pyovn.observe.event import Answer, Cause, Described, End, Question, Sampled

@@ -7,9 +7,9 @@ from collections.abc import Callable, Iterable, Iterator
 
 from msgspec import to_builtins
 
+from pyovn.core.printable import printable
 from pyovn.observe.event import Described, End, Sampled
 from pyovn.packet.flow import ETH_ARP, ETH_IPV4, ETH_IPV6, ICMP, ICMPV6
-from pyovn.printable import printable
 from pyovn.reach.traffic import NAMES
 
 

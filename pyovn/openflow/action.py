@@ -3,9 +3,9 @@
 
 from __future__ import annotations
 
+from pyovn.core.value import Value
 from pyovn.openflow import ports
 from pyovn.openflow.fields import FIELDS, Field, Subfield
-from pyovn.value import Value
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

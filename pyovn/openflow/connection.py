@@ -4,20 +4,20 @@ from __future__ import annotations
 
 import logging
 
-from pyovn.machine import NEVER, Close, Closed, Open, Opened, Slow
+from pyovn.core.machine import NEVER, Close, Closed, Open, Opened, Slow
+from pyovn.core.value import replace
 from pyovn.openflow.channel import Channel, LocalChannel, channel_pair
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.match import normalized
 from pyovn.openflow.message_registry import decode, encode, encode_parts
-from pyovn.openflow.message_text import format_bytes
 from pyovn.openflow.messages.errors import Error
 from pyovn.openflow.messages.flow_mods import FlowCommand, FlowFlag, FlowMod
 from pyovn.openflow.messages.flow_parts import ALL_TABLES
 from pyovn.openflow.messages.packets import PACKET_IN_FORMS, SetPacketInFormat
 from pyovn.openflow.messages.session import EchoReply, EchoRequest, FlowAge, FlowModTableId, Hello, SetFlowFormat
+from pyovn.openflow.text.message_text import format_bytes
 from pyovn.openflow.versions import OF10, OF11, OF12, VERSIONS
-from pyovn.ovsdb.reconnect import Action, Reconnect, State
-from pyovn.value import replace
+from pyovn.ovsdb.protocol.reconnect import Action, Reconnect, State
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

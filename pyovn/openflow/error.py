@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.value import Enum
+from pyovn.core.value import Enum
 
 ONF, NICIRA = 0x4F4E4600, 0x2320
 """Experimenter ids of the Open Networking Foundation and of Nicira, whose extensions Open vSwitch uses."""

@@ -7,9 +7,9 @@ All spellings of a field (`eth_src`, `dl_src`) find the same `Field` in `FIELDS`
 from __future__ import annotations
 
 from pyovn import forward
+from pyovn.core.value import Enum, Value
 from pyovn.openflow.versions import OF10, OF12, OF13, OF15
 from pyovn.packet import slot
-from pyovn.value import Enum, Value
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

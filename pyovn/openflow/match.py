@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from pyovn.core.value import Value
 from pyovn.openflow.fields import ALL_FIELDS, FIELDS, Field, Need
 from pyovn.packet import slot
-from pyovn.value import Value
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from pyovn import forward
-from pyovn.openflow.match_text import DEFAULT_PRIORITY
 from pyovn.openflow.message_registry import Message
 from pyovn.openflow.messages.bundles import BundleAdd, BundleControl, BundleFlag, BundleKind
 from pyovn.openflow.messages.conntrack import CtFlush, CtFlushZone, CtTuple
@@ -119,6 +118,7 @@ from pyovn.openflow.messages.tables import (
     TableStatus,
 )
 from pyovn.openflow.messages.tunnel_options import TlvCommand, TlvMapping, TlvTableMod, TlvTableReply, TlvTableRequest
+from pyovn.openflow.text.match_text import DEFAULT_PRIORITY
 from pyovn.openflow.versions import OF10, OF11, OF12, OF13, OF14, OF15
 
 __all__ = [

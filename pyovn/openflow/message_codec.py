@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from pyovn import forward
-from pyovn.openflow import action_codec, message
+from pyovn.openflow import message
+from pyovn.openflow.actions import codec as action_codec
 from pyovn.openflow.message_registry import decode, encode
 from pyovn.openflow.versions import VERSIONS
 

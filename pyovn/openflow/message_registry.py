@@ -11,18 +11,18 @@ from __future__ import annotations
 from struct import Struct, error
 
 from pyovn import forward
+from pyovn.core.value import Value, replace
 from pyovn.openflow.error import NICIRA, ONF, Fault, OpenFlowError
-from pyovn.openflow.layout import WireLayout
 from pyovn.openflow.versions import OF10, OF15, version_range
-from pyovn.value import Value, replace
+from pyovn.openflow.wire.layout import WireLayout
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
     from typing import Any
 
-    from pyovn.openflow.layout import Conversion, WirePart
     from pyovn.openflow.ports import Names
+    from pyovn.openflow.wire.layout import Conversion, WirePart
 
 HEAD = Struct(">BBHI")
 MAX_SIZE = 0xFFFF

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache
 
+from pyovn.core.value import Value
 from pyovn.openflow.action import Action, Actions, Clone, Ct, SetField, WriteActions
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.fields import Field, Subfield
 from pyovn.openflow.match import Match
 from pyovn.packet import slot
-from pyovn.value import Value
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

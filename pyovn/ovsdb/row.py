@@ -22,8 +22,8 @@ from operator import attrgetter
 from types import ModuleType
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Generic, Self, TypeVar, cast
 
+from pyovn.ovsdb.data.schema import BaseType, Column, DatabaseSchema, TableSchema, Type
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.schema import BaseType, Column, DatabaseSchema, TableSchema, Type
 
 if TYPE_CHECKING:
     # Type checkers would take a struct's fields for the parameters of its class.

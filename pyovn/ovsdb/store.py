@@ -8,10 +8,10 @@ from dataclasses import dataclass, field
 from typing import Any, Protocol, TypeVar
 
 from pyovn.ovsdb.change import Change
+from pyovn.ovsdb.data.schema import DatabaseSchema
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Condition, Operation, Result
 from pyovn.ovsdb.row import Ref, Table
-from pyovn.ovsdb.schema import DatabaseSchema
 
 T = TypeVar("T", bound=Table)
 

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from pyovn.machine import NEVER
+from pyovn.core.machine import NEVER
 from pyovn.packet.bfd import ADMIN_DOWN, DOWN, FINAL, INIT, POLL, UP, Bfd
 
 NO_DIAGNOSTIC, EXPIRED, _, SIGNALED, _, PATH_DOWN, CONCATENATED, _, REVERSE_CONCATENATED = range(9)

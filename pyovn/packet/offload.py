@@ -22,7 +22,7 @@ HEADER_SIZE = _HEADER.size
 WHOLE = bytes(HEADER_SIZE)
 """The virtio-net header of a frame without offloads."""
 
-LEAST_PAYLOAD, MOST_DATAGRAMS = 8, 128
+MIN_PAYLOAD, MAX_DATAGRAMS = 8, 128
 
 _NEEDS_CHECKSUM = 1
 _ECN = 0x80
@@ -97,8 +97,8 @@ def is_cut_fine(frame: bytes, offload: Offload) -> bool:
     """Whether the segments are shorter than any useful ones: TCP segments have at least 8 bytes (since Linux 5.2), and UDP has few
     segments."""
     if offload.kind == UDP_SEGMENTS:
-        return len(frame) - offload.start - 8 > MOST_DATAGRAMS * offload.size
-    return offload.kind != 0 and offload.size < LEAST_PAYLOAD
+        return len(frame) - offload.start - 8 > MAX_DATAGRAMS * offload.size
+    return offload.kind != 0 and offload.size < MIN_PAYLOAD
 
 
 def longest(frame: bytes, offload: Offload) -> int:

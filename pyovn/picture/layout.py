@@ -11,9 +11,9 @@ from math import ceil, sqrt
 from typing import NamedTuple
 from unicodedata import east_asian_width
 
+from pyovn.core.printable import printable
 from pyovn.picture.picture import Element, Line, Link, Picture, limit_of, lines
 from pyovn.picture.tree import Trees, trees
-from pyovn.printable import printable
 
 WIDTH, MAX_WIDTH, GAP = 232, 900, 36
 """The least and the greatest width of a box, and the space between two."""
@@ -26,7 +26,7 @@ RULE_LETTERS = 30
 HEAD, NOTE, LINE, FOOT = 30, 17, 22, 8
 """The heights of a box's title, of a note, of a port, and of the space below."""
 MARGIN, HEADING = 24, 44
-LEAST_WIDTH, ASPECT = 5 * (WIDTH + GAP), 1.6
+MIN_WIDTH, ASPECT = 5 * (WIDTH + GAP), 1.6
 """How wide a rectangle may be in any case, and otherwise its width for a height of 1."""
 
 Point = tuple[int, int]
@@ -83,7 +83,7 @@ def draw(picture: Picture) -> Drawing:
     limit = limit_of(picture)
     hosts = [place for place in picture.places if place.kind == "host"]
     network = [place for place in picture.places if place.kind != "host"]
-    boxes, wires, headings, y, width = dict[str, Box](), list[Wire](), list[tuple[str, int]](), 0, LEAST_WIDTH
+    boxes, wires, headings, y, width = dict[str, Box](), list[Wire](), list[tuple[str, int]](), 0, MIN_WIDTH
     for heading, places, shown in (("Network", network, limit), ("Hosts", hosts, 0 if network else limit)):
         if not places:
             continue
@@ -119,7 +119,7 @@ def _size(place: Element, listed: Sequence[Line]) -> Point:
 
 def _room(blocks: Sequence[_Block]) -> int:
     """How wide the rows of these rectangles should be."""
-    return max(LEAST_WIDTH, int(sqrt(ASPECT * sum((block.width + GAP) * (block.height + GAP) for block in blocks))))
+    return max(MIN_WIDTH, int(sqrt(ASPECT * sum((block.width + GAP) * (block.height + GAP) for block in blocks))))
 
 
 def _pack(blocks: Sequence[tuple[str, _Block]], room: int) -> tuple[list[tuple[str, int, int]], int, int]:

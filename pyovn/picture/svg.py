@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from html import escape
 from itertools import accumulate
 
+from pyovn.core.printable import printable
 from pyovn.northd.flow import Problem
 from pyovn.picture.layout import (
     GAP,
@@ -25,7 +26,6 @@ from pyovn.picture.layout import (
     letters,
 )
 from pyovn.picture.picture import Line
-from pyovn.printable import printable
 
 PADDING, DOT = 12, 4
 ICONS = {

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 
+from pyovn.core.printable import printable
 from pyovn.northd.flow import Problem
 from pyovn.picture.picture import Element, Picture, limit_of, lines
 from pyovn.picture.tree import Trees, trees
-from pyovn.printable import printable
 
 BOLD, DIM, RED, YELLOW, END = "\x1b[1m", "\x1b[2m", "\x1b[31m", "\x1b[33m", "\x1b[0m"
 KINDS = {"physical network": "33", "switch": "34", "router": "35", "host": "32"}

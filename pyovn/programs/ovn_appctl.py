@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import sys
 
-from pyovn.programs.ctl import end
+from pyovn.programs.client.ctl import end
 from pyovn.programs.ovs_appctl import run
 
 

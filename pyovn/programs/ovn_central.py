@@ -8,20 +8,20 @@ from dataclasses import dataclass
 
 from pyovn import schemas
 from pyovn.cli.options import Option
+from pyovn.core.machine import NEVER
 from pyovn.daemons import ovn_northd, ovsdb_server_commands
 from pyovn.daemons.dbserver import DatabaseServer
 from pyovn.daemons.process import ProgramError
-from pyovn.machine import NEVER
+from pyovn.daemons.real import replay_options
+from pyovn.daemons.real.program import Process, Program, run_program
 from pyovn.northd.northd import LOCK
+from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.local import Local
-from pyovn.ovsdb.remotes import RemoteSpecError
 from pyovn.ovsdb.row import schema_of
-from pyovn.ovsdb.server import Server
-from pyovn.runtime.daemon.collector import Collector
-from pyovn.runtime.daemon.program import Process, Program, run_program
-from pyovn.runtime.io import replay
+from pyovn.ovsdb.serving.remotes import RemoteSpecError
+from pyovn.ovsdb.serving.server import Server
 from pyovn.runtime.io.storage import disk_world
+from pyovn.runtime.process.collector import Collector
 from pyovn.schemas import nb, sb
 
 OPTIONS = (
@@ -29,7 +29,7 @@ OPTIONS = (
     Option("db-sb-file", "required", help="file of the southbound database"),
     Option("remote", "required", help="another remote where both databases are served"),
     Option("dry-run", help="start paused, and compile nothing until told to resume"),
-    *replay.OPTIONS,
+    *replay_options.OPTIONS,
 )  # fmt: skip
 
 REMOTES = (

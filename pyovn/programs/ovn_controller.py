@@ -6,13 +6,13 @@ from collections.abc import Sequence
 
 from pyovn.controller import routing
 from pyovn.controller.evpn import neighbors
+from pyovn.controller.kernel.kernel_task import KernelTask
+from pyovn.controller.kernel.neighbor_tables import NeighborTables
+from pyovn.controller.kernel.route_tables import RouteTables
 from pyovn.daemons import ovn_controller
-from pyovn.runtime.controller.kernel_task import KernelTask
-from pyovn.runtime.controller.neighbor_tables import NeighborTables
-from pyovn.runtime.controller.route_tables import RouteTables
-from pyovn.runtime.daemon.collector import Collector
-from pyovn.runtime.daemon.privileges import CAP_NET_ADMIN
-from pyovn.runtime.daemon.program import Process, Program, run_program
+from pyovn.daemons.real.program import Process, Program, run_program
+from pyovn.runtime.process.collector import Collector
+from pyovn.runtime.process.privileges import CAP_NET_ADMIN
 
 KEPT = (CAP_NET_ADMIN,)
 """With `--user`, the agent still writes the kernel's routes and neighbors."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from pyovn.daemons import ovn_controller_vtep
-from pyovn.runtime.daemon.program import Program, run_program
+from pyovn.daemons.real.program import Program, run_program
 
 PROGRAM = Program("ovn-controller-vtep", "connects a hardware VTEP to the network", ovn_controller_vtep.setup, ovn_controller_vtep.OPTIONS)
 

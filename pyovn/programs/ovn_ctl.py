@@ -12,9 +12,9 @@ from pyovn.cli.services import ovn
 from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, ovn_defaults
 from pyovn.cli.services.units import MEMBERS, options_file, units, with_options
-from pyovn.programs.services import folders, own_folders, run_command, say, start
-from pyovn.runtime.services import commands, service
-from pyovn.runtime.services.commands import ServiceError
+from pyovn.programs.services import commands, service
+from pyovn.programs.services.command_line import folders, own_folders, run_command, say, start
+from pyovn.programs.services.commands import ServiceError
 
 NAME = "ovn-ctl"
 

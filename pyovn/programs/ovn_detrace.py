@@ -7,7 +7,7 @@ import sys
 
 from pyovn.cli.detrace import NAME, run
 from pyovn.cli.version import version_text
-from pyovn.programs.ctl import connect, end
+from pyovn.programs.client.ctl import connect, end
 
 
 def main() -> None:

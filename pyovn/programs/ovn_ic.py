@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from pyovn.daemons import ovn_ic
-from pyovn.runtime.daemon.program import Program, run_program
+from pyovn.daemons.real.program import Program, run_program
 
 PROGRAM = Program("ovn-ic", "joins availability zones by switches, routers and routes that they share", ovn_ic.setup, ovn_ic.OPTIONS)
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyovn.cli.nbctl import PROGRAM
-from pyovn.programs.ctl import run_as_process
+from pyovn.programs.client.ctl import run_as_process
 
 
 def main() -> None:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from pyovn.daemons import ovn_northd
-from pyovn.runtime.daemon.collector import Collector
-from pyovn.runtime.daemon.program import Process, Program, run_program
+from pyovn.daemons.real.program import Process, Program, run_program
+from pyovn.runtime.process.collector import Collector
 
 
 def setup(process: Process) -> None:

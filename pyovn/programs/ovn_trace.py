@@ -8,7 +8,7 @@ import sys
 from pyovn.cli.client import CommandError
 from pyovn.cli.packages import reach_packages
 from pyovn.cli.trace import NAME, parse, run
-from pyovn.programs.ctl import connect, end, open_switch
+from pyovn.programs.client.ctl import connect, end, open_switch
 
 
 def main() -> None:
@@ -25,7 +25,7 @@ def main() -> None:
         sys.stdout.write(version_text(NAME))
         end(0)
     if "detach" in line.flags and "help" not in line.flags:
-        from pyovn.programs.trace_service import serve
+        from pyovn.programs.client.trace_service import serve
 
         end(serve(line, words, os.environ))
     reach_packages()

@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 import sys
 
-from pyovn.programs.appctl import AppctlError, ask, default_target, known_options, shown, socket_of
-from pyovn.programs.ctl import end
+from pyovn.programs.client.appctl import AppctlError, ask, default_target, known_options, shown, socket_of
+from pyovn.programs.client.ctl import end
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -51,7 +51,7 @@ def _run(name: str, arguments: Sequence[str], env: Mapping[str, str]) -> int:
     from pyovn.cli.options import OptionError, parse_options
 
     if arguments[:1] == ["--complete"]:
-        from pyovn.programs.appctl_complete import complete
+        from pyovn.programs.client.appctl_complete import complete
 
         sys.stdout.write(complete(name, arguments[1:], env))
         return 0
@@ -93,7 +93,7 @@ def _limit_time(given: str, env: Mapping[str, str]) -> None:
         return
     if not seconds.isdigit() or int(seconds) == 0:
         raise AppctlError(f"value {seconds} on -T or --timeout is invalid")
-    from pyovn.runtime.client.blocking import end_after
+    from pyovn.programs.client.blocking import end_after
 
     end_after(int(seconds))
 

@@ -12,9 +12,9 @@ from pathlib import Path
 from pyovn.cli.services import ovs
 from pyovn.cli.services.settings import Folders, Settings, ovs_defaults
 from pyovn.cli.version import OVS_VERSION, version_text
-from pyovn.programs.services import folders, run_command, say, start
-from pyovn.runtime.services import commands, service
-from pyovn.runtime.services.commands import ServiceError
+from pyovn.programs.services import commands, service
+from pyovn.programs.services.command_line import folders, run_command, say, start
+from pyovn.programs.services.commands import ServiceError
 
 NAME = "ovs-ctl"
 

@@ -6,7 +6,7 @@ import os
 import sys
 
 from pyovn.cli.version import version_text
-from pyovn.programs.ctl import end
+from pyovn.programs.client.ctl import end
 from pyovn.programs.ovs_appctl import run
 
 NAME = "ovs-dpctl"

@@ -10,12 +10,12 @@ from pyovn.cli.client import CommandError
 from pyovn.cli.ofctl.call import OfctlWorld
 from pyovn.cli.ofctl.options import LOG_OPTIONS, TLS_OPTIONS, OfctlOptions
 from pyovn.cli.ofctl.program import NAME, run
-from pyovn.programs.ctl import end
+from pyovn.programs.client.ctl import end
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from pyovn.cli.ofctl.client import ByteStream
-    from pyovn.programs.ofctl_daemon import OfctlDaemon
+    from pyovn.programs.client.ofctl_daemon import OfctlDaemon
 
 
 class _Outside:
@@ -30,14 +30,14 @@ class _Outside:
             from pyovn.cli.packages import reach_packages
 
             reach_packages()
-            from pyovn.programs.ofctl_daemon import OfctlDaemon
+            from pyovn.programs.client.ofctl_daemon import OfctlDaemon
 
             self._daemon = OfctlDaemon(self._options)
         return self._daemon
 
     def dial(self, switch: str, suffix: str) -> ByteStream:
-        from pyovn.daemons.paths import ovs_paths
-        from pyovn.runtime.client.openflow_client import dial_switch
+        from pyovn.core.paths import ovs_paths
+        from pyovn.programs.client.openflow_client import dial_switch
 
         rundir = ovs_paths(os.environ).rundir
         if switch.startswith("unix:") or ":" not in switch:
@@ -63,7 +63,7 @@ def main() -> None:
         _complain(f"{NAME}: {error}\n")
         end(1)
     if "timeout" in options:
-        from pyovn.runtime.client.blocking import end_after
+        from pyovn.programs.client.blocking import end_after
 
         end_after(int(options.values["timeout"]))
     world = OfctlWorld(
@@ -84,7 +84,7 @@ def _complain(text: str) -> None:
 
 
 def _now() -> float:
-    from pyovn.runtime.client.openflow_client import now
+    from pyovn.programs.client.openflow_client import now
 
     return now()
 

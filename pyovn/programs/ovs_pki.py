@@ -13,7 +13,7 @@ from pyovn.runtime.pki import PkiError
 
 NAME = "ovs-pki"
 DIRECTORY = "/var/lib/openvswitch/pki"
-LEAST_BITS = 2048
+MIN_BITS = 2048
 
 HELP = f"""\
 ovs-pki: makes keys and certificates for TLS between hosts, databases and controllers
@@ -67,9 +67,9 @@ def run(arguments: Sequence[str]) -> int:
 
 
 def _bits(options: Options) -> int:
-    text = options.last("bits", str(LEAST_BITS))
-    if not text.isdecimal() or int(text) < LEAST_BITS:
-        raise PkiError(f"argument to -B or --bits must be at least {LEAST_BITS}")
+    text = options.last("bits", str(MIN_BITS))
+    if not text.isdecimal() or int(text) < MIN_BITS:
+        raise PkiError(f"argument to -B or --bits must be at least {MIN_BITS}")
     if options.last("key", "rsa") != "rsa":
         raise PkiError("only RSA keys are made here: TLS 1.3 has no DSA")
     return int(text)

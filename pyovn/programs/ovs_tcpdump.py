@@ -14,12 +14,12 @@ from contextlib import ExitStack, closing, contextmanager
 from zlib import crc32
 
 from pyovn.cli.version import version_text
-from pyovn.openflow.match_text import parse_match
+from pyovn.openflow.text.match_text import parse_match
+from pyovn.programs.services import commands
+from pyovn.programs.services.commands import ServiceError
 from pyovn.runtime.linux import netdev
-from pyovn.runtime.linux.devices import open_tap
-from pyovn.runtime.services import commands
-from pyovn.runtime.services.commands import ServiceError
 from pyovn.schemas.vswitch_settings import PortIds
+from pyovn.vswitchd.devices import open_tap
 
 NAME = "ovs-tcpdump"
 

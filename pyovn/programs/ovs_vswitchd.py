@@ -6,14 +6,14 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from pyovn.runtime.daemon.program import Process, Program
-    from pyovn.runtime.switch.dummy import Dummies
+    from pyovn.daemons.real.program import Process, Program
     from pyovn.vswitch.switch import Switch
+    from pyovn.vswitchd.dummy.devices import Dummies
 
 
 def main(argv: Sequence[str] | None = None) -> int:
     """Run the daemon; its exit status."""
-    from pyovn.runtime.daemon.program import run_program
+    from pyovn.daemons.real.program import run_program
 
     return run_program(program(), argv)
 
@@ -21,8 +21,8 @@ def main(argv: Sequence[str] | None = None) -> int:
 def program() -> Program:
     """The program's options and setup."""
     from pyovn.cli.options import Option
-    from pyovn.runtime.daemon.privileges import CAP_NET_ADMIN, CAP_NET_BIND_SERVICE, CAP_NET_RAW, CAP_SYS_ADMIN
-    from pyovn.runtime.daemon.program import Program
+    from pyovn.daemons.real.program import Program
+    from pyovn.runtime.process.privileges import CAP_NET_ADMIN, CAP_NET_BIND_SERVICE, CAP_NET_RAW, CAP_SYS_ADMIN
 
     options = (
         Option("enable-dummy", "optional", help="devices are made up, so that no right is needed: for tests"),
@@ -39,8 +39,8 @@ def _set_up(process: Process) -> None:
     import logging
 
     from pyovn.daemons import ovs_vswitchd
-    from pyovn.runtime.switch.qos_commands import offer_qos
-    from pyovn.runtime.switch.task import SwitchTask
+    from pyovn.vswitchd.qos_commands import offer_qos
+    from pyovn.vswitchd.task import SwitchTask
 
     def attach(switch: Switch) -> SwitchTask:
         task = SwitchTask(process, switch, _dummies(process, switch) if "enable-dummy" in process.options else None)
@@ -49,7 +49,7 @@ def _set_up(process: Process) -> None:
             task.is_final = "--cleanup" in words
             return process.leave(words)
 
-        process.commands.register("exit", leave, usage="[--cleanup]", most=1)
+        process.commands.register("exit", leave, usage="[--cleanup]", max_args=1)
         offer_qos(process.commands, switch)
         return task
 
@@ -61,9 +61,9 @@ def _set_up(process: Process) -> None:
 
 def _dummies(process: Process, switch: Switch) -> Dummies:
     """Replace all devices by dummy ones, and register the commands for tests."""
-    from pyovn.runtime.daemon.timewarp import offer_time
-    from pyovn.runtime.switch.dummy import Dummies
-    from pyovn.runtime.switch.dummy_commands import offer_dummies
+    from pyovn.daemons.real.timewarp import offer_time
+    from pyovn.vswitchd.dummy.commands import offer_dummies
+    from pyovn.vswitchd.dummy.devices import Dummies
 
     dummies = Dummies(process, switch)
     # Tests rely on TCP sequence checks. With real devices they are off by default, as only the Python datapath has them.

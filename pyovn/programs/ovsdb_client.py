@@ -15,25 +15,26 @@ from pyovn.cli.ovsdb_client.job import Asked, ClientConsole, Heard
 from pyovn.cli.ovsdb_client.program import NAME, carry_out, command_of, refusal, unsuitable, usage
 from pyovn.cli.ovsdb_client.program import OPTIONS as OWN_OPTIONS
 from pyovn.cli.version import version_text
+from pyovn.core.paths import default_ovs_db, paths_of
+from pyovn.core.remote import WORD_OF_UNKNOWN
 from pyovn.daemons.link import remotes_of
-from pyovn.daemons.paths import default_ovs_db, paths_of
 from pyovn.daemons.process import ProgramError
-from pyovn.daemons.remote import WORD_OF_UNKNOWN
-from pyovn.programs.ctl import end
-from pyovn.runtime.client.blocking import BlockingClient, CallError, ConnectError, connect, end_after
-from pyovn.runtime.client.follow import Killed, die_of, follow, pause
-from pyovn.runtime.daemon import logging as vlog
-from pyovn.runtime.daemon.daemonize import Daemon, complete, finish, start
-from pyovn.runtime.daemon.pidfile import DaemonError
-from pyovn.runtime.daemon.program import configure_log, daemon_of
-from pyovn.runtime.io import replay
+from pyovn.daemons.real import logging as vlog
+from pyovn.daemons.real import replay_options
+from pyovn.daemons.real.program import configure_log, daemon_of
+from pyovn.programs.client.blocking import BlockingClient, CallError, ConnectError, connect, end_after
+from pyovn.programs.client.ctl import end
+from pyovn.programs.client.follow import Killed, die_of, follow, pause
 from pyovn.runtime.io.loop import wall_s
+from pyovn.runtime.io.replay import TapeError
 from pyovn.runtime.io.storage import new_uuid
+from pyovn.runtime.process.daemonize import Daemon, complete, finish, start
+from pyovn.runtime.process.pidfile import DaemonError
 
 if TYPE_CHECKING:
-    from pyovn.runtime.client.blocking import Secure
+    from pyovn.programs.client.blocking import Secure
 
-OPTIONS = (*OWN_OPTIONS, *replay.OPTIONS)
+OPTIONS = (*OWN_OPTIONS, *replay_options.OPTIONS)
 
 RETRY_S = 0.5
 
@@ -52,7 +53,7 @@ def run(arguments: Sequence[str], env: Mapping[str, str]) -> int:
     daemon = Daemon()
     try:
         _run(arguments, env, daemon)
-    except (CommandError, OptionError, ProgramError, DaemonError, replay.TapeError) as error:
+    except (CommandError, OptionError, ProgramError, DaemonError, TapeError) as error:
         return _refuse(str(error))
     except ConnectError as error:
         return _refuse(f"receive failed ({error})")
@@ -140,14 +141,14 @@ def _become(daemon: Daemon, options: Options, env: Mapping[str, str]) -> None:
 def _connect(remote: str, options: Options) -> BlockingClient:
     secure = None
     if "ssl:" in remote:
-        from pyovn.runtime.client.ctl_tls import secure_with
+        from pyovn.programs.client.ctl_tls import secure_with
 
         secure = secure_with({option.name: options.last(option.name, "") for option in TLS if option.name in options})
     try:
-        taped = replay.tape_of(options)
+        taped = replay_options.tape_of(options)
         if taped is None:
             return _first_suitable(remote, options, secure)
-        from pyovn.runtime.client.taped_socket import connect_taped
+        from pyovn.programs.client.taped_socket import connect_taped
 
         return connect_taped(taped, remote, secure)
     except ConnectError as error:

@@ -9,14 +9,14 @@ from dataclasses import replace as with_fields
 from pyovn.cli.options import Option
 from pyovn.cli.version import version_text
 from pyovn.daemons import ovsdb_server
-from pyovn.runtime.daemon.program import MANY, Process, Program, run_program, run_until_child_ends
-from pyovn.runtime.daemon.restart_state import Memory
-from pyovn.runtime.io import replay
+from pyovn.daemons.real import replay_options
+from pyovn.daemons.real.program import MANY, Process, Program, run_program, run_until_child_ends
+from pyovn.runtime.process.restart_state import Memory
 
 OPTIONS = (
     *ovsdb_server.OPTIONS,
     Option("run", "required", help="run a command once the server listens, and end with it"),
-    *replay.OPTIONS,
+    *replay_options.OPTIONS,
 )
 
 log = logging.getLogger("ovsdb_server")

@@ -10,8 +10,8 @@ from pyovn import schemas
 from pyovn.cli.options import OptionError, listing, parse_options
 from pyovn.cli.ovsdb_tool import OPTIONS, PROGRAM, Invocation, run
 from pyovn.cli.version import version_text
-from pyovn.daemons import paths
-from pyovn.runtime.daemon import logging as vlog
+from pyovn.core import paths
+from pyovn.daemons.real import logging as vlog
 from pyovn.runtime.io.folders import make_folders
 from pyovn.runtime.io.storage import disk_world
 

@@ -11,14 +11,17 @@ if TYPE_CHECKING:
 NAME = "pyovn"
 
 COMMANDS = {
-    "demo": ("pyovn.programs.demo:main", "five tutorials on simulated hosts, in ten seconds"),
-    "lab": ("pyovn.programs.lab:main", "a network in this process: a prompt, a topology file, or pages with commands"),
-    "why": ("pyovn.programs.why:main", "say why one machine reaches another, or which row keeps it from that"),
-    "check": ("pyovn.programs.why:check", "tell whether all is reachable that a file expects, and nothing that it forbids"),
-    "observe": ("pyovn.programs.observe:main", "print this host's drops, with the row that caused each, and its new connections"),
-    "undo": ("pyovn.programs.undo:main", "list the latest commits of the northbound database, and take some back"),
-    "map": ("pyovn.programs.map:main", "show the network to browsers as it changes, and figures to Prometheus"),
-    "graph": ("pyovn.programs.graph:main", "draw the logical network and the hosts as text or SVG"),
+    "demo": ("pyovn.programs.subcommands.demo:main", "five tutorials on simulated hosts, in ten seconds"),
+    "lab": ("pyovn.programs.subcommands.lab:main", "a network in this process: a prompt, a topology file, or pages with commands"),
+    "why": ("pyovn.programs.subcommands.why:main", "say why one machine reaches another, or which row keeps it from that"),
+    "check": ("pyovn.programs.subcommands.why:check", "tell whether all is reachable that a file expects, and nothing that it forbids"),
+    "observe": (
+        "pyovn.programs.subcommands.observe:main",
+        "print this host's drops, with the row that caused each, and its new connections",
+    ),
+    "undo": ("pyovn.programs.subcommands.undo:main", "list the latest commits of the northbound database, and take some back"),
+    "map": ("pyovn.programs.subcommands.map:main", "show the network to browsers as it changes, and figures to Prometheus"),
+    "graph": ("pyovn.programs.subcommands.graph:main", "draw the logical network and the hosts as text or SVG"),
 }
 """Each command's function, which takes the words after the command and returns the exit status, and what it does."""
 
@@ -62,7 +65,7 @@ def run(words: Sequence[str]) -> int:
 
 def main() -> None:
     """Run the command line of this process."""
-    from pyovn.programs.ctl import end
+    from pyovn.programs.client.ctl import end
 
     end(run(sys.argv[1:]))
 

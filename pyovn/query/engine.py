@@ -30,7 +30,7 @@ from heapq import heappop
 from types import GeneratorType
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, overload
 
-from pyovn.failure import place_of, tell_left_out
+from pyovn.core.failure import place_of, tell_left_out
 from pyovn.query.cell import CLEAN, DEAD, DIRTY, FAILED, STAINED, Cell, stain
 from pyovn.query.declared import DEFERRED, Cross, Declared, Difference, Each, Index, Some
 from pyovn.query.live import Live

@@ -8,7 +8,7 @@ from functools import partial
 from heapq import heappush
 from typing import Any
 
-from pyovn.failure import tell_left_out
+from pyovn.core.failure import tell_left_out
 from pyovn.query.cell import DEAD, DIRTY, Cell
 from pyovn.query.declared import Cross, Declared, Difference, Each, Index
 

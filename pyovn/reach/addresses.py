@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from functools import lru_cache
 
+from pyovn.core.number import whole_number
+from pyovn.core.value import Value
 from pyovn.logical.constants import format_ipv4, format_ipv6, parse_ethernet, parse_ipv4, parse_ipv6
-from pyovn.number import whole_number
-from pyovn.value import Value
 
 SOMEBODY = 0x0A0000000001
 """The MAC address of a machine of which the network knows none."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 
+from pyovn.core.value import Value
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TCP
 from pyovn.reach import assignments, lookups, neighbors, output, tracking
@@ -16,7 +17,6 @@ from pyovn.reach.packets import PacketSet, entering
 from pyovn.reach.space import PORT, PROTOCOL, SOURCE_PORT, TARGET, Box, Divided, divide, lowest, spread, subtract, tidy
 from pyovn.reach.values import HOST, INPORT, OUTPORT, Bits, bits_of, cut, equal, having, join, number_at
 from pyovn.reach.walk import Scene, SetWalk
-from pyovn.value import Value
 
 EFFECTS = (assignments, lookups, neighbors, output, tracking)
 """The modules that know what actions do."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
+from pyovn.core.value import Value
 from pyovn.logical.port_security import link_local
 from pyovn.reach.addresses import PortAddress, addresses_in
 from pyovn.reach.memory import remembered
@@ -11,7 +12,6 @@ from pyovn.reach.network import ANY_HOST, MACHINES, ReadNetwork
 from pyovn.reach.origins import Tabulated
 from pyovn.reach.values import Bits, bits_of
 from pyovn.trace.network import LogicalPort
-from pyovn.value import Value
 
 
 class PartyMember(Value, frozen=True):

@@ -8,8 +8,8 @@ from itertools import repeat
 from operator import attrgetter
 from typing import Any
 
-from pyovn.ovsdb.condition import ATTRIBUTE
-from pyovn.ovsdb.plain import plain
+from pyovn.ovsdb.data.condition import ATTRIBUTE
+from pyovn.ovsdb.data.plain import plain
 from pyovn.ovsdb.row import Table, table_schema
 from pyovn.ovsdb.store import Store
 from pyovn.reach.memory import KeptFromRows

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from pyovn.core.number import whole_number
 from pyovn.logical.sets import Range
-from pyovn.number import whole_number
 from pyovn.packet.flow import ICMP, ICMPV6, SCTP, TCP, UDP
 from pyovn.reach.connections import ANSWERS
 from pyovn.reach.space import LAST, PORT, PROTOCOL, SOURCE_PORT, Box, numbers, ranges_of, subtract

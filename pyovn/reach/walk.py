@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from heapq import heappop, heappush
 from typing import Any, TypeAlias
 
+from pyovn.core.value import Value, replace
 from pyovn.logical.actions.environment import Action
 from pyovn.logical.sets import Range
 from pyovn.logical.tables import Pipeline
@@ -24,7 +25,6 @@ from pyovn.reach.parties import Party
 from pyovn.reach.space import Box, Divided, is_to_itself, tidy
 from pyovn.reach.values import HOST, Bits, cases, cut, number_at
 from pyovn.trace.network import Row
-from pyovn.value import Value, replace
 
 MAX_HOPS = 40
 """Packets that pass more datapaths go round in circles."""

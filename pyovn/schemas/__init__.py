@@ -10,8 +10,8 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from pyovn.ovsdb.data.schema import DatabaseSchema
     from pyovn.ovsdb.row import Table
-    from pyovn.ovsdb.schema import DatabaseSchema
     from pyovn.schemas.setting import Settings
 
 MODULES = {
@@ -29,8 +29,8 @@ MODULES = {
 
 def classes_for(schema: DatabaseSchema) -> Mapping[str, type[Table]]:
     """The classes of a database's rows, by table: the declared classes if the schema matches them, else generated ones."""
+    from pyovn.ovsdb.data.schema import canonical
     from pyovn.ovsdb.row import schema_of, tables_for, tables_of
-    from pyovn.ovsdb.schema import canonical
 
     if schema.name in MODULES:
         module = importlib.import_module(f"{__name__}.{MODULES[schema.name]}")
@@ -78,5 +78,5 @@ def schema_of_file(path: str) -> DatabaseSchema | None:
 forward(
     __name__,
     **{name: f"pyovn.ovsdb.row:{name}" for name in ("Table", "schema_of", "tables_for", "tables_of")},
-    **{name: f"pyovn.ovsdb.schema:{name}" for name in ("DatabaseSchema", "canonical")},
+    **{name: f"pyovn.ovsdb.data.schema:{name}" for name in ("DatabaseSchema", "canonical")},
 )

@@ -18,7 +18,7 @@ from collections.abc import Callable, Mapping
 from types import ModuleType
 from typing import ClassVar, Generic, TypeVar
 
-from pyovn.number import MOST_DIGITS
+from pyovn.core.number import MAX_DIGITS
 
 T = TypeVar("T")
 
@@ -185,7 +185,7 @@ class Choice(Setting[str]):
 def whole(text: str) -> int | None:
     """A decimal number with an optional sign; None for other text."""
     text = text.strip()
-    return int(text) if _INTEGER.fullmatch(text) and len(text) <= MOST_DIGITS else None
+    return int(text) if _INTEGER.fullmatch(text) and len(text) <= MAX_DIGITS else None
 
 
 class Settings:

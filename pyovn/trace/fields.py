@@ -7,7 +7,7 @@ from pyovn.logical.actions.reader import format_ref, subfield_of
 from pyovn.logical.constants import format_constant
 from pyovn.logical.parser import FieldRef
 from pyovn.openflow.fields import Format, Subfield, read_bits, write_bits
-from pyovn.openflow.value_text import format_value
+from pyovn.openflow.text.value_text import format_value
 from pyovn.packet import slot
 from pyovn.trace.engine import Step, simulates
 from pyovn.trace.tree import Kind

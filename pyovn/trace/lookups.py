@@ -10,7 +10,7 @@ from pyovn.logical.parser import FieldRef
 from pyovn.logical.port_security import admits, delivers
 from pyovn.logical.tables import Pipeline
 from pyovn.openflow.fields import FIELDS, read, read_bits, write_bits
-from pyovn.openflow.match_text import format_flow
+from pyovn.openflow.text.match_text import format_flow
 from pyovn.packet import slot
 from pyovn.trace.engine import INPORT, OUTPORT, Step, simulates
 from pyovn.trace.fields import assign, assign_result

@@ -7,8 +7,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import Any, TypeAlias
 
+from pyovn.core.value import Value
 from pyovn.logical.tables import Pipeline
-from pyovn.value import Value
 
 Row: TypeAlias = dict[str, Any]
 Select: TypeAlias = Callable[[str, Sequence[list[Any]], Sequence[str]], list[Row]]

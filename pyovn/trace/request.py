@@ -10,7 +10,7 @@ from pyovn.logical.lexer import LogicalError
 from pyovn.logical.microflow import parse_microflow
 from pyovn.logical.parser import Scope, parse
 from pyovn.logical.tables import Pipeline
-from pyovn.openflow.match_text import format_flow
+from pyovn.openflow.text.match_text import format_flow
 from pyovn.packet.flow import Flow
 from pyovn.trace import fields, lookups, output, packets, tracking
 from pyovn.trace.engine import INPORT, Assumptions, Step, Trace, enter, pipeline_title

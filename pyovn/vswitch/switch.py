@@ -10,8 +10,8 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
-from pyovn.failure import tell_left_out
-from pyovn.machine import NEVER
+from pyovn.core.failure import tell_left_out
+from pyovn.core.machine import NEVER
 from pyovn.openflow.channel import Channel, LocalChannel, channel_pair
 from pyovn.openflow.versions import VERSION_NAMES, VERSIONS
 from pyovn.ovsdb.store import Pending, Store

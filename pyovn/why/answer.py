@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from pyovn.core.value import replace
 from pyovn.reach.network import ReadNetwork
 from pyovn.reach.parties import Party
 from pyovn.reach.rows import Fetch
 from pyovn.reach.space import PORT, PROTOCOL, SENDER, TARGET, Box
 from pyovn.reach.traffic import BadTraffic, parse_traffic
 from pyovn.reach.walk import Scene
-from pyovn.value import replace
 from pyovn.why.causes.ordered import causes
 from pyovn.why.causes.owners import owner_of
 from pyovn.why.depends import depends

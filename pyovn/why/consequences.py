@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from pyovn.core.value import Value
 from pyovn.northd.flow import Problem
-from pyovn.value import Value
 from pyovn.why.dependencies import Dependency, dependencies
 from pyovn.why.difference import Comparison, FlowText, TrafficChange, flow_difference
 from pyovn.why.preview import Preview

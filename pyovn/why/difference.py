@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator
 from typing import NamedTuple, TypeAlias
 
+from pyovn.core.value import Value
 from pyovn.ovsdb.change import Change
 from pyovn.reach import forging
 from pyovn.reach.links import links
@@ -17,7 +18,6 @@ from pyovn.reach.traffic import ALL
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import FlowIds
 from pyovn.trace.network import as_list
-from pyovn.value import Value
 from pyovn.why.endpoints import INTERNET, NEIGHBOR, End, plain_address
 from pyovn.why.entry import balanced, external_addresses
 from pyovn.why.exposure import Arrival, ExposureTerms, arrivals

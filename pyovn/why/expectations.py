@@ -7,12 +7,12 @@ import shlex
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from pyovn.core.value import Value, replace
 from pyovn.reach.hosts import behind, is_compiled
 from pyovn.reach.memory import remembered
 from pyovn.reach.network import ReadNetwork
 from pyovn.reach.ranges import Undecidable
 from pyovn.reach.space import Box, subtract
-from pyovn.value import Value, replace
 from pyovn.why.answer import traffic_of
 from pyovn.why.endpoints import INTERNET, NEIGHBOR, End
 from pyovn.why.exposure import ExposureTerms, arrivals

@@ -7,10 +7,10 @@ from itertools import accumulate
 from operator import or_
 from typing import Protocol, TypeVar
 
+from pyovn.core.value import Value
 from pyovn.reach.network import NO_HOST, ReadNetwork
 from pyovn.reach.space import PROTOCOL, SENDER, TARGET, Box, is_to_itself, members, subtract
 from pyovn.reach.traffic import ALL, describe
-from pyovn.value import Value
 from pyovn.why.answer import explain
 from pyovn.why.endpoints import End
 from pyovn.why.groups import find_group, grouped, machines_on

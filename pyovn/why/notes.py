@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from pyovn.number import whole_number
+from pyovn.core.number import whole_number
 from pyovn.reach.hosts import behind, is_compiled, reported
 from pyovn.reach.network import ReadNetwork
 from pyovn.reach.rows import only

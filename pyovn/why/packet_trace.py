@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import cast
 
+from pyovn.core.value import Value
 from pyovn.northd.pipeline import Stage
 from pyovn.packet.flow import Flow
 from pyovn.reach.addresses import text_of
@@ -17,7 +18,6 @@ from pyovn.reach.values import HOST, INPORT, OUTPORT, Bits, number_at, number_in
 from pyovn.reach.walk import MAX_HOPS, Scene
 from pyovn.schemas.sb_settings import FlowIds
 from pyovn.trace.network import Datapath, LogicalPort, Row
-from pyovn.value import Value
 from pyovn.why.stages import stage_named
 
 MAX_CHOICES = 16

@@ -9,10 +9,10 @@ from pyovn.northd.flow import Problem
 from pyovn.northd.northd import Northd
 from pyovn.northd.problems.contents import SHOWN
 from pyovn.ovsdb.change import Change
-from pyovn.ovsdb.local import Local
-from pyovn.ovsdb.plain import plain
+from pyovn.ovsdb.client.local import Local
+from pyovn.ovsdb.data.plain import plain
+from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.ovsdb.row import Table, table_schema, tables_of
-from pyovn.ovsdb.wire import transact_json
 from pyovn.reach.network import ReadNetwork
 from pyovn.reach.rows import Fetch
 from pyovn.reach.store import fetch_in, plain_rows

@@ -6,6 +6,7 @@ import re
 from collections.abc import Sequence
 from ipaddress import IPv4Interface, IPv6Interface, ip_interface
 
+from pyovn.core.value import Value
 from pyovn.packet.flow import ICMP
 from pyovn.reach.addresses import parse_address
 from pyovn.reach.network import ReadNetwork
@@ -13,7 +14,6 @@ from pyovn.reach.rows import FetchedRows
 from pyovn.reach.space import PORT, PROTOCOL, SOURCE_PORT, Box, lowest
 from pyovn.reach.traffic import CLIENT_PORT, NAMES, as_echo, with_ports
 from pyovn.trace.network import Datapath, LogicalPort, Row, as_list
-from pyovn.value import Value
 from pyovn.why.endpoints import End, ips_of, owners
 from pyovn.why.packet_trace import Leg, Passed
 

@@ -21,7 +21,7 @@ PACKAGES = ("ovsdb", "schemas", "query", "openflow", "packet", "logical")
 """All their public functions and classes are promised."""
 LAB = (
     "pyovn.lab.node:Node", "pyovn.lab.machine:Machine", "pyovn.lab.guest:Guest", "pyovn.lab.shell:Outcome",
-    "pyovn.lab.frames:CapturedFrames", "pyovn.lab.ping:Options", "pyovn.runtime.lab.lab_sockets:Sockets",
+    "pyovn.lab.frames:CapturedFrames", "pyovn.lab.ping:Options", "pyovn.lab.real.lab_sockets:Sockets",
 )  # fmt: skip
 """What the calls of `pyovn.lab` and the fixtures return."""
 POSITIONAL = (Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD)

@@ -9,7 +9,7 @@ from pyovn.openflow import action_parse, commands, flow_codec, match10, message_
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.match import Match
 from pyovn.openflow.message_codec import decode, encode
-from pyovn.openflow.properties import encode_aligned
+from pyovn.openflow.wire.properties import encode_aligned
 from pyovn.packet import icmp4, ipv4
 from pyovn.schemas import sb
 

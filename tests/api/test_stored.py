@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from pyovn.lab import load
-from pyovn.runtime.ebpf.connections import pack, unpack
 from pyovn.vswitch.conntrack import record
+from pyovn.vswitchd.ebpf.connections import pack, unpack
 
 DATA = Path(__file__).with_name("data")
 RESTART = json.loads((DATA / "restart.json").read_text())

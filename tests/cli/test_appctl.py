@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from pyovn.cli.version import version_text
-from pyovn.programs.appctl import shown
+from pyovn.programs.client.appctl import shown
 from tests.runtime.processes import Place
 
 

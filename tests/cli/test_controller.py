@@ -8,11 +8,11 @@ from typing import Any
 import pytest
 
 from pyovn.cli.options import Options
+from pyovn.core.tls_settings import TlsSettings
 from pyovn.daemons.ovn_controller import identity, interests, overriding_name
-from pyovn.daemons.tls_settings import TlsSettings
+from pyovn.daemons.real.program import Process
 from pyovn.ovsdb.change import Change
 from pyovn.query import Engine
-from pyovn.runtime.daemon.program import Process
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network
 from pyovn.schemas import vswitch

@@ -13,8 +13,8 @@ import pytest
 
 from pyovn.cli.nbctl import PROGRAM
 from pyovn.cli.vsctl import PROGRAM as VSCTL
-from pyovn.programs.ctl import concerns
-from pyovn.programs.ctl_daemon import run, without_socket
+from pyovn.programs.client.ctl import concerns
+from pyovn.programs.client.ctl_daemon import run, without_socket
 from tests.runtime.processes import Place
 
 ROOT = Path(__file__).resolve().parents[2]

@@ -80,4 +80,4 @@ def test_appctl_starts_without_the_slow_parts_of_the_standard_library() -> None:
     call = "from pyovn.programs.ovs_appctl import run; run('ovs-appctl', ['version'], {'OVS_RUNDIR': '/nonexistent'})"
     code = f"import sys; sys.path.append({str(ROOT)!r}); {call}; print(*sys.modules)"
     loaded = set(subprocess.run([sys.executable, "-I", "-S", "-c", code], capture_output=True, text=True, check=True).stdout.split())
-    assert "pyovn.runtime.daemon.pidfile" in loaded and not loaded & {"typing", "dataclasses", "logging", "re"}
+    assert "pyovn.runtime.process.pidfile" in loaded and not loaded & {"typing", "dataclasses", "logging", "re"}

@@ -10,7 +10,7 @@ from pyovn.cli.sbctl.rules import Rules, rules_of
 from pyovn.openflow.action import Resubmit
 from pyovn.openflow.match import Match
 from pyovn.openflow.message import FlowStats
-from pyovn.programs.ctl import open_switch
+from pyovn.programs.client.ctl import open_switch
 from tests.cli.beside import Bench
 
 COOKIE = 0x12345678

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from pyovn.ovsdb.row import schema_of
-from pyovn.runtime.client.blocking import BlockingClient, connect
+from pyovn.programs.client.blocking import BlockingClient, connect
 from pyovn.schemas import nb, sb
 from tests.runtime.processes import Place
 

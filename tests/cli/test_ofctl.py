@@ -11,8 +11,8 @@ import pytest
 from pyovn.cli.ofctl.call import OfctlWorld
 from pyovn.cli.ofctl.monitor import SwitchWatcher
 from pyovn.cli.ofctl.program import COMMANDS, run
-from pyovn.machine import Opened
-from pyovn.management import CommandError, Commands, Later
+from pyovn.core.machine import Opened
+from pyovn.core.management import CommandError, Commands, Later
 from pyovn.openflow.connection import Connection
 from pyovn.openflow.versions import VERSION_NAMES, VERSIONS
 from tests.vswitch.board import Board, make_board

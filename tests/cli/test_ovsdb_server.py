@@ -13,7 +13,7 @@ import ovs.poller
 import pytest
 
 from pyovn.ovsdb.row import schema_of
-from pyovn.runtime.client.blocking import BlockingClient, CallError, ConnectError, connect
+from pyovn.programs.client.blocking import BlockingClient, CallError, ConnectError, connect
 from pyovn.schemas import nb, vswitch
 from tests.runtime.processes import Place
 from tests.waiting import PATIENCE_S

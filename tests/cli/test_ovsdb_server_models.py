@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from pyovn.ovsdb.database_file import create_file
 from pyovn.ovsdb.row import schema_of, tables_for
+from pyovn.ovsdb.storage.database_file import create_file
 from pyovn.runtime.io.storage import disk_world
 from pyovn.schemas import nb
 from tests.leftovers import Processes

@@ -10,8 +10,8 @@ import pytest
 
 from pyovn import schemas
 from pyovn.cli.ovsdb_tool import COMMANDS, Invocation, run
-from pyovn.ovsdb.database_file import World, open_file
-from pyovn.ovsdb.log import encode
+from pyovn.ovsdb.storage.database_file import World, open_file
+from pyovn.ovsdb.storage.log import encode
 from pyovn.programs.ovsdb_tool import main
 from tests.ovsdb.memory_storage import MemoryStorage
 from tests.ovsdb.sample import counting_uuids

@@ -8,8 +8,8 @@ import pytest
 
 from pyovn.cli.ctl.session import run
 from pyovn.cli.nbctl import PROGRAM
-from pyovn.programs import undo
-from pyovn.programs.ctl import connect
+from pyovn.programs.client.ctl import connect
+from pyovn.programs.subcommands import undo
 from tests.runtime.processes import Place
 
 

@@ -10,23 +10,24 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from pyovn.controller import conntrack, rules
-from pyovn.controller.additional import UNSAID
-from pyovn.controller.binding import UNBOUND
-from pyovn.controller.desired import Desired, content_of, update
-from pyovn.controller.encaps import tunnel_operations
+from pyovn.controller import rules
+from pyovn.controller.binding.additional import UNSAID
+from pyovn.controller.binding.ports import UNBOUND
 from pyovn.controller.evpn.neighbors import Family, Neighbor
 from pyovn.controller.evpn.vteps import PortKeys
 from pyovn.controller.facts import ALLOCATORS, PROCESS, Allocators, CtZone, Fact, Process, allocators
-from pyovn.controller.groups import group_mod
-from pyovn.controller.mirrors import mirror_operations
-from pyovn.controller.qos import qos_operations
+from pyovn.controller.host import ct_zones
+from pyovn.controller.host.encaps import tunnel_operations
+from pyovn.controller.host.mirrors import mirror_operations
+from pyovn.controller.host.qos import qos_operations
+from pyovn.controller.lflow.groups import group_mod
+from pyovn.controller.ofctrl.desired import Desired, content_of, update
 from pyovn.controller.rule import RuleKey
-from pyovn.openflow.action_text import format_actions
-from pyovn.openflow.match_text import format_match
 from pyovn.openflow.message import GroupMod
+from pyovn.openflow.text.action_text import format_actions
+from pyovn.openflow.text.match_text import format_match
+from pyovn.ovsdb.data.value import from_json
 from pyovn.ovsdb.row import default_of, make, table_schema, tables_of
-from pyovn.ovsdb.value import from_json
 from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch
 from tests.controller.reference import normal
@@ -66,7 +67,7 @@ def engine(recording: dict[str, Any]) -> Engine:
     for ref in db.find(vswitch.Bridge, "name", "br-int"):
         bridge = db.get(vswitch.Bridge, ref)
         assert bridge is not None
-        db.feed(Fact(CtZone, name, None, CtZone(name, number)) for name, number in conntrack.restore(bridge.external_ids).items())
+        db.feed(Fact(CtZone, name, None, CtZone(name, number)) for name, number in ct_zones.restore(bridge.external_ids).items())
     heard = (Neighbor(Family(family), *rest) for family, *rest in recording.get("neighbors", ()))
     db.feed(Fact(Neighbor, repr(neighbor), None, neighbor) for neighbor in heard)
     PortKeys(db).follow()

@@ -21,8 +21,8 @@ from pyovn.openflow.message import (
     TlvTableReply,
     TlvTableRequest,
 )
-from pyovn.ovsdb.database import Database
-from pyovn.ovsdb.local import Local
+from pyovn.ovsdb.client.local import Local
+from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, Operation, by_uuid
 from pyovn.ovsdb.row import schema_of, tables_of
 from pyovn.ovsdb.store import Pending

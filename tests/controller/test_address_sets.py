@@ -8,7 +8,7 @@ from itertools import product
 
 import pytest
 
-from pyovn.controller.desired import Desired, contents_of, update
+from pyovn.controller.ofctrl.desired import Desired, contents_of, update
 from pyovn.controller.rules import take_rules
 from pyovn.openflow.action import Conjunction
 from pyovn.openflow.match import Match

@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 
 from pyovn.controller.evpn.neighbors import TABLES, Neighbor
-from pyovn.runtime.controller.neighbor_tables import NeighborTables
+from pyovn.controller.kernel.neighbor_tables import NeighborTables
 from tests.controller.agree import RECORDED, engine, leeway, our_rules, read, unwritten, write
 from tests.controller.networks import NETWORKS, Network
 from tests.controller.reference import HOSTS, Deployment, deployment, hosts_are_there

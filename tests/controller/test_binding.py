@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.controller.additional import UNSAID
-from pyovn.controller.binding import UNBOUND, UNMARKED, binding_operation, is_here, is_seed, ready
+from pyovn.controller.binding.additional import UNSAID
+from pyovn.controller.binding.ports import UNBOUND, UNMARKED, binding_operation, is_here, is_seed, ready
 from pyovn.controller.facts import Fact, Ready
 from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch

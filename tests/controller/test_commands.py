@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from pyovn.controller.commands import register
-from pyovn.management import CommandError, Commands
+from pyovn.core.management import CommandError, Commands
 from pyovn.openflow.message import FlowMod
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, Update, by_uuid
 from pyovn.schemas import sb, vswitch

@@ -6,7 +6,7 @@ from itertools import count
 
 import pytest
 
-from pyovn.controller.conntrack import restore
+from pyovn.controller.host.ct_zones import restore
 from pyovn.logical.actions.userdata import Opcode
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.openflow.match import Match
@@ -30,8 +30,8 @@ from pyovn.ovsdb.operation import EVERY, Delete, Insert, Mutate, Mutation, Named
 from pyovn.ovsdb.store import Pending
 from pyovn.schemas import sb, vswitch
 from tests.controller.host import STARTUP_MS, Host, database
-from tests.controller.services.frames import dhcp
-from tests.controller.services.test_desk import OFFER, packet
+from tests.controller.pinctrl.frames import dhcp
+from tests.controller.pinctrl.test_dispatch import OFFER, packet
 
 
 def network(host: Host, ports: int = 1) -> list[str]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.controller.desired import Content, Desired, content_of, take_changed, update
+from pyovn.controller.ofctrl.desired import Content, Desired, content_of, take_changed, update
 from pyovn.controller.rule import Rule, RuleKey, place_of, resubmit
 from pyovn.openflow.action import Actions, Conjunction
 from pyovn.openflow.match import Match

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.controller.encaps import MISSING, OUTDATED, SURPLUS, tunnel_operations
+from pyovn.controller.host.encaps import MISSING, OUTDATED, SURPLUS, tunnel_operations
 from pyovn.controller.problems import PROBLEMS
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Update, by_uuid
 from pyovn.query import Engine

@@ -10,7 +10,7 @@ from pyovn.controller.evpn.tunnels import evpn_tunnel_operations
 from pyovn.controller.evpn.vteps import PortKeys
 from pyovn.controller.facts import Fact
 from pyovn.controller.problems import PROBLEMS
-from pyovn.openflow.action_text import format_actions
+from pyovn.openflow.text.action_text import format_actions
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Update
 from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch

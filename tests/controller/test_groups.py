@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from pyovn.controller.facts import Allocators
-from pyovn.controller.groups import group_mod, in_parts, meter_mod
-from pyovn.controller.numbers import number_of
+from pyovn.controller.lflow.groups import group_mod, in_parts, meter_mod
+from pyovn.controller.lflow.numbers import number_of
 from pyovn.controller.rule import resubmit
 from pyovn.logical.actions.environment import Bucket, GroupSpec
 from pyovn.openflow.message import OF15, GroupCommand, MeterFlag

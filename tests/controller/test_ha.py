@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.controller.ha import SESSIONS, bfd_operations, leads
+from pyovn.controller.binding.ha import SESSIONS, bfd_operations, leads
 from pyovn.query import Engine
 from pyovn.schemas import sb
 from tests.controller.rows import OURS, chassis, feed, host, tunnel, uuid

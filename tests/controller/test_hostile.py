@@ -12,9 +12,9 @@ from random import Random
 import pytest
 
 from pyovn import controller
-from pyovn.controller.installed import Phase
-from pyovn.controller.services.dhcp4 import COOKIE
-from pyovn.controller.services.frame import ipv4, ipv6
+from pyovn.controller.ofctrl.installed import Phase
+from pyovn.controller.pinctrl.dhcp4 import COOKIE
+from pyovn.controller.pinctrl.frame import ipv4, ipv6
 from pyovn.logical.actions.userdata import Opcode
 from pyovn.northd.chassis_features import FEATURES
 from pyovn.openflow.action import Controller
@@ -22,10 +22,10 @@ from pyovn.openflow.error import OpenFlowError
 from pyovn.openflow.match import Match
 from pyovn.openflow.message import OF15, PacketIn
 from pyovn.openflow.message_codec import encode
-from pyovn.ovsdb.local import Local
+from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, Update, by_uuid
+from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.ovsdb.row import table_schema, tables_of
-from pyovn.ovsdb.wire import transact_json
 from pyovn.schemas import nb_settings, sb, sb_settings, vswitch, vswitch_settings
 from pyovn.schemas.setting import settings_of
 from tests.controller.host import Host, database

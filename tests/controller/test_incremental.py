@@ -7,8 +7,8 @@ from collections.abc import Iterator, Sequence
 
 import pytest
 
-from pyovn.controller.desired import Content, Desired, content_of, update
 from pyovn.controller.facts import ALLOCATORS, PROCESS, Allocators, Fact, Process
+from pyovn.controller.ofctrl.desired import Content, Desired, content_of, update
 from pyovn.controller.rule import RuleKey
 from pyovn.controller.rules import take_rules
 from pyovn.query import Engine

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.controller.installed import FLOWS_A_TURN, OPTION, Switch
+from pyovn.controller.ofctrl.installed import FLOWS_A_TURN, OPTION, Switch
 from pyovn.controller.rule import Rule, resubmit
 from pyovn.openflow.action import DELETE_LEARNED, Clone, Controller, Ct, Group, Learn, Meter, WriteActions
 from pyovn.openflow.connection import channel_pair

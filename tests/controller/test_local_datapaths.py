@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.controller.local_datapaths import is_local, local_datapaths
+from pyovn.controller.binding.local_datapaths import is_local, local_datapaths
 from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch
 from tests.controller.rows import BRIDGE, feed, host, uuid

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.controller.logical_flows import tunnel_port
-from pyovn.controller.names import concerns, is_resident, scope_of
+from pyovn.controller.lflow.logical_flows import tunnel_port
+from pyovn.controller.lflow.names import concerns, is_resident, scope_of
 from pyovn.schemas import sb, vswitch
 from tests.controller.rows import BRIDGE, OURS, chassis, feed, host, tunnel, uuid
 

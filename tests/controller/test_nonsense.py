@@ -7,7 +7,7 @@ from random import Random
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from pyovn.openflow.match_text import parse_match
+from pyovn.openflow.text.match_text import parse_match
 from pyovn.ovsdb.operation import Insert, Named
 from pyovn.ovsdb.row import schema_of
 from pyovn.schemas import sb, vswitch

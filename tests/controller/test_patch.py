@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.controller.patch import MISSING, patch_operations
+from pyovn.controller.host.patch import MISSING, patch_operations
 from pyovn.ovsdb.operation import Mutate
 from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch

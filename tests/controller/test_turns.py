@@ -11,7 +11,7 @@ from tests.controller.host import Host
 
 def test_many_flows_take_several_ticks_and_the_port_is_up_only_after_the_last(monkeypatch):
     monkeypatch.setattr("pyovn.controller.controller.UNITS_A_TURN", 10)
-    monkeypatch.setattr("pyovn.controller.installed.FLOWS_A_TURN", 50)
+    monkeypatch.setattr("pyovn.controller.ofctrl.installed.FLOWS_A_TURN", 50)
     host = Host()
     host.run()
     flow = {"logical_datapath": Named("dp"), "pipeline": "ingress", "match": "ip4.src == $many", "actions": "drop;"}

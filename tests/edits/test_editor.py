@@ -4,11 +4,11 @@ import logging
 
 import pytest
 
+from pyovn.core.machine import NEVER
 from pyovn.edits.editor import Editor
 from pyovn.edits.values import differing
-from pyovn.machine import NEVER
+from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.local import Local
 from pyovn.ovsdb.operation import Delete, Insert, Update, by_uuid
 from pyovn.ovsdb.store import Pending
 from pyovn.query import each

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from pyovn.edits.values import Edit, Join, Part, Put, PutKey, Remove, differing, differing_key, new, operations
-from pyovn.ovsdb.local import Local
+from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.operation import Insert
 from pyovn.schemas import ic_sb, nb
 from tests.northd.differential import new_database

@@ -5,8 +5,8 @@ import logging
 import pytest
 
 from pyovn.edits.writer import OPERATIONS, Writer
+from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.local import Local
 from pyovn.ovsdb.operation import Insert, Named, Update, by_uuid
 from pyovn.ovsdb.store import Pending
 from pyovn.schemas import sb

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import re
 
-from pyovn.openflow.action_text import format_actions
-from pyovn.openflow.match_text import format_match
+from pyovn.openflow.text.action_text import format_actions
+from pyovn.openflow.text.match_text import format_match
 from pyovn.vswitch.model.bridge import every_rule
 
 VARIES = re.compile("priority=180,conj_id|table=(66|67|69|79),")

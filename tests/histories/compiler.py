@@ -13,7 +13,7 @@ from random import Random
 
 from pyovn.northd.northd import Northd
 from pyovn.northd.writer import OLD_FAULT_S
-from pyovn.ovsdb.local import Local
+from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.operation import EVERY, Update, by_uuid
 from pyovn.schemas import nb, sb
 from tests.histories.compiler_edits import EDITS, NORTHBOUND, SOUTHBOUND

@@ -9,7 +9,7 @@ import re
 from collections import Counter
 from ipaddress import IPv4Address, IPv4Network
 
-from pyovn.number import whole_number
+from pyovn.core.number import whole_number
 from pyovn.schemas import nb, sb
 
 

@@ -14,11 +14,11 @@ from pyovn.daemons.ovn_northd import Compiling
 from pyovn.lab.disk import Disk
 from pyovn.northd.faults import by_subject
 from pyovn.northd.northd import LOCK, Northd
-from pyovn.ovsdb.copy import EVERYTHING, Copy
-from pyovn.ovsdb.database_file import create_file, write_new
+from pyovn.ovsdb.client.copy import EVERYTHING, Copy
+from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.replica import Replica
 from pyovn.ovsdb.row import make, schema_of, table_schema, tables_of, values_of
+from pyovn.ovsdb.storage.database_file import create_file, write_new
 from pyovn.schemas import nb, sb
 from tests.histories.network import Wires
 from tests.histories.simulation import Process, Simulation

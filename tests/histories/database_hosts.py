@@ -6,12 +6,12 @@ from pyovn.cli.client import ServerError
 from pyovn.cli.options import parse_options
 from pyovn.cli.ovsdb_client.job import ClientConsole
 from pyovn.cli.ovsdb_client.program import OPTIONS, carry_out
+from pyovn.core.machine import NEVER, Close, Closed, Open, Opened
 from pyovn.daemons.dbserver import DatabaseServer
 from pyovn.lab.disk import Disk
-from pyovn.machine import NEVER, Close, Closed, Open, Opened
-from pyovn.ovsdb.copy import EVERYTHING, Copy
-from pyovn.ovsdb.jsonrpc import Framer, Reply, Request, encode, messages
-from pyovn.ovsdb.replica import Replica
+from pyovn.ovsdb.client.copy import EVERYTHING, Copy
+from pyovn.ovsdb.client.replica import Replica
+from pyovn.ovsdb.protocol.jsonrpc import Framer, Reply, Request, encode, messages
 from tests.histories.database_rows import FIXED_PORT, NAME, NEW, classes_for
 from tests.histories.simulation import Process
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from functools import cache
 
+from pyovn.ovsdb.data.schema import canonical
+from pyovn.ovsdb.data.schema_json import schema_from_json
 from pyovn.ovsdb.row import tables_for
-from pyovn.ovsdb.schema import canonical
-from pyovn.ovsdb.schema_json import schema_from_json
 
 NAME, OTHER, ROLE = "site", "other", "chassis"
 PLAIN_PORT, READ_ONLY_PORT, ROLE_PORT = 2, 3, 4

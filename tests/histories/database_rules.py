@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from dataclasses import dataclass
 
-from pyovn.machine import NEVER
+from pyovn.core.machine import NEVER
 from tests.histories.database_rows import NAME, READ_ONLY_PORT, ROLE_PORT, restorable, state_of, stored
 
 AFTERMATH_S = 20

@@ -15,12 +15,12 @@ from contextlib import suppress
 import msgspec
 
 from pyovn.cli.client import CommandError, ServerError
-from pyovn.machine import NEVER
-from pyovn.ovsdb.configuration import ACTIVE_BACKUP, RELAY, DatabaseConfig
-from pyovn.ovsdb.database_file import create_file, database_of, open_file
-from pyovn.ovsdb.log import decode
-from pyovn.ovsdb.remotes import RemoteOptions
-from pyovn.ovsdb.wire import transact_json
+from pyovn.core.machine import NEVER
+from pyovn.ovsdb.protocol.wire import transact_json
+from pyovn.ovsdb.serving.configuration import ACTIVE_BACKUP, RELAY, DatabaseConfig
+from pyovn.ovsdb.serving.remotes import RemoteOptions
+from pyovn.ovsdb.storage.database_file import create_file, database_of, open_file
+from pyovn.ovsdb.storage.log import decode
 from tests.histories import database_rows as rows
 from tests.histories.database_hosts import ClientHost, Command, Lost, ServerHost
 from tests.histories.database_rows import FIXED_PORT, NAME, OTHER, PLAIN_PORT, READ_ONLY_PORT, ROLE_PORT, WAITS, WRITES, state_of

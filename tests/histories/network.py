@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections import defaultdict, deque
 from dataclasses import dataclass
 
+from pyovn.core.machine import NEVER
+from pyovn.core.remote import RemoteError
 from pyovn.daemons.link import Link
-from pyovn.daemons.remote import RemoteError
-from pyovn.machine import NEVER
 from pyovn.runtime.io.network import Network
 from pyovn.runtime.io.stream import Stream
 

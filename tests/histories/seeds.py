@@ -17,7 +17,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from random import Random
 
-from pyovn.failure import forget_told
+from pyovn.core.failure import forget_told
 
 VARIABLE = "PYOVN_HISTORIES"
 

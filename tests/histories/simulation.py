@@ -5,8 +5,8 @@ from __future__ import annotations
 import uuid
 from random import Random
 
-from pyovn.machine import NEVER
-from pyovn.ovsdb.database_file import World
+from pyovn.core.machine import NEVER
+from pyovn.ovsdb.storage.database_file import World
 
 TURN_S = 0.001
 """How long an iteration of a loop takes, so that work in many steps overlaps with other events."""

@@ -9,10 +9,10 @@ import pytest
 from pyovn import schemas
 from pyovn.daemons.dbserver import DatabaseServer
 from pyovn.lab.disk import Disk
-from pyovn.ovsdb.database_file import create_file
+from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.operation import Insert
-from pyovn.ovsdb.replica import Replica
 from pyovn.ovsdb.row import schema_of
+from pyovn.ovsdb.storage.database_file import create_file
 from pyovn.schemas import nb
 from tests.histories.network import Wires
 from tests.histories.seeds import Histories, shrunk

@@ -14,8 +14,8 @@ from pathlib import Path
 import pytest
 
 from pyovn.daemons.link import Link
+from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.operation import Insert
-from pyovn.ovsdb.replica import Replica
 from pyovn.ovsdb.store import Pending
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network

@@ -12,12 +12,12 @@ from contextlib import ExitStack, closing, contextmanager
 
 import pytest
 
-from pyovn.runtime.ebpf import kernel
-from pyovn.runtime.ebpf.kernel import RELEASE
-from pyovn.runtime.ebpf.provider import DEFAULT_SLOTS
 from pyovn.runtime.linux import bpf
-from pyovn.runtime.linux.devices import open_tap
 from pyovn.runtime.linux.internal import near_end
+from pyovn.vswitchd.devices import open_tap
+from pyovn.vswitchd.ebpf import kernel
+from pyovn.vswitchd.ebpf.kernel import RELEASE
+from pyovn.vswitchd.ebpf.provider import DEFAULT_SLOTS
 from tests.api.test_stored import RESTART
 from tests.integration import traffic
 from tests.integration.needs import need

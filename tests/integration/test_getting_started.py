@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from pyovn.runtime.lab.real_network import RealNetwork
+from pyovn.lab.real.real_network import RealNetwork
 from tests.integration import needs
 from tests.waiting import PATIENCE_S
 

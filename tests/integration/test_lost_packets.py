@@ -11,7 +11,7 @@ from contextlib import ExitStack, closing, contextmanager
 import pytest
 
 from pyovn.kernel_datapath.upcall import BUDGET, MAX_TICKETS
-from pyovn.runtime.linux.devices import open_packet
+from pyovn.vswitchd.devices import open_packet
 from tests.integration.test_system_ports import veths as veths
 from tests.integration.traffic import inside
 from tests.integration.two_switches import FRAME, appctl, need_fast_path, silent_port, tunnel

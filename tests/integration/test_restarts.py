@@ -8,8 +8,8 @@ from contextlib import closing
 
 import pytest
 
-from pyovn.runtime.linux.devices import open_packet
-from pyovn.runtime.switch import takeover
+from pyovn.vswitchd import takeover
+from pyovn.vswitchd.devices import open_packet
 from tests.integration import traffic
 from tests.integration.test_system_ports import send_bulk
 from tests.integration.test_system_ports import veths as veths

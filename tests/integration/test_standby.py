@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from pyovn.runtime.client.blocking import BlockingClient, connect
+from pyovn.programs.client.blocking import BlockingClient, connect
 from tests.cli.test_northd import place, rows_of, start, tell
 from tests.waiting import PATIENCE_S
 

@@ -8,7 +8,7 @@ from random import Random
 
 import pytest
 
-from pyovn.ovsdb.local import Local
+from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, by_uuid
 from pyovn.schemas import nb
 from tests.interconnect.random_lines import START, ZONES, random_line

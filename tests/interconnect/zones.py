@@ -11,8 +11,8 @@ from typing import TypeVar
 from pyovn.cli import icnbctl, icsbctl, nbctl, sbctl
 from pyovn.interconnect.interconnect import Interconnect
 from pyovn.northd.northd import Northd
-from pyovn.ovsdb.database import Database
-from pyovn.ovsdb.local import Local
+from pyovn.ovsdb.client.local import Local
+from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.row import Table, schema_of, tables_of
 from pyovn.schemas import ic_nb, ic_sb, nb, sb
 from tests.cli.beside import Direct
@@ -21,7 +21,7 @@ T = TypeVar("T", bound=Table)
 
 PROGRAMS: dict[str, ModuleType] = {"ovn-nbctl": nbctl, "ovn-sbctl": sbctl, "ovn-ic-nbctl": icnbctl, "ovn-ic-sbctl": icsbctl}
 
-MOST_TURNS = 50
+MAX_TURNS = 50
 """After so many turns of everybody there must be nothing left to do."""
 
 
@@ -76,7 +76,7 @@ class Zones:
     def settle(self) -> None:
         """Let everybody follow until nobody has anything to do."""
         machines = [machine for zone in self.zones.values() for machine in (zone.northd, zone.ic)]
-        for _ in range(MOST_TURNS):
+        for _ in range(MAX_TURNS):
             before = [machine.transactions for machine in machines]
             for machine in machines:
                 machine.tick(0.0)

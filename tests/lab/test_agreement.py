@@ -16,7 +16,7 @@ import pytest
 from pyovn.cli.trace import select_through
 from pyovn.lab import Network
 from pyovn.northd.northd import Northd
-from pyovn.ovsdb.local import Local
+from pyovn.ovsdb.client.local import Local
 from pyovn.packet import slot
 from pyovn.packet.flow import Flow, parse_flow
 from pyovn.trace import network as traced

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.programs import demo
+from pyovn.programs.subcommands import demo
 
 
 def test_a_tutorial_by_its_sections(monkeypatch, capsys):

@@ -13,7 +13,7 @@ from pyovn.lab.page.page import known_programs
 from pyovn.lab.page.prompts import ELSEWHERE
 from pyovn.lab.prompt import COMMANDS, Prompt
 from pyovn.lab.topology_file import SMALL, read
-from pyovn.programs.lab import main
+from pyovn.programs.subcommands.lab import main
 
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "testing.md"
 LAB = PAGE.with_name("lab.md").read_text()

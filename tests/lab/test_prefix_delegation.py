@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.controller.services.dhcp6 import format_option, parse_options
-from pyovn.controller.services.frame import UDP, ethernet, ipv6, with_checksum
+from pyovn.controller.pinctrl.dhcp6 import format_option, parse_options
+from pyovn.controller.pinctrl.frame import UDP, ethernet, ipv6, with_checksum
 from pyovn.packet.checksum import pseudo_header
 from tests.lab.provider import provider_network
 

@@ -12,7 +12,7 @@ import pytest
 from pyovn.lab.prompt import Prompt
 from pyovn.lab.topology_file import SMALL, read, simulated
 from pyovn.packet import pcap
-from pyovn.programs.lab import main
+from pyovn.programs.subcommands.lab import main
 
 
 @pytest.fixture(scope="module")

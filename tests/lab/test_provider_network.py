@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.controller.services.neighbors import advertisement
+from pyovn.controller.pinctrl.neighbors import advertisement
 from pyovn.lab.lan import physical_mac
 from pyovn.packet.ethernet import TYPE_ARP
 from tests.lab.provider import answers, listen, provider_network, settle

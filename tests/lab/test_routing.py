@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.controller.routing import TABLES, Heard, KernelTable
+from pyovn.controller.routing import TABLES, KernelRoute, KernelTable
 from pyovn.lab.network import Network
 
 SETTING = """
@@ -42,7 +42,7 @@ class Lab:
         assert table.number == 1337 and not any(route.next_hop for route in table.routes)
         return {route.prefix.removesuffix("/32"): route.metric for route in table.routes}
 
-    def learned(self, *heard: Heard) -> list[str]:
+    def learned(self, *heard: KernelRoute) -> list[str]:
         """What the southbound knows once the kernel has these routes."""
         self.agent.know(KernelTable, "1337", KernelTable(heard))
         self.nb("--wait=hv sync")
@@ -67,7 +67,7 @@ def test_what_is_announced_where() -> None:
 
 def test_what_is_learned() -> None:
     lab = Lab()
-    route, other = Heard("233.252.0.0/24", "192.168.10.10", "lo"), Heard("233.253.0.1", "192.168.20.20", "eth1")
+    route, other = KernelRoute("233.252.0.0/24", "192.168.10.10", "lo"), KernelRoute("233.253.0.1", "192.168.20.20", "eth1")
     assert lab.learned(route) == ["233.252.0.0/24", "192.168.10.10"]
     assert lab.learned() == []
     lab.nb("set Logical_Router_Port internet-phys options:dynamic-routing-port-name=uplink")

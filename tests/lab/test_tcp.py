@@ -8,10 +8,10 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
+from pyovn.core.machine import NEVER
 from pyovn.lab.guest.connections import Connections, answering
 from pyovn.lab.guest.packets import address
 from pyovn.lab.guest.tcp import Ends, State, TcpSocket
-from pyovn.machine import NEVER
 from pyovn.packet.tcp import ACK, RST, SYN, Tcp
 
 CLIENT, SERVER, PORT, MTU = address("10.0.0.1"), address("fd00::2"), 80, 1500

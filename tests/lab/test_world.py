@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from pyovn.core.machine import NEVER
 from pyovn.lab.world import Stalled, World
-from pyovn.machine import NEVER
 
 
 class Ticker:

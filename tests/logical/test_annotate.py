@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
+from pyovn.core.value import replace
 from pyovn.logical.annotate import annotate, field_needs
 from pyovn.logical.expression import format_expression
 from pyovn.logical.lexer import LogicalError
 from pyovn.logical.parser import Scope, parse
 from pyovn.logical.symbols import SYMBOLS
-from pyovn.value import replace
 from tests.logical.recorded import SCOPE, parametrize
 
 

@@ -12,7 +12,7 @@ from pyovn.logical.compile import Compiled, Lookups, compile_match, number_rule,
 from pyovn.logical.evaluate import evaluate
 from pyovn.logical.lexer import LogicalError
 from pyovn.openflow.fields import FIELDS
-from pyovn.openflow.match_text import format_match
+from pyovn.openflow.text.match_text import format_match
 from pyovn.packet.flow import Flow
 from tests.logical.expressions import NETWORK, PORTS, expressions, packets
 from tests.logical.recorded import PORTS as RECORDED_PORTS

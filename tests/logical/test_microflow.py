@@ -7,7 +7,7 @@ import pytest
 from pyovn.logical.lexer import LogicalError
 from pyovn.logical.microflow import parse_microflow
 from pyovn.logical.parser import NO_SCOPE
-from pyovn.openflow.match_text import format_flow
+from pyovn.openflow.text.match_text import format_flow
 
 IP = "nw_tos=0,nw_ecn=0,nw_ttl=0,nw_frag=no"
 ARP = "arp_op=1,arp_sha=00:00:00:00:00:00,arp_tha=00:00:00:00:00:00"

@@ -7,7 +7,7 @@ import json
 
 import pytest
 
-from pyovn.machine import NEVER, Close, Closed, Opened
+from pyovn.core.machine import NEVER, Close, Closed, Opened
 from pyovn.map.metrics import metrics
 from pyovn.map.site import IDLE_S, Site
 from pyovn.map.view import View

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
+from pyovn.ovsdb.data.schema import Type
 from pyovn.ovsdb.row import Table, table_schema, tables_of
-from pyovn.ovsdb.schema import Type
 from pyovn.schemas import nb, settings_for
 from pyovn.schemas.setting import COMPILER, Flag, Settings
 from tests.northd.stores import Pair

@@ -22,10 +22,10 @@ from typing import Any
 from uuid import UUID
 
 from pyovn.northd.northd import Northd
-from pyovn.ovsdb.database import Database
-from pyovn.ovsdb.local import Local
+from pyovn.ovsdb.client.local import Local
+from pyovn.ovsdb.data.value import to_json
+from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.row import Table, replace, schema_of, table_schema, tables_of, values_of
-from pyovn.ovsdb.value import to_json
 from pyovn.schemas import nb, sb
 from tests.northd.leeway import Past, as_released, inexcusable, is_refusal_with_group
 from tests.northd.networks import NETWORKS, commands

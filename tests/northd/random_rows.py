@@ -9,10 +9,10 @@ from random import Random
 from typing import Any
 from uuid import UUID
 
-from pyovn.ovsdb.database import Database
+from pyovn.ovsdb.data.schema import BaseType, Column, TableSchema
+from pyovn.ovsdb.engine.database import Database
+from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.ovsdb.row import Table
-from pyovn.ovsdb.schema import BaseType, Column, TableSchema
-from pyovn.ovsdb.wire import transact_json
 from tests.northd.random_chassis import Chassis
 from tests.northd.random_options import MAPS
 from tests.northd.random_values import KEPT_OUT, OFTEN, RARELY, SAID_BACK, SETS, WORDS, Drawn

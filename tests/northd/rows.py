@@ -8,8 +8,8 @@ import re
 from collections.abc import Callable, Container, Iterator
 from typing import Any
 
+from pyovn.ovsdb.data.value import from_json
 from pyovn.ovsdb.row import Table, make, table_schema, tables_of
-from pyovn.ovsdb.value import from_json
 from pyovn.schemas import nb, sb
 from tests.northd.reference import Dump
 

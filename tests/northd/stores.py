@@ -6,8 +6,8 @@ from collections.abc import Iterable
 from typing import TypeVar
 
 from pyovn.northd.northd import Northd
-from pyovn.ovsdb.local import Local
-from pyovn.ovsdb.lock import Locks
+from pyovn.ovsdb.client.local import Local
+from pyovn.ovsdb.engine.lock import Locks
 from pyovn.ovsdb.operation import Operation
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb, sb

@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pyovn.northd.corrections import LARGE, corrections
-from pyovn.ovsdb.database import Database
+from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Operation, Update, by_uuid
 from pyovn.ovsdb.row import schema_of, tables_of
 from pyovn.schemas import nb, sb

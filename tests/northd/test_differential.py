@@ -10,7 +10,7 @@ import pytest
 
 from pyovn.northd.allotments import Allotments
 from pyovn.northd.northd import Northd
-from pyovn.ovsdb.local import Local
+from pyovn.ovsdb.client.local import Local
 from pyovn.schemas import nb, sb
 from tests.northd.differential import (
     Step,

@@ -10,8 +10,8 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from pyovn.ovsdb.operation import Insert, Named, Operation
+from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.ovsdb.row import schema_of
-from pyovn.ovsdb.wire import transact_json
 from pyovn.schemas import nb, sb
 from tests.northd.stores import Pair
 from tests.ovsdb.nonsense import Nonsense, say

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.ovsdb.database import Committed
+from pyovn.ovsdb.engine.database import Committed
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Delete, Insert, Mutate, Mutation, Update, by_uuid
 from pyovn.schemas import nb, sb

@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 import pytest
 
-from pyovn.machine import NEVER
+from pyovn.core.machine import NEVER
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.operation import Delete, Insert, Mutate, Mutation, Operation, Update, by_uuid
 from pyovn.ovsdb.row import Table, tables_of, values_of

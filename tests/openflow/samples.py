@@ -7,11 +7,11 @@ from typing import NamedTuple
 
 from hypothesis import strategies as st
 
+from pyovn.core.value import replace
 from pyovn.openflow import action as a
 from pyovn.openflow import message as m
 from pyovn.openflow.fields import ALL_FIELDS, FIELDS, Field, Subfield
 from pyovn.openflow.match import Match
-from pyovn.value import replace
 
 VERSIONS = (m.OF10, m.OF13, m.OF14, m.OF15)
 

@@ -7,10 +7,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from pyovn.openflow.action import Actions, ClearActions, GotoTable, Meter, Output, SetVlanVid, WriteActions, WriteMetadata
-from pyovn.openflow.action_codec import decode_actions, decode_instructions, encode_actions, encode_instructions
-from pyovn.openflow.action_text import parse_actions
+from pyovn.openflow.actions.codec import decode_actions, decode_instructions, encode_actions, encode_instructions
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import OF10, OF13, OF15
+from pyovn.openflow.text.action_text import parse_actions
 from tests.openflow.samples import ACTIONS, VERSIONS
 
 

@@ -6,10 +6,10 @@ import pytest
 from hypothesis import given, settings
 
 from pyovn.openflow.action import Actions
-from pyovn.openflow.action_text import format_actions, parse_actions
 from pyovn.openflow.message import FlowMod
 from pyovn.openflow.message_codec import decode
-from pyovn.openflow.tokens import split_list
+from pyovn.openflow.text.action_text import format_actions, parse_actions
+from pyovn.openflow.text.tokens import split_list
 from tests.openflow.samples import ACTIONS, RECORDED, Recorded
 
 

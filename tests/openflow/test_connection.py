@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.machine import NEVER, Close, Closed, Open, Opened, Slow
+from pyovn.core.machine import NEVER, Close, Closed, Open, Opened, Slow
 from pyovn.openflow import message as m
 from pyovn.openflow.channel import channel_pair
 from pyovn.openflow.connection import Connection, SnoopConnection

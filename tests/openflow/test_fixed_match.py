@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.openflow.fixed_match import decode_fixed, encode_fixed
-from pyovn.openflow.match_text import parse_match
+from pyovn.openflow.text.match_text import parse_match
+from pyovn.openflow.wire.fixed_match import decode_fixed, encode_fixed
 
 TEXTS = [
     "",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.openflow.flush_text import parse_flush
+from pyovn.openflow.text.flush_text import parse_flush
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ from hypothesis import given
 
 from pyovn.openflow.fields import FIELDS, Need, parse_subfield, read, read_bits, write, write_bits
 from pyovn.openflow.match import ANY, Match, meets
-from pyovn.openflow.match_text import parse_match
+from pyovn.openflow.text.match_text import parse_match
 from pyovn.packet.flow import empty_flow
 from tests.openflow.samples import matches
 

@@ -6,9 +6,9 @@ import pytest
 from hypothesis import given
 
 from pyovn.openflow.match import Match
-from pyovn.openflow.match_text import format_flow, format_match, parse_match
 from pyovn.openflow.message import FlowMod
 from pyovn.openflow.message_codec import decode
+from pyovn.openflow.text.match_text import format_flow, format_match, parse_match
 from pyovn.packet.flow import parse_flow
 from tests.openflow.samples import RECORDED, Recorded, matches
 

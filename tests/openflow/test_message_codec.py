@@ -6,21 +6,21 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from pyovn.core.value import replace
 from pyovn.openflow import message as m
 from pyovn.openflow import ports
 from pyovn.openflow.action import Controller, Output, Resubmit, load, set_field
-from pyovn.openflow.action_codec import decode_actions, encode_actions
-from pyovn.openflow.action_text import format_actions, parse_actions
+from pyovn.openflow.actions.codec import decode_actions, encode_actions
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.fields import FIELDS, parse_subfield
 from pyovn.openflow.match import ANY, Match
-from pyovn.openflow.match_text import parse_match
 from pyovn.openflow.message import OF10, OF13, OF14, OF15, Message
 from pyovn.openflow.message_codec import VERSIONS, decode, encode
 from pyovn.openflow.message_registry import FORMS, Printing, find_form
-from pyovn.openflow.message_text import format_bytes
+from pyovn.openflow.text.action_text import format_actions, parse_actions
+from pyovn.openflow.text.match_text import parse_match
+from pyovn.openflow.text.message_text import format_bytes
 from pyovn.openflow.versions import OF11, OF12
-from pyovn.value import replace
 from tests.openflow.samples import ACTIONS, RECORDED, matches
 
 UDP = parse_match("udp,reg14=0x1,metadata=0x1,tp_src=68")

@@ -4,13 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.machine import Opened
-from pyovn.openflow.action_codec import decode_actions, encode_actions
-from pyovn.openflow.action_text import format_actions, parse_actions
+from pyovn.core.machine import Opened
+from pyovn.openflow.actions.codec import decode_actions, encode_actions
 from pyovn.openflow.connection import Connection
 from pyovn.openflow.error import Fault
-from pyovn.openflow.fixed_match import decode_fixed
-from pyovn.openflow.match_text import format_match, parse_match
 from pyovn.openflow.message import (
     ALL_TABLES,
     Error,
@@ -23,6 +20,9 @@ from pyovn.openflow.message import (
     Message,
 )
 from pyovn.openflow.message_codec import decode, encode
+from pyovn.openflow.text.action_text import format_actions, parse_actions
+from pyovn.openflow.text.match_text import format_match, parse_match
+from pyovn.openflow.wire.fixed_match import decode_fixed
 from tests.vswitch.board import make_board, parse_rule
 
 SAID = [

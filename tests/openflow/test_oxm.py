@@ -9,8 +9,8 @@ from hypothesis import strategies as st
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.fields import Need
 from pyovn.openflow.match import Match
-from pyovn.openflow.match_text import parse_match
-from pyovn.openflow.oxm import decode_fields, decode_match, encode_fields, encode_match
+from pyovn.openflow.text.match_text import parse_match
+from pyovn.openflow.wire.oxm import decode_fields, decode_match, encode_fields, encode_match
 from tests.openflow.samples import PLAIN, matches
 
 

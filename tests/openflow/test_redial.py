@@ -2,7 +2,7 @@
 
 import pytest
 
-from pyovn.machine import NEVER, Close, Open, Opened
+from pyovn.core.machine import NEVER, Close, Open, Opened
 from pyovn.openflow.connection import HELLO_S, Connection
 
 REMOTE = "unix:br-int.mgmt"

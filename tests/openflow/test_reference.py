@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from pyovn.openflow.match_text import format_flow
 from pyovn.openflow.message import CtFlush, Message, PacketIn, Resume, TableFeaturesReply
 from pyovn.openflow.message_codec import encode
 from pyovn.openflow.message_registry import Printing
-from pyovn.openflow.message_text import format_bytes
+from pyovn.openflow.text.match_text import format_flow
+from pyovn.openflow.text.message_text import format_bytes
 from pyovn.packet.flow import parse_flow
 from tests.openflow.test_message_codec import CASES
 from tests.ovsdb.reference import IS_REFERENCE, program

@@ -15,12 +15,12 @@ from collections.abc import Callable
 from random import Random
 from typing import Any
 
-from pyovn.machine import Opened
-from pyovn.ovsdb.database_file import World, create_file, load, open_file
+from pyovn.core.machine import Opened
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.jsonrpc import Framer, Notify, ProtocolError, Request, decode, encode
-from pyovn.ovsdb.log import Total
-from pyovn.ovsdb.server import Server
+from pyovn.ovsdb.protocol.jsonrpc import Framer, Notify, ProtocolError, Request, decode, encode
+from pyovn.ovsdb.serving.server import Server
+from pyovn.ovsdb.storage.database_file import World, create_file, load, open_file
+from pyovn.ovsdb.storage.log import Total
 from tests.ovsdb.memory_storage import MemoryStorage
 from tests.ovsdb.sample import SCHEMA, TABLES, check_integrity, contents, counting_uuids, run, sample_database, sample_schema
 from tests.ovsdb.wires import new_server

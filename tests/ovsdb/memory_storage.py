@@ -1,4 +1,4 @@
-"""A file system in memory that can be told to fail (`pyovn.ovsdb.log.Storage`)."""
+"""A file system in memory that can be told to fail (`pyovn.ovsdb.storage.log.Storage`)."""
 
 from __future__ import annotations
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from random import Random
 from typing import Any
 
-from pyovn.ovsdb.database import Database
-from pyovn.ovsdb.schema import BaseType, Column, DatabaseSchema, TableSchema, Type
-from pyovn.ovsdb.wire import transact_json
+from pyovn.ovsdb.data.schema import BaseType, Column, DatabaseSchema, TableSchema, Type
+from pyovn.ovsdb.engine.database import Database
+from pyovn.ovsdb.protocol.wire import transact_json
 
 WORDS = (
     "", " ", "x", "sw0", "p1", "p2", "lr0", "rp", "sw1", "router", "unknown", "dynamic", "localnet", "l2gateway", "vtep", "virtual",

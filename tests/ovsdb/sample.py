@@ -7,12 +7,12 @@ from collections.abc import Callable
 from itertools import count
 from typing import Annotated, Any
 
-from pyovn.ovsdb.database import Database
-from pyovn.ovsdb.index import Index
+from pyovn.ovsdb.data.schema import DatabaseSchema
+from pyovn.ovsdb.engine.database import Database
+from pyovn.ovsdb.engine.index import Index
+from pyovn.ovsdb.engine.tabledata import TableData
+from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.ovsdb.row import EPHEMERAL, IMMUTABLE, WEAK, Length, OneOf, Range, Ref, Size, Table, table_schema
-from pyovn.ovsdb.schema import DatabaseSchema
-from pyovn.ovsdb.tabledata import TableData
-from pyovn.ovsdb.wire import transact_json
 
 SCHEMA = "sample"
 VERSION = "1.2.3"

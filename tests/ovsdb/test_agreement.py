@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
-from pyovn.ovsdb.database_file import DatabaseFile, World, create_file, open_file
-from pyovn.ovsdb.wire import transact_json
+from pyovn.ovsdb.protocol.wire import transact_json
+from pyovn.ovsdb.storage.database_file import DatabaseFile, World, create_file, open_file
 from pyovn.runtime.io.storage import Disk
 from tests.ovsdb.reference import output, program
 from tests.ovsdb.sample import TABLES, counting_uuids, sample_schema

@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
-from pyovn.ovsdb.atom import atom_reader, atom_to_json, format_atom, parse_atom
+from pyovn.ovsdb.data.atom import atom_reader, atom_to_json, format_atom, parse_atom
+from pyovn.ovsdb.data.schema import BaseType
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Named
-from pyovn.ovsdb.schema import BaseType
 
 ID = "550e8400-e29b-41d4-a716-446655440000"
 INTEGER, REAL, BOOLEAN, STRING, UUID = (BaseType(kind) for kind in ("integer", "real", "boolean", "string", "uuid"))

@@ -8,15 +8,17 @@ from random import Random
 import msgspec
 import pytest
 
-from pyovn.ovsdb import batch, replica, server
-from pyovn.ovsdb.database_file import database_of_records
-from pyovn.ovsdb.jsonrpc import Framer
-from pyovn.ovsdb.log import decode
+from pyovn.ovsdb.client import replica
+from pyovn.ovsdb.client.replica import Replica
+from pyovn.ovsdb.data import batch
 from pyovn.ovsdb.operation import Insert, InsertRows
-from pyovn.ovsdb.record import snapshot
-from pyovn.ovsdb.replica import Replica
+from pyovn.ovsdb.protocol.jsonrpc import Framer
+from pyovn.ovsdb.protocol.wire import operation_to_json, transact_json
 from pyovn.ovsdb.row import columns_of, tables_of
-from pyovn.ovsdb.wire import operation_to_json, transact_json
+from pyovn.ovsdb.serving import server
+from pyovn.ovsdb.storage.database_file import database_of_records
+from pyovn.ovsdb.storage.log import decode
+from pyovn.ovsdb.storage.record import snapshot
 from pyovn.schemas import sb
 from tests.ovsdb.wires import Client, Wire, empty_database, new_server, uuids
 

@@ -7,11 +7,11 @@ from typing import Any
 import msgspec
 import pytest
 
-from pyovn.ovsdb.cluster_file import create_cluster, join_cluster, read_header, standalone_file
-from pyovn.ovsdb.database_file import World
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.log import CLUSTER_MAGIC, decode, encode, records
 from pyovn.ovsdb.row import schema_of
+from pyovn.ovsdb.storage.cluster_file import create_cluster, join_cluster, read_header, standalone_file
+from pyovn.ovsdb.storage.database_file import World
+from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, decode, encode, records
 from pyovn.schemas import nb
 from tests.ovsdb.memory_storage import MemoryStorage
 from tests.ovsdb.wires import uuids

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.ovsdb.cluster_log import ClusterLog, contradictions
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.log import CLUSTER_MAGIC, encode
+from pyovn.ovsdb.storage.cluster_log import ClusterLog, contradictions
+from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, encode
 
 SCHEMA = {"name": "db", "tables": {"T": {"columns": {"name": {"type": "string"}}}}}
 

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from pyovn.ovsdb import condition as conditions
-from pyovn.ovsdb.condition import ALWAYS, NEVER, condition_from_json, settle_condition
+from pyovn.ovsdb.data import condition as conditions
+from pyovn.ovsdb.data.condition import ALWAYS, NEVER, condition_from_json, settle_condition
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Condition
 from tests.ovsdb.sample import House, Room

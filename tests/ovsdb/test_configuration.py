@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from pyovn.ovsdb.configuration import (
+from pyovn.ovsdb.serving.configuration import (
     Configuration,
     ConfigurationError,
     DatabaseConfig,
@@ -16,7 +16,7 @@ from pyovn.ovsdb.configuration import (
     parse_configuration,
     relay_operand,
 )
-from pyovn.ovsdb.remotes import PLAIN, RemoteOptions
+from pyovn.ovsdb.serving.remotes import PLAIN, RemoteOptions
 
 COMPLEX = {
     "remotes": {

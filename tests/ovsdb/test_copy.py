@@ -7,11 +7,11 @@ from typing import Any
 import msgspec
 import pytest
 
-from pyovn.ovsdb.copy import EVERYTHING, Copy, Interest
+from pyovn.ovsdb.client.copy import EVERYTHING, Copy, Interest
+from pyovn.ovsdb.data.schema import DatabaseSchema
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Condition
 from pyovn.ovsdb.row import schema_of, tables_of, values_of
-from pyovn.ovsdb.schema import DatabaseSchema
 from pyovn.schemas import nb, sb
 
 U = "00000000-0000-4000-8000-00000000000a"

@@ -8,10 +8,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from pyovn.ovsdb.database import Committed, Database
+from pyovn.ovsdb.engine.database import Committed, Database
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Assert, Comment, Commit, Delete, Insert, Named, Update, Wait, by_uuid
-from pyovn.ovsdb.wire import transact_json
+from pyovn.ovsdb.protocol.wire import transact_json
 from tests.ovsdb.sample import House, Room, check_integrity, contents, run, sample_database
 
 

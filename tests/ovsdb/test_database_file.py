@@ -10,12 +10,12 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from pyovn.ovsdb.database import Database
-from pyovn.ovsdb.database_file import World, converted, create_file, load, open_file
+from pyovn.ovsdb.data.schema_json import schema_from_json
+from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.log import encode
-from pyovn.ovsdb.schema_json import schema_from_json
-from pyovn.ovsdb.wire import transact_json
+from pyovn.ovsdb.protocol.wire import transact_json
+from pyovn.ovsdb.storage.database_file import World, converted, create_file, load, open_file
+from pyovn.ovsdb.storage.log import encode
 from tests.ovsdb.memory_storage import MemoryStorage
 from tests.ovsdb.sample import TABLES, contents, counting_uuids, run, sample_schema
 from tests.ovsdb.test_database import operations

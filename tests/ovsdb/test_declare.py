@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
+from pyovn.ovsdb.data.schema import BaseType, Type, canonical
+from pyovn.ovsdb.data.schema_json import schema_from_json
 from pyovn.ovsdb.row import NO_UUID, Table, class_name, default_of, defaults_of, table_schema, tables_for
-from pyovn.ovsdb.schema import BaseType, Type, canonical
-from pyovn.ovsdb.schema_json import schema_from_json
 from tests.ovsdb.sample import Guest, House, Room, sample_schema
 
 REF = {"type": "uuid", "refTable": "House", "refType": "weak"}

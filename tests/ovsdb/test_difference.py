@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pyovn.ovsdb.difference import diff_type, difference, patched
-from pyovn.ovsdb.schema import BaseType, Type
+from pyovn.ovsdb.data.difference import diff_type, difference, patched
+from pyovn.ovsdb.data.schema import BaseType, Type
 
 MAYBE = Type(BaseType("string"), min=0)
 SET = Type(BaseType("integer"), min=1, max=3)

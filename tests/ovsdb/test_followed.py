@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.ovsdb.database import Database
+from pyovn.ovsdb.client.replica import Replica
+from pyovn.ovsdb.data.schema_json import schema_from_json
+from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.followed import Followed, check_replicable
 from pyovn.ovsdb.operation import EVERY, Delete, Insert, Named, Operation, Update
-from pyovn.ovsdb.replica import Replica
 from pyovn.ovsdb.row import schema_of, tables_of
-from pyovn.ovsdb.schema_json import schema_from_json
+from pyovn.ovsdb.serving.relay import Followed, check_replicable
 from pyovn.schemas import nb
 from tests.ovsdb.wires import Wire, empty_database, new_server
 

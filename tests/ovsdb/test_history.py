@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from pyovn.ovsdb.change import Change
-from pyovn.ovsdb.database import Committed
-from pyovn.ovsdb.history import MOST_CHANGES, MOST_COMMITS, History, merged
+from pyovn.ovsdb.engine.database import Committed
+from pyovn.ovsdb.engine.history import MAX_CHANGES, MAX_COMMITS, History, merged
 from pyovn.ovsdb.row import Ref, Table
 from pyovn.schemas import nb
 
@@ -17,17 +17,17 @@ def commit(ident: str, *changes: tuple[Table | None, Table | None]) -> Committed
 
 def test_positions_count_commits_and_old_ones_are_forgotten() -> None:
     history = History()
-    for number in range(MOST_COMMITS + 5):
+    for number in range(MAX_COMMITS + 5):
         history.append(commit(str(number), (None, A)))
-    assert (history.start, history.end) == (5, MOST_COMMITS + 5)
+    assert (history.start, history.end) == (5, MAX_COMMITS + 5)
     assert (history.after("4"), history.after("5"), history.after("nobody's")) == (None, 6, None)
-    assert [each.transaction_id for each in history.since(history.end - 1)] == [str(MOST_COMMITS + 4)]
+    assert [each.transaction_id for each in history.since(history.end - 1)] == [str(MAX_COMMITS + 4)]
 
 
 def test_a_huge_commit_pushes_out_the_rest_but_stays() -> None:
     history = History()
     history.append(commit("small", (None, A)))
-    history.append(commit("huge", *[(A, B)] * (MOST_CHANGES + 1)))
+    history.append(commit("huge", *[(A, B)] * (MAX_CHANGES + 1)))
     assert (history.after("small"), history.after("huge")) == (None, 2)
 
 

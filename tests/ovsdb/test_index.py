@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pyovn.ovsdb.index import Index, hashable, keys_of_columns
+from pyovn.ovsdb.engine.index import Index, hashable, keys_of_columns
 from pyovn.ovsdb.row import replace
 from tests.ovsdb.sample import House
 

@@ -11,8 +11,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pyovn.ovsdb.jsonrpc import Framer, Notify, ProtocolError, Reply, Request, decode, encode, encode_json
-from pyovn.ovsdb.undecoded import decode_long
+from pyovn.ovsdb.protocol.jsonrpc import Framer, Notify, ProtocolError, Reply, Request, decode, encode, encode_json
+from pyovn.ovsdb.protocol.undecoded import decode_long
 
 JSON = st.recursive(
     st.none() | st.booleans() | st.integers(-(2**53), 2**53) | st.text(max_size=8) | st.sampled_from(['"', "\\", "{", "}", '\\"{', "é{"]),

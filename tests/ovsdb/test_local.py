@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from pyovn.ovsdb.local import Local
-from pyovn.ovsdb.lock import Locks
+from pyovn.ovsdb.client.local import Local
+from pyovn.ovsdb.engine.lock import Locks
 from pyovn.ovsdb.operation import Assert, Delete, Insert, Update, Wait
 from pyovn.ovsdb.store import Store
 from tests.ovsdb.sample import House, sample_database

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.ovsdb.lock import Locks
+from pyovn.ovsdb.engine.lock import Locks
 
 
 def test_one_owner_then_the_next_in_line() -> None:

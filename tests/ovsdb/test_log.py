@@ -12,7 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.log import Log, decode, encode
+from pyovn.ovsdb.storage.log import Log, decode, encode
 from tests.ovsdb.memory_storage import MemoryStorage
 
 RECORDS: list[dict[str, Any]] = [{"name": "sample"}, {"_date": 1, "a": {"x": "é"}}, {"_date": 2, "b": {"y": None}}]

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
+from pyovn.ovsdb.data.members import check_members
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.members import check_members
 
 
 @pytest.mark.parametrize(

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from pyovn.ovsdb.condition import ALWAYS, NEVER
-from pyovn.ovsdb.monitor import any_of, view_of
+from pyovn.ovsdb.data.condition import ALWAYS, NEVER
 from pyovn.ovsdb.operation import Condition, Insert
+from pyovn.ovsdb.serving.monitor import any_of, view_of
 from pyovn.schemas import nb
 from tests.ovsdb.wires import empty_database
 

@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
+from pyovn.ovsdb.data.mutation import mutated, mutation_from_json, settle_mutation
+from pyovn.ovsdb.data.schema import BaseType, Type
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.mutation import mutated, mutation_from_json, settle_mutation
 from pyovn.ovsdb.operation import Mutation
-from pyovn.ovsdb.schema import BaseType, Type
 from tests.ovsdb.sample import House, Room
 
 INTEGER, REAL = Type(BaseType("integer")), Type(BaseType("real"))

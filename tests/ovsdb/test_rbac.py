@@ -9,11 +9,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pyovn.ovsdb.change import Change, changed_columns
-from pyovn.ovsdb.database import Committed, Database
-from pyovn.ovsdb.rbac import Actor, check_allowed
+from pyovn.ovsdb.data.schema import DatabaseSchema
+from pyovn.ovsdb.engine.database import Committed, Database
+from pyovn.ovsdb.protocol.wire import operation_from_json
 from pyovn.ovsdb.row import WEAK, Ref, Table, table_schema
-from pyovn.ovsdb.schema import DatabaseSchema
-from pyovn.ovsdb.wire import operation_from_json
+from pyovn.ovsdb.serving.rbac import Actor, check_allowed
 from tests.ovsdb.sample import counting_uuids, run
 from tests.ovsdb.wires import Client, new_server
 

@@ -6,8 +6,8 @@ from collections import Counter
 
 import pytest
 
-from pyovn.machine import NEVER
-from pyovn.ovsdb.reconnect import Action, Reconnect, shuffled
+from pyovn.core.machine import NEVER
+from pyovn.ovsdb.protocol.reconnect import Action, Reconnect, shuffled
 
 
 def attempts(life: Reconnect, count: int) -> list[tuple[float, str]]:

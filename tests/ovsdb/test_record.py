@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from pyovn.ovsdb.log import Total, decode, encode
-from pyovn.ovsdb.record import PIECE_ROWS, pieces_of_file, record_of, snapshot, snapshot_pieces
+from pyovn.ovsdb.storage.log import Total, decode, encode
+from pyovn.ovsdb.storage.record import PIECE_ROWS, pieces_of_file, record_of, snapshot, snapshot_pieces
 from tests.ovsdb.sample import run, sample_database, sample_schema
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from pyovn.ovsdb.operation import Insert, Named
-from pyovn.ovsdb.remotes import PLAIN, RemoteOptions, RemoteSpecError, check_spec, databases_of, wanted_remotes
+from pyovn.ovsdb.serving.remotes import PLAIN, RemoteOptions, RemoteSpecError, check_spec, databases_of, wanted_remotes
 from pyovn.schemas import nb, sb
 from tests.ovsdb.wires import empty_database
 

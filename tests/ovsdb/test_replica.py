@@ -9,10 +9,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from pyovn.ovsdb.copy import Interest
-from pyovn.ovsdb.database import Database
+from pyovn.ovsdb.client.copy import Interest
+from pyovn.ovsdb.client.replica import Replica
+from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.operation import EVERY, Condition, Delete, Insert, Mutate, Mutation, Named, Operation, Update, by_uuid
-from pyovn.ovsdb.replica import Replica
 from pyovn.ovsdb.row import Table, values_of
 from pyovn.schemas import nb, sb
 from tests.ovsdb.wires import Wire, empty_database, new_server

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.ovsdb.jsonrpc import Reply, Request
-from pyovn.ovsdb.rbac import Actor
+from pyovn.ovsdb.protocol.jsonrpc import Reply, Request
+from pyovn.ovsdb.serving.rbac import Actor
 from tests.ovsdb.sample import run
 from tests.ovsdb.test_rbac import BOTH, BY_KEY, CASES, MINE, OWN, colours, delete, insert, update
 from tests.ovsdb.wires import Client, deliver, empty_database, new_server

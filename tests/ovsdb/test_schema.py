@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from pyovn.ovsdb.schema import BaseType, Column, DatabaseSchema, TableSchema, Type, canonical
+from pyovn.ovsdb.data.schema import BaseType, Column, DatabaseSchema, TableSchema, Type, canonical
 
 ID = "550e8400-e29b-41d4-a716-446655440000"
 

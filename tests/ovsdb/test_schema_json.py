@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
+from pyovn.ovsdb.data.schema_json import schema_from_json
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.schema_json import schema_from_json
 
 
 def schema(columns: Any, **table: Any) -> dict[str, Any]:

@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from pyovn.machine import Closed, Progress, Reading, Slow
-from pyovn.ovsdb.history import MOST_COMMITS
-from pyovn.ovsdb.jsonrpc import Reply, Request, encode, messages
-from pyovn.ovsdb.server import ENOUGH, REQUESTS_A_TURN
+from pyovn.core.machine import Closed, Progress, Reading, Slow
+from pyovn.ovsdb.engine.history import MAX_COMMITS
+from pyovn.ovsdb.protocol.jsonrpc import Reply, Request, encode, messages
+from pyovn.ovsdb.serving.server import ENOUGH, REQUESTS_A_TURN
 from tests.ovsdb.wires import Client, deliver, empty_database, new_server
 
 NB = "OVN_Northbound"
@@ -314,7 +314,7 @@ def test_an_exception_in_work_that_another_client_has_caused_ends_only_its_own_s
     writer, victim = Client(server, 1), Client(server, 2)
     if broken == "update":
         victim.call("monitor", NB, "m", NAMES)
-        monkeypatch.setattr("pyovn.ovsdb.monitor.View.compose", lambda *_: 1 / 0)
+        monkeypatch.setattr("pyovn.ovsdb.serving.monitor.View.compose", lambda *_: 1 / 0)
     else:
         victim.send(Request("transact", [NB, {"op": "wait", "table": "ACL", "where": [], "until": "!=", "rows": []}], 5))
         (parked,) = server.sessions[2].parked
@@ -374,10 +374,10 @@ def test_a_slow_session_is_told_later_and_one_that_lags_beyond_the_history_in_on
     deliver(server, slow)
     assert len(slow.updates()) == 3
     server.receive(2, Slow(True), 0.0)
-    for number in range(MOST_COMMITS + 1):
+    for number in range(MAX_COMMITS + 1):
         writer.call("transact", NB, {**INSERT, "row": {"name": str(number)}})
     writer.call("transact", NB, {"op": "delete", "table": "Logical_Switch", "where": [["name", "!=", "0"]]})
-    assert len(server.databases[NB].history.commits) == MOST_COMMITS
+    assert len(server.databases[NB].history.commits) == MAX_COMMITS
     server.receive(2, Slow(False), 0.0)
     deliver(server, slow)
     ((_, (_, update)),) = slow.updates()
@@ -502,9 +502,9 @@ def test_a_client_that_stops_reading_costs_no_more_than_the_history_and_its_rows
         each.call("monitor_cond", NB, "m", NAMES)
     server.receive(2, Slow(True), 0.0)
     writer.call("transact", NB, INSERT)
-    for number in range(2 * MOST_COMMITS):
+    for number in range(2 * MAX_COMMITS):
         writer.send(Request("transact", [NB, {"op": "update", "table": "Logical_Switch", "where": [], "row": {"name": f"n{number}"}}], 1))
         deliver(server, stuck, other)
     (watch,) = server.sessions[2].watches.values()
-    assert (len(watch.shares), len(watch.missed), server.sessions[2].out) == (MOST_COMMITS, 1, [])
-    assert (len(other.updates()), stuck.updates()) == (2 * MOST_COMMITS, [])
+    assert (len(watch.shares), len(watch.missed), server.sessions[2].out) == (MAX_COMMITS, 1, [])
+    assert (len(other.updates()), stuck.updates()) == (2 * MAX_COMMITS, [])

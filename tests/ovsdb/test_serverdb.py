@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 
 from pyovn.ovsdb.row import schema_of
-from pyovn.ovsdb.serverdb import forget, record
+from pyovn.ovsdb.serving.serverdb import forget, record
 from pyovn.schemas import nb, server
 from tests.ovsdb.wires import empty_database
 

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
+from pyovn.ovsdb.engine.tabledata import TableData
 from pyovn.ovsdb.operation import Condition, Insert
-from pyovn.ovsdb.tabledata import TableData
 from tests.ovsdb.sample import Guest, House, check_integrity, sample_database
 
 COUNT = 100

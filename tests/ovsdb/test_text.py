@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 from hypothesis import given
 
+from pyovn.ovsdb.data.schema import BaseType, Type
+from pyovn.ovsdb.data.text import format_text, next_token, parse_text
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.schema import BaseType, Type
-from pyovn.ovsdb.text import format_text, next_token, parse_text
 from tests.ovsdb.test_value import typed_values
 
 STRING = Type(BaseType("string"))

@@ -6,8 +6,8 @@ import logging
 
 import pytest
 
-from pyovn.ovsdb.jsonrpc import Message, Notify, Reply, Request
-from pyovn.ovsdb.traffic import received, sent
+from pyovn.ovsdb.protocol.jsonrpc import Message, Notify, Reply, Request
+from pyovn.ovsdb.protocol.traffic import received, sent
 
 CASES: list[tuple[Message, str]] = [
     (Request("transact", ["db", {"op": "abort"}], 3), 'request, method="transact", params=["db",{"op":"abort"}], id=3'),

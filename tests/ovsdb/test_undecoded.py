@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.ovsdb.jsonrpc import ProtocolError, Reply, Request, decode, encode
-from pyovn.ovsdb.undecoded import Undecoded, decode_long
+from pyovn.ovsdb.protocol.jsonrpc import ProtocolError, Reply, Request, decode, encode
+from pyovn.ovsdb.protocol.undecoded import Undecoded, decode_long
 
 FRAMES = [
     b'{"id":1,"method":"transact","params":["db",{"op":"comment","comment":"a"},{"op":"abort"}]}',

@@ -8,10 +8,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from pyovn.ovsdb.data.schema import BaseType, Type, describe
+from pyovn.ovsdb.data.value import atoms_of, from_json, settler, to_json
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Named
-from pyovn.ovsdb.schema import BaseType, Type, describe
-from pyovn.ovsdb.value import atoms_of, from_json, settler, to_json
 
 ONE = Type(BaseType("integer"))
 MAYBE = Type(BaseType("integer"), min=0)

@@ -26,8 +26,8 @@ from pyovn.ovsdb.operation import (
     Wait,
     by_uuid,
 )
+from pyovn.ovsdb.protocol.wire import operation_from_json, operation_to_json, operations_to_json, outcome_from_json
 from pyovn.ovsdb.row import defaults_of
-from pyovn.ovsdb.wire import operation_from_json, operation_to_json, operations_to_json, outcome_from_json
 from tests.ovsdb.sample import House, Room, run, sample_database
 
 ID = "550e8400-e29b-41d4-a716-446655440000"

@@ -8,12 +8,12 @@ from dataclasses import dataclass, field
 from types import ModuleType
 from typing import Any
 
-from pyovn.machine import Close, Closed, Open, Opened, Reading
-from pyovn.ovsdb.database import Database
-from pyovn.ovsdb.jsonrpc import Framer, Message, Notify, Reply, Request, encode, messages
-from pyovn.ovsdb.replica import Replica
+from pyovn.core.machine import Close, Closed, Open, Opened, Reading
+from pyovn.ovsdb.client.replica import Replica
+from pyovn.ovsdb.engine.database import Database
+from pyovn.ovsdb.protocol.jsonrpc import Framer, Message, Notify, Reply, Request, encode, messages
 from pyovn.ovsdb.row import schema_of, tables_of
-from pyovn.ovsdb.server import Server
+from pyovn.ovsdb.serving.server import Server
 from pyovn.schemas import nb
 from pyovn.schemas import server as server_schema
 

@@ -7,7 +7,7 @@ from itertools import pairwise
 
 import pytest
 
-from pyovn.machine import NEVER
+from pyovn.core.machine import NEVER
 from pyovn.packet.bfd import ADMIN_DOWN, DOWN, FINAL, INIT, POLL, UP, Bfd, build, parse
 from pyovn.packet.bfd_session import CONCATENATED, EXPIRED, NO_DIAGNOSTIC, SIGNALED, Session, Terms
 

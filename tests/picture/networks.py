@@ -5,7 +5,7 @@ from __future__ import annotations
 from shlex import split
 
 from pyovn.northd.northd import Northd
-from pyovn.ovsdb.local import Local
+from pyovn.ovsdb.client.local import Local
 from tests.cli.beside import Bench
 
 ROUTED = """

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.ovsdb.record import snapshot
+from pyovn.ovsdb.storage.record import snapshot
 from pyovn.programs.pyovn import run
 from tests.picture.networks import ROUTED, Databases
 

@@ -15,8 +15,8 @@ from typing import Any
 import pytest
 
 from pyovn.ovsdb.row import schema_of
-from pyovn.ovsdb.session import LARGEST_REQUEST
-from pyovn.runtime.client.blocking import BlockingClient, connect
+from pyovn.ovsdb.serving.session import LARGEST_REQUEST
+from pyovn.programs.client.blocking import BlockingClient, connect
 from pyovn.schemas import nb
 from tests.runtime.processes import Place
 from tests.waiting import PATIENCE_S

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from pyovn.runtime.daemon.collector import YOUNG, Collector
+from pyovn.runtime.process.collector import YOUNG, Collector
 
 
 class Ring:

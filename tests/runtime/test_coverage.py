@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from pyovn.coverage import ALL, Counter, counter
-from pyovn.management import CommandError
-from pyovn.runtime.daemon.coverage import Coverage
+from pyovn.core.coverage import ALL, Counter, counter
+from pyovn.core.management import CommandError
+from pyovn.daemons.real.coverage import Coverage
 from tests.ovsdb.reference import program
 from tests.runtime.processes import Place
 

@@ -9,12 +9,12 @@ from pathlib import Path
 
 import pytest
 
+from pyovn.core.remote import parse_remote
 from pyovn.daemons.dbserver import DatabaseServer
-from pyovn.daemons.remote import parse_remote
-from pyovn.ovsdb.database_file import create_file, load
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import EVERY, Insert, Named, Update
 from pyovn.ovsdb.row import schema_of, tables_for
+from pyovn.ovsdb.storage.database_file import create_file, load
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network
 from pyovn.runtime.io.storage import disk_world

@@ -14,10 +14,10 @@ import pytest
 
 from pyovn.daemons.dbserver import DatabaseServer
 from pyovn.daemons.link import Link
-from pyovn.ovsdb.copy import Interest
+from pyovn.ovsdb.client.copy import Interest
+from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.operation import EVERY, Condition, Delete, Insert, Named, Update
-from pyovn.ovsdb.reconnect import State
-from pyovn.ovsdb.replica import Replica
+from pyovn.ovsdb.protocol.reconnect import State
 from pyovn.ovsdb.row import schema_of, tables_for
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from pyovn.runtime.daemon import logging as vlog
+from pyovn.daemons.real import logging as vlog
 
 
 @pytest.fixture

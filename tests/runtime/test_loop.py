@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from pyovn.machine import NEVER
+from pyovn.core.machine import NEVER
 from pyovn.runtime.io.loop import Drive, Loop
 
 

@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 from pyovn.controller.evpn.neighbors import FLOOD, Address, Family, Neighbor, Table
-from pyovn.runtime.controller.neighbor_tables import NeighborTables
+from pyovn.controller.kernel.neighbor_tables import NeighborTables
 from tests.integration.needs import need
 from tests.integration.traffic import inside
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.daemons import paths
+from pyovn.core import paths
 
 CASES = [
     ({}, "ovs-vswitchd", ("/var/run/openvswitch", "/etc/openvswitch", "/var/log/openvswitch")),

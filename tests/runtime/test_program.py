@@ -75,7 +75,7 @@ def test_with_a_monitor_a_killed_daemon_comes_back(place: Place) -> None:
 
 FAILING = """
 import sys
-from pyovn.runtime.daemon.program import Program, run_program
+from pyovn.daemons.real.program import Program, run_program
 def setup(process):
     process.commands.register("fail", lambda _: process.loop.post(lambda: 1 / 0) or "")
     assert not process.options.operands

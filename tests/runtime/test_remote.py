@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.daemons.remote import Remote, RemoteError, format_address, parse_remote, with_port
+from pyovn.core.remote import Remote, RemoteError, format_address, parse_remote, with_port
 
 GOOD = [
     ("unix:/a/b.sock", Remote("unix", file="/a/b.sock")),

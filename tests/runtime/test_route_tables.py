@@ -5,9 +5,9 @@ import subprocess
 
 import pytest
 
-from pyovn.controller.routing import TABLES, Heard, KernelTable, Route, Table
-from pyovn.runtime.controller.kernel_task import KernelTask
-from pyovn.runtime.controller.route_tables import RouteTables
+from pyovn.controller.kernel.kernel_task import KernelTask
+from pyovn.controller.kernel.route_tables import RouteTables
+from pyovn.controller.routing import TABLES, KernelRoute, KernelTable, Route, Table
 from pyovn.runtime.io.loop import Loop
 from tests.integration.needs import need
 from tests.integration.traffic import inside
@@ -56,8 +56,9 @@ def test_routes_are_kept_as_wanted_and_others_are_heard(kernel):
     ip("route", "add", "10.9.1.1", "proto", "zebra", "table", "1337", "nexthop", "via", "192.0.2.5", "nexthop", "via", "192.0.2.6")
     ip("route", "add", "10.9.2.0/24", "via", "inet6", "fe80::1", "dev", "eth0", "proto", "bgp", "table", "1337")
     heard = (
-        Heard("10.9.0.0/24", "192.0.2.5", "eth0"), Heard("10.9.1.1", "192.0.2.5", "eth0"), Heard("10.9.1.1", "192.0.2.6", "eth0"),
-        Heard("10.9.2.0/24", "fe80::1", "eth0"),
+        KernelRoute("10.9.0.0/24", "192.0.2.5", "eth0"), KernelRoute("10.9.1.1", "192.0.2.5", "eth0"),
+        KernelRoute("10.9.1.1", "192.0.2.6", "eth0"),
+        KernelRoute("10.9.2.0/24", "fe80::1", "eth0"),
     )  # fmt: skip
     assert tables.follow([Table(1337, "", routes)]) == {1337: KernelTable(heard)}
     assert tables.follow([Table(1337, "", routes)]) is None

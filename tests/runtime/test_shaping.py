@@ -4,9 +4,9 @@ import subprocess
 
 import pytest
 
-from pyovn.runtime.linux.devices import open_tap
-from pyovn.runtime.linux.shaping import Class, class_of, priority_of, queues_of, shape
 from pyovn.vswitch.model.qos import Qos, Queue
+from pyovn.vswitchd.devices import open_tap
+from pyovn.vswitchd.shaping import Class, class_of, priority_of, queues_of, shape
 
 NAME = "tap0"
 

@@ -2,9 +2,9 @@
 
 from types import SimpleNamespace
 
+from pyovn.core.management import Commands
 from pyovn.daemons.standby import follow_lock, offer_standby
-from pyovn.management import Commands
-from pyovn.ovsdb.replica import Replica
+from pyovn.ovsdb.client.replica import Replica
 from pyovn.schemas import sb
 
 

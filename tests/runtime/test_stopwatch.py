@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.management import CommandError, Commands
-from pyovn.runtime.daemon.stopwatch import Stopwatch, Stopwatches
+from pyovn.core.management import CommandError, Commands
+from pyovn.daemons.real.stopwatch import Stopwatch, Stopwatches
 
 
 def test_figures_of_samples() -> None:

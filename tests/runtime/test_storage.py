@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from pyovn.ovsdb.atom import UUID
-from pyovn.ovsdb.log import Storage
+from pyovn.ovsdb.data.atom import UUID
+from pyovn.ovsdb.storage.log import Storage
 from pyovn.runtime.io.storage import Disk, new_uuid
 
 

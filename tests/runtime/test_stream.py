@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from pyovn.daemons.remote import Remote, RemoteError, parse_remote
+from pyovn.core.remote import Remote, RemoteError, parse_remote
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.stream import Listener, Stream, listen, open_stream
 

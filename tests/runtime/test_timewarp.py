@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.runtime.daemon.timewarp import Timewarp
+from pyovn.daemons.real.timewarp import Timewarp
 from pyovn.runtime.io.loop import Loop
 
 

@@ -16,8 +16,8 @@ from typing import Any
 
 import pytest
 
-from pyovn.daemons.remote import Remote
-from pyovn.daemons.tls_settings import TlsSettings
+from pyovn.core.remote import Remote
+from pyovn.core.tls_settings import TlsSettings
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.stream import Listener, Stream, listen, open_stream
 from pyovn.runtime.io.tls import EVERY_VERSION, Tls, protocol_range

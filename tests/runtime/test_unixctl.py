@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from pyovn.machine import Close, Opened
-from pyovn.management import CommandError, Commands
-from pyovn.runtime.client.blocking import BlockingClient, CallError, connect
-from pyovn.runtime.daemon.unixctl import ControlServer, serve_commands, socket_file
+from pyovn.core.machine import Close, Opened
+from pyovn.core.management import CommandError, Commands
+from pyovn.daemons.real.unixctl import ControlServer, serve_commands, socket_file
+from pyovn.programs.client.blocking import BlockingClient, CallError, connect
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network
 from tests.waiting import PATIENCE_S
@@ -20,7 +20,7 @@ from tests.waiting import PATIENCE_S
 def commands() -> Commands:
     made = Commands()
     made.register("list-commands", lambda words: made.listing())
-    made.register("greet", lambda words: f"hello {' '.join(words)}", usage="NAME [NAME]", least=1, most=2)
+    made.register("greet", lambda words: f"hello {' '.join(words)}", usage="NAME [NAME]", min_args=1, max_args=2)
     made.register("fail", _fail)
     return made
 

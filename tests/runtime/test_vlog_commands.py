@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from pyovn.management import CommandError, Commands
-from pyovn.runtime.daemon import logging as vlog
-from pyovn.runtime.daemon.vlog_commands import offer_log_commands
+from pyovn.core.management import CommandError, Commands
+from pyovn.daemons.real import logging as vlog
+from pyovn.daemons.real.vlog_commands import offer_log_commands
 
 
 def offered(log: vlog.Log) -> Commands:

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from pyovn.ovsdb.data.schema_json import schema_from_json
 from pyovn.ovsdb.manual import column_docs
 from pyovn.ovsdb.row import schema_of, tables_of
-from pyovn.ovsdb.schema_json import schema_from_json
 from pyovn.schemas import classes_for, nb, schema_of_file
 
 CANONICAL = Path(__file__).parent / "canonical"

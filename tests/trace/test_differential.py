@@ -14,7 +14,7 @@ import pytest
 
 from pyovn.cli.client import Target
 from pyovn.cli.trace import run, select_through
-from pyovn.programs.ctl import connect, open_switch
+from pyovn.programs.client.ctl import connect, open_switch
 from pyovn.trace.output import OMITTED
 from tests.controller import networks as of_hosts
 from tests.controller.reference import deployment, hosts_are_there

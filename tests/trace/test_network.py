@@ -6,7 +6,7 @@ import pytest
 
 from pyovn.cli.trace import select_through
 from pyovn.logical.tables import Pipeline
-from pyovn.ovsdb.plain import plain
+from pyovn.ovsdb.data.plain import plain
 from pyovn.trace.names import Names
 from pyovn.trace.network import Network, UnknownName
 from tests.trace.recorded import Recorded

@@ -7,12 +7,12 @@ from dataclasses import dataclass, field
 from ipaddress import ip_address
 from struct import pack
 
-from pyovn.openflow.action_text import parse_actions
 from pyovn.openflow.channel import LocalChannel
-from pyovn.openflow.match_text import parse_match
 from pyovn.openflow.message import BarrierReply, BarrierRequest, FlowMod, Message
-from pyovn.ovsdb.database import Database
-from pyovn.ovsdb.local import Local
+from pyovn.openflow.text.action_text import parse_actions
+from pyovn.openflow.text.match_text import parse_match
+from pyovn.ovsdb.client.local import Local
+from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.operation import EVERY, Insert, Mutate, Mutation, Named, Operation, Update, by_uuid
 from pyovn.ovsdb.row import schema_of, tables_of
 from pyovn.packet.checksum import checksum, pseudo_header

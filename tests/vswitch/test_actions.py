@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from pyovn.openflow.action import Action, Ct, DecTtl, Group, Nat, Output, PopVlan, PushVlan, Resubmit, set_field
-from pyovn.openflow.action_registry import ENCODERS
-from pyovn.openflow.action_text import format_actions
+from pyovn.openflow.actions.registry import ENCODERS
+from pyovn.openflow.text.action_text import format_actions
 from pyovn.vswitch.model.action_set import in_order
 from pyovn.vswitch.xlate import actions
 from pyovn.vswitch.xlate.pipeline import PERFORM

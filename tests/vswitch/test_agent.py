@@ -6,10 +6,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from pyovn.core.value import replace
 from pyovn.openflow import ports as of
 from pyovn.openflow.action import Controller, Ct, DecTtl, GotoTable, Group, Meter, Note, Output, Resubmit, set_field
 from pyovn.openflow.fields import FIELDS
-from pyovn.openflow.match_text import format_match, parse_match
 from pyovn.openflow.message import (
     AggregateReply,
     AggregateRequest,
@@ -51,8 +51,8 @@ from pyovn.openflow.message import (
     TlvMapping,
     TlvTableMod,
 )
+from pyovn.openflow.text.match_text import format_match, parse_match
 from pyovn.packet import slot
-from pyovn.value import replace
 from pyovn.vswitch.effects import Transmit
 from pyovn.vswitch.sessions.dispatch import MAX_PACKETS
 from tests.vswitch.board import Board, make_board, udp

@@ -8,6 +8,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from pyovn.core.value import replace
 from pyovn.openflow.action import (
     Action,
     Clone,
@@ -27,7 +28,6 @@ from pyovn.openflow.action import (
 from pyovn.openflow.fields import whole
 from pyovn.openflow.match import Match
 from pyovn.openflow.message import FlowCommand, FlowMod
-from pyovn.value import replace
 from pyovn.vswitch.datapath.revalidator import purge
 from tests.vswitch.board import Board, ethernet, icmp, make_board, parse_rule, tcp, udp
 

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from pyovn.openflow.action import Actions, Conjunction, Output
 from pyovn.openflow.match import Match
-from pyovn.openflow.match_text import parse_match
+from pyovn.openflow.text.match_text import parse_match
 from pyovn.packet import slot
 from pyovn.packet.flow import empty_flow
 from pyovn.vswitch.model import classifier

@@ -16,7 +16,7 @@ ANSWERS = {command.name: command for command in COMMANDS}
 def ask(board: Board, name: str, *words: str) -> list[str]:
     """The lines that a management command prints."""
     command = ANSWERS[name]
-    assert command.least <= len(words) <= command.most
+    assert command.min_args <= len(words) <= command.max_args
     return command.answer(board.switch, list(words), board.now).splitlines()
 
 

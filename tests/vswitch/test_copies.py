@@ -6,8 +6,8 @@ import random
 
 import pytest
 
-from pyovn.openflow.action_text import parse_actions
 from pyovn.openflow.message import Bucket, GroupCommand, GroupMod, GroupType
+from pyovn.openflow.text.action_text import parse_actions
 from pyovn.ovsdb.operation import EVERY, Insert, Mutate, Mutation, Named
 from pyovn.schemas import vswitch as db
 from tests.vswitch.board import Board, bridge_operations, icmp, make_board, parse_rule, tcp, udp

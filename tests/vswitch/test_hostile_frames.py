@@ -7,10 +7,10 @@ import random
 import pytest
 
 from pyovn.packet.offload import HEADER_SIZE, TCP_V4, UDP_SEGMENTS, Offload
-from pyovn.runtime.linux.devices import parse_arrival
 from pyovn.vswitch.datapath import upcalls
 from pyovn.vswitch.effects import Unfinished
 from pyovn.vswitch.model.port import BridgePort
+from pyovn.vswitchd.devices import parse_arrival
 from tests.packet.frames import FRAMES
 from tests.vswitch.board import Board, make_board, parse_rule, tcp, udp
 from tests.vswitch.test_bridges import interface

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from pyovn.machine import Opened
+from pyovn.core.machine import Opened
 from pyovn.openflow.connection import Connection
 from pyovn.openflow.error import OpenFlowError
 from pyovn.openflow.message import OF10, Error

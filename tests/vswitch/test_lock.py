@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from pyovn.ovsdb.local import Local
-from pyovn.ovsdb.lock import Locks
+from pyovn.ovsdb.client.local import Local
+from pyovn.ovsdb.engine.lock import Locks
 from pyovn.vswitch.effects import CloseBridge, CloseDevice, OpenBridge, UseDatapath
 from pyovn.vswitch.switch import Switch
 from tests.vswitch.board import Board, bridge_operations, new_database

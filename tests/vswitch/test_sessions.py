@@ -6,15 +6,15 @@ from typing import Any
 
 import pytest
 
+from pyovn.core.value import replace
 from pyovn.openflow import message as of
-from pyovn.openflow.action_text import parse_actions
 from pyovn.openflow.channel import LocalChannel, channel_pair
 from pyovn.openflow.error import Fault
-from pyovn.openflow.match_text import parse_match
+from pyovn.openflow.text.action_text import parse_actions
+from pyovn.openflow.text.match_text import parse_match
 from pyovn.openflow.versions import OF10, OF12, OF13, OF14
 from pyovn.ovsdb.operation import EVERY, Insert, Named, Update
 from pyovn.schemas import vswitch as db
-from pyovn.value import replace
 from pyovn.vswitch.effects import Transmit
 from tests.vswitch.board import Board, make_board, parse_rule, tcp, udp
 

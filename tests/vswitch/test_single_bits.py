@@ -9,10 +9,10 @@ from random import Random
 import pytest
 
 from pyovn.openflow.action import Action, Move, Output, Resubmit, SetField
-from pyovn.openflow.action_text import parse_actions
 from pyovn.openflow.fields import ALL_FIELDS, FIELDS, Subfield
 from pyovn.openflow.match import Match, from_slots, meets
 from pyovn.openflow.message import Bucket, FlowMod, GroupCommand, GroupMod, GroupType
+from pyovn.openflow.text.action_text import parse_actions
 from pyovn.packet import slot
 from pyovn.packet.flow import Flow
 from pyovn.packet.packet import Packet

@@ -7,12 +7,12 @@ from random import Random
 
 import pytest
 
+from pyovn.core.value import replace
 from pyovn.openflow import message as of
 from pyovn.openflow.action import Output
 from pyovn.openflow.message import BundleKind, FlowCommand, FlowMod
 from pyovn.ovsdb.operation import EVERY, Insert, Mutate, Mutation, Named, Update, by_uuid
 from pyovn.schemas import vswitch as db
-from pyovn.value import replace
 from pyovn.vswitch.datapath.revalidator import purge
 from pyovn.vswitch.effects import CloseDevice, DeviceOpened, OpenBridge, OpenDevice, Transmit
 from pyovn.vswitch.model import classifier

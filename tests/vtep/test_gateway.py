@@ -9,8 +9,8 @@ import pytest
 
 from pyovn.cli import nbctl, sbctl, vtepctl
 from pyovn.northd.northd import Northd
-from pyovn.ovsdb.database import Database
-from pyovn.ovsdb.local import Local
+from pyovn.ovsdb.client.local import Local
+from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.row import schema_of, tables_of
 from pyovn.schemas import nb, sb, vtep
 from pyovn.vtep.gateway import Gateway

@@ -7,7 +7,7 @@ import json
 import pytest
 
 from pyovn.lab import Network
-from pyovn.ovsdb.local import Local
+from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.row import tables_of
 from pyovn.reach.store import fetch_in
 from pyovn.schemas import nb, sb

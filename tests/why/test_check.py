@@ -9,7 +9,7 @@ import pytest
 
 from pyovn.cli.why.check import WatchedNetwork
 from pyovn.lab import load
-from pyovn.programs.why import ThisHost
+from pyovn.programs.subcommands.why import ThisHost
 from pyovn.why.expectations import NOT_EXAMINED, TRUSTED, check, parse_expectations
 from tests.reach.networks import read, servers
 from tests.why.small_network import type_in

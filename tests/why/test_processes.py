@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 import pytest
 
 from pyovn.cli.why.servers import ServedDatabase
-from pyovn.runtime.client import blocking
+from pyovn.programs.client import blocking
 from tests.why.small_network import BASE
 
 BIN = Path(sys.executable).parent

@@ -13,13 +13,13 @@ import pytest
 from pyovn.cli import nbctl
 from pyovn.logical.tables import Pipeline
 from pyovn.ovsdb.row import tables_of
-from pyovn.programs import graph, why
-from pyovn.programs.ctl import connect
+from pyovn.programs.client.ctl import connect
+from pyovn.programs.client.database_copy import CopyError, read_database
+from pyovn.programs.subcommands import graph, why
 from pyovn.reach.condition import NEVER
 from pyovn.reach.conjuncts import conjuncts
 from pyovn.reach.matches import _plain, actions_of
 from pyovn.reach.store import fetch_in
-from pyovn.runtime.client.database_copy import CopyError, read_database
 from pyovn.schemas import nb, sb
 from pyovn.why.answer import answer
 from pyovn.why.causes.dropped import STAGES

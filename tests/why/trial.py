@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 from pyovn.lab import topology_file
 from pyovn.lab.cloud import Cloud
-from pyovn.runtime.lab.real_network import RealNetwork
+from pyovn.lab.real.real_network import RealNetwork
 from tests.why.mistakes import MISTAKES, Mistake
 from tests.why.rare_mistakes import RARE_MISTAKES
 from tests.why.small_network import build, restore, rows_of, type_in

@@ -30,9 +30,9 @@ def problems(nb: Rows) -> str:
 
     reach_packages()
     from pyovn.cli.copies import scratch, selected, whole_tables
+    from pyovn.core.printable import printable
     from pyovn.northd.northd import Northd
     from pyovn.northd.problems.finder import shown
-    from pyovn.printable import printable
     from pyovn.schemas import nb as northbound
     from pyovn.schemas import sb as southbound
 
@@ -52,7 +52,7 @@ def problems(nb: Rows) -> str:
 
 def told_of(problem: Problem) -> str:
     """A problem, and below it the command that fixes it."""
-    from pyovn.printable import printable
+    from pyovn.core.printable import printable
 
     return f"{printable(problem.text)}\n" + (f"    {printable(problem.remedy)}\n" if problem.remedy else "")
 

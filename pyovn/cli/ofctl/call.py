@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.ofctl.client import ERROR_TYPE, NoCommonVersion, OpenFlowClient
-from pyovn.openflow.flow_formats import (
+from pyovn.core.value import Value, replace
+from pyovn.openflow.message_registry import FORMS, Printing, decode, encode
+from pyovn.openflow.messages.session import FlowModTableId, SetFlowFormat
+from pyovn.openflow.text.flow_formats import (
     ANY_FORMAT,
     NXM,
     NXM10,
@@ -17,12 +20,9 @@ from pyovn.openflow.flow_formats import (
     name_formats,
     versions_of,
 )
-from pyovn.openflow.layout import ONES32
-from pyovn.openflow.message_registry import FORMS, Printing, decode, encode
-from pyovn.openflow.message_text import format_bytes
-from pyovn.openflow.messages.session import FlowModTableId, SetFlowFormat
+from pyovn.openflow.text.message_text import format_bytes
 from pyovn.openflow.versions import OF10, VERSIONS
-from pyovn.value import Value, replace
+from pyovn.openflow.wire.layout import ONES32
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -3,7 +3,11 @@
 from __future__ import annotations
 
 from pyovn.cli.client import CommandError
-from pyovn.openflow.flow_formats import (
+from pyovn.core.value import replace
+from pyovn.openflow.message_registry import HEAD, decode, encode
+from pyovn.openflow.messages.flow_mods import MODIFIES, FlowCommand, FlowMod
+from pyovn.openflow.messages.flow_parts import ALL_TABLES
+from pyovn.openflow.text.flow_formats import (
     ANY_FORMAT,
     FORMAT11,
     NXM10_TABLES,
@@ -14,12 +18,8 @@ from pyovn.openflow.flow_formats import (
     name_formats,
     versions_of,
 )
-from pyovn.openflow.message_registry import HEAD, decode, encode
-from pyovn.openflow.message_text import hex_dump
-from pyovn.openflow.messages.flow_mods import MODIFIES, FlowCommand, FlowMod
-from pyovn.openflow.messages.flow_parts import ALL_TABLES
+from pyovn.openflow.text.message_text import hex_dump
 from pyovn.openflow.versions import OF13, VERSION_NAMES
-from pyovn.value import replace
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

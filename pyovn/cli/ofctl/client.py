@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pyovn.cli.client import Unreachable
 from pyovn.openflow.error import OpenFlowError
-from pyovn.openflow.layout import ONES32, ONES64
 from pyovn.openflow.message_registry import HEAD, decode, encode, encode_parts, find_form, multipart_request_type
 from pyovn.openflow.messages.session import BarrierRequest, Hello
 from pyovn.openflow.versions import OF15, VERSION_NAMES
+from pyovn.openflow.wire.layout import ONES32, ONES64
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

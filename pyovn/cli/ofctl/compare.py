@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from pyovn.cli.ofctl.changes import deliver, read_lines
 from pyovn.cli.ofctl.flows import flow_of, flows_to_send
-from pyovn.openflow.action_text import format_actions
-from pyovn.openflow.flow_formats import ANY_FORMAT, PLAIN, WITH_TABLES, formats_since
-from pyovn.openflow.match_text import format_match
+from pyovn.core.value import replace
 from pyovn.openflow.message_registry import decode, encode
 from pyovn.openflow.messages.flow_mods import FlowCommand, FlowMod
 from pyovn.openflow.messages.flow_parts import ALL_TABLES
 from pyovn.openflow.messages.flow_stats import FlowStatsReply, FlowStatsRequest
+from pyovn.openflow.text.action_text import format_actions
+from pyovn.openflow.text.flow_formats import ANY_FORMAT, PLAIN, WITH_TABLES, formats_since
+from pyovn.openflow.text.match_text import format_match
 from pyovn.openflow.versions import OF13
-from pyovn.value import replace
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from pyovn.openflow.error import Fault
-from pyovn.openflow.error_numbers import numbers_in
 from pyovn.openflow.message_registry import HEAD, encode
-from pyovn.openflow.message_text import hex_dump
 from pyovn.openflow.messages.errors import Error
 from pyovn.openflow.messages.session import Hello
-from pyovn.openflow.tokens import parse_hex, parse_number, require
+from pyovn.openflow.text.message_text import hex_dump
+from pyovn.openflow.text.tokens import parse_hex, parse_number, require
 from pyovn.openflow.versions import VERSIONS
+from pyovn.openflow.wire.error_numbers import numbers_in
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from pyovn.cli.client import CommandError
+from pyovn.core.value import replace
 from pyovn.openflow.fields import FIELDS
-from pyovn.openflow.flow_dump import FlowPrinter
-from pyovn.openflow.flow_formats import ANY_FORMAT, NXM10, PLAIN, PLAIN10
 from pyovn.openflow.match import meets
 from pyovn.openflow.message_registry import find_form
-from pyovn.openflow.message_text import format_title, hex_dump
 from pyovn.openflow.messages.flow_stats import AggregateRequest, FlowStatsReply, FlowStatsRequest, format_flow_stats
-from pyovn.value import replace
+from pyovn.openflow.text.flow_dump import FlowPrinter
+from pyovn.openflow.text.flow_formats import ANY_FORMAT, NXM10, PLAIN, PLAIN10
+from pyovn.openflow.text.message_text import format_title, hex_dump
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -58,7 +58,7 @@ def dump_flows(call: OfctlCall) -> None:
 
 def _print(call: OfctlCall, lines: str) -> None:
     if call.options.is_colored(call.world.is_terminal):
-        from pyovn.openflow.flow_colors import colored
+        from pyovn.openflow.text.flow_colors import colored
 
         lines = colored(lines, call.world.colors)
     call.out(lines)

@@ -6,23 +6,23 @@ from __future__ import annotations
 from itertools import zip_longest
 
 from pyovn.cli.ofctl.decoding import digits_of
-from pyovn.openflow.action_check import check_actions, check_structure
-from pyovn.openflow.action_registry import decode_actions, encode_actions
-from pyovn.openflow.action_text import format_actions
+from pyovn.openflow.actions.check import check_actions, check_structure
+from pyovn.openflow.actions.instruction import decode_instructions, encode_instructions
+from pyovn.openflow.actions.registry import decode_actions, encode_actions
 from pyovn.openflow.error import OpenFlowError
 from pyovn.openflow.fields import FIELDS
-from pyovn.openflow.fixed_match import STRUCTURES, decode_fixed, encode_fixed, read_fixed
-from pyovn.openflow.instruction import decode_instructions, encode_instructions
 from pyovn.openflow.match import ANY, Match
-from pyovn.openflow.match_text import format_match, parse_match
-from pyovn.openflow.message_text import hex_dump
 from pyovn.openflow.messages.flow_mods import normalized_aloud
 from pyovn.openflow.messages.flow_parts import cookie_entry, split_cookie
-from pyovn.openflow.oxm import decode_fields, encode_fields, encode_match
 from pyovn.openflow.ports import parse_table
-from pyovn.openflow.tokens import pairs, parse_hex, parse_number, require
+from pyovn.openflow.text.action_text import format_actions
+from pyovn.openflow.text.match_text import format_match, parse_match
+from pyovn.openflow.text.message_text import hex_dump
+from pyovn.openflow.text.tokens import pairs, parse_hex, parse_number, require
+from pyovn.openflow.text.wire_text import format_entries, parse_entries
 from pyovn.openflow.versions import OF10, OF11, OF12, VERSION_NAMES
-from pyovn.openflow.wire_text import format_entries, parse_entries
+from pyovn.openflow.wire.fixed_match import STRUCTURES, decode_fixed, encode_fixed, read_fixed
+from pyovn.openflow.wire.oxm import decode_fields, encode_fields, encode_match
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

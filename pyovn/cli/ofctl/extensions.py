@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from pyovn.cli.client import CommandError
-from pyovn.openflow.flush_text import parse_flush
 from pyovn.openflow.messages.conntrack import CtFlushZone
 from pyovn.openflow.messages.ipfix import IpfixBridgeRequest, IpfixFlowRequest
 from pyovn.openflow.messages.tunnel_options import TlvCommand, TlvMapping, TlvTableMod, TlvTableRequest
-from pyovn.openflow.tokens import pairs, parse_number, require
+from pyovn.openflow.text.flush_text import parse_flush
+from pyovn.openflow.text.tokens import pairs, parse_number, require
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

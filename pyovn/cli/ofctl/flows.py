@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from pyovn.cli.ofctl.changes import first_word, print_parsed, read_lines, send_changes
-from pyovn.openflow import flow_parse
+from pyovn.core.value import replace
 from pyovn.openflow.messages.flow_mods import FlowCommand, normalized_aloud
-from pyovn.value import replace
+from pyovn.openflow.text import flow_parse
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

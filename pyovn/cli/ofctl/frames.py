@@ -5,12 +5,12 @@ from __future__ import annotations
 from pyovn.cli.client import CommandError
 from pyovn.cli.ofctl.decoding import digits_of, format_time, take_messages
 from pyovn.openflow import ports
-from pyovn.openflow.frame_text import format_frame
-from pyovn.openflow.layout import ONES32
 from pyovn.openflow.match import ETH_IPV4, normalized
-from pyovn.openflow.match_text import format_flow, parse_match
-from pyovn.openflow.tokens import parse_hex, parse_number, require
-from pyovn.openflow.value_text import format_ipv4, format_ipv6
+from pyovn.openflow.text.frame_text import format_frame
+from pyovn.openflow.text.match_text import format_flow, parse_match
+from pyovn.openflow.text.tokens import parse_hex, parse_number, require
+from pyovn.openflow.text.value_text import format_ipv4, format_ipv6
+from pyovn.openflow.wire.layout import ONES32
 from pyovn.packet import pcap, slot
 from pyovn.packet.compose import compose
 from pyovn.packet.flow import dissect, empty_flow, parse_flow

@@ -5,11 +5,11 @@ from __future__ import annotations
 from pyovn.cli.client import CommandError
 from pyovn.cli.ofctl.call import dump_one
 from pyovn.cli.ofctl.changes import first_word, print_parsed, read_lines, send_changes
-from pyovn.openflow import group_parse
-from pyovn.openflow.flow_formats import formats_of
-from pyovn.openflow.flow_parse import parse_group_id
 from pyovn.openflow.messages.flow_parts import ALL_GROUPS
 from pyovn.openflow.messages.groups import GroupCommand, GroupDescRequest, GroupFeaturesRequest, GroupStatsRequest
+from pyovn.openflow.text import group_parse
+from pyovn.openflow.text.flow_formats import formats_of
+from pyovn.openflow.text.flow_parse import parse_group_id
 from pyovn.openflow.versions import OF10, OF15
 
 TYPE_CHECKING = False

@@ -8,11 +8,11 @@ from pyovn.cli.ofctl.call import OfctlCall
 from pyovn.cli.ofctl.client import Refusal
 from pyovn.openflow.action import Group, Meter
 from pyovn.openflow.error import Fault, OpenFlowError
-from pyovn.openflow.flow_formats import ANY_FORMAT, formats_since
 from pyovn.openflow.message_registry import Message
 from pyovn.openflow.messages.flow_mods import FlowMod
 from pyovn.openflow.references import check_option, nested, options_of
-from pyovn.openflow.tokens import PlacedError
+from pyovn.openflow.text.flow_formats import ANY_FORMAT, formats_since
+from pyovn.openflow.text.tokens import PlacedError
 from pyovn.openflow.versions import OF13
 
 TYPE_CHECKING = False

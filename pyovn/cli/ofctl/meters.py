@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from pyovn.openflow.flow_formats import formats_since
 from pyovn.openflow.messages.meters import MeterCommand, MeterConfigRequest, MeterFeaturesRequest, MeterStatsRequest
-from pyovn.openflow.meter_parse import parse_meter
+from pyovn.openflow.text.flow_formats import formats_since
+from pyovn.openflow.text.meter_parse import parse_meter
 from pyovn.openflow.versions import OF13
 
 TYPE_CHECKING = False

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from pyovn import management
 from pyovn.cli.client import CommandError, Unreachable
 from pyovn.cli.ofctl.client import ECHO_REQUEST_TYPE
 from pyovn.cli.ofctl.decoding import format_time, message_from_hex
 from pyovn.cli.ofctl.flows import flow_of
 from pyovn.cli.ofctl.packets import packet_of
 from pyovn.cli.ofctl.switch import config_of
+from pyovn.core import management
+from pyovn.core.value import replace
 from pyovn.openflow.error import OpenFlowError
-from pyovn.openflow.flow_formats import ANY_FORMAT, formats_of, formats_since
 from pyovn.openflow.message_registry import HEAD, decode, encode
 from pyovn.openflow.messages.flow_mods import FlowCommand
 from pyovn.openflow.messages.flow_parts import ANY_GROUP
@@ -18,9 +18,9 @@ from pyovn.openflow.messages.monitors import MONITOR_FLAGS, FlowMonitor, FlowMon
 from pyovn.openflow.messages.packets import PacketIn, PacketInFormat, Resume, SetPacketInFormat
 from pyovn.openflow.messages.session import BarrierRequest
 from pyovn.openflow.messages.switch import INVALID_TTL_TO_CONTROLLER, SetConfig
-from pyovn.openflow.tokens import parse_number, require, split_list
+from pyovn.openflow.text.flow_formats import ANY_FORMAT, formats_of, formats_since
+from pyovn.openflow.text.tokens import parse_number, require, split_list
 from pyovn.openflow.versions import OF10, OF11, OF12, OF14
-from pyovn.value import replace
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -73,8 +73,10 @@ class SwitchWatcher:
 
     def offer(self, commands: management.Commands) -> None:
         """Register the management commands that send messages."""
-        commands.register("ofctl/send", _guarded(self._send_hex), usage="OFMSG...", least=1, most=management.MANY)
-        commands.register("ofctl/packet-out", _guarded(self._packet_out), usage='"in_port=PORT packet=HEX actions=..."', least=1, most=1)
+        commands.register("ofctl/send", _guarded(self._send_hex), usage="OFMSG...", min_args=1, max_args=management.MANY)
+        commands.register(
+            "ofctl/packet-out", _guarded(self._packet_out), usage='"in_port=PORT packet=HEX actions=..."', min_args=1, max_args=1
+        )
         commands.register("ofctl/barrier", _guarded(self._barrier))
 
     def _send_hex(self, words: list[str]) -> str:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.openflow.flow_formats import formats_of, name_formats, parse_formats
+from pyovn.openflow.text.flow_formats import formats_of, name_formats, parse_formats
 from pyovn.openflow.versions import OF10, OF11, OF12, OF13, OF14, OF15, VERSION_NAMES
 
 TYPE_CHECKING = False

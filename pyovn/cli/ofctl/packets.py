@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from pyovn.cli.ofctl.changes import first_word, read_lines, send_changes
 from pyovn.openflow import ports
-from pyovn.openflow.flow_formats import ANY_FORMAT, formats_since
-from pyovn.openflow.flow_parse import action_formats, parse_checked_actions, split_actions
 from pyovn.openflow.match import from_slots
-from pyovn.openflow.match_text import add_condition
 from pyovn.openflow.messages.packets import PacketOut
 from pyovn.openflow.ports import format_port, parse_port
-from pyovn.openflow.tokens import each_pair, parse_hex, require
+from pyovn.openflow.text.flow_formats import ANY_FORMAT, formats_since
+from pyovn.openflow.text.flow_parse import action_formats, parse_checked_actions, split_actions
+from pyovn.openflow.text.match_text import add_condition
+from pyovn.openflow.text.tokens import each_pair, parse_hex, require
 from pyovn.openflow.versions import OF15
 from pyovn.packet import slot
 

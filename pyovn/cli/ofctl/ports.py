@@ -10,7 +10,7 @@ from pyovn.openflow.messages.port_stats import PortStatsRequest
 from pyovn.openflow.messages.ports import PortConfig, PortDescRequest, PortMod
 from pyovn.openflow.messages.queues import ALL_QUEUES, QueueConfigRequest, QueueStatsRequest
 from pyovn.openflow.ports import format_port, parse_port
-from pyovn.openflow.tokens import parse_number
+from pyovn.openflow.text.tokens import parse_number
 from pyovn.openflow.versions import OF10
 
 TYPE_CHECKING = False

@@ -15,7 +15,7 @@ from pyovn.openflow.messages.switch import (
     GetConfigRequest,
     SetConfig,
 )
-from pyovn.openflow.tokens import parse_number, require
+from pyovn.openflow.text.tokens import parse_number, require
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from pyovn.cli.client import CommandError
-from pyovn.openflow.flow_formats import formats_of, formats_since
+from pyovn.core.value import replace
 from pyovn.openflow.message_registry import Printing
 from pyovn.openflow.messages.table_features import TableFeaturesReply, TableFeaturesRequest, TableStatsRequest, format_table_features
 from pyovn.openflow.messages.tables import EVICTION, VACANCY_EVENTS, TableDesc, TableDescReply, TableDescRequest, TableMiss, TableMod
 from pyovn.openflow.ports import parse_table
-from pyovn.openflow.tokens import parse_number, require
+from pyovn.openflow.text.flow_formats import formats_of, formats_since
+from pyovn.openflow.text.tokens import parse_number, require
 from pyovn.openflow.versions import OF11, OF12, OF13, OF14, OF15, VERSION_NAMES
-from pyovn.value import replace
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -11,15 +11,15 @@ import msgspec
 from pyovn.cli.client import CommandError
 from pyovn.cli.ovsdb_client.job import Job
 from pyovn.cli.table import json_text
-from pyovn.ovsdb.cluster_file import without_ephemeral
-from pyovn.ovsdb.database import Database
-from pyovn.ovsdb.database_file import copy_rows, database_of_records
+from pyovn.ovsdb.data.schema_json import schema_from_json
+from pyovn.ovsdb.engine.database import Database
+from pyovn.ovsdb.engine.history import NO_TRANSACTION
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.history import NO_TRANSACTION
-from pyovn.ovsdb.log import decode, encode
-from pyovn.ovsdb.record import snapshot_pieces
 from pyovn.ovsdb.row import tables_for
-from pyovn.ovsdb.schema_json import schema_from_json
+from pyovn.ovsdb.storage.cluster_file import without_ephemeral
+from pyovn.ovsdb.storage.database_file import copy_rows, database_of_records
+from pyovn.ovsdb.storage.log import decode, encode
+from pyovn.ovsdb.storage.record import snapshot_pieces
 
 
 def backup(job: Job) -> None:

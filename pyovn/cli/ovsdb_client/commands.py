@@ -12,7 +12,7 @@ from pyovn.cli.ctl.schema import Column
 from pyovn.cli.ovsdb_client.job import Job, RpcClient
 from pyovn.cli.ovsdb_client.watch import cell, monitor, monitor_cond, monitor_cond_since
 from pyovn.cli.table import Cell, Grid, json_text, word
-from pyovn.management import MANY
+from pyovn.core.management import MANY
 
 LOCK_POLL_S = 3600.0
 ABORTED = {"error": "aborted", "details": "aborted by request"}
@@ -137,9 +137,9 @@ def _convert(job: Job) -> None:
 
 def _schema_file(job: Job) -> dict[str, Any]:
     """The schema in a file as the server can have it; if the file does not exist, the built-in schema with that file name."""
-    from pyovn.ovsdb.cluster_file import without_ephemeral
+    from pyovn.ovsdb.data.schema_json import schema_from_json
     from pyovn.ovsdb.errors import OvsdbError
-    from pyovn.ovsdb.schema_json import schema_from_json
+    from pyovn.ovsdb.storage.cluster_file import without_ephemeral
     from pyovn.schemas import schema_of_file
 
     path = job.words[0]

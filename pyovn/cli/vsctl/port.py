@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 family = Family("Port commands (several devices may be one port, a bond)")
 
-LEAST_OF_A_BOND = 2
+MIN_OF_A_BOND = 2
 
 
 @family.command
@@ -39,8 +39,8 @@ def add_port(vs: Rows, bridge: str, port: str, *settings: str, may_exist: bool =
 def add_bond(vs: Rows, bridge: str, bond: str, *rest: str, may_exist: bool = False, fake_iface: bool = False) -> None:
     """Add a bond of several devices to BRIDGE."""
     interfaces = split(rest)[0]
-    if len(interfaces) < LEAST_OF_A_BOND:
-        raise CommandError(f"add-bond requires at least {LEAST_OF_A_BOND} interfaces, but only {len(interfaces)} were specified")
+    if len(interfaces) < MIN_OF_A_BOND:
+        raise CommandError(f"add-bond requires at least {MIN_OF_A_BOND} interfaces, but only {len(interfaces)} were specified")
     asked = " ".join(["--may-exist", *(["--fake-iface"] if fake_iface else []), "add-bond", bridge, bond, *rest])
     made = make_port(vs, bridge, bond, split(rest), may_exist=may_exist, asked=asked)
     if made is not None and fake_iface:

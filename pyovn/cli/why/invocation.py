@@ -7,8 +7,8 @@ from pyovn.cli.ctl.grammar import LONGEST_TIMEOUT_S, TLS, next_option
 from pyovn.cli.ctl.program import takes
 from pyovn.cli.packages import reach_packages
 from pyovn.cli.why.servers import ServedDatabase
-from pyovn.number import whole_number
-from pyovn.printable import printable
+from pyovn.core.number import whole_number
+from pyovn.core.printable import printable
 from pyovn.why.result import Unclear
 
 TYPE_CHECKING = False
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     from pyovn.cli.client import Client, Connect, Writer
     from pyovn.ovsdb.change import Change
-    from pyovn.ovsdb.local import Local
+    from pyovn.ovsdb.client.local import Local
     from pyovn.reach.network import ReadNetwork
     from pyovn.reach.rows import Fetch
     from pyovn.why.preview import Preview

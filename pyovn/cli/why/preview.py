@@ -13,10 +13,10 @@ from pyovn.cli.ctl.rows import Rows, guard
 from pyovn.cli.nbctl.problems import southbound_rows
 from pyovn.cli.row_changes import change_lines
 from pyovn.cli.why.text import HEADING, MAX_LINES, as_json, as_text, fields_of, limit_lines, result_lines, traffic_lines
+from pyovn.core.printable import printable
+from pyovn.core.value import replace
 from pyovn.ovsdb.row import tables_of
-from pyovn.printable import printable
 from pyovn.schemas import nb, sb
-from pyovn.value import replace
 from pyovn.why.consequences import UNCHANGED, Consequences, FlowChange, consequences
 from pyovn.why.dependencies import Dependency, dependencies
 from pyovn.why.difference import TrafficChange

@@ -12,7 +12,7 @@ from pyovn.cli.client import ServerError
 from pyovn.cli.copies import ReadOnlyClient
 from pyovn.cli.why.preview import MAX_STEPS
 from pyovn.cli.why.text import MAX_NAMES
-from pyovn.value import replace
+from pyovn.core.value import replace
 from pyovn.why.answer import answer
 from pyovn.why.consequences import consequences
 from pyovn.why.difference import TrafficChange

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING
 
 from pyovn.cli.why.invocation import NO, WRONG, YES
 from pyovn.cli.why.text import answer_lines, as_json, as_text, table_lines
+from pyovn.core.value import replace
 from pyovn.reach.network import ReadNetwork
 from pyovn.trace.network import Row
-from pyovn.value import replace
 from pyovn.why.answer import decide, is_one_kind, traffic_of
 from pyovn.why.groups import single_end
 from pyovn.why.listing import passing, table_of

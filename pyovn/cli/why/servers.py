@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyovn.cli.client import ServerError
-from pyovn.ovsdb.plain import plain
+from pyovn.ovsdb.data.plain import plain
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -6,7 +6,7 @@ import json
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from pyovn.printable import printable
+from pyovn.core.printable import printable
 from pyovn.why.listing import TrafficLine, TrafficTable
 from pyovn.why.result import Answer, Hop
 from pyovn.why.words import counted, is_complete, some_of

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from pyovn.controller.binding.local_datapaths import datapath_key
 from pyovn.controller.evpn.switches import switch_of
 from pyovn.controller.evpn.vteps import IPS, MACS, REACHABLE, UDP_PORTS, VTEPS, binding_behind, binding_of, uuid_of
-from pyovn.controller.local_datapaths import datapath_key
 from pyovn.query import Engine
 
 

@@ -12,10 +12,10 @@ from ipaddress import ip_address
 from typing import NamedTuple
 
 from pyovn.controller.addresses import ip_number, mac_number
-from pyovn.controller.binding import is_main
+from pyovn.controller.binding.local_datapaths import PEERED, gateway_of, peer_of
+from pyovn.controller.binding.ports import is_main
 from pyovn.controller.evpn.switches import SWITCHES, config_of, switch_of
-from pyovn.controller.host import listed
-from pyovn.controller.local_datapaths import PEERED, gateway_of, peer_of
+from pyovn.controller.host.settings import listed
 from pyovn.packet.ethernet import mac_text
 from pyovn.query import Engine, each, index, query
 from pyovn.schemas import sb

@@ -6,10 +6,10 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.controller.addresses import ip_number
-from pyovn.controller.host import listed, setting
-from pyovn.controller.local_datapaths import is_local
-from pyovn.controller.names import is_switch
-from pyovn.number import whole_number
+from pyovn.controller.binding.local_datapaths import is_local
+from pyovn.controller.host.settings import listed, setting
+from pyovn.controller.lflow.names import is_switch
+from pyovn.core.number import whole_number
 from pyovn.query import Engine, index, query, some
 from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import SwitchConfig

@@ -6,12 +6,12 @@ from collections.abc import Iterator
 from typing import NamedTuple
 from uuid import NAMESPACE_URL, uuid5
 
+from pyovn.controller.binding.local_datapaths import datapath_key
 from pyovn.controller.evpn.neighbors import FLOOD, USES, Family, Neighbor
 from pyovn.controller.evpn.switches import config_of, switch_of
 from pyovn.controller.evpn.tunnels import TUNNELS, VXLAN_PORT
 from pyovn.controller.facts import Fact
-from pyovn.controller.local_datapaths import datapath_key
-from pyovn.controller.numbers import Numbers, number_of, take_back
+from pyovn.controller.lflow.numbers import Numbers, number_of, take_back
 from pyovn.query import Engine, each, index, query
 from pyovn.schemas.nb_settings import SwitchConfig
 

@@ -9,12 +9,12 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterator
 
-from pyovn.controller.additional import is_shared
-from pyovn.controller.binding import is_here, is_main
-from pyovn.controller.chassis import chassis_ref
+from pyovn.controller.binding.additional import is_shared
+from pyovn.controller.binding.ports import is_here, is_main
 from pyovn.controller.facts import Activated
-from pyovn.controller.host import listed
-from pyovn.controller.physical.ports import VIF, Plug, Spot, enter, plug_of, spot_of
+from pyovn.controller.host.chassis import chassis_ref
+from pyovn.controller.host.settings import listed
+from pyovn.controller.physical.ports import VIF, Plug, PortKeys, enter, plug_of, port_keys
 from pyovn.controller.rule import Rule
 from pyovn.controller.tables import OUTPORT, OFTable
 from pyovn.logical.actions.userdata import Opcode
@@ -54,7 +54,7 @@ def is_silent(db: Engine, ref: str) -> bool:
 
 def activation_rules(db: Engine, ref: str) -> Iterator[Rule]:
     """The flows that block the port, and those that detect activation."""
-    row, spot, plug = db.get(sb.PortBinding, ref), spot_of(db, ref), plug_of(db, ref)
+    row, spot, plug = db.get(sb.PortBinding, ref), port_keys(db, ref), plug_of(db, ref)
     if row is None or spot is None or plug is None or plug.nested or not is_silent(db, ref):
         return
     signs = list(_signs(row))
@@ -66,7 +66,7 @@ def activation_rules(db: Engine, ref: str) -> Iterator[Rule]:
     yield from _silence(spot, plug)
 
 
-def _silence(spot: Spot, plug: Plug) -> Iterator[Rule]:
+def _silence(spot: PortKeys, plug: Plug) -> Iterator[Rule]:
     yield Rule(OFTable.PHYSICAL_TO_LOGICAL, 1000, Match.of({"in_port": plug.ofport}), (), spot.cookie)
     yield Rule(OFTable.LOGICAL_TO_PHYSICAL, 1000, spot.match(OUTPORT), (), spot.cookie)
 

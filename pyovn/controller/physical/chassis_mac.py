@@ -8,11 +8,11 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.controller.addresses import first_mac, mac_number
-from pyovn.controller.binding import is_here
-from pyovn.controller.chassis import chassis_ref
-from pyovn.controller.host import listed, setting
-from pyovn.controller.local_datapaths import leads_on, peer_of, port_ref
-from pyovn.controller.physical.ports import LOCALNET, PATCH, Plug, Spot, enter, plug_of, spot_of, untagged
+from pyovn.controller.binding.local_datapaths import leads_on, peer_of, port_ref
+from pyovn.controller.binding.ports import is_here
+from pyovn.controller.host.chassis import chassis_ref
+from pyovn.controller.host.settings import listed, setting
+from pyovn.controller.physical.ports import LOCALNET, PATCH, Plug, PortKeys, enter, plug_of, port_keys, untagged
 from pyovn.controller.rule import Rule, cookie_of, put
 from pyovn.controller.tables import OUTPORT, OFTable
 from pyovn.openflow.action import Conjunction, Output
@@ -63,7 +63,7 @@ def parse_mappings(text: str) -> Iterator[tuple[str, int]]:
 
 def chassis_mac_rules(db: Engine, ref: str) -> Iterator[Rule]:
     """The flows of one localnet port."""
-    row, spot, plug = db.get(sb.PortBinding, ref), spot_of(db, ref), plug_of(db, ref)
+    row, spot, plug = db.get(sb.PortBinding, ref), port_keys(db, ref), plug_of(db, ref)
     if row is None or row.type != LOCALNET or spot is None or plug is None:
         return
     own = dict(parse_mappings(setting(db, HostIds.ovn_chassis_mac_mappings) or "")).get(PortOptions.network_name(row.options))
@@ -74,7 +74,7 @@ def chassis_mac_rules(db: Engine, ref: str) -> Iterator[Rule]:
             yield _replaced(row, spot, plug, router, own)
 
 
-def _restored(db: Engine, row: sb.PortBinding, spot: Spot, plug: Plug, router: RouterPort) -> Iterator[Rule]:
+def _restored(db: Engine, row: sb.PortBinding, spot: PortKeys, plug: Plug, router: RouterPort) -> Iterator[Rule]:
     wire, untag = untagged(plug)
     actions = (*untag, *enter(db, row, spot, plug, (put("eth_src", router.mac),)))
     cookie, table = cookie_of(router.ref), OFTable.PHYSICAL_TO_LOGICAL
@@ -82,7 +82,7 @@ def _restored(db: Engine, row: sb.PortBinding, spot: Spot, plug: Plug, router: R
     yield Rule(table, 180, Match.of(wire), (Conjunction(CONJUNCTION, 2, 2),), cookie)
 
 
-def _replaced(row: sb.PortBinding, spot: Spot, plug: Plug, router: RouterPort, own: int) -> Rule:
+def _replaced(row: sb.PortBinding, spot: PortKeys, plug: Plug, router: RouterPort, own: int) -> Rule:
     asked: dict[str, Asked] = {"eth_src": router.mac}
     actions = (put("eth_src", own), *plug.tagging, Output(plug.ofport), put("eth_src", router.mac), *plug.untagging)
     return Rule(OFTable.LOGICAL_TO_PHYSICAL, 150, spot.match(OUTPORT, **asked), actions, spot.cookie)

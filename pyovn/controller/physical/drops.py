@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.controller.host import integration_bridge
+from pyovn.controller.host.settings import integration_bridge
 from pyovn.controller.network import network_option
-from pyovn.number import whole_number
+from pyovn.core.number import whole_number
 from pyovn.openflow.action import Actions, Sample
 from pyovn.query import Engine, index, query
 from pyovn.schemas import vswitch

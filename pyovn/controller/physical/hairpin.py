@@ -10,12 +10,12 @@ from collections.abc import Iterator
 from ipaddress import ip_address
 from typing import NamedTuple
 
-from pyovn.controller.local_datapaths import datapath_key, is_local
-from pyovn.controller.logical_flows import MEMBERS, PRESENT, kinds
+from pyovn.controller.binding.local_datapaths import datapath_key, is_local
+from pyovn.controller.lflow.logical_flows import MEMBERS, PRESENT, kinds
+from pyovn.controller.lflow.variables import expanded
 from pyovn.controller.rule import Rule, bits, cookie_of, put
 from pyovn.controller.tables import FLAGS, SNAT_ZONE, LogicalFlag, OFTable
-from pyovn.controller.variables import expanded
-from pyovn.number import whole_number
+from pyovn.core.number import whole_number
 from pyovn.openflow.action import DELETE_LEARNED, Ct, Learn, LearnLoad, LearnMatch, Nat
 from pyovn.openflow.fields import whole
 from pyovn.openflow.match import Asked, Match

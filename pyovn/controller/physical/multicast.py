@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.controller.binding import is_here
-from pyovn.controller.chassis import chassis_ref
-from pyovn.controller.local_datapaths import datapath_key, is_local, port_ref
-from pyovn.controller.physical.elsewhere import places_elsewhere
+from pyovn.controller.binding.local_datapaths import datapath_key, is_local, port_ref
+from pyovn.controller.binding.ports import is_here
+from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.physical.ports import L3GATEWAY, LOCALNET, LOCALPORT, MIRROR, PATCH, REDIRECT, localnet_of, plug_of, port_zone
-from pyovn.controller.physical.tunnels import Way, label, send, tunnel_to
+from pyovn.controller.physical.remote_ports import remote_bindings
+from pyovn.controller.physical.tunnels import Way, encap, send, tunnel_to
 from pyovn.controller.rule import Rule, cookie_of, put, resubmit
 from pyovn.controller.tables import FLAGS, OUTPORT, PORT_ZONE, LogicalFlag, OFTable
 from pyovn.openflow.action import Actions
@@ -54,7 +54,7 @@ def member_of(db: Engine, ref: str) -> Member:
         distributed = port_ref(db, PortOptions.distributed_port(row.options))
         other = db.get(sb.PortBinding, distributed) if distributed else None
         return Member(here=zoned(db, ref, (put(OUTPORT, other.tunnel_key), resubmit(OFTable.CHECK_LOOPBACK))) if other else ())
-    places = places_elsewhere(db, ref) if row.type != LOCALNET else ()
+    places = remote_bindings(db, ref) if row.type != LOCALNET else ()
     tunnels = tuple(way for place in places if (way := tunnel_to(db, place.chassis, None)))
     if is_here(db, ref) if row.type == L3GATEWAY else plug_of(db, ref) is not None:
         return Member(here=zoned(db, ref, to), tunnels=tunnels)
@@ -79,7 +79,7 @@ def sent_to(db: Engine, row: sb.PortBinding) -> Actions:
     way, datapath = tunnel_to(db, row.chassis, None) if row.chassis else None, db.get(sb.DatapathBinding, row.datapath)
     if way is None or datapath is None:
         return ()
-    return (put(OUTPORT, row.tunnel_key), *label(way.type, datapath.tunnel_key, row.tunnel_key), *way.out)
+    return (put(OUTPORT, row.tunnel_key), *encap(way.type, datapath.tunnel_key, row.tunnel_key), *way.out)
 
 
 def multicast_rules(db: Engine, ref: str) -> Iterator[Rule]:

@@ -9,18 +9,18 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.controller.host import encap_ips
-from pyovn.controller.interfaces import interface_of
-from pyovn.controller.physical.elsewhere import encap_number, places_elsewhere
-from pyovn.controller.physical.ports import VIF, Spot, is_function, localnet_of, plug_of, spot_of
-from pyovn.controller.physical.tunnels import Way, label, tunnel_to
+from pyovn.controller.host.interfaces import interface_of
+from pyovn.controller.host.settings import encap_ips
+from pyovn.controller.physical.ports import VIF, PortKeys, is_function, localnet_of, plug_of, port_keys
+from pyovn.controller.physical.remote_ports import encap_number, remote_bindings
+from pyovn.controller.physical.tunnels import Way, encap, tunnel_to
 from pyovn.controller.rule import Rule, bits, put, resubmit
 from pyovn.controller.tables import FLAGS, INPORT, OUTPORT, LogicalFlag, OFTable
 from pyovn.logical.actions.fields import NOTE_KINDS
 from pyovn.logical.actions.nested import NESTED_VERSION
 from pyovn.logical.actions.userdata import Opcode
 from pyovn.openflow.action import Action, Actions, CheckPktLarger, Controller, ModField, Note, Pop, Push
-from pyovn.openflow.action_codec import encode_actions
+from pyovn.openflow.actions.codec import encode_actions
 from pyovn.openflow.fields import FIELDS, whole
 from pyovn.query import Engine, query, some
 from pyovn.schemas import sb, vswitch
@@ -62,15 +62,15 @@ ON_SEVERAL = some(sb.PortBinding, _is_on_several)
 
 def multichassis_rules(db: Engine, ref: str) -> Iterator[Rule]:
     """The flows of such a port that is plugged in here."""
-    row, spot = db.get(sb.PortBinding, ref), spot_of(db, ref)
+    row, spot = db.get(sb.PortBinding, ref), port_keys(db, ref)
     if row is None or spot is None or plug_of(db, ref) is None or localnet_of(db, row.datapath) is None:
         return
     ip = dict(enumerate(encap_ips(db))).get(encap_number(db, ref))
     kinds = set()
     for other in db.find(sb.PortBinding, "datapath", row.datapath):
-        target, ways = spot_of(db, other), ways_beside_the_wire(db, other, ip)
+        target, ways = port_keys(db, other), ways_beside_the_wire(db, other, ip)
         if target is not None and ways:
-            sent = tuple(action for way in ways for action in (*label(way.type, target.datapath, target.port), *way.out))
+            sent = tuple(action for way in ways for action in (*encap(way.type, target.datapath, target.port), *way.out))
             yield Rule(OFTable.REMOTE_OUTPUT, 110, target.match(OUTPORT, **{INPORT: spot.port}), sent, target.cookie)
             kinds |= {way.type for way in ways}
     mtu = mtu_of(db, row.logical_port)
@@ -88,7 +88,7 @@ def ways_beside_the_wire(db: Engine, ref: str, local_ip: str | None) -> tuple[Wa
     row = db.get(sb.PortBinding, ref)
     if row is None or row.type != VIF or row.additional_chassis or is_function(row) or plug_of(db, ref) is not None:
         return ()
-    return tuple(way for place in places_elsewhere(db, ref) if (way := tunnel_to(db, place.chassis, place.encap, local_ip)))
+    return tuple(way for place in remote_bindings(db, ref) if (way := tunnel_to(db, place.chassis, place.encap, local_ip)))
 
 
 @query
@@ -99,7 +99,7 @@ def mtu_of(db: Engine, logical_port: str) -> int:
     return (row.mtu or 0) if row else 0
 
 
-def _limits(spot: Spot, longest: int) -> Iterator[Rule]:
+def _limits(spot: PortKeys, longest: int) -> Iterator[Rule]:
     """Longer packets from and to the port are answered by an error."""
     for family in FAMILIES:
         refused = (_error(family, longest - ETHERNET),)

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.controller.addresses import ip_number, mac_number
-from pyovn.controller.local_datapaths import datapath_key, is_local, peer_of, port_ref
-from pyovn.controller.names import PORTS_BY_KEY, is_switch
-from pyovn.controller.physical.ports import LOCALNET, VIF, Spot, spot_of
+from pyovn.controller.binding.local_datapaths import datapath_key, is_local, peer_of, port_ref
+from pyovn.controller.lflow.names import PORTS_BY_KEY, is_switch
+from pyovn.controller.physical.ports import LOCALNET, VIF, PortKeys, port_keys
 from pyovn.controller.rule import Rule, cookie_of, put
 from pyovn.controller.tables import FLAGS, INPORT, OUTPORT, LogicalFlag, OFTable
 from pyovn.openflow.match import Asked, Match
@@ -29,7 +29,7 @@ class RouterLink(NamedTuple):
 
     port: int
     """The key of the switch port."""
-    router: Spot
+    router: PortKeys
     """The router's port."""
     learns_requests: bool
     """Whether the router learns from ARP requests that are not meant for it."""
@@ -41,13 +41,13 @@ def routers_of(db: Engine, switch: str) -> Iterator[RouterLink]:
     for ref in db.find(sb.PortBinding, "datapath", switch):
         row, peer = db.get(sb.PortBinding, ref), peer_of(db, ref)
         other = db.get(sb.PortBinding, peer) if peer else None
-        spot = spot_of(db, other.uuid) if other and not is_switch(db, other.datapath) else None
+        spot = port_keys(db, other.uuid) if other and not is_switch(db, other.datapath) else None
         datapath = db.get(sb.DatapathBinding, other.datapath) if other else None
         if row and datapath and spot:
             yield RouterLink(row.tunnel_key, spot, RouterOptions.always_learn_from_arp_request(datapath.external_ids))
 
 
-def neighbor_rules(spot: Spot, mac: int, address: tuple[int, int], priority: int, cookie: int) -> Iterator[Rule]:
+def neighbor_rules(spot: PortKeys, mac: int, address: tuple[int, int], priority: int, cookie: int) -> Iterator[Rule]:
     """The flows by which a router port finds a neighbor's MAC address, and notices that it knows it; `address` is IP version and number."""
     version, number = address
     wanted, seen = ("reg0", "reg0") if version == 4 else ("xxreg1", "xxreg0")
@@ -58,7 +58,7 @@ def neighbor_rules(spot: Spot, mac: int, address: tuple[int, int], priority: int
 
 def _lookups(db: Engine, row: sb.MACBinding | sb.StaticMACBinding, priority: int) -> Iterator[Rule]:
     port = port_ref(db, row.logical_port)
-    spot = spot_of(db, port) if port else None
+    spot = port_keys(db, port) if port else None
     mac, address = mac_number(row.mac), ip_number(row.ip)
     if spot is None or mac is None or address is None:
         return

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.controller.physical.ports import VIF, plug_of, spot_of
+from pyovn.controller.physical.ports import VIF, plug_of, port_keys
 from pyovn.controller.rule import Rule, put, resubmit
 from pyovn.controller.tables import FLAGS, INPORT, OUTPORT, LogicalFlag, OFTable
 from pyovn.logical.port_security import Outcome, Table, conditions
@@ -27,7 +27,7 @@ ACTIONS: dict[Outcome, Actions] = {
 
 def port_security_rules(db: Engine, ref: str) -> Iterator[Rule]:
     """The flows of one port that is plugged in here; none without port security."""
-    row, spot = db.get(sb.PortBinding, ref), spot_of(db, ref)
+    row, spot = db.get(sb.PortBinding, ref), port_keys(db, ref)
     if row is None or spot is None or row.type != VIF or plug_of(db, ref) is None:
         return
     for condition in conditions(row.port_security):

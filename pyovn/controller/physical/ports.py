@@ -6,16 +6,16 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.controller.addresses import first_mac
-from pyovn.controller.binding import is_here, parent_name
-from pyovn.controller.chassis import chassis_ref
+from pyovn.controller.binding.ha import members_of
+from pyovn.controller.binding.local_datapaths import datapath_key, datapath_name, is_local, peer_of, port_ref
+from pyovn.controller.binding.ports import is_here, parent_name
 from pyovn.controller.facts import zone_number
-from pyovn.controller.ha import members_of
-from pyovn.controller.interfaces import PATCHES, TUNNELS_TO, VTEP, interface_of, ofport
-from pyovn.controller.local_datapaths import datapath_key, datapath_name, is_local, peer_of, port_ref
+from pyovn.controller.host.chassis import chassis_ref
+from pyovn.controller.host.interfaces import PATCHES, TUNNELS_TO, VTEP, interface_of, ofport
 from pyovn.controller.network import is_enabled
 from pyovn.controller.physical.drops import drop
-from pyovn.controller.physical.elsewhere import Where, copies, encap_number, places_elsewhere
-from pyovn.controller.physical.tunnels import Way, label, tunnel_to
+from pyovn.controller.physical.remote_ports import RemoteBinding, copies, encap_number, remote_bindings
+from pyovn.controller.physical.tunnels import Way, encap, tunnel_to
 from pyovn.controller.rule import Rule, bits, cookie_of, move, put, resubmit
 from pyovn.controller.tables import (
     DNAT_ZONE,
@@ -51,7 +51,7 @@ def is_function(row: sb.PortBinding) -> bool:
     return SwitchPortOptions.is_nf(row.options)
 
 
-class Spot(NamedTuple):
+class PortKeys(NamedTuple):
     """The keys of a port and its datapath, and the cookie of its flows."""
 
     datapath: int
@@ -64,18 +64,18 @@ class Spot(NamedTuple):
 
 
 @query
-def any_spot_of(db: Engine, ref: str) -> Spot | None:
+def any_port_keys(db: Engine, ref: str) -> PortKeys | None:
     """The keys of a port, whether its datapath is in use here or not."""
     row = db.get(sb.PortBinding, ref)
     key = datapath_key(db, row.datapath) if row else None
-    return Spot(key, row.tunnel_key, cookie_of(ref)) if row and key is not None else None
+    return PortKeys(key, row.tunnel_key, cookie_of(ref)) if row and key is not None else None
 
 
 @query
-def spot_of(db: Engine, ref: str) -> Spot | None:
+def port_keys(db: Engine, ref: str) -> PortKeys | None:
     """The keys of a port; None if its datapath is not in use here."""
     row = db.get(sb.PortBinding, ref)
-    return any_spot_of(db, ref) if row and is_local(db, row.datapath) else None
+    return any_port_keys(db, ref) if row and is_local(db, row.datapath) else None
 
 
 @query
@@ -154,14 +154,14 @@ def plug_of(db: Engine, ref: str) -> Plug | None:
 
 def port_rules(db: Engine, ref: str) -> Iterator[Rule]:
     """All physical flows of one port."""
-    row, spot = db.get(sb.PortBinding, ref), spot_of(db, ref)
+    row, spot = db.get(sb.PortBinding, ref), port_keys(db, ref)
     if row is None or spot is None:
         return
     plug = plug_of(db, ref)
     if plug:
         yield from _plugged(db, ref, spot, plug)
         # During a migration, packets for the port go to both hosts.
-        yield from _tunnelled(db, spot, places_elsewhere(db, ref) if row.additional_chassis else ())
+        yield from _tunnelled(db, spot, remote_bindings(db, ref) if row.additional_chassis else ())
     elif row.type == PATCH or (row.type == L3GATEWAY and is_here(db, ref)):
         yield from _peered(db, ref, spot)
     elif row.type == REDIRECT:
@@ -176,7 +176,7 @@ def port_rules(db: Engine, ref: str) -> Iterator[Rule]:
         yield Rule(OFTable.CT_ZONE_LOOKUP, 100, spot.match(INPORT), (*zones(db, ref), resubmit(OFTable.INGRESS)), spot.cookie)
 
 
-def _here(db: Engine, ref: str, spot: Spot) -> Iterator[Rule]:
+def _here(db: Engine, ref: str, spot: PortKeys) -> Iterator[Rule]:
     """The flows of every port on this host, however it is connected."""
     yield Rule(OFTable.LOCAL_OUTPUT, 100, spot.match(OUTPORT), (*zones(db, ref), resubmit(OFTable.CHECK_LOOPBACK)), spot.cookie)
     # Packets return to their input port only if the pipeline allows it; the input port is then cleared, or the switch would drop them.
@@ -201,7 +201,7 @@ def _hides_inport(db: Engine, ref: str) -> Iterator[int]:
         yield int(LogicalFlag.NESTED_CONTAINER)
 
 
-def _plugged(db: Engine, ref: str, spot: Spot, plug: Plug) -> Iterator[Rule]:
+def _plugged(db: Engine, ref: str, spot: PortKeys, plug: Plug) -> Iterator[Rule]:
     row = db.get(sb.PortBinding, ref)
     assert row is not None
     yield from _here(db, ref, spot)
@@ -220,7 +220,7 @@ def _plugged(db: Engine, ref: str, spot: Spot, plug: Plug) -> Iterator[Rule]:
             yield Rule(OFTable.CHECK_LOOPBACK, 160, leaks, drop(db, OFTable.CHECK_LOOPBACK), spot.cookie)
 
 
-def _arrivals(db: Engine, row: sb.PortBinding, spot: Spot, plug: Plug) -> Iterator[Rule]:
+def _arrivals(db: Engine, row: sb.PortBinding, spot: PortKeys, plug: Plug) -> Iterator[Rule]:
     """Frames from the port's interface enter its datapath."""
     table, actions = OFTable.PHYSICAL_TO_LOGICAL, enter(db, row, spot, plug)
     wire, untag = untagged(plug)
@@ -246,7 +246,7 @@ def untagged(plug: Plug) -> tuple[dict[str, Asked], Actions]:
     return {"in_port": plug.ofport, "vlan_tci": (0, 0x1000)}, ()
 
 
-def enter(db: Engine, row: sb.PortBinding, spot: Spot, plug: Plug, also: Actions = ()) -> Actions:
+def enter(db: Engine, row: sb.PortBinding, spot: PortKeys, plug: Plug, also: Actions = ()) -> Actions:
     """Enter the ingress pipeline with the port as input port; `also` runs before."""
     flag = LogicalFlag.LOCALPORT if row.type == LOCALPORT else 0
     return (
@@ -256,10 +256,10 @@ def enter(db: Engine, row: sb.PortBinding, spot: Spot, plug: Plug, also: Actions
     )  # fmt: skip
 
 
-def _peered(db: Engine, ref: str, spot: Spot) -> Iterator[Rule]:
+def _peered(db: Engine, ref: str, spot: PortKeys) -> Iterator[Rule]:
     """A patch between datapaths: a packet that leaves here enters there with cleared registers."""
     peer = peer_of(db, ref)
-    other = any_spot_of(db, peer) if peer else None
+    other = any_port_keys(db, peer) if peer else None
     if peer is None or other is None:
         return
     yield from _here(db, ref, spot)
@@ -270,9 +270,9 @@ def _peered(db: Engine, ref: str, spot: Spot) -> Iterator[Rule]:
     yield Rule(OFTable.LOGICAL_TO_PHYSICAL, 100, spot.match(OUTPORT), (crossing,), spot.cookie)
 
 
-def _remote(db: Engine, row: sb.PortBinding, spot: Spot) -> Iterator[Rule]:
+def _remote(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]:
     """A port on another host: reached by a common physical network, else through a tunnel."""
-    away = places_elsewhere(db, row.uuid)
+    away = remote_bindings(db, row.uuid)
     if not away and (row.chassis is None or row.type != EXTERNAL):
         return
     localnet = localnet_of(db, row.datapath)
@@ -287,7 +287,9 @@ def _remote(db: Engine, row: sb.PortBinding, spot: Spot) -> Iterator[Rule]:
     yield from _tunnelled(db, spot, away, before=(put("in_port", ports.NONE),) if row.type == VTEP else (), returns=is_function(row))
 
 
-def _tunnelled(db: Engine, spot: Spot, places: tuple[Where, ...], *, before: Actions = (), returns: bool = False) -> Iterator[Rule]:
+def _tunnelled(
+    db: Engine, spot: PortKeys, places: tuple[RemoteBinding, ...], *, before: Actions = (), returns: bool = False
+) -> Iterator[Rule]:
     """Through a tunnel to each of these hosts, then on to local ports; a packet that `returns` may leave by its input port."""
     for number, sent in copies(db, places, spot.datapath, spot.port):
         match = spot.match(OUTPORT, **{PORT_ZONE: (number << 16, 0xFFFF0000)})
@@ -297,7 +299,7 @@ def _tunnelled(db: Engine, spot: Spot, places: tuple[Where, ...], *, before: Act
         yield Rule(OFTable.REMOTE_OUTPUT, 100, match, actions, spot.cookie)
 
 
-def _from_gateway(db: Engine, row: sb.PortBinding, spot: Spot) -> Iterator[Rule]:
+def _from_gateway(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]:
     """A VTEP gateway sends the datapath but no port: the packet enters by the gateway's port."""
     gateway = db.get(sb.Chassis, row.chassis) if row.chassis else None
     read = (
@@ -310,10 +312,10 @@ def _from_gateway(db: Engine, row: sb.PortBinding, spot: Spot) -> Iterator[Rule]
             yield Rule(OFTable.PHYSICAL_TO_LOGICAL, 110, match, read, spot.cookie)
 
 
-def _external(db: Engine, row: sb.PortBinding, spot: Spot) -> Iterator[Rule]:
+def _external(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]:
     """A VM on the physical network that this host serves: even a port that exists only on this host may answer it by the wire."""
     localnet, mac = localnet_of(db, row.datapath), first_mac(row.mac)
-    through = spot_of(db, localnet) if localnet else None
+    through = port_keys(db, localnet) if localnet else None
     if through is not None and mac is not None and is_here(db, row.uuid):
         flag = int(LogicalFlag.LOCALPORT)
         match = through.match(OUTPORT, **{FLAGS: (flag, flag)}, eth_dst=mac)
@@ -321,7 +323,7 @@ def _external(db: Engine, row: sb.PortBinding, spot: Spot) -> Iterator[Rule]:
         yield Rule(OFTable.CHECK_LOOPBACK, 170, match, (*cleared, resubmit(OFTable.EGRESS)), through.cookie)
 
 
-def _redirect(db: Engine, row: sb.PortBinding, spot: Spot) -> Iterator[Rule]:
+def _redirect(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]:
     """A gateway's chassisredirect port: on the active chassis, the distributed port itself; elsewhere, a tunnel to the active chassis."""
     if is_here(db, row.uuid):
         distributed = port_ref(db, PortOptions.distributed_port(row.options))
@@ -336,23 +338,23 @@ def _redirect(db: Engine, row: sb.PortBinding, spot: Spot) -> Iterator[Rule]:
         yield from _bridged(db, row, spot)
         return
     if is_single(db, row.uuid):
-        yield from _tunnelled(db, spot, tuple(Where(chassis) for chassis in other_gateways(db, row.uuid)))
+        yield from _tunnelled(db, spot, tuple(RemoteBinding(chassis) for chassis in other_gateways(db, row.uuid)))
         return
     members = gateway_tunnels(db, row.uuid)
     if members:
         choice = Bundle("eth_src", 0, "active_backup", tuple(way.ofport for way in members))
-        sent = (*label(members[0].type, spot.datapath, spot.port), choice)
+        sent = (*encap(members[0].type, spot.datapath, spot.port), choice)
         yield Rule(OFTable.REMOTE_OUTPUT, 100, spot.match(OUTPORT), sent, spot.cookie)
 
 
-def _bridged(db: Engine, row: sb.PortBinding, spot: Spot) -> Iterator[Rule]:
+def _bridged(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]:
     """Send to the gateway over the physical network, with the router's addresses already set (`redirect-type=bridged`)."""
     distributed = port_ref(db, PortOptions.distributed_port(row.options))
     router = db.get(sb.PortBinding, distributed) if distributed else None
     peer = peer_of(db, distributed) if distributed else None
     outside = db.get(sb.PortBinding, peer) if peer else None
     localnet = localnet_of(db, outside.datapath) if outside else None
-    through = any_spot_of(db, localnet) if localnet else None
+    through = any_port_keys(db, localnet) if localnet else None
     mac = first_mac(router.mac) if router else None
     if through is not None and mac is not None:
         there = (put("eth_src", mac), put("metadata", through.datapath), put(OUTPORT, through.port))

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from pyovn.controller.addresses import ip_number
-from pyovn.controller.host import TUNNEL_TYPES, encap_ips, shares_tunnels
-from pyovn.controller.interfaces import EVERYBODY, TUNNELS_TO, VTEP, Tunnel
+from pyovn.controller.host.interfaces import EVERYBODY, TUNNELS_TO, VTEP, Tunnel
+from pyovn.controller.host.settings import TUNNEL_TYPES, encap_ips, shares_tunnels
 from pyovn.controller.rule import Rule, bits, move, put, resubmit
 from pyovn.controller.tables import FLAGS, INPORT, OUTPORT, TUNNEL_PORT, LogicalFlag, OFTable
 from pyovn.openflow.action import Actions, Output
@@ -25,7 +25,7 @@ VXLAN_GROUP = 0x800000
 
 def arrival_rules(_: Engine, tunnel: Tunnel) -> Iterator[Rule]:
     """The flows for packets from a tunnel, which skip the ingress pipeline."""
-    read = (*read_label(tunnel), resubmit(OFTable.LOCAL_OUTPUT))
+    read = (*decap(tunnel), resubmit(OFTable.LOCAL_OUTPUT))
     yield Rule(OFTable.PHYSICAL_TO_LOGICAL, 100, Match.of({"in_port": tunnel.ofport}), read)
     if tunnel.type != "geneve":
         to_group: dict[str, Asked] = {"in_port": tunnel.ofport, "tun_id": (VXLAN_GROUP, VXLAN_GROUP)}
@@ -40,7 +40,7 @@ def arrival_rules(_: Engine, tunnel: Tunnel) -> Iterator[Rule]:
     yield Rule(OFTable.PHYSICAL_TO_LOGICAL, 120, Match.of(too_big6), (*read, *again))
 
 
-def read_label(tunnel: Tunnel) -> Actions:
+def decap(tunnel: Tunnel) -> Actions:
     """Load the encoded ports into the logical registers."""
     return _from_option(tunnel) if tunnel.type == "geneve" else _from_key()
 
@@ -89,11 +89,11 @@ def send(ways: Iterable[Way], datapath_key: int, outport_key: int) -> Actions:
     for kind in (*TUNNEL_TYPES, VTEP):
         chosen = sorted(way for way in ways if way.type == kind)
         if chosen:
-            sent += (*label(kind, datapath_key, outport_key), *(action for way in chosen for action in way.out))
+            sent += (*encap(kind, datapath_key, outport_key), *(action for way in chosen for action in way.out))
     return sent
 
 
-def label(kind: str, datapath_key: int, outport_key: int) -> Actions:
+def encap(kind: str, datapath_key: int, outport_key: int) -> Actions:
     """Encode the logical ports."""
     if kind == VTEP:
         return (put("tun_id", datapath_key, 0xFFFFFF),)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.controller.interfaces import Tunnel
-from pyovn.controller.physical.tunnels import read_label, tunnel_to
+from pyovn.controller.host.interfaces import Tunnel
+from pyovn.controller.physical.tunnels import decap, tunnel_to
 from pyovn.controller.rule import Rule, bits, cookie_of, move, put, resubmit
 from pyovn.controller.tables import FLAGS, INPORT, LogicalFlag, OFTable
 from pyovn.openflow.action import Actions
@@ -60,7 +60,7 @@ def hearing_rules(db: Engine, tunnel: Tunnel) -> Iterator[Rule]:
         # VXLAN cannot encode that no output port is chosen.
         chosen: dict[str, Asked] = {"tun_metadata0": (0, 0xFFFF)} if tunnel.type == "geneve" else {}
         also = () if tunnel.type == "geneve" else (resubmit(OFTable.LOCAL_OUTPUT),)
-        heard = (put(FLAGS, FROM_TUNNEL, FROM_TUNNEL), *read_label(tunnel), resubmit(OFTable.INGRESS), *also)
+        heard = (put(FLAGS, FROM_TUNNEL, FROM_TUNNEL), *decap(tunnel), resubmit(OFTable.INGRESS), *also)
         for what in (
             {"eth_type": ARP, "arp_op": REPLY},
             {"eth_type": IPV6, "nw_proto": ICMPV6, "icmpv6_type": NEIGHBOR_ADVERTISEMENT, "icmpv6_code": 0},

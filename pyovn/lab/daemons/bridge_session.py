@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from posixpath import basename
 
+from pyovn.core.machine import NEVER
 from pyovn.lab.daemons.channel import RungChannel
 from pyovn.lab.daemons.ovs_vswitchd import Vswitchd
 from pyovn.lab.daemons.process import LabLoop
-from pyovn.machine import NEVER
 from pyovn.openflow.channel import LocalChannel
 from pyovn.openflow.message import Message
 from pyovn.openflow.message_registry import encode

@@ -56,7 +56,7 @@ class Vswitchd(LabDaemon[Switch]):
 
     def _set_up(self, process: LabProcess) -> Switch:
         process.at_exit.append(self._let_go)
-        process.commands.register("exit", process.leave, usage="[--cleanup]", most=1)
+        process.commands.register("exit", process.leave, usage="[--cleanup]", max_args=1)
         return ovs_vswitchd.setup(process, lambda switch: self)
 
     @property

@@ -9,21 +9,21 @@ from typing import Any, Generic, Protocol, TypeVar
 
 from pyovn import schemas
 from pyovn.cli.options import Option, Options, parse_options
-from pyovn.daemons.loop import Task
-from pyovn.daemons.paths import ovs_paths
+from pyovn.core.loop import Task
+from pyovn.core.machine import NEVER
+from pyovn.core.paths import ovs_paths
+from pyovn.core.remote import OVSDB_PORT, Remote, RemoteError
+from pyovn.core.tls_settings import Identity
+from pyovn.core.transport import ByteStream, StreamUser
 from pyovn.daemons.process import DaemonProcess, SwitchSession
-from pyovn.daemons.remote import OVSDB_PORT, Remote, RemoteError
-from pyovn.daemons.tls_settings import Identity
-from pyovn.daemons.transport import ByteStream, StreamUser
 from pyovn.lab.daemons.streams import LabListener, LabStream
 from pyovn.lab.disk import Disk
 from pyovn.lab.files import FileError
 from pyovn.lab.shell import Shell
 from pyovn.lab.world import World
-from pyovn.machine import NEVER
-from pyovn.ovsdb import database_file
-from pyovn.ovsdb.reconnect import State
-from pyovn.ovsdb.replica import Replica
+from pyovn.ovsdb.client.replica import Replica
+from pyovn.ovsdb.protocol.reconnect import State
+from pyovn.ovsdb.storage import database_file
 
 M = TypeVar("M", covariant=True)
 

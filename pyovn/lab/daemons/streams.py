@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Protocol
 
-from pyovn.daemons.transport import ByteStream, StreamUser
+from pyovn.core.transport import ByteStream, StreamUser
 from pyovn.lab.world import World
 
 RETRANSMIT_S = 1.0

@@ -8,15 +8,15 @@ from ipaddress import IPv6Address, IPv6Interface, IPv6Network
 from struct import Struct
 from typing import NamedTuple
 
+from pyovn.core.machine import NEVER
 from pyovn.lab.guest.discovery import ALL_ROUTERS, message
 from pyovn.lab.guest.packets import SMALLEST_MTU, Packet
 from pyovn.lab.guest.routing import CONNECTED_METRIC, EVERYWHERE, Lifetime, Route, Routing, interface_id
-from pyovn.machine import NEVER
 from pyovn.packet import icmp6
 from pyovn.packet.icmp6 import Icmp6
 from pyovn.packet.malformed import Malformed
 
-MOST_REQUESTS = 3
+MAX_REQUESTS = 3
 INTERVAL_S = 4.0
 METRIC = 1024
 FOR_EVER = 0xFFFFFFFF
@@ -59,7 +59,7 @@ class Autoconf:
         if now < self.due:
             return None
         self.requests += 1
-        self.due = now + INTERVAL_S if self.requests < MOST_REQUESTS else NEVER
+        self.due = now + INTERVAL_S if self.requests < MAX_REQUESTS else NEVER
         options = icmp6.build_options(((icmp6.SOURCE_LINK, mac.to_bytes(6, "big")),))
         return message(own, ALL_ROUTERS, Icmp6(icmp6.ROUTER_SOLICIT, 0, 0, options))
 

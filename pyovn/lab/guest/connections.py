@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
+from pyovn.core.machine import NEVER
 from pyovn.lab.guest.errors import Failure
 from pyovn.lab.guest.packets import HEADER, Address, is_bound
 from pyovn.lab.guest.tcp import Ends, State, TcpSocket
-from pyovn.machine import NEVER
 from pyovn.packet.tcp import ACK, FIN, RST, SYN, Tcp
 
 EPHEMERAL = range(32768, 61000)

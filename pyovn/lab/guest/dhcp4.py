@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from enum import Enum
 from ipaddress import IPv4Address, IPv4Interface
 
-from pyovn.machine import NEVER
+from pyovn.core.machine import NEVER
 from pyovn.packet import dhcp4
 from pyovn.packet.dhcp4 import Dhcp4
 

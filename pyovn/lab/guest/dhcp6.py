@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from ipaddress import IPv6Address, IPv6Interface
 
-from pyovn.controller.services.dhcp6 import (
+from pyovn.controller.pinctrl.dhcp6 import (
     ADVERTISE,
     CLIENT_ID,
     IA_ADDRESS,
@@ -18,9 +18,9 @@ from pyovn.controller.services.dhcp6 import (
     format_option,
     parse_options,
 )
+from pyovn.core.machine import NEVER
 from pyovn.lab.guest.dhcp4 import State
 from pyovn.lab.guest.routing import Lifetime
-from pyovn.machine import NEVER
 
 SERVER_PORT, CLIENT_PORT = 547, 546
 SERVERS = IPv6Address("ff02::1:2")

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from pyovn.core.machine import NEVER
 from pyovn.lab.guest.packets import ICMP, ICMP6, Address, Packet
-from pyovn.machine import NEVER
 from pyovn.packet import icmp4, icmp6
 from pyovn.packet.icmp6 import Icmp6
 

@@ -22,7 +22,7 @@ Client = TypeVar("Client", Dhcp4Client, Dhcp6Client)
 
 CONNECT_S = 10.0
 UDP_S = 1.0
-FIRST_PORT, MOST_HOPS = 33434, 30
+FIRST_PORT, MAX_HOPS = 33434, 30
 """The ports that traceroute sends to; nobody listens there."""
 
 
@@ -185,7 +185,7 @@ class Guest(ReleasedGuest):
     def trace(self, destination: str, *, timeout: float = 5.0) -> list[Hop]:
         """The hops to an address, as traceroute finds them."""
         hops: list[Hop] = []
-        while len(hops) < MOST_HOPS and not (hops and hops[-1].reached):
+        while len(hops) < MAX_HOPS and not (hops and hops[-1].reached):
             hops.append(self.probe(address(destination), len(hops) + 1, FIRST_PORT + len(hops), timeout=timeout))
         return hops
 

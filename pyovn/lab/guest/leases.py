@@ -6,13 +6,13 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv6Address, IPv6Interface
 
+from pyovn.core.machine import NEVER
 from pyovn.lab.guest import dhcp6
 from pyovn.lab.guest.dhcp4 import Dhcp4Client, Lease
 from pyovn.lab.guest.dhcp6 import Dhcp6Client
 from pyovn.lab.guest.packets import Address, Packet
 from pyovn.lab.guest.routing import EVERYWHERE, Lifetime, Route, Routing
 from pyovn.lab.guest.udp import Datagram
-from pyovn.machine import NEVER
 from pyovn.packet import dhcp4, udp
 from pyovn.packet.udp import Udp
 

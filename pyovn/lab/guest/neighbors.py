@@ -6,8 +6,8 @@ from dataclasses import dataclass, field
 from ipaddress import IPv4Address
 from typing import NamedTuple
 
+from pyovn.core.machine import NEVER
 from pyovn.lab.guest.packets import Address, Packet
-from pyovn.machine import NEVER
 
 RETRY_S = 1.0
 MAX_REQUESTS = 3

@@ -7,8 +7,8 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from ipaddress import IPv4Address, IPv6Address, ip_address
 
+from pyovn.core.machine import NEVER
 from pyovn.lab.guest.packets import Address
-from pyovn.machine import NEVER
 from pyovn.packet import dns
 from pyovn.packet.malformed import Malformed
 

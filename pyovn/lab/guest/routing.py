@@ -7,8 +7,8 @@ from dataclasses import dataclass, field
 from ipaddress import IPv4Interface, IPv4Network, IPv6Address, IPv6Interface, IPv6Network, ip_network
 from typing import NamedTuple, TypeAlias
 
+from pyovn.core.machine import NEVER
 from pyovn.lab.guest.packets import Address
-from pyovn.machine import NEVER
 
 Interface: TypeAlias = IPv4Interface | IPv6Interface
 Network: TypeAlias = IPv4Network | IPv6Network

@@ -8,6 +8,7 @@ from contextlib import suppress
 from ipaddress import IPv4Address, IPv6Address
 from typing import Any
 
+from pyovn.core.machine import NEVER
 from pyovn.lab.capture import Seen, Tap
 from pyovn.lab.guest import discovery, errors
 from pyovn.lab.guest.autoconf import Autoconf
@@ -21,7 +22,6 @@ from pyovn.lab.guest.packets import HEADER, ICMP, ICMP6, SMALLEST_MTU, Address, 
 from pyovn.lab.guest.routing import Routing, Way, link_local
 from pyovn.lab.guest.tcp import Ends
 from pyovn.lab.guest.udp import Datagram, Socket, Sockets
-from pyovn.machine import NEVER
 from pyovn.packet import dhcp4, ethernet, icmp4, icmp6, tcp, udp
 from pyovn.packet.ethernet import Ethernet
 from pyovn.packet.malformed import Malformed

@@ -7,12 +7,12 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import NamedTuple
 
+from pyovn.core.machine import NEVER
 from pyovn.lab.guest.packets import Address
-from pyovn.machine import NEVER
 from pyovn.packet.tcp import ACK, FIN, PSH, RST, SYN, Tcp
 
-FIRST_RETRY_S, LEAST_RETRY_S = 1.0, 0.2
-MOST_TRIES = 6
+FIRST_RETRY_S, MIN_RETRY_S = 1.0, 0.2
+MAX_TRIES = 6
 WINDOW = 65535
 FIRST_SEGMENTS = 10
 """How many segments are sent before the first acknowledgment (RFC 6928)."""
@@ -166,7 +166,7 @@ class TcpSocket:
         if now < self.due:
             return
         self.tries += 1
-        if self.tries == MOST_TRIES:
+        if self.tries == MAX_TRIES:
             self.state, self.due = State.LOST, NEVER
             return
         self._threshold = max((self._sent - self.acked) / 2, 2 * self.mss)
@@ -295,4 +295,4 @@ class TcpSocket:
 
     def _patience(self) -> float:
         """The retransmission time-out."""
-        return max(self._rtt + 4 * self._deviation, LEAST_RETRY_S) if self._rtt else FIRST_RETRY_S
+        return max(self._rtt + 4 * self._deviation, MIN_RETRY_S) if self._rtt else FIRST_RETRY_S

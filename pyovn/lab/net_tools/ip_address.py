@@ -6,12 +6,12 @@ from collections.abc import Iterator
 from ipaddress import IPv4Interface, ip_interface
 from typing import Any
 
+from pyovn.core.machine import NEVER
 from pyovn.lab.guest.guest import Guest
 from pyovn.lab.guest.routing import Interface
 from pyovn.lab.net_tools import ip_link
 from pyovn.lab.net_tools.ip_view import FAMILIES, INCOMPLETE, SHOW, IpError, Record, View, settings
 from pyovn.lab.shell.arguments import unsupported
-from pyovn.machine import NEVER
 
 FOR_EVER = 0xFFFFFFFF
 

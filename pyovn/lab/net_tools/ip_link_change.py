@@ -10,7 +10,7 @@ from pyovn.lab.guest.linux_bridge import LinuxBridge
 from pyovn.lab.net_tools.ip_view import IpError, View, settings
 from pyovn.lab.shell.arguments import unsupported
 
-LEAST_MTU, MOST_MTU, MOST_VLAN = 68, 65535, 4094
+MIN_MTU, MAX_MTU, MAX_VLAN = 68, 65535, 4094
 VALUES = ("address", "addr", "mtu", "netns", "name", "master", "type", "dev", "link", "id", "arp", "multicast", "allmulticast", "promisc")
 FLAGS = ("up", "down", "nomaster")
 ALWAYS_ON = ("arp", "multicast")
@@ -62,7 +62,7 @@ def _connect(view: View, made: list[Guest], values: dict[str, str]) -> None:
             for end, other in (made, made[::-1]):
                 end.peer, end.far = other, other.hear
         case "vlan":
-            lower, vlan = view.device(values.get("link", "")), _number(values, "id", MOST_VLAN)
+            lower, vlan = view.device(values.get("link", "")), _number(values, "id", MAX_VLAN)
             lower.vlans[vlan], made[0].far = made[0], partial(lower.send_tagged, vlan)
             made[0].mac = values.get("address", lower.mac)
         case "bridge":
@@ -83,7 +83,7 @@ def set_link(view: View, guest: Guest, values: dict[str, str], known: set[str]) 
         except ValueError:
             raise IpError(f'"{mac}" is invalid lladdr.') from None
     if "mtu" in values:
-        if _number(values, "mtu", MOST_MTU) < LEAST_MTU:
+        if _number(values, "mtu", MAX_MTU) < MIN_MTU:
             raise IpError("Error: mtu less than device minimum.", 2)
         guest.mtu = int(values["mtu"])
     if "master" in values or "nomaster" in values:

@@ -5,12 +5,12 @@ from __future__ import annotations
 from ipaddress import ip_network
 from typing import Any
 
+from pyovn.core.machine import NEVER
 from pyovn.lab.guest.guest import Guest
 from pyovn.lab.guest.packets import Address, address
 from pyovn.lab.guest.routing import CONNECTED_METRIC, EVERYWHERE, Network, Route
 from pyovn.lab.net_tools.ip_view import INCOMPLETE, SHOW, IpError, Record, View, settings
 from pyovn.lab.shell.arguments import unsupported
-from pyovn.machine import NEVER
 
 ROUTER_METRIC = 1024
 """The metric of IPv6 routes that have none."""

@@ -11,7 +11,7 @@ from pyovn.lab.shell import Outcome
 from pyovn.lab.shell.arguments import ToolArguments, ToolError, parse
 
 PORT = 5201
-MOST_BYTES = 1_000_000
+MAX_BYTES = 1_000_000
 """Packets cost real time, so a test ends after this many bytes unless `-n` asks for more."""
 UDP_RATE = 1e6
 DATAGRAM = 1448
@@ -55,7 +55,7 @@ def _connect(call: Call, options: ToolArguments, target: Target) -> TcpSocket:
 
 def _amount(options: ToolArguments) -> int:
     """How many bytes a test may have."""
-    return int(min(_number(options, "n", MOST_BYTES), 100 * MOST_BYTES))
+    return int(min(_number(options, "n", MAX_BYTES), 100 * MAX_BYTES))
 
 
 def _number(options: ToolArguments, name: str, default: float) -> float:

@@ -14,7 +14,7 @@ from pyovn.lab.shell.jobs import Job
 
 USUAL_COUNT = 4
 """Without `-c`, ping would go on until somebody interrupts it."""
-MOST_COUNT, MOST_SIZE = 65535, 65507
+MAX_COUNT, MAX_SIZE = 65535, 65507
 HEADERS = 28
 FLAGS, VALUED = "46bfnq", "cIiMstwW"
 
@@ -31,10 +31,10 @@ def ping(call: Call) -> Outcome:
         raise unsupported(f"-M {discovery}")
     jobs, interval = call.names.jobs, max(options.number("i", 0.0 if "f" in options else 1.0), 0.001)
     limit_s = options.number("w", 0) or jobs.limit_s
-    usual = min(ceil(limit_s / interval), MOST_COUNT) or (MOST_COUNT if jobs.in_background else USUAL_COUNT)
+    usual = min(ceil(limit_s / interval), MAX_COUNT) or (MAX_COUNT if jobs.in_background else USUAL_COUNT)
     run = Ping(
-        destination, options.whole("c", usual, MOST_COUNT), interval, options.number("W", LINGER_S), options.whole("t", 64, 255),
-        options.whole("s", 56, MOST_SIZE), fragments=discovery != "do", source=source, whole=discovery != "dont",
+        destination, options.whole("c", usual, MAX_COUNT), interval, options.number("W", LINGER_S), options.whole("t", 64, 255),
+        options.whole("s", 56, MAX_SIZE), fragments=discovery != "do", source=source, whole=discovery != "dont",
     )  # fmt: skip
     if run.count < 1:
         raise ToolError("invalid argument: '0': out of range: 1 <= value <= 65535", 1)
@@ -42,7 +42,7 @@ def ping(call: Call) -> Outcome:
     last = call.world.now + (limit_s or run.count * run.interval + run.linger)
 
     def finish() -> None:
-        if "c" in options or run.count < MOST_COUNT:
+        if "c" in options or run.count < MAX_COUNT:
             call.world.run_until(lambda: run.finished is not None, last)
 
     def end() -> Outcome:

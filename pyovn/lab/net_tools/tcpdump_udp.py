@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from ipaddress import IPv4Address, IPv6Address
 
-from pyovn.controller.services.dhcp6 import (
+from pyovn.controller.pinctrl.dhcp6 import (
     ADVERTISE,
     CONFIRM,
     DECLINE,

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
+from pyovn.core.number import whole_number
 from pyovn.lab.guest.guest import FIRST_PORT, Guest, Hop
 from pyovn.lab.guest.packets import HEADER, Address, address
 from pyovn.lab.net_tools.command import Call
 from pyovn.lab.shell import Outcome
 from pyovn.lab.shell.arguments import ToolError, parse
-from pyovn.number import whole_number
 
 UDP_HEADER = 8
 TRACEPATH_PORT = 44444

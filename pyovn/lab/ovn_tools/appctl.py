@@ -8,12 +8,12 @@ from posixpath import basename
 from typing import Any
 
 from pyovn.cli.options import COMMON, Option, parse_options
+from pyovn.core.management import CommandError, Later, Structured
 from pyovn.lab.daemons.process import LabDaemon
 from pyovn.lab.databases import PATIENCE_S
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.run import NodeRun
 from pyovn.lab.shell.arguments import ToolError
-from pyovn.management import CommandError, Later, Structured
 
 OPTIONS = (*COMMON, Option("pretty"), *(Option(name, "required", short) for name, short in zip(("target", "timeout", "format"), "tTf")))
 USAGE = "usage: {} [-t DAEMON] COMMAND [ARG...]\n`list-commands` lists the commands of a daemon.\n"

@@ -12,16 +12,16 @@ from pyovn.cli.client import ServerError
 from pyovn.cli.options import COMMON, parse_options
 from pyovn.cli.ovsdb_client.job import Asked, ClientConsole, Heard
 from pyovn.cli.ovsdb_client.program import OPTIONS, carry_out, command_of, refusal, usage
+from pyovn.core.number import whole_number
 from pyovn.lab.databases import PLACES, LabClient
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.node_storage import NodeStorage
 from pyovn.lab.ovn_tools.run import NodeRun, outcome_of
 from pyovn.lab.shell.arguments import ToolError
 from pyovn.lab.shell.jobs import Job
-from pyovn.number import whole_number
-from pyovn.ovsdb.database_file import World, load
+from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.local import Local
+from pyovn.ovsdb.storage.database_file import World, load
 from pyovn.schemas import nb, sb
 
 FIXED = "the databases of simulated daemons keep their schemas"

@@ -8,11 +8,11 @@ from functools import partial
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.observe import INTERVAL_S, USAGE, Observation, Surroundings
+from pyovn.core.management import CommandError as Refused
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.run import NodeRun
 from pyovn.lab.shell import Outcome
 from pyovn.lab.shell.jobs import Job
-from pyovn.management import CommandError as Refused
 
 HINT = "pyovn observe: goes on in the background; `fg` ends it and shows what it has seen\n"
 

@@ -13,12 +13,12 @@ from pyovn.cli.ofctl import program
 from pyovn.cli.ofctl.call import OfctlWorld
 from pyovn.cli.ofctl.client import OpenFlowClient
 from pyovn.cli.ofctl.monitor import SwitchWatcher
+from pyovn.core.machine import Opened
 from pyovn.lab.daemons.channel import RungChannel
 from pyovn.lab.node import MISSING, Node
 from pyovn.lab.ovn_tools.run import NodeRun
 from pyovn.lab.shell import Outcome
 from pyovn.lab.shell.jobs import Job
-from pyovn.machine import Opened
 from pyovn.openflow.connection import Connection, SnoopConnection
 
 PATIENCE_S = 10.0

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
-from pyovn.failure import place_of
+from pyovn.core.failure import place_of
 from pyovn.lab.mistake import Failed
 from pyovn.lab.page.cast import CHASSIS, Cast
 from pyovn.lab.page.causes import Causes, first_line

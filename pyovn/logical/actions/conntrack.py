@@ -3,13 +3,13 @@ for SNAT."""
 
 from __future__ import annotations
 
+from pyovn.core.value import Value
 from pyovn.logical.actions.environment import DNAT_ZONE, SNAT_ZONE, Action, EncodeEnvironment, OpenFlowActions, encode_all, format_actions
 from pyovn.logical.actions.reader import Reader
 from pyovn.logical.constants import Format, format_ipv4, format_ipv6
 from pyovn.logical.lexer import LogicalError
 from pyovn.openflow import action as openflow
 from pyovn.openflow.fields import Subfield
-from pyovn.value import Value
 
 MAX_PORT = 0xFFFF
 

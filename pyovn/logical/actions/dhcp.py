@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 
+from pyovn.core.value import Value
 from pyovn.logical.actions.environment import EncodeEnvironment, OpenFlowActions
 from pyovn.logical.actions.options import Option
 from pyovn.logical.actions.reader import Reader, format_ref, subfield_of
@@ -11,7 +12,6 @@ from pyovn.logical.actions.userdata import Opcode, controller, result_bit
 from pyovn.logical.constants import Constant, Format, format_constant, format_ipv4
 from pyovn.logical.lexer import LogicalError, quote
 from pyovn.logical.parser import ConstantSet, FieldRef, parse_constants
-from pyovn.value import Value
 
 
 class Setting(Value, frozen=True):

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Protocol, TypeAlias
 
+from pyovn.core.value import Value
 from pyovn.logical.tables import Pipeline, Table
 from pyovn.openflow import action as openflow
 from pyovn.openflow.fields import Subfield, whole
-from pyovn.value import Value
 
 OpenFlowActions: TypeAlias = list[openflow.Action]
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pyovn.core.value import Value
 from pyovn.logical.actions.environment import EncodeEnvironment, OpenFlowActions
 from pyovn.logical.actions.reader import Reader, check_readable, format_ref, subfield_of
 from pyovn.logical.constants import Constant, format_constant
@@ -9,7 +10,6 @@ from pyovn.logical.lexer import LogicalError, quote
 from pyovn.logical.parser import ConstantSet, FieldRef, check_type, parse_constants
 from pyovn.openflow import action as openflow
 from pyovn.openflow.fields import Subfield, whole
-from pyovn.value import Value
 
 
 class Load(Value, frozen=True):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pyovn.core.value import Value
 from pyovn.logical.actions.environment import Action, EncodeEnvironment, OpenFlowActions, encode_all, format_actions
 from pyovn.logical.actions.reader import OUTPORT, Reader
 from pyovn.logical.lexer import LogicalError, quote
@@ -9,7 +10,6 @@ from pyovn.logical.parser import parse_int
 from pyovn.logical.tables import Pipeline, Table
 from pyovn.openflow import action as openflow
 from pyovn.openflow import ports
-from pyovn.value import Value
 
 
 class Output(Value, frozen=True):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from pyovn.core.value import Value
 from pyovn.logical.actions.environment import EncodeEnvironment, OpenFlowActions
 from pyovn.logical.actions.fields import encode_arguments
 from pyovn.logical.actions.reader import OUTPORT, Reader, format_ref, subfield_of
@@ -12,7 +13,6 @@ from pyovn.logical.parser import FieldRef
 from pyovn.logical.tables import Table
 from pyovn.openflow import action as openflow
 from pyovn.openflow.fields import FIELDS, Subfield, whole
-from pyovn.value import Value
 
 FLAGS = FIELDS["reg10"]
 LOOKUP_MAC_BIT = 6

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from pyovn.core.value import Value
 from pyovn.logical.actions.environment import Action, EncodeEnvironment, OpenFlowActions, encode_all, format_actions
 from pyovn.logical.actions.userdata import Opcode, controller
-from pyovn.value import Value
 
 
 class Replacement(NamedTuple):
@@ -50,7 +50,7 @@ class Nested(Value, frozen=True):
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
         """A packet-in; ovn-controller sends its packet through the nested actions."""
-        from pyovn.openflow.action_codec import encode_actions
+        from pyovn.openflow.actions.codec import encode_actions
 
         opcode, _, pause = REPLACEMENTS[self.keyword]
         inner = encode_actions(tuple(encode_all(self.actions, environment)), NESTED_VERSION)

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from types import MappingProxyType
 
 from pyovn import forward
+from pyovn.core.value import Value
 from pyovn.logical.actions.options import DHCPV4_OPTIONS, DHCPV6_OPTIONS, Option
 from pyovn.logical.annotate import field_needs
 from pyovn.logical.constants import Constant, Format
@@ -15,7 +16,6 @@ from pyovn.logical.parser import NO_SCOPE, FieldRef, Scope, bit_range, parse, pa
 from pyovn.logical.symbols import SYMBOLS
 from pyovn.logical.tables import EGRESS_LENGTH, INGRESS_LENGTH, Pipeline
 from pyovn.openflow.fields import Subfield, whole
-from pyovn.value import Value
 
 
 class ActionContext(Value, frozen=True):

@@ -5,6 +5,8 @@ from __future__ import annotations
 import struct
 from collections.abc import Callable, Mapping
 
+from pyovn.core.number import whole_number
+from pyovn.core.value import Value
 from pyovn.logical.actions.dhcp import Setting, encode_domain, read_settings
 from pyovn.logical.actions.environment import EncodeEnvironment, OpenFlowActions
 from pyovn.logical.actions.options import Option
@@ -13,8 +15,6 @@ from pyovn.logical.actions.userdata import Opcode, controller, result_bit
 from pyovn.logical.constants import Constant, Format, is_prefix, parse_ipv6
 from pyovn.logical.lexer import LogicalError
 from pyovn.logical.parser import FieldRef
-from pyovn.number import whole_number
-from pyovn.value import Value
 
 RA_OPTIONS = {
     name: Option(name, 0, kind)
@@ -31,7 +31,7 @@ PREFERENCES = {"HIGH": 0x08, "MEDIUM": 0x00, "LOW": 0x18}
 ROUTER_ADVERTISEMENT = 134
 HOP_LIMIT = 255
 FOREVER = 0xFFFFFFFF
-MOST_NAMES = 254 * 8
+MAX_NAMES = 254 * 8
 """Maximum length of a search list in one option, whose length is counted in units of eight bytes."""
 ON_LINK, AUTONOMOUS = 0x80, 0x40
 
@@ -79,7 +79,7 @@ def _dnssl(setting: Setting, mode: int) -> bytes:
     """DNS search list (RFC 8106 5.2)."""
     lists = [b""]
     for name in map(encode_domain, map(str.strip, _text(setting).split(","))):
-        if len(lists[-1]) + len(name) > MOST_NAMES:
+        if len(lists[-1]) + len(name) > MAX_NAMES:
             # An advertisement may have several of these options.
             lists.append(b"")
         lists[-1] += name

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pyovn.core.value import Value
 from pyovn.logical.actions.environment import EncodeEnvironment, OpenFlowActions
 from pyovn.logical.actions.fields import encode_arguments
 from pyovn.logical.actions.reader import Reader, format_ref, subfield_of
@@ -9,7 +10,6 @@ from pyovn.logical.actions.userdata import Opcode, controller
 from pyovn.logical.lexer import LogicalError, quote
 from pyovn.logical.parser import FieldRef
 from pyovn.openflow import action as openflow
-from pyovn.value import Value
 
 VERDICTS = ("allow", "drop", "reject", "pass")
 SEVERITIES = ("alert", "warning", "notice", "info", "debug")

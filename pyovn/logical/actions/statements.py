@@ -9,18 +9,18 @@ from dataclasses import dataclass
 from functools import cache, lru_cache
 from typing import Any
 
+from pyovn.core.value import Value
 from pyovn.logical.actions.environment import Action, EncodeEnvironment, encode_all
 from pyovn.logical.actions.fields import Load
 from pyovn.logical.actions.read import Parsed, parse_actions
 from pyovn.logical.actions.reader import ActionContext, subfield_of
-from pyovn.logical.alike import SIMPLE_LOAD, constant
 from pyovn.logical.expression import Expression, conjoin
 from pyovn.logical.lexer import LogicalError
+from pyovn.logical.match_cache import SIMPLE_LOAD, constant
 from pyovn.logical.parser import FieldRef
 from pyovn.logical.symbols import SYMBOLS
 from pyovn.logical.tables import Pipeline
 from pyovn.openflow import action as openflow
-from pyovn.value import Value
 
 _KEPT = 1 << 12
 _ALIKE_EVERYWHERE = frozenset({"pipeline", "table", "output_table", "next_table"})

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+from pyovn.core.value import Value
 from pyovn.logical.actions.environment import EncodeEnvironment, OpenFlowActions
 from pyovn.logical.actions.reader import Reader, format_ref, subfield_of
 from pyovn.logical.lexer import LogicalError
 from pyovn.logical.parser import FieldRef
 from pyovn.openflow import action as openflow
-from pyovn.value import Value
 
 MAX_QUEUE = 61440
 COOKIE = "cookie"

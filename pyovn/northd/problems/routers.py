@@ -13,10 +13,10 @@ from pyovn.northd.flow import Problem, nbctl, quoted
 from pyovn.northd.router.advertisements import MODES
 from pyovn.northd.router.nat import contradiction, nat
 from pyovn.northd.router.policies import chain_number, hops, router_of_policy
+from pyovn.northd.router.route import Destination
 from pyovn.northd.router.routes import ROUTES_TO, is_group, routes_to
 from pyovn.northd.router.routing_daemon import daemon, protocols
 from pyovn.northd.router.static_routes import stated
-from pyovn.northd.router.ways import Destination
 from pyovn.northd.vips import parse_endpoint
 from pyovn.query import Engine
 from pyovn.schemas.nb import (

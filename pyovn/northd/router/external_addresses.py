@@ -14,8 +14,8 @@ from pyovn.northd.router.gateway import resident
 from pyovn.northd.router.nat import Nat, is_port_source, nat
 from pyovn.northd.router.own_addresses import INPUT, SEND_BACK, arp_reply
 from pyovn.northd.router.path_mtu import measuring, unmeasured
-from pyovn.northd.router.sides import SIDES, Side, facing
-from pyovn.northd.switch.asking import LOOKUP, who_asks
+from pyovn.northd.router.peer_ports import SIDES, PeerPort, facing
+from pyovn.northd.switch.arp_forwarding import LOOKUP, request_flows
 from pyovn.northd.topology import other_half, prefers_wire, router_port, switch_port
 from pyovn.query import Engine, each, index, some
 from pyovn.schemas.nb import NAT, LogicalRouterPort
@@ -104,7 +104,7 @@ class Beside(NamedTuple):
     """The rule's own MAC address, or empty."""
     place: str
     """The port whose chassis answers for that MAC address."""
-    side: Side
+    side: PeerPort
 
 
 def _beside(db: Engine, ref: str) -> Iterator[Beside]:
@@ -130,7 +130,7 @@ def on_switch(db: Engine, beside: Beside) -> Iterator[Flow]:
     address, side = beside.address, beside.side
     if address and not is_vip(db, beside.router, address):
         asks = f"nd_ns && nd.target == {address}" if ":" in address else f"arp.op == 1 && arp.tpa == {address}"
-        yield from who_asks(side, asks)
+        yield from request_flows(side, asks)
     if beside.mac:
         match = f"eth.dst == {beside.mac} && {resident(beside.place)}"
         yield Flow(LOOKUP, 50, match, f"outport = {side.json}; {OUTPUT}", hint=side.uuid)

@@ -30,7 +30,7 @@ def where_central(db: Engine, port: RouterPort) -> str:
     return on_gateway(port) if port.redirect and not is_distributing(db, port.router) else ""
 
 
-def spokesman(db: Engine, port: RouterPort) -> str:
+def arp_responder_chassis(db: Engine, port: RouterPort) -> str:
     """A match suffix that selects the chassis that answers ARP and ND for the port.
 
     On a physical network only one chassis may answer, so that physical switches learn the MAC address in one place. It is the gateway

@@ -6,7 +6,7 @@ from pyovn.northd.addresses import parse_network
 from pyovn.northd.bindings import is_claimed, owner, port_name
 from pyovn.northd.router.connected import LEARNED
 from pyovn.northd.router.dynamic_routing import is_dynamic
-from pyovn.northd.router.ways import Destination, Route, source_towards
+from pyovn.northd.router.route import Destination, Route, source_towards
 from pyovn.northd.topology import RouterPort, router_port, router_port_named
 from pyovn.query import Engine, query
 from pyovn.schemas.sb import LearnedRoute

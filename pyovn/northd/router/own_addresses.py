@@ -11,7 +11,7 @@ from pyovn.northd.load_balancers import is_vip
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import EGRESS_LOOPBACK, PORT_MAC
 from pyovn.northd.router.force_snat import uses_port_addresses
-from pyovn.northd.router.gateway import spokesman, where_central
+from pyovn.northd.router.gateway import arp_responder_chassis, where_central
 from pyovn.northd.router.nat import is_source
 from pyovn.northd.topology import Router, RouterPort, gateway_chassis, has_gateway_port
 from pyovn.query import Engine
@@ -52,7 +52,7 @@ def spoofed(db: Engine, port: RouterPort) -> Iterator[Flow]:
 def answers(db: Engine, port: RouterPort) -> Iterator[Flow]:
     """Answers ARP, ND and ping for the port's addresses."""
     for network in port.ipv4:
-        yield Flow(INPUT, 90, _asks(port, network) + spokesman(db, port), arp_reply(PORT_MAC), hint=port.uuid)
+        yield Flow(INPUT, 90, _asks(port, network) + arp_responder_chassis(db, port), arp_reply(PORT_MAC), hint=port.uuid)
     for network in port.ipv6:
         groups = f"{{{network.address}, {network.solicited_node}}}"
         match = f"inport == {port.json} && ip6.dst == {groups} && nd_ns && nd.target == {network.address}{where_central(db, port)}"
@@ -118,7 +118,7 @@ def _refusals(db: Engine, port: RouterPort, network: Network, version: int, code
     yield Flow(INPUT, 70, match, error(no_protocol), hint=port.uuid, meter=refused)
 
 
-def too_old(db: Engine, port: RouterPort) -> Iterator[Flow]:
+def ttl_exceeded(db: Engine, port: RouterPort) -> Iterator[Flow]:
     """Expired packets are answered with “time exceeded”, from the address through which the sender reaches the router."""
     for network in port.ipv4:
         yield _expired(db, port, 31, f"ip4 && ip4.src == {network.cidr}", _exceeded_v4(port, f"{network.address} "))

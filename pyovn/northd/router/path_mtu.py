@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from pyovn.core.number import whole_number
 from pyovn.northd.chassis_features import COMMIT_NAT_V2, STATE_SAVED, everywhere
 from pyovn.northd.copp import controller_meter
 from pyovn.northd.flow import NEXT, Flow
@@ -13,7 +14,6 @@ from pyovn.northd.places import Placed
 from pyovn.northd.registers import EGRESS_LOOPBACK, PACKET_TOO_LARGE, SAVED_STATE
 from pyovn.northd.router.nat import Nat
 from pyovn.northd.topology import RouterPort, ports_of_type, router_port, switch_port
-from pyovn.number import whole_number
 from pyovn.query import Engine, cross, index, query
 from pyovn.schemas.nb import LogicalRouterPort, LogicalSwitchPort
 from pyovn.schemas.nb_settings import RouterPortOptions

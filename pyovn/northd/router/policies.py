@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from pyovn.core.number import whole_number
 from pyovn.northd.addresses import Network, parse_network
 from pyovn.northd.allotted import RoutingNumber
 from pyovn.northd.bfd import Session, answers, session
@@ -12,10 +13,9 @@ from pyovn.northd.flow import DROP, NEXT, Flow
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import ECMP_GROUP, ECMP_MEMBER, IS_IPV4_NEXT_HOP, POLICY_CHAIN
 from pyovn.northd.router.connected import to_next_hop
-from pyovn.northd.router.ways import way
+from pyovn.northd.router.route import way
 from pyovn.northd.southbound.datapaths import KeyRequest
 from pyovn.northd.topology import RouterPort
-from pyovn.number import whole_number
 from pyovn.query import Engine, each, index, query
 from pyovn.schemas.nb import LogicalRouter, LogicalRouterPolicy, LogicalRouterPort
 from pyovn.schemas.nb_settings import PolicyOptions

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import ECMP_GROUP, ECMP_MEMBER, POLICY_CHAIN
-from pyovn.northd.router import policies, route_groups
+from pyovn.northd.router import ecmp, policies
 from pyovn.northd.router.routes import ROUTES_TO
 from pyovn.northd.southbound.datapaths import KeyRequest
 from pyovn.query import Engine, each
@@ -22,7 +22,7 @@ def _itself(db: Engine, request: KeyRequest) -> Iterator[KeyRequest]:
     yield request
 
 
-ROUTING_NUMBERS = each((route_groups.GROUPS, _itself), (policies.GROUPS, _itself), (policies.CHAINS, _itself))
+ROUTING_NUMBERS = each((ecmp.GROUPS, _itself), (policies.GROUPS, _itself), (policies.CHAINS, _itself))
 """What needs a number."""
 
 _OF_GROUP = re.compile(rf"{re.escape(ECMP_GROUP)} == (\d+) && ")
@@ -33,7 +33,7 @@ _IN_CHAIN = re.compile(rf"{re.escape(POLICY_CHAIN)} == ([1-9]\d*) && ")
 def numbers_in_use(db: Engine, flows: Iterable[LogicalFlow]) -> Mapping[str, int]:
     """The numbers in a previous compiler's flows, by owner; `stage-hint` identifies the owner."""
     places = {ref[:8]: ref for _, ref in db.items(ROUTES_TO)}
-    routes = {ref[:8]: route_groups.owner(destination) for destination, ref in db.items(ROUTES_TO)}
+    routes = {ref[:8]: ecmp.owner(destination) for destination, ref in db.items(ROUTES_TO)}
     hinted = {ref[:8]: ref for ref in db.every(LogicalRouterPolicy)}
     chains = {hint: chain for hint, ref in hinted.items() if (chain := _chain(db, ref))}
     said = {

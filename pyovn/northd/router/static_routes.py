@@ -13,8 +13,8 @@ from pyovn.northd.flow import NEXT, Flow
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import IS_IPV4_NEXT_HOP, NEXT_HOP_IPV6, ROUTE_TABLE
 from pyovn.northd.router.connected import CONNECTED, STATIC
+from pyovn.northd.router.route import Destination, Route, way
 from pyovn.northd.router.route_tables import table_number
-from pyovn.northd.router.ways import Destination, Route, way
 from pyovn.northd.topology import RouterPort
 from pyovn.query import Engine, each, index, query
 from pyovn.schemas.nb import LogicalRouter, LogicalRouterStaticRoute

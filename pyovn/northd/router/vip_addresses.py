@@ -12,8 +12,8 @@ from pyovn.northd.registers import PORT_MAC
 from pyovn.northd.router.gateway import on_gateway
 from pyovn.northd.router.networks import EVERY_ROUTER, ports_towards
 from pyovn.northd.router.own_addresses import INPUT, SEND_BACK, arp_reply
-from pyovn.northd.router.sides import side_of
-from pyovn.northd.switch.asking import who_asks
+from pyovn.northd.router.peer_ports import peer_port_of
+from pyovn.northd.switch.arp_forwarding import request_flows
 from pyovn.northd.topology import RouterPort
 from pyovn.query import Engine, index, query
 from pyovn.schemas.nb import LoadBalancer, LogicalRouter
@@ -77,6 +77,6 @@ def on_switches(db: Engine, ref: str) -> Iterator[tuple[str, Flow]]:
     for address in dict.fromkeys(vip.seen.address for vip in found.vips):
         asks = f"nd_ns && nd.target == {address}" if ":" in address else f"arp.op == 1 && arp.tpa == {address}"
         for port in _ports_towards(db, ref, address):
-            side = side_of(db, port.uuid)
+            side = peer_port_of(db, port.uuid)
             if side is not None:
-                yield from ((side.switch, flow) for flow in who_asks(side, asks))
+                yield from ((side.switch, flow) for flow in request_flows(side, asks))

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from pyovn.core.number import whole_number
 from pyovn.northd import topology
 from pyovn.northd.ageing import least_threshold
 from pyovn.northd.allotted import DatapathKey
@@ -13,7 +14,6 @@ from pyovn.northd.settings import integer
 from pyovn.northd.southbound.global_rows import MAX_VXLAN_TUNNEL_ID, shares_tunnel_ids
 from pyovn.northd.southbound.wanted import Key, Wanted, wanted
 from pyovn.northd.switch import evpn
-from pyovn.number import whole_number
 from pyovn.query import Engine, each, projection
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import RouterIds, RouterOptions, SwitchConfig, SwitchIds

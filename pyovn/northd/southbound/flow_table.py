@@ -14,8 +14,8 @@ from typing import Any
 from pyovn.northd.corrections import corrections
 from pyovn.northd.flow import Flow
 from pyovn.northd.pipeline import Stage
-from pyovn.northd.places import Member, Place, Placed, Somewhere
-from pyovn.northd.southbound.reconcile import Ledger, made_uuid, uuid_of_text
+from pyovn.northd.places import FlowScope, Member, Placed, Somewhere
+from pyovn.northd.southbound.reconcile import Reconciler, made_uuid, uuid_of_text
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.operation import Delete, Insert, InsertRows, Operation, Update, by_uuid
 from pyovn.query import Difference
@@ -124,7 +124,7 @@ class Entry:
 class FlowTable:
     """Which flows are wanted where, which rows exist, and where the two may differ."""
 
-    def __init__(self, ledger: Ledger) -> None:
+    def __init__(self, ledger: Reconciler) -> None:
         self._ledger = ledger
         self._entries: dict[Identity, Entry] = {}
         self._spare: dict[str, LogicalFlow] = {}
@@ -135,9 +135,9 @@ class FlowTable:
         self._users: dict[str, dict[str, LogicalFlow]] = {}
         """The flows of each datapath group, by its uuid."""
         self._unsettled: dict[Entry, None] = {}
-        self._inhabitants: dict[Place, dict[str, None]] = {}
+        self._inhabitants: dict[FlowScope, dict[str, None]] = {}
         """The members of each place."""
-        self._said_of: dict[Place, dict[Entry, None]] = {}
+        self._said_of: dict[FlowScope, dict[Entry, None]] = {}
         """The flows that are wanted in each place."""
         self._sent: dict[str, Entry] = {}
         """Flows whose new row was sent, by its uuid: when it arrives, nothing has to be compared."""
@@ -160,16 +160,16 @@ class FlowTable:
         for where, flow in difference.lost:
             entry = self._unsettled_entry(identity_of(flow))
             entry.remove(where, flow.hint)
-            if type(where) is Place and where not in entry.places():
+            if type(where) is FlowScope and where not in entry.places():
                 self._no_longer_said(where, entry)
         for where, flow in difference.gained:
             entry = self._unsettled_entry(identity_of(flow))
             entry.add(where, flow.hint)
             entry.source = flow.source
-            if type(where) is Place:
+            if type(where) is FlowScope:
                 self._said_of.setdefault(where, {})[entry] = None
 
-    def _no_longer_said(self, place: Place, entry: Entry) -> None:
+    def _no_longer_said(self, place: FlowScope, entry: Entry) -> None:
         said = self._said_of[place]
         del said[entry]
         if not said:
@@ -249,7 +249,7 @@ class FlowTable:
             return
         for uuid in self._spare:
             yield Delete(LogicalFlow, by_uuid(uuid))
-        homes = Homes(self._ledger, self._group_of, self._members_of, self._inhabitants)
+        homes = DatapathSets(self._ledger, self._group_of, self._members_of, self._inhabitants)
         new: list[Misplaced] = []
         misplaced: list[Misplaced] = []
         for entry in unsettled:
@@ -276,7 +276,7 @@ class FlowTable:
         if new:
             yield from self._make(new, homes, taken)
 
-    def _fits(self, row: LogicalFlow, home: Home, entry: Entry) -> bool:
+    def _fits(self, row: LogicalFlow, home: DatapathSet, entry: Entry) -> bool:
         group = row.logical_dp_group
         if group is None:
             at_home = home.datapaths == (row.logical_datapath,)
@@ -284,11 +284,11 @@ class FlowTable:
             at_home = row.logical_datapath is None and (group == home.group or self._members_of.get(group) == home.datapaths)
         return at_home and entry.is_hinted(row)
 
-    def _grown_groups(self, homes: Homes, misplaced: list[Misplaced]) -> dict[tuple[str, Home], None]:
+    def _grown_groups(self, homes: DatapathSets, misplaced: list[Misplaced]) -> dict[tuple[str, DatapathSet], None]:
         """If most flows of a datapath group move to the same datapaths, update the group's row instead of each flow. The remaining flows
         leave the group."""
         moves = Counter((entry.row.logical_dp_group, home) for entry, home in misplaced if entry.row is not None)
-        grown: dict[tuple[str, Home], None] = {}
+        grown: dict[tuple[str, DatapathSet], None] = {}
         # Several groups may compete for one set of datapaths; the same one wins in every round.
         for (group, home), flows in sorted(moves.items(), key=lambda move: (-move[1], move[0][0] or "")):
             may_grow = group in self._members_of and home.alone is None and home.group is None
@@ -299,14 +299,14 @@ class FlowTable:
                     misplaced += self._left_behind(homes, group, {entry for entry, _ in misplaced})
         return grown
 
-    def _left_behind(self, homes: Homes, group: str, moving: Container[Entry]) -> Iterator[Misplaced]:
+    def _left_behind(self, homes: DatapathSets, group: str, moving: Container[Entry]) -> Iterator[Misplaced]:
         """Flows that still want the group's former members."""
         for row in self._users[group].values():
             entry = self._entries.get(identity_of_row(row))
             if entry is not None and entry not in moving:
                 yield entry, homes.of(entry)
 
-    def _make(self, new: list[Misplaced], homes: Homes, taken: Container[str]) -> Iterator[Operation]:
+    def _make(self, new: list[Misplaced], homes: DatapathSets, taken: Container[str]) -> Iterator[Operation]:
         """Rows for flows that have none."""
         made = []
         for entry, home in new:
@@ -320,11 +320,11 @@ class FlowTable:
             made.append((uuid, homes.columns(home, entry)))
         yield InsertRows(LogicalFlow, made)
 
-    def _new_group(self, home: Home) -> Insert:
+    def _new_group(self, home: DatapathSet) -> Insert:
         self._expected[home.group or ""] = home.datapaths
         return Insert(LogicalDPGroup, {"datapaths": home.datapaths}, uuid=home.group)
 
-    def _move(self, row: LogicalFlow, entry: Entry, homes: Homes, home: Home) -> Iterator[Operation]:
+    def _move(self, row: LogicalFlow, entry: Entry, homes: DatapathSets, home: DatapathSet) -> Iterator[Operation]:
         """Moves a flow's row to these datapaths."""
         if homes.must_make_group(home):
             yield self._new_group(home)
@@ -336,7 +336,7 @@ class FlowTable:
             yield Update(LogicalFlow, by_uuid(row.uuid), differing)
 
 
-class Home:
+class DatapathSet:
     """The datapaths of a flow, as southbound uuids, sorted; one object for each set, because large ones are slow to compare."""
 
     __slots__ = ("alone", "datapaths", "group")
@@ -349,29 +349,29 @@ class Home:
         """The datapath group, if there are several and it exists."""
 
 
-Misplaced = tuple[Entry, Home]
+Misplaced = tuple[Entry, DatapathSet]
 """A flow whose row is missing or wrong, and its datapaths."""
 
 
-class Homes:
+class DatapathSets:
     """Sets of datapaths while operations are made, each computed once, and the groups that will exist."""
 
     def __init__(
-        self, ledger: Ledger, groups: Mapping[tuple[str, ...], str], members_of: Mapping[str, tuple[str, ...]],
-        inhabitants: Mapping[Place, Iterable[str]],
+        self, ledger: Reconciler, groups: Mapping[tuple[str, ...], str], members_of: Mapping[str, tuple[str, ...]],
+        inhabitants: Mapping[FlowScope, Iterable[str]],
     ) -> None:  # fmt: skip
         self._ledger = ledger
         self._groups = groups
         self._members_of = members_of
         self._inhabitants = inhabitants
-        self._by_signature: dict[int, Home] = {}
-        self._homes: dict[tuple[str, ...], Home] = {}
+        self._by_signature: dict[int, DatapathSet] = {}
+        self._homes: dict[tuple[str, ...], DatapathSet] = {}
         self._made: set[str] = set()
         """New groups."""
         self._external_ids: dict[tuple[str, str, str], dict[str, str]] = {}
         self._tags: dict[tuple[str | None, bool], dict[str, str]] = {}
 
-    def of(self, entry: Entry) -> Home:
+    def of(self, entry: Entry) -> DatapathSet:
         """The datapaths of a flow."""
         found = self._by_signature.get(entry.signature)
         if found is None:
@@ -382,22 +382,22 @@ class Homes:
     def _everywhere(self, wanted: Collection[Somewhere]) -> set[str]:
         """The datapaths of some switches and routers."""
         alone = {where for where in wanted if type(where) is str}
-        return alone.union(*(self._inhabitants.get(where, ()) for where in wanted if type(where) is Place))
+        return alone.union(*(self._inhabitants.get(where, ()) for where in wanted if type(where) is FlowScope))
 
-    def _at(self, datapaths: tuple[str, ...]) -> Home:
+    def _at(self, datapaths: tuple[str, ...]) -> DatapathSet:
         found = self._homes.get(datapaths)
         if found is None:
-            found = self._homes[datapaths] = Home(datapaths, self._groups.get(datapaths) if len(datapaths) > 1 else None)
+            found = self._homes[datapaths] = DatapathSet(datapaths, self._groups.get(datapaths) if len(datapaths) > 1 else None)
         return found
 
-    def outgrow(self, group: str, home: Home) -> None:
+    def outgrow(self, group: str, home: DatapathSet) -> None:
         """Reuse a datapath group for a new set of datapaths."""
         before = self._at(self._members_of[group])
         if before.group == group:
             before.group = None
         home.group = group
 
-    def must_make_group(self, home: Home) -> bool:
+    def must_make_group(self, home: DatapathSet) -> bool:
         """Whether the datapaths need a new datapath group; if so, assigns its uuid."""
         if home.alone is not None or home.group is not None:
             return False
@@ -409,7 +409,7 @@ class Homes:
         self._made.add(group)
         return True
 
-    def columns(self, home: Home, entry: Entry) -> tuple[Any, ...]:
+    def columns(self, home: DatapathSet, entry: Entry) -> tuple[Any, ...]:
         """The columns of a new row."""
         stage, priority, match, actions, meter, port, desc, tracked = entry.identity
         pipeline, number, name = _STAGE_COLUMNS[stage]

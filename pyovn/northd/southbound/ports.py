@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.core.number import whole_number
 from pyovn.northd import topology
 from pyovn.northd.allotted import ContainerTag
 from pyovn.northd.bindings import port_key
@@ -13,14 +14,13 @@ from pyovn.northd.router.gateway import serves_vtep
 from pyovn.northd.router.nat import DISTRIBUTED
 from pyovn.northd.router.transit import remote_chassis
 from pyovn.northd.southbound import port_options
-from pyovn.northd.southbound.announced import announced
 from pyovn.northd.southbound.datapaths import KeyRequest, datapath
 from pyovn.northd.southbound.mirrors import MIRRORED, exit_key, mirrors_of_port
+from pyovn.northd.southbound.nat_addresses import announced
 from pyovn.northd.southbound.port_kinds import port_kind
 from pyovn.northd.southbound.wanted import Key, Wanted, wanted
 from pyovn.northd.southbound.watchers import group_name
 from pyovn.northd.topology import RouterPort, SwitchPort
-from pyovn.number import whole_number
 from pyovn.query import Engine, each, some
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import RouterPortOptions, SwitchPortIds, SwitchPortOptions

@@ -22,7 +22,7 @@ from pyovn.query import Difference
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import HAChassisIds
 
-KeyOf = Callable[["Ledger", Any], Hashable]
+KeyOf = Callable[["Reconciler", Any], Hashable]
 
 KEY_OF: dict[type[Table], KeyOf] = {
     sb.DatapathBinding: lambda ledger, row: owner_of(row),
@@ -75,7 +75,7 @@ CHILDREN = {table for table in KEY_OF if not table_schema(table).is_root}
 """Tables whose rows exist only while another row refers to them."""
 
 
-class Ledger:
+class Reconciler:
     """Wanted rows, existing rows, and where the two may differ; `rows` are those of the database."""
 
     def __init__(self, rows: Iterable[Table] = ()) -> None:

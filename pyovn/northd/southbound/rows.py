@@ -9,6 +9,7 @@ from pyovn.northd.southbound import (
     advertised_macs,
     advertised_routes,
     balancers,
+    bfd,
     constants,
     datapaths,
     global_rows,
@@ -21,7 +22,6 @@ from pyovn.northd.southbound import (
     names,
     neighbors,
     ports,
-    sessions,
 )
 from pyovn.northd.topology import SIDES
 from pyovn.query import each
@@ -58,7 +58,7 @@ ROWS = each(
     (advertised_macs.ANNOUNCED, advertised_macs.advertised_mac_binding),
     (nb.StaticMACBinding, neighbors.static_mac_binding),
     (nb.LogicalRouterStaticRoute, neighbors.next_hop),
-    (nb.BFD, sessions.session_row),
+    (nb.BFD, bfd.session_row),
     (nb.Meter, meters.meter),
     (nb.ACL, meters.acl_meter),
     (nb.ACL, acl_ids.acl_id),

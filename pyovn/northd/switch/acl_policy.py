@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from pyovn.northd.load_balancers import has_vips
 from pyovn.northd.pipeline import Stage
-from pyovn.northd.places import Member, Place, Somewhere
+from pyovn.northd.places import FlowScope, Member, Somewhere
 from pyovn.northd.port_groups import GROUPS_ON_SWITCHES
 from pyovn.northd.topology import switches_with
 from pyovn.query import Engine, each, index, query
@@ -110,10 +110,10 @@ def member_by_group(db: Engine, pair: tuple[str, str]) -> Iterator[Member]:
     """Switches by the port groups that have ports there."""
     group, switch = pair
     if _TRAITS_OF_HOLDERS(db, group):
-        yield Member(Place(group, policy(db, switch)), switch)
+        yield Member(FlowScope(group, policy(db, switch)), switch)
 
 
-def _place_by_group(db: Engine, pair: tuple[str, str]) -> Iterator[tuple[str, Place]]:
+def _place_by_group(db: Engine, pair: tuple[str, str]) -> Iterator[tuple[str, FlowScope]]:
     return ((pair[0], place) for place, _ in member_by_group(db, pair))
 
 
@@ -132,8 +132,8 @@ APPLIED = each((ACL, _applied))
 
 
 def policy_at(db: Engine, where: Somewhere) -> Policy:
-    """The `Policy` of a switch or of a `Place`."""
-    if not isinstance(where, Place):
+    """The `Policy` of a switch or of a `FlowScope`."""
+    if not isinstance(where, FlowScope):
         return policy(db, where)
     assert isinstance(where.traits, Policy)
     return where.traits

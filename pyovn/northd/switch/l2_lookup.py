@@ -6,11 +6,11 @@ from collections.abc import Iterator
 
 from pyovn.northd.flow import DROP, OUTPUT, Flow, quoted
 from pyovn.northd.registers import FROM_NETWORK_FUNCTION
-from pyovn.northd.router.gateway import resident, spokesman
+from pyovn.northd.router.gateway import arp_responder_chassis, resident
 from pyovn.northd.router.nat import EXTERNAL_MACS
-from pyovn.northd.router.sides import facing
+from pyovn.northd.router.peer_ports import facing
+from pyovn.northd.switch.arp_forwarding import FLOOD_L2, LOOKUP, request_flows
 from pyovn.northd.switch.arp_proxy import router_macs
-from pyovn.northd.switch.asking import FLOOD_L2, LOOKUP, who_asks
 from pyovn.northd.topology import Switch, SwitchPort, other_half, router_port, unknown_ports
 from pyovn.query import Engine
 from pyovn.schemas.nb_settings import SwitchConfig, SwitchPortOptions
@@ -46,7 +46,7 @@ def unicast(db: Engine, port: SwitchPort) -> Iterator[Flow]:
         yield Flow(LOOKUP, 50, f"eth.dst == {peer.mac} && !{resident(half)}", afar, hint=port.uuid)
         yield Flow(LOOKUP, 50, f"eth.dst == {macs} && {resident(half)}", _reached(db, port), hint=port.uuid)
     else:
-        yield Flow(LOOKUP, 50, f"eth.dst == {macs}{spokesman(db, peer)}", _reached(db, port), hint=port.uuid)
+        yield Flow(LOOKUP, 50, f"eth.dst == {macs}{arp_responder_chassis(db, peer)}", _reached(db, port), hint=port.uuid)
 
 
 def _is_learned(port: SwitchPort) -> bool:
@@ -72,9 +72,9 @@ def router_addresses(db: Engine, port: SwitchPort) -> Iterator[Flow]:
         return
     side = facing(db, port, peer.uuid)
     for network in peer.ipv4:
-        yield from who_asks(side, f"arp.op == 1 && arp.tpa == {network.address}")
+        yield from request_flows(side, f"arp.op == 1 && arp.tpa == {network.address}")
     for network in peer.ipv6:
-        yield from who_asks(side, f"nd_ns && nd.target == {network.address}")
+        yield from request_flows(side, f"nd_ns && nd.target == {network.address}")
     if side.is_shared:
         # A router's own ARP and ND broadcasts are flooded to VMs only, not to other routers.
         asks = "eth.dst == ff:ff:ff:ff:ff:ff && (arp.op == 1 || rarp.op == 3 || nd_ns)"

@@ -4,21 +4,21 @@ from __future__ import annotations
 
 from struct import Struct
 
+from pyovn.core.value import IntEnum, IntFlag
 from pyovn.openflow.error import Fault, OpenFlowError
-from pyovn.openflow.layout import PropertyList, WirePart, one_of
 from pyovn.openflow.message_registry import HEAD, Message, WireForm, declare, encode, find_form
-from pyovn.openflow.message_text import format_bits, format_bytes
 from pyovn.openflow.messages.flow_mods import FlowMod
 from pyovn.openflow.messages.groups import GroupMod
 from pyovn.openflow.messages.packets import PacketOut
 from pyovn.openflow.messages.ports import PortMod
-from pyovn.openflow.value_text import hexadecimal
-from pyovn.value import IntEnum, IntFlag
+from pyovn.openflow.text.message_text import format_bits, format_bytes
+from pyovn.openflow.text.value_text import hexadecimal
+from pyovn.openflow.wire.layout import PropertyList, WirePart, one_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from pyovn.openflow.layout import Members
     from pyovn.openflow.message_registry import Printing
+    from pyovn.openflow.wire.layout import Members
 
 _FLAGS = ("atomic", "ordered")
 _ADD_HEAD = Struct(">BBHII2xH")

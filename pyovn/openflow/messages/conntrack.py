@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
+from pyovn.core.value import Value, replace
 from pyovn.openflow.error import Fault, OpenFlowError
-from pyovn.openflow.layout import ONES32, Derived, PropertyList, WireLayout, nested
 from pyovn.openflow.message_registry import Message, WireForm, declare
-from pyovn.openflow.value_text import format_ipv4, format_ipv6, masked_hex
-from pyovn.value import Value, replace
+from pyovn.openflow.text.value_text import format_ipv4, format_ipv6, masked_hex
+from pyovn.openflow.wire.layout import ONES32, Derived, PropertyList, WireLayout, nested
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from pyovn.openflow.layout import Members
     from pyovn.openflow.message_registry import Printing
+    from pyovn.openflow.wire.layout import Members
 
 _MAPPED = 0xFFFF << 32
 """The prefix of an IPv4 address that is encoded as IPv6."""

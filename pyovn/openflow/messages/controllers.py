@@ -4,25 +4,25 @@ from __future__ import annotations
 
 from struct import Struct
 
-from pyovn.openflow.action_text import PACKET_IN_REASONS
+from pyovn.core.value import IntEnum, Value
 from pyovn.openflow.error import Fault, OpenFlowError
-from pyovn.openflow.layout import ONES64, CodedPart, PropertyList, WirePart, one_of, optional
 from pyovn.openflow.message_registry import Message, WireForm, declare
-from pyovn.openflow.message_text import format_bits, name_or_number
 from pyovn.openflow.messages.bundles import InnerMessage
 from pyovn.openflow.messages.groups import GroupMod, format_group_mod
 from pyovn.openflow.messages.meters import MeterMod, format_meter_mod
 from pyovn.openflow.messages.monitors import REMOVED_REASONS
-from pyovn.openflow.properties import encode_property, read_properties
+from pyovn.openflow.text.action_text import PACKET_IN_REASONS
+from pyovn.openflow.text.message_text import format_bits, name_or_number
 from pyovn.openflow.versions import OF13, OF14
-from pyovn.value import IntEnum, Value
+from pyovn.openflow.wire.layout import ONES64, CodedPart, PropertyList, WirePart, one_of, optional
+from pyovn.openflow.wire.properties import encode_property, read_properties
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from pyovn.openflow.layout import Members
     from pyovn.openflow.message_registry import Printing
+    from pyovn.openflow.wire.layout import Members
 
 _ROLES = ("nochange", "equal", "primary", "secondary")
 _ROLE_REASONS = ("primary_request", "configuration_changed", "experimenter_data_changed")

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from struct import Struct
 
+from pyovn.core.value import replace
 from pyovn.openflow.error import Fault
-from pyovn.openflow.error_numbers import latest_numbers, numbers_in
-from pyovn.openflow.layout import Derived, raw
 from pyovn.openflow.message_registry import Message, WireForm, declare
-from pyovn.openflow.message_text import format_bytes, hex_dump
+from pyovn.openflow.text.message_text import format_bytes, hex_dump
 from pyovn.openflow.versions import OF12
-from pyovn.value import replace
+from pyovn.openflow.wire.error_numbers import latest_numbers, numbers_in
+from pyovn.openflow.wire.layout import Derived, raw
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from pyovn.openflow.layout import Members
     from pyovn.openflow.message_registry import Printing
+    from pyovn.openflow.wire.layout import Members
 
 _VENDOR, _OLD_VENDOR = 0xFFFF, 0xB0C2
 """The types of an experimenter's error: from OpenFlow 1.2 on, and Nicira's before that."""

@@ -4,28 +4,28 @@ from __future__ import annotations
 
 from struct import Struct
 
+from pyovn.core.value import IntEnum, IntFlag
 from pyovn.openflow import ports
-from pyovn.openflow.action_text import format_actions
+from pyovn.openflow.actions.instruction import encode_instructions
 from pyovn.openflow.error import Fault, OpenFlowError
-from pyovn.openflow.instruction import encode_instructions
-from pyovn.openflow.layout import ONES64, Derived, one_of
 from pyovn.openflow.match import ANY, normalized
-from pyovn.openflow.match_text import DEFAULT_PRIORITY, format_match
 from pyovn.openflow.message_registry import Message, WireForm, declare
 from pyovn.openflow.messages.flow_parts import ANY_GROUP, INSTRUCTIONS, MATCH, NO_BUFFER, NXM_WITH_COOKIE, format_flags
-from pyovn.openflow.oxm import encode_match
 from pyovn.openflow.ports import format_port, format_table
+from pyovn.openflow.text.action_text import format_actions
+from pyovn.openflow.text.match_text import DEFAULT_PRIORITY, format_match
 from pyovn.openflow.versions import OF10, OF11, OF12, OF13, OF14, OF15
-from pyovn.value import IntEnum, IntFlag
+from pyovn.openflow.wire.layout import ONES64, Derived, one_of
+from pyovn.openflow.wire.oxm import encode_match
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from pyovn.openflow.action import Actions
-    from pyovn.openflow.layout import Members
     from pyovn.openflow.match import Match
     from pyovn.openflow.message_registry import Printing
+    from pyovn.openflow.wire.layout import Members
 
 _COMMANDS = ("ADD", "MOD", "MOD_STRICT", "DEL", "DEL_STRICT")
 _EMERGENCY = 4
@@ -155,7 +155,7 @@ def _words(m: FlowMod, how: Printing) -> Iterator[str]:
 
 def _literal_match(how: Printing) -> str:
     """OpenFlow 1.0's match as it is on the wire."""
-    from pyovn.openflow import wire_text
+    from pyovn.openflow.text import wire_text
 
     if how.form == "OFPT_FLOW_MOD":
         return wire_text.format_match10(how.data[8:], how.names)
@@ -164,7 +164,7 @@ def _literal_match(how: Printing) -> str:
 
 def _exact_first(members: Members, version: int) -> None:
     """In OpenFlow 1.0, a match without wildcards has the highest priority."""
-    from pyovn.openflow import fixed_match
+    from pyovn.openflow.wire import fixed_match
 
     if not any(fixed_match.encode_fixed(members["match"], OF10)[:4]):
         members["priority"] = 0xFFFF

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
+from pyovn.openflow.actions.instruction import decode_instructions, encode_instructions
 from pyovn.openflow.error import Fault, OpenFlowError
-from pyovn.openflow.instruction import decode_instructions, encode_instructions
-from pyovn.openflow.layout import ONES32, ONES64, CodedPart, Derived, FixedPart, WirePart, raw
-from pyovn.openflow.oxm import decode_fields, decode_match, encode_fields, encode_match
 from pyovn.openflow.versions import OF10, OF11, OF12
+from pyovn.openflow.wire.layout import ONES32, ONES64, CodedPart, Derived, FixedPart, WirePart, raw
+from pyovn.openflow.wire.oxm import decode_fields, decode_match, encode_fields, encode_match
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from pyovn.openflow.layout import Members
+    from pyovn.openflow.wire.layout import Members
 
 NO_BUFFER = 0xFFFFFFFF
 ALL_TABLES = 0xFF
@@ -35,7 +35,7 @@ class MatchPart(WirePart):
     def read(self, data: bytes, at: int, version: int, members: Members) -> int:
         """See `WirePart`."""
         if version == OF10 or data[at : at + 2] == b"\0\0":
-            from pyovn.openflow import fixed_match
+            from pyovn.openflow.wire import fixed_match
 
             members[self.name], end = fixed_match.decode_fixed(data, at, min(version, OF11))
         else:
@@ -46,7 +46,7 @@ class MatchPart(WirePart):
         """See `WirePart`."""
         if version >= OF12:
             return encode_match(members[self.name], version)
-        from pyovn.openflow import fixed_match
+        from pyovn.openflow.wire import fixed_match
 
         return fixed_match.encode_fixed(members[self.name], version)
 

@@ -4,14 +4,11 @@ from __future__ import annotations
 
 from struct import Struct
 
+from pyovn.core.value import Value
 from pyovn.openflow import ports
-from pyovn.openflow.action_text import format_actions
-from pyovn.openflow.instruction import encode_instructions
-from pyovn.openflow.layout import CodedPart, WireLayout, implied
+from pyovn.openflow.actions.instruction import encode_instructions
 from pyovn.openflow.match import ANY
-from pyovn.openflow.match_text import DEFAULT_PRIORITY, format_match
 from pyovn.openflow.message_registry import Message, WireForm, declare
-from pyovn.openflow.message_text import format_counters, format_duration
 from pyovn.openflow.messages.flow_parts import (
     ALL_TABLES,
     ANY_GROUP,
@@ -23,20 +20,23 @@ from pyovn.openflow.messages.flow_parts import (
     format_flags,
     nxm,
 )
-from pyovn.openflow.oxm import encode_fields, encode_match
 from pyovn.openflow.ports import format_port, format_table
+from pyovn.openflow.text.action_text import format_actions
+from pyovn.openflow.text.match_text import DEFAULT_PRIORITY, format_match
+from pyovn.openflow.text.message_text import format_counters, format_duration
 from pyovn.openflow.versions import OF10, OF14
-from pyovn.value import Value
+from pyovn.openflow.wire.layout import CodedPart, WireLayout, implied
+from pyovn.openflow.wire.oxm import encode_fields, encode_match
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from pyovn.openflow.action import Actions
-    from pyovn.openflow.layout import Conversion, WirePart
     from pyovn.openflow.match import Match
     from pyovn.openflow.message_registry import Printing
     from pyovn.openflow.ports import Names
+    from pyovn.openflow.wire.layout import Conversion, WirePart
 
 
 class FlowSelection(Message, frozen=True):

@@ -2,13 +2,21 @@
 
 from __future__ import annotations
 
+from pyovn.core.value import IntEnum, Value, replace
 from pyovn.openflow import ports
-from pyovn.openflow.action_bits import all_action_bits, format_action_bits
-from pyovn.openflow.action_registry import decode_actions, encode_actions
-from pyovn.openflow.action_text import format_actions
+from pyovn.openflow.actions.bitmap import all_action_bits, format_action_bits
+from pyovn.openflow.actions.registry import decode_actions, encode_actions
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.fields import ALL_FIELDS
-from pyovn.openflow.layout import (
+from pyovn.openflow.match import Match
+from pyovn.openflow.message_registry import Message, WireForm, declare
+from pyovn.openflow.messages.flow_parts import ALL_GROUPS, ANY_GROUP
+from pyovn.openflow.ports import format_port
+from pyovn.openflow.text.action_text import format_actions
+from pyovn.openflow.text.message_text import format_duration
+from pyovn.openflow.text.value_text import format_value, hexadecimal
+from pyovn.openflow.versions import OF11, OF12
+from pyovn.openflow.wire.layout import (
     ONES32,
     ONES64,
     CodedPart,
@@ -23,16 +31,8 @@ from pyovn.openflow.layout import (
     raw,
     rows,
 )
-from pyovn.openflow.match import Match
-from pyovn.openflow.message_registry import Message, WireForm, declare
-from pyovn.openflow.message_text import format_duration
-from pyovn.openflow.messages.flow_parts import ALL_GROUPS, ANY_GROUP
-from pyovn.openflow.oxm import encode_fields, read_entries
-from pyovn.openflow.ports import format_port
-from pyovn.openflow.subfield_wire import oxm_header
-from pyovn.openflow.value_text import format_value, hexadecimal
-from pyovn.openflow.versions import OF11, OF12
-from pyovn.value import IntEnum, Value, replace
+from pyovn.openflow.wire.oxm import encode_fields, read_entries
+from pyovn.openflow.wire.subfield import oxm_header
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -40,9 +40,9 @@ if TYPE_CHECKING:
 
     from pyovn.openflow.action import Actions
     from pyovn.openflow.fields import Selection
-    from pyovn.openflow.layout import Members
     from pyovn.openflow.message_registry import Printing
     from pyovn.openflow.ports import Names
+    from pyovn.openflow.wire.layout import Members
 
 GROUP_TYPES = ("all", "select", "indirect", "ff")
 BUCKET_FIRST, BUCKET_LAST, BUCKET_ALL = 0xFFFFFFFD, 0xFFFFFFFE, 0xFFFFFFFF

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from pyovn.openflow.layout import WireLayout, entries, nested
+from pyovn.core.value import Value
 from pyovn.openflow.message_registry import Message, WireForm, declare
-from pyovn.openflow.message_text import format_counters
-from pyovn.value import Value
+from pyovn.openflow.text.message_text import format_counters
+from pyovn.openflow.wire.layout import WireLayout, entries, nested
 
 _NAMES = ("flows", "current flows", "sampled pkts", "ipv4 ok", "ipv6 ok", "pkts errs", "ipv4 errs", "ipv6 errs", "tx pkts", "tx errs")
 

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
+from pyovn.core.value import IntEnum, IntFlag, Value
 from pyovn.openflow.error import Fault, OpenFlowError
-from pyovn.openflow.layout import Derived, WireLayout, entries, one_of, rows
 from pyovn.openflow.message_registry import Message, WireForm, declare
-from pyovn.openflow.message_text import format_bits, format_duration
-from pyovn.value import IntEnum, IntFlag, Value
+from pyovn.openflow.text.message_text import format_bits, format_duration
+from pyovn.openflow.wire.layout import Derived, WireLayout, entries, one_of, rows
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from pyovn.openflow.layout import Members
     from pyovn.openflow.message_registry import Printing
+    from pyovn.openflow.wire.layout import Members
 
 ALL_METERS = 0xFFFFFFFF
 METER_NAMES = {0xFFFFFFFD: "slowpath", 0xFFFFFFFE: "controller", ALL_METERS: "all"}

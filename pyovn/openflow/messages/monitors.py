@@ -2,30 +2,30 @@
 
 from __future__ import annotations
 
+from pyovn.core.value import IntEnum, IntFlag, Value
 from pyovn.openflow import ports
-from pyovn.openflow.action_registry import decode_actions, encode_actions
-from pyovn.openflow.action_text import format_actions
+from pyovn.openflow.actions.registry import decode_actions, encode_actions
 from pyovn.openflow.error import Fault, OpenFlowError
-from pyovn.openflow.layout import CodedPart, Derived, WireLayout, entries, implied, one_of
 from pyovn.openflow.match import ANY
-from pyovn.openflow.match_text import DEFAULT_PRIORITY, format_match
 from pyovn.openflow.message_registry import Message, WireForm, declare
-from pyovn.openflow.message_text import format_bits, format_duration, name_or_number
 from pyovn.openflow.messages.flow_parts import ALL_TABLES, ANY_GROUP, COUNTERS, INSTRUCTIONS, MATCH, MatchPart, nxm
 from pyovn.openflow.ports import format_port, format_table
-from pyovn.openflow.value_text import hexadecimal
+from pyovn.openflow.text.action_text import format_actions
+from pyovn.openflow.text.match_text import DEFAULT_PRIORITY, format_match
+from pyovn.openflow.text.message_text import format_bits, format_duration, name_or_number
+from pyovn.openflow.text.value_text import hexadecimal
 from pyovn.openflow.versions import OF14
-from pyovn.value import IntEnum, IntFlag, Value
+from pyovn.openflow.wire.layout import CodedPart, Derived, WireLayout, entries, implied, one_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
 
     from pyovn.openflow.action import Actions
-    from pyovn.openflow.layout import Conversion, Members, WirePart
     from pyovn.openflow.match import Match
     from pyovn.openflow.message_registry import Printing
     from pyovn.openflow.ports import Names
+    from pyovn.openflow.wire.layout import Conversion, Members, WirePart
 
 REMOVED_REASONS = ("idle", "hard", "delete", "group_delete", "meter_delete", "eviction")
 MONITOR_FLAGS = ("initial", "add", "delete", "modify", "actions", "no-abbrev", "own")

@@ -2,27 +2,27 @@
 
 from __future__ import annotations
 
+from pyovn.core.value import IntEnum
 from pyovn.openflow import ports
-from pyovn.openflow.action_registry import decode_actions, encode_actions
-from pyovn.openflow.action_text import PACKET_IN_REASONS, format_actions
+from pyovn.openflow.actions.registry import decode_actions, encode_actions
 from pyovn.openflow.error import Fault, OpenFlowError
-from pyovn.openflow.layout import ONES64, CodedPart, Derived, PropertyList, WireLayout, nested, one_of, raw
 from pyovn.openflow.match import ANY, Match
-from pyovn.openflow.match_text import format_match
 from pyovn.openflow.message_registry import Message, WireForm, declare
-from pyovn.openflow.message_text import hex_dump, name_or_number
 from pyovn.openflow.messages.flow_parts import MatchPart, nxm
-from pyovn.openflow.oxm import decode_fields, encode_fields
 from pyovn.openflow.ports import format_port, format_table
+from pyovn.openflow.text.action_text import PACKET_IN_REASONS, format_actions
+from pyovn.openflow.text.match_text import format_match
+from pyovn.openflow.text.message_text import hex_dump, name_or_number
 from pyovn.openflow.versions import OF14, OF15
+from pyovn.openflow.wire.layout import ONES64, CodedPart, Derived, PropertyList, WireLayout, nested, one_of, raw
+from pyovn.openflow.wire.oxm import decode_fields, encode_fields
 from pyovn.packet import slot
-from pyovn.value import IntEnum
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from pyovn.openflow.action import Actions
-    from pyovn.openflow.layout import Members
     from pyovn.openflow.message_registry import Printing
+    from pyovn.openflow.wire.layout import Members
 
 NO_COOKIE = ONES64
 """The cookie of a packet-in that no flow has sent."""
@@ -125,7 +125,7 @@ def _write_out(members: Members, version: int) -> None:
 
 
 def _frame(data: bytes, how: Printing) -> str:
-    from pyovn.openflow.frame_text import format_frame
+    from pyovn.openflow.text.frame_text import format_frame
 
     return (f"{format_frame(data)}\n" if how.verbosity else "") + (hex_dump(data, letters=False) if how.verbosity > 2 else "")
 

@@ -4,20 +4,20 @@ from __future__ import annotations
 
 from struct import Struct
 
+from pyovn.core.value import Value
 from pyovn.openflow import ports
-from pyovn.openflow.layout import ONES32, ONES64, PropertyList, WireLayout, WirePart, entries
 from pyovn.openflow.message_registry import Message, WireForm, declare
-from pyovn.openflow.message_text import format_counters, format_duration
 from pyovn.openflow.ports import format_port
+from pyovn.openflow.text.message_text import format_counters, format_duration
 from pyovn.openflow.versions import OF13
-from pyovn.value import Value
+from pyovn.openflow.wire.layout import ONES32, ONES64, PropertyList, WireLayout, WirePart, entries
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from pyovn.openflow.layout import Members
     from pyovn.openflow.message_registry import Printing
+    from pyovn.openflow.wire.layout import Members
 
 _RFC2819, _CUSTOM = bytes.fromhex("0000aa01 00000001"), bytes.fromhex("0000aa01 00000002")
 """Intel's properties: experimenter and type."""

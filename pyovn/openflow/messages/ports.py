@@ -2,21 +2,21 @@
 
 from __future__ import annotations
 
+from pyovn.core.value import IntEnum, IntFlag, Value
 from pyovn.openflow import ports
 from pyovn.openflow.error import Fault
-from pyovn.openflow.layout import PropertyList, WireLayout, entries, nested, one_of, only
 from pyovn.openflow.message_registry import Message, WireForm, declare
-from pyovn.openflow.message_text import format_bits
 from pyovn.openflow.ports import format_port
+from pyovn.openflow.text.message_text import format_bits
 from pyovn.openflow.versions import OF10
-from pyovn.value import IntEnum, IntFlag, Value
+from pyovn.openflow.wire.layout import PropertyList, WireLayout, entries, nested, one_of, only
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-    from pyovn.openflow.layout import Conversion
     from pyovn.openflow.message_registry import Printing
+    from pyovn.openflow.wire.layout import Conversion
 
 _CONFIG = ("PORT_DOWN", "NO_STP", "NO_RECV", "NO_RECV_STP", "NO_FLOOD", "NO_FWD", "NO_PACKET_IN")
 _SPEEDS_MBPS = {

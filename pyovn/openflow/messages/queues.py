@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from itertools import groupby
 
+from pyovn.core.value import Value, replace
 from pyovn.openflow import ports
-from pyovn.openflow.layout import ONES32, Derived, PropertyList, WireLayout, entries, implied
 from pyovn.openflow.message_registry import Message, WireForm, declare
-from pyovn.openflow.message_text import format_counters, format_duration
 from pyovn.openflow.ports import format_port
-from pyovn.value import Value, replace
+from pyovn.openflow.text.message_text import format_counters, format_duration
+from pyovn.openflow.wire.layout import ONES32, Derived, PropertyList, WireLayout, entries, implied
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from pyovn.openflow.layout import CodedPart, Conversion, Members
     from pyovn.openflow.message_registry import Printing
+    from pyovn.openflow.wire.layout import CodedPart, Conversion, Members
 
 ALL_QUEUES = 0xFFFFFFFF
 _NO_RATE = 0xFFFF

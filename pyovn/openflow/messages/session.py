@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 from pyovn.openflow.error import OpenFlowError
-from pyovn.openflow.layout import Derived, raw
 from pyovn.openflow.message_registry import Message, WireForm, declare
-from pyovn.openflow.message_text import hex_dump
-from pyovn.openflow.properties import encode_property, read_properties
+from pyovn.openflow.text.message_text import hex_dump
 from pyovn.openflow.versions import VERSIONS
+from pyovn.openflow.wire.layout import Derived, raw
+from pyovn.openflow.wire.properties import encode_property, read_properties
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from pyovn.openflow.layout import Members
     from pyovn.openflow.message_registry import Printing
+    from pyovn.openflow.wire.layout import Members
 
 _BITMAP = 1
 

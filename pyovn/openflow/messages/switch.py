@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-from pyovn.openflow.action_bits import format_action_bits
+from pyovn.openflow.actions.bitmap import format_action_bits
 from pyovn.openflow.error import Fault, OpenFlowError
-from pyovn.openflow.layout import Derived, entries, implied
 from pyovn.openflow.message_registry import Message, WireForm, declare
-from pyovn.openflow.message_text import format_bits
 from pyovn.openflow.messages.ports import PORT10, PORT11, format_ports
+from pyovn.openflow.text.message_text import format_bits
 from pyovn.openflow.versions import OF10, OF11, OF12, OF13, OF14, OF15
+from pyovn.openflow.wire.layout import Derived, entries, implied
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from pyovn.openflow.layout import Members, WirePart
     from pyovn.openflow.message_registry import Printing
     from pyovn.openflow.messages.ports import PortDesc
+    from pyovn.openflow.wire.layout import Members, WirePart
 
 FRAGMENT_MODES = ("normal", "drop", "reassemble", "nx-match")
 """The lowest two bits of the configuration's flags."""
@@ -26,7 +26,7 @@ _CAPABILITIES = (
 )  # fmt: skip
 _DEFINED = {OF10: 0xEF, OF11: 0xEF, OF12: 0x16F, OF13: 0x16F, OF14: 0x76F, OF15: 0x76F}
 _USUAL = {OF10: 0xC7, OF11: 0xCF, OF12: 0x4F, OF13: 0x4F, OF14: 0x24F, OF15: 0x24F}
-_MOST_PORTS = {OF10: 1364, OF11: 1023, OF12: 1023}
+_MAX_PORTS = {OF10: 1364, OF11: 1023, OF12: 1023}
 """How many fit into the features. A controller that gets so many asks for the ports' descriptions."""
 
 
@@ -48,7 +48,7 @@ class FeaturesReply(Message, frozen=True):
 
     def has_all_ports(self, version: int) -> bool:
         """Whether `ports` is complete."""
-        return len(self.ports) < _MOST_PORTS.get(version, 0)
+        return len(self.ports) < _MAX_PORTS.get(version, 0)
 
 
 class GetConfigRequest(Message, frozen=True):
@@ -84,7 +84,7 @@ class DescReply(Message, frozen=True):
 
 
 def _write_features(members: Members, version: int) -> None:
-    members["ports"] = members["ports"][: _MOST_PORTS.get(version)]
+    members["ports"] = members["ports"][: _MAX_PORTS.get(version)]
     if members["capabilities"] is None:
         members["capabilities"] = _USUAL[version]
 

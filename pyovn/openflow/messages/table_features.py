@@ -2,26 +2,26 @@
 
 from __future__ import annotations
 
-from pyovn.openflow.action_bits import action_types, all_action_bits, format_action_bits
+from pyovn.core.value import Value
+from pyovn.openflow.actions.bitmap import action_types, all_action_bits, format_action_bits
 from pyovn.openflow.fields import ALL_FIELDS, BY_HEADER, FIELDS
-from pyovn.openflow.layout import ONES64, CodedPart, Derived, WireLayout, entries
 from pyovn.openflow.message_registry import Message, WireForm, declare
-from pyovn.openflow.message_text import name_or_number
 from pyovn.openflow.messages.tables import EVICTION, VACANCY_EVENTS
-from pyovn.openflow.oxm import read_header
-from pyovn.openflow.properties import encode_property, read_properties
-from pyovn.openflow.table_text import FlowAbilities, TableAbilities, format_tables
-from pyovn.openflow.value_text import hexadecimal
+from pyovn.openflow.text.message_text import name_or_number
+from pyovn.openflow.text.table_text import FlowAbilities, TableAbilities, format_tables
+from pyovn.openflow.text.value_text import hexadecimal
 from pyovn.openflow.versions import OF10, OF11, OF13, OF14, OF15
-from pyovn.value import Value
+from pyovn.openflow.wire.layout import ONES64, CodedPart, Derived, WireLayout, entries
+from pyovn.openflow.wire.oxm import read_header
+from pyovn.openflow.wire.properties import encode_property, read_properties
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
     from pyovn.openflow.fields import Field
-    from pyovn.openflow.layout import Members
     from pyovn.openflow.message_registry import Printing
+    from pyovn.openflow.wire.layout import Members
 
 LAST_TABLE = 253
 _INSTRUCTIONS, _NEXT_TABLES, _WRITE_ACTIONS, _APPLY_ACTIONS, _MATCH, _WILDCARDS, _WRITE_FIELDS, _APPLY_FIELDS = range(0, 16, 2)

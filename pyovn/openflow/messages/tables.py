@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
+from pyovn.core.value import IntEnum, Value
 from pyovn.openflow.error import Fault, OpenFlowError
-from pyovn.openflow.layout import Derived, PropertyList, WireLayout, entries, nested, one_of
 from pyovn.openflow.message_registry import Message, WireForm, declare
-from pyovn.openflow.message_text import format_bits
 from pyovn.openflow.ports import format_table
-from pyovn.value import IntEnum, Value
+from pyovn.openflow.text.message_text import format_bits
+from pyovn.openflow.wire.layout import Derived, PropertyList, WireLayout, entries, nested, one_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from pyovn.openflow.layout import Members
     from pyovn.openflow.message_registry import Printing
     from pyovn.openflow.ports import Names
+    from pyovn.openflow.wire.layout import Members
 
 EVICTION, VACANCY_EVENTS = 4, 8
 """Bits of a table's `config`, and of its capabilities."""

@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from struct import Struct
 
+from pyovn.core.value import IntEnum, Value
 from pyovn.openflow.error import Fault, OpenFlowError
-from pyovn.openflow.layout import CodedPart, Derived, one_of
 from pyovn.openflow.message_registry import Message, WireForm, declare
-from pyovn.openflow.value_text import hexadecimal
+from pyovn.openflow.text.value_text import hexadecimal
+from pyovn.openflow.wire.layout import CodedPart, Derived, one_of
 from pyovn.packet import slot
-from pyovn.value import IntEnum, Value
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from pyovn.openflow.layout import Members
     from pyovn.openflow.message_registry import Printing
+    from pyovn.openflow.wire.layout import Members
 
 
 class TlvCommand(IntEnum):

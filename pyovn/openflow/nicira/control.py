@@ -21,7 +21,7 @@ from pyovn.openflow.action import (
     WriteMetadata,
     set_field,
 )
-from pyovn.openflow.action_registry import decode_actions, decodes_nicira, encode_actions, encodes, nicira
+from pyovn.openflow.actions.registry import decode_actions, decodes_nicira, encode_actions, encodes, nicira
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.versions import OF12
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from struct import Struct
 
 from pyovn.openflow.action import Action, Controller
-from pyovn.openflow.action_registry import decodes_nicira, encodes, nicira
+from pyovn.openflow.actions.registry import decodes_nicira, encodes, nicira
 from pyovn.openflow.error import Fault, OpenFlowError
-from pyovn.openflow.properties import encode_property, encode_short, read_properties
+from pyovn.openflow.wire.properties import encode_property, encode_short, read_properties
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

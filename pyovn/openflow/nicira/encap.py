@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 
 from pyovn.openflow.action import ENCAPSULATIONS, NEXT_PROTOCOL, Action, Decap, Encap
-from pyovn.openflow.action_registry import decodes_nicira, encodes, nicira
-from pyovn.openflow.action_text import syntax
+from pyovn.openflow.actions.registry import decodes_nicira, encodes, nicira
 from pyovn.openflow.error import Fault, OpenFlowError
-from pyovn.openflow.tokens import parse_number
+from pyovn.openflow.text.action_text import syntax
+from pyovn.openflow.text.tokens import parse_number
 
 ENCAP, DECAP = 46, 47
 _NAMES = {packet_type: name for name, packet_type in ENCAPSULATIONS.items()}

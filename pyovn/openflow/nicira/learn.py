@@ -5,10 +5,10 @@ from __future__ import annotations
 from struct import Struct
 
 from pyovn.openflow.action import Action, Learn, LearnLoad, LearnMatch, LearnOutput
-from pyovn.openflow.action_registry import decodes_nicira, encodes, nicira
+from pyovn.openflow.actions.registry import decodes_nicira, encodes, nicira
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.fields import Subfield
-from pyovn.openflow.subfield_wire import header_of_32_bits, make_subfield, nxm_header, read_field
+from pyovn.openflow.wire.subfield import header_of_32_bits, make_subfield, nxm_header, read_field
 
 LEARN, LEARN2 = 16, 45
 WRITE_RESULT = 4

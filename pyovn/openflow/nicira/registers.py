@@ -17,11 +17,11 @@ from pyovn.openflow.action import (
     Push,
     SetField,
 )
-from pyovn.openflow.action_registry import decodes_nicira, encodes, nicira
+from pyovn.openflow.actions.registry import decodes_nicira, encodes, nicira
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.fields import Field, Subfield, load_runs
-from pyovn.openflow.oxm import read_entry
-from pyovn.openflow.subfield_wire import header_of_32_bits, make_subfield, nxm_header, pack_range, read_field, subfield_of
+from pyovn.openflow.wire.oxm import read_entry
+from pyovn.openflow.wire.subfield import header_of_32_bits, make_subfield, nxm_header, pack_range, read_field, subfield_of
 from pyovn.packet import slot
 
 TYPE_CHECKING = False

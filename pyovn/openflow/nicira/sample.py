@@ -6,9 +6,9 @@ from struct import Struct
 
 from pyovn.openflow import ports
 from pyovn.openflow.action import Action, Sample
-from pyovn.openflow.action_registry import decodes_nicira, encodes, nicira
+from pyovn.openflow.actions.registry import decodes_nicira, encodes, nicira
 from pyovn.openflow.fields import Subfield
-from pyovn.openflow.subfield_wire import header_of_32_bits, pack_range, subfield_of
+from pyovn.openflow.wire.subfield import header_of_32_bits, pack_range, subfield_of
 
 SAMPLE, SAMPLE2, SAMPLE3, SAMPLE4 = 29, 38, 41, 51
 _OLD = Struct(">HIII")

@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 from pyovn.openflow import action as act
-from pyovn.openflow.action_text import bare_word, syntax, with_number
 from pyovn.openflow.fields import FIELDS, load_runs, parse_subfield
-from pyovn.openflow.tokens import parse_number, require, split_list
-from pyovn.openflow.value_text import format_value, hexadecimal, parse_bits, parse_value
+from pyovn.openflow.text.action_text import bare_word, syntax, with_number
+from pyovn.openflow.text.tokens import parse_number, require, split_list
+from pyovn.openflow.text.value_text import format_value, hexadecimal, parse_bits, parse_value
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from pyovn.openflow.action import Action
-    from pyovn.openflow.action_text import ActionParser
     from pyovn.openflow.fields import Field, Subfield
     from pyovn.openflow.ports import Names
+    from pyovn.openflow.text.action_text import ActionParser
 
 _NOUNS = {"nw_tos": "TOS", "nw_ecn": "ECN", "nw_ttl": "TTL", "mpls_label": "MPLS label", "mpls_tc": "MPLS TC", "mpls_ttl": "MPLS TTL"}
 

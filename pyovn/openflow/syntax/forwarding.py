@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from pyovn.openflow import action as act
 from pyovn.openflow import ports
-from pyovn.openflow.action_text import (
+from pyovn.openflow.fields import FIELDS, parse_subfield
+from pyovn.openflow.ports import format_port, format_table, parse_port, parse_table
+from pyovn.openflow.text.action_text import (
     PACKET_IN_REASONS,
     Keyword,
     Keywords,
@@ -15,10 +17,8 @@ from pyovn.openflow.action_text import (
     syntax,
     with_number,
 )
-from pyovn.openflow.fields import FIELDS, parse_subfield
-from pyovn.openflow.ports import format_port, format_table, parse_port, parse_table
-from pyovn.openflow.tokens import pairs, parse_hex, parse_number, require
-from pyovn.openflow.value_text import masked_hex
+from pyovn.openflow.text.tokens import pairs, parse_hex, parse_number, require
+from pyovn.openflow.text.value_text import masked_hex
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from pyovn.openflow.action import Bundle, Multipath, Sample
-from pyovn.openflow.action_text import Keyword, Keywords, numeric, syntax
 from pyovn.openflow.fields import parse_short_subfield, parse_subfield
 from pyovn.openflow.nicira.registers import HASH_FIELDS, LINK_ALGORITHMS, MEMBER_ALGORITHMS
 from pyovn.openflow.ports import format_port, parse_port
-from pyovn.openflow.tokens import pairs, parse_number, require, split_list
+from pyovn.openflow.text.action_text import Keyword, Keywords, numeric, syntax
+from pyovn.openflow.text.tokens import pairs, parse_number, require, split_list
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+from pyovn.core.value import replace
 from pyovn.openflow.action import THIS_TABLE, FinTimeout, Learn, LearnLoad, LearnMatch, LearnOutput
-from pyovn.openflow.action_text import Keyword, Keywords, numeric, syntax
 from pyovn.openflow.fields import FIELDS, Format, Subfield, parse_short_subfield, parse_subfield
 from pyovn.openflow.ports import format_table, parse_table
-from pyovn.openflow.tokens import integer, pairs, parse_number, require
-from pyovn.openflow.value_text import format_value, hexadecimal, parse_bits, parse_value
-from pyovn.value import replace
+from pyovn.openflow.text.action_text import Keyword, Keywords, numeric, syntax
+from pyovn.openflow.text.tokens import integer, pairs, parse_number, require
+from pyovn.openflow.text.value_text import format_value, hexadecimal, parse_bits, parse_value
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+from pyovn.core.value import replace
 from pyovn.openflow.action import THIS_TABLE, Ct, CtClear, Nat
-from pyovn.openflow.action_text import Keyword, Keywords, bare_word, format_actions, parse_actions, syntax
 from pyovn.openflow.fields import parse_subfield
 from pyovn.openflow.ports import format_table, parse_table
-from pyovn.openflow.tokens import pairs, parse_number, require
-from pyovn.openflow.value_text import format_ipv4, format_ipv6, parse_ipv4, parse_ipv6
-from pyovn.value import replace
+from pyovn.openflow.text.action_text import Keyword, Keywords, bare_word, format_actions, parse_actions, syntax
+from pyovn.openflow.text.tokens import pairs, parse_number, require
+from pyovn.openflow.text.value_text import format_ipv4, format_ipv6, parse_ipv4, parse_ipv6
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator, Sequence
 from ipaddress import ip_address
 from itertools import count
 
-from pyovn.daemons.remote import Remote, RemoteError
+from pyovn.core.remote import Remote, RemoteError
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.unixsocket import connect_unix
 

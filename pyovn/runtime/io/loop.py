@@ -13,9 +13,9 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from pyovn.coverage import counter
-from pyovn.daemons.loop import Task
-from pyovn.machine import NEVER, Machine
+from pyovn.core.coverage import counter
+from pyovn.core.loop import Task
+from pyovn.core.machine import NEVER, Machine
 from pyovn.runtime.io.replay import Player, Recorder
 
 WAKEUPS, ZERO_TIMEOUTS = counter("poll_wakeup"), counter("poll_zero_timeout")

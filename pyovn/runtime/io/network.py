@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from pyovn.daemons.remote import OVSDB_PORT, Remote
-from pyovn.daemons.transport import StreamUser
+from pyovn.core.remote import OVSDB_PORT, Remote
+from pyovn.core.transport import StreamUser
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.stream import Listener, Stream, listen, open_stream
 from pyovn.runtime.io.tls import Tls

@@ -14,21 +14,12 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any, Protocol
 
-from pyovn.cli.options import Option, Options
-
 FORMAT = "pyovn tape 1"
 FILE = "tape"
 
 
 class TapeError(Exception):
     """A recording cannot be written or read, or belongs to a program that behaved differently; the text is the message for the user."""
-
-
-OPTIONS = (
-    Option("record", "optional", help="keep what streams told the program in a folder, for --replay"),
-    Option("replay", "optional", help="play again what --record has kept, without sockets"),
-)
-"""The options for recording; the default directory is the current one."""
 
 
 class Heard(Protocol):
@@ -199,12 +190,3 @@ class Player:
             raise TapeError("the recording is damaged") from None
         data = self._file.read(length)
         return [kind, data, *words] if len(data) == length else None
-
-
-def tape_of(options: Options) -> Recorder | Player | None:
-    """The recording that the options ask for."""
-    if "record" in options and "replay" in options:
-        raise TapeError("--record and --replay exclude each other")
-    if "record" in options:
-        return Recorder(options.last("record", "."))
-    return Player(options.last("replay", ".")) if "replay" in options else None

@@ -1,4 +1,4 @@
-"""The file system for databases (`pyovn.ovsdb.log.Storage`).
+"""The file system for databases (`pyovn.ovsdb.storage.log.Storage`).
 
 Files are locked like Open vSwitch does, by a POSIX lock on `.NAME.~lock~` in the same directory, so both respect each other's locks.
 """
@@ -13,8 +13,8 @@ import random
 import time
 from collections.abc import Callable
 
-from pyovn.daemons.paths import lock_file_of
-from pyovn.ovsdb.database_file import FindClasses, World
+from pyovn.core.paths import lock_file_of
+from pyovn.ovsdb.storage.database_file import FindClasses, World
 
 MODE = 0o640
 """Readable by the owner and group only, because a database may contain secrets."""
@@ -34,7 +34,7 @@ def _identity(status: os.stat_result) -> tuple[int, int]:
 
 
 class DiskFile:
-    """An open file; see `pyovn.ovsdb.log.File`."""
+    """An open file; see `pyovn.ovsdb.storage.log.File`."""
 
     def __init__(self, descriptor: int) -> None:
         self._descriptor = descriptor
@@ -61,7 +61,7 @@ class DiskFile:
 
 
 class Disk:
-    """The machine's file system; see `pyovn.ovsdb.log.Storage`."""
+    """The machine's file system; see `pyovn.ovsdb.storage.log.Storage`."""
 
     def real_path(self, path: str) -> str:
         """The absolute path with symbolic links resolved."""

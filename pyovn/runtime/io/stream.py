@@ -13,10 +13,10 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
 
-from pyovn.coverage import counter
-from pyovn.daemons.remote import Remote, RemoteError, format_address
-from pyovn.daemons.transport import StreamUser
-from pyovn.machine import NEVER
+from pyovn.core.coverage import counter
+from pyovn.core.machine import NEVER
+from pyovn.core.remote import Remote, RemoteError, format_address
+from pyovn.core.transport import StreamUser
 from pyovn.runtime.io.dial import closed_on_failure, dial, is_numeric, look_up, new_socket, note_silence, reason_of
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.replay import Player

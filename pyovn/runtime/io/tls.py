@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from pyovn.daemons.tls_settings import Identity, TlsSettings
+from pyovn.core.tls_settings import Identity, TlsSettings
 
 log = logging.getLogger("stream_ssl")
 

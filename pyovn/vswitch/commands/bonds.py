@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.machine import NEVER
+from pyovn.core.machine import NEVER
 from pyovn.packet.ethernet import mac_from_text
 from pyovn.vswitch.commands.command import Command, CommandRefused
 from pyovn.vswitch.config.wanted import mac_text

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import NamedTuple, TypeAlias
 
-from pyovn.management import Structured
+from pyovn.core.management import Structured
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.switch import Switch
 
@@ -22,8 +22,8 @@ class Command(NamedTuple):
 
     name: str
     usage: str
-    least: int
-    most: int
+    min_args: int
+    max_args: int
     answer: Answer
 
 

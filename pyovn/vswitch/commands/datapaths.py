@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
-from pyovn.number import whole_number
+from pyovn.core.number import whole_number
 from pyovn.schemas.vswitch_settings import InterfaceOptions
 from pyovn.vswitch.commands.command import Command, CommandRefused, with_json
 from pyovn.vswitch.datapath.revalidator import in_effect, refresh

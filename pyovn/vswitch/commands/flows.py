@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Sequence
 
-from pyovn.openflow.action_text import format_actions
-from pyovn.openflow.match_text import format_match, parse_match
+from pyovn.openflow.text.action_text import format_actions
+from pyovn.openflow.text.match_text import format_match, parse_match
 from pyovn.vswitch.commands.command import Command, CommandRefused, bridge_of
 from pyovn.vswitch.commands.datapaths import asked_datapath, datapath_of
 from pyovn.vswitch.datapath import revalidator

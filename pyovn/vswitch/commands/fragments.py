@@ -8,7 +8,7 @@ from pyovn.vswitch.conntrack.fragments import KINDS, Fragments
 from pyovn.vswitch.switch import Switch
 
 VERSIONS = {"v4": 4, "v6": 6}
-LEAST_SIZE, MAX_FRAGMENTS = 400, 5000
+MIN_SIZE, MAX_FRAGMENTS = 400, 5000
 
 
 def _fragments(switch: Switch) -> Fragments:
@@ -49,7 +49,7 @@ def disable(switch: Switch, words: list[str], now: float) -> str:
 def set_least(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ipf-set-min-frag [DATAPATH] v4|v6 BYTES`."""
     version = _version(words)
-    if not words[-1].isdecimal() or int(words[-1]) < LEAST_SIZE:
+    if not words[-1].isdecimal() or int(words[-1]) < MIN_SIZE:
         raise CommandRefused("requested minimum fragment size too small; see documentation (Operation not permitted)")
     _fragments(switch).least[version] = int(words[-1])
     return "setting minimum fragment size successful\n"

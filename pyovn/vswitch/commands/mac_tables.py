@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyovn.openflow import ports
-from pyovn.openflow.value_text import parse_mac
+from pyovn.openflow.text.value_text import parse_mac
 from pyovn.vswitch.commands.command import Command, CommandRefused, bridge_of, with_json
 from pyovn.vswitch.config.wanted import mac_text
 from pyovn.vswitch.model import mac_learning

@@ -6,11 +6,11 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from pyovn.number import whole_number
+from pyovn.core.number import whole_number
 from pyovn.openflow import ports
-from pyovn.openflow.action_text import parse_actions
 from pyovn.openflow.match import Match, normalized
-from pyovn.openflow.match_text import format_match, parse_match
+from pyovn.openflow.text.action_text import parse_actions
+from pyovn.openflow.text.match_text import format_match, parse_match
 from pyovn.packet import slot
 from pyovn.packet.compose import PAYLOAD, compose
 from pyovn.packet.flow import Flow, empty_flow

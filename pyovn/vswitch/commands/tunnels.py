@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections import Counter
 from ipaddress import ip_address, ip_interface
 
-from pyovn.number import whole_number
-from pyovn.openflow.value_text import hexadecimal
+from pyovn.core.number import whole_number
+from pyovn.openflow.text.value_text import hexadecimal
 from pyovn.packet.ethernet import mac_from_text, mac_text
 from pyovn.vswitch.commands.command import Command, CommandRefused
 from pyovn.vswitch.model.dp_ports import datapath_name

@@ -9,7 +9,7 @@ from __future__ import annotations
 import logging
 from dataclasses import dataclass, field
 
-from pyovn.machine import NEVER
+from pyovn.core.machine import NEVER
 from pyovn.openflow.message import ALL_TABLES, FlowCommand, FlowMod
 from pyovn.vswitch.config.applied import AppliedConfig, BridgeState
 from pyovn.vswitch.model.changes import invalidate_all

@@ -8,7 +8,7 @@ from types import MappingProxyType
 from typing import NamedTuple
 
 from pyovn.openflow.fields import FIELDS, parse_subfield
-from pyovn.openflow.match_text import parse_match
+from pyovn.openflow.text.match_text import parse_match
 from pyovn.ovsdb.row import Ref
 from pyovn.ovsdb.store import Store
 from pyovn.packet.flow import ETH_QINQ, ETH_VLAN

@@ -12,10 +12,10 @@ from itertools import chain, islice
 from struct import Struct
 from typing import TypeAlias
 
-from pyovn.coverage import counter
+from pyovn.core.coverage import counter
+from pyovn.core.machine import NEVER
 from pyovn.kernel_datapath import stages
 from pyovn.kernel_datapath.stages import ACK, FIN, RST, STREAM_S, SYN
-from pyovn.machine import NEVER
 from pyovn.packet.flow import TCP
 from pyovn.vswitch.conntrack import fragments, nat
 from pyovn.vswitch.conntrack.fragments import Fragments

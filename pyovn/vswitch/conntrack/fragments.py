@@ -8,7 +8,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import NamedTuple, TypeAlias
 
-from pyovn.machine import NEVER
+from pyovn.core.machine import NEVER
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, fragment_header
 from pyovn.packet.fragmentation import reassemble

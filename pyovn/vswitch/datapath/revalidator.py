@@ -10,8 +10,8 @@ from collections.abc import Iterable, Sequence
 from heapq import nlargest
 from itertools import islice
 
-from pyovn.coverage import counter
-from pyovn.machine import NEVER
+from pyovn.core.coverage import counter
+from pyovn.core.machine import NEVER
 from pyovn.vswitch.datapath import megaflow_cache
 from pyovn.vswitch.datapath.actions import Controller, ids_in
 from pyovn.vswitch.datapath.counters import settle

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from pyovn.coverage import counter
+from pyovn.core.coverage import counter
 from pyovn.packet import slot
 from pyovn.packet.flow import Flow
 from pyovn.packet.packet import Packet

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from ipaddress import AddressValueError, IPv4Address
 from typing import NamedTuple
 
-from pyovn.machine import NEVER
-from pyovn.number import whole_number
+from pyovn.core.machine import NEVER
+from pyovn.core.number import whole_number
 from pyovn.packet import bfd, slot
 from pyovn.packet.bfd_session import PATH_IS_DOWN, Session
 from pyovn.packet.ethernet import mac_from_text

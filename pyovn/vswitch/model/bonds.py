@@ -13,7 +13,7 @@ from enum import Enum
 from typing import NamedTuple, TypeAlias
 from zlib import crc32
 
-from pyovn.machine import NEVER
+from pyovn.core.machine import NEVER
 from pyovn.packet import arp, ethernet
 from pyovn.packet.ethernet import Ethernet
 from pyovn.vswitch.model.mac_learning import MacTable

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from pyovn.machine import NEVER
+from pyovn.core.machine import NEVER
 from pyovn.openflow.fields import Subfield
 from pyovn.openflow.match import Match
 from pyovn.openflow.message import TableMiss, TableReason

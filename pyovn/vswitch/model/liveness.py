@@ -13,7 +13,7 @@ from heapq import heappop, heappush
 from math import ceil
 from zlib import crc32
 
-from pyovn.machine import NEVER
+from pyovn.core.machine import NEVER
 from pyovn.packet import bfd, ethernet, ipv4, slot, udp
 from pyovn.packet.bfd_session import CONCATENATED, DIAGNOSTICS, NO_DIAGNOSTIC, STATES, Session, Terms
 from pyovn.packet.ethernet import Ethernet

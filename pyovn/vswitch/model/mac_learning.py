@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import NamedTuple, TypeAlias
 
-from pyovn.coverage import counter
-from pyovn.machine import NEVER
+from pyovn.core.coverage import counter
+from pyovn.core.machine import NEVER
 
 IDLE_S = 300.0
 """Seconds after which an idle address is removed (IEEE 802.1D 7.9.2)."""

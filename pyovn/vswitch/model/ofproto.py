@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from pyovn.machine import NEVER
+from pyovn.core.machine import NEVER
 from pyovn.vswitch.datapath.actions import Userspace
 from pyovn.vswitch.datapath.interface import Datapath, Usage
 from pyovn.vswitch.datapath.megaflow import Megaflow

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from types import MappingProxyType
 from typing import NamedTuple
 
-from pyovn.number import whole_number
+from pyovn.core.number import whole_number
 from pyovn.openflow.message import Band, MeterFlag
 from pyovn.ovsdb.store import Store
 from pyovn.schemas import vswitch as db

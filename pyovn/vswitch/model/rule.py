@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import NamedTuple, TypeAlias
 
-from pyovn.machine import NEVER
+from pyovn.core.machine import NEVER
 from pyovn.openflow import ports
 from pyovn.openflow.action import (
     DELETE_LEARNED,

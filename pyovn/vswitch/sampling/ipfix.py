@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple, TypeAlias
 
-from pyovn.machine import NEVER
+from pyovn.core.machine import NEVER
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMP, ICMPV6, SCTP, TCP, UDP, Flow, dissect, empty_flow
 from pyovn.vswitch.datapath.actions import FlowSample

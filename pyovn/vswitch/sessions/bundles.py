@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
+from pyovn.core.value import replace
 from pyovn.openflow import message as of
-from pyovn.openflow.action_check import check_actions
+from pyovn.openflow.actions.check import check_actions
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import FlowMod
 from pyovn.openflow.references import check_option, options_of
 from pyovn.openflow.versions import OF12
-from pyovn.value import replace
 from pyovn.vswitch.effects import SetDevice
 from pyovn.vswitch.model.bridge import TABLES
 from pyovn.vswitch.model.changes import invalidate_all

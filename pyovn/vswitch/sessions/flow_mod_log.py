@@ -6,7 +6,7 @@ import logging
 from collections import Counter
 from dataclasses import dataclass, field
 
-from pyovn.machine import NEVER
+from pyovn.core.machine import NEVER
 from pyovn.openflow.message import FlowCommand
 
 log = logging.getLogger("connmgr")

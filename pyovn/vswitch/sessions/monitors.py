@@ -10,12 +10,12 @@ from functools import reduce
 from itertools import islice, repeat
 from operator import or_
 
+from pyovn.core.value import replace
 from pyovn.openflow import message as of
 from pyovn.openflow import ports
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import ALL_TABLES, ANY_GROUP
 from pyovn.openflow.versions import OF14
-from pyovn.value import replace
 from pyovn.vswitch.model.rule import FlowChange, Rule, leads_to
 from pyovn.vswitch.sessions.session import Call, Handlers, Session
 from pyovn.vswitch.tables.flow_mods import is_within, select

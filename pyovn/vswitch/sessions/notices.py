@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from itertools import repeat
 
+from pyovn.core.value import replace
 from pyovn.openflow import message as of
 from pyovn.openflow.versions import OF10, OF11, OF13, OF14
-from pyovn.value import replace
 from pyovn.vswitch.datapath.actions import EXPLICIT_MISS, IMPLICIT_MISS
 from pyovn.vswitch.datapath.revalidator import refresh
 from pyovn.vswitch.model.bridge import Bridge

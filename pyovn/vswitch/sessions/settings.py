@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from pyovn.core.value import replace
 from pyovn.openflow import message as of
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import Message
 from pyovn.openflow.messages.switch import INVALID_TTL_TO_CONTROLLER
-from pyovn.value import replace
 from pyovn.vswitch.model.bridge import FragmentMode
 from pyovn.vswitch.model.changes import invalidate_all
 from pyovn.vswitch.sessions.descriptions import asked_ports, describe_port

@@ -6,12 +6,12 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 
+from pyovn.core.value import replace as replace_value
 from pyovn.openflow.action import Actions, GotoTable, Group, Meter
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.match import Match
 from pyovn.openflow.message import ALL_TABLES, FlowCommand, FlowEvent, FlowFlag, FlowMod, RemovedReason
 from pyovn.packet import slot
-from pyovn.value import replace as replace_value
 from pyovn.vswitch.datapath.counters import settle
 from pyovn.vswitch.model import classifier
 from pyovn.vswitch.model.bridge import TABLES, Bridge, table_of

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from pyovn.core.value import replace
 from pyovn.openflow.action import Group, Meter
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import ALL_GROUPS, ALL_METERS, Bucket, GroupCommand, GroupMod, GroupType, MeterCommand, MeterMod, RemovedReason
 from pyovn.openflow.messages.groups import BUCKET_ALL, BUCKET_FIRST, BUCKET_LAST
-from pyovn.value import replace
 from pyovn.vswitch.model import meters
 from pyovn.vswitch.model.bridge import GroupEntry
 from pyovn.vswitch.tables.flow_mods import take_out

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from pyovn.machine import NEVER
+from pyovn.core.machine import NEVER
 from pyovn.openflow.error import OpenFlowError
 from pyovn.openflow.message import FlowMod, RemovedReason
 from pyovn.vswitch.datapath.megaflow import ShortenTimeouts

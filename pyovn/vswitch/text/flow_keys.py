@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from typing import NamedTuple
 
-from pyovn.openflow.value_text import (
+from pyovn.openflow.text.value_text import (
     CT_STATES,
     TCP_FLAGS,
     format_ipv4,

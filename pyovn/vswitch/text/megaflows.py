@@ -7,7 +7,7 @@ from functools import partial
 from hashlib import blake2b
 from uuid import UUID
 
-from pyovn.openflow.value_text import hexadecimal
+from pyovn.openflow.text.value_text import hexadecimal
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_NONE, LABELS, TAGS, Flow, labels_of
 from pyovn.vswitch.datapath.megaflow import Megaflow

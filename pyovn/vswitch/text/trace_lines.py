@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from pyovn.openflow.action import THIS_TABLE, Action, Ct
-from pyovn.openflow.action_text import format_action
-from pyovn.openflow.match_text import format_match
+from pyovn.openflow.text.action_text import format_action
+from pyovn.openflow.text.match_text import format_match
 from pyovn.vswitch.model.rule import Rule
 from pyovn.vswitch.text.datapath_actions import Words
 from pyovn.vswitch.xlate.context import Did, Hit, Remark, TraceEvent

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pyovn.openflow import action as act
 from pyovn.openflow import ports
-from pyovn.openflow.action_text import format_actions
 from pyovn.openflow.fields import FIELDS, Need, Subfield, read_bits
 from pyovn.openflow.message import PacketInReason
-from pyovn.openflow.value_text import format_value, hexadecimal
+from pyovn.openflow.text.action_text import format_actions
+from pyovn.openflow.text.value_text import format_value, hexadecimal
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TCP
 from pyovn.packet.packet import MPLS_TYPES

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from pyovn.openflow.action import Action, FinTimeout, Learn, LearnLoad, LearnMatch, Output, SetField
-from pyovn.openflow.action_text import format_actions
 from pyovn.openflow.fields import Field, Subfield
 from pyovn.openflow.match import Match
-from pyovn.openflow.match_text import format_match
 from pyovn.openflow.message import FlowCommand, FlowMod
+from pyovn.openflow.text.action_text import format_actions
+from pyovn.openflow.text.match_text import format_match
 from pyovn.vswitch.datapath.megaflow import LearnRule
 from pyovn.vswitch.model.bridge import cookie_of
 from pyovn.vswitch.tables.lifetimes import may_learn

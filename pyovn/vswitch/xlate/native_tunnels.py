@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
-from pyovn.openflow.value_text import format_ipv4, format_ipv6, hexadecimal
+from pyovn.openflow.text.value_text import format_ipv4, format_ipv6, hexadecimal
 from pyovn.packet import ethernet, ipv4, ipv6, slot
 from pyovn.packet.ethernet import TYPE_IPV4, mac_text
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMPV6, UDP

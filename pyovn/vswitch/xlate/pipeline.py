@@ -8,8 +8,8 @@ from typing import Any, TypeAlias
 from pyovn.openflow import ports
 from pyovn.openflow.action import Action, Output
 from pyovn.openflow.match import Match
-from pyovn.openflow.match_text import format_match
 from pyovn.openflow.message import PacketInReason, PortConfig, TableMiss
+from pyovn.openflow.text.match_text import format_match
 from pyovn.packet import slot
 from pyovn.packet.flow import Flow
 from pyovn.vswitch.datapath.actions import IMPLICIT_MISS

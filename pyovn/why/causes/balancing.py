@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.core.value import replace
 from pyovn.northd.pipeline import Stage
 from pyovn.reach.addresses import parse_address
 from pyovn.reach.network import PHYSICAL
 from pyovn.reach.rows import only
 from pyovn.trace.network import Datapath, as_list
 from pyovn.trace.network import Row as Columns
-from pyovn.value import replace
 from pyovn.why.causes.outside import by_nat, without_gateway
 from pyovn.why.causes.permissions import by_stateless
 from pyovn.why.endpoints import free_address, owners, plain_address

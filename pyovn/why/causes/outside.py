@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from ipaddress import ip_address
 
+from pyovn.core.value import replace
 from pyovn.northd.pipeline import Stage
 from pyovn.reach.addresses import is_private, is_within, text_of
 from pyovn.reach.links import distances
@@ -12,7 +13,6 @@ from pyovn.reach.network import PHYSICAL, bridge_mappings
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.trace.network import LogicalPort, as_list
 from pyovn.trace.network import Row as Columns
-from pyovn.value import replace
 from pyovn.why.causes.route_commands import network_of
 from pyovn.why.endpoints import INTERNET, ips_of
 from pyovn.why.entry import balanced, external_addresses

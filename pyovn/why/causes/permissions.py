@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.core.value import Value
 from pyovn.logical.constants import format_ethernet
 from pyovn.logical.lexer import quote
 from pyovn.northd.pipeline import Stage
@@ -18,7 +19,6 @@ from pyovn.reach.values import INPORT, OUTPORT
 from pyovn.schemas.nb_settings import ACLOptions
 from pyovn.trace.network import Datapath, LogicalPort
 from pyovn.trace.network import Row as Columns
-from pyovn.value import Value
 from pyovn.why.causes.machines import disabled
 from pyovn.why.causes.owners import DEFAULT_DROP, security_groups
 from pyovn.why.endpoints import ips_of

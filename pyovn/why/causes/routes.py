@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pyovn.core.value import replace
 from pyovn.northd.pipeline import Stage
 from pyovn.reach.addresses import is_within
 from pyovn.reach.network import PHYSICAL
@@ -10,7 +11,6 @@ from pyovn.reach.values import OUTPORT
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.trace.network import Datapath, LogicalPort, as_list
 from pyovn.trace.network import Row as Columns
-from pyovn.value import replace
 from pyovn.why.causes import route_commands as commands
 from pyovn.why.causes.attachments import cut_off, lacks_localnet, unattached, without_localnet
 from pyovn.why.causes.balancing import nowhere_balanced

@@ -9,7 +9,7 @@ import pytest
 from pyovn.controller.facts import Activated, Fact
 from pyovn.controller.physical.activation import activation_rules
 from pyovn.controller.tables import OFTable
-from pyovn.openflow.match_text import format_match
+from pyovn.openflow.text.match_text import format_match
 from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch
 from tests.controller.rows import BRIDGE, feed, host, uuid

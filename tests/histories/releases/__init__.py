@@ -13,8 +13,8 @@ from pathlib import Path
 
 from pyovn import schemas
 from pyovn.lab.disk import Disk
-from pyovn.ovsdb.database_file import open_file, write_new
 from pyovn.ovsdb.row import schema_of
+from pyovn.ovsdb.storage.database_file import open_file, write_new
 from pyovn.schemas import nb, sb
 from tests.histories.simulation import Simulation
 

@@ -15,7 +15,7 @@ from pyovn.logical.annotate import annotate
 from pyovn.logical.compile import Lookups, compile_match
 from pyovn.logical.tables import Pipeline
 from pyovn.openflow import action as openflow
-from pyovn.openflow.action_codec import decode_actions, encode_actions
+from pyovn.openflow.actions.codec import decode_actions, encode_actions
 from pyovn.openflow.match import ANY, Match
 from pyovn.openflow.message import FlowMod
 from pyovn.openflow.message_codec import encode

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyovn.northd.northd import Northd
-from pyovn.ovsdb.local import Local
+from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.operation import Insert, Update, by_uuid
 from pyovn.schemas import nb, sb
 from tests.northd.compiled import router, router_port

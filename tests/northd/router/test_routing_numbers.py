@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from pyovn.northd.northd import Northd
-from pyovn.ovsdb.local import Local
+from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, Operation, Update, by_uuid
 from pyovn.schemas import nb, sb
 from tests.northd.compiled import router, router_port

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from pyovn.northd import topology
-from pyovn.northd.southbound.announced import announced
+from pyovn.northd.southbound.nat_addresses import announced
 from pyovn.ovsdb.row import Table, replace
 from pyovn.schemas.nb import LogicalSwitchPort
 from tests.northd.compiled import engine, port, switch, towards

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from pyovn.northd.flow import Flow
 from pyovn.northd.pipeline import Stage
-from pyovn.northd.places import Member, Place, Placed
+from pyovn.northd.places import FlowScope, Member, Placed
 from pyovn.northd.southbound.flow_table import FlowTable
-from pyovn.northd.southbound.reconcile import Ledger
+from pyovn.northd.southbound.reconcile import Reconciler
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.operation import Delete, Insert, InsertRows, Operation, Update
 from pyovn.ovsdb.row import Table
@@ -37,7 +37,7 @@ def follow(table: FlowTable, operations: list[Operation]) -> None:
 
 def made(*datapaths: str) -> tuple[FlowTable, list[Operation]]:
     """A table whose flow is wanted on these datapaths, and there."""
-    table = FlowTable(Ledger())
+    table = FlowTable(Reconciler())
     table.want(Difference(placed(*datapaths), ()))
     operations = asked(table)
     follow(table, operations)
@@ -66,7 +66,7 @@ OTHERS = tuple(FLOW._replace(priority=number) for number in range(1, 6))
 
 def grouped() -> tuple[FlowTable, str]:
     """A table whose flows are all wanted on two datapaths, and there; and the group that these are."""
-    table = FlowTable(Ledger())
+    table = FlowTable(Reconciler())
     table.want(Difference(tuple(each for flow in OTHERS for each in placed("a", "b", flow=flow)), ()))
     operations = asked(table)
     follow(table, operations)
@@ -136,12 +136,12 @@ def test_a_flow_that_one_row_asks_for_twice_stays_while_it_asks_once() -> None:
     assert [type(operation) for operation in asked(table)] == [Delete]
 
 
-PLACE = Place("group", ())
+PLACE = FlowScope("group", ())
 
 
 def in_place(*datapaths: str) -> tuple[FlowTable, LogicalFlow]:
     """A table whose flow is wanted in a place with these members, and the row that is there."""
-    table = FlowTable(Ledger())
+    table = FlowTable(Reconciler())
     table.move(Difference(members(*datapaths), ()))
     table.want(Difference((Placed(PLACE, FLOW),), ()))
     operations = asked(table)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.northd.southbound.reconcile import Ledger, made_uuid
+from pyovn.northd.southbound.reconcile import Reconciler, made_uuid
 from pyovn.northd.southbound.wanted import Key, Wanted, wanted
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.operation import Delete, Insert, Update, by_uuid
@@ -15,8 +15,8 @@ def there(*rows: Table) -> list[Change]:
     return [Change(type(row), row.uuid, None, row) for row in rows]
 
 
-def ledger(want: list[Wanted], have: list[Table]) -> Ledger:
-    made = Ledger(have)
+def ledger(want: list[Wanted], have: list[Table]) -> Reconciler:
+    made = Reconciler(have)
     made.want(Difference(tuple(want), ()))
     return made
 

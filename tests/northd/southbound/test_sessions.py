@@ -8,7 +8,7 @@ import pytest
 
 from pyovn.northd.bfd import Session
 from pyovn.northd.pipeline import Stage
-from pyovn.northd.southbound.sessions import discriminator
+from pyovn.northd.southbound.bfd import discriminator
 from pyovn.ovsdb.operation import Delete, Insert, Named, Update, by_uuid
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb, sb

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn import coverage
+from pyovn.core import coverage
 from pyovn.packet import ipv4, slot
 from pyovn.packet.flow import parse_flow
 from pyovn.vswitch.commands.contents import COMMANDS

@@ -5,10 +5,10 @@ from random import Random
 import pytest
 
 from pyovn.packet.offload import Offload
-from pyovn.runtime.switch.tunnel_sockets import joined
 from pyovn.vswitch.effects import Datagram, Udp, Unfinished
 from pyovn.vswitch.tunnel.encap import encode_geneve
 from pyovn.vswitch.userspace.headers import exact_key
+from pyovn.vswitchd.tunnel_sockets import joined
 from tests.packet.test_offload import unfinished as left_to_hardware
 from tests.vswitch.board import make_board, parse_rule, udp
 from tests.vswitch.conntrack import frames as samples

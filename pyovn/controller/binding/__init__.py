@@ -1,0 +1,1 @@
+"""Which logical ports and datapaths are on this host. Begin with `ports`."""

@@ -1,0 +1,70 @@
+"""Ports bound to several hosts, as during a live migration. A chassis that is not the main one adds itself to `additional_chassis` and
+`additional_encap` (ovn-sb(5), Port_Binding)."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from pyovn.controller.binding.ports import bound_encap, has_port, is_here, is_main, requested
+from pyovn.controller.host.chassis import chassis_ref
+from pyovn.ovsdb.operation import Mutate, Mutation, Operation, by_uuid
+from pyovn.query import Engine, each, some
+from pyovn.schemas import sb
+
+log = logging.getLogger("binding")
+
+
+def is_shared(row: sb.PortBinding) -> bool:
+    """Whether the port may be, or is, bound to several hosts; for a nested container this depends on its parent port."""
+    nested = row.parent_port or row.virtual_parent
+    return len(requested(row)) > 1 or bool(row.additional_chassis or row.additional_encap or nested)
+
+
+class Companion(NamedTuple):
+    """A Port_Binding that should name this host as an additional chassis but does not, or the reverse."""
+
+    port: str
+    joins: bool
+    encap: str | None
+    """The tunnel endpoint to use for the port on this host."""
+
+
+def _held_encaps(db: Engine, row: sb.PortBinding) -> tuple[str, ...]:
+    """This host's tunnel endpoints that the row names."""
+    ours = chassis_ref(db)
+    chassis = db.get(sb.Chassis, ours) if ours else None
+    return tuple(ref for ref in row.additional_encap if chassis is not None and ref in chassis.encaps)
+
+
+def _unsaid(db: Engine, ref: str) -> Iterator[Companion]:
+    row, ours = db.get(sb.PortBinding, ref), chassis_ref(db)
+    if row is None or ours is None:
+        return
+    here = is_here(db, ref)
+    # A chassis that takes over stays an additional one until it is written as the main one, so that other hosts never lose the port.
+    joins = here and (not is_main(db, ref) or (row.chassis != ours and has_port(row, ours)))
+    wanted = Companion(ref, joins, bound_encap(db, ref) if joins else None)
+    if (ours in row.additional_chassis, _held_encaps(db, row)) != (joins, (wanted.encap,) if wanted.encap else ()):
+        yield wanted
+
+
+UNSAID = each((some(sb.PortBinding, is_shared), _unsaid))
+"""Port_Bindings whose additional chassis are wrong about this host."""
+
+
+def companion_operations(db: Engine) -> Iterator[Operation]:
+    """The operations that correct the rows; entries of other hosts are not touched."""
+    for companion in sorted(db.items(UNSAID), key=lambda companion: companion.port):
+        row, ours = db.get(sb.PortBinding, companion.port), chassis_ref(db)
+        assert row is not None and ours is not None
+        if companion.joins is not (ours in row.additional_chassis):
+            log.info("%s lport %s %s this additional chassis", *(
+                ("Claiming", row.logical_port, "for") if companion.joins else ("Releasing", row.logical_port, "from")
+            ))  # fmt: skip
+        stale = tuple(ref for ref in _held_encaps(db, row) if ref != companion.encap)
+        changes = [Mutation("additional_chassis", "insert" if companion.joins else "delete", (ours,))]
+        changes += [Mutation("additional_encap", "delete", stale)] if stale else []
+        changes += [Mutation("additional_encap", "insert", (companion.encap,))] if companion.encap else []
+        yield Mutate(sb.PortBinding, by_uuid(companion.port), changes)

@@ -1,0 +1,138 @@
+"""High availability of gateways: BFD sessions on tunnels, and which chassis of a group is active."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from pyovn.controller.facts import SWITCH, SwitchAway
+from pyovn.controller.host.chassis import chassis_ref
+from pyovn.controller.host.interfaces import TUNNELS_TO, parse_tunnel_id
+from pyovn.controller.network import network_option
+from pyovn.ovsdb.operation import Operation, Update, by_uuid
+from pyovn.query import Engine, each, index, query
+from pyovn.schemas import sb, vswitch
+from pyovn.schemas.sb_settings import GlobalOptions
+from pyovn.schemas.vswitch_settings import BFDConfig, PortIds
+
+TIMINGS = {
+    BFDConfig.min_rx: GlobalOptions.bfd_min_rx,
+    BFDConfig.decay_min_rx: GlobalOptions.bfd_decay_min_rx,
+    BFDConfig.min_tx: GlobalOptions.bfd_min_tx,
+    BFDConfig.mult: GlobalOptions.bfd_mult,
+}
+"""The BFD settings, and the options that set them."""
+
+
+@query
+def bfd_settings(db: Engine) -> dict[str, str]:
+    """The settings of an interface with a BFD session. Its packets have no tunnel key, to distinguish them from VMs' packets."""
+    chosen = {key: network_option(db, option) for key, option in TIMINGS.items()}
+    return {BFDConfig.check_tnl_key: "true", BFDConfig.enable: "true", **{key: value for key, value in chosen.items() if value}}
+
+
+def sessions_of(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
+    """The chassis with which a group requires a BFD session: all other members, and, if this host is a member, those that send packets to
+    the group."""
+    group, ours = db.get(sb.HAChassisGroup, ref), chassis_ref(db)
+    if group is None or ours is None:
+        return
+    members = [member.chassis for member in (db.get(sb.HAChassis, member) for member in group.ha_chassis) if member and member.chassis]
+    if len(members) < 2 or ours not in (*members, *group.ref_chassis):
+        return
+    for chassis in dict.fromkeys((*members, *(group.ref_chassis if ours in members else ()))):
+        if chassis != ours:
+            yield chassis, ref
+
+
+SESSIONS = index((sb.HAChassisGroup, sessions_of))
+"""For each chassis, the groups that require a BFD session with it."""
+
+
+class Session(NamedTuple):
+    """The BFD settings that an interface should have but does not."""
+
+    interface: str
+    bfd: tuple[tuple[str, str], ...]
+
+
+def _wrong(db: Engine, ref: str) -> Iterator[Session]:
+    port = db.get(vswitch.Port, ref)
+    found = parse_tunnel_id(PortIds.ovn_chassis_id(port.external_ids)) if port else None
+    if port is None or found is None:
+        return
+    chassis = next(iter(db.find(sb.Chassis, "name", found[0])), None)
+    wanted = bfd_settings(db) if chassis is not None and SESSIONS(db, chassis) else {}
+    for interface in port.interfaces:
+        row = db.get(vswitch.Interface, interface)
+        if row and row.bfd != wanted:
+            yield Session(interface, tuple(wanted.items()))
+
+
+WRONG = each((vswitch.Port, _wrong))
+
+
+def bfd_operations(db: Engine) -> list[Operation]:
+    """The operations that enable and disable BFD on tunnels."""
+    return [Update(vswitch.Interface, by_uuid(interface), {"bfd": dict(wanted)}) for interface, wanted in db.items(WRONG)]
+
+
+@query
+def is_alive(db: Engine, chassis: str) -> bool:
+    """Whether a BFD session with the chassis is up on any tunnel; unknown without the switch."""
+    if db.get(SwitchAway, SWITCH):
+        return False
+    row = db.get(sb.Chassis, chassis)
+    for tunnel in TUNNELS_TO(db, row.name) if row else ():
+        for interface in db.find(vswitch.Interface, "ofport", tunnel.ofport):
+            state = db.get(vswitch.Interface, interface)
+            if state and state.type == tunnel.type and state.bfd_status.get("state") == "up":
+                return True
+    return False
+
+
+def _unheard(db: Engine, chassis: str) -> Iterator[tuple[str, str]]:
+    row = db.get(sb.Chassis, chassis)
+    if row and not is_alive(db, chassis) and not db.get(SwitchAway, SWITCH) and TUNNELS_TO(db, row.name):
+        yield "", row.name
+
+
+UNHEARD = index((SESSIONS, _unheard))
+"""Under the key "", the names of the chassis with which no BFD session is up though one should be."""
+
+
+class Member(NamedTuple):
+    """A chassis of a group. With equal priorities, the last one by name is preferred."""
+
+    priority: int
+    name: str
+    chassis: str
+
+
+@query
+def members_of(db: Engine, group: str) -> tuple[Member, ...]:
+    """The existing chassis of a group in order of preference."""
+    row = db.get(sb.HAChassisGroup, group)
+    found = []
+    for member in (db.get(sb.HAChassis, ref) for ref in row.ha_chassis) if row else ():
+        chassis = db.get(sb.Chassis, member.chassis) if member and member.chassis else None
+        if member and chassis:
+            found.append(Member(member.priority, chassis.name, chassis.uuid))
+    return tuple(sorted(found, reverse=True))
+
+
+@query
+def leads(db: Engine, group: str) -> bool:
+    """Whether this host is active in the group: no chassis of higher priority is alive. If none of the others is alive, this host is
+    probably cut off and is not active."""
+    row, ours = db.get(sb.HAChassisGroup, group), chassis_ref(db)
+    members = members_of(db, group)
+    ranks = [rank for rank, member in enumerate(members) if member.chassis == ours]
+    if row is None or not ranks:
+        return False
+    if len(members) == 1:
+        return True
+    peers = {member.chassis for member in members} | set(row.ref_chassis)
+    if not any(is_alive(db, chassis) for chassis in peers if chassis != ours):
+        return False
+    return not any(is_alive(db, member.chassis) for member in members[: ranks[0]])

@@ -1,0 +1,142 @@
+"""Which logical datapaths are in use on this host: those with a port here, and all that packets can reach from them through routers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pyovn.controller.binding.ports import VIF, is_seed, serves
+from pyovn.controller.facts import Process
+from pyovn.controller.host.interfaces import INTERFACES
+from pyovn.query import Engine, index, query, some
+from pyovn.schemas import sb
+from pyovn.schemas.sb_settings import DatapathIds, PortOptions
+
+
+def _seed(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
+    row = db.get(sb.PortBinding, ref)
+    if row and is_seed(db, ref):
+        yield "here", row.datapath
+
+
+def _plugged_seed(db: Engine, name: str) -> Iterator[tuple[str, str]]:
+    for ref in db.find(sb.PortBinding, "logical_port", name):
+        yield from _seed(db, ref)
+
+
+def _needs_no_interface(row: sb.PortBinding) -> bool:
+    return row.type not in (VIF, "patch") or bool(row.parent_port)
+
+
+SEEDS = index((INTERFACES, _plugged_seed), (some(sb.PortBinding, _needs_no_interface), _seed))
+"""The datapaths with a port here, in one bucket."""
+
+PEERED = ("patch", "l3gateway")
+
+
+def is_peered(row: sb.PortBinding) -> bool:
+    """Whether the port is of a type that links two datapaths."""
+    return row.type in PEERED
+
+
+@query
+def port_ref(db: Engine, logical_port: str) -> str | None:
+    """The Port_Binding of a logical port."""
+    return next(iter(db.find(sb.PortBinding, "logical_port", logical_port)), None)
+
+
+@query
+def peer_of(db: Engine, ref: str) -> str | None:
+    """The Port_Binding at the other end of a patch or l3gateway port."""
+    row = db.get(sb.PortBinding, ref)
+    name = row.options.get(PortOptions.peer) if row and is_peered(row) else None
+    return port_ref(db, name) if name else None
+
+
+@query
+def leads_on(db: Engine, ref: str) -> bool:
+    """Whether a datapath in use here makes the one behind this port be in use, too."""
+    row, peer = db.get(sb.PortBinding, ref), peer_of(db, ref)
+    other = db.get(sb.PortBinding, peer) if peer else None
+    if row is None or other is None:
+        return False
+    # A gateway router is bound to one chassis: others reach it through a tunnel and need nothing behind it.
+    if row.type == "l3gateway":
+        return is_seed(db, ref)
+    if other.type != "patch":
+        return False
+    own, theirs = _redirect(db, row), _redirect(db, other)
+    if theirs is not None:
+        # Only the gateway's host sends packets from the external network into the router.
+        return serves(db, theirs.uuid)
+    # If all outgoing packets go to a gateway, only its host needs the external network.
+    return own is None or not PortOptions.always_redirect(own.options) or serves(db, own.uuid)
+
+
+def _redirect(db: Engine, row: sb.PortBinding) -> sb.PortBinding | None:
+    """The chassisredirect port by which packets from a distributed router's port reach its gateway."""
+    name = row.options.get(PortOptions.chassis_redirect_port)
+    ref = port_ref(db, name) if name else None
+    return db.get(sb.PortBinding, ref) if ref else None
+
+
+def gateway_of(db: Engine, row: sb.PortBinding) -> str | None:
+    """The port with the gateway's location: the router port itself or its chassisredirect port; None if there is no gateway."""
+    return row.uuid if row.type == "l3gateway" else port_ref(db, PortOptions.chassis_redirect_port(row.options))
+
+
+def _neighbors(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
+    row, peer = db.get(sb.PortBinding, ref), peer_of(db, ref)
+    other = db.get(sb.PortBinding, peer) if peer else None
+    if row and other and leads_on(db, ref):
+        yield row.datapath, other.datapath
+
+
+NEIGHBORS = index((some(sb.PortBinding, is_peered), _neighbors))
+"""Datapaths by neighboring datapath."""
+
+
+@query
+def local_datapaths(db: Engine) -> frozenset[str]:
+    """The datapaths in use here."""
+    reached: set[str] = set()
+    waiting = list(SEEDS(db, "here"))
+    while waiting:
+        datapath = waiting.pop()
+        if datapath not in reached:
+            reached.add(datapath)
+            waiting.extend(NEIGHBORS(db, datapath))
+    return frozenset(reached)
+
+
+def _local(db: Engine, _: str) -> list[tuple[str, bool]]:
+    return [(datapath, True) for datapath in sorted(local_datapaths(db))]
+
+
+LOCAL = index((Process, _local))
+"""The same one by one, so that a new datapath does not affect queries about others."""
+
+
+@query
+def local_members(db: Engine, group: str) -> tuple[str, ...]:
+    """The datapaths of a datapath group that are in use here."""
+    row, local = db.get(sb.LogicalDPGroup, group), local_datapaths(db)
+    return tuple(filter(local.__contains__, row.datapaths)) if row else ()
+
+
+def is_local(db: Engine, datapath: str) -> bool:
+    """Whether a datapath is in use here."""
+    return bool(LOCAL(db, datapath))
+
+
+@query
+def datapath_key(db: Engine, datapath: str) -> int | None:
+    """The tunnel key of the datapath."""
+    row = db.get(sb.DatapathBinding, datapath)
+    return row.tunnel_key if row else None
+
+
+@query
+def datapath_name(db: Engine, datapath: str) -> str:
+    """The datapath's name, or its reference."""
+    row = db.get(sb.DatapathBinding, datapath)
+    return (row.external_ids.get(DatapathIds.name) or str(datapath)) if row else str(datapath)

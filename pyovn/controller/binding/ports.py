@@ -1,0 +1,236 @@
+"""Which logical ports are bound to this chassis: those with an interface on the integration bridge, and those that northd or HA assign to
+it.
+
+Port_Binding rows are written whenever they differ from what they should hold. So a claim that was refused is repeated.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from pyovn.controller.binding.ha import leads
+from pyovn.controller.facts import Ready
+from pyovn.controller.host.chassis import chassis_ref
+from pyovn.controller.host.interfaces import interface_of
+from pyovn.controller.host.settings import TUNNEL_TYPES, chassis_name
+from pyovn.ovsdb.operation import Condition, Operation, Update, by_uuid
+from pyovn.query import Engine, each, query
+from pyovn.schemas import sb, vswitch
+from pyovn.schemas.sb_settings import EncapOptions, PortOptions
+from pyovn.schemas.vswitch_settings import InterfaceIds
+
+VIF = ""
+PINNED = {"l2gateway": PortOptions.l2gateway_chassis, "l3gateway": PortOptions.l3gateway_chassis}
+"""For each port type whose chassis northd chooses, the option that names it."""
+
+DEEPEST_NESTING = 4
+"""Limit for nested ports, such as a virtual port in a container in a VM."""
+
+
+def requested(row: sb.PortBinding) -> tuple[str, ...]:
+    """The chassis in `requested-chassis`. The first is the main chassis; the others also have the port while its VM migrates. Empty: any
+    chassis."""
+    return tuple(name for name in PortOptions.requested_chassis(row.options).split(",") if name)
+
+
+@query
+def place_here(db: Engine, ref: str) -> int | None:
+    """The position of this chassis in `requested-chassis`, starting at 0; None if only other chassis are named."""
+    row = db.get(sb.PortBinding, ref)
+    names = requested(row) if row else ()
+    if row is None or not names:
+        return None if row is None else 0
+    ours = chassis_ref(db)
+    chassis = db.get(sb.Chassis, ours) if ours else None
+    return next((place for place, name in enumerate(names) if chassis and name in (chassis.name, chassis.hostname)), None)
+
+
+def has_port(row: sb.PortBinding, chassis: str) -> bool:
+    """Whether a chassis has bound the port, as main or additional chassis."""
+    return row.chassis == chassis or chassis in row.additional_chassis
+
+
+def parent_name(row: sb.PortBinding) -> str | None:
+    """The name of the parent port: of a container's VM, of the port that owns a virtual port, or the target of a mirror port."""
+    return {"virtual": row.virtual_parent, "mirror": row.mirror_port}.get(row.type, row.parent_port) or None
+
+
+@query
+def parent_of(db: Engine, ref: str) -> str | None:
+    """The parent's Port_Binding."""
+    row = db.get(sb.PortBinding, ref)
+    name = parent_name(row) if row else None
+    return next(iter(db.find(sb.PortBinding, "logical_port", name)), None) if name else None
+
+
+def outermost_of(db: Engine, ref: str) -> str | None:
+    """The outermost parent of a nested port; None if it does not exist, or if ports are each other's parents."""
+    for _ in range(DEEPEST_NESTING):
+        row = db.get(sb.PortBinding, ref)
+        if row is None or not (row.type in ("virtual", "mirror") or (row.type == VIF and row.parent_port)):
+            return ref
+        parent = parent_of(db, ref)
+        if parent is None:
+            return None
+        ref = parent
+    return None
+
+
+@query
+def is_here(db: Engine, ref: str) -> bool:
+    """Whether the port belongs on this chassis: its interface is here, or it is assigned to this chassis."""
+    outermost = outermost_of(db, ref)
+    row = db.get(sb.PortBinding, outermost) if outermost else None
+    if row is None or outermost is None:
+        return False
+    if outermost != ref:
+        return is_here(db, outermost)
+    if row.type == VIF:
+        return interface_of(db, row.logical_port) is not None and place_here(db, ref) is not None
+    if row.type in PINNED:
+        return bool(chassis_name(db)) and row.options.get(PINNED[row.type]) == chassis_name(db)
+    if row.type in ("chassisredirect", "external"):
+        return row.ha_chassis_group is not None and leads(db, row.ha_chassis_group)
+    return False
+
+
+@query
+def is_main(db: Engine, ref: str) -> bool:
+    """Whether this chassis is the port's main chassis, not an additional one."""
+    outermost = outermost_of(db, ref)
+    return is_here(db, ref) and not (outermost and place_here(db, outermost))
+
+
+@query
+def serves(db: Engine, ref: str) -> bool:
+    """Whether this chassis may serve the port, as the active one or as a backup."""
+    row, ours = db.get(sb.PortBinding, ref), chassis_ref(db)
+    group = db.get(sb.HAChassisGroup, row.ha_chassis_group) if row and row.ha_chassis_group else None
+    members = (db.get(sb.HAChassis, member) for member in group.ha_chassis) if group else ()
+    return ours is not None and any(member and member.chassis == ours for member in members)
+
+
+@query
+def is_seed(db: Engine, ref: str) -> bool:
+    """Whether the port makes its datapath local. Localports do not: they are on every chassis."""
+    row = db.get(sb.PortBinding, ref)
+    if row is None:
+        return False
+    return serves(db, ref) if row.type in ("chassisredirect", "external") else is_here(db, ref)
+
+
+@query
+def bound_encap(db: Engine, ref: str) -> str | None:
+    """The port's Encap: the one that its interface asks for with `encap-ip`, or the default one."""
+    row, ours = db.get(sb.PortBinding, ref), chassis_ref(db)
+    chassis = db.get(sb.Chassis, ours) if ours else None
+    if row is None or chassis is None or len(chassis.encaps) < 2:
+        return None
+    interface = interface_of(db, row.parent_port or row.logical_port)
+    iface = db.get(vswitch.Interface, interface) if interface else None
+    wanted = iface.external_ids.get(InterfaceIds.encap_ip) if iface else None
+    encaps = [encap for encap in (db.get(sb.Encap, encap) for encap in chassis.encaps) if encap]
+    fits = [encap for encap in encaps if (encap.ip == wanted if wanted else EncapOptions.is_default(encap.options))]
+    return next((encap.uuid for kind in TUNNEL_TYPES for encap in fits if encap.type == kind), None)
+
+
+class Binding(NamedTuple):
+    """The values that a Port_Binding should have but does not."""
+
+    port: str
+    chassis: str | None
+    encap: str | None
+    up: bool | None
+    taken: bool
+    """Another chassis has bound the port, and `requested-chassis` is not set."""
+
+
+def _unbound(db: Engine, ref: str) -> Iterator[Binding]:
+    row, ours = db.get(sb.PortBinding, ref), chassis_ref(db)
+    if row is None or ours is None:
+        return
+    if is_main(db, ref):
+        # `up` may still be set from the previous chassis, whose flows say nothing about ours.
+        up = ready(db, ref) or (bool(row.up) and has_port(row, ours))
+        wanted = Binding(ref, ours, bound_encap(db, ref), up, row.chassis not in (None, ours) and not requested(row))
+        if (row.chassis, row.encap, bool(row.up)) != (wanted.chassis, wanted.encap, up):
+            yield wanted
+    elif row.chassis == ours and not _is_awaited(row):
+        yield Binding(ref, None, None, False, False)
+
+
+def _is_awaited(row: sb.PortBinding) -> bool:
+    """Whether the port's new chassis has bound it as additional chassis, and will replace this one."""
+    return row.requested_chassis is not None and row.requested_chassis in row.additional_chassis
+
+
+@query
+def ready(db: Engine, ref: str) -> bool:
+    """Whether the switch has the port's flows. Nested ports depend on their parent; some types need no flows of their own."""
+    row = db.get(sb.PortBinding, ref)
+    if row is None:
+        return False
+    parent = parent_of(db, ref)
+    if parent is not None:
+        return ready(db, parent)
+    interface = interface_of(db, row.logical_port)
+    return interface is not None and db.get(Ready, interface) is not None if row.type == VIF else True
+
+
+UNBOUND = each((sb.PortBinding, _unbound))
+"""Port_Bindings with wrong values."""
+
+
+def binding_operation(binding: Binding, holder: str | None) -> Operation:
+    """The update of a Port_Binding that `holder` has. Releasing a virtual port clears its parent, until its address is seen again."""
+    columns: dict[str, object] = {"chassis": binding.chassis, "encap": binding.encap, "up": binding.up}
+    if binding.chassis is not None:
+        return Update(sb.PortBinding, by_uuid(binding.port), columns)
+    # A port that migrates may be claimed by its new host before this arrives.
+    unchanged = Condition("chassis", "==", holder)
+    return Update(sb.PortBinding, [*by_uuid(binding.port), unchanged], {**columns, "virtual_parent": None})
+
+
+class Marked(NamedTuple):
+    """The new value of an interface's `ovn-installed-ts`; None removes it, and `ovn-installed`."""
+
+    interface: str
+    since_ms: int | None
+
+
+def _is_bound_here(db: Engine, port: str | None) -> bool:
+    row, ours = db.get(sb.PortBinding, port) if port else None, chassis_ref(db)
+    return row is not None and ours is not None and has_port(row, ours)
+
+
+def _unmarked(db: Engine, ref: str) -> Iterator[Marked]:
+    row = db.get(vswitch.Interface, ref)
+    if row is None:
+        return
+    ready_row = db.get(Ready, ref)
+    name = row.external_ids.get(InterfaceIds.iface_id)
+    port = next(iter(db.find(sb.PortBinding, "logical_port", name)), None) if name else None
+    ours = port is not None and interface_of(db, name or "") == ref and is_here(db, port)
+    installed = InterfaceIds.ovn_installed in row.external_ids
+    if ours and ready_row and not installed:
+        yield Marked(ref, ready_row.since_ms)
+    elif installed and not (ours and (ready_row or _is_bound_here(db, port))):
+        # `ovn-installed` may be left over from a previous run.
+        yield Marked(ref, None)
+
+
+UNMARKED = each((vswitch.Interface, _unmarked))
+"""Interfaces whose `ovn-installed` is wrong."""
+
+
+def _claimed(db: Engine, ref: str) -> Iterator[str]:
+    """The interface of a port that is bound here."""
+    row, ours = db.get(sb.PortBinding, ref), chassis_ref(db)
+    interface = interface_of(db, row.logical_port) if row and ours and has_port(row, ours) else None
+    if interface and is_here(db, ref):
+        yield interface
+
+
+CLAIMED = each((sb.PortBinding, _claimed))
+"""Interfaces of ports that are bound to this chassis."""

@@ -1,0 +1,77 @@
+"""Reports progress: which interfaces have their flows in the switch (`ovn-installed`), and the latest `nb_cfg` that it has applied."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+
+from pyovn.controller.facts import SWITCH, Fact, Ready, SwitchAway
+from pyovn.controller.ofctrl.installed import Switch
+from pyovn.core.machine import NEVER
+from pyovn.query import Engine
+
+PATIENCE_S = 2.0
+"""Seconds after which a disconnected switch may have been restarted; as long as BFD takes elsewhere."""
+
+
+@dataclass(slots=True, eq=False)
+class Progress:
+    """Waits until the switch has applied what was sent. `wall_ms` returns the time for the reported time stamps."""
+
+    db: Engine
+    switch: Switch
+    wall_ms: Callable[[], int]
+    delay_s: float = 0.0
+    """The delay of `nb_cfg`, for tests."""
+    told: int = -1
+    """The latest `nb_cfg` that the switch has applied."""
+    at_ms: int = 0
+    """When it was applied: one time stamp for all reports."""
+    _gone_since: float = NEVER
+    """Since when the switch is disconnected."""
+    _nb_cfg: int = 0
+    _update: int = 0
+    _since: float = 0.0
+    """The `nb_cfg` in progress, the update that completes it, and when that was sent."""
+    _claimed: dict[str, None] = field(default_factory=dict)
+    """New interfaces."""
+    _updates: dict[str, int] = field(default_factory=dict)
+    """The interfaces whose flows are being sent, with the update that has them."""
+
+    def watch(self, now: float) -> None:
+        """Note whether the switch is connected."""
+        self._gone_since = NEVER if self.switch.channel.connected else min(self._gone_since, now)
+        known = self.db.get(SwitchAway, SWITCH)
+        away = SwitchAway(self._gone_since) if now >= self._gone_since + PATIENCE_S else None
+        if known != away:
+            self.db.feed([Fact(SwitchAway, SWITCH, known, away)])
+
+    def follow(self, claimed: Iterable[str], released: Iterable[str], whole: bool) -> None:
+        """Interfaces were added or removed. Their flows are in the latest update only if the southbound copy is `whole`."""
+        self._claimed |= dict.fromkeys(claimed)
+        if whole:
+            self._updates |= dict.fromkeys(self._claimed, self.switch.mark())
+            self._claimed.clear()
+        for interface in released:
+            self._updates.pop(interface, None)
+            self._claimed.pop(interface, None)
+            ready = self.db.get(Ready, interface)
+            self.db.feed([Fact(Ready, interface, ready, None)] if ready else [])
+
+    def confirm(self, nb_cfg: int | None, now: float) -> None:
+        """Record what the switch has applied; `nb_cfg` is the wanted one, None while rows are missing."""
+        done = [interface for interface, update in self._updates.items() if update <= self.switch.confirmed]
+        for interface in done:
+            del self._updates[interface]
+        self.db.feed(Fact(Ready, interface, None, Ready(self.wall_ms())) for interface in done)
+        if nb_cfg is None:
+            return
+        if nb_cfg != self._nb_cfg or self._update > self.switch.mark():
+            self._nb_cfg, self._update, self._since = nb_cfg, self.switch.mark(), now
+        if self.told != self._nb_cfg and self._since + self.delay_s <= now and self._update <= self.switch.confirmed:
+            self.told, self.at_ms = self._nb_cfg, self.wall_ms()
+
+    def due(self, now: float) -> float:
+        """When a delayed `nb_cfg` may be reported, or the switch counts as disconnected."""
+        ripe = self._since + self.delay_s if self.told != self._nb_cfg else NEVER
+        return min((at for at in (ripe, self._gone_since + PATIENCE_S) if at > now), default=NEVER)

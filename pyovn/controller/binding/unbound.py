@@ -1,0 +1,54 @@
+"""Ports that no chassis has bound. If such a port has the address of a running VM, their flows collide, and those of the VM must win."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterator
+
+from pyovn.controller.addresses import first_mac
+from pyovn.controller.binding.local_datapaths import datapath_key, is_local
+from pyovn.controller.binding.ports import VIF
+from pyovn.controller.rule import Rule, put
+from pyovn.controller.tables import OUTPORT
+from pyovn.logical.actions.nested import NESTED_VERSION
+from pyovn.logical.actions.userdata import Opcode
+from pyovn.openflow.action import Action, Controller
+from pyovn.openflow.actions.codec import decode_actions
+from pyovn.packet import slot
+from pyovn.query import Engine, each, some
+from pyovn.schemas import sb
+
+DeadEnd = tuple[int | None, Action]
+"""An action that directs packets to an unbound port, and the key of the datapath where it does; None for all datapaths."""
+
+
+def _is_unbound(row: sb.PortBinding) -> bool:
+    return row.type == VIF and row.chassis is None
+
+
+def _dead_ends(db: Engine, ref: str) -> Iterator[DeadEnd]:
+    row = db.get(sb.PortBinding, ref)
+    key = datapath_key(db, row.datapath) if row and is_local(db, row.datapath) else None
+    if row is None or key is None:
+        return
+    yield key, put(OUTPORT, row.tunnel_key)
+    for mac in filter(None, (first_mac((addresses,)) for addresses in row.mac)):
+        # The switch's replies to ARP and ND, and the next hops of routers.
+        yield key, put("eth_src", mac)
+        yield None, put("eth_dst", mac)
+
+
+DEAD_ENDS = each((some(sb.PortBinding, _is_unbound), _dead_ends))
+
+
+def leads_nowhere(dead_ends: Container[DeadEnd], rule: Rule) -> bool:
+    """Whether a flow directs packets to an unbound port."""
+    datapaths = (None, rule.match.at(slot.METADATA))
+    return any((datapath, action) in dead_ends for action in _actions(rule) for datapath in datapaths)
+
+
+def _actions(rule: Rule) -> Iterator[Action]:
+    """The actions of a flow, with those for the neighbor advertisement that it sends."""
+    for action in rule.actions:
+        yield action
+        if isinstance(action, Controller) and int.from_bytes(action.userdata[:4]) == Opcode.ND_NA:
+            yield from decode_actions(action.userdata[8:], NESTED_VERSION)

@@ -1,0 +1,202 @@
+"""Maintains this host's rows in the southbound database: Chassis, Encap and Chassis_Private."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterator, Mapping
+
+from pyovn.controller.facts import process
+from pyovn.controller.host.settings import (
+    Encapsulation,
+    bridge_mappings,
+    chassis_name,
+    encapsulations,
+    integration_bridge,
+    is_on,
+    open_vswitch,
+    setting,
+    transport_zones,
+)
+from pyovn.ovsdb.operation import Delete, Insert, Mutate, Mutation, Named, Operation, Update, by_uuid
+from pyovn.query import Engine, query
+from pyovn.schemas import sb, vswitch
+from pyovn.schemas.sb_settings import ChassisConfig
+from pyovn.schemas.vswitch_settings import HostIds
+
+log = logging.getLogger("chassis")
+
+FEATURES: dict[str, str] = {
+    "ct-commit-nat-v2": "true",
+    "ct-commit-to-zone": "true",
+    "ct-label-flush": "true",
+    "ct-next-zone": "true",
+    "ct-no-masked-label": "true",
+    "ct-state-save": "true",
+    "fdb-timestamp": "true",
+    "ls-dpg-column": "true",
+    "mac-binding-timestamp": "true",
+    "ovn-ct-lb-related": "true",
+    "ovn-sample-with-registers": "true",
+    ChassisConfig.port_up_notif: "true",
+}
+"""The features of this agent; northd generates flows that need one only when every chassis has it."""
+
+_ECHOED: dict[str, str] = {
+    ChassisConfig.ovn_chassis_mac_mappings: "",
+    ChassisConfig.ovn_cms_options: "",
+    HostIds.ovn_evpn_local_ip: "",
+    HostIds.ovn_evpn_vxlan_ports: "",
+    HostIds.ovn_limit_lflow_cache: "",
+    HostIds.ovn_memlimit_lflow_cache_kb: "",
+    HostIds.ovn_trim_limit_lflow_cache: "",
+    HostIds.ovn_trim_timeout_ms: "",
+    HostIds.ovn_trim_wmark_perc_lflow_cache: "",
+}
+"""Settings of the host that are copied to Chassis, with their defaults."""
+
+
+@query
+def other_config(db: Engine) -> tuple[tuple[str, str], ...]:
+    """The keys of Chassis.other_config that this agent maintains."""
+    ref = open_vswitch(db)
+    switch = db.get(vswitch.OpenvSwitch, ref) if ref else None
+    bridge_ref = integration_bridge(db)
+    bridge = db.get(vswitch.Bridge, bridge_ref) if bridge_ref else None
+    said = {key: setting(db, key) or default for key, default in _ECHOED.items()}
+    return tuple({
+        **FEATURES,
+        **said,
+        ChassisConfig.datapath_type: bridge.datapath_type if bridge else "",
+        ChassisConfig.iface_types: ",".join(switch.iface_types) if switch else "",
+        ChassisConfig.is_interconn: "true" if is_on(db, HostIds.ovn_is_interconn) else "false",
+        ChassisConfig.ovn_bridge_mappings: ",".join(f"{network}:{bridge}" for network, bridge in bridge_mappings(db)),
+        HostIds.ovn_enable_lflow_cache: "true" if is_on(db, HostIds.ovn_enable_lflow_cache) else "false",
+        HostIds.ovn_monitor_all: "true" if is_on(db, HostIds.ovn_monitor_all) else "false",
+    }.items())  # fmt: skip
+
+
+@query
+def chassis_ref(db: Engine) -> str | None:
+    """This host's Chassis row."""
+    name = chassis_name(db)
+    return next(iter(db.find(sb.Chassis, "name", name)), None) if name else None
+
+
+@query
+def private_ref(db: Engine) -> str | None:
+    """This host's Chassis_Private row."""
+    name = chassis_name(db)
+    return next(iter(db.find(sb.ChassisPrivate, "name", name)), None) if name else None
+
+
+def hostname(db: Engine) -> str:
+    """The host name: `external_ids:hostname`, else the system's."""
+    return setting(db, HostIds.hostname) or process(db).hostname
+
+
+@query
+def holder_of(db: Engine, encap: Encapsulation) -> str | None:
+    """The name of another chassis with the same tunnel endpoint."""
+    for ref in db.find(sb.Encap, "ip", encap.ip):
+        row = db.get(sb.Encap, ref)
+        if row and row.type == encap.type and row.chassis_name != chassis_name(db):
+            return row.chassis_name
+    return None
+
+
+@query
+def own_encapsulations(db: Engine) -> tuple[Encapsulation, ...]:
+    """The tunnel endpoints of this host that no other chassis has."""
+    return tuple(encap for encap in encapsulations(db) if holder_of(db, encap) is None)
+
+
+@query
+def chassis_operations(db: Engine) -> tuple[Operation, ...]:
+    """The operations that create or correct the rows; none while the host has no name or no tunnel endpoint of its own."""
+    name, encaps = chassis_name(db), own_encapsulations(db)
+    if not name or not encaps:
+        return tuple(cleanup_operations(db)) if name and encapsulations(db) else ()
+    ref = chassis_ref(db)
+    row = db.get(sb.Chassis, ref) if ref else None
+    if row is None:
+        return (*_new_chassis(db, name, encaps), *_private(db, name, Named("chassis")))
+    return (*_changed_chassis(db, row), *_changed_encaps(db, row, encaps), *_private(db, name, row.uuid))
+
+
+def _new_chassis(db: Engine, name: str, encaps: tuple[Encapsulation, ...]) -> Iterator[Operation]:
+    names = []
+    for number, encap in enumerate(encaps):
+        names.append(Named(f"encap{number}"))
+        yield Insert(sb.Encap, _encap_columns(name, encap), uuid_name=names[-1])
+    columns = {
+        "name": name, "hostname": hostname(db), "encaps": tuple(names), "other_config": dict(other_config(db)),
+        "transport_zones": transport_zones(db),
+    }  # fmt: skip
+    yield Insert(sb.Chassis, columns, uuid_name="chassis")
+
+
+def _encap_columns(name: str, encap: Encapsulation) -> dict[str, object]:
+    return {"type": encap.type, "ip": encap.ip, "options": dict(encap.options), "chassis_name": name}
+
+
+def _changed_chassis(db: Engine, row: sb.Chassis) -> Iterator[Operation]:
+    columns: dict[str, object] = {}
+    if row.hostname != hostname(db):
+        columns["hostname"] = hostname(db)
+    if row.transport_zones != transport_zones(db):
+        columns["transport_zones"] = transport_zones(db)
+    wanted = dict(other_config(db))
+    if row.other_config != wanted:
+        # Keys of another release, whose features northd may still rely on, are removed.
+        for key in sorted(row.other_config.keys() - wanted.keys()):
+            log.warning('Removing unsupported key "%s" from chassis record.', key)
+        columns["other_config"] = wanted
+    if columns:
+        yield Update(sb.Chassis, by_uuid(row.uuid), columns)
+
+
+def _changed_encaps(db: Engine, row: sb.Chassis, encaps: tuple[Encapsulation, ...]) -> Iterator[Operation]:
+    held = {}
+    for ref in row.encaps:
+        encap = db.get(sb.Encap, ref)
+        if encap:
+            held[Encapsulation(encap.type, encap.ip, tuple(encap.options.items()))] = ref
+    names = []
+    for number, wanted in enumerate(encaps):
+        if wanted not in held:
+            names.append(Named(f"encap{number}"))
+            yield Insert(sb.Encap, _encap_columns(row.name, wanted), uuid_name=names[-1])
+    if names or len(held) != len(encaps):
+        kept = [ref for encap, ref in held.items() if encap in encaps]
+        yield Update(sb.Chassis, by_uuid(row.uuid), {"encaps": (*kept, *names)})
+
+
+def _private(db: Engine, name: str, chassis: str) -> Iterator[Operation]:
+    ref = private_ref(db)
+    row = db.get(sb.ChassisPrivate, ref) if ref else None
+    if row is None:
+        yield Insert(sb.ChassisPrivate, {"name": name, "chassis": chassis})
+    elif row.chassis != chassis:
+        yield Update(sb.ChassisPrivate, by_uuid(row.uuid), {"chassis": chassis})
+
+
+def acknowledge(private: sb.ChassisPrivate, nb_cfg: int, wall_ms: int) -> Operation:
+    """Record that the switch has the flows for `nb_cfg`."""
+    return Update(sb.ChassisPrivate, by_uuid(private.uuid), {"nb_cfg": nb_cfg, "nb_cfg_timestamp": wall_ms})
+
+
+def cleanup_operations(db: Engine) -> Iterator[Operation]:
+    """The operations that remove this host when it leaves the network."""
+    ref, private = chassis_ref(db), private_ref(db)
+    if ref:
+        yield Delete(sb.Chassis, by_uuid(ref))
+    if private:
+        yield Delete(sb.ChassisPrivate, by_uuid(private))
+
+
+def set_keys(table: type, uuid: str, column: str, held: Mapping[str, str], keys: Mapping[str, str]) -> Operation:
+    """Set these keys of a map without changing others."""
+    old = {key: held[key] for key in keys if key in held and held[key] != keys[key]}
+    new = {key: value for key, value in keys.items() if held.get(key) != value}
+    changes = [Mutation(column, "delete", old)] if old else []
+    return Mutate(table, by_uuid(uuid), [*changes, Mutation(column, "insert", new)])

@@ -1,0 +1,285 @@
+"""Assigns conntrack zones: one for each port bound here, two for each datapath. They are stored in the bridge, so that they survive
+restarts.
+
+A zone is flushed before a new user gets it, and stored only after that.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from typing import NamedTuple
+
+from pyovn.controller.addresses import mac_number
+from pyovn.controller.binding.local_datapaths import datapath_name, is_local
+from pyovn.controller.binding.ports import is_seed
+from pyovn.controller.facts import CtZone, Fact, zone_number
+from pyovn.controller.host.interfaces import interface_of
+from pyovn.controller.host.settings import datapath_row, setting
+from pyovn.controller.lflow.variables import expanded
+from pyovn.controller.physical.hairpin import PROTOCOLS, is_balanced_here, parse_address
+from pyovn.core.number import whole_number
+from pyovn.logical.symbols import CT_LABEL_BITS
+from pyovn.openflow.message import CtFlush, CtTuple
+from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, Operation, Update, by_uuid
+from pyovn.query import Engine, bag, each, index, query
+from pyovn.schemas import sb, vswitch
+from pyovn.schemas.nb_settings import LoadBalancerOptions, SwitchPortOptions
+from pyovn.schemas.sb_settings import DatapathIds
+from pyovn.schemas.vswitch_settings import BridgeIds, HostIds
+
+log = logging.getLogger("ct_zone")
+
+PREFIX = BridgeIds.ct_zone
+SHARED = 0
+"""The zone in which the host tracks its own connections: assigned only on request, and never flushed."""
+FIRST, LAST = 1, 65535
+ZONED = ("", "external", "l2gateway", "l3gateway")
+"""The types of ports with a conntrack zone of their own on the host they are bound to. A localnet port has one wherever its switch is in
+use, a localport where it is plugged in."""
+
+
+class User(NamedTuple):
+    """A user of a conntrack zone, and the number that was requested."""
+
+    name: str
+    asked: int | None
+
+
+def _port_zones(db: Engine, ref: str) -> Iterator[User]:
+    row = db.get(sb.PortBinding, ref)
+    if row is None or not is_local(db, row.datapath):
+        return
+    plugged = row.type == "localport" and interface_of(db, row.logical_port)
+    # A router port has a zone if ACLs of its peer switch port apply to its packets.
+    routed = row.type == "patch" and SwitchPortOptions.enable_router_port_acl(row.options)
+    if plugged or routed or row.type == "localnet" or (row.type in ZONED and is_seed(db, ref)):
+        yield User(row.logical_port, None)
+
+
+def _datapath_zones(db: Engine, ref: str) -> Iterator[User]:
+    row = db.get(sb.DatapathBinding, ref)
+    if row and is_local(db, ref):
+        asked = row.external_ids.get(DatapathIds.snat_ct_zone, "")
+        yield User(f"{datapath_name(db, ref)}_dnat", None)
+        yield User(f"{datapath_name(db, ref)}_snat", number if 0 <= (number := whole_number(asked, -1)) <= LAST else None)
+
+
+USERS = each((sb.PortBinding, _port_zones), (sb.DatapathBinding, _datapath_zones))
+"""The users of conntrack zones."""
+
+
+@query
+def zone_range(db: Engine) -> tuple[int, int]:
+    """The range of automatically assigned zones (`ct-zone-range`)."""
+    text = setting(db, HostIds.ct_zone_range)
+    if not text:
+        return FIRST, LAST
+    lowest, _, highest = (part.strip() for part in text.partition("-"))
+    first, last = (whole_number(part, -1) for part in (lowest, highest or str(LAST)))
+    if FIRST <= first <= last <= LAST:
+        return first, last
+    log.warning("ct-zone-range '%s' is not MIN-MAX within %d-%d; all zones are used", text, FIRST, LAST)
+    return FIRST, LAST
+
+
+def restore(external_ids: Mapping[str, str]) -> dict[str, int]:
+    """The zones stored in the bridge."""
+    found = ((key.removeprefix(PREFIX), value) for key, value in external_ids.items() if key.startswith(PREFIX))
+    return {name: number for name, value in found if 0 <= (number := whole_number(value, -1)) <= LAST}
+
+
+def arrange(held: Mapping[str, int], users: Iterable[User], span: tuple[int, int]) -> dict[str, int]:
+    """Assign zones: the requested one, else the current one if nobody else has it, else the lowest free one."""
+    asked = dict(users)
+    zones = {name: number for name, number in asked.items() if number is not None}
+    taken = set(zones.values())
+    for name in asked.keys() - zones.keys():
+        number = held.get(name)
+        if number is not None and number not in taken and span[0] <= number <= span[1]:
+            zones[name] = number
+            taken.add(number)
+    free = (number for number in range(span[0], span[1] + 1) if number not in taken)
+    missing = sorted(asked.keys() - zones.keys())
+    zones.update(zip(missing, free))
+    if missing and missing[-1] not in zones:
+        log.warning("exhausted all ct zones: %s and others have none", next(name for name in missing if name not in zones))
+    return zones
+
+
+def to_empty(before: Mapping[str, int], after: Mapping[str, int]) -> set[int]:
+    """The zones that have gained or lost a user, which must be flushed, unless somebody else still has connections there."""
+    changed = {number for _, number in before.items() ^ after.items()}
+    return changed - {number for _, number in before.items() & after.items()} - {SHARED}
+
+
+class CtZones:
+    """The users of all zones; queries read them as `CtZone` facts."""
+
+    def __init__(self, db: Engine) -> None:
+        self._db = db
+        self.of: dict[str, int] = {}
+        self.restored = False
+        self._stored: dict[str, str] = {}
+        """The bridge's `external_ids` when they last had exactly these zones; empty if that is unknown."""
+        self._span: tuple[int, int] | None = None
+
+    def restore(self, external_ids: Mapping[str, str]) -> None:
+        """Restore the zones that the bridge stored."""
+        self.of = {self._renamed(name, number): number for name, number in restore(external_ids).items()}
+        self.restored = True
+        self._db.feed(Fact(CtZone, name, None, CtZone(name, number)) for name, number in self.of.items())
+
+    def _renamed(self, name: str, number: int) -> str:
+        """Convert the names of datapath zones stored by releases before 24.03, which used uuids."""
+        datapath = self._db.get(sb.DatapathBinding, name[:36])
+        if datapath is None:
+            return name
+        new = datapath_name(self._db, datapath.uuid) + name[36:]
+        log.debug("ct zone %d replace uuid name '%s' with '%s'", number, name, new)
+        return new
+
+    def follow(self) -> set[int]:
+        """Assign and release zones as datapaths and ports change; returns the zones to flush."""
+        changed, span = self._db.take(USERS), zone_range(self._db)
+        if span == self._span and not any(changed):
+            return set()
+        before, self._span = self.of, span
+        self.of = arrange(before, self._db.items(USERS), span)
+        self._stored = {}
+        for name in sorted({name for name, _ in before.items() ^ self.of.items()}):
+            old, new = (CtZone(name, zones[name]) if name in zones else None for zones in (before, self.of))
+            self._db.feed([Fact(CtZone, name, old, new)])
+        return to_empty(before, self.of)
+
+    def operations(self, bridge: vswitch.Bridge, stale: Collection[int]) -> list[Operation]:
+        """The operations that store the zones in the bridge, except those that are not flushed yet."""
+        held = bridge.external_ids
+        if self._stored and (held is self._stored or not any(key.startswith(PREFIX) for key, _ in held.items() ^ self._stored.items())):
+            self._stored = held
+            return []
+        wanted = {PREFIX + name: str(zone) for name, zone in self.of.items() if zone not in stale}
+        gone = {key: value for key, value in held.items() if key.startswith(PREFIX) and wanted.get(key) != value}
+        new = {key: value for key, value in wanted.items() if held.get(key) != value}
+        changes = [Mutation("external_ids", kind, pairs) for kind, pairs in (("delete", gone), ("insert", new)) if pairs]
+        self._stored = {} if changes or stale else held
+        return [Mutate(vswitch.Bridge, by_uuid(bridge.uuid), changes)] if changes else []
+
+
+KEY = DatapathIds.ct_zone_limit
+MOST = 0xFFFFFFFF
+MADE = {"ovn-zone": "true"}
+"""The mark of rows that are created here."""
+
+
+def _limit(said: Mapping[str, str]) -> int | None:
+    limit = whole_number(said.get(KEY, ""), -1)
+    return limit if 0 <= limit <= MOST else None
+
+
+def _of_port(db: Engine, ref: str) -> Iterator[tuple[str, int]]:
+    """A port's own limit takes precedence over that of its switch."""
+    row = db.get(sb.PortBinding, ref)
+    datapath = db.get(sb.DatapathBinding, row.datapath) if row else None
+    said = row.options if row and KEY in row.options else datapath.external_ids if datapath else {}
+    limit = _limit(said)
+    if row and limit is not None:
+        yield row.logical_port, limit
+
+
+def _of_datapath(db: Engine, ref: str) -> Iterator[tuple[str, int]]:
+    row = db.get(sb.DatapathBinding, ref)
+    limit = _limit(row.external_ids) if row else None
+    if limit is not None:
+        yield f"{datapath_name(db, ref)}_dnat", limit
+        yield f"{datapath_name(db, ref)}_snat", limit
+
+
+LIMITS = index((sb.PortBinding, _of_port), (sb.DatapathBinding, _of_datapath))
+"""The limits by user of a conntrack zone."""
+
+
+def _limited(db: Engine, name: str) -> Iterator[tuple[str, tuple[int, int]]]:
+    zone = db.get(CtZone, name)
+    if zone:
+        yield from (("", (zone.number, limit)) for limit in LIMITS(db, name))
+
+
+LIMITED = index((CtZone, _limited))
+"""The (zone, limit) pairs, in one bucket."""
+
+
+def _given(db: Engine, name: str) -> Iterator[tuple[int, str]]:
+    zone = db.get(CtZone, name)
+    if zone:
+        yield zone.number, name
+
+
+GIVEN = index((CtZone, _given))
+"""The user of each conntrack zone."""
+
+
+@query
+def limit_operations(db: Engine) -> tuple[Operation, ...]:
+    """The operations that set the limits of zones in use; other rows belong to the administrator."""
+    ref = datapath_row(db)
+    datapath = db.get(vswitch.Datapath, ref) if ref else None
+    return tuple(_operations(db, datapath, dict(LIMITED(db, "")))) if datapath else ()
+
+
+def _operations(db: Engine, datapath: vswitch.Datapath, limits: dict[int, int]) -> Iterator[Operation]:
+    rows = {zone: row for zone, ref in datapath.ct_zones.items() if (row := db.get(vswitch.CTZone, ref))}
+    for zone, limit in sorted(limits.items()):
+        if zone not in rows:
+            yield Insert(vswitch.CTZone, {"limit": limit, "external_ids": MADE}, uuid_name=f"zone{zone}")
+        elif rows[zone].limit != limit:
+            yield Update(vswitch.CTZone, by_uuid(rows[zone].uuid), {"limit": limit})
+    new = {zone: Named(f"zone{zone}") for zone in sorted(limits.keys() - rows.keys())}
+    for zone, row in sorted(rows.items()):
+        if zone in limits or row.limit is None or not (GIVEN(db, zone) or MADE.items() <= row.external_ids.items()):
+            continue
+        if row.timeout_policy:
+            yield Update(vswitch.CTZone, by_uuid(row.uuid), {"limit": None})
+        else:
+            yield Mutate(vswitch.Datapath, by_uuid(datapath.uuid), [Mutation("ct_zones", "delete", {zone: row.uuid})])
+    if new:
+        yield Mutate(vswitch.Datapath, by_uuid(datapath.uuid), [Mutation("ct_zones", "insert", new)])
+
+
+def _of_balancer(db: Engine, ref: str) -> Iterator[CtFlush]:
+    row = db.get(sb.LoadBalancer, ref)
+    if row is None or not LoadBalancerOptions.ct_flush(row.options) or not is_balanced_here(db, row):
+        return
+    for text, members in row.vips.items():
+        vip = parse_address(expanded(db, text))
+        for backend in map(parse_address, expanded(db, members).split(",")):
+            if vip and backend and vip.version == backend.version:
+                asked = CtTuple(dst=vip.number, dst_port=vip.port or None)
+                answers = CtTuple(src=backend.number, src_port=backend.port or None)
+                yield CtFlush(vip.version, PROTOCOLS[row.protocol or "tcp"] if vip.port else 0, original=asked, reply=answers)
+
+
+def _of_acl(db: Engine, ref: str) -> Iterator[CtFlush]:
+    row = db.get(sb.ACLID, ref)
+    if row:
+        yield CtFlush(labels=_label("acl_id", row.id))
+
+
+def _of_next_hop(db: Engine, ref: str) -> Iterator[CtFlush]:
+    """Connections whose replies go to a next hop of an ECMP route with symmetric replies."""
+    row = db.get(sb.ECMPNexthop, ref)
+    mac, zone = (mac_number(row.mac), zone_number(db, f"{datapath_name(db, row.datapath)}_dnat")) if row else (None, None)
+    if mac is not None and zone is not None:
+        yield CtFlush(zone=zone, labels=_label("ecmp_reply_eth", mac))
+
+
+def _label(name: str, value: int) -> tuple[int, int]:
+    first, last = CT_LABEL_BITS[name]
+    return value << first, (1 << last + 1) - (1 << first)
+
+
+BY_NEXT_HOP = bag((sb.ECMPNexthop, _of_next_hop))
+"""Connections that are flushed when a next hop is gone, also if another one has its MAC address."""
+
+LET_THROUGH = each((sb.LoadBalancer, _of_balancer), (sb.ACLID, _of_acl))
+"""Allowed connections; when none of the rows that allowed one is left, it is flushed."""

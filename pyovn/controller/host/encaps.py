@@ -1,0 +1,273 @@
+"""Tunnels: one port of the integration bridge for each chassis that shares a transport zone and a tunnel type with this one."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterator, Mapping
+from itertools import count
+from types import MappingProxyType
+from typing import NamedTuple
+
+from pyovn.controller.host.bridge import chassis_index
+from pyovn.controller.host.chassis import chassis_ref, own_encapsulations, set_keys
+from pyovn.controller.host.interfaces import EVERYBODY, parse_tunnel_id
+from pyovn.controller.host.settings import TUNNEL_TYPES, encap_ips, integration_bridge, is_true, setting, shares_tunnels, transport_zones
+from pyovn.controller.network import is_encrypted, network_option
+from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, Operation, Update, by_uuid
+from pyovn.query import Engine, each, index, query
+from pyovn.schemas import sb, vswitch
+from pyovn.schemas.sb_settings import ChassisConfig, EncapOptions
+from pyovn.schemas.vswitch_settings import HostIds, InterfaceConfig, InterfaceOptions, PortIds
+
+log = logging.getLogger("encaps")
+
+KEY = PortIds.ovn_chassis_id
+"""The key in a port's external_ids that marks it as a tunnel, with the remote chassis as value."""
+TYPE = PortIds.ovn_tunnel_type
+"""The key with the type of a tunnel that is used for all chassis."""
+
+
+class Wanted(NamedTuple):
+    """A tunnel that should exist; `id` is its key in the port's external_ids."""
+
+    id: str
+    chassis: str
+    type: str
+    options: tuple[tuple[str, str], ...]
+    is_vtep: bool = False
+    """The remote end is a VTEP gateway."""
+
+    def columns(self, config: Mapping[str, str] = MappingProxyType({})) -> dict[str, object]:
+        """The interface's columns; `config` is its current `other_config`."""
+        others = {key: value for key, value in config.items() if key != InterfaceConfig.is_vtep}
+        told = others | ({InterfaceConfig.is_vtep: "true"} if self.is_vtep else {})
+        return {"type": self.type, "options": dict(self.options), "other_config": told}
+
+
+def tunnel_id(chassis: str, remote_ip: str, local_ip: str) -> str:
+    """The key of a tunnel."""
+    return f"{chassis}@{remote_ip}%{local_ip}"
+
+
+def _share_a_zone(ours: tuple[str, ...], theirs: tuple[str, ...]) -> bool:
+    """Whether two chassis share a transport zone. Chassis without zones are in the default zone."""
+    return bool(set(ours) & set(theirs)) if ours and theirs else not ours and not theirs
+
+
+@query
+def is_neighbor(db: Engine, ref: str) -> bool:
+    """Whether this is another chassis that shares a transport zone with this one."""
+    row = db.get(sb.Chassis, ref)
+    return row is not None and chassis_ref(db) not in (None, ref) and _share_a_zone(transport_zones(db), row.transport_zones)
+
+
+@query
+def common_type(db: Engine, ref: str) -> str | None:
+    """The best tunnel type that a chassis shares with this one; None if there is none."""
+    row = db.get(sb.Chassis, ref)
+    theirs = {encap.type for encap in (db.get(sb.Encap, encap) for encap in row.encaps) if encap} if row else set()
+    return next((kind for kind in TUNNEL_TYPES if kind in theirs & {encap.type for encap in own_encapsulations(db)}), None)
+
+
+@query
+def wanted_tunnels(db: Engine, ref: str) -> Iterator[Wanted]:
+    """The tunnels to a chassis: one for each pair of addresses, with the best common type."""
+    row, best = db.get(sb.Chassis, ref), common_type(db, ref)
+    if row is None or not is_neighbor(db, ref) or shares_tunnels(db):
+        return
+    for encap in (db.get(sb.Encap, encap) for encap in row.encaps):
+        for own in own_encapsulations(db):
+            if encap and encap.type == own.type == best:
+                yield _tunnel(db, row, encap, own.ip)
+
+
+def _tunnel(db: Engine, chassis: sb.Chassis, encap: sb.Encap, local_ip: str) -> Wanted:
+    options: dict[str, str] = {
+        InterfaceOptions.csum: encap.options.get(EncapOptions.csum, "false"),
+        InterfaceOptions.key: "flow",
+        InterfaceOptions.local_ip: local_ip,
+        InterfaceOptions.remote_ip: encap.ip,
+    }
+    if EncapOptions.dst_port in encap.options:
+        options[InterfaceOptions.dst_port] = encap.options[EncapOptions.dst_port]
+    options |= _outer_header(db)
+    if is_encrypted(db):
+        options[InterfaceOptions.remote_name] = chassis.name
+        options |= {
+            key: "yes"
+            for key in (InterfaceOptions.ipsec_encapsulation, InterfaceOptions.ipsec_forceencaps)
+            if is_true(network_option(db, key))
+        }
+    key = tunnel_id(chassis.name, encap.ip, local_ip)
+    return Wanted(key, chassis.name, encap.type, tuple(sorted(options.items())), ChassisConfig.is_vtep(chassis.other_config))
+
+
+def _outer_header(db: Engine) -> dict[str, str]:
+    """Options for the outer IP header."""
+    said: dict[str, str | None] = {
+        InterfaceOptions.tos: setting(db, HostIds.ovn_encap_tos),
+        InterfaceOptions.df_default: setting(db, HostIds.ovn_encap_df_default),
+    }
+    return {key: value for key, value in said.items() if value and value != "none"}
+
+
+def shared_tunnels(db: Engine, ref: str) -> Iterator[Wanted]:
+    """One tunnel for each type, if tunnels are shared by all chassis."""
+    if ref == chassis_ref(db) and shares_tunnels(db):
+        options: dict[str, str] = {
+            InterfaceOptions.key: "flow",
+            InterfaceOptions.local_ip: EVERYBODY,
+            InterfaceOptions.remote_ip: EVERYBODY,
+            **_outer_header(db),
+        }
+        for kind in {encap.type: None for encap in own_encapsulations(db)}:
+            yield Wanted(f"{EVERYBODY} {kind}", EVERYBODY, kind, tuple(sorted(options.items())))
+
+
+WANTED = each((sb.Chassis, wanted_tunnels), (sb.Chassis, shared_tunnels))
+
+
+def _wanted_by_id(_: Engine, tunnel: Wanted) -> Iterator[tuple[str, Wanted]]:
+    yield tunnel.id, tunnel
+
+
+WANTED_BY_ID = index((WANTED, _wanted_by_id))
+
+
+def _held(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
+    port = db.get(vswitch.Port, ref)
+    if port and KEY in port.external_ids and integration_bridge(db) in db.find(vswitch.Bridge, "ports", ref):
+        yield _full_id(db, port), ref
+
+
+def _full_id(db: Engine, port: vswitch.Port) -> str:
+    """The key of a tunnel port. Releases before 24.03 did not include the local address."""
+    key = port.external_ids[KEY]
+    if key == EVERYBODY:
+        return f"{EVERYBODY} {port.external_ids.get(TYPE, '')}"
+    found = parse_tunnel_id(key)
+    if found is None or found[2]:
+        return key
+    rows = (db.get(vswitch.Interface, interface) for interface in port.interfaces)
+    local_ip = next(
+        (row.options[InterfaceOptions.local_ip] for row in rows if row and InterfaceOptions.local_ip in row.options),
+        (*encap_ips(db), "")[0],
+    )
+    return tunnel_id(found[0], found[1], local_ip)
+
+
+HELD = index((vswitch.Port, _held))
+"""Tunnel ports of the integration bridge by key."""
+
+
+def _misnamed(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
+    port = db.get(vswitch.Port, ref)
+    for key, _ in _held(db, ref):
+        if port and port.external_ids[KEY] not in (key, EVERYBODY):
+            yield ref, key
+
+
+MISNAMED = each((vswitch.Port, _misnamed))
+"""Tunnel ports whose key has the old form, with the new one."""
+
+
+def _missing(db: Engine, tunnel: Wanted) -> Iterator[Wanted]:
+    if not HELD(db, tunnel.id):
+        yield tunnel
+
+
+MISSING = each((WANTED, _missing))
+"""Tunnels without a port."""
+
+
+def _surplus(db: Engine, ref: str) -> Iterator[str]:
+    for key, _ in _held(db, ref):
+        if not WANTED_BY_ID(db, key) or HELD(db, key)[0] != ref:
+            yield ref
+
+
+SURPLUS = each((vswitch.Port, _surplus))
+"""Tunnel ports that are not wanted, or duplicates."""
+
+
+def _stray(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
+    port, ours, index_of_ours = db.get(vswitch.Port, ref), integration_bridge(db), chassis_index(db)
+    if port and ours and index_of_ours is not None and KEY in port.external_ids and port.name.startswith(f"ovn{index_of_ours}-"):
+        yield from ((bridge, ref) for bridge in db.find(vswitch.Bridge, "ports", ref) if bridge != ours)
+
+
+STRAY = each((vswitch.Port, _stray))
+"""Tunnel ports on a bridge that was the integration bridge before, with that bridge."""
+
+
+class Outdated(NamedTuple):
+    """An interface of a tunnel whose settings have changed."""
+
+    interface: str
+    tunnel: Wanted
+
+
+def _outdated(db: Engine, tunnel: Wanted) -> Iterator[Outdated]:
+    for ref in HELD(db, tunnel.id):
+        port = db.get(vswitch.Port, ref)
+        for interface in port.interfaces if port else ():
+            row = db.get(vswitch.Interface, interface)
+            if row and any(getattr(row, name) != value for name, value in tunnel.columns(row.other_config).items()):
+                yield Outdated(interface, tunnel)
+
+
+OUTDATED = each((WANTED, _outdated))
+TUNNEL_CHANGES = (MISNAMED, MISSING, SURPLUS, STRAY, OUTDATED)
+
+
+def tunnel_operations(db: Engine) -> list[Operation]:
+    """The operations that make the tunnel ports as wanted. If nothing is to be done, this is cheap."""
+    bridge = integration_bridge(db)
+    if bridge is None or not chassis_ref(db):
+        return []
+    operations: list[Operation] = []
+    missing = sorted(db.items(MISSING))
+    for number, (name, tunnel) in enumerate(zip(_free_names(db, missing), missing)):
+        operations += _new_port(name, tunnel, number)
+    for ref, key in db.items(MISNAMED):
+        port = db.get(vswitch.Port, ref)
+        operations += [set_keys(vswitch.Port, ref, "external_ids", port.external_ids, {KEY: key})] if port else []
+    for interface, tunnel in db.items(OUTDATED):
+        row = db.get(vswitch.Interface, interface)
+        operations += [Update(vswitch.Interface, by_uuid(interface), tunnel.columns(row.other_config))] if row else []
+    added, gone = tuple(Named(f"tunnel{number}") for number in range(len(missing))), tuple(db.items(SURPLUS))
+    changes = [Mutation("ports", kind, refs) for kind, refs in (("delete", gone), ("insert", added)) if refs]
+    if changes:
+        operations.append(Mutate(vswitch.Bridge, by_uuid(bridge), changes))
+    return [*operations, *_clear_old(db)]
+
+
+def _clear_old(db: Engine) -> Iterator[Operation]:
+    for bridge, ref in db.items(STRAY):
+        row, port = db.get(vswitch.Bridge, bridge), db.get(vswitch.Port, ref)
+        if row and port:
+            log.debug('Clearing old tunnel port "%s" (%s) from bridge "%s".', port.name, port.external_ids[KEY], row.name)
+            yield Mutate(vswitch.Bridge, by_uuid(bridge), [Mutation("ports", "delete", (ref,))])
+
+
+def _free_names(db: Engine, tunnels: list[Wanted]) -> Iterator[str]:
+    """Free port names: `ovn-`, the first six characters of the chassis, and a number."""
+    given: set[str] = set()
+    prefix = f"ovn{chassis_index(db) or ''}-"
+    for tunnel in tunnels:
+        names = (f"{prefix}{tunnel.chassis[:6]}-{number}" for number in count())
+        if tunnel.chassis == EVERYBODY:
+            names = (f"{prefix}{tunnel.type}{number or ''}" for number in count())
+        name = next(name for name in names if name not in given and not db.find(vswitch.Port, "name", name))
+        given.add(name)
+        yield name
+
+
+def _new_port(name: str, tunnel: Wanted, number: int) -> list[Operation]:
+    interface = Named(f"interface{number}")
+    ids = {KEY: EVERYBODY, TYPE: tunnel.type} if tunnel.chassis == EVERYBODY else {KEY: tunnel.id}
+    columns = {"name": name, "interfaces": (interface,), "external_ids": ids}
+    return [
+        Insert(vswitch.Interface, {"name": name, **tunnel.columns()}, uuid_name=interface),
+        Insert(vswitch.Port, columns, uuid_name=f"tunnel{number}"),
+    ]

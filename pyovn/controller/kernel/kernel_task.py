@@ -1,0 +1,66 @@
+"""A task that keeps kernel tables in sync with the agent, and reports the entries that routing daemons and other programs add."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping
+from typing import Any, Generic, Protocol, TypeVar
+
+from pyovn.controller.controller import Controller
+from pyovn.core.machine import NEVER
+from pyovn.query import Each
+from pyovn.runtime.io.loop import Loop
+
+W = TypeVar("W")
+WantedTable = TypeVar("WantedTable", contravariant=True)
+
+
+class Tables(Protocol[WantedTable]):
+    """Tables of the kernel."""
+
+    def fileno(self) -> int:
+        """The file descriptor that tells about changes."""
+
+    def follow(self, wanted: Collection[WantedTable]) -> Mapping[Any, object] | None:
+        """Update the tables; returns new facts for the agent by reference, or None if nothing has changed."""
+
+    def close(self) -> None:
+        """Stop, and leave everything as it is."""
+
+
+class KernelTask(Generic[W]):
+    """Synchronizes one kind of kernel table. `make` is called when tables are first wanted; `fact` is the type of what the agent is
+    told."""
+
+    def __init__(self, loop: Loop, agent: Controller, wanted: Each[W], fact: type, make: Callable[[], Tables[W]]) -> None:
+        self._loop = loop
+        self._agent = agent
+        self._wanted = wanted
+        self._fact = fact
+        self._make = make
+        self._tables: Tables[W] | None = None
+
+    def turn(self, now: float) -> bool:
+        """See `Task`."""
+        if self._agent.is_catching_up:
+            return False
+        wanted = () if self._agent.left else self._agent.db.items(self._wanted)
+        if self._tables is None:
+            if not wanted:
+                return False
+            self._tables = self._make()
+            self._loop.watch_read(self._tables.fileno(), lambda: None)
+        facts = self._tables.follow(wanted) or {}
+        for name, fact in facts.items():
+            self._agent.know(self._fact, str(name), fact)
+        return bool(facts)
+
+    def due(self) -> float:
+        """See `Task`."""
+        return NEVER
+
+    def close(self) -> None:
+        """Remove what the agent has written if the host leaves the network; keep it if the agent only restarts."""
+        if self._tables is not None:
+            self.turn(0.0)
+            self._loop.forget(self._tables.fileno())
+            self._tables.close()

@@ -1,0 +1,152 @@
+"""The kernel's routing tables through which OVN exchanges routes with routing daemons: writes OVN's routes, and reads the others."""
+
+from __future__ import annotations
+
+import errno
+import logging
+import os
+import socket
+import struct
+from collections.abc import Collection, Iterator
+from contextlib import suppress
+from ipaddress import ip_address, ip_network
+
+from pyovn.controller.routing import KernelRoute, KernelTable, Route, Table
+from pyovn.runtime.linux.netlink import CREATE, DUMP, EXCLUSIVE, IPV4_ROUTES, IPV6_ROUTES, Netlink, Watch, attribute, attributes
+
+log = logging.getLogger("route_exchange_netlink")
+
+_NEW_LINK, _DELETE_LINK, _NEW_ROUTE, _DELETE_ROUTE, _GET_ROUTE = 16, 17, 24, 25, 26
+_LINK, _ROUTE, _NEXT_HOP, _NUMBER = struct.Struct("=BxHiII"), struct.Struct("=BBBBBBBBI"), struct.Struct("=HBBi"), struct.Struct("=I")
+_DESTINATION, _DEVICE, _GATEWAY, _METRIC, _SEVERAL, _TABLE, _VIA = 1, 4, 5, 6, 9, 15, 18
+_LINK_NAME, _LINK_INFO, _KIND, _DATA, _VRF_TABLE = 3, 18, 1, 2, 1
+_UP = 1
+OVN, STATIC = 84, 4
+"""The protocol of a route (rt_protos). Routing daemons use numbers above `static`."""
+_UNICAST, _BLACKHOLE = 1, 6
+_FAMILIES = {4: socket.AF_INET, 6: socket.AF_INET6}
+
+
+class RouteTables:
+    """Keeps routing tables as wanted, and reports the routes of other programs."""
+
+    def __init__(self) -> None:
+        self._netlink = Netlink(is_strict=True)
+        self._watch = Watch(IPV4_ROUTES | IPV6_ROUTES)
+        self._tables: dict[int, Table] = {}
+
+    def fileno(self) -> int:
+        """The file descriptor that tells about changes."""
+        return self._watch.fileno()
+
+    def follow(self, wanted: Collection[Table]) -> dict[int, KernelTable] | None:
+        """Update the tables; returns the other programs' routes, or None if nothing has changed."""
+        tables = {table.number: table for table in wanted}
+        if not self._watch.changed() and tables == self._tables:
+            return None
+        for number, table in self._tables.items():
+            new = tables.get(number)
+            if new is None:
+                self._write(Table(number, "", ()), self._read(number))
+            # Keep VRF devices that somebody else will manage from here on.
+            if table.vrf and (new is None or (new.vrf and new.vrf != table.vrf)):
+                self._change_vrf(_DELETE_LINK, table)
+        heard = {}
+        for number, table in tables.items():
+            if table.vrf and (number not in self._tables or self._tables[number].vrf != table.vrf):
+                self._change_vrf(_NEW_LINK, table)
+            routes = self._read(number)
+            self._write(table, routes)
+            heard[number] = KernelTable(tuple(sorted({route for route in routes if isinstance(route, KernelRoute)})))
+        self._tables = tables
+        return heard
+
+    def close(self) -> None:
+        """Stop, and leave everything as it is."""
+        self._netlink.close()
+        self._watch.close()
+
+    def _change_vrf(self, kind: int, table: Table) -> None:
+        """Create or delete the VRF device of a table."""
+        body = _LINK.pack(0, 0, 0, _UP, _UP) + attribute(_LINK_NAME, os.fsencode(table.vrf) + b"\0")
+        if kind == _NEW_LINK:
+            data = attribute(_DATA, attribute(_VRF_TABLE, _NUMBER.pack(table.number)))
+            body += attribute(_LINK_INFO, attribute(_KIND, b"vrf\0") + data)
+        try:
+            self._netlink.request(kind, body, CREATE | EXCLUSIVE if kind == _NEW_LINK else 0)
+        except OSError as error:
+            if error.errno not in (errno.EEXIST, errno.ENODEV):
+                what = "create" if kind == _NEW_LINK else "remove"
+                log.warning("Unable to %s VRF %s: %s.", what, table.vrf, os.strerror(error.errno or 0))
+
+    def _read(self, number: int) -> list[Route | KernelRoute]:
+        """The routes in a table: OVN's, and those of routing daemons."""
+        found: list[Route | KernelRoute] = []
+        for version, family in _FAMILIES.items():
+            question = _ROUTE.pack(family, 0, 0, 0, 0, 0, 0, 0, 0) + attribute(_TABLE, _NUMBER.pack(number))
+            # The kernel reports an error for a table that never had a route.
+            with suppress(FileNotFoundError):
+                for reply in self._netlink.request(_GET_ROUTE, question, DUMP):
+                    found += _routes(reply.body, dict(attributes(reply.body[_ROUTE.size :])), version)
+        return found
+
+    def _write(self, table: Table, there: Collection[Route | KernelRoute]) -> None:
+        ours = {route for route in there if isinstance(route, Route)}
+        for kind, routes in ((_DELETE_ROUTE, ours - {*table.routes}), (_NEW_ROUTE, {*table.routes} - ours)):
+            for route in sorted(routes):
+                self._change_route(kind, table.number, route)
+
+    def _change_route(self, kind: int, number: int, route: Route) -> None:
+        prefix, way = ip_network(route.prefix), _BLACKHOLE
+        body = attribute(_TABLE, _NUMBER.pack(number)) + attribute(_METRIC, _NUMBER.pack(route.metric))
+        body += attribute(_DESTINATION, prefix.network_address.packed)
+        if route.next_hop:
+            hop, way = ip_address(route.next_hop), _UNICAST
+            other = struct.pack("=H", _FAMILIES[hop.version]) + hop.packed
+            body += attribute(_GATEWAY, hop.packed) if hop.version == prefix.version else attribute(_VIA, other)
+        header = _ROUTE.pack(_FAMILIES[prefix.version], prefix.prefixlen, 0, 0, 0, OVN, 0, way, 0)
+        try:
+            self._netlink.request(kind, header + body, CREATE | EXCLUSIVE if kind == _NEW_ROUTE else 0)
+        except OSError as error:
+            what = "Add" if kind == _NEW_ROUTE else "Delete"
+            hop_text = route.next_hop or "(blackhole)"
+            log.warning(
+                "%s route table_id=%d dst=%s nexthop=%s failed: %s", what, number, route.prefix, hop_text, os.strerror(error.errno or 0)
+            )
+
+
+def _routes(body: bytes, said: dict[int, bytes], version: int) -> Iterator[Route | KernelRoute]:
+    """A route from the kernel; several routes if it has several next hops."""
+    _, length, _, _, _, protocol, _, _, _ = _ROUTE.unpack_from(body)
+    prefix = ip_network((said.get(_DESTINATION, bytes(4 if version == 4 else 16)), length))
+    hops = list(_hops(said))
+    if protocol == OVN:
+        (metric,) = _NUMBER.unpack(said.get(_METRIC, bytes(4)))
+        yield Route(str(prefix), metric, hops[0][0] if hops else "")
+    elif protocol > STATIC and not prefix.is_link_local:
+        # Single addresses have no prefix length.
+        text = str(prefix) if length < prefix.max_prefixlen else str(prefix.network_address)
+        yield from (KernelRoute(text, hop, device) for hop, device in hops if hop)
+
+
+def _hops(said: dict[int, bytes]) -> Iterator[tuple[str, str]]:
+    """Next hops with their devices."""
+    if _DEVICE in said or _GATEWAY in said or _VIA in said:
+        yield _hop(said), _device(*struct.unpack("=i", said.get(_DEVICE, bytes(4))))
+    several, at = said.get(_SEVERAL, b""), 0
+    while at + _NEXT_HOP.size <= len(several):
+        size, _, _, index = _NEXT_HOP.unpack_from(several, at)
+        yield _hop(dict(attributes(several[at + _NEXT_HOP.size : at + size]))), _device(index)
+        at += max(size, _NEXT_HOP.size) + 3 & ~3
+
+
+def _hop(said: dict[int, bytes]) -> str:
+    packed = said.get(_GATEWAY) or said.get(_VIA, b"")[2:]
+    return str(ip_address(packed)) if packed else ""
+
+
+def _device(index: int) -> str:
+    try:
+        return socket.if_indextoname(index)
+    except OSError:
+        return ""

@@ -1,0 +1,1 @@
+"""From logical flows to OpenFlow flows. Begin with `logical_flows`."""

@@ -1,0 +1,81 @@
+"""Address sets on this host. Flows are compiled without the members of large ones (`logical/placeholders.py`), which are filled in here."""
+
+from __future__ import annotations
+
+import logging
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import repeat
+from typing import NamedTuple
+
+from pyovn.controller.rule import Rule
+from pyovn.logical.constants import Format
+from pyovn.logical.parser import parse_member
+from pyovn.logical.placeholders import Gap, StandIn, common_format, fill, stand_in
+from pyovn.query import Engine, query
+from pyovn.schemas import sb
+
+log = logging.getLogger("lflow")
+
+SET_NAMES = re.compile(r"\$([\w.:-]+)")
+LARGE = 3
+"""Sets with fewer members are compiled as quickly as their made-up addresses."""
+
+
+@query
+def address_set(db: Engine, name: str) -> tuple[str, ...] | None:
+    """The valid addresses of a set, or None if it does not exist."""
+    ref = next(iter(db.find(sb.AddressSet, "name", name)), None)
+    row = db.get(sb.AddressSet, ref) if ref else None
+    if row is None:
+        return None
+    valid = tuple(filter(parse_member, row.addresses))
+    if len(valid) < len(row.addresses):
+        log.warning("Invalid constant set entry: '%s' in address set %s", min(set(row.addresses).difference(valid)), name)
+    return valid
+
+
+@query
+def _large_format(db: Engine, name: str) -> Format | None:
+    members = address_set(db, name) or ()
+    return common_format(members) if len(members) >= LARGE else None
+
+
+def stand_ins(db: Engine, match: str) -> list[StandIn]:
+    """Made-up addresses for the large sets of a match."""
+    names = dict.fromkeys(SET_NAMES.findall(match))
+    return [stand_in(name, form, number) for number, name in enumerate(names) if (form := _large_format(db, name))]
+
+
+class RulePattern(NamedTuple):
+    """An OpenFlow flow that is needed for each member of an address set."""
+
+    rule: Rule
+    gap: Gap
+
+
+def whole_rules(rules: Iterable[Rule], gaps: Sequence[Gap]) -> Iterable[Rule]:
+    """The flows without made-up addresses."""
+    if not gaps:
+        return rules
+    made_up = {term for gap in gaps for term in (gap.first, gap.second)}
+    return [rule for rule in rules if made_up.isdisjoint(rule.match.terms)]
+
+
+def patterns(rules: Iterable[Rule], gaps: Sequence[Gap]) -> Iterator[tuple[str, RulePattern]]:
+    """The patterns among flows, by the name of their set."""
+    return ((gap.name, RulePattern(rule, gap)) for rule in rules for gap in gaps if gap.first in rule.match.terms)
+
+
+def set_members(db: Engine, name: str) -> tuple[tuple[str, str], ...]:
+    """The members of a large set, by its name."""
+    return tuple(zip(repeat(name), address_set(db, name) or ())) if _large_format(db, name) else ()
+
+
+def member_rule(pattern: RulePattern, text: str) -> tuple[Rule, ...]:
+    """The flow of a pattern for one member."""
+    (rule, gap), member = pattern, parse_member(text)
+    # While a set changes its address family, old members meet new patterns.
+    if member is None or member.format.value != gap.symbol.bits:
+        return ()
+    return (Rule(rule.table, rule.priority, fill(rule.match, gap, member), rule.actions, rule.cookie),)

@@ -1,0 +1,80 @@
+"""Encodes the OpenFlow groups and meters to which flows refer by number."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from pyovn.controller.facts import Allocators
+from pyovn.core.value import replace
+from pyovn.openflow import ports
+from pyovn.openflow.fields import FIELDS
+from pyovn.openflow.message import Band, Bucket, GroupCommand, GroupMod, GroupType, MeterCommand, MeterFlag, MeterMod
+from pyovn.openflow.messages.groups import BUCKET_LAST
+from pyovn.query import Engine, each
+from pyovn.schemas import sb
+
+DROP = 1
+MAX_BUCKETS = 256
+"""The buckets in one message, which has at most 64 KB."""
+
+
+def group_mod(allocators: Allocators, number: int) -> GroupMod:
+    """The message that adds a select group."""
+    spec = allocators.groups.things[number]
+    buckets = tuple(
+        Bucket(bucket.actions, bucket.weight, bucket.bucket_id, ports.NONE if bucket.watch_port is None else bucket.watch_port)
+        for bucket in spec.buckets
+    )
+    named = {FIELDS[name] for name in spec.hash_fields.split(",") if name in FIELDS}
+    fields = tuple((field, field.full) for field in sorted(named, key=lambda field: (field.slot, field.name)))
+    method = "hash" if fields else "dp_hash"
+    return GroupMod(GroupCommand.ADD, number, GroupType.SELECT, buckets, selection_method=method, selection_fields=fields)
+
+
+def in_parts(group: GroupMod) -> Iterator[GroupMod]:
+    """The messages for a group of any size."""
+    yield replace(group, buckets=group.buckets[:MAX_BUCKETS])
+    for at in range(MAX_BUCKETS, len(group.buckets), MAX_BUCKETS):
+        yield GroupMod(GroupCommand.INSERT_BUCKET, group.group_id, group.type, group.buckets[at : at + MAX_BUCKETS], BUCKET_LAST)
+
+
+def meter_mod(db: Engine, allocators: Allocators, number: int) -> MeterMod:
+    """The message that adds a meter: a southbound Meter by name, or one that a flow defines (`__string: TEXT`)."""
+    name = allocators.meters.things[number]
+    if name.startswith(STRING):
+        return _from_text(name.removeprefix(STRING), number)
+    said = [said for ref in db.find(sb.Meter, "name", name) for said in _said(db, ref)] or [MeterSettings(name, "pktps", ())]
+    flags = (MeterFlag.KBPS if said[0].unit == "kbps" else MeterFlag.PKTPS) | MeterFlag.STATS
+    if any(burst for _, burst in said[0].bands):
+        flags |= MeterFlag.BURST
+    return MeterMod(MeterCommand.ADD, number, flags, tuple(Band(rate, burst, DROP) for rate, burst in said[0].bands))
+
+
+class MeterSettings(NamedTuple):
+    """The part of a Meter row that the switch needs: rates and burst sizes."""
+
+    name: str
+    unit: str
+    bands: tuple[tuple[int, int], ...]
+
+
+def _said(db: Engine, ref: str) -> Iterator[MeterSettings]:
+    row = db.get(sb.Meter, ref)
+    if row:
+        bands = (db.get(sb.MeterBand, band) for band in row.bands)
+        yield MeterSettings(row.name, row.unit, tuple((band.rate, band.burst_size) for band in bands if band))
+
+
+METERS = each((sb.Meter, _said))
+"""The meters' rows; changes are sent to a switch that uses the meter."""
+
+STRING = "__string: "
+
+
+def _from_text(text: str, number: int) -> MeterMod:
+    """Parse `kbps burst stats bands=type=drop rate=N burst_size=N`."""
+    said = dict(part.partition("=")[::2] for part in text.replace("bands=", "").split())
+    rate, burst = (int(said.get(key, "0") or 0) for key in ("rate", "burst_size"))
+    flags = (MeterFlag.KBPS if "kbps" in said else MeterFlag.PKTPS) | MeterFlag.STATS | (MeterFlag.BURST if burst else MeterFlag(0))
+    return MeterMod(MeterCommand.ADD, number, flags, (Band(rate, burst, DROP),))

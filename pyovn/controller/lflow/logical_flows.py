@@ -1,0 +1,338 @@
+"""Compiles logical flows to OpenFlow for the datapaths in use here.
+
+Flows that are the same on all datapaths of a group are compiled once; each datapath only adds its key.
+"""
+
+from __future__ import annotations
+
+import logging
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import NamedTuple
+
+from pyovn.controller.binding.local_datapaths import datapath_key, is_local, local_members, port_ref
+from pyovn.controller.facts import Allocators, allocators
+from pyovn.controller.host.interfaces import TUNNELS_TO
+from pyovn.controller.host.settings import has_capability
+from pyovn.controller.lflow.address_sets import SET_NAMES, RulePattern, member_rule, patterns, set_members, stand_ins, whole_rules
+from pyovn.controller.lflow.names import (
+    FIRST_GROUP,
+    PORTS_BY_KEY,
+    concerns,
+    is_about_nobody,
+    is_resident,
+    is_switch,
+    populated_datapaths,
+    port_key,
+    scope_of,
+)
+from pyovn.controller.lflow.numbers import number_of
+from pyovn.controller.lflow.variables import expanded
+from pyovn.controller.rule import Rule, cookie_of
+from pyovn.controller.tables import INPORT, OUTPORT, OFTable
+from pyovn.core.coverage import counter
+from pyovn.core.value import replace
+from pyovn.logical.actions.environment import DNAT_ZONE, SNAT_ZONE, EncodeEnvironment, GroupSpec
+from pyovn.logical.actions.statements import encode_statements, read_statements
+from pyovn.logical.annotate import annotate
+from pyovn.logical.compile import Compiled, Lookups, Term, compile_match, number_rule, parse_match
+from pyovn.logical.compile import Rule as Matched
+from pyovn.logical.expression import Expression, conjoin
+from pyovn.logical.lexer import LogicalError
+from pyovn.logical.match_cache import compile_alike
+from pyovn.logical.parser import NO_SCOPE, Scope
+from pyovn.logical.placeholders import Gap, are_apart, gaps_of
+from pyovn.logical.symbols import TRACKED_SYMBOLS
+from pyovn.logical.tables import Pipeline
+from pyovn.openflow.action import Actions, Conjunction
+from pyovn.openflow.fields import FIELDS
+from pyovn.openflow.match import Match
+from pyovn.packet import slot
+from pyovn.query import Engine, cross, deferred, each, index, query, some
+from pyovn.schemas import sb
+from pyovn.schemas.sb_settings import DatapathIds
+
+log = logging.getLogger("lflow")
+
+COMPILED = counter("consider_logical_flow")
+
+_TRACKED = Scope(symbols=TRACKED_SYMBOLS)
+_PIPELINES = {"ingress": Pipeline.INGRESS, "egress": Pipeline.EGRESS}
+_METADATA = FIELDS["metadata"]
+_WHOLE = FIELDS[INPORT].full
+_PARTICULAR = re.compile(r'["@^]|sample\(|_in_czone')
+"""What makes a flow differ between datapaths: names of ports and port groups, template variables, samples, and the common zone."""
+
+
+class LocalDatapath(NamedTuple):
+    """A datapath in use here."""
+
+    datapath: str
+    is_switch: bool
+    metadata: Term
+    """The match on the datapath's key."""
+
+
+@query
+def place(db: Engine, datapath: str) -> LocalDatapath | None:
+    """What flows of a datapath need to know about it; None if it is not in use here."""
+    key = datapath_key(db, datapath)
+    if key is None or not is_local(db, datapath):
+        return None
+    return LocalDatapath(datapath, is_switch(db, datapath), (slot.METADATA, key, _METADATA.full))
+
+
+def _is_own(row: sb.LogicalFlow) -> bool:
+    return row.logical_datapath is not None
+
+
+def _is_shared(row: sb.LogicalFlow) -> bool:
+    return row.logical_dp_group is not None and not _PARTICULAR.search(row.match) and not _PARTICULAR.search(row.actions)
+
+
+def _is_particular(row: sb.LogicalFlow) -> bool:
+    return row.logical_dp_group is not None and not _is_shared(row)
+
+
+class Item(NamedTuple):
+    """A logical flow on one datapath of its group."""
+
+    flow: str
+    datapath: str
+
+
+Kind = tuple[str, bool]
+"""A datapath group, and whether its switches or its routers are meant."""
+
+
+def _members(db: Engine, ref: str) -> Iterator[tuple[Kind, LocalDatapath]]:
+    for datapath in local_members(db, ref):
+        found = place(db, datapath)
+        if found:
+            yield (ref, found.is_switch), found
+
+
+MEMBERS = index((sb.LogicalDPGroup, _members))
+"""The datapaths in use here by their groups."""
+
+
+def _present(_: Engine, kind: Kind) -> Iterator[tuple[Kind, bool]]:
+    yield kind, True
+
+
+PRESENT = index((MEMBERS, _present))
+"""Whether any datapath of a group is in use here; a further one does not affect queries that read this."""
+
+
+def kinds(group: str | None) -> tuple[Kind, ...]:
+    """The kinds of datapaths in a group: usually one."""
+    return ((group, False), (group, True)) if group else ()
+
+
+def _datapaths_of(db: Engine, row: sb.LogicalFlow) -> Iterator[LocalDatapath]:
+    """The datapaths of a flow's group on which it can match here."""
+    keys = populated_datapaths(db, row.match)
+    for kind in kinds(row.logical_dp_group) if keys != set() else ():
+        yield from (found for found in MEMBERS(db, kind) if keys is None or found.metadata[1] in keys)
+
+
+def _items(db: Engine, ref: str) -> list[Item]:
+    row = db.get(sb.LogicalFlow, ref)
+    return [Item(ref, found.datapath) for found in _datapaths_of(db, row)] if row else []
+
+
+ITEMS = deferred(each((some(sb.LogicalFlow, _is_particular), _items)))
+"""Flows of groups that differ between datapaths."""
+
+
+def encode_environment(db: Engine, row: sb.LogicalFlow, where: LocalDatapath, pipeline: Pipeline) -> EncodeEnvironment:
+    """The environment of one flow on one datapath."""
+    datapath = where.datapath
+    numbers = allocators(db)
+    ingress = pipeline is Pipeline.INGRESS
+    return EncodeEnvironment(
+        port_key=lambda name: port_key(db, datapath, name),
+        group_id=lambda spec: _group_id(numbers, spec),
+        meter_id=lambda name: number_of(numbers.meters, name),
+        is_local=lambda name: is_resident(db, name),
+        tunnel_port=lambda name: tunnel_port(db, name),
+        is_switch=where.is_switch,
+        pipeline=pipeline,
+        table=row.table_id,
+        output_table=OFTable.OUTPUT_LARGE_PACKET_DETECT if ingress else OFTable.SAVE_INPORT,
+        datapath_key=where.metadata[1],
+        cookie=cookie_of(row.uuid),
+        zero_snat=has_capability(db, "ct_zero_snat"),
+        controller_meter=number_of(numbers.meters, row.controller_meter) if row.controller_meter else None,
+        common_zone=SNAT_ZONE if has_own_zone(db, datapath) else DNAT_ZONE,
+    )
+
+
+def tunnel_port(db: Engine, logical_port: str) -> int | None:
+    """The OpenFlow port of the tunnel to the host that has a logical port; None if there is no such tunnel."""
+    ref = port_ref(db, logical_port)
+    row = db.get(sb.PortBinding, ref) if ref else None
+    chassis = db.get(sb.Chassis, row.chassis) if row and row.chassis else None
+    return next((tunnel.ofport for tunnel in TUNNELS_TO(db, chassis.name)), None) if chassis else None
+
+
+@query
+def has_own_zone(db: Engine, datapath: str) -> bool:
+    """Whether a router's SNAT must use a certain conntrack zone, which then is the common one, too."""
+    row = db.get(sb.DatapathBinding, datapath)
+    return row is not None and DatapathIds.snat_ct_zone in row.external_ids
+
+
+def _group_id(numbers: Allocators, spec: GroupSpec) -> int:
+    return number_of(numbers.groups, spec)
+
+
+def _compile_match(db: Engine, match: str, needs: Expression | None, datapath: str, lookups: Lookups) -> tuple[Compiled, list[Gap]]:
+    """The OpenFlow matches of a match and its actions' prerequisites, with gaps for the large address sets that allow them."""
+    given, names = stand_ins(db, match), SET_NAMES.findall(match)
+    while True:
+        expression = parse_match(match, replace(scope_of(db, match, datapath, given), symbols=lookups.scope.symbols))
+        if needs is not None:
+            expression = conjoin([expression, annotate(needs)])
+        by_set = {each: found for each in given if (found := gaps_of(expression, each, names.count(each.name)))}
+        if len(by_set) < len(given):
+            given = list(by_set)
+            continue
+        compiled, gaps = compile_match(expression, lookups), [gap for found in by_set.values() for gap in found]
+        if are_apart(compiled, gaps):
+            return compiled, gaps
+        given.pop()
+
+
+def _with_terms(compiled: Compiled, besides: tuple[Term, ...]) -> Compiled:
+    rules = [Matched(Match(tuple(sorted(match.terms + besides))), number, parts) for match, number, parts in compiled.rules]
+    return Compiled(tuple(rules), compiled.conjunctions)
+
+
+def _compile(db: Engine, row: sb.LogicalFlow, where: LocalDatapath, besides: tuple[Term, ...]) -> tuple[Sequence[Rule], Sequence[Gap]]:
+    """The OpenFlow flows of a logical flow, with the conditions `besides`, and their gaps. Raises LogicalError."""
+    match = expanded(db, row.match)
+    if "in_out_port" in row.tags and not concerns(db, row.tags["in_out_port"]):
+        return (), ()
+    if "@" in match and is_about_nobody(db, match, where.datapath):
+        return (), ()
+    COMPILED.count += 1
+    names: dict[int | None, str] = {}
+    pipeline = _PIPELINES[row.pipeline]
+
+    def key_of(name: str) -> int | None:
+        found = port_key(db, where.datapath, name)
+        names[found] = name
+        return found
+
+    scope = _TRACKED if row.tags.get("acl_ct_translation") == "true" else NO_SCOPE
+    statements = read_statements(expanded(db, row.actions), pipeline, row.table_id)
+    lookups = Lookups(key_of, partial(is_resident, db), scope)
+    gaps: Sequence[Gap] = ()
+    compiled = compile_alike(match, statements.needs, lookups, besides) if scope is NO_SCOPE else None
+    if compiled is None:
+        compiled, gaps = _compile_match(db, match, statements.needs, where.datapath, lookups)
+        compiled = _with_terms(compiled, besides)
+    found: Sequence[Matched] = compiled.rules
+    if names and where.is_switch:
+        found = [rule for rule in found if _passes_here(db, where, pipeline, rule.match, names)]
+    if not found:
+        return (), ()
+    actions = encode_statements(statements, pipeline, row.table_id, key_of, partial(encode_environment, db, row, where, pipeline))
+    return _rules(row, pipeline + row.table_id, found, compiled.conjunctions, actions), gaps
+
+
+def _flow_rules(db: Engine, row: sb.LogicalFlow, where: LocalDatapath, besides: tuple[Term, ...]) -> Iterable[Rule]:
+    """The OpenFlow flows of a logical flow, except those for members of large address sets; none, and a warning, if it does not parse."""
+    try:
+        return whole_rules(*_compile(db, row, where, besides))
+    except LogicalError as error:
+        log.warning("error parsing flow %s: match %s, actions %s: %s", row.uuid, row.match, row.actions, error)
+        return ()
+
+
+def own_rules(db: Engine, ref: str) -> Iterable[Rule]:
+    """The OpenFlow flows of a logical flow of one datapath."""
+    row = db.get(sb.LogicalFlow, ref)
+    where = place(db, row.logical_datapath) if row and row.logical_datapath else None
+    return _flow_rules(db, row, where, (where.metadata,)) if row and where else ()
+
+
+def item_rules(db: Engine, item: Item) -> Iterable[Rule]:
+    """The OpenFlow flows of a group's logical flow on one datapath."""
+    row, where = db.get(sb.LogicalFlow, item.flow), place(db, item.datapath)
+    return _flow_rules(db, row, where, (where.metadata,)) if row and where else ()
+
+
+def _shared_rules(db: Engine, ref: str) -> Iterator[tuple[Kind, Rule]]:
+    """Not cached after the last use: the numbers of its groups and meters may be assigned to others."""
+    row = db.get(sb.LogicalFlow, ref)
+    for kind in kinds(row.logical_dp_group) if row else ():
+        if row and PRESENT(db, kind):
+            yield from ((kind, rule) for rule in _flow_rules(db, row, LocalDatapath("", kind[1], _NOWHERE), ()))
+
+
+_NOWHERE = (slot.METADATA, 0, 0)
+
+
+def _on_datapath(rule: Rule, where: LocalDatapath) -> tuple[Rule]:
+    """An OpenFlow flow that is common to a datapath group, on one datapath; no logical flow matches a slot before the datapath's."""
+    return (Rule(rule.table, rule.priority, Match((where.metadata, *rule.match.terms)), rule.actions, rule.cookie),)
+
+
+GROUPED = deferred(cross(deferred(index((some(sb.LogicalFlow, _is_shared), _shared_rules))), MEMBERS, _on_datapath))
+"""The OpenFlow flows of logical flows that are the same on all datapaths of a group."""
+
+
+def _may_name_sets(row: sb.LogicalFlow) -> bool:
+    return "$" in row.match or "^" in row.match
+
+
+def _patterns(db: Engine, ref: str) -> Iterator[tuple[str, RulePattern]]:
+    row = db.get(sb.LogicalFlow, ref)
+    if row is None or ((is_shared := _is_shared(row)) and not stand_ins(db, row.match)):
+        return
+    compiled = {}
+    for where in filter(None, (place(db, row.logical_datapath),) if row.logical_datapath else _datapaths_of(db, row)):
+        kind = where.is_switch if is_shared else where
+        # `_flow_rules` logs errors.
+        with suppress(LogicalError):
+            if kind not in compiled:
+                compiled[kind] = _compile(db, row, where, ()) if stand_ins(db, expanded(db, row.match)) else ((), ())
+            for name, (rule, gap) in patterns(*compiled[kind]):
+                yield name, RulePattern(*_on_datapath(rule, where), gap)
+
+
+PATTERNS = deferred(index((some(sb.LogicalFlow, _may_name_sets), _patterns)))
+OF_MEMBERS = deferred(cross(PATTERNS, deferred(index((PATTERNS, set_members))), member_rule))
+"""The OpenFlow flows for the members of large address sets."""
+
+OWN = some(sb.LogicalFlow, _is_own)
+"""Logical flows of one datapath."""
+
+_OWN = {Pipeline.INGRESS: FIELDS[INPORT].slot, Pipeline.EGRESS: FIELDS[OUTPORT].slot}
+"""The slots with a packet's input and output port."""
+
+
+def _passes_here(db: Engine, where: LocalDatapath, pipeline: Pipeline, match: Match, names: Mapping[int | None, str]) -> bool:
+    """Whether packets of the port that a match on a switch names, if it names one, pass this host; `names` are by key."""
+    for at, port, mask in match.terms:
+        if at == _OWN[pipeline] and 0 < port < FIRST_GROUP and mask == _WHOLE:
+            named = (names[port],) if port in names else PORTS_BY_KEY(db, (where.datapath, port))
+            return any(concerns(db, name) for name in named)
+    return True
+
+
+def _rules(row: sb.LogicalFlow, table: int, found: Iterable[Matched], conjunctions: int, actions: Actions) -> list[Rule]:
+    cookie = cookie_of(row.uuid)
+    if not conjunctions:
+        return [Rule(table, row.priority, rule.match, actions, cookie) for rule in found]
+    base = cookie - 1 if 0 < cookie <= 0xFFFFFFFF - conjunctions else 0
+    rules = []
+    for rule in found:
+        match, parts = number_rule(rule, base)
+        clauses = tuple(Conjunction(part.conjunction, part.dimension + 1, part.dimensions) for part in parts)
+        rules.append(Rule(table, row.priority, match, clauses or actions, 0 if clauses else cookie))
+    return rules

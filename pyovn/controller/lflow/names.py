@@ -1,0 +1,139 @@
+"""Resolves the names in logical flows on this host: ports, port groups, address sets."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+
+from pyovn.controller.binding.local_datapaths import datapath_key, port_ref
+from pyovn.controller.binding.ports import is_main, is_seed
+from pyovn.controller.lflow.address_sets import SET_NAMES, address_set
+from pyovn.logical.parser import NO_SCOPE, Scope
+from pyovn.logical.placeholders import StandIn
+from pyovn.query import Engine, index, query
+from pyovn.schemas import sb
+from pyovn.schemas.sb_settings import DatapathIds
+
+PORT_GROUP_NAMES = re.compile(r"@([\w.:-]+)")
+
+
+@query
+def is_switch(db: Engine, datapath: str) -> bool:
+    """Whether the datapath is a switch."""
+    row = db.get(sb.DatapathBinding, datapath)
+    return row is not None and (row.type == "logical-switch" or DatapathIds.logical_switch in row.external_ids)
+
+
+def _group_key(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], int]]:
+    row = db.get(sb.MulticastGroup, ref)
+    if row:
+        yield (row.datapath, row.name), row.tunnel_key
+
+
+GROUP_KEYS = index((sb.MulticastGroup, _group_key))
+"""The tunnel keys of multicast groups by datapath and name."""
+
+
+def _port_keys(db: Engine, ref: str) -> Iterator[tuple[tuple[str, int], str]]:
+    row = db.get(sb.PortBinding, ref)
+    if row:
+        yield (row.datapath, row.tunnel_key), row.logical_port
+
+
+PORTS_BY_KEY = index((sb.PortBinding, _port_keys))
+"""Ports by datapath and tunnel key."""
+FIRST_GROUP = 0x8000
+"""The first tunnel key of multicast groups."""
+
+NO_PORT = "none"
+"""The match for "no output port chosen"."""
+
+
+@query
+def port_key(db: Engine, datapath: str, name: str) -> int | None:
+    """The tunnel key of a port or multicast group of the datapath; None if it does not exist."""
+    if name == NO_PORT:
+        return 0
+    ref = port_ref(db, name)
+    row = db.get(sb.PortBinding, ref) if ref else None
+    if row is not None and row.datapath == datapath:
+        return row.tunnel_key
+    return next(iter(GROUP_KEYS(db, (datapath, name))), None)
+
+
+@query
+def is_resident(db: Engine, name: str) -> bool:
+    """Whether the port is bound to this host; during a migration it is resident on the old one."""
+    ref = port_ref(db, name)
+    return ref is not None and is_main(db, ref)
+
+
+ELSEWHERE = ("", "l2gateway", "l3gateway", "external", "mirror")
+"""The types of ports that are bound to one host."""
+
+
+@query
+def concerns(db: Engine, name: str) -> bool:
+    """Whether packets of the port pass this host; those of a port that is bound elsewhere do not. Those of an external port
+    reach its standby hosts, which must drop requests to routers."""
+    ref = port_ref(db, name)
+    port = db.get(sb.PortBinding, ref) if ref else None
+    return port is not None and (port.type not in ELSEWHERE or is_seed(db, port.uuid))
+
+
+@query
+def port_group(db: Engine, name: str) -> tuple[str, ...] | None:
+    """The ports of a group that concern this host, or None if the group does not exist."""
+    ref = next(iter(db.find(sb.PortGroup, "name", name)), None)
+    row = db.get(sb.PortGroup, ref) if ref else None
+    return tuple(name for name in row.ports if concerns(db, name)) if row else None
+
+
+def _group_at(db: Engine, datapath: int | None, name: str) -> tuple[str, ...] | None:
+    """The members on a datapath, possibly none here; or the group itself if it applies to all datapaths."""
+    there = port_group(db, f"{datapath}_{name}")
+    return port_group(db, name) if there is None else there
+
+
+def scope_of(db: Engine, match: str, datapath: str, given: Iterable[StandIn] = ()) -> Scope:
+    """Resolves address sets and port groups in matches; the southbound database has a port group for each datapath, named after both."""
+    sets, groups = SET_NAMES.findall(match), PORT_GROUP_NAMES.findall(match)
+    if not sets and not groups:
+        return NO_SCOPE
+    key = datapath_key(db, datapath) if groups else None
+    made_up = {each.name: each.texts for each in given}
+    addresses = {name: made_up.get(name) or address_set(db, name) for name in sets}
+    ports = {name: _group_at(db, key, name) for name in groups}
+    return Scope(
+        address_sets={name: members for name, members in addresses.items() if members is not None},
+        port_groups={name: members for name, members in ports.items() if members is not None},
+    )
+
+
+def _populated(db: Engine, ref: str) -> Iterator[tuple[str, int]]:
+    row = db.get(sb.PortGroup, ref)
+    key, _, name = row.name.partition("_") if row else ("", "", "")
+    if row and key.isdecimal() and port_group(db, row.name):
+        yield name, int(key)
+
+
+POPULATED = index((sb.PortGroup, _populated))
+"""For each port group, the keys of the datapaths where it has relevant ports."""
+
+
+def _needed_groups(match: str) -> list[str]:
+    """The port groups that a match needs: all that it names, if its terms are only joined by `&&`."""
+    return [] if "@" not in match or "|" in match or "!" in match else PORT_GROUP_NAMES.findall(match)
+
+
+def is_about_nobody(db: Engine, match: str, datapath: str) -> bool:
+    """Whether a match cannot apply to a datapath, because it needs a port group without ports there."""
+    groups = _needed_groups(match)
+    key = datapath_key(db, datapath) if groups else None
+    return any(_group_at(db, key, name) == () for name in groups)
+
+
+def populated_datapaths(db: Engine, match: str) -> set[int] | None:
+    """The keys of the datapaths to which a match can apply on this host; None for any."""
+    found = [set(POPULATED(db, name)) for name in _needed_groups(match) if port_group(db, name) is None]
+    return set.intersection(*found) if found else None

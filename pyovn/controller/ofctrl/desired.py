@@ -1,0 +1,121 @@
+"""The wanted OpenFlow flows by their place (table, priority, match). If several rows want different flows at the same place, they are
+combined if possible, else the first one stays."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, field
+
+from pyovn.controller.rule import Rule, RuleKey
+from pyovn.core.value import Value
+from pyovn.openflow.action import Action, Actions, Conjunction
+
+
+class Content(Value, frozen=True, gc=False):
+    """The actions and cookie at a place."""
+
+    actions: Actions
+    cookie: int
+
+
+Held = Rule | dict[Rule, int]
+"""The flow at a place; if several are wanted there, all of them with the number of rows that want each."""
+
+
+@dataclass(slots=True)
+class Desired:
+    """All wanted flows, and the places that changed since the last call of `take_changed`, with their old content."""
+
+    rules: dict[RuleKey, Held] = field(default_factory=dict)
+    changed: dict[RuleKey, Content | None] | None = field(default_factory=dict)
+    """None while nobody needs the changes, because everything will be sent again."""
+    shared: dict[RuleKey, dict[Rule, int]] = field(default_factory=dict)
+    """Places for which there are, or were, several flows with different actions that cannot be combined."""
+
+
+def update(desired: Desired, gained: Iterable[Rule], lost: Iterable[Rule]) -> None:
+    """Add and remove flows."""
+    rules, changed = desired.rules, desired.changed
+    for rule in lost:
+        place = RuleKey(rule.table, rule.priority, rule.match)
+        held = rules[place]
+        if changed is not None and place not in changed:
+            changed[place] = _content(held)
+        if isinstance(held, Rule):
+            del rules[place]
+        elif held[rule] > 1:
+            held[rule] -= 1
+        else:
+            del held[rule]
+            if not held:
+                del rules[place]
+                desired.shared.pop(place, None)
+    for rule in gained:
+        place = RuleKey(rule.table, rule.priority, rule.match)
+        known = rules.get(place)
+        if changed is not None and place not in changed:
+            changed[place] = _content(known) if known else None
+        if known is None:
+            rules[place] = rule
+            continue
+        if isinstance(known, Rule):
+            known = rules[place] = {known: 1}
+        if not _is_part(rule) and any(other.actions != rule.actions for other in known):
+            desired.shared[place] = known
+        known[rule] = known.get(rule, 0) + 1
+
+
+def put_last(desired: Desired, is_worse: Callable[[Rule], bool]) -> None:
+    """Where flows collide, let the worse ones give way to the others."""
+    for place, held in desired.shared.items():
+        for rule in list(filter(is_worse, held)) if len(held) > 1 else ():
+            if desired.changed is not None:
+                desired.changed.setdefault(place, _content(held))
+            held[rule] = held.pop(rule)
+
+
+def _is_part(rule: Rule) -> bool:
+    return bool(rule.actions) and isinstance(rule.actions[0], Conjunction)
+
+
+def take_changed(desired: Desired) -> dict[RuleKey, Content | None]:
+    """The places that changed since the last call, with their old content."""
+    changed, desired.changed = desired.changed or {}, {}
+    return changed
+
+
+def every_flow(desired: Desired) -> Iterator[Rule]:
+    """All wanted flows."""
+    for held in desired.rules.values():
+        yield from (held,) if isinstance(held, Rule) else held
+
+
+def content_of(desired: Desired, place: RuleKey) -> Content | None:
+    """The flow that belongs at a place; None for none."""
+    held = desired.rules.get(place)
+    return _content(held) if held else None
+
+
+def contents_of(desired: Desired) -> Iterator[tuple[RuleKey, Content]]:
+    """Every place, and what should stand there."""
+    return ((place, _content(held)) for place, held in desired.rules.items())
+
+
+def _content(held: Held) -> Content:
+    return Content(held.actions, held.cookie) if isinstance(held, Rule) else combine(held)
+
+
+def combine(rules: Iterable[Rule]) -> Content:
+    """Combine flows for one place: parts of conjunctive matches are joined; a flow with other actions takes precedence over parts."""
+    held = list(rules)
+    parts: set[Conjunction] = {action for rule in held for action in rule.actions if isinstance(action, Conjunction)}
+    whole = [rule for rule in held if not _is_part(rule)]
+    if whole:
+        # A port with the address of a running VM must not take the address away from it.
+        return Content(whole[0].actions, whole[0].cookie)
+    return Content(tuple(sorted(parts, key=_clause)), min(rule.cookie for rule in held))
+
+
+def _clause(part: Action) -> tuple[int, int]:
+    assert isinstance(part, Conjunction)
+    return part.conj_id, part.clause

@@ -1,0 +1,512 @@
+"""The OpenFlow session with the switch: sends differences between installed and wanted flows, in atomic bundles.
+
+A new session begins with one bundle of all that the switch lacks or has too much (`survey.py`). So a restart of the agent or the switch
+loses no packets. A large bundle is sent over several turns.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from enum import Enum
+from itertools import chain, islice
+
+from pyovn.controller.lflow.groups import in_parts
+from pyovn.controller.ofctrl.desired import Content, Desired, content_of, contents_of, take_changed, update
+from pyovn.controller.ofctrl.survey import Survey
+from pyovn.controller.rule import Rule, RuleKey
+from pyovn.controller.tables import GENEVE_CLASS, GENEVE_TYPE
+from pyovn.core.coverage import counter
+from pyovn.core.failure import tell_left_out
+from pyovn.core.machine import NEVER
+from pyovn.core.value import replace
+from pyovn.openflow.action import DELETE_LEARNED, Actions, Clone, Controller, Ct, Group, Learn, Meter, WriteActions
+from pyovn.openflow.connection import Channel
+from pyovn.openflow.message import (
+    ALL_GROUPS,
+    ALL_TABLES,
+    AggregateReply,
+    AggregateRequest,
+    BarrierReply,
+    BarrierRequest,
+    BundleAdd,
+    BundleControl,
+    BundleKind,
+    CtFlush,
+    CtFlushZone,
+    Error,
+    FlowCommand,
+    FlowMod,
+    FlowStats,
+    FlowStatsReply,
+    GroupCommand,
+    GroupMod,
+    Message,
+    MeterCommand,
+    MeterMod,
+    PacketIn,
+    PacketInFormat,
+    SetConfig,
+    SetPacketInFormat,
+    TlvCommand,
+    TlvMapping,
+    TlvTableMod,
+    TlvTableReply,
+    TlvTableRequest,
+)
+from pyovn.openflow.text.value_text import format_ipv4, format_ipv6
+
+log, packet_log = logging.getLogger("ofctrl"), logging.getLogger("pinctrl")
+
+REPLACED = counter("lflow_run")
+"""How often all flows were sent or compared, instead of changes."""
+
+ALL_METERS = 0xFFFFFFFF
+RETRY_S = 1.0
+"""The delay before a bundle that was refused is sent again; it doubles each time."""
+RETRY_MAX_S = 32.0
+FLOWS_A_TURN = 1000
+OPTION = TlvMapping(GENEVE_CLASS, GENEVE_TYPE, 4, 0)
+
+
+Difference = tuple[RuleKey, Content | None, Content | None]
+"""A place, its installed content, and its wanted content."""
+
+Bundled = dict[int, Difference | None]
+"""The messages of a bundle by transaction id; None for those that add no flow."""
+
+
+class Phase(Enum):
+    """The state of the session."""
+
+    DOWN = "down"
+    OPTIONS = "waiting for the table of tunnel options"
+    READY = "ready to be told everything"
+    SURVEY = "telling what it has"
+    SYNCED = "told everything"
+
+
+class Switch:
+    """The client of the integration bridge's OpenFlow session. `group` and `meter` return the message that defines a number."""
+
+    def __init__(self, channel: Channel, group: Callable[[int], GroupMod], meter: Callable[[int], MeterMod]) -> None:
+        self.channel = channel
+        self.desired = Desired()
+        self.packets: list[PacketIn] = []
+        self.counts: list[FlowStats] = []
+        self.phase = Phase.DOWN
+        self.confirmed = 0
+        """The number of the last update that the switch has confirmed."""
+        self.stale: dict[int, int | None] = {}
+        """Conntrack zones to flush, with the number of the update that does so; None if not sent yet."""
+        self.ended: dict[CtFlush, None] = {}
+        """Connections to flush with the next update."""
+        self.unnamed: list[tuple[int, int]] = []
+        """Groups (0, number) and meters (1, number) that no wanted flow uses any more."""
+        self.said = 0
+        """The number of messages sent."""
+        self._group, self._meter = group, meter
+        self._epoch = 0
+        self._sent = 0
+        self._barriers: dict[int, int] = {}
+        self._unconfirmed: dict[int, Bundled] = {}
+        """The bundles that the switch may still refuse, by the number of their update."""
+        self._refused: dict[RuleKey, Content | None] = {}
+        """Contents that the switch has refused, by place. Another content in that place may be accepted."""
+        self._groups: dict[int, int] = {}
+        """The number of flows that use each installed group."""
+        self._meters: dict[int, int] = {}
+        self._idle: tuple[set[int], set[int]] = (set(), set())
+        """The groups and the meters that have lost their last flow during this update; a later flow of it may use them."""
+        self._limiting: set[int] = set()
+        """The meters that the switch has."""
+        self._bundle = 0
+        self._sending: Iterator[None] | None = None
+        """The remaining turns of the update that is being sent."""
+        self._is_first = False
+        """Whether that update is the one with all flows."""
+        self._repeats = False
+        self._has_flows = False
+        """Whether the switch had flows when the session began, which have not been looked at."""
+        self._survey: Survey | None = None
+        self._skipped = 0
+        self._retry_at = NEVER
+        self._retry_s = RETRY_S
+
+    @property
+    def connected(self) -> bool:
+        """Whether the session exists and all flows have been sent."""
+        return self.phase is Phase.SYNCED and not self._is_first
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether the wanted flows are being compared or sent, and must not change."""
+        return self.is_sending or self.phase is Phase.SURVEY
+
+    @property
+    def is_sending(self) -> bool:
+        """Whether `flush` has more to do at once."""
+        return self._sending is not None
+
+    def want(self, gained: Iterable[Rule], lost: Iterable[Rule]) -> None:
+        """Apply changes of the wanted flows."""
+        if self.phase is not Phase.SYNCED:
+            self.desired.changed = None
+        update(self.desired, gained, lost)
+
+    def empty(self, zones: Iterable[int]) -> None:
+        """Flush all connections of these zones with the next update."""
+        self.stale |= dict.fromkeys(zones)
+
+    def end(self, connections: Iterable[CtFlush]) -> None:
+        """Flush these connections, after the flows that admitted them are removed."""
+        new = dict.fromkeys(connections)
+        self.ended |= new
+        for ended in new if log.isEnabledFor(logging.DEBUG) else ():
+            if ended.original.dst is not None and ended.reply.src is not None:
+                ends = (
+                    (format_ipv4 if ended.family == 4 else format_ipv6)(end) + f":{port or 0}"
+                    for end, port in ((ended.original.dst, ended.original.dst_port), (ended.reply.src, ended.reply.src_port))
+                )
+                log.debug("Flushing CT for 5-tuple: vip=%s, backend=%s, protocol=%d", *ends, ended.protocol)
+
+    def adjust(self, meters: Iterable[int]) -> None:
+        """Update the settings of installed meters."""
+        for number in meters:
+            if self.phase is Phase.SYNCED and number in self._meters:
+                self._put_meter(number)
+
+    def _put_meter(self, number: int) -> None:
+        """Add or change a meter. The switch does not keep one that the southbound database no longer has."""
+        wanted, is_there = self._meter(number), number in self._limiting
+        if wanted.bands:
+            self._say(replace(wanted, command=MeterCommand.MODIFY) if is_there else wanted)
+            self._limiting.add(number)
+        else:
+            self._drop_meter(number)
+
+    def _drop_meter(self, number: int) -> None:
+        if number in self._limiting:
+            self._limiting.remove(number)
+            self._say(MeterMod(MeterCommand.DELETE, number))
+
+    def take_unnamed(self) -> list[tuple[int, int]]:
+        """The groups and meters that no flow uses any more, whether installed, refused, or hidden by another flow in the same place."""
+        if not self.unnamed:
+            return []
+        hidden = [rule.actions for held in self.desired.shared.values() for rule in held]
+        hidden += [content.actions for content in self._refused.values() if content]
+        named = {thing for actions in hidden for thing in _numbers(actions)}
+        found, self.unnamed = [thing for thing in self.unnamed if thing not in named], []
+        return found
+
+    def mark(self) -> int:
+        """The number of the update that contains all flows wanted now; it is done when `confirmed` reaches it."""
+        return self._sent + (self.phase is not Phase.SYNCED or self.is_sending)
+
+    def say_everything_again(self) -> None:
+        """Replace all installed flows."""
+        if self.phase in (Phase.SYNCED, Phase.SURVEY):
+            self.phase = Phase.READY
+
+    def repeat(self) -> None:
+        """Send all flows and groups with the next update, and delete nothing: flows that the switch has learned, and counters, stay."""
+        self._repeats = True
+
+    def _accepted(self) -> Iterator[tuple[RuleKey, Content]]:
+        return (flow for flow in contents_of(self.desired) if self._refused.get(flow[0]) != flow[1])
+
+    def abandon(self) -> None:
+        """Stop using this session, because it belongs to another bridge than the integration bridge."""
+        self.phase, self._epoch, self._sending = Phase.DOWN, self.channel.epoch, None
+
+    def _say(self, message: Message) -> int:
+        """Send a message; returns its transaction id, or 0 if it cannot be encoded, such as a flow with too many actions."""
+        self.said += 1
+        try:
+            return self.channel.send(message)
+        except Exception as error:
+            tell_left_out(_name_of(message), error)
+            return 0
+
+    def send(self, message: Message) -> None:
+        """Send a message that is no flow, such as a packet-out."""
+        if self.channel.connected and self.phase is not Phase.DOWN:
+            self._say(message)
+
+    def take_packets(self) -> list[PacketIn]:
+        """The packet-ins received since the last call."""
+        packets, self.packets = self.packets, []
+        return packets
+
+    def take_counts(self) -> list[FlowStats]:
+        """The flow statistics received since the last call."""
+        counts, self.counts = self.counts, []
+        return counts
+
+    def due(self) -> float:
+        """When a refused bundle is sent again."""
+        return self._retry_at
+
+    def listen(self, now: float) -> None:
+        """Process messages from the switch."""
+        if not self.channel.connected:
+            self.phase, self._epoch, self._sending = Phase.DOWN, 0, None
+        elif self.channel.epoch != self._epoch:
+            self._begin()
+        elif self.phase is Phase.DOWN:
+            self.channel.take()
+        for xid, message in self.channel.take():
+            self._hear(xid, message, now)
+
+    def flush(self, now: float) -> None:
+        """Send changes, or all flows in a new session or after a refusal; of very many, the next part."""
+        self._sending = self._sending or self._next_update(now)
+        if self._sending is not None and next(self._sending, "done"):
+            self._sending, self._is_first = None, False
+
+    def _next_update(self, now: float) -> Iterator[None] | None:
+        if self.phase is Phase.READY and self._has_flows:
+            self.phase, self._has_flows, self._skipped = Phase.SURVEY, False, self.channel.skipped
+            self._survey = Survey(self.desired, self._say)
+        elif self.phase is Phase.READY and not now < self._wait_until():
+            return self._replace(None)
+        elif self.phase is Phase.SURVEY and self._survey is not None:
+            if self._survey.has_failed or self.channel.skipped != self._skipped:
+                log.info("cannot read all that the switch has")
+                self._survey = self._survey if self._survey.asked else None
+                return self._replace(None)
+            return None if self._survey.asked else self._replace(self._survey)
+        elif self.phase is Phase.SYNCED and (self.desired.changed or self._repeats or self.ended or None in self.stale.values()):
+            return self._update()
+        return None
+
+    def _wait_until(self) -> float:
+        return 0.0 if self._retry_at == NEVER else self._retry_at
+
+    def _begin(self) -> None:
+        self.phase, self._epoch = Phase.OPTIONS, self.channel.epoch
+        self._sending, self._survey, self._has_flows = None, None, False
+        self._barriers, self._unconfirmed, self._refused = {}, {}, {}
+        self._retry_at, self._retry_s = NEVER, RETRY_S
+        packet_log.info("connected to the switch")
+        # Without these settings, no packet-ins arrive, or they lack userdata.
+        self._say(SetConfig(miss_send_len=0xFFFF))
+        self._say(SetPacketInFormat(PacketInFormat.NXT_PACKET_IN2))
+        self._say(AggregateRequest())
+        self._say(TlvTableRequest())
+
+    def _hear(self, xid: int, message: Message, now: float) -> None:
+        if isinstance(message, PacketIn):
+            self.packets.append(message)
+        elif self._survey is not None and xid in self._survey.asked:
+            self._survey.hear(xid, message)
+            if self.phase is not Phase.SURVEY and not self._survey.asked:
+                self._survey = None
+        elif isinstance(message, AggregateReply):
+            self._has_flows = self.phase is Phase.OPTIONS and message.flows > 0
+        elif isinstance(message, FlowStatsReply):
+            self.counts.extend(message.flows)
+        elif isinstance(message, TlvTableReply) and self.phase is Phase.OPTIONS:
+            if OPTION not in message.mappings:
+                self._say(TlvTableMod(TlvCommand.ADD, (OPTION,)))
+            self.phase = Phase.READY
+        elif isinstance(message, BarrierReply):
+            self.confirmed = max(self.confirmed, self._barriers.pop(xid, 0))
+            self._unconfirmed.pop(self.confirmed, None)
+            self.stale = {zone: told for zone, told in self.stale.items() if told is None or told > self.confirmed}
+        elif isinstance(message, Error):
+            self._refuse(xid, message, now)
+
+    def _refuse(self, xid: int, error: Error, now: float) -> None:
+        """Leave out a flow that the switch has refused, and send the others again."""
+        log.warning("the switch refused a message: type %d code %d", error.type, error.code)
+        failed = {number: bundled for number, bundled in self._unconfirmed.items() if xid in bundled}
+        if not failed:
+            return
+        # Later bundles may fail only because this one has, so their errors say nothing about their flows.
+        is_first, self.phase, self._unconfirmed, self._barriers = self.phase is Phase.SYNCED, Phase.READY, failed, {}
+        if difference := next(iter(failed.values()))[xid]:
+            place, _, content = difference
+            log.warning("rule left out: table=%d,priority=%d,%s", place.table, place.priority, place.match)
+            self._refused[place] = content
+        elif is_first:
+            self._retry_at, self._retry_s = now + self._retry_s, min(2 * self._retry_s, RETRY_MAX_S)
+
+    def _update(self) -> Iterator[None]:
+        changed = _consumed(take_changed(self.desired))
+        changes = ((place, self._taken(place, before), self._taken(place, content_of(self.desired, place))) for place, before in changed)
+        if not self._repeats:
+            return self._commit([], changes, lambda change: change[1] != change[2])
+        REPLACED.count += 1
+        self._repeats = False
+        groups: list[FlowMod | GroupMod] = [replace(self._group(each), command=GroupCommand.ADD_OR_MODIFY) for each in self._groups]
+        again = ((place, content, content) for place, content in self._accepted())
+        return self._commit(groups, chain(changes, again), lambda change: change[1] != change[2] or change[2] is not None)
+
+    def _replace(self, found: Survey | None) -> Iterator[None]:
+        """Make flows, groups and meters the wanted ones in one bundle: those that differ from what was found, or else all."""
+        REPLACED.count += 1
+        take_changed(self.desired)
+        self._groups, self._meters, self._limiting, self._unconfirmed = {}, {}, set(), {}
+        self.stale = dict.fromkeys(self.stale)
+        self.phase, self._retry_at, self._is_first, self._repeats = Phase.SYNCED, NEVER, True, False
+        wanted = ((place, None, content) for place, content in self._accepted())
+        if found is None:
+            log.debug("clearing all flows")
+            self._say(MeterMod(MeterCommand.DELETE, ALL_METERS))
+            clear = FlowMod(command=FlowCommand.DELETE, table=ALL_TABLES), GroupMod(GroupCommand.DELETE, ALL_GROUPS)
+            return self._commit(clear, wanted, lambda change: True)
+        log.info("the switch lacks %d of %d flows, and has %d others", len(found.missing), len(self.desired.rules), len(found.surplus))
+        self._survey, self._limiting = None, set(found.meters)
+        # Deletions come first: the switch may report a wanted match in another form.
+        changes: Iterable[Difference] = chain(((place, None, None) for place in found.surplus), wanted)
+        return self._commit([], changes, lambda change: change[2] is None or change[0] in found.missing, found)
+
+    def _commit(
+        self, first: Sequence[FlowMod | GroupMod], changes: Iterable[Difference], is_needed: Callable[[Difference], bool],
+        found: Survey | None = None,
+    ) -> Iterator[None]:  # fmt: skip
+        """Send one bundle with the changes that are needed, then a barrier; pauses after each turn's share."""
+        said, left = self.said, iter(changes)
+        bundled: Bundled = {}
+        is_owed = self._is_first
+        self._bundle_all(first, bundled)
+        while portion := list(islice(left, FLOWS_A_TURN)):
+            self._say_portion(portion, list(filter(is_needed, portion)), bundled, found)
+            if len(portion) == FLOWS_A_TURN:
+                # `mark` has promised this update, even if nothing turns out to differ.
+                is_owed = True
+                yield
+        groups, meters = self._take_unused(self._groups, 0), self._take_unused(self._meters, 1)
+        if found is not None:
+            groups, meters = sorted(found.groups.keys() - self._groups.keys()), sorted(found.meters - self._meters.keys())
+        self._bundle_all([GroupMod(GroupCommand.DELETE, number) for number in groups], bundled)
+        for kind in (BundleKind.CLOSE_REQUEST, BundleKind.COMMIT_REQUEST) if bundled else ():
+            bundled[self._say(BundleControl(self._bundle, kind))] = None
+        for number in meters:
+            self._drop_meter(number)
+        if self.phase is Phase.SYNCED and (is_owed or self.said != said or self.ended or None in self.stale.values()):
+            self._finish()
+
+    def _say_portion(self, changes: list[Difference], needed: list[Difference], bundled: Bundled, found: Survey | None) -> None:
+        """Some flows, after the meters and groups that they are the first to use."""
+        groups, meters = self._count(changes)
+        for number in meters:
+            self._put_meter(number)
+        new = [self._group(number) for number in groups]
+        if found is not None:
+            new = [replace(group, command=GroupCommand.ADD_OR_MODIFY) for group in new if not found.has_group(group)]
+        self._bundle_all([*_unlearned(needed), *new], bundled)
+        if needed:
+            self._open(bundled)
+        add, delete = FlowCommand.ADD, FlowCommand.DELETE_STRICT
+        for change in needed:
+            place, _, content = change
+            if content is None:
+                flow = FlowMod(place.match, (), delete, place.table, place.priority)
+            else:
+                flow = FlowMod(place.match, content.actions, add, place.table, place.priority, content.cookie)
+            bundled[self._say(BundleAdd(self._bundle, flow))] = None if content is None else change
+
+    def _open(self, bundled: Bundled) -> None:
+        """Open the bundle, unless it has a message already."""
+        if not bundled:
+            self._bundle = self._bundle % 0x7FFFFFFF + 1
+            bundled[self._say(BundleControl(self._bundle, BundleKind.OPEN_REQUEST))] = None
+            self._unconfirmed[self._sent + 1] = bundled
+
+    def _bundle_all(self, messages: Iterable[FlowMod | GroupMod], bundled: Bundled) -> None:
+        for message in messages:
+            self._open(bundled)
+            for part in in_parts(message) if isinstance(message, GroupMod) else (message,):
+                bundled[self._say(BundleAdd(self._bundle, part))] = None
+
+    def _finish(self) -> None:
+        """Flush conntrack zones and connections, after the flows that used them are removed, and request a confirmation."""
+        self._sent += 1
+        for connections in self.ended:
+            self._say(connections)
+        self.ended.clear()
+        for zone in [zone for zone, told in self.stale.items() if told is None]:
+            self._say(CtFlushZone(zone))
+            self.stale[zone] = self._sent
+        self._barriers[self._say(BarrierRequest())] = self._sent
+
+    def _taken(self, place: RuleKey, content: Content | None) -> Content | None:
+        """The content that the switch has in a place after this was sent; None if it was refused."""
+        return None if self._refused and place in self._refused and self._refused[place] == content else content
+
+    def _count(self, changes: list[Difference]) -> tuple[list[int], list[int]]:
+        """Count uses of groups and meters; returns the new ones."""
+        gained: tuple[list[int], list[int]] = ([], [])
+        uses = _uses([content.actions for _, _, content in changes if content])
+        uses.subtract(_uses([content.actions for _, content, _ in changes if content]))
+        for (kind, number), more in sorted(uses.items()):
+            counts = self._meters if kind else self._groups
+            if number not in counts:
+                gained[kind].append(number)
+            counts[number] = counts.get(number, 0) + more
+            if not counts[number]:
+                self._idle[kind].add(number)
+        return gained
+
+    def _take_unused(self, counts: dict[int, int], kind: int) -> list[int]:
+        unused = sorted(number for number in self._idle[kind] if counts.get(number) == 0)
+        self._idle[kind].clear()
+        for number in unused:
+            del counts[number]
+            self.unnamed.append((kind, number))
+        return unused
+
+
+def _consumed(changed: dict[RuleKey, Content | None]) -> Iterator[tuple[RuleKey, Content | None]]:
+    """The items, each of which is freed in its turn: freeing all at the end would take long."""
+    places = list(reversed(changed))
+    while places:
+        place = places.pop()
+        yield place, changed.pop(place)
+
+
+def _unlearned(changes: list[Difference]) -> list[FlowMod]:
+    """Deletes what flows have learned that now learn something else. The switch does so only for flows that are deleted."""
+    outdated = {
+        (action.table, action.cookie)
+        for _, before, after in changes
+        if before and after
+        for action in before.actions
+        if isinstance(action, Learn) and action.flags & DELETE_LEARNED and action.cookie and action not in after.actions
+    }
+    return [FlowMod(command=FlowCommand.DELETE, table=table, cookie=cookie, cookie_mask=2**64 - 1) for table, cookie in sorted(outdated)]
+
+
+def _name_of(message: Message) -> str:
+    """A description of a message for the log."""
+    inner = message.message if isinstance(message, BundleAdd) else message
+    return f"the rules of the logical flow {inner.cookie:08x}" if isinstance(inner, FlowMod) else type(inner).__name__
+
+
+def _uses(flows: list[Actions]) -> Counter[tuple[int, int]]:
+    """How often the actions of flows name each group and meter. Many flows share one tuple of actions, which is searched once."""
+    by_identity = dict(zip(map(id, flows), flows))
+    uses: Counter[tuple[int, int]] = Counter()
+    for identity, count in Counter(map(id, flows)).items():
+        if not _NAMING.isdisjoint(map(type, by_identity[identity])):
+            for thing in _numbers(by_identity[identity]):
+                uses[thing] += count
+    return uses
+
+
+_NAMING = frozenset({Group, Meter, Controller, Clone, Ct, WriteActions})
+
+
+def _numbers(actions: Actions) -> Iterator[tuple[int, int]]:
+    """(0, group) and (1, meter) for each one in the actions."""
+    for action in actions:
+        if isinstance(action, Group):
+            yield 0, action.group_id
+        elif isinstance(action, (Meter, Controller)) and action.meter_id is not None:
+            yield 1, action.meter_id
+        elif isinstance(action, (Clone, Ct, WriteActions)):
+            yield from _numbers(action.actions)

@@ -1,0 +1,62 @@
+"""What a switch has at the start of a session, compared with what is wanted, so that a restarted agent sends only differences."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from pyovn.controller.ofctrl.desired import Content, Desired, content_of
+from pyovn.controller.rule import RuleKey
+from pyovn.openflow.message import (
+    FlowStats,
+    FlowStatsReply,
+    FlowStatsRequest,
+    GroupDesc,
+    GroupDescReply,
+    GroupDescRequest,
+    GroupMod,
+    Message,
+    MeterConfigReply,
+    MeterConfigRequest,
+)
+
+
+class Survey:
+    """Asks with `say` for all flows, groups and meters, and takes the replies. The wanted flows must not change meanwhile."""
+
+    def __init__(self, desired: Desired, say: Callable[[Message], int]) -> None:
+        self._desired = desired
+        self.missing = set(desired.rules)
+        """The places where the switch lacks the wanted flow."""
+        self.surplus: list[RuleKey] = []
+        self.groups: dict[int, GroupDesc] = {}
+        self.meters: set[int] = set()
+        self.asked = {say(request) for request in (MeterConfigRequest(), GroupDescRequest(), FlowStatsRequest())}
+        """The requests whose last replies have not come, by transaction id."""
+        self.has_failed = False
+
+    def hear(self, xid: int, reply: Message) -> None:
+        """Take a reply to one of the requests."""
+        if isinstance(reply, FlowStatsReply):
+            for flow in reply.flows:
+                self._compare(flow)
+        elif isinstance(reply, GroupDescReply):
+            self.groups |= {group.group_id: group for group in reply.groups}
+        elif isinstance(reply, MeterConfigReply):
+            self.meters |= {meter.meter_id for meter in reply.meters}
+        else:
+            self.has_failed = True
+        if not getattr(reply, "more", False):
+            self.asked.remove(xid)
+
+    def _compare(self, flow: FlowStats) -> None:
+        place = RuleKey(flow.table, flow.priority, flow.match)
+        wanted = content_of(self._desired, place)
+        if wanted is None:
+            self.surplus.append(place)
+        elif wanted == Content(flow.actions, flow.cookie) and not (flow.idle_timeout or flow.hard_timeout):
+            self.missing.discard(place)
+
+    def has_group(self, wanted: GroupMod) -> bool:
+        """Whether the switch has a group as it is wanted."""
+        selection = wanted.selection_method, wanted.selection_param, wanted.selection_fields
+        return self.groups.get(wanted.group_id) == GroupDesc(wanted.group_id, wanted.type, wanted.buckets, *selection)

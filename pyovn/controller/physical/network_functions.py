@@ -1,0 +1,84 @@
+"""Network functions on this host: packets that leave one return through the tunnel by which they came to its other port.
+
+On a physical network, the source's MAC address must not appear at the network function's host, so the packet continues to its
+destination from where it came. The tunnel is stored in the connection, in the conntrack zone of the input port.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pyovn.controller.binding.local_datapaths import port_ref
+from pyovn.controller.host.interfaces import TUNNEL_PORTS, Tunnel
+from pyovn.controller.physical.ports import PortKeys, is_function, localnet_of, plug_of, port_keys, port_zone
+from pyovn.controller.rule import Rule, bits, cookie_of, move, put, resubmit
+from pyovn.controller.tables import FLAGS, INPORT, LOGICAL_REGISTERS, OUTPORT, PORT_ZONE, TUNNEL_PORT, LogicalFlag, OFTable
+from pyovn.openflow.action import Actions, Ct, Output
+from pyovn.openflow.match import Asked, Match
+from pyovn.query import Engine, index, some
+from pyovn.schemas import sb
+from pyovn.schemas.nb_settings import SwitchPortOptions
+
+AGAIN = int(LogicalFlag.LOOKED_UP_AGAIN)
+ETH_IPV4 = 0x0800
+INVALID = 0x10
+"""The connection tracking state is invalid."""
+TUNNEL_OF_CONNECTION = 80
+"""The bits of the connection's label with the tunnel."""
+
+
+def _tunnel(_: Engine, tunnel: Tunnel) -> Iterator[tuple[str, int]]:
+    yield "", tunnel.ofport
+
+
+_TUNNELS = index((TUNNEL_PORTS, _tunnel))
+
+
+def function_rules(db: Engine, ref: str) -> Iterator[Rule]:
+    """The additional flows for a network function's port on this host."""
+    row, spot = db.get(sb.PortBinding, ref), port_keys(db, ref)
+    if row is None or spot is None or plug_of(db, ref) is None:
+        return
+    # On its datapath, the egress pipeline stores the tunnel that the packet came through.
+    cleared = tuple(put(register, 0, 0xFFFF if register == TUNNEL_PORT else None) for register in _cleared())
+    here = Match.of({"metadata": spot.datapath})
+    yield Rule(OFTable.CHECK_LOOPBACK, 1, here, (*cleared, resubmit(OFTable.EGRESS)), cookie_of(row.datapath))
+    other = linked_to(db, row)
+    there, zone, other_zone = port_keys(db, other) if other else None, port_zone(db, ref), port_zone(db, other) if other else None
+    if there is not None and zone and other_zone and localnet_of(db, row.datapath):
+        yield from _returned(db, spot, other_zone)
+        yield from _returned(db, there, zone)
+
+
+def _cleared() -> tuple[str, ...]:
+    return (*(register for register in LOGICAL_REGISTERS if register != TUNNEL_PORT), TUNNEL_PORT)
+
+
+def linked_to(db: Engine, row: sb.PortBinding) -> str | None:
+    """The port at the other side of a network function; each must name the other."""
+    other = port_ref(db, SwitchPortOptions.nf_linked_port(row.options))
+    found = db.get(sb.PortBinding, other) if other else None
+    is_mutual = found is not None and found.type == row.type and found.options.get(SwitchPortOptions.nf_linked_port) == row.logical_port
+    return other if is_mutual else None
+
+
+def _returned(db: Engine, spot: PortKeys, zone: int) -> Iterator[Rule]:
+    """Packets from a port return where those of their connection came from, according to the other port's conntrack zone."""
+    first, second = {FLAGS: (0, AGAIN)}, {FLAGS: (AGAIN, AGAIN)}
+    ask = (put(FLAGS, AGAIN, AGAIN), put(PORT_ZONE, zone, 0xFFFF), Ct(zone=bits(PORT_ZONE, 0, 16), table=OFTable.LOCAL_OUTPUT))
+    yield Rule(OFTable.LOCAL_OUTPUT, 110, spot.match(INPORT, **first, eth_type=ETH_IPV4), ask, spot.cookie)
+    for ofport in _TUNNELS(db, ""):
+        # A network function that replies by itself uses the port that received the request: the ingress pipeline has found the tunnel.
+        itself: dict[str, Asked] = {"ct_state": (INVALID, INVALID), TUNNEL_PORT: (ofport << 16, 0xFFFF0000)}
+        yield Rule(OFTable.LOCAL_OUTPUT, 110, spot.match(INPORT, **second, **itself), _back(spot, ofport), spot.cookie)
+        known: Asked = (ofport << TUNNEL_OF_CONNECTION, 0xFFFF << TUNNEL_OF_CONNECTION)
+        yield Rule(OFTable.LOCAL_OUTPUT, 109, spot.match(INPORT, **second, ct_label=known), _back(spot, ofport), spot.cookie)
+
+
+def _back(spot: PortKeys, ofport: int) -> Actions:
+    outport, inport = move(OUTPORT, bits("tun_metadata0", 0, 32)), put("tun_metadata0", spot.port << 16, 0x7FFF0000)
+    return put("tun_id", spot.datapath, 0xFFFFFF), outport, inport, Output(ofport)
+
+
+FUNCTIONS = some(sb.PortBinding, is_function)
+"""The ports of network functions."""

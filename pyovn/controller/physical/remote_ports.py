@@ -1,0 +1,59 @@
+"""Ports on other hosts: which hosts and tunnels packets for a port are sent to. If this host has several tunnel addresses, a packet leaves
+from the one that its input port requests, whose number it carries."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from pyovn.controller.binding.ports import bound_encap
+from pyovn.controller.host.chassis import chassis_ref
+from pyovn.controller.host.settings import encap_ips
+from pyovn.controller.physical.tunnels import encap, tunnel_to
+from pyovn.openflow.action import Actions
+from pyovn.query import Engine, query
+from pyovn.schemas import sb
+
+
+class RemoteBinding(NamedTuple):
+    """A chassis of a port, and the tunnel endpoint requested there, if any."""
+
+    chassis: str
+    encap: str | None = None
+
+
+@query
+def bindings_of(db: Engine, ref: str) -> tuple[RemoteBinding, ...]:
+    """All chassis of a port, several during a migration; the main one first."""
+    row = db.get(sb.PortBinding, ref)
+    if row is None:
+        return ()
+    encaps = [encap for encap in (db.get(sb.Encap, ref) for ref in row.additional_encap) if encap]
+    found = [RemoteBinding(row.chassis, row.encap)] if row.chassis else []
+    for other in row.additional_chassis:
+        chassis = db.get(sb.Chassis, other)
+        if chassis is not None and other != row.chassis:
+            found.append(RemoteBinding(other, next((encap.uuid for encap in encaps if encap.chassis_name == chassis.name), None)))
+    return tuple(found)
+
+
+def remote_bindings(db: Engine, ref: str) -> tuple[RemoteBinding, ...]:
+    """All other chassis of a port."""
+    return tuple(place for place in bindings_of(db, ref) if place.chassis != chassis_ref(db))
+
+
+@query
+def encap_number(db: Engine, ref: str) -> int:
+    """The number of the tunnel address from which packets of a local port leave."""
+    found = bound_encap(db, ref)
+    encap = db.get(sb.Encap, found) if found else None
+    ips = encap_ips(db)
+    return ips.index(encap.ip) if encap and encap.ip in ips else 0
+
+
+def copies(db: Engine, places: tuple[RemoteBinding, ...], datapath: int, port: int) -> Iterator[tuple[int, Actions]]:
+    """For each tunnel address of this host, by number, the actions that send a packet to all these chassis."""
+    for number, ip in enumerate(encap_ips(db)):
+        ways = [way for place in places if (way := tunnel_to(db, place.chassis, place.encap, ip))]
+        if ways:
+            yield number, tuple(action for way in ways for action in (*encap(way.type, datapath, port), *way.out))

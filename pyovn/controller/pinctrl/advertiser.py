@@ -1,0 +1,120 @@
+"""Periodic router advertisements (RFC 4861 6.2.4), sent by each chassis to its own VMs."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+from zlib import crc32
+
+from pyovn.controller.addresses import ip_number, mac_number
+from pyovn.controller.binding.local_datapaths import datapath_key, gateway_of, is_local, peer_of
+from pyovn.controller.binding.ports import is_here
+from pyovn.controller.pinctrl.frame import IPV6, ethernet, icmpv6
+from pyovn.controller.pinctrl.request import enter
+from pyovn.controller.pinctrl.timers import Timers
+from pyovn.controller.tables import LogicalFlag
+from pyovn.core.number import whole_number
+from pyovn.logical.actions.router_advertisement import advertisement
+from pyovn.logical.lexer import LogicalError, quote
+from pyovn.openflow.message import PacketOut
+from pyovn.query import Engine, each
+from pyovn.schemas import sb
+from pyovn.schemas.nb_settings import RouterAdvertisements
+from pyovn.schemas.sb_settings import PortOptions
+
+ALL_NODES, ALL_NODES_MAC = 0xFF02 << 112 | 1, bytes.fromhex("333300000001")
+FIRST, FIRST_S = 3, 16.0
+"""The number and maximum interval of the first advertisements, so that a new router is soon known (RFC 4861 6.2.4)."""
+MAX_INTERVAL_S, MIN_INTERVAL_S = 600, 200
+TEXTS = (RouterAdvertisements.dnssl, RouterAdvertisements.route_info)
+
+
+class Advertised(NamedTuple):
+    """The advertisement for a switch port, and the minimum and maximum interval."""
+
+    datapath: int
+    port: int
+    flags: int
+    mac: int
+    src: int
+    options: str
+    """The options in the form of the logical action."""
+    shortest_s: float
+    longest_s: float
+
+
+def _advertised(db: Engine, ref: str) -> Iterator[Advertised]:
+    row = db.get(sb.PortBinding, ref)
+    if row is None or row.options.get(PortOptions.ipv6_ra_send_periodic) != "true":
+        return
+    peer = db.get(sb.PortBinding, peer_of(db, ref) or "")
+    key = datapath_key(db, peer.datapath) if peer and is_local(db, peer.datapath) else None
+    said = {name.removeprefix("ipv6_ra_"): value for name, value in row.options.items() if name.startswith("ipv6_ra_")}
+    mac, source = mac_number(said.get("src_eth", "")), ip_number(said.get("src_addr", ""))
+    if peer is None or key is None or mac is None or source is None or source[0] != 6:
+        return
+    # VMs elsewhere get advertisements from their own chassis, the physical network from the gateway's.
+    gateway = gateway_of(db, row)
+    flags = LogicalFlag.LOCAL_ONLY | (LogicalFlag.NOT_LOCAL_ONLY if gateway and is_here(db, gateway) else 0)
+    pace = (
+        _number(said, RouterAdvertisements.min_interval, MIN_INTERVAL_S),
+        _number(said, RouterAdvertisements.max_interval, MAX_INTERVAL_S),
+    )
+    yield Advertised(key, peer.tunnel_key, int(flags), mac, source[1], ", ".join(_options(said)), *pace)
+
+
+def _number(said: Mapping[str, str], key: str, default: int) -> int:
+    return whole_number(said.get(key, ""), default)
+
+
+def _options(said: Mapping[str, str]) -> Iterator[str]:
+    yield f"addr_mode = {quote(said.get('address_mode', ''))}"
+    if said.get("prf", "MEDIUM") != "MEDIUM":
+        yield f"router_preference = {quote(said['prf'])}"
+    yield f"slla = {said['src_eth']}"
+    if "mtu" in said:
+        yield f"mtu = {said['mtu']}"
+    yield from (f"prefix = {prefix}" for prefix in said.get("prefixes", "").split())
+    if "rdnss" in said:
+        yield f"rdnss = {said['rdnss']}"
+    yield from (f"{name} = {quote(said[name])}" for name in TEXTS if name in said)
+
+
+ADVERTISED = each((sb.PortBinding, _advertised))
+"""All advertisements of this chassis."""
+
+
+def announcement(of: Advertised) -> PacketOut | None:
+    """The advertisement as a packet at its port; None for invalid options."""
+    try:
+        message = advertisement(of.options)
+    except LogicalError:
+        return None
+    frame = ethernet(ALL_NODES_MAC, of.mac.to_bytes(6, "big"), IPV6, icmpv6(of.src, ALL_NODES, message))
+    return enter(frame, of.datapath, of.port, of.flags)
+
+
+class Advertiser:
+    """Sends the advertisements."""
+
+    def __init__(self, db: Engine) -> None:
+        self._turns = Timers(db, ADVERTISED)
+
+    def tick(self, now: float) -> Iterator[PacketOut]:
+        """The advertisements that are due."""
+        for of, times in self._turns.ripe(now):
+            self._turns.put_off(of, now + _wait_s(of, times))
+            packet = announcement(of)
+            if packet is not None:
+                yield packet
+
+    def due(self) -> float:
+        """When the next one is due."""
+        return self._turns.due()
+
+
+def _wait_s(of: Advertised, said: int) -> float:
+    """A random time between minimum and maximum interval, so that routers do not synchronise."""
+    draw = crc32(f"{of.mac} {said}".encode()) / 2**32
+    wait = of.shortest_s + draw * max(0.0, of.longest_s - of.shortest_s)
+    return min(wait, FIRST_S) if said < FIRST else wait

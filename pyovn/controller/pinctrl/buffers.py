@@ -1,0 +1,92 @@
+"""Packets that wait until their next hop's MAC address is resolved. Limited in number and time; the oldest are dropped first."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from ipaddress import IPv4Address, IPv6Address
+from typing import NamedTuple
+
+from pyovn.controller.pinctrl.learning import find_neighbor, port_by_key
+from pyovn.controller.pinctrl.request import METADATA, OUTPORT, Request
+from pyovn.core.machine import NEVER
+from pyovn.openflow.fields import FIELDS
+from pyovn.openflow.message import PacketIn, Resume
+from pyovn.query import Engine
+from pyovn.schemas import sb
+from pyovn.schemas.sb_settings import PortOptions
+
+WAIT_S = 10.0
+"""Maximum seconds that a packet waits."""
+PER_HOP = 4
+"""Maximum packets per next hop; the newest are kept, as RFC 1122 2.3.2.2 recommends."""
+HOPS = 1000
+
+
+class Hop(NamedTuple):
+    """A next hop with its router port, as numbers."""
+
+    datapath: int
+    port: int
+    ip: str
+
+
+@dataclass(slots=True)
+class Queue:
+    """The packets for one next hop."""
+
+    until: float
+    packets: list[PacketIn] = field(default_factory=list)
+
+
+Buffers = dict[Hop, Queue]
+
+
+def hop_of(request: Request, version: int) -> Hop:
+    """The next hop for which a packet triggered ARP (4) or ND (6)."""
+    address = IPv4Address(request.read(FIELDS["reg0"])) if version == 4 else IPv6Address(request.read(FIELDS["xxreg0"]))
+    return Hop(request.read(METADATA), request.read(OUTPORT), str(address))
+
+
+def hold(buffers: Buffers, hop: Hop, packet: PacketIn, now: float) -> None:
+    """Buffer a paused packet."""
+    queue = buffers.setdefault(hop, Queue(now + WAIT_S))
+    queue.packets = [*queue.packets, packet][-PER_HOP:]
+    while len(buffers) > HOPS:
+        del buffers[next(iter(buffers))]
+
+
+def release(db: Engine, buffers: Buffers, now: float) -> Iterator[Resume]:
+    """Take the packets whose next hop is resolved, and drop those that waited too long."""
+    for hop, queue in list(buffers.items()):
+        # A scan leaves hundreds of next hops without any binding.
+        mac = _resolve(db, hop) if db.find(sb.MACBinding, "ip", hop.ip) else None
+        if mac is not None:
+            del buffers[hop]
+            for packet in queue.packets:
+                yield Resume(_addressed(packet, mac))
+        elif queue.until <= now:
+            del buffers[hop]
+
+
+def _resolve(db: Engine, hop: Hop) -> bytes | None:
+    """MAC bindings belong to the router port, also for packets that leave by its gateway (`cr-PORT`)."""
+    port = port_by_key(db, hop.datapath, hop.port)
+    row = find_neighbor(db, port.options.get(PortOptions.distributed_port, port.logical_port), hop.ip) if port else None
+    try:
+        mac = bytes.fromhex(row.mac.replace(":", "")) if row else b""
+    except ValueError:
+        return None
+    return mac if len(mac) == 6 else None
+
+
+def _addressed(packet: PacketIn, mac: bytes) -> PacketIn:
+    return PacketIn(
+        mac + packet.data[6:], packet.reason, packet.table, packet.cookie, packet.metadata, packet.total_len, None, packet.userdata,
+        packet.continuation,
+    )  # fmt: skip
+
+
+def next_expiry(buffers: Buffers) -> float:
+    """When the first packet has waited too long."""
+    return min((queue.until for queue in buffers.values()), default=NEVER)

@@ -1,0 +1,158 @@
+"""DHCPv4 server (RFC 2131, RFC 2132): turns a client's message into the reply, with the options that the flow provides."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+
+from pyovn.controller.pinctrl.frame import UDP, Ip, parse_ip
+from pyovn.logical.actions.dhcp import encode_option
+from pyovn.openflow.text.value_text import format_ipv4
+from pyovn.packet.checksum import checksum
+from pyovn.packet.ethernet import mac_text
+
+log = logging.getLogger("pinctrl")
+
+BOOT_REQUEST, BOOT_REPLY = 1, 2
+FIXED = 236
+"""The length of a message before the options' cookie."""
+COOKIE = b"\x63\x82\x53\x63"
+DISCOVER, OFFER, REQUEST, DECLINE, ACK, NAK, RELEASE, INFORM = range(1, 9)
+PAD, END = 0, 255
+REQUESTED_ADDRESS, MESSAGE_TYPE, BOOTFILE, IPXE = 50, 53, 67, 175
+OF_A_LEASE = {1, 51, 58, 59}
+"""Netmask, lease time, renewal and rebinding times."""
+NEXT_SERVER, BOOTFILE_ALT = 253, 254
+"""Codes in flows that do not stand for a real option."""
+KEPT_APART = {BOOTFILE, BOOTFILE_ALT, NEXT_SERVER}
+BROADCAST_FLAG = 0x80
+TAIL = bytes(4) + bytes((END,)) + bytes(4)
+
+
+class Offer(NamedTuple):
+    """The offered address, and options as (code, value) in order."""
+
+    address: bytes
+    options: tuple[tuple[int, bytes], ...]
+
+
+class Message(NamedTuple):
+    """A client's message: the offset of its fixed part, its type, and the relevant options."""
+
+    ip: Ip
+    at: int
+    kind: int
+    options: dict[int, bytes]
+
+
+def parse_offer(payload: bytes) -> Offer | None:
+    """Parse the offer in a flow's userdata; None if it is truncated."""
+    if len(payload) < 4:
+        return None
+    found: dict[int, bytes] = {}
+    at = 4
+    while at < len(payload):
+        if at + 2 > len(payload) or at + 2 + payload[at + 1] > len(payload):
+            return None
+        # Long options are split (RFC 3396).
+        found[payload[at]] = found.get(payload[at], b"") + payload[at + 2 : at + 2 + payload[at + 1]]
+        at += 2 + payload[at + 1]
+    return Offer(payload[:4], tuple(found.items()))
+
+
+def boot_file(offered: Mapping[int, bytes], code: int, *, is_ipxe: bool) -> bytes | None:
+    """The boot file (ovn-nb(5), bootfile_name_alt): firmware gets the alternative one, which loads iPXE; iPXE gets the other. If there is
+    only one, everybody gets it."""
+    first, second = (code, BOOTFILE_ALT) if is_ipxe else (BOOTFILE_ALT, code)
+    return offered.get(first, offered.get(second))
+
+
+def parse_message(frame: bytes, operation: int = BOOT_REQUEST) -> Message | None:
+    """Parse the DHCP message in a frame; None if it is incomplete."""
+    ip = parse_ip(frame)
+    if ip is None or ip.version != 4 or ip.protocol != UDP:
+        return None
+    at = ip.data + 8
+    end = min(ip.end, ip.data + int.from_bytes(frame[ip.data + 4 : ip.data + 6], "big"))
+    if end < at + FIXED + 4 or frame[at] != operation or frame[at + FIXED : at + FIXED + 4] != COOKIE:
+        return None
+    options = dict(_options(frame[at + FIXED + 4 : end]))
+    kind = options.get(MESSAGE_TYPE, b"")
+    return Message(ip, at, kind[0], options) if len(kind) == 1 else None
+
+
+def _options(data: bytes) -> Iterator[tuple[int, bytes]]:
+    """The options up to the end or to a truncated one."""
+    at = 0
+    while at < len(data) and data[at] != END:
+        if data[at] == PAD:
+            at += 1
+            continue
+        if at + 2 > len(data) or at + 2 + data[at + 1] > len(data):
+            return
+        yield data[at], data[at + 2 : at + 2 + data[at + 1]]
+        at += 2 + data[at + 1]
+
+
+def reply(frame: bytes, offer: Offer) -> bytes | None:
+    """The reply to a frame; None if there is none (RFC 2131 4.3)."""
+    message = parse_message(frame)
+    kind = _kind(frame, message, offer) if message else None
+    if message is None or kind is None:
+        if message is not None:
+            _log_farewell(frame, message, offer)
+        return None
+    return _build(frame, message, kind, offer)
+
+
+def _log_farewell(frame: bytes, message: Message, offer: Offer) -> None:
+    """Log messages that get no reply, such as DHCPRELEASE (RFC 2131 4.3.3, 4.3.4)."""
+    client = mac_text(int.from_bytes(frame[6:12], "big"))
+    current = frame[message.at + 12 : message.at + 16]
+    if message.kind == RELEASE:
+        log.info("DHCPRELEASE %s %s", client, format_ipv4(int.from_bytes(current, "big")))
+    elif message.kind == DECLINE and message.options.get(REQUESTED_ADDRESS, current) == offer.address:
+        log.info("DHCPDECLINE from %s, %s duplicated", client, format_ipv4(int.from_bytes(offer.address, "big")))
+
+
+def _kind(frame: bytes, message: Message, offer: Offer) -> int | None:
+    """The type of the reply: a request for another address than the offered one gets a NAK."""
+    if message.kind == DISCOVER:
+        return OFFER
+    if message.kind == INFORM:
+        return ACK
+    if message.kind != REQUEST:
+        return None
+    current = frame[message.at + 12 : message.at + 16]
+    return ACK if message.options.get(REQUESTED_ADDRESS, current) == offer.address else NAK
+
+
+def _build(frame: bytes, message: Message, kind: int, offer: Offer) -> bytes:
+    """Build the reply on the client's Ethernet and IP headers; the flow sets the server's addresses and ports."""
+    ip, at = message.ip, message.at
+    # A NAK has no options, and a client with an address of its own gets no lease (RFC 2131 4.3.5).
+    kept_back = {code for code, _ in offer.options} if kind == NAK else OF_A_LEASE if message.kind == INFORM else set()
+    given = tuple((code, value) for code, value in offer.options if code not in kept_back)
+    said = dict(given)
+    address = bytes(4) if kind == NAK or message.kind == INFORM else offer.address
+    fixed = bytearray(frame[at : at + FIXED])
+    fixed[0] = BOOT_REPLY
+    fixed[16:20] = address
+    fixed[20:24] = said.get(NEXT_SERVER, bytes(4))[:4].ljust(4, b"\0")
+    body = bytes(fixed) + COOKIE + _encode(kind, message, given) + TAIL
+    udp = frame[ip.data : ip.data + 4] + (8 + len(body)).to_bytes(2, "big") + b"\0\0"
+    head = bytearray(frame[ip.at : ip.data])
+    head[2:4] = (len(head) + 8 + len(body)).to_bytes(2, "big")
+    head[16:20] = b"\xff\xff\xff\xff" if frame[at + 10] & BROADCAST_FLAG else offer.address
+    head[10:12] = b"\0\0"
+    head[10:12] = checksum(bytes(head)).to_bytes(2, "big")
+    return frame[: ip.at] + bytes(head) + udp + body
+
+
+def _encode(kind: int, message: Message, options: tuple[tuple[int, bytes], ...]) -> bytes:
+    encoded = [bytes((MESSAGE_TYPE, 1, kind))]
+    file = boot_file(dict(options), BOOTFILE, is_ipxe=IPXE in message.options)
+    if file is not None:
+        encoded.append(encode_option(BOOTFILE, file))
+    return b"".join((*encoded, *(encode_option(code, value) for code, value in options if code not in KEPT_APART)))

@@ -1,0 +1,260 @@
+"""Dispatches packet-ins to the services by their opcode, and collects what these send and learn.
+
+An invalid packet is counted and dropped. If a service raises an exception, only that packet's answer is lost (`pyovn/core/failure.py`).
+Answers contain only the packet's own bytes and constants.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections import Counter, deque
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, field
+from typing import Protocol
+
+from pyovn.controller.pinctrl import acl_log, dhcp4, dhcp6, dhcp_relay, dns
+from pyovn.controller.pinctrl.activation import Activations
+from pyovn.controller.pinctrl.advertiser import Advertiser
+from pyovn.controller.pinctrl.bfd import Sessions
+from pyovn.controller.pinctrl.buffers import Buffers, hold, hop_of, next_expiry, release
+from pyovn.controller.pinctrl.events import Events
+from pyovn.controller.pinctrl.garp import GarpSender
+from pyovn.controller.pinctrl.icmp import icmp_error, mtu_of, with_mtu
+from pyovn.controller.pinctrl.learning import Thing, learning_operations, moved, neighbor4, neighbor6, remember, station
+from pyovn.controller.pinctrl.mac_cache import Refresher
+from pyovn.controller.pinctrl.mcast_snooping import Snooper
+from pyovn.controller.pinctrl.neighbors import advertisement, arp_request, solicitation
+from pyovn.controller.pinctrl.next_hops import NextHopResolver
+from pyovn.controller.pinctrl.prefix_delegation import Delegations
+from pyovn.controller.pinctrl.request import METADATA, Request, answered, describe, nested_actions, parse_request, read_answer, send_as
+from pyovn.controller.pinctrl.reset import refusal, sctp_abort, tcp_reset
+from pyovn.controller.pinctrl.router_advertisement import advertise, is_for_other_gateway
+from pyovn.controller.pinctrl.service_monitor import Prober
+from pyovn.controller.tables import LogicalFlag
+from pyovn.core.failure import LeftOut
+from pyovn.logical.actions.userdata import Opcode
+from pyovn.openflow.fields import FIELDS
+from pyovn.openflow.message import FlowStats, Message, PacketIn, Resume
+from pyovn.ovsdb.operation import Operation
+from pyovn.query import Engine
+
+log = logging.getLogger("pinctrl")
+
+MAX_EARLY = 1000
+"""How many packets wait for the first copy of the southbound database."""
+
+
+@dataclass(slots=True)
+class Counters:
+    """The number of packets per service, and how many were invalid."""
+
+    served: Counter[str] = field(default_factory=Counter)
+    dropped: Counter[str] = field(default_factory=Counter)
+
+
+class PeriodicService(Protocol):
+    """A service that sends packets by itself."""
+
+    def tick(self, now: float) -> Iterator[Message]:
+        """The packets that are due."""
+
+    def due(self) -> float:
+        """When the next packet is due."""
+
+
+class Dispatcher:
+    """Serves packet-ins."""
+
+    def __init__(self, db: Engine) -> None:
+        self.counters = Counters()
+        self._db = db
+        self._announcer = GarpSender(db)
+        self._asker = NextHopResolver(db)
+        self._sessions = Sessions(db)
+        self._prober = Prober(db)
+        self._advertiser = Advertiser(db)
+        self._snooper = Snooper(db)
+        self._events = Events(db)
+        self._activations = Activations(db)
+        self._refresher = Refresher(db)
+        self._delegations = Delegations(db)
+        self._hearers: dict[Opcode, Callable[[Request, float], bool]] = {
+            Opcode.BFD_MSG: self._sessions.hear,
+            Opcode.IGMP: self._snooper.hear,
+            Opcode.HANDLE_SVC_CHECK: self._prober.hear,
+            Opcode.DHCP6_SERVER: self._delegations.hear,
+            Opcode.EVENT: lambda request, now: self._events.hear(request),
+            Opcode.ACTIVATION_STRATEGY: lambda request, now: self._activations.hear(request),
+            Opcode.LOG: lambda request, now: acl_log.write(request),
+        }
+        self._buffers: Buffers = {}
+        self._learned: dict[Thing, None] = {}
+        self._written: dict[Thing, None] = {}
+        """What the latest operations are about."""
+        self._out: list[Message] = []
+        self._early: deque[PacketIn] = deque(maxlen=MAX_EARLY)
+
+    def take_all(self, packets: Iterable[PacketIn], now: float, *, has_rows: bool) -> None:
+        """Serve packets. Until the southbound rows have arrived, those that need them wait."""
+        while has_rows and self._early:
+            self.take(self._early.popleft(), now)
+        for packet in packets:
+            if has_rows or (request := parse_request(packet)) is None or request.opcode in WITHOUT_ROWS:
+                self.take(packet, now)
+            else:
+                self._early.append(packet)
+
+    def take(self, packet: PacketIn, now: float) -> None:
+        """Serve one packet."""
+        request = parse_request(packet)
+        if request is None:
+            self.counters.dropped["UNKNOWN"] += 1
+            return
+        if log.isEnabledFor(logging.DEBUG):
+            log.debug("%s", describe(request))
+        with _answer_left_out(request):
+            self._serve(request, now)
+
+    def _serve(self, request: Request, now: float) -> None:
+        if request.opcode in MADE:
+            served = self._send(request, with_mtu(MADE[request.opcode](request.frame), mtu_of(nested_actions(request))))
+        elif request.opcode is Opcode.PUT_ND_RA_OPTS and is_for_other_gateway(self._db, request):
+            served = self._answer(request, lambda frame, _: None)
+        elif request.opcode in PAUSED:
+            served = self._answer(request, PAUSED[request.opcode])
+        elif request.opcode is Opcode.DNS_LOOKUP:
+            served = self._answer(request, lambda frame, _: dns.answer(self._db, request.read(METADATA), frame))
+        elif request.opcode in self._hearers:
+            served = self._hearers[request.opcode](request, now)
+        elif request.opcode in (Opcode.ARP, Opcode.ND_NS):
+            served = self._look_for_neighbor(request, now)
+        else:
+            served = self._learn(request)
+        (self.counters.served if served else self.counters.dropped)[request.opcode.name] += 1
+
+    def count(self, flows: Iterable[FlowStats]) -> None:
+        """Take flow statistics from the switch, which show which neighbors are in use."""
+        with _talk_left_out(self._refresher):
+            self._refresher.hear(flows)
+
+    def tick(self, now: float) -> None:
+        """Send buffered packets whose next hop is resolved, and packets that services send by themselves."""
+        for talker in self._talkers():
+            with _talk_left_out(talker):
+                self._out.extend(talker.tick(now))
+        if self._buffers:
+            self._out.extend(release(self._db, self._buffers, now))
+
+    def due(self) -> float:
+        """When a buffered packet expires, or a service has a packet to send."""
+        return min(next_expiry(self._buffers), *(talker.due() for talker in self._talkers()))
+
+    def _talkers(self) -> tuple[PeriodicService, ...]:
+        speakers = (self._announcer, self._asker, self._sessions, self._prober, self._advertiser, self._snooper)
+        return (*speakers, self._refresher, self._delegations)
+
+    def messages(self) -> list[Message]:
+        """The messages to the switch."""
+        out, self._out = self._out, []
+        return out
+
+    def operations(self, wall_ms: int) -> list[Operation]:
+        """The operations for everything learned since the last call."""
+        self._written, self._learned = self._learned, {}
+        found = list(learning_operations(self._db, self._written | dict.fromkeys(self._announcer.learned()), wall_ms))
+        for talker in (self._sessions, self._prober, self._snooper, self._events, self._activations, self._delegations):
+            with _talk_left_out(talker):
+                found += talker.operations()
+        with _talk_left_out(self._refresher):
+            found += self._refresher.operations(wall_ms)
+        return found
+
+    def repeat(self) -> None:
+        """Let the next operations include those of the last call, which may not have been written."""
+        self._learned = self._written | self._learned
+        for talker in (self._announcer, self._sessions, self._snooper, self._events):
+            talker.repeat()
+
+    def _send(self, request: Request, frame: bytes | None) -> bool:
+        message = send_as(request, frame) if frame is not None else None
+        if message is None:
+            return False
+        self._out.append(message)
+        return True
+
+    def _answer(self, request: Request, service: Callable[[bytes, bytes], bytes | None]) -> bool:
+        """A paused packet always continues: with the reply in its place and the result bit set, or unchanged."""
+        place = read_answer(request.payload)
+        if place is None:
+            return False
+        answer, payload = place
+        reply = None
+        with _answer_left_out(request):
+            reply = service(request.frame, payload)
+        # This flag lets answers to DNS queries pass ACLs.
+        flags = int(LogicalFlag.FROM_CONTROLLER) if request.opcode is Opcode.DNS_LOOKUP else 0
+        self._out.append(Resume(answered(request.packet, answer, reply is not None, request.frame if reply is None else reply, flags)))
+        return reply is not None
+
+    def _look_for_neighbor(self, request: Request, now: float) -> bool:
+        if request.opcode is Opcode.ARP:
+            version, question = 4, arp_request(request.frame)
+        else:
+            version, question = 6, solicitation(request.frame, request.read(FIELDS["xxreg0"]))
+        if not self._send(request, question):
+            return False
+        if request.packet.continuation:
+            hold(self._buffers, hop_of(request, version), request.packet, now)
+        return True
+
+    def _learn(self, request: Request) -> bool:
+        learn = LEARNED.get(request.opcode)
+        thing = learn(request) if learn else None
+        remember(self._learned, thing)
+        return thing is not None
+
+
+def _answer_left_out(request: Request) -> LeftOut:
+    return LeftOut(lambda: f"{request.opcode.name} for a packet of the logical flow {request.packet.cookie & 0xFFFFFFFF:08x}")
+
+
+def _talk_left_out(talker: object) -> LeftOut:
+    return LeftOut(lambda: f"what the {type(talker).__name__} had to say")
+
+
+def _dhcp4(frame: bytes, payload: bytes) -> bytes | None:
+    offer = dhcp4.parse_offer(payload)
+    return dhcp4.reply(frame, offer) if offer else None
+
+
+MADE: dict[Opcode, Callable[[bytes], bytes | None]] = {
+    Opcode.ND_NA: lambda frame: advertisement(frame, router=False),
+    Opcode.ND_NA_ROUTER: lambda frame: advertisement(frame, router=True),
+    Opcode.ICMP: icmp_error,
+    Opcode.ICMP4_ERROR: icmp_error,
+    Opcode.ICMP6_ERROR: icmp_error,
+    Opcode.TCP_RESET: tcp_reset,
+    Opcode.SCTP_ABORT: sctp_abort,
+    Opcode.REJECT: refusal,
+}
+"""Services that create a new packet."""
+
+PAUSED: dict[Opcode, Callable[[bytes, bytes], bytes | None]] = {
+    Opcode.PUT_DHCP_OPTS: _dhcp4,
+    Opcode.PUT_DHCPV6_OPTS: dhcp6.reply,
+    Opcode.DHCP_RELAY_REQ_CHK: dhcp_relay.to_server,
+    Opcode.DHCP_RELAY_RESP_CHK: dhcp_relay.to_client,
+    Opcode.PUT_ND_RA_OPTS: advertise,
+}
+"""Services that replace a paused packet by a reply."""
+
+WITHOUT_ROWS = frozenset({*MADE, *PAUSED, Opcode.LOG}) - {Opcode.PUT_ND_RA_OPTS}
+"""Services that get all they need from the flow."""
+
+LEARNED: dict[Opcode, Callable[[Request], Thing | None]] = {
+    Opcode.PUT_ARP: neighbor4,
+    Opcode.PUT_ND: neighbor6,
+    Opcode.PUT_FDB: station,
+    Opcode.BIND_VPORT: moved,
+}
+"""Services that only learn."""

@@ -1,0 +1,80 @@
+"""Controller events (ovn-sb(5), Controller_Event): reports events to the cloud management system, such as a connection to a load balancer
+without backends."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from pyovn.controller.host.chassis import chassis_ref
+from pyovn.controller.pinctrl.request import Request
+from pyovn.logical.actions.services import EVENT_OPTIONS, EVENTS
+from pyovn.ovsdb.operation import Insert, Operation
+from pyovn.query import Engine
+from pyovn.schemas import sb
+
+LIMIT = 1000
+"""Maximum number of different events that wait to be written."""
+_NAMES = {number: name for name, number in EVENT_OPTIONS.items()}
+
+
+class Event(NamedTuple):
+    """An event with its details."""
+
+    type: str
+    info: tuple[tuple[str, str], ...]
+
+
+def read(payload: bytes) -> Event | None:
+    """Parse an event: its number, then number, length and text of each detail; None if it is invalid."""
+    kind = int.from_bytes(payload[:4], "big")
+    if len(payload) < 4 or kind >= len(EVENTS):
+        return None
+    info, at = [], 4
+    while at < len(payload):
+        number, length = int.from_bytes(payload[at : at + 2], "big"), int.from_bytes(payload[at + 2 : at + 4], "big")
+        data = payload[at + 4 : at + 4 + length]
+        if number not in _NAMES or len(data) != length:
+            return None
+        info.append((_NAMES[number], data.decode(errors="replace")))
+        at += 4 + length
+    return Event(EVENTS[kind], tuple(sorted(info)))
+
+
+@dataclass(slots=True, eq=False)
+class Events:
+    """Events that have not been written."""
+
+    db: Engine
+    waiting: dict[Event, None] = field(default_factory=dict)
+    last: dict[Event, None] = field(default_factory=dict)
+    """The events of the latest operations."""
+    written: int = 0
+
+    def hear(self, request: Request) -> bool:
+        """Record an event; False if it is invalid."""
+        event = read(request.payload)
+        if event is None or len(self.waiting) >= LIMIT:
+            return False
+        self.waiting[event] = None
+        return True
+
+    def operations(self) -> Iterator[Operation]:
+        """Rows for new events. Existing rows are known to the cloud management system, which deletes them when done."""
+        waiting, self.waiting = self.waiting, {}
+        self.last = waiting
+        ours = chassis_ref(self.db)
+        if not waiting or ours is None:
+            return
+        rows = (self.db.get(sb.ControllerEvent, ref) for ref in self.db.find(sb.ControllerEvent, "chassis", ours))
+        known = {Event(row.event_type, tuple(sorted(row.event_info.items()))) for row in rows if row is not None}
+        for event in waiting:
+            if event not in known:
+                self.written += 1
+                columns = {"event_type": event.type, "event_info": dict(event.info), "chassis": ours, "seq_num": self.written}
+                yield Insert(sb.ControllerEvent, columns)
+
+    def repeat(self) -> None:
+        """Let the next operations include the latest events."""
+        self.waiting = self.last | self.waiting

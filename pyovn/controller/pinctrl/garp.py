@@ -1,0 +1,173 @@
+"""Gratuitous ARP (RFC 5227 3) and RARP: announces the addresses on this host to the physical network, so that switches learn their
+location.
+
+Sent at once, then after 1, 2, 4 and 8 seconds; with `garp-max-timeout-sec`, repeated for ever with at most that interval.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from ipaddress import AddressValueError, IPv4Address
+from typing import NamedTuple
+
+from pyovn.controller.addresses import mac_number
+from pyovn.controller.binding.local_datapaths import datapath_key, is_local, peer_of, port_ref
+from pyovn.controller.binding.ports import is_here, is_main
+from pyovn.controller.host.settings import setting
+from pyovn.controller.physical.neighbors import routers_of
+from pyovn.controller.physical.ports import L3GATEWAY, PATCH, VIF, localnet_of
+from pyovn.controller.pinctrl.frame import ARP, ethernet
+from pyovn.controller.pinctrl.learning import Neighbor
+from pyovn.controller.pinctrl.request import enter
+from pyovn.controller.pinctrl.timers import Timers
+from pyovn.core.number import whole_number
+from pyovn.openflow.message import PacketOut
+from pyovn.packet.ethernet import mac_text
+from pyovn.query import Engine, each
+from pyovn.schemas import sb
+from pyovn.schemas.nb_settings import RouterOptions, SwitchPortOptions
+from pyovn.schemas.vswitch_settings import HostIds
+
+FIRST_S, LAST_S = 1.0, 16.0
+"""The first interval, which doubles each time, and the one at which announcements stop."""
+DOUBLINGS = 40
+"""The maximum number of doublings."""
+RARP = 0x8035
+REQUEST, REVERSE_REQUEST = 1, 3
+BROADCAST = b"\xff" * 6
+RESIDENT = re.compile(r'is_chassis_resident\("([^"]*)"\)')
+
+
+class Garp(NamedTuple):
+    """An address to announce, and the port at which the packet enters the pipeline."""
+
+    datapath: int
+    port: int
+    mac: int
+    ip: int | None
+    """None: a MAC address without a known IPv4 address."""
+
+
+def _announced(db: Engine, ref: str) -> Iterator[Garp]:
+    row = db.get(sb.PortBinding, ref)
+    if row is None or not is_local(db, row.datapath) or localnet_of(db, row.datapath) is None:
+        return
+    key = datapath_key(db, row.datapath)
+    if key is None or _is_disabled(db, row):
+        return
+    for mac, ips in _machine(db, row) if row.type == VIF else _translated(db, row):
+        for ip in ips or (None,):
+            yield Garp(key, row.tunnel_key, mac, ip)
+
+
+def _is_disabled(db: Engine, row: sb.PortBinding) -> bool:
+    """Whether the port, or the router behind it, has `disable_garp_rarp`."""
+    peer = db.get(sb.PortBinding, peer_of(db, row.uuid) or "")
+    router = db.get(sb.DatapathBinding, peer.datapath) if peer else None
+    return SwitchPortOptions.disable_garp_rarp(row.options) or (router is not None and RouterOptions.disable_garp_rarp(router.external_ids))
+
+
+ANNOUNCED = each((sb.PortBinding, _announced))
+"""All announcements of this host."""
+
+
+def _learned(db: Engine, of: Garp) -> Iterator[Neighbor]:
+    """What the switch's routers learn from an announcement. The packet itself is not sent to them."""
+    for switch in db.find(sb.DatapathBinding, "tunnel_key", of.datapath) if of.ip is not None else ():
+        for port, router, learns_requests in routers_of(db, switch):
+            if port != of.port:
+                yield Neighbor(router.datapath, router.port, str(IPv4Address(of.ip)), mac_text(of.mac), learns_requests)
+
+
+LEARNED = each((ANNOUNCED, _learned))
+"""What routers on this host learn from the announcements."""
+
+Addresses = tuple[int, tuple[int, ...]]
+
+
+def _machine(db: Engine, row: sb.PortBinding) -> Iterator[Addresses]:
+    """The first address of a VM that is bound here, except during a migration to here."""
+    found = next((addresses for addresses in map(parse_addresses, row.mac) if addresses), None)
+    if found is not None and is_main(db, row.uuid):
+        yield found[0], found[1][:1]
+
+
+def _translated(db: Engine, row: sb.PortBinding) -> Iterator[Addresses]:
+    """The external addresses of NAT rules, on the chassis of the gateway or of the rule's port."""
+    if row.type != PATCH and not (row.type == L3GATEWAY and is_here(db, row.uuid)):
+        return
+    for text in row.nat_addresses:
+        named = RESIDENT.search(text)
+        resident = port_ref(db, named[1]) if named else row.uuid
+        addresses = parse_addresses(RESIDENT.sub("", text))
+        at_home = resident is not None and (row.type == L3GATEWAY if named is None else is_here(db, resident))
+        if addresses and at_home:
+            yield addresses
+
+
+def parse_addresses(text: str) -> Addresses | None:
+    """The MAC address and the IPv4 addresses in `MAC [IP…]`; None without a MAC address."""
+    words = text.split()
+    mac = mac_number(words[0]) if words else None
+    return None if mac is None else (mac, tuple(_ipv4(words[1:])))
+
+
+def _ipv4(words: list[str]) -> Iterator[int]:
+    for word in words:
+        try:
+            yield int(IPv4Address(word))
+        except AddressValueError:
+            continue
+
+
+def announcement(of: Garp) -> PacketOut:
+    """The packet: gratuitous ARP, or RARP without an IP address."""
+    mac = of.mac.to_bytes(6, "big")
+    fixed = b"\0\x01\x08\0\x06\x04"
+    if of.ip is None:
+        frame = ethernet(BROADCAST, mac, RARP, fixed + REVERSE_REQUEST.to_bytes(2, "big") + (mac + bytes(4)) * 2)
+    else:
+        ip = of.ip.to_bytes(4, "big")
+        frame = ethernet(BROADCAST, mac, ARP, fixed + REQUEST.to_bytes(2, "big") + mac + ip + bytes(6) + ip)
+    return enter(frame, of.datapath, of.port)
+
+
+class GarpSender:
+    """Sends the announcements."""
+
+    def __init__(self, db: Engine) -> None:
+        self._db = db
+        self._turns = Timers(db, ANNOUNCED)
+        self._told: tuple[Neighbor, ...] = ()
+        self._again: tuple[Neighbor, ...] = ()
+
+    def tick(self, now: float) -> Iterator[PacketOut]:
+        """The announcements that are due."""
+        for of, times in self._turns.ripe(now):
+            yield announcement(of)
+            limit, for_ever = longest_wait(self._db)
+            wait_s = FIRST_S * 2 ** min(times - 1, DOUBLINGS)
+            if for_ever or wait_s < limit:
+                self._turns.put_off(of, now + min(wait_s, limit))
+
+    def learned(self) -> tuple[Neighbor, ...]:
+        """What routers learn from new announcements."""
+        # An address may have moved elsewhere since a write failed.
+        again = [each for each in self._again if each in self._db.items(LEARNED)]
+        self._told, self._again = (*again, *self._db.take(LEARNED).gained), ()
+        return self._told
+
+    def repeat(self) -> None:
+        """Let `learned` return again what it returned last, as far as that still holds."""
+        self._again = self._told
+
+    def due(self) -> float:
+        """When the next one is due."""
+        return self._turns.due()
+
+
+def longest_wait(db: Engine) -> tuple[float, bool]:
+    """The maximum interval, and whether announcements are repeated for ever."""
+    longest_s = whole_number(setting(db, HostIds.garp_max_timeout_sec) or "")
+    return (float(longest_s), True) if longest_s else (LAST_S, False)

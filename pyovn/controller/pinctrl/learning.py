@@ -1,0 +1,187 @@
+"""Learns from packets: MAC bindings (MAC_Binding), FDB entries (FDB) and the locations of virtual ports (Port_Binding). Limited in
+number."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterable, Iterator, Mapping
+from ipaddress import IPv4Address, IPv6Address
+from typing import NamedTuple
+
+from pyovn.controller.host.chassis import chassis_ref, set_keys
+from pyovn.controller.pinctrl.request import INPORT, METADATA, Request
+from pyovn.core.number import whole_number
+from pyovn.openflow.fields import FIELDS
+from pyovn.ovsdb.operation import Condition, Insert, Operation, Update, by_uuid
+from pyovn.query import Engine
+from pyovn.schemas import sb
+from pyovn.schemas.sb_settings import PortOptions
+
+log = logging.getLogger("pinctrl")
+
+LIMIT = 1024
+"""Maximum number of learned entries that wait to be written."""
+
+
+class Neighbor(NamedTuple):
+    """A MAC binding on a router port, as numbers."""
+
+    datapath: int
+    port: int
+    ip: str
+    mac: str
+    is_new: bool = True
+    """Whether to learn an address that the port does not know yet."""
+
+
+class Station(NamedTuple):
+    """A MAC address on a switch port."""
+
+    datapath: int
+    port: int
+    mac: str
+
+
+class Moved(NamedTuple):
+    """A virtual port, and the port of the VM that has claimed it."""
+
+    datapath: int
+    port: int
+    parent: int
+
+
+Thing = Neighbor | Station | Moved
+"""A learned entry."""
+
+BACKOFF_MS, LONGEST_BACKOFF_MS = 1000, 10_000
+"""A virtual port can be claimed again only after a delay, which grows with each claim."""
+
+
+def format_mac(data: bytes) -> str:
+    """Six bytes as text."""
+    return ":".join(f"{byte:02x}" for byte in data)
+
+
+def neighbor4(request: Request) -> Neighbor | None:
+    """The arguments of `put_arp`: the port, the IPv4 address, and the MAC address as the frame's source."""
+    address = str(IPv4Address(request.read(FIELDS["reg0"])))
+    return _neighbor(request, address)
+
+
+def neighbor6(request: Request) -> Neighbor | None:
+    """The arguments of `put_nd`."""
+    address = str(IPv6Address(request.read(FIELDS["xxreg0"])))
+    return _neighbor(request, address)
+
+
+def _neighbor(request: Request, address: str) -> Neighbor | None:
+    if len(request.frame) < 12:
+        return None
+    return Neighbor(request.read(METADATA), request.read(INPORT), address, format_mac(request.frame[6:12]))
+
+
+def station(request: Request) -> Station | None:
+    """The arguments of `put_fdb`."""
+    if len(request.frame) < 12:
+        return None
+    return Station(request.read(METADATA), request.read(INPORT), format_mac(request.frame[6:12]))
+
+
+def moved(request: Request) -> Moved | None:
+    """The arguments of `bind_vport`: the virtual port's key, and the input port."""
+    if len(request.payload) < 4:
+        return None
+    return Moved(request.read(METADATA), int.from_bytes(request.payload[:4], "big"), request.read(INPORT))
+
+
+def remember(waiting: dict[Thing, None], thing: Thing | None) -> None:
+    """Add an entry to be written; if there are too many, the oldest is dropped."""
+    if thing is None:
+        return
+    waiting.pop(thing, None)
+    waiting[thing] = None
+    while len(waiting) > LIMIT:
+        del waiting[next(iter(waiting))]
+
+
+def port_by_key(db: Engine, datapath: int, key: int) -> sb.PortBinding | None:
+    """The port with these datapath and port keys."""
+    for ref in db.find(sb.DatapathBinding, "tunnel_key", datapath):
+        for port in db.find(sb.PortBinding, "tunnel_key", key):
+            row = db.get(sb.PortBinding, port)
+            if row and row.datapath == ref:
+                return row
+    return None
+
+
+def learning_operations(db: Engine, waiting: Iterable[Thing], wall_ms: int) -> Iterator[Operation]:
+    """The operations for learned entries; none for rows that exist already."""
+    for thing in waiting:
+        if isinstance(thing, Neighbor):
+            yield from _neighbor_row(db, thing, wall_ms)
+        elif isinstance(thing, Station):
+            yield from _station_row(db, thing, wall_ms)
+        else:
+            yield from _virtual_row(db, thing, wall_ms)
+
+
+def find_neighbor(db: Engine, logical_port: str, ip: str) -> sb.MACBinding | None:
+    """The row of an address on a port."""
+    for ref in db.find(sb.MACBinding, "ip", ip):
+        row = db.get(sb.MACBinding, ref)
+        if row and row.logical_port == logical_port:
+            return row
+    return None
+
+
+def _neighbor_row(db: Engine, learned: Neighbor, wall_ms: int) -> Iterator[Operation]:
+    port = port_by_key(db, learned.datapath, learned.port)
+    if port is None:
+        return
+    row = find_neighbor(db, port.logical_port, learned.ip)
+    columns = {"mac": learned.mac, "timestamp": wall_ms}
+    if row is None and learned.is_new:
+        yield Insert(sb.MACBinding, {"logical_port": port.logical_port, "ip": learned.ip, "datapath": port.datapath, **columns})
+    elif row is not None and row.mac != learned.mac:
+        yield Update(sb.MACBinding, by_uuid(row.uuid), columns)
+
+
+def _station_row(db: Engine, learned: Station, wall_ms: int) -> Iterator[Operation]:
+    for ref in db.find(sb.FDB, "mac", learned.mac):
+        row = db.get(sb.FDB, ref)
+        if row and row.dp_key == learned.datapath:
+            if row.port_key != learned.port:
+                yield from _moved_station(db, learned, row, wall_ms)
+            return
+    columns = {"mac": learned.mac, "dp_key": learned.datapath, "port_key": learned.port, "timestamp": wall_ms}
+    yield Insert(sb.FDB, columns)
+
+
+def _moved_station(db: Engine, learned: Station, row: sb.FDB, wall_ms: int) -> Iterator[Operation]:
+    """A VM's packets reach other hosts by the physical network. That does not move its address, even if its own host writes meanwhile."""
+    old, new = (port.type if (port := port_by_key(db, learned.datapath, key)) else None for key in (row.port_key, learned.port))
+    unchanged = [Condition("port_key", "==", row.port_key)] if new == "localnet" else []
+    if (old, new) != ("", "localnet"):
+        yield Update(sb.FDB, [*by_uuid(row.uuid), *unchanged], {"port_key": learned.port, "timestamp": wall_ms})
+
+
+def _virtual_row(db: Engine, learned: Moved, wall_ms: int) -> Iterator[Operation]:
+    row, parent = port_by_key(db, learned.datapath, learned.port), port_by_key(db, learned.datapath, learned.parent)
+    ours = chassis_ref(db)
+    if row is None or parent is None or row.type != "virtual" or (row.chassis == ours and row.virtual_parent == parent.logical_port):
+        return
+    backoff = _number(row.options, PortOptions.vport_backoff)
+    if wall_ms >= _number(row.options, PortOptions.vport_last_claim) + backoff:
+        log.info("Claiming virtual lport %s for this chassis with the virtual parent %s", row.logical_port, parent.logical_port)
+        yield Update(sb.PortBinding, by_uuid(row.uuid), {"chassis": ours, "virtual_parent": parent.logical_port})
+        options: dict[str, str] = {PortOptions.vport_last_claim: str(wall_ms), PortOptions.vport_backoff: str(BACKOFF_MS)}
+    else:
+        longer = min(backoff + BACKOFF_MS, LONGEST_BACKOFF_MS)
+        log.info("Postponing virtual lport %s claim by %d ms", row.logical_port, longer)
+        options = {PortOptions.vport_backoff: str(longer)}
+    # The other keys are the compiler's.
+    yield set_keys(sb.PortBinding, row.uuid, "options", row.options, options)
+
+
+def _number(options: Mapping[str, str], key: str) -> int:
+    return whole_number(options.get(key, ""))

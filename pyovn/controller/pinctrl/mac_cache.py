@@ -1,0 +1,147 @@
+"""Keeps learned MAC bindings and FDB entries that are in use: updates their time stamps by the switch's flow counters.
+
+ovn-northd deletes rows that are older than `mac_binding_age_threshold` or `fdb_age_threshold`. A neighbor that only receives packets
+gets an ARP or ND request, whose reply counts as use.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+from pyovn.controller.addresses import ip_number, mac_number
+from pyovn.controller.binding.local_datapaths import datapath_key, gateway_of, is_local, port_ref
+from pyovn.controller.binding.ports import is_here
+from pyovn.controller.pinctrl.neighbors import ask
+from pyovn.controller.rule import cookie_of, put, resubmit
+from pyovn.controller.tables import INPORT, OUTPORT, OFTable
+from pyovn.core.machine import NEVER
+from pyovn.core.number import whole_number
+from pyovn.openflow.message import FlowStats, FlowStatsRequest, Message, PacketOut
+from pyovn.openflow.ports import CONTROLLER
+from pyovn.ovsdb.operation import Operation, Update, by_uuid
+from pyovn.query import Engine, each, index
+from pyovn.schemas import sb
+from pyovn.schemas.nb_settings import RouterOptions, SwitchConfig
+
+log = logging.getLogger("mac_cache")
+
+SHARE = 3 / 16
+"""The interval of statistics requests, and the age up to which a time stamp is recent enough, as fractions of the allowed age. Together
+they are less than half of it."""
+HEARD, SENT_TO, STATIONS = OFTable.MAC_CACHE_USE, OFTable.MAC_BINDING, OFTable.LOOKUP_FDB
+"""The tables that count packets from neighbors, packets to neighbors, and packets from MAC addresses on switches."""
+
+
+class Ageing(NamedTuple):
+    """A row that ages."""
+
+    table: type[sb.MACBinding] | type[sb.FDB]
+    row: str
+    age_s: int
+
+
+def _allowed(db: Engine, datapath: str, key: str) -> int:
+    row = db.get(sb.DatapathBinding, datapath)
+    return whole_number(row.external_ids.get(key, "")) if row and is_local(db, datapath) else 0
+
+
+def _neighbor(db: Engine, ref: str) -> Iterator[tuple[tuple[int, int], Ageing]]:
+    row = db.get(sb.MACBinding, ref)
+    age_s = _allowed(db, row.datapath, RouterOptions.mac_binding_age_threshold) if row else 0
+    for table in (HEARD, SENT_TO) if age_s else ():
+        yield (table, cookie_of(ref)), Ageing(sb.MACBinding, ref, age_s)
+
+
+def _station(db: Engine, ref: str) -> Iterator[tuple[tuple[int, int], Ageing]]:
+    row = db.get(sb.FDB, ref)
+    for datapath in db.find(sb.DatapathBinding, "tunnel_key", row.dp_key) if row else ():
+        if age_s := _allowed(db, datapath, SwitchConfig.fdb_age_threshold):
+            yield (STATIONS, cookie_of(ref)), Ageing(sb.FDB, ref, age_s)
+
+
+AGEING = index((sb.MACBinding, _neighbor), (sb.FDB, _station))
+"""The rows that age, by the table and cookie of their flows."""
+
+
+def _ages(db: Engine, ref: str) -> Iterator[int]:
+    for key in (RouterOptions.mac_binding_age_threshold, SwitchConfig.fdb_age_threshold):
+        if age_s := _allowed(db, ref, key):
+            yield age_s
+
+
+AGES = each((sb.DatapathBinding, _ages))
+"""The maximum ages for routers and switches in use here."""
+
+
+class Refresher:
+    """Requests statistics and updates time stamps."""
+
+    def __init__(self, db: Engine) -> None:
+        self._db = db
+        self._at = NEVER
+        self._used: dict[tuple[int, Ageing], None] = {}
+        self._questions: list[PacketOut] = []
+
+    def tick(self, now: float) -> Iterator[Message]:
+        """Request statistics, and send ARP or ND requests to neighbors that only receive."""
+        period_s = SHARE * min(self._db.items(AGES), default=NEVER)
+        self._at = min(self._at, now + period_s) if period_s != NEVER else NEVER
+        if self._at <= now:
+            self._at = now + period_s
+            yield from (FlowStatsRequest(table=table) for table in (HEARD, SENT_TO, STATIONS))
+        questions, self._questions = self._questions, []
+        yield from questions
+
+    def due(self) -> float:
+        """When statistics are requested next."""
+        return self._at
+
+    def hear(self, flows: Iterable[FlowStats]) -> None:
+        """Receive flow statistics."""
+        for flow in flows:
+            for ageing in AGEING(self._db, (flow.table, flow.cookie)):
+                # A new flow has counted nothing yet, as after a restart: its neighbor is asked.
+                if (flow.packets or flow.table == SENT_TO) and flow.idle_s is not None and flow.idle_s < ageing.age_s:
+                    self._used[flow.table, ageing] = None
+
+    def operations(self, wall_ms: int) -> Iterator[Operation]:
+        """The operations that update time stamps; neighbors that only receive get a request at the next tick."""
+        used, self._used = self._used, {}
+        for table, ageing in used:
+            row = self._db.get(ageing.table, ageing.row)
+            if row is None or wall_ms - row.timestamp < 1000 * SHARE * ageing.age_s:
+                continue
+            if table != SENT_TO:
+                yield Update(ageing.table, by_uuid(row.uuid), {"timestamp": wall_ms})
+            elif isinstance(row, sb.MACBinding) and (HEARD, ageing) not in used:
+                self._questions.extend(question(self._db, row))
+
+
+def question(db: Engine, row: sb.MACBinding) -> Iterator[PacketOut]:
+    """An ARP or ND request for a neighbor from the router port: a broadcast, because its MAC address may have changed."""
+    port = db.get(sb.PortBinding, port_ref(db, row.logical_port) or "")
+    key, address = datapath_key(db, row.datapath), ip_number(row.ip)
+    if port is None or key is None or address is None:
+        return
+    gateway = gateway_of(db, port)
+    own = own_address(port, address)
+    if own is None or (gateway is not None and not is_here(db, gateway)):
+        return
+    actions = (put("metadata", key), put(INPORT, 0), put(OUTPORT, port.tunnel_key), resubmit(OFTable.LOCAL_OUTPUT))
+    log.debug("Sending ARP/ND request for active MAC binding (port: %s, ip: %s, mac: %s)", row.logical_port, row.ip, row.mac)
+    yield PacketOut(ask(*own, address), actions, CONTROLLER)
+
+
+def own_address(port: sb.PortBinding, neighbor: tuple[int, int]) -> tuple[int, tuple[int, int]] | None:
+    """A router port's MAC address, and its address in the neighbor's network."""
+    version, number = neighbor
+    words = port.mac[0].split() if port.mac else [""]
+    mac = mac_number(words[0])
+    for word in words[1:] if mac is not None else ():
+        text, _, length = word.partition("/")
+        own, host_bits = ip_number(text), (32 if version == 4 else 128) - whole_number(length)
+        if mac is not None and own is not None and own[0] == version and host_bits >= 0 and own[1] >> host_bits == number >> host_bits:
+            return mac, own
+    return None

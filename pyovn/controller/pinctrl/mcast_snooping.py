@@ -1,0 +1,227 @@
+"""Multicast snooping (RFC 4541): learns which ports of this chassis want which groups, and writes it to the southbound database. Reports
+are forwarded to multicast routers, queries are flooded. A switch configured as querier sends queries."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from ipaddress import IPv4Address, IPv6Address
+from typing import NamedTuple
+
+from pyovn.controller.addresses import ip_number, mac_number
+from pyovn.controller.binding.local_datapaths import datapath_key, is_local
+from pyovn.controller.host.chassis import chassis_ref
+from pyovn.controller.host.settings import chassis_name
+from pyovn.controller.pinctrl.learning import port_by_key
+from pyovn.controller.pinctrl.membership import Member, Query, query4, query6, read
+from pyovn.controller.pinctrl.request import INPORT, METADATA, Request, leave
+from pyovn.controller.rule import put, resubmit
+from pyovn.controller.tables import FLAGS, LogicalFlag, OFTable
+from pyovn.core.machine import NEVER
+from pyovn.openflow.message import PacketOut
+from pyovn.openflow.ports import CONTROLLER
+from pyovn.ovsdb.operation import Delete, Insert, Operation, Update, by_uuid
+from pyovn.query import Engine, each
+from pyovn.schemas import sb
+
+FLOOD, ROUTERS, FLOOD_L2 = 32768, 32770, 32772
+"""The tunnel keys of the multicast groups that every switch has: all ports, multicast routers, all except routers."""
+ROUTER_IDLE_S = 180.0
+"""Seconds after the last query until a port no longer counts as a multicast router's."""
+ROUTERS_ADDRESS = "mrouters"
+"""The address of the row with the ports of multicast routers."""
+
+
+class Snooped(NamedTuple):
+    """A switch with snooping, and its settings."""
+
+    row: str
+    datapath: str
+    key: int
+    limit: int
+    idle_s: float
+    sequence: int
+
+
+class Querier(NamedTuple):
+    """A querier's settings: source addresses and interval."""
+
+    key: int
+    mac: int
+    src4: int | None
+    src6: int | None
+    interval_s: float
+    response_s: int
+
+
+def _local(db: Engine, ref: str) -> tuple[sb.IPMulticast, int] | None:
+    row = db.get(sb.IPMulticast, ref)
+    if row is None or not row.enabled or not is_local(db, row.datapath):
+        return None
+    key = datapath_key(db, row.datapath)
+    return None if key is None else (row, key)
+
+
+def _snooped(db: Engine, ref: str) -> Iterator[Snooped]:
+    found = _local(db, ref)
+    if found is not None:
+        row, key = found
+        yield Snooped(ref, row.datapath, key, row.table_size or 2048, float(row.idle_timeout or 300), row.seq_no)
+
+
+def _asking(db: Engine, ref: str) -> Iterator[Querier]:
+    found = _local(db, ref)
+    if found is None or not found[0].querier:
+        return
+    row, key = found
+    mac, src4, src6 = mac_number(row.eth_src), ip_number(row.ip4_src), ip_number(row.ip6_src)
+    if mac is not None:
+        interval = row.query_interval or max(1, (row.idle_timeout or 300) // 2)
+        four, six = src4[1] if src4 and src4[0] == 4 else None, src6[1] if src6 and src6[0] == 6 else None
+        yield Querier(key, mac, four, six, float(interval), row.query_max_resp or 1)
+
+
+SNOOPED = each((sb.IPMulticast, _snooped))
+ASKING = each((sb.IPMulticast, _asking))
+
+
+@dataclass(slots=True)
+class GroupMembers:
+    """The member ports, each with the time at which it expires."""
+
+    protocol: str = ""
+    ports: dict[int, float] = field(default_factory=dict)
+
+
+@dataclass(slots=True)
+class Table:
+    """The groups of a switch, most recently heard last; the multicast routers' ports are a group with a name of its own."""
+
+    of: Snooped
+    groups: dict[str, GroupMembers] = field(default_factory=dict)
+    routers: GroupMembers = field(default_factory=GroupMembers)
+
+
+@dataclass(slots=True, eq=False)
+class Snooper:
+    """Snoops for all switches of this chassis."""
+
+    db: Engine
+    tables: dict[int, Table] = field(default_factory=dict)
+    """By the switch's key."""
+    asking: dict[Querier, float] = field(default_factory=dict)
+    """When each querier sends next."""
+    changed: bool = True
+    _forwarded: list[PacketOut] = field(default_factory=list)
+
+    def hear(self, request: Request, now: float) -> bool:
+        """Receive an IGMP or MLD packet; False if it is irrelevant or its switch has no snooping."""
+        table, said = self.tables.get(request.read(METADATA)), read(request.frame)
+        if table is None or said is None:
+            return False
+        port = request.read(INPORT)
+        if isinstance(said, Query):
+            self.changed |= port not in table.routers.ports
+            table.routers.ports[port] = now + ROUTER_IDLE_S
+            self._forward(request, FLOOD_L2)
+            return True
+        for member in said:
+            self._note(table, port, member, now)
+        self._forward(request, ROUTERS)
+        return True
+
+    def _note(self, table: Table, port: int, member: Member, now: float) -> None:
+        name = str(IPv4Address(member.group) if member.version == 4 else IPv6Address(member.group))
+        group = table.groups.pop(name, None)
+        if group is None:
+            if not member.joins or len(table.groups) >= table.of.limit:
+                return
+            group = GroupMembers()
+        table.groups[name] = group
+        self.changed |= (port in group.ports) is not member.joins or group.protocol != member.protocol
+        if member.joins:
+            group.protocol = member.protocol
+            group.ports[port] = now + table.of.idle_s
+        else:
+            group.ports.pop(port, None)
+
+    def _forward(self, request: Request, group: int) -> None:
+        flag = int(LogicalFlag.SNOOPED)
+        place = (put("metadata", request.read(METADATA)), put("reg14", request.read(INPORT)), put("reg15", group))
+        actions = (*place, put(FLAGS, flag, flag), resubmit(OFTable.OUTPUT_LARGE_PACKET_DETECT))
+        self._forwarded.append(PacketOut(request.frame, actions, CONTROLLER))
+
+    def tick(self, now: float) -> Iterator[PacketOut]:
+        """Forwarded packets and queries that are due; expired members are removed."""
+        self._follow(now)
+        yield from self._forwarded
+        self._forwarded.clear()
+        for table in self.tables.values():
+            for group in (*table.groups.values(), table.routers):
+                for port in [port for port, until in group.ports.items() if until <= now]:
+                    del group.ports[port]
+                    self.changed = True
+        for of, at in self.asking.items():
+            if at <= now:
+                self.asking[of] = now + of.interval_s
+                yield from _queries(of)
+
+    def _follow(self, now: float) -> None:
+        gained, lost = self.db.take(SNOOPED)
+        kept = {of.key: of for of in gained}
+        for gone in lost:
+            old = self.tables.get(gone.key)
+            if old is not None and old.of == gone and (gone.key not in kept or kept[gone.key].sequence != gone.sequence):
+                del self.tables[gone.key]
+        for of in gained:
+            self.tables.setdefault(of.key, Table(of)).of = of
+        self.changed |= bool(gained or lost)
+        asked, silent = self.db.take(ASKING)
+        for quiet in silent:
+            self.asking.pop(quiet, None)
+        self.asking.update(dict.fromkeys(asked, now))
+
+    def due(self) -> float:
+        """When a member expires or a query is due."""
+        if self._forwarded:
+            return 0.0
+        groups = (group for table in self.tables.values() for group in (*table.groups.values(), table.routers))
+        return min((*(until for group in groups for until in group.ports.values()), *self.asking.values()), default=NEVER)
+
+    def operations(self) -> Iterator[Operation]:
+        """The operations that create, change and delete rows."""
+        ours = chassis_ref(self.db)
+        if not self.changed or ours is None:
+            return
+        self.changed = False
+        wanted = dict(self._wanted())
+        for ref in self.db.find(sb.IGMPGroup, "chassis", ours):
+            row = self.db.get(sb.IGMPGroup, ref)
+            columns = wanted.pop((row.datapath or "", row.address), None) if row is not None else None
+            if row is not None and columns is None:
+                yield Delete(sb.IGMPGroup, by_uuid(ref))
+            elif row is not None and columns is not None and any(getattr(row, name) != value for name, value in columns.items()):
+                yield Update(sb.IGMPGroup, by_uuid(ref), columns)
+        for (datapath, address), columns in wanted.items():
+            place = {"datapath": datapath, "address": address, "chassis": ours, "chassis_name": chassis_name(self.db) or ""}
+            yield Insert(sb.IGMPGroup, {**place, **columns})
+
+    def repeat(self) -> None:
+        """Let the next operations check all rows."""
+        self.changed = True
+
+    def _wanted(self) -> Iterator[tuple[tuple[str, str], dict[str, object]]]:
+        for table in self.tables.values():
+            for name, group in [*table.groups.items(), (ROUTERS_ADDRESS, table.routers)]:
+                found = (port_by_key(self.db, table.of.key, port) for port in group.ports)
+                ports = tuple(sorted(port.uuid for port in found if port is not None))
+                if ports or name == ROUTERS_ADDRESS:
+                    yield (table.of.datapath, name), {"ports": ports, "protocol": group.protocol}
+
+
+def _queries(of: Querier) -> Iterator[PacketOut]:
+    mac = of.mac.to_bytes(6, "big")
+    if of.src4 is not None:
+        yield leave(query4(mac, of.src4, of.response_s), of.key, FLOOD)
+    if of.src6 is not None:
+        yield leave(query6(mac, of.src6, of.response_s), of.key, FLOOD)

@@ -1,0 +1,84 @@
+"""Builds ARP requests (RFC 826), neighbor solicitations and advertisements (RFC 4861)."""
+
+from __future__ import annotations
+
+from pyovn.controller.pinctrl.frame import ARP, ETHERNET, ICMPV6, IPV6, ethernet, icmpv6, parse_ip
+
+REQUEST = 1
+BROADCAST = 0xFFFFFFFFFFFF
+SOLICIT, ADVERT = 135, 136
+SOURCE_LINK_LAYER, TARGET_LINK_LAYER = 1, 2
+SOLICITED_NODE = 0xFF02 << 112 | 0x1FF << 24
+"""The solicited-node multicast prefix, followed by the last 24 bits of the address (RFC 4291 2.7.1)."""
+
+FROM_ROUTER, SOLICITED, OVERRIDE = 0x80, 0x40, 0x20
+
+
+def arp_request(frame: bytes) -> bytes | None:
+    """An ARP request in place of an IP packet, also of an IPv6 packet (RFC 8950); the flow's nested actions set its addresses."""
+    ip = parse_ip(frame)
+    if ip is None:
+        return None
+    src, dst = (ip.src, ip.dst) if ip.version == 4 else (0, 0)
+    return arp_question(frame[0:6], frame[6:12], src, dst)
+
+
+def arp_question(to: bytes, mac: bytes, source: int, target: int) -> bytes:
+    """An ARP request for `target` from `mac` with address `source`."""
+    fixed = b"\0\x01\x08\0\x06\x04" + REQUEST.to_bytes(2, "big")
+    return ethernet(to, mac, ARP, fixed + mac + source.to_bytes(4, "big") + bytes(6) + target.to_bytes(4, "big"))
+
+
+def _mac_of_multicast(address: int) -> bytes:
+    """The MAC address of an IPv6 multicast address (RFC 2464 7)."""
+    return b"\x33\x33" + (address & 0xFFFFFFFF).to_bytes(4, "big")
+
+
+def link_local(mac: bytes) -> int:
+    """The link-local address of a MAC address (RFC 4291 2.5.6)."""
+    upper = mac[0] ^ 0x02
+    return 0xFE80 << 112 | int.from_bytes(bytes((upper, mac[1], mac[2], 0xFF, 0xFE, mac[3], mac[4], mac[5])), "big")
+
+
+def solicitation(frame: bytes, target: int) -> bytes | None:
+    """A neighbor solicitation for `target` in place of an IP packet, also of an IPv4 packet (RFC 8950)."""
+    if parse_ip(frame) is None:
+        return None
+    return _solicitation(frame[6:12], link_local(frame[6:12]), target)
+
+
+def _solicitation(mac: bytes, source: int, target: int) -> bytes:
+    group = SOLICITED_NODE | target & 0xFFFFFF
+    return ethernet(_mac_of_multicast(group), mac, IPV6, icmpv6(source, group, _solicit(mac, target)))
+
+
+def _solicit(mac: bytes, target: int) -> bytes:
+    return bytes((SOLICIT, 0, 0, 0)) + bytes(4) + target.to_bytes(16, "big") + bytes((SOURCE_LINK_LAYER, 1)) + mac
+
+
+def ask(mac: int, source: tuple[int, int], target: tuple[int, int]) -> bytes:
+    """A request to all for `target`, from `mac` with address `source`. Addresses are (version, number)."""
+    own = mac.to_bytes(6, "big")
+    if target[0] == 4:
+        return arp_question(BROADCAST.to_bytes(6, "big"), own, source[1], target[1])
+    return _solicitation(own, source[1], target[1])
+
+
+def solicited_target(frame: bytes) -> int | None:
+    """The target of a neighbor solicitation; None if the frame is not one."""
+    ip = parse_ip(frame)
+    if ip is None or ip.version != 6 or ip.protocol != ICMPV6 or ip.end - ip.data < 24 or frame[ip.data] != SOLICIT:
+        return None
+    return int.from_bytes(frame[ip.data + 8 : ip.data + 24], "big")
+
+
+def advertisement(frame: bytes, *, router: bool) -> bytes | None:
+    """The advertisement that answers a solicitation, with the frame's destination MAC address as the target's."""
+    ip, target = parse_ip(frame), solicited_target(frame)
+    # Duplicate address detection gets no answer: ports may share an address, such as a router's and that of its routing daemon.
+    if ip is None or target is None or not ip.src:
+        return None
+    flags = SOLICITED | OVERRIDE | (FROM_ROUTER if router else 0)
+    body = bytes((ADVERT, 0, 0, 0, flags, 0, 0, 0)) + target.to_bytes(16, "big") + bytes((TARGET_LINK_LAYER, 1)) + frame[0:6]
+    assert len(frame) >= ETHERNET
+    return ethernet(frame[6:12], frame[0:6], IPV6, icmpv6(target, ip.src, body))

@@ -1,0 +1,73 @@
+"""Keeps the MAC addresses of next hops with `ecmp_symmetric_reply` resolved: the gateway's chassis sends ARP and ND requests for them.
+
+Sent at once, then after 1, 2, 4 … seconds, with at most `arp-nd-max-timeout-sec` between requests (0: only five requests).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from pyovn.controller.addresses import ip_number, mac_number
+from pyovn.controller.binding.local_datapaths import datapath_key
+from pyovn.controller.binding.ports import is_here
+from pyovn.controller.host.settings import setting
+from pyovn.controller.pinctrl.neighbors import ask
+from pyovn.controller.pinctrl.request import leave
+from pyovn.controller.pinctrl.timers import Timers
+from pyovn.core.number import whole_number
+from pyovn.openflow.message import PacketOut
+from pyovn.query import Engine, each
+from pyovn.schemas import sb
+from pyovn.schemas.vswitch_settings import HostIds
+
+FIRST_S, LONGEST_S = 1.0, 16
+TIMES = 5
+DOUBLINGS = 40
+
+
+class NeighborRequest(NamedTuple):
+    """A request: router port, source and target; addresses are (version, number)."""
+
+    datapath: int
+    port: int
+    mac: int
+    source: tuple[int, int]
+    target: tuple[int, int]
+
+
+def _asked(db: Engine, ref: str) -> Iterator[NeighborRequest]:
+    row = db.get(sb.ECMPNexthop, ref)
+    port = db.get(sb.PortBinding, row.port) if row else None
+    if row is None or port is None or port.type != "l3gateway" or not is_here(db, port.uuid) or not port.mac:
+        return
+    key, target, (mac, *networks) = datapath_key(db, port.datapath), ip_number(row.nexthop), port.mac[0].split() or [""]
+    own = [found for found in (ip_number(network.partition("/")[0]) for network in networks) if found]
+    source = next((address for address in own if target and address[0] == target[0]), None)
+    number = mac_number(mac)
+    if key is not None and number is not None and target and source:
+        yield NeighborRequest(key, port.tunnel_key, number, source, target)
+
+
+ASKED = each((sb.ECMPNexthop, _asked))
+"""All next hops that this host resolves."""
+
+
+class NextHopResolver:
+    """Sends the requests."""
+
+    def __init__(self, db: Engine) -> None:
+        self._db = db
+        self._turns = Timers(db, ASKED)
+
+    def tick(self, now: float) -> Iterator[PacketOut]:
+        """The requests that are due."""
+        for question, times in self._turns.ripe(now):
+            yield leave(ask(question.mac, question.source, question.target), question.datapath, question.port)
+            longest_s = whole_number(setting(self._db, HostIds.arp_nd_max_timeout_sec) or "", LONGEST_S)
+            if longest_s or times < TIMES:
+                self._turns.put_off(question, now + min(FIRST_S * 2 ** min(times - 1, DOUBLINGS), longest_s or LONGEST_S))
+
+    def due(self) -> float:
+        """When the next one is due."""
+        return self._turns.due()

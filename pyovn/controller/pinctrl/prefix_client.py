@@ -1,0 +1,156 @@
+"""A DHCPv6 client that requests a prefix (RFC 8415 18.2) and renews it."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import Enum
+from ipaddress import IPv6Address
+from typing import NamedTuple
+from zlib import crc32
+
+from pyovn.controller.pinctrl.dhcp6 import (
+    ADVERTISE,
+    CLIENT_ID,
+    LINK_LAYER_DUID,
+    REBIND,
+    RENEW,
+    REPLY,
+    REQUEST,
+    SERVER_ID,
+    SOLICIT,
+    STATUS,
+    Message,
+    format_option,
+    parse_options,
+)
+
+ELAPSED, PREFIXES, PREFIX = 8, 25, 26
+"""Options: elapsed time, IA_PD and IA prefix."""
+FIRST_S, LONGEST_S = 1.0, 30.0
+"""The first interval between retransmissions, which doubles each time."""
+MAX_REQUESTS = 10
+FOR_EVER = 0xFFFFFFFF
+
+
+class Prefix(NamedTuple):
+    """An IPv6 prefix."""
+
+    address: int
+    length: int
+
+    def __str__(self) -> str:
+        """In the usual notation."""
+        return f"{IPv6Address(self.address)}/{self.length}"
+
+
+class State(Enum):
+    """The client's state, by the message that it sends in it."""
+
+    ASKING = SOLICIT
+    ACCEPTING = REQUEST
+    HAVING = None
+    RENEWING = RENEW
+    REBINDING = REBIND
+
+
+class Grant(NamedTuple):
+    """The server's answer: times for renewal and rebinding, and the lifetime, in seconds."""
+
+    prefix: Prefix
+    renew_s: float
+    rebind_s: float
+    valid_s: float
+
+
+@dataclass(slots=True)
+class PrefixClient:
+    """The client of one port; `number` is the IAID, which distinguishes the port's prefixes."""
+
+    mac: int
+    number: int
+    prefix: Prefix | None = None
+    state: State = State.ASKING
+    due: float = 0.0
+    """When it sends next."""
+    server: bytes = b""
+    transaction: bytes = b""
+    tries: int = 0
+    began: float = 0.0
+    """When it started."""
+    given: float = 0.0
+    grant: Grant | None = None
+
+    def speak(self, now: float) -> bytes | None:
+        """The message that is due; None if there is none."""
+        self._go_on(now)
+        if self.state is State.HAVING:
+            return None
+        self.began = self.began if self.tries else now
+        self.tries += 1
+        self.due = now + min(FIRST_S * 2 ** min(self.tries - 1, 9), LONGEST_S)
+        self.transaction = crc32(f"{self.mac} {self.number} {now} {self.tries}".encode()).to_bytes(4, "big")[1:]
+        said = format_option(CLIENT_ID, LINK_LAYER_DUID + self.mac.to_bytes(6, "big"))
+        said += format_option(SERVER_ID, self.server) if self.server else b""
+        said += format_option(PREFIXES, self.number.to_bytes(4, "big") + bytes(8) + self._wanted())
+        said += format_option(ELAPSED, min(int(100 * (now - self.began)), 0xFFFF).to_bytes(2, "big"))
+        return bytes((self.state.value or 0,)) + self.transaction + said
+
+    def _wanted(self) -> bytes:
+        """The prefix that the client has, had, or was offered."""
+        if self.prefix is None:
+            return b""
+        return format_option(PREFIX, bytes(8) + bytes((self.prefix.length,)) + self.prefix.address.to_bytes(16, "big"))
+
+    def _go_on(self, now: float) -> None:
+        """Change the state when a timer expires."""
+        if self.grant is not None and self.state is not State.ASKING:
+            if now >= self.given + self.grant.valid_s:
+                self._turn(State.ASKING, now, b"")
+            elif now >= self.given + self.grant.rebind_s and self.state is not State.REBINDING:
+                self._turn(State.REBINDING, now, b"")
+            elif now >= self.given + self.grant.renew_s and self.state is State.HAVING:
+                self._turn(State.RENEWING, now, self.server)
+        if self.state is State.ACCEPTING and self.tries >= MAX_REQUESTS:
+            self._turn(State.ASKING, now, b"")
+
+    def _turn(self, state: State, due: float, server: bytes) -> None:
+        self.state, self.due, self.server, self.tries = state, due, server, 0
+
+    def hear(self, message: Message, now: float) -> bool:
+        """Receive a message; returns whether it answers the latest request."""
+        if message.transaction != self.transaction or SERVER_ID not in message.options:
+            return False
+        grant = read_grant(message.options.get(PREFIXES, b""), self.number)
+        if message.kind == ADVERTISE and self.state is State.ASKING and grant is not None:
+            self.prefix = grant.prefix
+            self._turn(State.ACCEPTING, now, message.options[SERVER_ID])
+        elif message.kind == REPLY and self.state not in (State.ASKING, State.HAVING):
+            if grant is None:
+                # The server no longer knows the prefix.
+                self._turn(State.ASKING, now + FIRST_S, b"")
+            else:
+                self.prefix, self.grant, self.given = grant.prefix, grant, now
+                self._turn(State.HAVING, now + grant.renew_s, message.options[SERVER_ID])
+        return True
+
+
+def read_grant(option: bytes, number: int) -> Grant | None:
+    """The prefix in a server's IA_PD option with this IAID; None if there is none or it is invalid (RFC 8415 21.21, 21.22)."""
+    inner = parse_options(option[12:])
+    if len(option) < 12 or inner is None or int.from_bytes(option[:4], "big") != number:
+        return None
+    said = dict(reversed(inner))
+    value = said.get(PREFIX, b"")
+    if len(value) < 25 or value[8] > 128 or said.get(STATUS, b"\0\0")[:2] != b"\0\0":
+        return None
+    preferred, valid = (int.from_bytes(value[at : at + 4], "big") for at in (0, 4))
+    renew, rebind = (int.from_bytes(option[at : at + 4], "big") for at in (4, 8))
+    if not valid or preferred > valid or (renew > rebind > 0):
+        return None
+    # A server may leave the renewal times to the client (RFC 8415 14.2).
+    renew_s, rebind_s = _seconds(renew) or _seconds(preferred) * 0.5, _seconds(rebind) or _seconds(preferred) * 0.8
+    return Grant(Prefix(int.from_bytes(value[9:25], "big"), value[8]), max(renew_s, FIRST_S), max(rebind_s, FIRST_S), _seconds(valid))
+
+
+def _seconds(number: int) -> float:
+    return float("inf") if number == FOR_EVER else float(number)

@@ -1,0 +1,143 @@
+"""IPv6 prefix delegation: the gateway's chassis requests prefixes from a DHCPv6 server on the physical network (RFC 8415 6.3).
+
+Requests are sent from ports with `prefix_delegation`; ports with `prefix` get one prefix each. The result is stored in Port_Binding as
+`ipv6_ra_pd_list=NUMBER:PREFIX`, so that a new gateway chassis requests the same prefix.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from ipaddress import AddressValueError, IPv6Address
+from typing import NamedTuple
+from zlib import crc32
+
+from pyovn.controller.addresses import first_mac
+from pyovn.controller.binding.local_datapaths import datapath_key, gateway_of, peer_of
+from pyovn.controller.binding.ports import is_here
+from pyovn.controller.host.chassis import set_keys
+from pyovn.controller.pinctrl.dhcp6 import parse_message
+from pyovn.controller.pinctrl.frame import IPV6, UDP, ethernet, ipv6, with_checksum
+from pyovn.controller.pinctrl.neighbors import link_local
+from pyovn.controller.pinctrl.prefix_client import Prefix, PrefixClient
+from pyovn.controller.pinctrl.request import Request, enter
+from pyovn.controller.pinctrl.timers import Timers
+from pyovn.openflow.message import PacketOut
+from pyovn.ovsdb.operation import Operation
+from pyovn.packet.checksum import pseudo_header
+from pyovn.query import Engine, each, index
+from pyovn.schemas import sb
+from pyovn.schemas.sb_settings import PortOptions
+
+SERVERS, SERVERS_MAC = 0xFF02 << 112 | 0x10002, bytes.fromhex("333300010002")
+PORTS = (546).to_bytes(2, "big") + (547).to_bytes(2, "big")
+GIVEN = PortOptions.ipv6_ra_pd_list
+
+
+class Uplink(NamedTuple):
+    """Where requests are sent: the switch next to a router port, the port by which they enter it, and its MAC address."""
+
+    datapath: int
+    port: int
+    mac: int
+
+
+class PrefixRequest(NamedTuple):
+    """A port that needs a prefix."""
+
+    port: str
+    name: str
+    mac: int
+    uplink: Uplink
+
+
+def _uplink(db: Engine, ref: str) -> Iterator[tuple[str, Uplink]]:
+    row = db.get(sb.PortBinding, ref)
+    if row is None or row.options.get(PortOptions.ipv6_prefix_delegation) != "true":
+        return
+    gateway, beside, mac = gateway_of(db, row), db.get(sb.PortBinding, peer_of(db, ref) or ""), first_mac(row.mac)
+    key = datapath_key(db, beside.datapath) if beside else None
+    if gateway is not None and is_here(db, gateway) and beside is not None and key is not None and mac is not None:
+        yield row.datapath, Uplink(key, beside.tunnel_key, mac)
+
+
+UPLINKS = index((sb.PortBinding, _uplink))
+"""By router: where this chassis sends requests."""
+
+
+def _wish(db: Engine, ref: str) -> Iterator[PrefixRequest]:
+    row = db.get(sb.PortBinding, ref)
+    mac = first_mac(row.mac) if row and PortOptions.ipv6_prefix(row.options) else None
+    for uplink in UPLINKS(db, row.datapath)[:1] if row and mac is not None else ():
+        yield PrefixRequest(ref, row.logical_port if row else "", mac or 0, uplink)
+
+
+WISHES = each((sb.PortBinding, _wish))
+"""The ports for which this chassis requests prefixes."""
+
+
+class Delegations:
+    """The DHCPv6 clients of all ports."""
+
+    def __init__(self, db: Engine) -> None:
+        self._db = db
+        self._turns = Timers(db, WISHES)
+        self._clients: dict[PrefixRequest, PrefixClient] = {}
+
+    def tick(self, now: float) -> Iterator[PacketOut]:
+        """The messages that are due."""
+        for wish, times in self._turns.ripe(now):
+            if times == 1:
+                self._clients[wish] = client_of(self._db, wish)
+            client = self._clients[wish]
+            message = client.speak(now)
+            self._turns.put_off(wish, client.due)
+            if message:
+                yield enter(frame_of(wish.uplink, message), wish.uplink.datapath, wish.uplink.port)
+
+    def due(self) -> float:
+        """When the next one is due."""
+        return self._turns.due()
+
+    def hear(self, request: Request, now: float) -> bool:
+        """Receive a server's message."""
+        message = parse_message(request.frame)
+        for wish in self._db.items(WISHES) if message else ():
+            client = self._clients.get(wish)
+            if client and message and client.hear(message, now):
+                self._turns.put_off(wish, client.due)
+                return True
+        return False
+
+    def operations(self) -> Iterator[Operation]:
+        """The operations that store delegated prefixes."""
+        wishes = self._db.items(WISHES)
+        for wish in [wish for wish in self._clients if wish not in wishes]:
+            del self._clients[wish]
+        for wish, client in self._clients.items():
+            row = self._db.get(sb.PortBinding, wish.port)
+            text = f"{client.number}:{client.prefix}"
+            if row is not None and client.prefix is not None and row.options.get(GIVEN) != text:
+                yield set_keys(sb.PortBinding, wish.port, "options", row.options, {GIVEN: text})
+
+
+def client_of(db: Engine, wish: PrefixRequest) -> PrefixClient:
+    """A client that requests the port's previous prefix, if it had one."""
+    row = db.get(sb.PortBinding, wish.port)
+    found = re.match(r"(\d{1,9}):([0-9a-fA-F:.]+)/(\d{1,3})(?!\d)", row.options.get(GIVEN, "")) if row else None
+    client = PrefixClient(wish.mac, crc32(wish.name.encode()) & 0xFFFF)
+    if found and int(found[3]) <= 128:
+        try:
+            client.prefix = Prefix(int(IPv6Address(found[2])), int(found[3]))
+            client.number = int(found[1])
+        except AddressValueError:
+            pass
+    return client
+
+
+def frame_of(uplink: Uplink, message: bytes) -> bytes:
+    """A message to all servers from the port's link-local address (RFC 8415 18.2)."""
+    mac = uplink.mac.to_bytes(6, "big")
+    source, length = link_local(mac), 8 + len(message)
+    datagram = with_checksum(PORTS + length.to_bytes(2, "big") + b"\0\0" + message, 6, pseudo_header(source, SERVERS, UDP, length))
+    return ethernet(SERVERS_MAC, mac, IPV6, ipv6(source, SERVERS, UDP, datagram))

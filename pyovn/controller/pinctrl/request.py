@@ -1,0 +1,127 @@
+"""A packet-in as a request to a service: the packet, its metadata, and the service's arguments."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from pyovn.controller.rule import put, resubmit
+from pyovn.controller.tables import FLAGS, LogicalFlag, OFTable
+from pyovn.logical.actions.nested import NESTED_VERSION
+from pyovn.logical.actions.userdata import Opcode
+from pyovn.openflow.action import Action, Actions
+from pyovn.openflow.actions.codec import decode_actions
+from pyovn.openflow.error import OpenFlowError
+from pyovn.openflow.fields import BY_HEADER, FIELDS, Field
+from pyovn.openflow.message import PacketIn, PacketOut
+from pyovn.openflow.ports import CONTROLLER
+from pyovn.openflow.text.value_text import format_ipv4
+from pyovn.packet import slot
+from pyovn.packet.ethernet import mac_text
+from pyovn.packet.flow import ETH_IPV6, parse_flow
+
+METADATA = FIELDS["metadata"]
+REGISTERS = tuple(FIELDS[f"reg{n}"] for n in range(16))
+INPORT, OUTPORT = FIELDS["reg14"], FIELDS["reg15"]
+HEADER = 8
+"""The length of the header in userdata: 32 bits of opcode, 32 of padding."""
+
+
+class Request(NamedTuple):
+    """A request."""
+
+    opcode: Opcode
+    frame: bytes
+    payload: bytes
+    packet: PacketIn
+
+    def read(self, field: Field) -> int:
+        """The packet's value of a field."""
+        return self.packet.metadata.get(field)[0]
+
+
+def parse_request(packet: PacketIn) -> Request | None:
+    """Parse a packet-in; None without userdata or for an unknown opcode."""
+    userdata = packet.userdata or b""
+    if len(userdata) < HEADER:
+        return None
+    number = int.from_bytes(userdata[:4], "big")
+    if number not in Opcode.__members__.values():
+        return None
+    return Request(Opcode(number), packet.data, userdata[HEADER:], packet)
+
+
+def nested_actions(request: Request) -> Actions | None:
+    """The flow's nested actions, for the packet that the service creates; None if they are invalid."""
+    try:
+        return decode_actions(request.payload, NESTED_VERSION)
+    except OpenFlowError:
+        return None
+
+
+def enter(frame: bytes, datapath: int, port: int, flags: int = 0) -> PacketOut:
+    """Send a frame into a datapath as if it came from a port, with these flags."""
+    flagged = (put(FLAGS, flags, flags),) if flags else ()
+    actions = (put("metadata", datapath), put("reg14", port), *flagged, resubmit(OFTable.INGRESS))
+    return PacketOut(frame, actions, CONTROLLER)
+
+
+def leave(frame: bytes, datapath: int, port: int) -> PacketOut:
+    """Send a frame out of a datapath by a port of this chassis."""
+    local = int(LogicalFlag.LOCAL_ONLY)
+    actions = (put("metadata", datapath), put("reg15", port), put(FLAGS, local, local), resubmit(OFTable.LOCAL_OUTPUT))
+    return PacketOut(frame, actions, CONTROLLER)
+
+
+def send_as(request: Request, frame: bytes) -> PacketOut | None:
+    """Send a frame through the nested actions, with the registers of the original packet."""
+    actions = nested_actions(request)
+    if actions is None:
+        return None
+    restore: list[Action] = []
+    for field in (METADATA, *REGISTERS):
+        value, mask = request.packet.metadata.get(field)
+        if mask and value:
+            restore.append(put(field.name, value))
+    return PacketOut(frame, (*restore, *actions), CONTROLLER)
+
+
+class Answer(NamedTuple):
+    """The bit of a field in which a paused packet's pipeline expects the result."""
+
+    field: Field
+    bit: int
+
+
+def read_answer(payload: bytes) -> tuple[Answer, bytes] | None:
+    """Parse the position of the result at the beginning of a payload: a field header and a 32-bit offset. Returns it with the rest."""
+    if len(payload) < 8:
+        return None
+    header, bit = int.from_bytes(payload[:4], "big"), int.from_bytes(payload[4:8], "big")
+    field = BY_HEADER.get((header >> 16, header >> 9 & 0x7F, 0))
+    if field is None or bit >= field.bits:
+        return None
+    return Answer(field, bit), payload[8:]
+
+
+def answered(packet: PacketIn, answer: Answer, yes: bool, frame: bytes, flags: int = 0) -> PacketIn:
+    """The paused packet's continuation with the result bit and `flags` set, and `frame` as its bytes."""
+    value, _ = packet.metadata.get(answer.field)
+    value = value & ~(1 << answer.bit) | yes << answer.bit
+    metadata = packet.metadata.with_fields({answer.field: value})
+    if flags and yes:
+        metadata = metadata.with_fields({FLAGS: metadata.get(FIELDS[FLAGS])[0] | flags})
+    return PacketIn(
+        frame, packet.reason, packet.table, packet.cookie, metadata, len(frame), None, packet.userdata, packet.continuation
+    )  # fmt: skip
+
+
+def describe(request: Request) -> str:
+    """A log line as in OVN: the flow, the service, and the packet's addresses."""
+    packet, flow = request.packet, parse_flow(request.frame)
+    in_port = packet.metadata.get(FIELDS["in_port"])[0]
+    parts = [f"pinctrl received  packet-in | opcode={request.opcode.name}", f"OF_Table_ID={packet.table}"]
+    parts += [f"OF_Cookie_ID={packet.cookie:#x}", *([f"in-port={in_port}"] if in_port else [])]
+    parts.append(f"src-mac={mac_text(flow[slot.ETH_SRC])}, dst-mac={mac_text(flow[slot.ETH_DST])}")
+    if flow[slot.ETH_TYPE] != ETH_IPV6:
+        parts.append(f"src-ip={format_ipv4(flow[slot.NW_SRC])}, dst-ip={format_ipv4(flow[slot.NW_DST])}")
+    return "| ".join(parts)

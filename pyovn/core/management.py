@@ -1,0 +1,76 @@
+"""The management commands of a daemon, which `ovs-appctl` runs (ovs-appctl(8))."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+MANY = 1000
+
+LEFT_OUT, REMOTE_ERRORS = "debug/left-out", "ovsdb-server/remote-errors"
+"""The commands by which `ovn-ctl status_…` learns what keeps a daemon from its work."""
+
+
+class CommandError(Exception):
+    """The command failed; the text is the message for the user."""
+
+
+@dataclass(slots=True, eq=False)
+class Later:
+    """A command that is still running: `text` is its output, `problem` its error."""
+
+    done: bool = False
+    text: str = ""
+    problem: str = ""
+
+    def finish(self, problem: str = "") -> None:
+        """The command has ended, successfully unless there is a problem."""
+        self.done, self.problem = True, problem
+
+
+class Structured(str):
+    """A command's output that has another form for `--format json`."""
+
+    value: object
+
+
+Handler = Callable[[list[str]], "str | Later"]
+"""Takes a command's arguments and returns its output, now or later; raises `CommandError`."""
+
+
+@dataclass(frozen=True, slots=True)
+class Command:
+    """A command with its numbers of arguments."""
+
+    name: str
+    usage: str
+    min_args: int
+    max_args: int
+    handler: Handler
+
+
+@dataclass(slots=True)
+class Commands:
+    """The commands of a daemon by name."""
+
+    by_name: dict[str, Command] = field(default_factory=dict)
+
+    def register(self, name: str, handler: Handler, *, usage: str = "", min_args: int = 0, max_args: int = 0) -> None:
+        """Register a command; replaces one with the same name."""
+        self.by_name[name] = Command(name, usage, min_args, max_args, handler)
+
+    def call(self, name: str, arguments: list[str]) -> str | Later:
+        """Run a command; `CommandError` is worded as in Open vSwitch."""
+        command = self.by_name.get(name)
+        if command is None:
+            raise CommandError(f'"{name}" is not a valid command (use "list-commands" to see a list of valid commands)')
+        if len(arguments) < command.min_args:
+            raise CommandError(f'"{name}" command requires at least {command.min_args} arguments')
+        if len(arguments) > command.max_args:
+            raise CommandError(f'"{name}" command takes at most {command.max_args} arguments')
+        return command.handler(arguments)
+
+    def listing(self) -> str:
+        """The output of `list-commands`."""
+        lines = [f"  {command.name:<23} {command.usage}" for _, command in sorted(self.by_name.items())]
+        return "\n".join(["The available commands are:", *lines]) + "\n"

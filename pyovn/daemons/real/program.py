@@ -1,0 +1,363 @@
+"""Runs a daemon: options, log, pid file, control socket, loop.
+
+A program declares a `Program`, whose `setup` builds machines and adds them to the `Process`; `run_program` does the rest.
+"""
+
+from __future__ import annotations
+
+import gc
+import logging
+import os
+import signal
+import subprocess
+import sys
+import threading
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from itertools import chain
+from typing import Any
+
+from pyovn.cli import without_effect
+from pyovn.cli.options import COMMON, DAEMON, LOGGING, TLS, Option, OptionError, Options, parse_options
+from pyovn.cli.version import version_text
+from pyovn.core.loop import Task
+from pyovn.core.machine import Machine
+from pyovn.core.paths import Paths, in_folder, ovs_paths, paths_of
+from pyovn.core.remote import OVSDB_PORT, RemoteError
+from pyovn.core.tls_settings import settings_from
+from pyovn.core.transport import ByteStream, StreamListener
+from pyovn.daemons.link import Link, listen_on
+from pyovn.daemons.process import DaemonProcess, ProgramError, SwitchSession
+from pyovn.daemons.real import logging as vlog
+from pyovn.daemons.real.coverage import offer_coverage
+from pyovn.daemons.real.replay_options import tape_of
+from pyovn.daemons.real.stopwatch import Stopwatches, TimedTask
+from pyovn.daemons.real.unixctl import serve_commands, socket_file
+from pyovn.daemons.real.vlog_commands import offer_log_commands
+from pyovn.openflow.versions import OF15
+from pyovn.ovsdb.protocol.reconnect import Reconnect
+from pyovn.ovsdb.row import tables_for
+from pyovn.runtime.io.folders import make_folders
+from pyovn.runtime.io.loop import Drive, Loop
+from pyovn.runtime.io.network import Network
+from pyovn.runtime.io.replay import TapeError
+from pyovn.runtime.io.storage import disk_world, seed_uuids
+from pyovn.runtime.io.tls import Tls
+from pyovn.runtime.process import daemonize as daemons
+from pyovn.runtime.process.collector import trim
+from pyovn.runtime.process.notify import Watchdog, notify, watchdog_s
+from pyovn.runtime.process.pidfile import DaemonError
+from pyovn.runtime.process.privileges import CAP_NET_BIND_SERVICE, ids_of
+
+MANY = 1000
+"""Any number of operands or arguments."""
+
+COUNTS = {0: "zero non-option arguments", 1: "one non-option argument", MANY: f"{MANY} non-option arguments"}
+
+SWITCH_BACKOFF_S = 1.0
+
+WITHOUT_EFFECT = "Options without effect"
+
+
+@dataclass(frozen=True, slots=True)
+class Program:
+    """The description of a daemon."""
+
+    name: str
+    summary: str
+    """One sentence for `--help`."""
+    setup: Callable[[Process], object]
+    options: tuple[Option, ...] = ()
+    """In addition to those of every daemon."""
+    operands: str = ""
+    """As shown by `--help`, for example `[DATABASE...]`."""
+    most_operands: int = 0
+    ready_after_setup: bool = True
+    """Whether the daemon is ready when `setup` returns; otherwise `process.ready()` is called later."""
+    capabilities: tuple[int, ...] = (CAP_NET_BIND_SERVICE,)
+    """What it keeps with `--user`."""
+
+
+class Process(DaemonProcess):
+    """A daemon's process in the operating system."""
+
+    loop: Loop
+    network: Network
+
+    def __init__(self, name: str, options: Options, env: Mapping[str, str], network: Network, log: vlog.Log) -> None:
+        super().__init__(name, options, env, network, disk_world(tables_for))
+        self.hostname, self.pid = os.uname().nodename, os.getpid()
+        self.log = log
+        self.daemon = daemons.Daemon()
+        self.status = 0
+        self.is_ready = False
+
+    def absolute(self, path: str) -> str:
+        """See `DaemonProcess`."""
+        return os.path.abspath(path)
+
+    def drive(self, machine: Machine, carry: Callable[[Any], None]) -> None:
+        """Tick `machine` when it is due and pass its effects to `carry`."""
+        self.loop.add(Drive(machine, carry))
+
+    def add_timed(self, name: str, task: Task) -> None:
+        """See `DaemonProcess`."""
+        stopwatches = Stopwatches(name)
+        stopwatches.offer(self.commands)
+        self.loop.add(TimedTask(task, stopwatches, name))
+
+    def switch_session(self) -> SwitchSession:
+        """See `DaemonProcess`. Few daemons need OpenFlow's modules."""
+        from pyovn.openflow.connection import READ_SIZE, Connection
+
+        session = Connection(Reconnect((), probe_interval_s=0.0, max_backoff_s=SWITCH_BACKOFF_S), (OF15,))
+        self.link(session).read_size = READ_SIZE
+        return session
+
+    def read_text(self, path: str) -> str:
+        """See `DaemonProcess`."""
+        with open(path, encoding="utf-8-sig", errors="replace") as file:
+            return file.read()
+
+    def is_running(self, name: str) -> bool:
+        """See `DaemonProcess`."""
+        try:
+            os.kill(int(self.read_text(f"{self.network.rundir}/{name}.pid")), 0)
+        except PermissionError:
+            return True
+        except (OSError, ValueError):
+            return False
+        return True
+
+    def trim(self) -> None:
+        """See `DaemonProcess`."""
+        trim()
+
+    def listen(self, remote: str, new_machine: Callable[[], Machine]) -> StreamListener:
+        """Listen on `remote` (`punix:FILE`, `ptcp:PORT[:IP]`) and run a new machine for every connection; `RemoteError` if that fails."""
+
+        def accept(stream: ByteStream) -> None:
+            link = Link(self.network, new_machine())
+            link.on_end = lambda: self.loop.remove(link)
+            self.loop.add(link)
+            link.serve(stream)
+
+        listener = listen_on(self.network, remote, accept)
+        self.at_exit.append(listener.close)
+        return listener
+
+    def ready(self) -> None:
+        """Tell whoever has started the daemon that it is ready; does nothing if called again."""
+        if not self.is_ready and not self.daemon.detach:
+            notify(self.env, "READY=1")
+        self.is_ready = True
+        if self.daemon.startup_fd >= 0:
+            daemons.complete(self.daemon)
+            vlog.close_console(self.log)
+
+    def exit(self, status: int = 0) -> None:
+        """End the program after this iteration with `status`."""
+        self.status = status
+        self.loop.stop()
+
+
+def run_program(program: Program, arguments: Sequence[str] | None = None, env: Mapping[str, str] | None = None) -> int:
+    """Run `program` until it is told to stop; returns the exit status."""
+    env = os.environ if env is None else env
+    known = (*chain(*shared_options(program).values()), *program.options)
+    try:
+        options = parse_options(sys.argv[1:] if arguments is None else arguments, known)
+    except OptionError as error:
+        return _refuse(program.name, str(error))
+    if "help" in options:
+        sys.stdout.write(help_text(program, env))
+        return 0
+    if "version" in options:
+        sys.stdout.write(version_text(program.name))
+        return 0
+    if len(options.operands) > program.most_operands:
+        return _refuse(program.name, f"at most {COUNTS[program.most_operands]} accepted; use --help for usage")
+    try:
+        return _run(program, options, env)
+    except (ProgramError, TapeError, DaemonError) as error:
+        return _refuse(program.name, str(error))
+
+
+def run_until_child_ends(process: Process, command: str) -> None:
+    """Run a shell command and end with it: with its exit status, or 1 if a signal ended it."""
+    if process.loop.player is not None:
+        # The recording ends where the process did.
+        return
+    child = subprocess.Popen(["/bin/sh", "-c", command])
+
+    def wait() -> None:
+        status = child.wait()
+        process.loop.post(lambda: process.exit(0 if status == 0 else 1))
+
+    threading.Thread(target=wait, daemon=True).start()
+
+
+def shared_options(program: Program) -> dict[str, tuple[Option, ...]]:
+    """The options that a program has without declaring them, by their headings."""
+    groups = {"Daemon options": DAEMON, "Logging options": LOGGING, "TLS options": TLS, "Other options": COMMON}
+    # A command line that runs as a daemon has a log, so its logging options work.
+    declared = {option.name for option in chain(program.options, *groups.values())}
+    return {**groups, WITHOUT_EFFECT: tuple(option for option in without_effect.options(program.name) if option.name not in declared)}
+
+
+def help_text(program: Program, env: Mapping[str, str]) -> str:
+    """What `--help` prints."""
+    lines = [f"{program.name}: {program.summary}", f"usage: {program.name} [OPTIONS] {program.operands}".rstrip(), ""]
+    for title, group in {"Options": program.options, **shared_options(program)}.items():
+        if group:
+            lines += [f"{title}:", *(_line(option) for option in group), ""]
+    paths = paths_of(program.name, env)
+    lines.append(f"Run folder {paths.rundir}, databases {paths.dbdir}, logs {paths.logdir}.")
+    return "\n".join(lines) + "\n"
+
+
+def _run(program: Program, options: Options, env: Mapping[str, str]) -> int:
+    log = vlog.start_log(program.name)
+    paths = paths_of(program.name, env)
+    make_folders(paths.rundir, paths.dbdir, paths.logdir)
+    configure_log(log, options, paths)
+    daemon = _daemonize(program, options, paths, log)
+    tape = tape_of(options)
+    if tape is not None:
+        seed_uuids(tape.seed)
+    loop = Loop(tape)
+    loop.catch_signals()
+    network = Network(loop, ovs_paths(env).rundir, Tls(settings_from(options)), OVSDB_PORT)
+    process = Process(program.name, options, env, network, log)
+    process.daemon = daemon
+    try:
+        _serve_commands(process)
+        program.setup(process)
+        # Only once the loop runs: console output during start-up is taken for an error.
+        loop.post(lambda: _tell_without_effect(program, options))
+        if program.ready_after_setup:
+            process.ready()
+        if watchdog_s(env):
+            loop.add(Watchdog(env))
+        gc.freeze()
+        loop.run()
+    except ProgramError:
+        raise
+    except RemoteError as error:
+        raise ProgramError(str(error)) from None
+    except TapeError:
+        raise
+    except Exception:
+        # A detached daemon has no stderr, so exceptions are logged.
+        logging.getLogger("main").exception("ended by a bug of its own")
+        if not (daemon.monitor and process.is_ready):
+            raise
+        process.status = daemons.CRASHED
+    finally:
+        for clean in reversed(process.at_exit):
+            clean()
+        if tape is not None:
+            tape.close()
+        daemons.finish(daemon)
+    if loop.stopped_by is not None:
+        signal.signal(loop.stopped_by, signal.SIG_DFL)
+        os.kill(os.getpid(), loop.stopped_by)
+    return process.status
+
+
+def _daemonize(program: Program, options: Options, paths: Paths, log: vlog.Log) -> daemons.Daemon:
+    """Fork and change the user as the options say; returns in the process that will serve."""
+    daemon = daemon_of(program.name, options, paths)
+    daemon.capabilities = program.capabilities
+    if daemon.user and os.path.isfile(log.file) and not os.path.islink(log.file):
+        # The daemon opens it again after a rotation.
+        with suppress(OSError):
+            os.lchown(log.file, *ids_of(daemon.user))
+    daemons.start(daemon)
+    if not daemon.monitor:
+        vlog.trace_crashes(log)
+    return daemon
+
+
+def configure_log(log: vlog.Log, options: Options, paths: Paths) -> None:
+    """Set up logging; `ProgramError` for invalid levels."""
+    try:
+        vlog.set_all_levels(log, options.all("verbose"))
+        if "rotate" in options:
+            log.rotation = vlog.rotation_of(options.last("rotate", ""))
+    except vlog.VlogError as error:
+        raise ProgramError(str(error)) from None
+    try:
+        if "log-file" in options:
+            vlog.open_log_file(log, options.last("log-file", f"{paths.logdir}/{log.program}.log"))
+    except OSError as error:
+        logging.getLogger("vlog").warning("failed to open %s for logging: %s", error.filename, error.strerror)
+    vlog.open_syslog(log, options.last("syslog-method", "libc"), options.last("syslog-target", ""))
+
+
+def daemon_of(name: str, options: Options, paths: Paths) -> daemons.Daemon:
+    """The daemon settings in the options."""
+    pidfile = ""
+    if "pidfile" in options:
+        pidfile = in_folder(paths.rundir, options.last("pidfile", f"{name}.pid"))
+    return daemons.Daemon(
+        detach="detach" in options,
+        chdir="no-chdir" not in options,
+        monitor="monitor" in options,
+        pidfile=pidfile,
+        overwrite_pidfile="overwrite-pidfile" in options,
+        user=options.last("user", ""),
+    )
+
+
+def _serve_commands(process: Process) -> None:
+    """Serve the commands, with those that only real processes have; `setup` registers further ones."""
+    register = process.commands.register
+    register("set-options", lambda _: "", max_args=2, usage="[--format text|json]")
+    offer_log_commands(process.commands, process.log)
+    register("memory/show", lambda _: _memory())
+    offer_coverage(process.commands, process.loop)
+    file = socket_file(process.paths.rundir, process.name, process.options.last("unixctl", ""))
+    if file:
+        try:
+            service, listener = serve_commands(process.network, process.commands, file)
+        except RemoteError as error:
+            raise ProgramError(f"{file}: could not initialize control socket ({error})") from None
+        process.loop.add(service)
+        process.at_exit.append(listener.close)
+
+
+def _tell_without_effect(program: Program, options: Options) -> None:
+    for option in shared_options(program)[WITHOUT_EFFECT]:
+        if option.name in options:
+            logging.getLogger("main").info("--%s %s", option.name, option.help)
+
+
+def _memory() -> str:
+    """The output of `memory/show`, unless the daemon has its own: what this process has in memory, now and at most."""
+    with open("/proc/self/status", encoding="utf-8", errors="replace") as file:
+        status = dict(line.partition(":")[::2] for line in file)
+    return f"resident-KB:{status['VmRSS'].split()[0]} peak-resident-KB:{status['VmHWM'].split()[0]}"
+
+
+HELP_AT = 30
+"""The column of descriptions in `--help`."""
+
+
+def _line(option: Option) -> str:
+    """An option with its description."""
+    front = f"  {shown(option)}"
+    return f"{front:<{HELP_AT}}{option.help}" if len(front) < HELP_AT - 1 else f"{front}\n{'':<{HELP_AT}}{option.help}"
+
+
+def shown(option: Option) -> str:
+    """An option as it is typed on the command line."""
+    argument = {"no": "", "required": "=ARG", "optional": "[=ARG]"}[option.argument]
+    short = f"-{option.short}, " if option.short else ""
+    return f"{short}--{option.name}{argument}"
+
+
+def _refuse(name: str, text: str) -> int:
+    sys.stderr.write(f"{name}: {text}\n")
+    return 1

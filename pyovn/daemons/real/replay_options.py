@@ -1,0 +1,20 @@
+"""The options `--record` and `--replay`; the default directory is the current one."""
+
+from __future__ import annotations
+
+from pyovn.cli.options import Option, Options
+from pyovn.runtime.io.replay import Player, Recorder, TapeError
+
+OPTIONS = (
+    Option("record", "optional", help="keep what streams told the program in a folder, for --replay"),
+    Option("replay", "optional", help="play again what --record has kept, without sockets"),
+)
+
+
+def tape_of(options: Options) -> Recorder | Player | None:
+    """The recording that the options ask for."""
+    if "record" in options and "replay" in options:
+        raise TapeError("--record and --replay exclude each other")
+    if "record" in options:
+        return Recorder(options.last("record", "."))
+    return Player(options.last("replay", ".")) if "replay" in options else None

@@ -1,0 +1,74 @@
+"""Controlled time for tests: the commands `time/stop` and `time/warp`."""
+
+from __future__ import annotations
+
+from math import ceil
+
+from pyovn.core.management import CommandError, Commands, Later
+from pyovn.runtime.io.loop import Loop
+
+
+class Timewarp:
+    """A loop's clock: real time until it is stopped, plus what it was advanced by. It is also a task, because long advances take several
+    steps."""
+
+    def __init__(self, loop: Loop) -> None:
+        self._real = loop.clock
+        self._ahead_ms = 0
+        self._stopped_at: float | None = None
+        self._to_go = 0
+        self._step = 0
+        self._answer: Later | None = None
+        loop.clock = self.now
+        loop.add(self)
+
+    def now(self) -> float:
+        """The current time."""
+        return (self._real() if self._stopped_at is None else self._stopped_at) + self._ahead_ms / 1000
+
+    def stop(self, words: list[str]) -> str:
+        """`time/stop`: stop the clock."""
+        if self._stopped_at is None:
+            # Whole seconds can be added to this without rounding; otherwise an age of 200 s may come out as 199.99….
+            self._stopped_at = ceil(self._real() * 1024) / 1024
+        return ""
+
+    def warp(self, words: list[str]) -> Later:
+        """`time/warp [TOTAL] MS`: advance by MS milliseconds, or by TOTAL in steps of MS, running everything that is due after each
+        step."""
+        try:
+            total, step = int(words[0]), int(words[-1])
+        except ValueError:
+            total = step = 0
+        if step <= 0 or total < 0:
+            raise CommandError("invalid MSECS")
+        if self._answer is not None:
+            raise CommandError("A previous warp in progress")
+        self._to_go, self._step = total or step, step
+        self._answer = Later()
+        return self._answer
+
+    def turn(self, now: float) -> bool:
+        """See `Task`."""
+        if self._answer is None:
+            return False
+        if self._to_go > 0:
+            step = min(self._step, self._to_go)
+            self._ahead_ms += step
+            self._to_go -= step
+            return True
+        self._answer.text = "warped"
+        self._answer.finish()
+        self._answer = None
+        return True
+
+    def due(self) -> float:
+        """See `Task`."""
+        return 0.0 if self._answer is not None else float("inf")
+
+
+def offer_time(commands: Commands, loop: Loop) -> None:
+    """Register the commands."""
+    warp = Timewarp(loop)
+    commands.register("time/stop", warp.stop)
+    commands.register("time/warp", warp.warp, usage="[large_msecs] msecs", min_args=1, max_args=2)

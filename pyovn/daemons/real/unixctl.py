@@ -1,0 +1,132 @@
+"""Management commands of a daemon: JSON-RPC on a socket in the run directory, one command at a time (ovs-appctl(8))."""
+
+from __future__ import annotations
+
+import json
+import logging
+import os
+from collections.abc import Sequence
+
+from pyovn.core.coverage import counter
+from pyovn.core.machine import NEVER, Close, Closed, Opened
+from pyovn.core.management import CommandError, Commands, Later, Structured
+from pyovn.core.transport import StreamListener
+from pyovn.daemons.link import Service, listen_on
+from pyovn.ovsdb.protocol.jsonrpc import Framer, Message, ProtocolError, Reply, Request, encode, messages
+from pyovn.runtime.io.network import Network
+
+log = logging.getLogger("unixctl")
+
+
+RECEIVED, REPLIED = counter("unixctl_received"), counter("unixctl_replied")
+
+
+class ControlServer:
+    """A machine that serves commands on any number of connections."""
+
+    def __init__(self, commands: Commands) -> None:
+        self._commands = commands
+        self._framers: dict[int, Framer] = {}
+        self._in_json: set[int] = set()
+        self._awaited: list[tuple[int, object, Later]] = []
+        self._effects: list[tuple[int, bytes | Close]] = []
+
+    def receive(self, port: int, data: object, now: float) -> None:
+        """See `Machine`; a port is a connection."""
+        if isinstance(data, Opened):
+            self._framers[port] = Framer()
+        elif isinstance(data, bytes):
+            self._arrived(port, data)
+        elif isinstance(data, Closed):
+            self._framers.pop(port, None)
+            self._in_json.discard(port)
+
+    def tick(self, now: float) -> None:
+        """See `Machine`."""
+
+    def due(self) -> float:
+        """See `Machine`."""
+        return NEVER
+
+    def take(self) -> list[tuple[int, bytes | Close]]:
+        """See `Machine`."""
+        for port, ident, later in [each for each in self._awaited if each[2].done]:
+            self._awaited.remove((port, ident, later))
+            if port in self._framers:
+                self._reply(port, ident, later.text, later.problem)
+        effects, self._effects = self._effects, []
+        return effects
+
+    def _arrived(self, port: int, data: bytes) -> None:
+        try:
+            for message in messages(self._framers[port], data):
+                self._answer(port, message)
+        except ProtocolError as error:
+            log.warning("connection %d: %s", port, error)
+            self._effects.append((port, Close(str(error))))
+
+    def _answer(self, port: int, message: Message) -> None:
+        if not isinstance(message, Request):
+            return
+        RECEIVED.count += 1
+        log.debug("received request %s%s", message.method, message.params)
+        try:
+            if not all(isinstance(argument, str) for argument in message.params):
+                raise CommandError(f'"{message.method}" command has non-string argument')
+            said = self._run(port, message.method, message.params)
+        except CommandError as error:
+            self._reply(port, message.id, "", str(error) or "error")
+            return
+        except Exception as error:
+            log.exception("%s: internal error", message.method)
+            self._reply(port, message.id, "", f"internal error: {error!r}")
+            return
+        if isinstance(said, Later):
+            self._awaited.append((port, message.id, said))
+        else:
+            self._reply(port, message.id, said, "")
+
+    def _reply(self, port: int, ident: object, text: str, problem: str) -> None:
+        REPLIED.count += 1
+        in_json = text.value if isinstance(text, Structured) else {"reply-format": "plain", "reply": text}
+        result = in_json if port in self._in_json else str(text)
+        reply = Reply(ident, None, _line(problem)) if problem else Reply(ident, result, None)
+        self._effects.append((port, encode(reply)))
+
+    def _run(self, port: int, method: str, arguments: list[str]) -> str | Later:
+        if method != "set-options":
+            return self._commands.call(method, arguments)
+        self._set_options(port, arguments)
+        return ""
+
+    def _set_options(self, port: int, arguments: Sequence[str]) -> None:
+        if len(arguments) > 2:
+            raise CommandError('"set-options" command takes at most 2 arguments')
+        if len(arguments) != 2 or arguments[0] != "--format" or arguments[1] not in ("json", "text"):
+            what = f"option format has invalid value {arguments[1]}" if arguments[:1] == ["--format"] else "unrecognized option"
+            raise CommandError(what)
+        (self._in_json.add if arguments[1] == "json" else self._in_json.discard)(port)
+
+
+def serve_commands(network: Network, commands: Commands, file: str) -> tuple[Service, StreamListener]:
+    """Serve commands on the socket `file`; `RemoteError` if that fails. The caller adds the task to its loop."""
+    service = Service(network, ControlServer(commands))
+    return service, listen_on(network, f"punix:{file}", service.accept)
+
+
+def _line(text: str) -> str:
+    return text if text.endswith("\n") else text + "\n"
+
+
+def socket_file(rundir: str, program: str, unixctl: str) -> str:
+    """The control socket's path: `RUNDIR/PROGRAM.PID.ctl` unless set by `--unixctl`; "" for `--unixctl=none`."""
+    if unixctl == "none":
+        return ""
+    if unixctl:
+        return unixctl if unixctl.startswith("/") else f"{rundir}/{unixctl}"
+    return f"{rundir}/{program}.{os.getpid()}.ctl"
+
+
+def to_json(value: object) -> str:
+    """A value as text for a command's reply."""
+    return json.dumps(value)

@@ -1,0 +1,277 @@
+"""A lab network of real daemons. Each host has its own namespaces, so that files and devices have their usual names."""
+
+from __future__ import annotations
+
+import os
+import re
+import sys
+import sysconfig
+import time
+from collections.abc import Sequence
+from dataclasses import replace
+from itertools import count
+from pathlib import Path
+from shlex import quote
+
+from pyovn.lab.cloud import Cloud
+from pyovn.lab.files import FileError
+from pyovn.lab.link import Link, change
+from pyovn.lab.mistake import Failed, Mistake
+from pyovn.lab.real.namespaces import GuestContainer, KernelHost, Launched, check_machine, run_watched
+from pyovn.lab.real.real_shell import RealShell
+from pyovn.lab.shell import Outcome
+from pyovn.lab.site import SYNC_S
+from pyovn.lab.underlay import JUMBO, UPLINK
+from pyovn.lab.world import World
+
+SERVICES = {
+    "ovn-northd": ("ovn-ctl start_northd", "ovn-appctl -t ovn-northd exit"),
+    "ovs-vswitchd": ("ovs-ctl start --system-id=$(hostname)", "ovs-appctl -t ovs-vswitchd exit"),
+    "ovn-controller": ("ovn-ctl start_controller", "ovn-appctl -t ovn-controller exit --restart"),
+}
+"""The commands that start each daemon of a host with its databases, and that stop it."""
+PREPARE = """
+mount -t tmpfs tmpfs /run
+mount -t sysfs sysfs /sys && mount -t bpf bpf /sys/fs/bpf || true
+mkdir -p /run/netns /run/openvswitch/openvswitch /run/ovn/ovn /run/etc /run/tmp
+echo "127.0.0.1 localhost" > /run/etc/hosts
+touch /run/etc/resolv.conf
+for file in resolv.conf hosts; do [ ! -f /etc/$file ] || mount --bind /run/etc/$file /etc/$file; done
+[ ! -d /var/lib/dhcp ] || mount -t tmpfs tmpfs /var/lib/dhcp
+hostname "$1"
+ip link set lo up
+"""
+"""The script of a host's first process. It makes the daemons' files private to the host, so that they vanish with it."""
+READ_ONLY = """
+mount -o remount,bind,ro /
+for folder in $(cut -d ' ' -f 2 /proc/mounts | grep -v '^/proc$'); do mount -o remount,bind,ro "$(printf %b "$folder")" || true; done
+"""
+FOLDERS = {f"{program}_{kind}DIR": f"/run/{folder}" for program, folder in (("OVS", "openvswitch"), ("OVN", "ovn"))
+           for kind in ("RUN", "DB", "LOG", "SYSCONF")}  # fmt: skip
+OUTWARD = re.compile(r"OV[NS]_|(?i:.*_proxy$)")
+"""Environment variables that would lead out of the lab, such as OVN_NB_DB."""
+UNDERLAY = "underlay"
+ETHERNET_MTU = 1500
+SETTLING_S = 1.0
+
+
+def search_path(*, uses_own: bool) -> str:
+    """Where hosts find programs: this package's first, or only those of PATH with the scripts that are installed beside them."""
+    own = Path(sysconfig.get_path("scripts"))
+    own = own if (own / "ovn-ctl").exists() else Path(sys.executable).parent
+    if uses_own and not (own / "ovn-ctl").exists():
+        raise Failed(f"{own}: the programs of this package are not there; install it, or take others with --real=path")
+    folders = [*([str(own)] if uses_own else []), *os.get_exec_path(), "/usr/sbin", "/sbin"]
+    return ":".join(f"{folder}{beside}" for folder in folders for beside in ("", "/../share/openvswitch/scripts", "/../share/ovn/scripts"))
+
+
+class RealNetwork(Cloud):
+    """See `LabSite` for the methods. With `read_only`, hosts cannot change the files of this machine."""
+
+    def __init__(self, *, uses_own: bool, read_only: bool = False) -> None:
+        super().__init__()
+        check_machine()
+        inherited = {name: value for name, value in os.environ.items() if not OUTWARD.match(name)}
+        self._environment = {**inherited, **FOLDERS, "TMPDIR": "/run/tmp", "PATH": search_path(uses_own=uses_own)}
+        self._script = READ_ONLY * read_only + PREPARE
+        self._hosts: dict[str, KernelHost] = {}
+        self._containers: dict[str, GuestContainer] = {}
+        self._shells: dict[str, RealShell] = {}
+        self._central: list[str] = []
+        self._halted: set[tuple[str, str]] = set()
+        """Hosts with the daemons that were stopped."""
+        self._cables: dict[str, Link] = {}
+        self._wires: dict[str, list[str]] = {}
+        """The far ends of each host's devices, the one in the underlay first."""
+        self._numbers = count(1)
+        self._room = KernelHost("the wires")
+        self._wiring(f"ip link add {UNDERLAY} up type bridge")
+
+    def close(self) -> None:
+        """Remove everything. The end of this process does the same."""
+        for kept in (*self._hosts.values(), *self._containers.values(), self._room):
+            kept.close()
+
+    # Hosts and wires
+
+    def machine(self, name: str) -> None:
+        self._hosts[name] = KernelHost(name, self._script)
+        self._shells[name] = RealShell(name, self._hosts[name], self._environment)
+
+    def node(self, name: str, address: str, *, central: bool = False, uplink: str = UPLINK) -> None:
+        self.machine(name)
+        self._wire(name, uplink, UNDERLAY, JUMBO)
+        self.must(name, f"ip addr add {address}/24 dev {quote(uplink)}")
+        self.addresses[name] = address
+        for other, at in self.addresses.items():
+            self.must(name, f"echo {at} {quote(other)} >> /run/etc/hosts")
+            if other != name:
+                self.must(other, f"echo {address} {quote(name)} >> /run/etc/hosts")
+        self._central += [name] * central
+        for daemon in self._services(name, ""):
+            self.must(name, SERVICES[daemon][0])
+
+    def lan(self, name: str, *ends: tuple[str, str]) -> None:
+        bridge = f"lan{next(self._numbers)}"
+        self._wiring(f"ip link add {bridge} up type bridge")
+        for host, device in ends:
+            self._wire(host, device, bridge, ETHERNET_MTU)
+
+    def _wire(self, host: str, device: str, bridge: str, mtu: int) -> None:
+        far, near = f"wire{next(self._numbers)}", f"name {quote(device)} mtu {mtu} netns {self._hosts[host].pid}"
+        self._wiring(f"ip link add {far} mtu {mtu} master {bridge} up type veth peer {near}")
+        self._wires.setdefault(host, []).append(far)
+        self.must(host, f"ip link set dev {quote(device)} up")
+        if self.bridge_settings:
+            # Open vSwitch's datapath `netdev` does not finish the checksums that the kernel leaves to devices.
+            self.sh(host, f"ethtool -K {quote(device)} tx off")
+
+    def _beside_wires(self, line: str) -> Outcome:
+        """Run a command line in the network namespace that has the bridges between hosts."""
+        return Launched(["nsenter", "-t", str(self._room.pid), "-n", "sh", "-ec", line], self._environment).outcome()
+
+    def _wiring(self, line: str) -> None:
+        outcome = self._beside_wires(line)
+        if outcome.status:
+            raise Failed(f"{line}: {outcome.err.strip()}")
+
+    def join(self, host: str, chassis: str = "") -> None:
+        """Open vSwitch without its kernel module has the datapath `netdev`: then tunnels leave through a bridge, too."""
+        self.must(host, "ovs-vsctl --no-wait --may-exist add-br br-int -- set bridge br-int fail-mode=secure")
+        self.sh(host, f"ovs-vsctl --timeout={SYNC_S} set bridge br-int external_ids:lab=true")
+        if self.sh(host, "ip link show br-int").status:
+            self.bridge_settings, address = "datapath_type=netdev", f"{self.addresses[host]}/24"
+            uplink = quote(self.must(host, f"ip -o addr show to {self.addresses[host]}").split()[1])
+            self.must(host, "ovs-vsctl set bridge br-int datapath_type=netdev -- set open . external_ids:ovn-bridge-datapath-type=netdev")
+            self.must(host, f"ovs-vsctl add-br br-phy -- set bridge br-phy datapath_type=netdev -- add-port br-phy {uplink}")
+            self.must(host, f"ip addr flush {uplink} && ip link set {uplink} arp off")
+            self.must(host, f"ip addr add {address} dev br-phy && ip link set br-phy up")
+        super().join(host, chassis)
+
+    def hosts(self) -> Sequence[str]:
+        return sorted(self.addresses, key=lambda name: name not in self._central)
+
+    def shells(self) -> Sequence[str]:
+        return list(dict.fromkeys([*self.hosts(), *self._hosts]))
+
+    def add_namespace(self, host: str, name: str, image: str = "") -> None:
+        if not image:
+            super().add_namespace(host, name)
+            return
+        container = self._containers[name] = GuestContainer(name, image)
+        # The host does not see the container's processes, so it gets the namespace as an open file.
+        with open(f"/proc/{container.pid}/ns/net") as namespace:
+            line = f"touch /run/netns/{name} && mount --no-canonicalize --bind /proc/self/fd/{namespace.fileno()} /run/netns/{name}"
+            outcome = Launched(self._command(host, line), self._environment, fds=[namespace.fileno()]).outcome()
+        if outcome.status:
+            raise Failed(f"the container {name} could not be connected: {outcome.err}")
+
+    def new_device(self, name: str, port: str) -> Sequence[str]:
+        """Use a veth pair, because after a restart the datapath `netdev` does not find internal ports in other namespaces."""
+        if not self.bridge_settings:
+            return super().new_device(name, port)
+        return (
+            f"ip link add name {name} up type veth peer name {name} netns {name}",
+            f"ip netns exec {name} ethtool -K {name} tx off",
+            f"ovs-vsctl add-port br-int {name} -- set interface {name} external_ids:iface-id={port}",
+        )
+
+    # Commands
+
+    def sh(self, host: str, line: str) -> Outcome:
+        return Launched(self._command(host, line), self._environment).outcome()
+
+    def show(self, host: str, line: str) -> Outcome:
+        return Outcome(status=run_watched(self._command(host, line, terminal=sys.stdin.isatty()), self._environment))
+
+    def play(self, host: str, line: str) -> Outcome:
+        return self._shells[host].shell.run(line)
+
+    def _command(self, name: str, line: str, *, terminal: bool = False) -> list[str]:
+        if name in self._containers:
+            return self._containers[name].inside("sh", "-c", line, terminal=terminal)
+        host, line = self.where(name, line)
+        return self._hosts[host].inside("sh", "-c", line)
+
+    def read_file(self, host: str, path: str) -> bytes:
+        outcome = self.sh(host, f"cat -- {quote(path)}")
+        if outcome.status:
+            raise FileError(outcome.err.rpartition(": ")[2].strip())
+        return outcome.out.encode(errors="surrogateescape")
+
+    def share_databases(self, host: str) -> None:
+        self._shells[host].central = self._hosts[self.hosts()[0]]
+
+    def wait(self, seconds: float) -> None:
+        time.sleep(seconds)
+
+    def sync(self) -> bool:
+        """If a daemon is stopped or a node is cut off, wait only briefly and return False."""
+        if self._halted or any(not cable.up for name, cable in self._cables.items() if name in self.addresses):
+            self.wait(SETTLING_S)
+            return False
+        return super().sync()
+
+    # Faults
+
+    def stop(self, host: str, daemon: str = "") -> None:
+        names = [name for name in self._services(host, daemon) if (host, name) not in self._halted]
+        if not daemon:
+            self._wiring("; ".join(f"ip link set {wire} down" for wire in self._wires[host]))
+            self.stopped.add(host)
+        for name in reversed(names):
+            self.must(host, SERVICES[name][1])
+            self._halted.add((host, name))
+        self.wait(SETTLING_S)
+
+    def start(self, host: str, daemon: str = "") -> None:
+        names = self._services(host, daemon)
+        if not daemon:
+            self._wiring("; ".join(f"ip link set {wire} up" for wire in self._wires[host]))
+            self.stopped.discard(host)
+        for name in names:
+            self.must(host, SERVICES[name][0])
+            self._halted.discard((host, name))
+
+    def _services(self, host: str, daemon: str) -> list[str]:
+        """The names of one or all daemons of a host, in the order in which they start."""
+        self.check_host(host)
+        names = [name for name in SERVICES if name != "ovn-northd" or host in self._central]
+        if daemon and daemon not in names:
+            raise Mistake(f"{daemon}: not a daemon of {host}; there are {', '.join(names)}")
+        return [daemon] if daemon else names
+
+    def cable(self, name: str, *settings: str) -> Link:
+        cable = change(replace(self._cables.get(name) or Link(World(), name)), settings)
+        if settings and name in self.vms:
+            _check_shaped(self.sh(*self.where(name, _shaping(name, cable, ETHERNET_MTU))))
+        elif settings:
+            _check_shaped(self._beside_wires(_shaping(self._wires[name][0], cable, JUMBO)))
+        self._cables[name] = cable
+        return cable
+
+
+def _shaping(device: str, cable: Link, mtu: int) -> str:
+    """The command line that applies a cable's faults to a device. Ingress traffic passes a second device, as qdiscs shape only egress."""
+    second = f"i-{device}"
+    redirect = f"tc filter add dev {device} ingress u32 match u32 0 0 action mirred egress redirect dev {second}"
+    return " && ".join([
+        f"tc qdisc replace dev {device} root {_queue(cable)}",
+        f"(ip link show {second} > /dev/null 2>&1 || (ip link add {second} up type ifb && tc qdisc add dev {device} clsact && {redirect}))",
+        f"tc qdisc replace dev {second} root {_queue(cable)}",
+        f"ip link set dev {device} mtu {cable.mtu or mtu}",
+    ])  # fmt: skip
+
+
+def _queue(cable: Link) -> str:
+    """Many kernels lack netem, so it is used only where nothing else will do."""
+    if not cable.up:
+        return "pfifo limit 0"
+    if cable.loss or cable.delay or cable.jitter:
+        return f"netem delay {cable.delay + cable.jitter / 2:f}s {cable.jitter / 2:f}s loss {cable.loss:%} rate {cable.rate:.0f}bit"
+    return f"tbf rate {cable.rate:.0f}bit burst {max(2 * JUMBO, cable.rate / 800):.0f} latency 100ms" if cable.rate else "pfifo limit 1000"
+
+
+def _check_shaped(outcome: Outcome) -> None:
+    if outcome.status:
+        raise Failed(f"tc: {outcome.err.strip()} Real cables need the kernel's modules ifb, sch_tbf (rate) and sch_netem (loss, delay).")

@@ -1,0 +1,210 @@
+"""Compiles matches that differ only in addresses, numbers and port names once, and then fills these in.
+
+A network has hundreds of thousands of matches of about a hundred kinds. Most contain `FIELD == CONSTANT` for fields that occur nowhere
+else in the match. All other matches are compiled one by one (see `compile`), with the same result.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from functools import cache, lru_cache
+from typing import NamedTuple
+
+from pyovn.core.value import Value
+from pyovn.logical.annotate import annotate, field_needs
+from pyovn.logical.compile import Compiled, Lookups, Part, Rule, Term, combine_terms, compile_match, terms_of
+from pyovn.logical.constants import parse_ipv4, parse_ipv6
+from pyovn.logical.expression import And, Compare, Expression, Resident, conjoin
+from pyovn.logical.parser import parse
+from pyovn.logical.symbols import SYMBOLS, Symbol
+from pyovn.openflow.match import Match
+from pyovn.packet import slot
+
+_OCTET = r"(?:0|[1-9]\d{0,2})"
+_ADDRESS = rf"{_OCTET}(?:\.{_OCTET}){{3}}|[0-9a-f:]*::[0-9a-f:]*"
+CONSTANT = rf'(?:({_ADDRESS})|((?:[0-9a-f]{{2}}:){{5}}[0-9a-f]{{2}})|(0|[1-9]\d{{0,4}})|"([^"\\]+)")'
+"""An IP address, an Ethernet address, a small number, or a port name."""
+
+_SIMPLE = re.compile(rf'([a-z][\w.]*) == {CONSTANT}(?:/(\d+))?|(!?)is_chassis_resident\("([^"\\]+)"\)')
+SIMPLE_LOAD = re.compile(rf"([a-z][\w.]*(?:\[\d+\.\.\d+\])?) = {CONSTANT}")
+"""`FIELD = CONSTANT`, as in actions."""
+
+_RESIDENT = {"": "resident", "!": "!resident"}
+_PORT = 0xFFFFFFFF
+_MAX_KINDS = 1 << 13
+
+
+class Said(Value, frozen=True, gc=False):
+    """A part of a match that is filled in: its field and value, or for a port its name and the slot for its key."""
+
+    about: str
+    terms: tuple[Term, ...] = ()
+    port: str = ""
+    slot: int = -1
+
+
+class _Kind(NamedTuple):
+    """What matches of one kind have in common: the compiled flows without the filled-in parts."""
+
+    rules: tuple[tuple[tuple[Term, ...], int, tuple[Part, ...]], ...]
+    conjunctions: int
+    overlaps: bool
+    """Whether they match on fields that are filled in, too."""
+
+
+NOTHING = Compiled((), 0)
+
+
+def constant(address: str | None, mac: str | None, number: str | None) -> tuple[int, int] | None:
+    """The value of a `CONSTANT` other than a port, and the width in bits that a field needs for it."""
+    if mac:
+        return int(mac.replace(":", ""), 16), 48
+    if number:
+        return int(number), int(number).bit_length()
+    wide = ":" in (address or "")
+    value = (parse_ipv6 if wide else parse_ipv4)(address or "")
+    return None if value is None else (value, 128 if wide else 32)
+
+
+def _prefix(length: str | None, symbol: Symbol, bits: int) -> int:
+    """The mask of an address's prefix; all bits without one; 0 for other masks."""
+    if length is None:
+        return symbol.full
+    return symbol.full & ~(symbol.full >> int(length)) if symbol.bits == bits and int(length) <= bits else 0
+
+
+@cache
+def _layout(symbol: Symbol) -> tuple[tuple[int, int, int, int], ...]:
+    """Where a whole symbol's value is stored: (slot, right shift, left shift, mask); empty if its value has further implications."""
+    source = symbol.source
+    if source is None or symbol.crossed or symbol.base.crossed or source.slot == slot.VLAN_TCI:
+        return ()
+    terms = terms_of(symbol.base, (symbol.full << symbol.offset, symbol.full << symbol.offset))
+    shift = 0 if source.slot in (slot.TP_SRC, slot.TP_DST) or source.parts > 1 else source.shift
+    return tuple((at, 32 * (source.slot + source.parts - 1 - at), shift, mask) for at, _, mask in terms)
+
+
+def _fill_field(symbol: Symbol, value: int, mask: int) -> tuple[Term, ...]:
+    wide = (value & mask) << symbol.offset
+    terms = tuple([(at, wide >> right << left & full, full) for at, right, left, full in _layout(symbol)])
+    if mask == symbol.full:
+        return terms
+    asked = [mask << symbol.offset >> right << left & full for _, right, left, full in _layout(symbol)]
+    return tuple([(at, found, part) for (at, found, _), part in zip(terms, asked) if part])
+
+
+@lru_cache(maxsize=1 << 12)
+def read_part(text: str) -> Said | None:
+    """Parse a part of a match, if it is a simple one."""
+    found = _SIMPLE.fullmatch(text[:-1].replace(" == {", " == ", 1) if text.endswith("}") and " == {" in text else text)
+    if found is None:
+        return None
+    name, address, mac, number, port, length, negated, resident = found.groups()
+    if resident:
+        return Said(_RESIDENT[negated], (), resident)
+    symbol = SYMBOLS.get(name)
+    if symbol is None or symbol.predicate:
+        return None
+    if port:
+        assert symbol.source is not None
+        return None if symbol.bits or length else Said(name, (), port, symbol.source.slot)
+    value = constant(address, mac, number)
+    if value is None or value[1] > symbol.bits or not _layout(symbol) or (length and not address):
+        return None
+    mask = _prefix(length, symbol, value[1])
+    return Said(name, _fill_field(symbol, value[0], mask)) if mask else None
+
+
+def parts_of(text: str) -> list[str]:
+    """The parts of a match that are joined by `&&` outside parentheses. A port name with parentheses can make a part too long; then it is
+    not simple."""
+    parts = text.split(" && ")
+    if "(" not in text:
+        return parts
+    whole: list[str] = []
+    depth = 0
+    for part in parts:
+        if depth:
+            whole[-1] += " && " + part
+        else:
+            whole.append(part)
+        depth += part.count("(") - part.count(")")
+    return whole
+
+
+def _is_said(part: Expression, said: Sequence[Said]) -> bool:
+    """Whether a part of the parsed match is one that is filled in."""
+    if isinstance(part, Resident):
+        return any(each.port == part.port and each.about == _RESIDENT["!" * part.negated] for each in said)
+    if not isinstance(part, Compare) or part.operator != "==":
+        return False
+    if isinstance(part.value, str):
+        return any(each.about == part.symbol.name and each.port == part.value for each in said)
+    return any(each.about == part.symbol.name and bool(each.terms) for each in said)
+
+
+def _kind_of(match: str, said: Sequence[Said], needs: Expression | None) -> _Kind | None:
+    """The common part of all matches like this one; None if they must be compiled one by one."""
+    expression = parse(match)
+    parts = expression.parts if isinstance(expression, And) else (expression,)
+    rest = [part for part in parts if not _is_said(part, said)]
+    slots = [at for each in said if each.terms for at, *_ in _layout(SYMBOLS[each.about])] + [each.slot for each in said if each.slot >= 0]
+    if len(rest) + len(said) != len(parts) or len(set(slots)) < len(slots):
+        return None
+    needed = [found for each in said if each.about in SYMBOLS and (found := field_needs(SYMBOLS[each.about])) is not None]
+    if needs is not None:
+        needed.append(annotate(needs))
+    common = compile_match(conjoin([annotate(conjoin(rest)), *needed]), Lookups())
+    overlaps = {tuple(term for term in rule.match.terms if term[0] in slots) for rule in common.rules}
+    if len(overlaps) > 1 or (any(overlaps) and common.conjunctions):
+        return None
+    return _Kind(tuple((rule.match.terms, rule.conjunction, rule.parts) for rule in common.rules), common.conjunctions, any(overlaps))
+
+
+_kinds: dict[tuple[object, ...], tuple[_Kind | None, Expression | None]] = {}
+"""By the match's form and the actions' prerequisites."""
+
+
+def compile_alike(match: str, needs: Expression | None, lookups: Lookups, besides: tuple[Term, ...] = ()) -> Compiled | None:
+    """The OpenFlow matches of a logical flow whose actions have prerequisites `needs` (not yet annotated) and the conditions `besides`.
+    None if the match is unusual or names address sets or port groups. Raises LogicalError for a syntax error."""
+    said: list[Said] = []
+    key: list[object] = [id(needs)]
+    for part in parts_of(match):
+        found = read_part(part)
+        if found is not None:
+            key.append((found.about,))
+            said.append(found)
+        elif '"' in part or "$" in part or "@" in part:
+            return None
+        else:
+            key.append(part)
+    name = tuple(key)
+    known = _kinds.get(name)
+    if known is None:
+        if len(_kinds) >= _MAX_KINDS:
+            _kinds.clear()
+        # The prerequisites are stored too, so that their ids are not reused.
+        known = _kinds[name] = _kind_of(match, said, needs), needs
+    kind = known[0]
+    return None if kind is None else _fill(kind, said, lookups, besides)
+
+
+def _fill(kind: _Kind, said: list[Said], lookups: Lookups, terms: tuple[Term, ...]) -> Compiled:
+    """The OpenFlow matches of a kind with these parts filled in."""
+    for each in said:
+        if not each.port:
+            terms += each.terms
+        elif each.slot < 0:
+            if lookups.is_resident(each.port) is (each.about == "!resident"):
+                return NOTHING
+        else:
+            number = lookups.port_key(each.port)
+            if number is None:
+                return NOTHING
+            terms += ((each.slot, number, _PORT),)
+    if kind.overlaps:
+        return Compiled(tuple([Rule(match) for common, _, _ in kind.rules if (match := combine_terms(common, terms)) is not None]), 0)
+    rules = [Rule(Match(tuple(sorted(common + terms)) if terms else common), number, parts) for common, number, parts in kind.rules]
+    return Compiled(tuple(rules), kind.conjunctions)

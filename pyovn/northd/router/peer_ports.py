@@ -1,0 +1,53 @@
+"""The switch ports that connect to a router. Each is called a *side* of the router."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from pyovn.northd.flow import quoted
+from pyovn.northd.topology import SwitchPort, has_other_than_routers, other_half, router_port, switch_port
+from pyovn.query import Engine, index
+from pyovn.schemas.nb import LogicalRouterPort
+
+
+class PeerPort(NamedTuple):
+    """A switch port to an enabled router port, with the few facts that flows need."""
+
+    uuid: str
+    name: str
+    switch: str
+    """The switch's uuid."""
+    port: str
+    """The router port's uuid."""
+    half: str | None
+    """The name of its chassis-redirect port, if there is one."""
+    is_shared: bool
+    """The switch has other ports than those to routers."""
+
+    @property
+    def json(self) -> str:
+        """The name as matches write it."""
+        return quoted(self.name)
+
+
+def peer_port_of(db: Engine, ref: str) -> PeerPort | None:
+    """The switch port that connects to a router port."""
+    port = router_port(db, ref)
+    side = switch_port(db, port.peer) if port and port.peer and port.enabled else None
+    return facing(db, side, ref) if side else None
+
+
+def facing(db: Engine, side: SwitchPort, port: str) -> PeerPort:
+    """A switch port as a `PeerPort`."""
+    return PeerPort(side.uuid, side.name, side.switch, port, other_half(db, side.uuid), has_other_than_routers(db, side.switch))
+
+
+def _by_router(db: Engine, ref: str) -> Iterator[tuple[str, PeerPort]]:
+    port, side = router_port(db, ref), peer_port_of(db, ref)
+    if port is not None and side is not None:
+        yield port.router, side
+
+
+SIDES = index((LogicalRouterPort, _by_router))
+"""The switch ports that connect to a router, by router."""

@@ -1,0 +1,140 @@
+"""Encodes and decodes instructions (OpenFlow 1.5.1, 7.2.5).
+
+A flow's instructions are one tuple here: the actions to apply immediately, and instruction objects. In OpenFlow 1.5 the meter is an
+action.
+"""
+
+from __future__ import annotations
+
+from struct import Struct
+
+from pyovn.openflow.action import Action, Actions, ClearActions, GotoTable, Meter, WriteActions, WriteMetadata
+from pyovn.openflow.actions.registry import decode_actions, encode_actions
+from pyovn.openflow.error import Fault, OpenFlowError
+from pyovn.openflow.versions import OF10, OF13, OF15
+
+_HEAD = Struct(">HH")
+_LIST = Struct(">HH4x")
+_GOTO = Struct(">HHB3x")
+_METADATA = Struct(">HH4xQQ")
+_METER = Struct(">HHI")
+_GOTO_TABLE, _WRITE_METADATA, _WRITE, _APPLY, _CLEAR, _METER_KIND = 1, 2, 3, 4, 5, 6
+
+
+INSTRUCTION_ORDER: dict[type, int] = {Meter: 0, ClearActions: 2, WriteActions: 3, WriteMetadata: 4, GotoTable: 5}
+"""The order of execution; the actions to apply come at position 1."""
+
+
+_MAX_KEPT, _LONGEST_KEPT = 1 << 14, 512
+_decoded: dict[tuple[bytes, int], Actions | None] = {}
+"""Instructions that have come twice; None after the first time, because most of those never come again."""
+_kept: dict[tuple[int, int], tuple[Actions, bytes]] = {}
+"""Encoded instructions by the identity of their actions, which are stored too, so that the identity stays unique."""
+
+
+def encode_instructions(actions: Actions, version: int) -> bytes:
+    """The instructions for `actions`, in the order in which they run. The result is cached: many flows share their actions."""
+    key = id(actions), version
+    known = _kept.get(key)
+    if known is None:
+        if len(_kept) >= _MAX_KEPT:
+            _kept.clear()
+        known = _kept[key] = actions, _encode(actions, version)
+    return known[1]
+
+
+def _encode(actions: Actions, version: int) -> bytes:
+    if version == OF10:
+        return encode_actions(actions, version)
+    if version < OF13:
+        actions = tuple(action for action in actions if type(action) is not Meter)
+    around: list[Action] | None = None
+    for action in actions:
+        if type(action) in INSTRUCTION_ORDER and not (type(action) is Meter and version >= OF15):
+            around = around or []
+            around.append(action)
+    if around is None:
+        return _apply(actions, version) if actions else b""
+    plain = tuple(action for action in actions if action not in around)
+    parts = {INSTRUCTION_ORDER[type(action)]: _encode_one(action, version) for action in around}
+    if len(parts) < len(around):
+        raise OpenFlowError(Fault.OFPBIC_DUP_INST, "the same instruction twice")
+    if plain:
+        parts[1] = _apply(plain, version)
+    return b"".join(parts[place] for place in sorted(parts))
+
+
+def _apply(actions: Actions, version: int) -> bytes:
+    encoded = encode_actions(actions, version)
+    return _LIST.pack(_APPLY, 8 + len(encoded)) + encoded
+
+
+def _encode_one(action: Action, version: int) -> bytes:
+    match action:
+        case GotoTable(table):
+            return _GOTO.pack(_GOTO_TABLE, 8, table)
+        case WriteMetadata(value, mask):
+            return _METADATA.pack(_WRITE_METADATA, 24, value, mask)
+        case WriteActions(actions):
+            encoded = encode_actions(actions, version)
+            return encoded and _LIST.pack(_WRITE, 8 + len(encoded)) + encoded
+        case ClearActions():
+            return _LIST.pack(_CLEAR, 8)
+        case Meter(meter_id):
+            return _METER.pack(_METER_KIND, 8, meter_id)
+        case _:
+            raise OpenFlowError(Fault.OFPBIC_UNKNOWN_INST, f"{type(action).__name__} is not an instruction")
+
+
+def decode_instructions(data: bytes, version: int) -> Actions:
+    """Decode instructions into one tuple in order of execution. Flows with the same instructions share it."""
+    actions = _decoded.get((data, version))
+    if actions is None:
+        if len(_decoded) >= _MAX_KEPT:
+            _decoded.clear()
+        actions = _decode(data, version)
+        if len(data) <= _LONGEST_KEPT:
+            _decoded[data, version] = actions if (data, version) in _decoded else None
+    return actions
+
+
+def _decode(data: bytes, version: int) -> Actions:
+    if version == OF10:
+        return decode_actions(data, version)
+    if len(data) % 8:
+        raise OpenFlowError(Fault.OFPBIC_BAD_LEN, f"OpenFlow message instructions length {len(data)} is not a multiple of 8", "ofp_actions")
+    parts: dict[int, Actions] = {}
+    at = 0
+    while at < len(data):
+        kind, size = _HEAD.unpack_from(data, at)
+        if size < 8 or size % 8 or at + size > len(data):
+            raise OpenFlowError(Fault.OFPBIC_BAD_LEN, f"instruction of {size} bytes in {len(data) - at}")
+        place, actions = _decode_one(data[at : at + size], kind, version)
+        if place in parts:
+            raise OpenFlowError(Fault.OFPBIC_DUP_INST, "the same instruction twice")
+        parts[place] = actions
+        at += size
+    return tuple(action for place in sorted(parts) for action in parts[place])
+
+
+_SIZES = {_GOTO_TABLE: 8, _WRITE_METADATA: 24, _CLEAR: 8, _METER_KIND: 8}
+
+
+def _decode_one(data: bytes, kind: int, version: int) -> tuple[int, Actions]:
+    """One instruction: its position in the order, and its actions."""
+    if kind in _SIZES and len(data) != _SIZES[kind]:
+        raise OpenFlowError(Fault.OFPBIC_BAD_LEN, f"instruction {kind} of {len(data)} bytes")
+    if kind == _APPLY:
+        return 1, decode_actions(data[8:], version)
+    if kind == _WRITE:
+        return 3, (WriteActions(decode_actions(data[8:], version)),)
+    if kind == _CLEAR:
+        return 2, (ClearActions(),)
+    if kind == _GOTO_TABLE:
+        return 5, (GotoTable(data[4]),)
+    if kind == _WRITE_METADATA:
+        _, _, value, mask = _METADATA.unpack(data)
+        return 4, (WriteMetadata(value, mask),)
+    if kind == _METER_KIND and version < OF15:
+        return 0, (Meter(_METER.unpack(data)[2]),)
+    raise OpenFlowError(Fault.OFPBIC_BAD_EXPERIMENTER if kind == 0xFFFF else Fault.OFPBIC_UNKNOWN_INST, f"instruction of type {kind}")

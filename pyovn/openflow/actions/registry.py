@@ -1,0 +1,154 @@
+"""Registers how actions are encoded and decoded: one table from classes to encoders, one from type numbers to decoders. Modules of this
+package register their actions; `action_codec` imports them all."""
+
+from __future__ import annotations
+
+from contextvars import ContextVar
+from struct import Struct, error
+
+from pyovn.openflow.error import NICIRA, ONF, Fault, OpenFlowError
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+    from typing import Any, TypeVar
+
+    from pyovn.openflow.action import Action, Actions
+
+    Encoder = Callable[[Any, int], bytes]
+    """Encodes an action for a version, with header and padding."""
+    Decoder = Callable[[bytes, int], Action]
+    """Decodes a whole action of a version."""
+    D = TypeVar("D", bound=Decoder)
+    E = TypeVar("E", bound=Encoder)
+    Key = TypeVar("Key")
+    Found = TypeVar("Found")
+
+ENCODERS: dict[type, Encoder] = {}
+STANDARD: dict[tuple[int, bool], Decoder] = {}
+"""By type and whether the version is 1.0."""
+VENDOR: dict[int, Decoder] = {}
+"""Nicira's actions by subtype."""
+
+EXPERIMENTER = 0xFFFF
+ONF_COPY_FIELD = 3200
+"""The only action of another experimenter; it is registered among Nicira's."""
+_HEAD = Struct(">HH")
+_NICIRA_HEAD = Struct(">HHIH")
+_NICIRA_BODY = Struct(">IH")
+
+
+_not_imported = [
+    "actions.standard_actions", "nicira.control", "actions.field_actions", "nicira.ct", "nicira.controller", "nicira.learn",
+    "nicira.sample", "nicira.encap",
+]  # fmt: skip
+
+
+def registered(table: Mapping[Key, Found], key: Key, modules: list[str] = _not_imported) -> Found | None:
+    """An entry of a table that modules fill. They are imported when they are needed: in their order, until one has registered it."""
+    found = table.get(key)
+    while found is None and modules:
+        __import__(f"pyovn.openflow.{modules.pop(0)}")
+        found = table.get(key)
+    return found
+
+
+def encodes(*kinds: type) -> Callable[[E], E]:
+    """Register an encoder for classes of actions."""
+
+    def register(encoder: E) -> E:
+        ENCODERS.update(dict.fromkeys(kinds, encoder))
+        return encoder
+
+    return register
+
+
+def decodes(number: int, *, of10: bool = False) -> Callable[[D], D]:
+    """Register a decoder for a standard action, of OpenFlow 1.0 or of all later versions."""
+
+    def register(decoder: D) -> D:
+        STANDARD[number, of10] = decoder
+        return decoder
+
+    return register
+
+
+def decodes_nicira(*subtypes: int) -> Callable[[D], D]:
+    """Register a decoder for a Nicira action."""
+
+    def register(decoder: D) -> D:
+        VENDOR.update(dict.fromkeys(subtypes, decoder))
+        return decoder
+
+    return register
+
+
+def nicira(subtype: int, body: bytes) -> bytes:
+    """A Nicira action, padded with zeros to a multiple of 8 bytes."""
+    size = 10 + len(body)
+    pad = -size % 8
+    return _NICIRA_HEAD.pack(EXPERIMENTER, size + pad, NICIRA, subtype) + body + bytes(pad)
+
+
+def standard(number: int, body: bytes) -> bytes:
+    """A standard action, padded with zeros to a multiple of 8 bytes."""
+    size = 4 + len(body)
+    pad = -size % 8
+    return _HEAD.pack(number, size + pad) + body + bytes(pad)
+
+
+def encode_actions(actions: Actions, version: int) -> bytes:
+    """The bytes of an action list; OpenFlowError for an action that the version does not have."""
+    try:
+        return b"".join([ENCODERS[type(action)](action, version) for action in actions])
+    except KeyError as missing:
+        if registered(ENCODERS, missing.args[0]) is not None:
+            return encode_actions(actions, version)
+        raise OpenFlowError(Fault.OFPBAC_BAD_TYPE, f"{missing.args[0].__name__} is not an action") from None
+
+
+MAX_NESTING = 100
+"""Of action lists within actions such as `clone`; as deep as Open vSwitch parses them. Whatever follows them does so by recursion."""
+
+_nesting = ContextVar("nesting", default=0)
+
+
+def decode_actions(data: bytes, version: int) -> Actions:
+    """Decode an action list; OpenFlowError names an invalid action."""
+    depth = _nesting.get()
+    if depth > MAX_NESTING:
+        raise OpenFlowError(Fault.OFPBAC_TOO_MANY, f"actions are nested more than {MAX_NESTING} deep")
+    actions, at = [], 0
+    _nesting.set(depth + 1)
+    try:
+        while at < len(data):
+            actions.append(decode_action(data[at : (at := at + int.from_bytes(data[at + 2 : at + 4]))], version))
+    finally:
+        _nesting.set(depth)
+    return tuple(actions)
+
+
+def decode_action(data: bytes, version: int) -> Action:
+    """Decode one action from exactly its bytes."""
+    try:
+        kind, size = _HEAD.unpack_from(data)
+        if size % 8 or size != len(data):
+            raise error
+        return (STANDARD.get((kind, version == 1)) or _decoder(data, kind, version))(data, version)
+    except error:
+        raise OpenFlowError(Fault.OFPBAC_BAD_LEN, f"action of {len(data)} bytes that begins with {data[:4].hex()}") from None
+
+
+def _decoder(data: bytes, kind: int, version: int) -> Decoder:
+    if kind != EXPERIMENTER:
+        found = registered(STANDARD, (kind, version == 1))
+        if found is None:
+            raise OpenFlowError(Fault.OFPBAC_BAD_TYPE, f"action of type {kind}")
+        return found
+    experimenter, subtype = _NICIRA_BODY.unpack_from(data, 4)
+    if experimenter != NICIRA and (experimenter, subtype) != (ONF, ONF_COPY_FIELD):
+        raise OpenFlowError(Fault.OFPBAC_BAD_VENDOR, f"action of experimenter {experimenter:#x}")
+    found = registered(VENDOR, subtype)
+    if found is None:
+        raise OpenFlowError(Fault.OFPBAC_BAD_VENDOR_TYPE, f"Nicira action of type {subtype}")
+    return found

@@ -1,0 +1,185 @@
+"""Prints a reply with flows straight from its bytes, as `format_flow_stats` would, but many times faster.
+
+A host has hundreds of thousands of flows, made of few different match entries and actions. Each of these is decoded and printed once.
+"""
+
+from __future__ import annotations
+
+from struct import Struct, error
+
+from pyovn.openflow.actions.instruction import decode_instructions
+from pyovn.openflow.actions.registry import decode_action
+from pyovn.openflow.error import OpenFlowError
+from pyovn.openflow.fields import FIELDS
+from pyovn.openflow.message_registry import find_form
+from pyovn.openflow.messages.flow_parts import USUAL_COUNTERS
+from pyovn.openflow.messages.flow_stats import FlowStatsReply, format_flow_stats, format_settings
+from pyovn.openflow.ports import format_table
+from pyovn.openflow.text.action_text import format_action, format_actions
+from pyovn.openflow.text.match_text import DEFAULT_PRIORITY, condition_style, format_conditions
+from pyovn.openflow.text.message_text import format_duration
+from pyovn.openflow.versions import OF10, OF12, OF13, OF14, OF15
+from pyovn.openflow.wire.layout import ONES64
+from pyovn.openflow.wire.oxm import decode_fields, read_header
+from pyovn.packet import slot
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+    from typing import Any
+
+    from pyovn.openflow.message_registry import WireForm
+    from pyovn.openflow.ports import Names
+
+    Conditions = tuple[tuple[int, str], ...]
+    """Parts of a match's text with their ranks."""
+
+_MAX_KEPT = 1 << 13
+_NICIRA, _STANDARD = Struct(">HBx8sH4sHHHQQQ"), Struct(">HBx8sH8s2xQQQ2xH")
+_HEAD15, _COUNTERS15 = Struct(">H2xBxH8sQ2xH"), Struct(">II8sII4xIQIQ4x")
+_TWO_WORDS, _FOUR_SHORTS = Struct(">II"), Struct(">4H")
+_TOGETHER = (slot.ETH_TYPE, slot.NW_PROTO, slot.VLAN_TCI, slot.PACKET_TYPE, slot.IN_PORT, slot.ACTSET_OUTPUT)
+"""Slots whose entries depend on each other, or on more than their numbers."""
+_APPLY_ACTIONS = b"\0\4"
+
+
+class _Unusual(Exception):
+    """A reply that is left to the general decoder."""
+
+
+class _Memo(dict):  # type: ignore[type-arg]
+    """The results of a function by argument."""
+
+    def __init__(self, make: Callable[[Any], object]) -> None:
+        super().__init__()
+        self._make = make
+
+    def __missing__(self, key: object) -> object:
+        if len(self) >= _MAX_KEPT:
+            self.clear()
+        found = self[key] = self._make(key)
+        return found
+
+
+def _reader(header: bytes) -> Callable[[bytes], Conditions]:
+    """The function that prints match entries with this header. It gives nothing for those that are printed together."""
+    field, has_mask, size, start = read_header(header, 0)
+    if field is None:
+        raise _Unusual
+    if field.slot in _TOGETHER or size != field.size << has_mask:
+        return lambda entry: ()
+    fields = [field] if field.parts == 1 else [FIELDS[f"reg{field.slot - slot.REG0 + part}"] for part in range(field.parts)]
+    places = [(start + 4 * part, each.size, each.full, *condition_style(each)) for part, each in enumerate(fields)]
+    number, to_mask = int.from_bytes, field.size
+    if field.parts == 1 and not has_mask:
+        full, rank, label, show = places[0][2:]
+        if show:
+            return lambda entry: ((rank, label + show(number(entry[start:]), full, full)),)
+
+    def read(entry: bytes) -> Conditions:
+        found: Conditions = ()
+        for at, width, full, rank, label, show in places:
+            mask = number(entry[at + to_mask : at + to_mask + width]) & full if has_mask else full
+            if mask and show:
+                found += ((rank, label + show(number(entry[at : at + width]), mask, full)),)
+        return found
+
+    return read
+
+
+class FlowPrinter:
+    """Prints the parts of a reply in one version."""
+
+    def __init__(self, version: int, names: Names = None, *, stats: bool = True) -> None:
+        self._version, self._names, self._stats = version, names, stats
+        self._entries: dict[bytes, Conditions] = {}
+        self._readers, self._lists = _Memo(_reader), _Memo(self._list)
+        self._together = _Memo(lambda key: self._conditions(*key))
+        self._actions = _Memo(lambda data: format_action(decode_action(data, version), names))
+        self._durations = _Memo(lambda data: format_duration(*_TWO_WORDS.unpack(data)))
+        self._tables = _Memo(lambda table: format_table(table, names))
+        kept = 8 if version >= OF14 else 6 if version == OF13 else 4
+        self._settings = _Memo(lambda data: format_settings(*_FOUR_SHORTS.unpack(data[:kept].ljust(8, b"\0"))))
+
+    def lines(self, data: bytes) -> str:
+        """A line for each flow of a message; one that cannot be decoded is named, and does not hide the others."""
+        form, start = find_form(data)
+        if len(self._entries) > _MAX_KEPT:
+            self._entries.clear()
+        try:
+            if self._version < OF12 and not form.vendor:
+                raise _Unusual
+            return "".join(self._lines(data, start))
+        except (_Unusual, OpenFlowError, error, IndexError, RecursionError):
+            return "".join(self._one_by_one(form, data, start))
+
+    def _one_by_one(self, form: WireForm, data: bytes, start: int) -> Iterator[str]:
+        at = start
+        while entry := data[at : (at := at + (int.from_bytes(data[at : at + 2]) or len(data)))]:
+            try:
+                reply = form.read(data[:start] + entry, start)
+            except OpenFlowError as problem:
+                yield f" ***decode error: {problem.fault.name}*** {entry.hex()}\n"
+            else:
+                assert isinstance(reply, FlowStatsReply)
+                yield from (f" {format_flow_stats(flow, self._names, stats=self._stats)}\n" for flow in reply.flows)
+
+    def _lines(self, data: bytes, at: int) -> Iterator[str]:
+        version, stats, end = self._version, self._stats, len(data)
+        while at < end:
+            if version == OF10:
+                size, table, duration, priority, settings, length, idle, hard, cookie, packets, octets = _NICIRA.unpack_from(data, at)
+                first, last, ages = at + 48, at + 48 + length, f"idle_age={idle - 1}, " if idle else ""
+                if hard and hard - 1 != int.from_bytes(duration[:4]):
+                    ages += f"hard_age={hard - 1}, "
+            elif version < OF15:
+                size, table, duration, priority, settings, cookie, packets, octets, length = _STANDARD.unpack_from(data, at)
+                first, last, ages = at + 52, at + 48 + length, ""
+            else:
+                size, table, priority, settings, cookie, length = _HEAD15.unpack_from(data, at)
+                first, last = at + 28, at + 24 + length
+            rest = last + -length % 8
+            if version == OF15:
+                counters = _COUNTERS15.unpack_from(data, rest)
+                if counters[:1] + counters[1::2] != USUAL_COUNTERS:
+                    raise _Unusual
+                duration, idle, packets, octets = counters[2::2]
+                rest, ages = rest + _COUNTERS15.size, f"idle_age={idle}, "
+            at += size
+            if not first <= last <= rest <= at <= end or packets | octets == ONES64:
+                raise _Unusual
+            table = self._tables[table]
+            if stats:
+                counts = f"n_packets={packets}, n_bytes={octets}" if packets or octets else "n_packets=0, n_bytes=0"
+                head = f"cookie={hex(cookie)}, duration={self._durations[duration]}, table={table}, {counts}, "
+            else:
+                head, ages = (f"cookie={cookie:#x}, " if cookie else "") + ("" if table == "0" else f"table={table}, "), ""
+            yield f" {head}{self._settings[settings]}{ages}{self._match(data, first, last, priority)}actions={self._lists[data[rest:at]]}\n"
+
+    def _match(self, data: bytes, at: int, last: int, priority: int) -> str:
+        known, together = self._entries, b""
+        parts: list[tuple[int, str]] = []
+        while at < last:
+            entry = data[at : (at := at + 4 + data[at + 3])]
+            found = known.get(entry)
+            if found is None:
+                found = known[entry] = self._readers[entry[: 8 if entry[0] == 0xFF else 4]](entry)
+            if found:
+                parts += found
+            else:
+                together += entry
+        parts += self._together[priority, together]
+        parts.sort()
+        return ",".join(dict(parts).values()) + " " if parts else ""
+
+    def _conditions(self, priority: int, data: bytes) -> Conditions:
+        found = tuple(format_conditions(decode_fields(data, loose=True), self._names))
+        return found if priority == DEFAULT_PRIORITY else ((0, f"priority={priority}"), *found)
+
+    def _list(self, data: bytes) -> str:
+        at, last, known, found = 0 if self._version == OF10 else 8, len(data), self._actions, []
+        if at and data[:4] != _APPLY_ACTIONS + last.to_bytes(2):
+            return format_actions(decode_instructions(data, self._version), self._names)
+        while at < last:
+            found.append(known[data[at : (at := at + (data[at + 2] << 8 | data[at + 3]))]])
+        return ",".join(found) or "drop"

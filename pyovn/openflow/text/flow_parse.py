@@ -1,0 +1,170 @@
+"""Parses flows in the syntax of `ovs-ofctl`: `table=1,priority=5,tcp,tp_dst=80,actions=drop`.
+
+The output of `dump-flows` is accepted, too: its statistics are ignored. Each result comes with the flow formats that can express it.
+"""
+
+from __future__ import annotations
+
+from pyovn.openflow.action import ClearActions, Clone, Meter, PushVlan, SetField, WriteActions, WriteMetadata
+from pyovn.openflow.actions.check import Consistency, check_structure
+from pyovn.openflow.error import Fault, OpenFlowError
+from pyovn.openflow.match import ETH_IPV6, Match, from_slots
+from pyovn.openflow.messages.flow_mods import FlowCommand, FlowMod
+from pyovn.openflow.messages.flow_parts import ALL_GROUPS, ALL_TABLES, ANY_GROUP, FLOW_FLAGS
+from pyovn.openflow.ports import parse_port, parse_table
+from pyovn.openflow.text.action_text import parse_actions
+from pyovn.openflow.text.flow_formats import ANY_FORMAT, FORMAT11, NXM, OXM, PLAIN, WITH_TABLES, formats_since
+from pyovn.openflow.text.match_text import add_condition
+from pyovn.openflow.text.tokens import PlacedError, each_pair, integer, parse_number, require
+from pyovn.openflow.versions import OF10, OF11, OF12, OF13, OF15
+from pyovn.openflow.wire.layout import ONES32
+from pyovn.packet import slot
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Collection
+    from typing import Any
+
+    from pyovn.openflow.action import Actions
+    from pyovn.openflow.ports import Names
+
+FLOW_COMMANDS = {command.name.lower(): command for command in FlowCommand}
+"""The words with which a line of a file can begin."""
+_IGNORED = ("duration", "n_packets", "n_bytes", "idle_age", "hard_age", "no_readonly_table", "allow_hidden_fields")
+_CHANGING, _SELECTING = ("priority", "idle_timeout", "hard_timeout", *FLOW_FLAGS), ("out_port", "out_group")
+_KEYS = {
+    FlowCommand.ADD: (*_CHANGING, "importance"), FlowCommand.MODIFY: _CHANGING, FlowCommand.MODIFY_STRICT: _CHANGING,
+    FlowCommand.DELETE: _SELECTING, FlowCommand.DELETE_STRICT: (*_SELECTING, "priority"),
+}  # fmt: skip
+_FLAGS_SINCE = (OF10, OF10, OF12, OF13, OF13)
+
+_EXTENSIBLE = NXM | OXM
+_MAC = 0xFFFFFFFFFFFF
+_PREFIXES = {ONES32 << bits & ONES32 for bits in range(32)}
+_MASKS10: dict[int, Collection[int]] = {
+    **dict.fromkeys((slot.IN_PORT, slot.ETH_TYPE, slot.TP_SRC, slot.TP_DST), (0xFFFF,)), slot.ETH_SRC: (_MAC,), slot.ETH_DST: (_MAC,),
+    slot.NW_SRC: _PREFIXES, slot.NW_DST: _PREFIXES, slot.NW_PROTO: (0xFF,), slot.NW_TOS: (0xFC,), slot.VLAN_TCI: (0xFFFF, 0x1FFF, 0xF000),
+}  # fmt: skip
+"""The masks that OpenFlow 1.0's match has room for."""
+_MASKED11 = (slot.ETH_SRC, slot.ETH_DST, slot.NW_SRC, slot.NW_DST, slot.METADATA)
+_ACTIONS_SINCE: dict[type, int] = {PushVlan: OF11, ClearActions: OF11, WriteActions: OF11, Meter: OF13}
+
+
+def match_formats(match: Match) -> int:
+    """The formats that can express a match."""
+    formats, is_ipv6 = ANY_FORMAT, match.at(slot.ETH_TYPE) == ETH_IPV6
+    for at, value, mask in match.terms:
+        if at in (slot.SKB_PRIORITY, slot.TUN_TOS, slot.TUN_TTL):
+            return 0
+        if (is_ipv6 and at >= slot.NW_SRC) or (at == slot.VLAN_TCI and not value & slot.VLAN_PRESENT and (value or mask != 0xFFFF)):
+            formats &= _EXTENSIBLE
+        elif mask not in _MASKS10.get(at, ()):
+            formats &= _EXTENSIBLE | FORMAT11 if at in _MASKED11 or (at == slot.MPLS_LSE and not mask & 0x1FF) else _EXTENSIBLE
+    return formats
+
+
+def action_formats(actions: Actions, *, instructions: bool = True) -> int:
+    """The formats that can express actions. A meter is an instruction before OpenFlow 1.5, and comes first."""
+    formats = ANY_FORMAT
+    for at, action in enumerate(actions):
+        if type(action) in _ACTIONS_SINCE:
+            formats &= formats_since(OF15 if type(action) is Meter and (at or not instructions) else _ACTIONS_SINCE[type(action)])
+        if type(action) is SetField and not action.load:
+            formats &= match_formats(Match.of({action.field: action.field.full})) | (FORMAT11 if action.field.name == "nw_ecn" else 0)
+        elif type(action) is WriteMetadata:
+            formats &= ~PLAIN
+        elif isinstance(action, Clone | WriteActions):
+            formats &= action_formats(action.actions, instructions=False)
+    return formats
+
+
+def parse_checked_actions(text: str, names: Names, *, instructions: bool = False, offset: int = 0) -> Actions:
+    """Parse actions and check their structure. They begin at `offset` of their line."""
+    try:
+        actions = parse_actions(text, names)
+        check_structure(actions, instructions=instructions)
+    except OpenFlowError as problem:
+        raise PlacedError(ValueError(problem.fact), offset) from None
+    except ValueError as problem:
+        raise PlacedError(problem, offset + getattr(problem, "offset", 0)) from None
+    return actions
+
+
+def split_actions(text: str) -> tuple[str, str | None]:
+    """What stands before `actions=`, and after it; None if there is no such word."""
+    at = text.find("action")
+    while at >= 0:
+        rest = text[at + len("action") :].removeprefix("s").lstrip()
+        if rest.startswith("="):
+            return text[:at], rest[1:]
+        at = text.find("action", at + 1)
+    return text, None
+
+
+def parse_group_id(text: str) -> int:
+    """A group's number, `all` or `any`."""
+    number = {"all": ALL_GROUPS, "any": ANY_GROUP}.get(text.lower(), integer(text))
+    if number is None or number >> 32:
+        raise ValueError(f"{text} is not a valid OpenFlow group")
+    return number
+
+
+class _FlowReader:
+    """Collects what stands before a flow's actions."""
+
+    def __init__(self, command: FlowCommand, names: Names) -> None:
+        self.command, self.names, self.formats = command, names, ANY_FORMAT
+        self.slots: dict[int, tuple[int, int]] = {}
+        self.found: dict[str, Any] = {"table": ALL_TABLES, "flags": 0}
+
+    def take(self, key: str, value: str) -> None:
+        if add_condition(self.slots, key, value, self.names) or key in _IGNORED:
+            return
+        is_known = key in _KEYS[self.command] or key in ("table", "cookie")
+        if is_known and key in FLOW_FLAGS:
+            self.found["flags"] |= 1 << FLOW_FLAGS.index(key)
+            self.formats &= formats_since(_FLAGS_SINCE[FLOW_FLAGS.index(key)])
+            return
+        require(value, f"field {key} missing value")
+        require(is_known, f"unknown keyword {key}")
+        if key == "table":
+            self.found[key] = parse_table(value, self.names)
+            self.formats &= ANY_FORMAT if self.found[key] == ALL_TABLES else WITH_TABLES
+        elif key == "cookie":
+            self._cookie(*value.partition("/"))
+        elif key == "out_port":
+            self.found[key] = parse_port(value, self.names, "{} is not a valid OpenFlow port")
+        elif key == "out_group":
+            self.found[key] = parse_group_id(value)
+            self.formats &= formats_since(OF11)
+        else:
+            self.found[key] = parse_number(value, 16, key)
+
+    def _cookie(self, value: str, slash: str, mask: str) -> None:
+        if slash:
+            require(self.command is not FlowCommand.ADD, "flow additions cannot use a cookie mask")
+            self.found.update(cookie=parse_number(value, 64), cookie_mask=parse_number(mask, 64))
+            self.formats &= ~PLAIN if self.found["cookie_mask"] else ANY_FORMAT
+            return
+        require(self.command < FlowCommand.DELETE, f"cannot set cookie (to match on a cookie, specify a mask, e.g. cookie={value}/-1)")
+        self.found["cookie" if self.command is FlowCommand.ADD else "new_cookie"] = parse_number(value, 64)
+
+
+def parse_flow(text: str, command: FlowCommand = FlowCommand.ADD, names: Names = None) -> tuple[FlowMod, int]:
+    """A flow and its formats; its table is `ALL_TABLES` if it names none. ValueError names the part that is wrong; its cause is an
+    OpenFlowError if the actions do not fit the match."""
+    head, tail = split_actions(text) if command < FlowCommand.DELETE else (text, "")
+    if tail is None:
+        raise PlacedError(ValueError("must specify an action"), len(text))
+    reader = _FlowReader(command, names)
+    each_pair(head, reader.take)
+    match, offset = from_slots(reader.slots), len(text) - len(tail)
+    consistency = Consistency(match, reader.found["table"])
+    try:
+        actions = consistency.checked(parse_checked_actions(tail, names, instructions=True, offset=offset))
+        formats = reader.formats & match_formats(match) & action_formats(actions) & (ANY_FORMAT if consistency.is_strict else PLAIN | NXM)
+        if not formats:
+            raise OpenFlowError(Fault.OFPBAC_MATCH_INCONSISTENT, "no flow format can express this")
+    except OpenFlowError as problem:
+        raise PlacedError(ValueError(f"actions are invalid with specified match ({problem.fault.name})"), offset) from problem
+    return FlowMod(match, actions, command, **reader.found), formats

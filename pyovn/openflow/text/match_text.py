@@ -1,0 +1,186 @@
+"""Prints and parses matches and packets in the syntax of `ovs-ofctl dump-flows`: `udp,reg14=0x1,metadata=0x1,tp_src=68`."""
+
+from __future__ import annotations
+
+from pyovn.openflow.fields import FIELDS, Format, parse_subfield
+from pyovn.openflow.match import ETH_ARP, ETH_IPV4, ETH_IPV6, ETH_RARP, Match, ask_field, from_slots, is_tracked
+from pyovn.openflow.ports import format_port
+from pyovn.openflow.text.tokens import integer, require, split_list, split_pair
+from pyovn.openflow.text.value_text import (
+    VALUE_PRINTERS,
+    masked_decimal,
+    masked_hex,
+    parse_bits,
+    parse_value,
+)
+from pyovn.packet import slot
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from pyovn.openflow.fields import Field
+    from pyovn.openflow.ports import Names
+    from pyovn.packet.flow import Flow
+
+    ValuePrinter = Callable[[int, int, int], str]
+
+DEFAULT_PRIORITY = 0x8000
+
+PROTOCOLS: dict[str, tuple[int, int | None]] = {
+    "ip": (ETH_IPV4, None), "ipv4": (ETH_IPV4, None), "ip4": (ETH_IPV4, None), "icmp": (ETH_IPV4, 1), "tcp": (ETH_IPV4, 6),
+    "udp": (ETH_IPV4, 17), "sctp": (ETH_IPV4, 132), "ipv6": (ETH_IPV6, None), "ip6": (ETH_IPV6, None), "icmp6": (ETH_IPV6, 58),
+    "tcp6": (ETH_IPV6, 6), "udp6": (ETH_IPV6, 17), "sctp6": (ETH_IPV6, 132), "arp": (ETH_ARP, None), "rarp": (ETH_RARP, None),
+    "mpls": (0x8847, None), "mplsm": (0x8848, None),
+}  # fmt: skip
+"""Abbreviations for packet types: Ethernet type and IP protocol."""
+_WORDS = {kind: word for word, kind in reversed(PROTOCOLS.items())}
+
+_ORDER = (
+    " pkt_mark recirc_id dp_hash conj_id skb_priority actset_output ct_state ct_zone ct_mark ct_label ct_nw_src ct_ipv6_src ct_nw_dst"
+    " ct_ipv6_dst ct_nw_proto ct_tp_src ct_tp_dst packet_type PROTOCOL reg tun_id tun_src tun_dst tun_ipv6_src tun_ipv6_dst tun_gbp_id"
+    " tun_gbp_flags tun_tos tun_ttl tun_flags tun_metadata metadata in_port vlan_tci dl_src dl_dst dl_type ipv6_src ipv6_dst ipv6_label"
+    " arp_spa arp_tpa nw_src nw_dst arp_op nw_proto arp_sha arp_tha nw_tos nw_ecn nw_ttl mpls_label mpls_tc mpls_ttl mpls_bos mpls_lse"
+    " nw_frag icmp_type icmp_code tp_src tp_dst nd_target nd_sll nd_tll nd_reserved nd_options_type tcp_flags "
+)
+"""The printed names in their order."""
+_LABELS = {
+    "eth_src": "dl_src", "eth_dst": "dl_dst", "eth_type": "dl_type", "ip_src": "nw_src", "ip_dst": "nw_dst", "ip_dscp": "nw_tos",
+    "ip_frag": "nw_frag", "icmpv6_type": "icmp_type", "icmpv6_code": "icmp_code", "in_port_oxm": "in_port",
+    **{f"{protocol}_{end}": f"tp_{end}" for protocol in ("tcp", "udp", "sctp") for end in ("src", "dst")},
+}  # fmt: skip
+_PRINTERS: dict[str, ValuePrinter] = {
+    "recirc_id": masked_hex,
+    "ct_zone": masked_decimal,
+    "tun_tos": lambda value, mask, full: f"{value:x}",
+    "eth_type": lambda value, mask, full: f"{value:#06x}",
+    "ipv6_label": lambda value, mask, full: f"{value:#07x}" if mask == 0xFFFFF else f"{value:#07x}/{mask:#07x}",
+    "ip_dscp": lambda value, mask, full: str(value << 2),
+    **dict.fromkeys(
+        ("nw_proto", "arp_op", "nw_ttl", "nw_ecn", "tun_ttl", "mpls_label", "mpls_tc", "mpls_ttl"), lambda value, *_: str(value)
+    ),
+}
+"""Fields that are printed otherwise in a match than in an action."""
+_INNER = {slot.MPLS_LSE1: "mpls_lse1", slot.MPLS_LSE2: "mpls_lse2"}
+"""Slots that no field has."""
+_styles: dict[Field, tuple[int, str, ValuePrinter | None]] = {}
+
+
+def _rank(label: str, at: int = 0) -> int:
+    return _ORDER.index(f" {label.rstrip('0123456789')} ") << 8 | at
+
+
+def condition_style(field: Field) -> tuple[int, str, ValuePrinter | None]:
+    """For a field that is printed by itself: its rank among the others, `name=`, and how its value is printed unless it is a port."""
+    if field not in _styles:
+        label = _LABELS.get(field.name, field.name)
+        _styles[field] = _rank(label, field.slot), f"{label}=", _PRINTERS.get(field.name) or VALUE_PRINTERS.get(field.format)
+    return _styles[field]
+
+
+def _condition(field: Field, value: int, mask: int, names: Names) -> tuple[int, str]:
+    rank, label, show = condition_style(field)
+    return rank, label + (show(value, mask, field.full) if show else format_port(value, names))
+
+
+def format_conditions(match: Match, names: Names) -> list[tuple[int, str]]:
+    """All conditions of a match with their ranks, unsorted."""
+    asked = {at: (value, mask) for at, value, mask in match.terms}
+    eth_type, protocol = asked.get(slot.ETH_TYPE, (0, 0))[0], asked.get(slot.NW_PROTO, (None, 0))[0]
+    found, said = [], [slot.VLAN_TCI]
+    if word := _WORDS.get((eth_type, protocol)) or _WORDS.get((eth_type, None)):
+        found.append((_rank("PROTOCOL"), word))
+        said += [slot.ETH_TYPE, slot.NW_PROTO] if PROTOCOLS[word][1] else [slot.ETH_TYPE]
+    if asked.get(slot.PACKET_TYPE, (1, 0))[0] == 0:
+        found.append((_rank("packet_type"), "eth"))
+        said.append(slot.PACKET_TYPE)
+    if slot.VLAN_TCI in asked:
+        tags = (_vlan(*asked[at], suffix) for at, suffix in ((slot.VLAN_TCI, ""), (slot.VLAN_TCI1, "1")) if at in asked)
+        found.append((_rank("vlan_tci"), ",".join(tags)))
+    found += [(_rank(name, at), f"{name}={masked_decimal(*asked[at], 0xFFFFFFFF)}") for at, name in _INNER.items() if at in asked]
+    return found + [_condition(field, value, mask, names) for field, (value, mask) in match.items() if field.slot not in said]
+
+
+def _vlan(value: int, mask: int, suffix: str) -> str:
+    """`dl_vlan` and `dl_vlan_pcp` if a tag and whole parts of it are matched, else `vlan_tci`."""
+    vid, pcp = mask & 0xFFF, mask & 0xE000
+    if value & mask & slot.VLAN_PRESENT and vid in (0, 0xFFF) and pcp in (0, 0xE000) and vid | pcp:
+        parts = (f"dl_vlan{suffix}={value & 0xFFF}" if vid else "", f"dl_vlan_pcp{suffix}={value >> 13}" if pcp else "")
+        return ",".join(filter(None, parts))
+    return f"vlan_tci{suffix}={value:#06x}" + ("" if mask == 0xFFFF else f"/{mask:#06x}")
+
+
+def format_match(match: Match, priority: int = DEFAULT_PRIORITY, names: Names = None) -> str:
+    """The match as `ovs-ofctl` prints it, with the priority unless it is the default; empty if it matches everything."""
+    parts = [f"priority={priority}"] if priority != DEFAULT_PRIORITY else []
+    return ",".join(parts + [text for _, text in sorted(format_conditions(match, names))])
+
+
+_CT_PORTS = (slot.CT_NW_PROTO, slot.CT_TP_SRC, slot.CT_TP_DST)
+_ORIGINAL = {ETH_IPV4: (slot.CT_NW_SRC, slot.CT_NW_DST, *_CT_PORTS), ETH_IPV6: (slot.CT_IPV6_SRC, slot.CT_IPV6_DST, *_CT_PORTS)}
+"""The fields with the original direction of a connection, by packet type."""
+_TUNNEL = range(slot.TUN_SRC, slot.TUN_GBP_FLAGS + 1)
+_WIDTHS = {slot.VLAN_TCI: 0xFFFF, slot.VLAN_TCI1: 0xFFFF, slot.MPLS_LSE1: 0xFFFFFFFF, slot.MPLS_LSE2: 0xFFFFFFFF}
+
+
+def format_flow(flow: Flow, names: Names = None) -> str:
+    """A packet's fields: all that its type has, and of the others the nonzero ones."""
+    shown = {at for at, value in enumerate(flow) if value and not slot.NW_SRC <= at < slot.REG0}
+    original = set(_ORIGINAL.get(flow[slot.ETH_TYPE], ()))
+    shown = shown | original if is_tracked(flow[slot.CT_STATE]) and flow[slot.CT_NW_PROTO] else shown - original
+    shown.update(_headers(flow), _TUNNEL if flow[slot.TUN_DST] or flow[slot.TUN_IPV6_DST] else ())
+    if flow[slot.RECIRC_ID]:
+        shown.add(slot.PACKET_TYPE)
+    return format_match(Match(tuple((at, flow[at], _WIDTHS.get(at, -1)) for at in shown)), names=names)
+
+
+def _headers(flow: Flow) -> Iterator[int]:
+    """The slots of a packet's headers."""
+    eth_type, protocol = flow[slot.ETH_TYPE], flow[slot.NW_PROTO]
+    yield from (slot.VLAN_TCI, slot.ETH_SRC, slot.ETH_DST, slot.ETH_TYPE, *([slot.VLAN_TCI1] if flow[slot.VLAN_TCI] else []))
+    if eth_type in (ETH_ARP, ETH_RARP):
+        yield from (slot.NW_SRC, slot.NW_DST, slot.NW_PROTO, slot.ARP_SHA, slot.ARP_THA)
+    elif eth_type in (0x8847, 0x8848):
+        bottom = next((at for at in (slot.MPLS_LSE, slot.MPLS_LSE1) if flow[at] & 0x100), slot.MPLS_LSE2)
+        yield from range(slot.MPLS_LSE, bottom + 1)
+    elif eth_type in (ETH_IPV4, ETH_IPV6):
+        yield from (slot.NW_SRC, slot.NW_DST) if eth_type == ETH_IPV4 else (slot.IPV6_SRC, slot.IPV6_DST, slot.IPV6_LABEL)
+        yield from (slot.NW_PROTO, slot.NW_TOS, slot.NW_TTL, slot.NW_FRAG)
+        if protocol in (1, 2, 6, 17, 58, 132) and not flow[slot.NW_FRAG] & slot.FRAG_LATER:
+            yield from (slot.TP_SRC, slot.TP_DST, *([slot.TCP_FLAGS] if protocol == 6 else []))
+        if (eth_type, protocol, flow[slot.TP_DST]) == (ETH_IPV6, 58, 0) and flow[slot.TP_SRC] in (135, 136):
+            yield from (slot.ND_TARGET, slot.ARP_SHA, slot.ARP_THA)
+
+
+def add_condition(slots: dict[int, tuple[int, int]], key: str, text: str, names: Names) -> bool:
+    """Add a part of a match to values and masks by slot; False if `key` is neither a protocol nor a field."""
+    if key in PROTOCOLS:
+        eth_type, protocol = PROTOCOLS[key]
+        slots[slot.ETH_TYPE] = (eth_type, 0xFFFF)
+        if protocol:
+            slots[slot.NW_PROTO] = (protocol, 0xFF)
+    elif "[" in key:
+        bits = parse_subfield(key)
+        ask_field(slots, bits.field, parse_bits(bits, text, key) << bits.offset, bits.mask)
+    elif key not in FIELDS:
+        return key == "eth"
+    elif key == "dl_vlan" and integer(text) == 0xFFFF:
+        # In OpenFlow 1.0, this number means packets without a VLAN tag.
+        slots[slot.VLAN_TCI] = (0, 0xFFFF)
+    elif text != "*":
+        require(text, f"field {key} missing value")
+        field = FIELDS[key]
+        value, mask = parse_value(field, text, names)
+        if field.name == "vlan_vid" and "/" in text:
+            field, mask = FIELDS["vlan_tci"], mask & 0x1FFF
+        ask_field(slots, field, value, 0xFFFF if field.format is Format.PORT else mask)
+    return True
+
+
+def parse_match(text: str, names: Names = None) -> Match:
+    """Parse a match: words and `field=value[/mask]`, separated by commas or spaces. ValueError names the part that is wrong."""
+    slots: dict[int, tuple[int, int]] = {}
+    for _, part in split_list(text):
+        key, value = split_pair(part)
+        require(add_condition(slots, key, value, names), f"{part}: unknown field {key}")
+    return from_slots(slots)

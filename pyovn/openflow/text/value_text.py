@@ -1,0 +1,238 @@
+"""Prints and parses field values in the syntax of `ovs-ofctl`."""
+
+from __future__ import annotations
+
+from pyovn.openflow.fields import Field, Format
+from pyovn.openflow.ports import format_port, parse_port
+from pyovn.openflow.text.tokens import integer, parse_number, require
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
+    from pyovn.openflow.fields import Subfield
+    from pyovn.openflow.ports import Names
+
+CT_STATES = {0x01: "new", 0x02: "est", 0x04: "rel", 0x08: "rpl", 0x10: "inv", 0x20: "trk", 0x40: "snat", 0x80: "dnat"}
+TCP_FLAGS = {
+    0x001: "fin", 0x002: "syn", 0x004: "rst", 0x008: "psh", 0x010: "ack", 0x020: "urg", 0x040: "ece", 0x080: "cwr", 0x100: "ns",
+    0x200: "[200]", 0x400: "[400]", 0x800: "[800]",
+}  # fmt: skip
+TUNNEL_FLAGS = {1: "oam", 2: "df", 4: "csum", 8: "key"}
+FRAGMENTS = {"no": (0, 3), "yes": (1, 1), "first": (1, 3), "later": (3, 3), "not_later": (0, 2)}
+
+
+def hexadecimal(value: int) -> str:
+    """A number as C's `%#x` prints it: zero has no prefix."""
+    return f"{value:#x}" if value else "0"
+
+
+def format_mac(value: int) -> str:
+    """aa:bb:cc:dd:ee:ff"""
+    return value.to_bytes(6, "big").hex(":")
+
+
+def format_ipv4(value: int) -> str:
+    """Dotted decimal."""
+    return f"{value >> 24}.{value >> 16 & 255}.{value >> 8 & 255}.{value & 255}"
+
+
+def format_ipv6(value: int) -> str:
+    """RFC 5952, with IPv4-mapped addresses in dotted form as C libraries print them."""
+    if value >> 32 == 0xFFFF or (value >> 32 == 0 and value >> 16 and value > 0xFFFF):
+        return f"::{'ffff:' if value >> 32 else ''}{format_ipv4(value & 0xFFFFFFFF)}"
+    text = ":" + ":".join([group.lstrip("0") or "0" for group in value.to_bytes(16).hex(":", 2).split(":")]) + ":"
+    for zeros in range(8, 1, -1):
+        head, run, tail = text.partition(":0" * zeros + ":")
+        if run:
+            return f"{head[1:]}::{tail[:-1]}"
+    return text[1:-1]
+
+
+def _prefix(mask: int, bits: int) -> int | None:
+    """The prefix length of a mask; None if it is not a prefix."""
+    rest = ~mask & ((1 << bits) - 1)
+    return bits - rest.bit_length() if rest & (rest + 1) == 0 else None
+
+
+def masked_address(value: int, mask: int, bits: int) -> str:
+    """An address of 32 or 128 bits, with `/length` or `/mask` unless the mask is full."""
+    form = format_ipv4 if bits == 32 else format_ipv6
+    length = _prefix(mask, bits)
+    if length == bits:
+        return form(value)
+    return f"{form(value)}/{form(mask) if length is None else length}"
+
+
+def masked_mac(value: int, mask: int) -> str:
+    """A MAC address, with `/mask` unless it is full."""
+    return format_mac(value) if mask == 0xFFFFFFFFFFFF else f"{format_mac(value)}/{format_mac(mask)}"
+
+
+def masked_hex(value: int, mask: int, full: int) -> str:
+    """A hexadecimal number, with `/mask` unless it is full."""
+    return hexadecimal(value) if mask == full else f"{hexadecimal(value)}/{hexadecimal(mask)}"
+
+
+def masked_decimal(value: int, mask: int, full: int) -> str:
+    """A decimal number, or two hexadecimal ones if there is a mask."""
+    return str(value) if mask == full else f"{value:#x}/{mask:#x}"
+
+
+def masked_flags(value: int, mask: int, names: Mapping[int, str], full: int) -> str:
+    """`+est-new`, or `est|trk` if all flags are matched."""
+    if mask == full:
+        return "|".join(_flag_names(value, names)) or "0"
+    if not mask:
+        return "0/0"
+    out = ""
+    for bit in (1 << n for n in range(mask.bit_length())):
+        if mask & bit:
+            out += ("+" if value & bit else "-") + (names.get(bit) or f"[{bit}]")
+    return out
+
+
+def _flag_names(value: int, names: Mapping[int, str]) -> list[str]:
+    found = [name for bit, name in names.items() if value & bit]
+    rest = value & ~sum(names)
+    return [*found, f"{rest:#x}"] if rest else found
+
+
+def format_value(field: Field, value: int, mask: int | None = None, names: Mapping[int, str] | None = None) -> str:
+    """A field's value in the field's format, with its mask unless that is full."""
+    if field.format is Format.PORT:
+        return format_port(value, names)
+    if field.format is Format.TUNNEL_FLAGS and mask == 1:
+        mask = None  # Only `oam` can be set, so this is the whole field.
+    return VALUE_PRINTERS[field.format](value, field.full if mask is None else mask, field.full)
+
+
+def _fragment(value: int, mask: int, full: int) -> str:
+    return next((name for name, found in FRAGMENTS.items() if found == (value, mask)), f"{value:#x}/{mask:#x}")
+
+
+VALUE_PRINTERS: dict[Format, Callable[[int, int, int], str]] = {
+    Format.HEX: masked_hex,
+    Format.DECIMAL: masked_decimal,
+    Format.MAC: lambda value, mask, full: value.to_bytes(6).hex(":") if mask == full else masked_mac(value, mask),
+    Format.IPV4: lambda value, mask, full: format_ipv4(value) if mask == full else masked_address(value, mask, 32),
+    Format.IPV6: lambda value, mask, full: masked_address(value, mask, 128),
+    Format.CT_STATE: lambda value, mask, full: masked_flags(value, mask, CT_STATES, full),
+    Format.TCP_FLAGS: lambda value, mask, full: masked_flags(value, mask, TCP_FLAGS, full),
+    Format.TUNNEL_FLAGS: lambda value, mask, full: masked_flags(value, mask & 15, TUNNEL_FLAGS, 15),
+    Format.FRAG: _fragment,
+    Format.PACKET_TYPE: lambda value, mask, full: f"({value >> 16},{hexadecimal(value & 0xFFFF)})",
+}
+"""Each takes a value, its mask, and the mask of the whole field."""
+
+
+def parse_mac(text: str) -> int:
+    """Six bytes in hexadecimal with colons; ValueError otherwise."""
+    parts = text.split(":")
+    if len(parts) != 6 or not all(len(part) <= 2 and part.isalnum() for part in parts):
+        raise ValueError(f"{text}: invalid Ethernet address")
+    try:
+        return int("".join(part.zfill(2) for part in parts), 16)
+    except ValueError:
+        raise ValueError(f"{text}: invalid Ethernet address") from None
+
+
+def parse_ipv4(text: str) -> int:
+    """Dotted decimal; ValueError otherwise."""
+    parts = text.split(".")
+    if len(parts) != 4 or not all(part.isdecimal() and len(part) <= 3 and int(part) <= 255 for part in parts):
+        raise ValueError(f"{text}: invalid IP address")
+    return int.from_bytes(bytes(int(part) for part in parts), "big")
+
+
+def parse_ipv6(text: str) -> int:
+    """An IPv6 address; ValueError otherwise."""
+    from ipaddress import IPv6Address
+
+    try:
+        return int(IPv6Address(text))
+    except ValueError:
+        raise ValueError(f"{text}: invalid IPv6 address") from None
+
+
+def _parse_address(text: str, bits: int, address: Callable[[str], int]) -> tuple[int, int]:
+    """An address, optionally with a prefix length or a mask."""
+    value, slash, mask = text.partition("/")
+    if slash and (bits == 48 or not mask.isdecimal()):
+        return address(value), address(mask)
+    length = int(mask) if slash else bits
+    require(length <= bits, f"{text}: IPv{4 if bits == 32 else 6} network prefix bits not between 0 and {bits}, inclusive")
+    return address(value), (1 << bits) - (1 << bits - length)
+
+
+def _parse_numbers(text: str, field: Field) -> tuple[int, int]:
+    found = []
+    for part, what in zip(text.split("/", 1), ("value", "mask")):
+        number = (1 << 8 * field.size) - 1 if part == "-1" else integer(part)
+        if number is None:
+            raise ValueError(f"{text}: bad syntax for {field.name} {what}")
+        require(not number >> 8 * field.size, f"{text}: {what} too large for {field.size}-byte field {field.name}")
+        found.append(number)
+    require(field.maskable or found[1:] in ([], [0], [(1 << 8 * field.size) - 1]), f"{text}: invalid mask for field {field.name}")
+    # OpenFlow's vlan_vid has a thirteenth bit for the presence of a tag, which dl_vlan implies.
+    if field.name == "dl_vlan":
+        found[0] &= ~0x1000
+    require(not found[0] >> (13 if field.name == "vlan_vid" else field.bits), f"{text} is not a valid value for field {field.name}")
+    return found[0], found[1] if found[1:] else field.full
+
+
+def _parse_flags(text: str, names: Mapping[int, str], full: int, kind: str) -> tuple[int, int]:
+    """`+a-b` (value and mask), `a|b` (full mask), or a number with or without a mask."""
+    bits = {name: bit for bit, name in names.items()}
+
+    def flag(word: str) -> int:
+        found = bits.get(word, integer(word))
+        if found is None or found & ~sum(names):
+            raise ValueError(f"{word}: unknown {kind} flag(s)")
+        return found
+
+    value = mask = 0
+    if text[:1] not in ("+", "-"):
+        words, slash, mask_text = text.partition("/")
+        for word in words.split("|"):
+            value |= flag(word)
+        return value, flag(mask_text) if slash else full
+    for token in text.replace("+", " +").replace("-", " -").split():
+        bit = flag(token[1:])
+        require(not mask & bit, f"{token[1:]}: Each {kind} flag can be specified only once")
+        value, mask = value | (bit if token[0] == "+" else 0), mask | bit
+    return value, mask
+
+
+_FLAGS = {
+    Format.CT_STATE: (CT_STATES, 0xFF, "ct_state"), Format.TCP_FLAGS: (TCP_FLAGS, 0xFFF, "TCP"),
+    Format.TUNNEL_FLAGS: (TUNNEL_FLAGS, 1, "tunnel"),
+}  # fmt: skip
+_ADDRESSES = {Format.MAC: parse_mac, Format.IPV4: parse_ipv4, Format.IPV6: parse_ipv6}
+
+
+def parse_value(field: Field, text: str, names: Names = None) -> tuple[int, int]:
+    """The inverse of `format_value`; ValueError names the part that is wrong."""
+    if field.format in _ADDRESSES:
+        return _parse_address(text, field.bits, _ADDRESSES[field.format])
+    if field.format in _FLAGS:
+        return _parse_flags(text, *_FLAGS[field.format])
+    if field.format is Format.FRAG:
+        require(text in FRAGMENTS, f'{text}: unknown fragment type (valid types are "no", "yes", "first", "later", "not_later")')
+        return FRAGMENTS[text]
+    if field.format is Format.PORT:
+        return parse_port(text, names, f"{{}}: invalid or unknown port for {field.name}"), field.full
+    if field.format is Format.PACKET_TYPE:
+        space, _, kind = text.strip("()").partition(",")
+        return parse_number(space, 16, "packet type") << 16 | parse_number(kind, 16, "packet type"), field.full
+    return _parse_numbers(text, field)
+
+
+def parse_bits(target: Subfield, text: str, context: str) -> int:
+    """A number for some bits of a field; `context` begins the error."""
+    value = integer(text)
+    if value is None or value >> 8 * target.field.size:
+        raise ValueError(f"{context}: cannot parse integer value")
+    if value >> target.bits:
+        raise ValueError(f"{context}: value {format_value(target.field, value)} does not fit into {target.bits} bits")
+    return value

@@ -1,0 +1,269 @@
+"""Structures on the wire, declared once for reading and writing.
+
+    WireLayout(MeterConfig, "length:H flags:H meter_id:I", entries("bands", BAND))
+
+A string lists members of fixed size as `name:code`, with the codes of `struct` or of `CODES`, and padding as `4x`. Names are attributes of
+the class, or serve other parts: `length` is the size of the whole structure. Parts are read from first to last and written from last to
+first, so a part can use, and supply, a size that stands before it.
+"""
+
+from __future__ import annotations
+
+from struct import Struct, error
+
+from pyovn.openflow import ports
+from pyovn.openflow.error import Fault, OpenFlowError
+from pyovn.openflow.wire.properties import encode_property, read_properties
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Mapping
+    from typing import Any
+
+    from pyovn.core.value import Value
+
+    Members = dict[str, Any]
+    """The members of a structure by name."""
+    Conversion = tuple[Callable[[Any], Any], Callable[[Any], Any]]
+    """From the wire to an attribute, and back."""
+
+ONES32, ONES64 = 0xFFFFFFFF, 0xFFFFFFFFFFFFFFFF
+
+
+def narrow(port: int, fault: Fault = Fault.OFPBRC_BAD_PORT) -> int:
+    """A 16-bit port number; OpenFlowError if the port has none."""
+    try:
+        return ports.from_wide(port)
+    except ValueError as problem:
+        raise OpenFlowError(fault, str(problem)) from None
+
+
+def optional(absent: int) -> Conversion:
+    """A number of which one value stands for None."""
+    return lambda number: None if number == absent else number, lambda value: absent if value is None else value
+
+
+def one_of(kind: Callable[[int], int], fault: Fault, offset: int = 0) -> Conversion:
+    """A member of an enumeration, whose numbers on the wire are lower by `offset`."""
+
+    def read(number: int) -> int:
+        try:
+            return kind(number + offset)
+        except ValueError as problem:
+            raise OpenFlowError(fault, str(problem)) from None
+
+    return read, lambda member: member - offset
+
+
+def only(bits: int) -> Conversion:
+    """Flags of which a version has only some."""
+    return bits.__and__, bits.__and__
+
+
+def _integer(size: int) -> tuple[str, Conversion]:
+    return f"{size}s", (int.from_bytes, lambda value: value.to_bytes(size))
+
+
+CODES: dict[str, tuple[str, Conversion]] = {
+    "port": ("I", (narrow, ports.to_wide)), "mac": _integer(6), "u128": _integer(16), "buffer": ("I", optional(ONES32)),
+}  # fmt: skip
+
+
+def _member(code: str) -> tuple[str, Conversion | None]:
+    """The code for `struct`, and its conversion: `16s` is a text that ends with a zero, `4I` a tuple."""
+    if len(code) == 1 or code in CODES:
+        return CODES.get(code, (code, None))
+    inner = Struct(">" + code)
+    if code[-1] == "s":
+        return code, (lambda data: data.partition(b"\0")[0].decode(errors="replace"), lambda text: text.encode()[: inner.size - 1])
+    return f"{inner.size}s", (inner.unpack, lambda values: inner.pack(*values))
+
+
+class WirePart:
+    """A part of a structure; `name` is its first member."""
+
+    name = ""
+
+    def read(self, data: bytes, at: int, version: int, members: Members) -> int:
+        """Add what begins at `at` to the members; returns where it ends."""
+        raise NotImplementedError
+
+    def write(self, members: Members, version: int) -> bytes:
+        """The bytes of this part."""
+        raise NotImplementedError
+
+
+class FixedPart(WirePart):
+    """Members of fixed size."""
+
+    def __init__(self, text: str, conversions: Mapping[str, Conversion]) -> None:
+        codes, self._names, self._conversions = ">", [], []
+        for word in text.split():
+            name, _, code = word.rpartition(":")
+            if name:
+                code, conversion = _member(code)
+                self._names.append(name)
+                if conversion := conversions.get(name, conversion):
+                    self._conversions.append((name, *conversion))
+            codes += code
+        self._struct = Struct(codes)
+        self.size = self._struct.size
+        self.name = self._names[0] if self._names else ""
+
+    def read(self, data: bytes, at: int, version: int, members: Members) -> int:
+        """See `WirePart`."""
+        members.update(zip(self._names, self._struct.unpack_from(data, at)))
+        for name, convert, _ in self._conversions:
+            members[name] = convert(members[name])
+        return at + self.size
+
+    def write(self, members: Members, version: int) -> bytes:
+        """See `WirePart`."""
+        for name, _, convert in self._conversions:
+            members[name] = convert(members[name])
+        members["length"] += self.size
+        return self._struct.pack(*map(members.__getitem__, self._names))
+
+
+class CodedPart(WirePart):
+    """A member with a codec of its own. It fills the rest, or `size` bytes: a number, or the name of a member."""
+
+    def __init__(
+        self, name: str, decode: Callable[[bytes, int], Any], encode: Callable[[Any, int], bytes], size: str | int = "",
+        *, padded: bool = False,
+    ) -> None:  # fmt: skip
+        self.name, self._decode, self._encode, self._size, self._unit = name, decode, encode, size, 8 if padded else 1
+
+    def read(self, data: bytes, at: int, version: int, members: Members) -> int:
+        """See `WirePart`."""
+        size: int = self._size if isinstance(self._size, int) else members[self._size] if self._size else len(data) - at
+        end = at + size + -size % self._unit
+        if end > len(data):
+            raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"{self.name} of {size} bytes in {len(data) - at}")
+        members[self.name] = self._decode(data[at : at + size], version)
+        return end
+
+    def write(self, members: Members, version: int) -> bytes:
+        """See `WirePart`."""
+        data = self._encode(members[self.name], version)
+        if isinstance(self._size, str):
+            members[self._size] = len(data)
+        return data + bytes(-len(data) % self._unit)
+
+
+def raw(name: str, size: str = "", *, padded: bool = False) -> CodedPart:
+    """Bytes as they are."""
+    return CodedPart(name, lambda data, version: data, lambda data, version: data, size, padded=padded)
+
+
+def rows(name: str, codes: str) -> CodedPart:
+    """The rest as tuples of numbers."""
+    row = Struct(">" + codes)
+    return CodedPart(name, lambda data, _: tuple(row.iter_unpack(data)), lambda found, _: b"".join(row.pack(*each) for each in found))
+
+
+class Derived(WirePart):
+    """Takes no bytes: functions that check or compute members after the parts before it are read, and before they are written."""
+
+    def __init__(self, read: Callable[[Members, int], object] | None = None, write: Callable[[Members, int], object] | None = None) -> None:
+        self._read, self._write = read, write
+
+    def read(self, data: bytes, at: int, version: int, members: Members) -> int:
+        """See `WirePart`."""
+        if self._read:
+            self._read(members, version)
+        return at
+
+    def write(self, members: Members, version: int) -> bytes:
+        """See `WirePart`."""
+        if self._write:
+            self._write(members, version)
+        return b""
+
+
+def implied(**values: object) -> Derived:
+    """Members that a structure does not have, with what they are when it is read."""
+    return Derived(lambda members, version: members.update(values))
+
+
+class PropertyList(WirePart):
+    """The rest as properties, by type. One is left out if its first member has the value in `absent`. Unknown ones are skipped, unless
+    `strict` names the list for the error."""
+
+    def __init__(self, parts: Mapping[int, str | WirePart], absent: Mapping[str, object] | None = None, strict: str = "") -> None:
+        self._parts = {kind: FixedPart(part, {}) if isinstance(part, str) else part for kind, part in parts.items()}
+        self._absent, self._strict = absent or {}, strict
+
+    def read(self, data: bytes, at: int, version: int, members: Members) -> int:
+        """See `WirePart`."""
+        members.update(self._absent)
+        for kind, payload in read_properties(data[at:]):
+            part = self._parts.get(kind)
+            if isinstance(part, FixedPart) and part.size != len(payload):
+                raise OpenFlowError(Fault.OFPBPC_BAD_LEN, f"property {kind} of {len(payload)} bytes")
+            if part:
+                part.read(payload, 0, version, members)
+            elif self._strict:
+                raise OpenFlowError(Fault.OFPBPC_BAD_TYPE, f"unknown {self._strict} property type {kind}", "ofp_prop")
+        return len(data)
+
+    def write(self, members: Members, version: int) -> bytes:
+        """See `WirePart`."""
+        present = ((kind, part) for kind, part in self._parts.items() if members[part.name] != self._absent.get(part.name, ...))
+        return b"".join(encode_property(kind, part.write(members, version)) for kind, part in present)
+
+
+class WireLayout:
+    """The structure of a class of values. It is analysed at its first use, because a command line needs few."""
+
+    def __init__(self, kind: type[Value], /, *parts: str | WirePart, **conversions: Conversion) -> None:
+        self.kind, self._declared, self._conversions = kind, parts, conversions
+        self._parts: list[WirePart] = []
+
+    def _analysed(self) -> list[WirePart]:
+        self._parts = [FixedPart(part, self._conversions) if isinstance(part, str) else part for part in self._declared]
+        return self._parts
+
+    def read(self, data: bytes, start: int, version: int, **members: Any) -> tuple[Any, int]:
+        """The value that begins at `start`, and its end; `struct.error` if the bytes are too few."""
+        at, end = start, 0
+        for part in self._parts or self._analysed():
+            at = part.read(data, at, version, members)
+            if "length" in members:
+                end = start + members.pop("length")
+                if not at <= end <= len(data):
+                    raise error(f"{self.kind.__name__} of {end - start} bytes in {len(data) - start}")
+                data, at = data[start:end], at - start
+        return self.kind(**{name: members[name] for name in self.kind.__struct_fields__ if name in members}), end or at
+
+    def write(self, value: Value, version: int, **members: Any) -> bytes:
+        """The bytes of a value."""
+        for name in value.__struct_fields__:
+            members[name] = getattr(value, name)
+        data = b""
+        for part in reversed(self._parts or self._analysed()):
+            members["length"] = len(data)
+            data = part.write(members, version) + data
+        return data
+
+    def read_all(self, data: bytes, version: int) -> tuple[Any, ...]:
+        """Values that follow each other."""
+        found, at = [], 0
+        while at < len(data):
+            value, at = self.read(data, at, version)
+            found.append(value)
+        return tuple(found)
+
+    def write_all(self, values: Iterable[Value], version: int) -> bytes:
+        """The inverse of `read_all`."""
+        return b"".join([self.write(value, version) for value in values])
+
+
+def entries(name: str, layout: WireLayout) -> CodedPart:
+    """The rest as a tuple of structures."""
+    return CodedPart(name, layout.read_all, layout.write_all)
+
+
+def nested(name: str, layout: WireLayout) -> CodedPart:
+    """The rest as one structure."""
+    return CodedPart(name, lambda data, version: layout.read(data, 0, version)[0], layout.write)

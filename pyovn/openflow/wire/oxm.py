@@ -1,0 +1,357 @@
+"""Encodes and decodes matches as NXM and OXM entries (OpenFlow 1.5.1, 7.2.3).
+
+Most matches of a network have the same fields and masks and differ only in values. The layout of such a match is computed once and
+cached as a number, into which the values are shifted.
+"""
+
+from __future__ import annotations
+
+from struct import Struct
+
+from pyovn.core.value import Value
+from pyovn.openflow import ports
+from pyovn.openflow.error import Fault, OpenFlowError
+from pyovn.openflow.fields import BY_HEADER, FIELDS, Field, Header, Need
+from pyovn.openflow.match import PREREQUISITE_SLOTS, Match, from_slots, meets
+from pyovn.openflow.versions import OF10, OF12, OF15
+from pyovn.packet import slot
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    Term = tuple[int, int, int]
+
+_HEAD = Struct(">HH")
+_WORD = Struct(">I")
+_OXM_MATCH = 1
+_PORTS = (slot.IN_PORT, slot.ACTSET_OUTPUT)
+_DECIDING = {slot.ETH_TYPE: 0xFFFF, slot.NW_PROTO: 0xFF, slot.VLAN_TCI: slot.VLAN_PRESENT}
+"""Slots whose values affect the layout, with the bits that do."""
+_MAX_PLANS = 4096
+_WHOLE_OPTION = (1 << 992) - 1
+_ORDER = (
+    " packet_type dp_hash recirc_id conj_id in_port actset_output eth_src eth_dst eth_type vlan_tci mpls_tc mpls_bos mpls_ttl mpls_label"
+    " ip_src ip_dst ipv6_src ipv6_dst ip_frag ip_dscp nw_ecn nw_ttl ipv6_label nw_proto ports tcp_flags nd_reserved nd_target"
+    " nd_options_type nd_sll nd_tll arp_op arp_spa arp_tpa arp_sha arp_tha tun_id tun_flags tun_src tun_dst tun_ipv6_src tun_ipv6_dst"
+    " tun_gbp_id tun_gbp_flags tun_metadata reg pkt_mark ct_state ct_zone ct_mark ct_label ct_nw_src ct_ipv6_src ct_nw_dst ct_ipv6_dst"
+    " ct_nw_proto ct_tp_src ct_tp_dst metadata "
+)
+"""The order of entries, which is Open vSwitch's: prerequisites come before what needs them."""
+
+
+class _Plan(Value, frozen=True):
+    """The layout of matches with the same fields and masks."""
+
+    constant: int
+    """The entries with headers and masks, but values of zero."""
+    moves: tuple[tuple[int, int, int, int], ...]
+    """For each value: the term, right shift, mask, and left shift from the end."""
+    size: int
+    """The size in bytes."""
+    ports: tuple[tuple[int, int], ...]
+    """The terms that are 32-bit ports, with their left shifts: reserved ports have other numbers there."""
+
+
+_METADATA = FIELDS["metadata"]
+_but_metadata: dict[tuple[object, ...], tuple[bytes, bytes]] = {}
+"""Encoded matches with `metadata`, which is the last entry, before and after its value, by their other terms."""
+_read: dict[bytes, tuple[str | None, tuple[Term, ...]] | None] = {}
+"""Decoded entries that have come twice; None after the first time, because most addresses never come again."""
+_satisfied: set[tuple[object, ...]] = set()
+"""Fields with terms that meet their prerequisites."""
+_plans: dict[tuple[object, ...], _Plan] = {}
+_deciding: dict[tuple[object, ...], tuple[tuple[int, int], ...]] = {}
+
+
+def encode_fields(match: Match, version: int = OF15, *, oxm: bool = True) -> bytes:
+    """The entries of a match without header and padding; NXM's if they exist, unless `oxm`."""
+    if not match.terms:
+        return b""
+    slots, values, masks = zip(*match.terms)
+    if not oxm:
+        version = OF10
+    shape = (slots, masks, version)
+    deciding = _deciding.get(shape)
+    if deciding is None:
+        deciding = _deciding[shape] = _deciding_bits(match)
+    key = (shape, *[values[n] & bits for n, bits in deciding])
+    plan = _plans.get(key)
+    if plan is None:
+        plan = _remember(key, match, version)
+    number = plan.constant
+    for term, right, bits, left in plan.moves:
+        number |= (values[term] >> right & bits) << left
+    if plan.ports:
+        number += sum(0xFFFF0000 << left for term, left in plan.ports if values[term] >= ports.MAX)
+    return number.to_bytes(plan.size, "big")
+
+
+def _deciding_bits(match: Match) -> tuple[tuple[int, int], ...]:
+    """The terms whose values affect the layout, with the bits that do. A tunnel option without a mask is as long as its value."""
+    return tuple((n, _DECIDING.get(at, mask)) for n, (at, _, mask) in enumerate(match.terms) if at in _DECIDING or mask == _WHOLE_OPTION)
+
+
+def _remember(key: tuple[object, ...], match: Match, version: int) -> _Plan:
+    if len(_plans) >= _MAX_PLANS:
+        _plans.clear()
+        _deciding.clear()
+    plan = _plans[key] = _plan(match, version)
+    return plan
+
+
+class _Entry(Value, frozen=True):
+    """An entry: its term, its position there, and the matched bits."""
+
+    header: Header
+    term: int
+    shift: int
+    full: int
+    mask: int
+
+
+def _plan(match: Match, version: int) -> _Plan:
+    """Compute the layout for a match."""
+    constant, moves, size = 0, [], 0
+    for entry in _entries(match, version):
+        header = entry.header
+        width = header.size
+        full = entry.full
+        if width == 124:
+            # Open vSwitch cuts off the end of an option that is longer than its mapping, so leading zeros are left out.
+            width = ((match.terms[entry.term][1] if entry.mask == full else entry.mask).bit_length() + 7) // 8 or 1
+            masked, exact = _option_header(header, width, True), _option_header(header, width, False)
+        else:
+            masked, exact = header.masked, header.exact
+        whole = entry.mask == full
+        piece = (exact if whole else masked) + bytes(width)
+        piece += b"" if whole else entry.mask.to_bytes(width, "big")
+        constant = constant << 8 * len(piece) | int.from_bytes(piece, "big")
+        size += len(piece)
+        moves.append((entry.term, entry.shift, entry.mask, size - (0 if whole else width)))
+    placed = tuple((term, right, bits, 8 * (size - end)) for term, right, bits, end in moves)
+    wide = tuple((term, left) for term, _, _, left in placed if match.terms[term][0] in _PORTS[version < OF12 :])
+    return _Plan(constant, placed, size, wide)
+
+
+def _option_header(header: Header, size: int, masked: bool) -> bytes:
+    return _WORD.pack(header.value & ~0xFF | masked << 8 | size << masked)
+
+
+def _entries(match: Match, version: int) -> Iterator[_Entry]:
+    """The entries of a match, prerequisites first."""
+    oxm = version >= OF12
+    numbers = {at: term for term, (at, _, _) in enumerate(match.terms)}
+    for field, (_, mask) in sorted(match.items(), key=lambda item: _rank(item[0])):
+        if field.slot == slot.VLAN_TCI:
+            yield from _vlan_entries(match, numbers[field.slot], version)
+            continue
+        if field.slot == slot.NW_TOS and not oxm and field.name == "ip_dscp":
+            header = FIELDS["nw_tos"].nxm
+            assert header is not None
+            yield _Entry(header, numbers[field.slot], 0, 0xFC, 0xFC)
+            continue
+        chosen = _header(field, version)
+        if field.slot in _PORTS:
+            full = (1 << 8 * chosen.size) - 1
+            yield _Entry(chosen, numbers[field.slot], 0, full, full)
+            continue
+        yield _Entry(chosen, numbers[field.slot], field.shift, 0xFFFFFFFF if field.slot == slot.CT_STATE else field.full, mask)
+
+
+def _rank(field: Field) -> int:
+    """The position of a field's entry; numbered fields and transport ports stay in the order of their slots."""
+    name = "ports" if field.slot in (slot.TP_SRC, slot.TP_DST) else field.name.rstrip("0123456789")
+    return _ORDER.find(f" {name} ")
+
+
+def _header(field: Field, version: int) -> Header:
+    if field.slot == slot.IN_PORT:
+        field = FIELDS["in_port_oxm" if version >= OF12 else "in_port"]
+    header = field.header_in(version)
+    if header is None:
+        raise OpenFlowError(Fault.OFPBMC_BAD_FIELD, f"{field.name} cannot be sent")
+    return header
+
+
+def _vlan_entries(match: Match, term: int, version: int) -> Iterator[_Entry]:
+    """NXM has one entry for the TCI; OXM has one for id and presence, and one for priority."""
+    _, value, mask = match.terms[term]
+    if version < OF12:
+        yield _Entry(_header(FIELDS["vlan_tci"], version), term, 0, 0xFFFF, mask)
+        return
+    if mask & 0x1FFF:
+        yield _Entry(_header(FIELDS["vlan_vid"], version), term, 0, 0x1FFF, mask & 0x1FFF)
+    if mask & 0xE000 and value & slot.VLAN_PRESENT:
+        yield _Entry(_header(FIELDS["vlan_pcp"], version), term, 13, 7, 7)
+
+
+def encode_match(match: Match, version: int = OF15) -> bytes:
+    """OpenFlow 1.2's match structure: type, length, entries, padding to 8 bytes."""
+    terms = match.terms
+    if not terms or terms[0][0] != slot.METADATA or terms[0][2] != _METADATA.full:
+        return _framed(encode_fields(match, version))
+    # OVN has the same match on many datapaths.
+    key = terms[1:], version
+    known = _but_metadata.get(key)
+    if known is not None:
+        return known[0] + terms[0][1].to_bytes(8) + known[1]
+    if len(_but_metadata) >= _MAX_PLANS:
+        _but_metadata.clear()
+    entries = encode_fields(match, version)
+    encoded, end = _framed(entries), 4 + len(entries)
+    _but_metadata[key] = encoded[: end - 8], encoded[end:]
+    return encoded
+
+
+def _framed(entries: bytes) -> bytes:
+    size = 4 + len(entries)
+    return _HEAD.pack(_OXM_MATCH, size) + entries + bytes(-size % 8)
+
+
+def decode_match(data: bytes, at: int = 0, *, loose: bool = False) -> tuple[Match, int]:
+    """Decode a match structure; returns the match and its end, with padding."""
+    if len(data) < at + 4:
+        raise OpenFlowError(Fault.OFPBMC_BAD_LEN, "no match")
+    kind, size = _HEAD.unpack_from(data, at)
+    end = at + size + -size % 8
+    if kind != _OXM_MATCH:
+        raise OpenFlowError(Fault.OFPBMC_BAD_TYPE, f"match of type {kind}")
+    if size < 4 or end > len(data):
+        raise OpenFlowError(Fault.OFPBMC_BAD_LEN, f"match of {size} bytes in {len(data) - at}")
+    return decode_fields(data[at + 4 : at + size], loose=loose), end
+
+
+def decode_fields(data: bytes, *, loose: bool = False) -> Match:
+    """Decode entries; `loose` ignores unknown ones and missing prerequisites."""
+    terms: list[Term] = []
+    needs: list[str] = []
+    at, data, size = 0, bytes(data), len(data)
+    while at < size and not (loose and data[at:] == bytes(4)):
+        raw = data[at : (at := at + 4 + data[at + 3] if at + 3 < size else size)]
+        name, own = _read.get(raw) or _read_terms(raw)
+        terms += own
+        if name:
+            needs.append(name)
+        elif name is None and not loose:
+            raise OpenFlowError(Fault.OFPBMC_BAD_FIELD, "unknown field")
+    terms.sort()
+    match = Match(tuple(terms)) if len({term[0] for term in terms}) == len(terms) else _merged(terms, loose)
+    if needs and not loose:
+        _check_prerequisites(match, needs)
+    return match
+
+
+def _read_terms(raw: bytes) -> tuple[str | None, tuple[Term, ...]]:
+    """The name of an entry's field ("" if it has no prerequisite, None if it is unknown), and the entry's terms."""
+    entry = read_entry(raw, 0)
+    if entry.field is None:
+        return None, ()
+    if len(_read) >= _MAX_PLANS:
+        _read.clear()
+    found = "" if entry.field.need is Need.NONE else entry.field.name, _terms(entry.field, entry.value, entry.mask)
+    _read[raw] = found if raw in _read else None
+    return found
+
+
+def _terms(field: Field, value: int, mask: int) -> tuple[Term, ...]:
+    if not field.maskable and mask not in (field.full, 0xFFFF, 0):
+        raise OpenFlowError(Fault.OFPBMC_BAD_MASK, f"{field.name} cannot be masked")
+    if field.parts > 1:
+        return Match.of({field: (value, mask)}).terms
+    if field.slot in (slot.TP_SRC, slot.TP_DST) and mask == field.full:
+        mask = 0xFFFF
+    return ((field.slot, value << field.shift, mask << field.shift),) if mask else ()
+
+
+def _merged(terms: list[Term], loose: bool) -> Match:
+    """Join the terms of one slot; matching the same bits twice is an error."""
+    slots: dict[int, tuple[int, int]] = {}
+    for at, value, mask in terms:
+        old_value, old_mask = slots.get(at, (0, 0))
+        if old_mask & mask and not loose:
+            raise OpenFlowError(Fault.OFPBMC_DUP_FIELD, "a field is matched twice")
+        slots[at] = (old_value | value, old_mask | mask)
+    return from_slots(slots)
+
+
+def _check_prerequisites(match: Match, needs: list[str]) -> None:
+    key = (*needs, *[term for term in match.terms if term[0] in PREREQUISITE_SLOTS])
+    if key in _satisfied:
+        return
+    for field in map(FIELDS.__getitem__, needs):
+        if not meets(match, field.need):
+            raise OpenFlowError(Fault.OFPBMC_BAD_PREREQ, f"{field.name} without a match for {field.need.value}")
+    if len(_satisfied) >= _MAX_PLANS:
+        _satisfied.clear()
+    _satisfied.add(key)
+
+
+def read_entries(data: bytes, *, loose: bool = False) -> Iterator[tuple[Field, int, int]]:
+    """The entries: field, value, mask. Those of unknown fields are skipped if `loose`."""
+    at = 0
+    while at < len(data):
+        entry = read_entry(data, at)
+        if entry.field is not None:
+            yield entry.field, entry.value, entry.mask
+        elif not loose:
+            raise OpenFlowError(Fault.OFPBMC_BAD_FIELD, "unknown field")
+        at = entry.end
+
+
+class ReadEntry(Value, frozen=True):
+    """A decoded entry: its field (None: unknown), value size, next position, value, mask."""
+
+    field: Field | None
+    size: int
+    end: int
+    value: int
+    mask: int
+
+
+def read_header(data: bytes, at: int) -> tuple[Field | None, bool, int, int]:
+    """Decode a header: field (None: unknown), whether a mask follows, value size, and position of the value."""
+    if len(data) < at + 4:
+        raise OpenFlowError(Fault.OFPBMC_BAD_LEN, f"{len(data) - at} bytes where a header has 4")
+    word = _WORD.unpack_from(data, at)[0]
+    oxm_class, number, size, experimenter = word >> 16, word >> 9 & 0x7F, word & 0xFF, 0
+    at += 4
+    if oxm_class == 0xFFFF:
+        if size < 4 or len(data) < at + 4:
+            raise OpenFlowError(Fault.OFPBMC_BAD_LEN, "experimenter field without experimenter")
+        experimenter = _WORD.unpack_from(data, at)[0]
+        at, size = at + 4, size - 4
+    return BY_HEADER.get((oxm_class, number, experimenter)), bool(word & 0x100), size, at
+
+
+def read_entry(data: bytes, at: int) -> ReadEntry:
+    """Decode a header with its value and optional mask."""
+    field, has_mask, size, start = read_header(data, at)
+    end = start + size
+    if end > len(data):
+        raise OpenFlowError(Fault.OFPBMC_BAD_LEN, f"field of {size} bytes in {len(data) - start}")
+    if field is None:
+        return ReadEntry(None, size, end, 0, 0)
+    width = size // 2 if has_mask else size
+    if (width != field.size and field.size != 124) or (has_mask and size % 2) or width > 124:
+        raise OpenFlowError(Fault.OFPBMC_BAD_LEN, f"{field.name} of {size} bytes")
+    value = int.from_bytes(data[start : start + width], "big")
+    mask = int.from_bytes(data[start + width : end], "big") if has_mask else field.full
+    if has_mask and value & ~mask:
+        raise OpenFlowError(Fault.OFPBMC_BAD_WILDCARDS, f"{field.name} has bits outside its mask")
+    if field.slot == slot.VLAN_TCI and field.bits == 12:
+        mask = mask & 0x1FFF if has_mask else 0x1FFF
+    elif field.format is FIELDS["in_port"].format and field.size == 4:
+        value, mask = _narrow(value), 0xFFFF
+    else:
+        mask &= field.full
+    if value & ~mask:
+        raise OpenFlowError(Fault.OFPBMC_BAD_VALUE, f"{field.name} has no value {value:#x}")
+    return ReadEntry(field, width, end, value, mask)
+
+
+def _narrow(port: int) -> int:
+    try:
+        return ports.from_wide(port)
+    except ValueError as error:
+        raise OpenFlowError(Fault.OFPBMC_BAD_VALUE, str(error)) from None

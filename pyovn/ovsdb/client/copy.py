@@ -1,0 +1,289 @@
+"""The client's copy of a database: takes a server's updates, yields row changes. Columns that are not monitored, or that the server does
+not have, hold their defaults."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from dataclasses import replace as with_fields
+from functools import lru_cache
+from typing import Any, Protocol
+
+import msgspec
+
+from pyovn.ovsdb.change import Change
+from pyovn.ovsdb.client.initial import InitialRows
+from pyovn.ovsdb.data.batch import ReadColumn, recognized
+from pyovn.ovsdb.data.condition import VERSION_COLUMN, column_of
+from pyovn.ovsdb.data.difference import diff_type, patched
+from pyovn.ovsdb.data.schema import BaseType, DatabaseSchema, TableSchema, Type
+from pyovn.ovsdb.data.value import AS_IS, PYTHON_TYPES, Reader, from_json, reader, sharing
+from pyovn.ovsdb.engine.tabledata import TableData, tables_data
+from pyovn.ovsdb.operation import Condition, InsertRows
+from pyovn.ovsdb.protocol.wire import condition_to_json
+from pyovn.ovsdb.row import Table, columns_of, make, replaced, table_schema
+
+
+@dataclass(frozen=True, slots=True)
+class Interest:
+    """What to monitor of a table: columns (None: all) and conditions, of which a row must meet one (None: all rows)."""
+
+    columns: tuple[str, ...] | None = None
+    where: tuple[Condition, ...] | None = None
+
+    def where_for(self, theirs: TableSchema) -> tuple[Condition, ...] | None:
+        """The conditions for a server's table: if that lacks one of their columns, all rows are asked for."""
+        named = {condition.column for condition in self.where or ()} - {""}
+        return self.where if all(column_of(theirs, name) for name in named) else None
+
+
+EVERYTHING = Interest()
+
+
+@dataclass(frozen=True, slots=True)
+class CopiedColumn:
+    """How a column is read from an update and how a difference is applied; values of a `plain` column need no conversion."""
+
+    type: Type
+    plain: Any
+    read: Reader
+    read_difference: Reader
+
+
+Updates = Mapping[str, Mapping[str, Any]]
+"""Row updates by table and uuid."""
+
+
+class Copying(Protocol):
+    """The target of a replica: a client's `Copy`, or a database that is served in turn (`Followed`). An update that fails changes
+    nothing."""
+
+    name: str
+    interests: dict[str, Interest]
+
+    @property
+    def tables(self) -> Mapping[str, TableData]:
+        """The rows by table."""
+
+    def requests(self, schema: DatabaseSchema, *, conditional: bool) -> dict[str, list[dict[str, Any]]]:
+        """The <monitor-requests> for the tables and columns that are wanted and that the server has."""
+
+    def conditions(self, name: str, where: Sequence[Condition]) -> list[Any]:
+        """The conditions as JSON."""
+
+    def replace_all(self, updates: Updates | msgspec.Raw, *, form: str, transaction_id: str) -> list[Change]:
+        """Make the copy equal to a complete set of initial rows, which may still be encoded."""
+
+    def apply(self, updates: Updates, *, form: str, transaction_id: str) -> list[Change]:
+        """Apply an update in the given format."""
+
+
+ReadRow = Callable[[str, Mapping[str, Any]], Table]
+"""Makes a row from its uuid and the update about it."""
+
+
+class Copy:
+    """The tables that a replica holds. `seen` has the rows the server has sent, so that rows missing from a later full copy can be
+    removed."""
+
+    def __init__(self, name: str, classes: Mapping[str, type[Table]], interests: Mapping[str, Interest]) -> None:
+        self.name = name
+        self.tables: dict[str, TableData] = tables_data(classes)
+        self.interests = dict(interests)
+        self._columns: dict[str, dict[str, CopiedColumn]] = {}
+        self._read_row: dict[str, ReadRow] = {}
+        for name, data in self.tables.items():
+            # The server guarantees integrity, so no references are counted; the schema's indexes exist from the start.
+            data.links.clear()
+            data.indexes[:] = data.unique.values()
+            columns = self._columns[name] = _copied_columns(data.table)
+            self._read_row[name] = _row_reader(data, columns)
+
+    def requests(self, schema: DatabaseSchema, *, conditional: bool) -> dict[str, list[dict[str, Any]]]:
+        """The <monitor-requests> for the tables and columns that are wanted and that the server has."""
+        requests = {}
+        for name, interest in self.interests.items():
+            theirs = schema.tables.get(name)
+            if theirs is None:
+                continue
+            ours = self.tables[name].schema.columns if interest.columns is None else interest.columns
+            request: dict[str, Any] = {"columns": [column for column in ours if column in theirs.columns]}
+            if conditional and (where := interest.where_for(theirs)) is not None:
+                request["where"] = self.conditions(name, where)
+            requests[name] = [request]
+        return requests
+
+    def conditions(self, name: str, where: Sequence[Condition]) -> list[Any]:
+        """The conditions as JSON; an empty list matches no row."""
+        table = self.tables[name].table
+        return [condition_to_json(table, condition) for condition in where] or [False]
+
+    def replace_all(self, updates: Updates | msgspec.Raw, *, form: str, transaction_id: str = "") -> list[Change]:
+        """Make the copy equal to a complete set of initial rows. Only real differences are reported as changes."""
+        return self._all_or_none(self._replacing(_of_tables(updates) if isinstance(updates, msgspec.Raw) else updates, form))
+
+    def _all_or_none(self, made: Iterator[Change]) -> list[Change]:
+        """The changes that an iterator makes as it goes; if it fails, they are undone."""
+        changes: list[Change] = []
+        try:
+            for change in made:
+                changes.append(change)
+        except Exception:
+            for change in reversed(changes):
+                self.tables[change.table.__table__].put(change.uuid, change.old)
+            raise
+        return changes
+
+    def _replacing(self, tables: Mapping[str, Any], form: str) -> Iterator[Change]:
+        for name, data in self.tables.items():
+            told, rows = self._told(name, tables.get(name, {}), "new" if form == "update" else "initial")
+            for uuid in [uuid for uuid in data.rows if uuid not in told]:
+                yield _put(data, uuid, None)
+            for uuid, row in rows:
+                known = data.rows.get(uuid)
+                if known is None or columns_of(known) != columns_of(row):
+                    yield _put(data, uuid, row)
+
+    def _told(self, name: str, told: Any, event: str) -> tuple[Mapping[str, Any], Iterable[tuple[str, Table]]]:
+        """A table's updates by uuid and the rows they make. The fast reader is used where the JSON has the usual form."""
+        if isinstance(told, msgspec.Raw) and event == "initial":
+            with contextlib.suppress(msgspec.DecodeError):
+                initial = self._initial_rows(name)
+                decoded = initial.decode(told)
+                return decoded, initial.rows(decoded)
+        updates: Mapping[str, Any] = msgspec.json.decode(told) if isinstance(told, msgspec.Raw) else told
+        read_row = self._read_row[name]
+        return updates, ((uuid, read_row(uuid, update[event])) for uuid, update in updates.items())
+
+    def _initial_rows(self, name: str) -> InitialRows:
+        data, columns = self.tables[name], self._columns[name]
+        how = [ReadColumn(each, columns[each].plain, columns[each].read, default) for each, default in data.defaults.items()]
+        return InitialRows(data.table, how)
+
+    def apply(self, updates: Updates, *, form: str, transaction_id: str = "") -> list[Change]:
+        """Apply an `update` or `update2`. Where it contradicts the copy, the server is right."""
+        return self._all_or_none(self._applying(updates, form))
+
+    def apply_encoded(self, updates: msgspec.Raw, inserting: Sequence[InsertRows]) -> list[Change]:
+        """The same for a long `update2`. New rows that are, byte for byte, those which this client is `inserting` are not decoded."""
+        return self._all_or_none(self._applying_encoded(_of_tables(updates), inserting))
+
+    def _applying_encoded(self, tables: Mapping[str, msgspec.Raw], inserting: Sequence[InsertRows]) -> Iterator[Change]:
+        for name in [name for name in tables if name in self.tables]:
+            data, told = self.tables[name], _decode_updates(tables[name])
+            new = {uuid: update.insert for uuid, update in told.items() if update.insert and uuid not in data.rows}
+            made: dict[str, Table] = {}
+            for operation in inserting:
+                made.update(recognized(operation, new) if operation.table is data.table else ())
+            with contextlib.suppress(msgspec.DecodeError):
+                made |= self._initial_rows(name).inserted({uuid: text for uuid, text in new.items() if uuid not in made})
+            data.add(made)
+            yield from [Change(data.table, uuid, None, row) for uuid, row in made.items()]
+            for uuid in [uuid for uuid in told if uuid not in made]:
+                yield from self._new_form(name, uuid, told[uuid].decoded())
+
+    def _applying(self, updates: Updates, form: str) -> Iterator[Change]:
+        one = self._old_form if form == "update" else self._new_form
+        for name, rows in updates.items():
+            if name in self.tables:
+                for uuid, update in rows.items():
+                    yield from one(name, uuid, update)
+
+    def _old_form(self, name: str, uuid: str, update: Mapping[str, Any]) -> Iterable[Change]:
+        data = self.tables[name]
+        new = update.get("new")
+        if new is None:
+            return () if uuid not in data.rows else (_put(data, uuid, None),)
+        known = data.rows.get(uuid)
+        if known is None:
+            return (_put(data, uuid, self._read_row[name](uuid, new)),)
+        columns = self._columns[name]
+        values = {column: columns[column].read(value, None) for column, value in new.items() if column in columns}
+        return (_put(data, uuid, replaced(known, values, known.version)),)
+
+    def _new_form(self, name: str, uuid: str, update: Mapping[str, Any]) -> Iterable[Change]:
+        data = self.tables[name]
+        known = data.rows.get(uuid)
+        if "delete" in update:
+            return () if known is None else (_put(data, uuid, None),)
+        if "modify" in update:
+            return () if known is None else (_put(data, uuid, self._modified(name, known, update["modify"])),)
+        row = update["insert"] if "insert" in update else update["initial"]
+        return (_put(data, uuid, self._read_row[name](uuid, row)),)
+
+    def _modified(self, name: str, known: Table, told: Mapping[str, Any]) -> Table:
+        columns = self._columns[name]
+        values = {}
+        for column, difference in told.items():
+            if column in columns:
+                how = columns[column]
+                values[column] = patched(how.type, getattr(known, column), how.read_difference(difference, None))
+        return replaced(known, values, _version(told) or known.version)
+
+
+class _Update(msgspec.Struct, gc=False):
+    """A <row-update2>, still encoded."""
+
+    initial: msgspec.Raw = msgspec.Raw()
+    insert: msgspec.Raw = msgspec.Raw()
+    modify: msgspec.Raw = msgspec.Raw()
+    delete: msgspec.Raw = msgspec.Raw()
+
+    def decoded(self) -> dict[str, Any]:
+        return {event: msgspec.json.decode(text) for event, text in msgspec.structs.asdict(self).items() if text}
+
+
+_decode_updates = msgspec.json.Decoder(dict[str, _Update]).decode
+
+
+def _of_tables(updates: msgspec.Raw) -> dict[str, msgspec.Raw]:
+    return msgspec.json.decode(updates, type=dict[str, msgspec.Raw])
+
+
+@lru_cache(maxsize=512)
+def _copied_columns(table: type[Table]) -> dict[str, CopiedColumn]:
+    return {column.name: _copied(column.type) for column in table_schema(table).columns.values()}
+
+
+def _copied(type_: Type) -> CopiedColumn:
+    """Ranges and enumerations are not checked: a newer server may allow more than this schema."""
+    value = None if type_.value is None else BaseType(type_.value.kind)
+    free = with_fields(type_, key=BaseType(type_.key.kind), value=value, min=min(type_.min, 1))
+    is_as_is = type_.is_scalar and type_.key.kind in AS_IS and type_.key.enum is None
+    return CopiedColumn(type_, PYTHON_TYPES[type_.key.kind] if is_as_is else None, sharing(free), reader(diff_type(free)))
+
+
+REMEMBERED = 1024
+
+
+def _row_reader(data: TableData, columns: Mapping[str, CopiedColumn]) -> ReadRow:
+    """A function that makes rows from updates. It is specialised once for each combination of columns in the updates."""
+    table, defaults = data.table, tuple(data.defaults.values())
+    places = {name: place for place, name in enumerate(data.defaults)}
+    nowhere = (len(defaults), None, lambda value, resolve: None)
+    plans: dict[tuple[str, ...], list[Any]] = {}
+
+    def plan(names: tuple[str, ...]) -> list[Any]:
+        made = [(places[name], columns[name].plain, columns[name].read) if name in places else nowhere for name in names]
+        if len(plans) < REMEMBERED:
+            plans[names] = made
+        return made
+
+    def read(uuid: str, told: Mapping[str, Any]) -> Table:
+        names = tuple(told)
+        values = [*defaults, None]
+        for (place, plain, read_value), value in zip(plans.get(names) or plan(names), told.values()):
+            values[place] = value if type(value) is plain else read_value(value, None)
+        del values[-1]
+        return make(table, uuid, values, _version(told))
+
+    return read
+
+
+def _put(data: TableData, uuid: str, row: Table | None) -> Change:
+    return Change(data.table, uuid, data.put(uuid, row), row)
+
+
+def _version(told: Mapping[str, Any]) -> str:
+    return str(from_json(VERSION_COLUMN.type, told["_version"])) if "_version" in told else ""

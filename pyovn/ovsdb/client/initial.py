@@ -1,0 +1,40 @@
+"""A fast reader for initial rows: the first copy of a southbound database is hundreds of thousands of rows of a few tables."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any
+
+import msgspec
+
+from pyovn import forward
+from pyovn.ovsdb.data.batch import ReadColumn, RowsReader, in_batches
+from pyovn.ovsdb.data.condition import VERSION_COLUMN
+from pyovn.ovsdb.data.value import reader
+from pyovn.ovsdb.row import Table, make
+
+
+class InitialRows:
+    """Reads the initial rows of one table with exactly these columns."""
+
+    def __init__(self, table: type[Table], columns: Sequence[ReadColumn]) -> None:
+        self._table = table
+        self._reader = RowsReader([ReadColumn("_version", None, reader(VERSION_COLUMN.type), ""), *columns])
+        update = msgspec.defstruct("Initial", [("initial", self._reader.struct)], gc=False)
+        self.decode: Callable[[msgspec.Raw], dict[str, Any]] = msgspec.json.Decoder(dict[str, update]).decode  # type: ignore[valid-type]
+        """Decodes a table's updates by uuid, for `rows`; raises `msgspec.DecodeError` if they have another form."""
+
+    def rows(self, told: Mapping[str, Any]) -> Iterator[tuple[str, Table]]:
+        """The rows by uuid."""
+        for uuids in in_batches(list(told)):
+            yield from self._made(uuids, self._reader.values([told[uuid].initial for uuid in uuids]))
+
+    def inserted(self, told: Mapping[str, msgspec.Raw]) -> dict[str, Table]:
+        """The same for the rows of later insertions, still encoded."""
+        return dict(self._made(list(told), iter(self._reader.read(list(told.values())))))
+
+    def _made(self, uuids: Sequence[str], values: Iterator[tuple[Any, ...]]) -> list[tuple[str, Table]]:
+        return [(uuid, make(self._table, uuid, row[1:], row[0])) for uuid, row in zip(uuids, values)]
+
+
+forward(__name__, InitialColumn="pyovn.ovsdb.data.batch:ReadColumn")

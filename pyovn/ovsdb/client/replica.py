@@ -1,0 +1,490 @@
+"""A client's live copy of a database (ovsdb-server(7), 4.1.12 to 4.1.16): a machine on a byte stream that is also a `Store`.
+
+It connects to its remotes in turn, gets the schema, and monitors its tables with the best of `monitor_cond_since`, `monitor_cond` and
+`monitor` that the server supports. After a reconnect it gets only the changes it missed. While disconnected, the copy keeps its rows and
+transactions fail.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import replace as with_fields
+from types import ModuleType
+from typing import Any, TypeVar, cast
+
+from pyovn.core.machine import Close, Closed, Open, Opened, Progress
+from pyovn.ovsdb.bulk import LARGE, collector_at_rest
+from pyovn.ovsdb.change import Change
+from pyovn.ovsdb.client.copy import EVERYTHING, Copy, Copying, Interest
+from pyovn.ovsdb.data.schema import DatabaseSchema, canonical
+from pyovn.ovsdb.data.schema_json import schema_from_json
+from pyovn.ovsdb.engine.history import NO_TRANSACTION
+from pyovn.ovsdb.errors import OvsdbError, error_from_json
+from pyovn.ovsdb.operation import Assert, Condition, InsertRows, Operation
+from pyovn.ovsdb.protocol.jsonrpc import Framer, Message, Notify, ProtocolError, Reply, Request, decode
+from pyovn.ovsdb.protocol.reconnect import PROBE_INTERVAL_S, Action, Reconnect
+from pyovn.ovsdb.protocol.traffic import received, sent
+from pyovn.ovsdb.protocol.undecoded import Undecoded, decode_long
+from pyovn.ovsdb.protocol.wire import encodable_operations, outcome_from_json
+from pyovn.ovsdb.row import Ref, Table, tables_of
+from pyovn.ovsdb.store import Pending
+
+T = TypeVar("T", bound=Table)
+Then = Callable[[Reply], None]
+
+log, connection_log = logging.getLogger("ovsdb_idl"), logging.getLogger("reconnect")
+
+SERVER_COLUMNS = ["name", "leader", "connected", "index"]
+
+SERVER_MONITOR = ["monid", "_Server"]
+"""The id of the monitor on `_Server`. Any id works; this one is familiar to readers of JSON-RPC logs."""
+
+METHODS = ("monitor_cond_since", "monitor_cond", "monitor")
+FORM = {"monitor_cond_since": "update3", "monitor_cond": "update2", "monitor": "update"}
+
+
+class Replica:
+    """A copy of the database that the module `schema` declares, or of the one that a `Copying` holds.
+
+    `tables` selects what is copied (None: everything). `lock` is requested on every connection and asserted by every transaction. With
+    `leader_only`, servers that are not the cluster's leader are skipped; servers that are cut off from their cluster, or whose data is
+    older than this copy, are always skipped. The server with id `not_server` is not copied from. `refusal` says why no copy can be made:
+    it was that server, or the schema does not fit.
+    """
+
+    def __init__(
+        self, schema: ModuleType | Copying, remotes: Sequence[str], *, tables: Mapping[type[Table], Interest] | None = None,
+        lock: str | None = None, leader_only: bool = False, probe_interval_s: float = PROBE_INTERVAL_S, not_server: str = "",
+    ) -> None:  # fmt: skip
+        self._copy: Copying = _copy_of(schema, tables) if isinstance(schema, ModuleType) else schema
+        self.name = self._copy.name
+        self._monitor = ["monid", self.name]
+        self.refusal = ""
+        self.synced = False
+        self.lock = lock
+        self.leader_only = leader_only
+        self.reconnect = Reconnect(list(remotes), probe_interval_s)
+        self.epoch = 0
+        self._not_server = not_server
+        self._owns_lock = False
+        self._asked_lock: str | None = None
+        """The lock requested on this connection."""
+        self._changes: list[Change] = []
+        self._effects: list[bytes | Open | Close] = []
+        self._framer = Framer()
+        self._schema: DatabaseSchema | None = None
+        self._method = 0
+        self._last_transaction = NO_TRANSACTION
+        self._watching = False
+        self._known_index = 0
+        self._offers: dict[str, dict[str, Any]] = {}
+        self._unapplied_conditions: set[str] = set()
+        self._conditions_under_way = False
+        self._replies: dict[int, Then] = {}
+        self._under_way: dict[int, tuple[Pending, list[Operation], int]] = {}
+        """By request id: the transaction, and the number of operations that were added before the user's."""
+        self._forwarded: dict[int, Then] = {}
+        self._next_id = 0
+        self._now = 0.0
+
+    # The store
+
+    @property
+    def connected(self) -> bool:
+        """Whether the copy is in step with a server: its rows have come, and every update since has been applied."""
+        return self._watching
+
+    @property
+    def has_lock(self) -> bool:
+        """See `Store`."""
+        return self.lock is None or self._owns_lock
+
+    @property
+    def conditions_applied(self) -> bool:
+        """Whether the copy reflects the latest conditions."""
+        waiting = self._unapplied_conditions or self._conditions_under_way
+        # A server without conditional monitors has sent every row.
+        return self._watching and (METHODS[self._method] == "monitor" or not waiting)
+
+    @property
+    def schema(self) -> DatabaseSchema | None:
+        """See `Store`."""
+        return self._schema
+
+    def rows(self, table: type[T]) -> Mapping[Ref[T], T]:
+        """See `Store`."""
+        return cast("Mapping[Ref[T], T]", self._copy.tables[table.__table__].rows)
+
+    def find(self, table: type[T], column: str, value: Any) -> Iterable[T]:
+        """See `Store`."""
+        data = self._copy.tables[table.__table__]
+        return cast("list[T]", [data.rows[uuid] for uuid in data.find(column, value)])
+
+    def take_changes(self) -> list[Change]:
+        """See `Store`."""
+        taken, self._changes = self._changes, []
+        return taken
+
+    def transact(self, operations: Sequence[Operation]) -> Pending:
+        """See `Store`; without a connection the transaction has failed at once."""
+        pending = Pending()
+        if not self._watching:
+            pending.done, pending.error = True, OvsdbError("not connected", f"no connection to the {self.name} database")
+            return pending
+        guarded = list(operations) if self.lock is None else [Assert(self.lock), *operations]
+        self._under_way[self._next_id] = (pending, guarded, len(guarded) - len(operations))
+        self._request("transact", [self.name, *encodable_operations(guarded)])
+        return pending
+
+    def forward(self, method: str, params: list[Any], then: Then) -> int:
+        """Forward another client's request and return its id; `then` gets the reply, or the error "canceled" if the connection ends."""
+        ident = self._next_id
+        self._forwarded[ident] = then
+        self._request(method, params)
+        return ident
+
+    def cancel(self, ident: int) -> None:
+        """Ask the server to give up a forwarded transaction that is still waiting."""
+        if ident in self._forwarded:
+            self._send(Notify("cancel", [ident]))
+
+    def set_conditions(self, table: type[Table], where: Sequence[Condition] | None) -> None:
+        """Restrict the copy to rows of `table` that meet any of these conditions (None: all rows, empty: none). The changes of
+        all tables until the next `take` are one request."""
+        name = table.__table__
+        interest = self._copy.interests[name]
+        wanted = None if where is None else tuple(where)
+        if interest.where != wanted:
+            self._copy.interests[name] = with_fields(interest, where=wanted)
+            self._unapplied_conditions.add(name)
+
+    def want_lock(self, lock: str | None) -> None:
+        """Request this lock from now on (None: none), and release any other."""
+        self.lock = lock
+        if self.reconnect.connected:
+            self._agree_on_lock()
+
+    def force_reconnect(self) -> None:
+        """Disconnect and connect again, to the next remote if there are several."""
+        if self.reconnect.connected:
+            self._hang_up("reconnect was asked for", skip=True)
+
+    def reset_cluster_state(self) -> None:
+        """Accept servers with older data than this copy has seen, as those of a cluster that was made anew."""
+        self._known_index = 0
+
+    def set_remotes(self, remotes: Sequence[str]) -> None:
+        """Replace the remotes; does nothing if they are the same."""
+        if list(remotes) != list(self.reconnect.remotes):
+            old = self.reconnect
+            if old.remotes:
+                self._lose("other remotes")
+                self._effects.append(Close("other remotes"))
+            self.reconnect = Reconnect(list(remotes), old.probe_interval_s, old.min_backoff_s, old.max_backoff_s)
+
+    # The machine
+
+    def receive(self, port: object, data: object, now: float) -> None:
+        """See `Machine`; `data` is `Opened`, bytes, `Progress` or `Closed`."""
+        self._now = now
+        if isinstance(data, Opened):
+            connection_log.info("%s: connected", self.reconnect.remote)
+            self.reconnect.opened(now)
+            self._begin()
+        elif isinstance(data, Closed):
+            self._lose(data.reason)
+            self.reconnect.closed(now)
+        elif isinstance(data, Progress):
+            self.reconnect.activity(now)
+        elif isinstance(data, bytes) and self.reconnect.connected:
+            self.reconnect.activity(now)
+            try:
+                self._arrived(data)
+            except Exception as error:
+                self._fail(error)
+
+    def _fail(self, error: Exception) -> None:
+        """A message could not be handled. The copy is as it was before, but may be what the update did not fit: ask for all rows."""
+        is_foreseen = isinstance(error, (ProtocolError, OvsdbError))
+        log.warning("%s: cannot follow %s: %s", self.reconnect.remote, self.name, error, exc_info=not is_foreseen)
+        is_disk = isinstance(error, OvsdbError) and error.tag == "I/O error"
+        if not is_disk:
+            self._last_transaction = NO_TRANSACTION
+        self._hang_up(str(error) if is_disk else f"protocol error: {error!r}")
+
+    def tick(self, now: float) -> None:
+        """See `Machine`."""
+        self._now = now
+        action = self.reconnect.run(now)
+        if action is Action.CONNECT:
+            connection_log.info("%s: connecting...", self.reconnect.remote)
+            self._effects.append(Open(self.reconnect.remote))
+        elif action is Action.PROBE:
+            self._send(Request("echo", [], "echo"))
+        elif action is Action.DISCONNECT:
+            self._lose("no response to inactivity probe")
+            self._effects.append(Close("no response to inactivity probe"))
+
+    def due(self) -> float:
+        """See `Machine`."""
+        return self.reconnect.due()
+
+    def take(self) -> list[bytes | Open | Close]:
+        """See `Machine`."""
+        self._send_conditions()
+        effects, self._effects = self._effects, []
+        return effects
+
+    # A connection's beginning and end
+
+    def _begin(self) -> None:
+        self.epoch += 1
+        self._framer = Framer()
+        self._replies.clear()
+        self._offers.clear()
+        if self._not_server:
+            self._ask("get_server_id", [], self._on_server_id)
+        self._ask("monitor_cond", ["_Server", SERVER_MONITOR, {"Database": [{"columns": SERVER_COLUMNS}]}], self._on_server)
+
+    def _on_server_id(self, reply: Reply) -> None:
+        if reply.result == self._not_server:
+            self.refusal = "Self replicating is not allowed"
+            self._hang_up(self.refusal)
+
+    def _on_server(self, reply: Reply) -> None:
+        """Follow `_Server`; older servers have none, and no clusters either."""
+        if reply.error is None:
+            self._hear_of_servers(reply.result)
+        if self.reconnect.connected:
+            self._ask("get_schema", [self.name], self._on_schema)
+
+    def _hear_of_servers(self, updates: Mapping[str, Mapping[str, Any]]) -> None:
+        """Go on to the next remote if this server is not suitable, or no longer is."""
+        for uuid, update in updates.get("Database", {}).items():
+            if "delete" in update:
+                self._offers.pop(uuid, None)
+            else:
+                ((_, told),) = update.items()
+                self._offers[uuid] = {**self._offers.get(uuid, {}), **told}
+        ours = [row for row in self._offers.values() if row.get("name") == self.name]
+        problem = "" if not ours else self._problem_of(ours[0])
+        if problem:
+            self._hang_up(problem, skip=True)
+
+    def _problem_of(self, server: Mapping[str, Any]) -> str:
+        """Why a cluster's server is not suitable: not the leader, cut off, or with older data than this copy."""
+        if not server.get("connected"):
+            return "cut off from its cluster"
+        if self.leader_only and not server.get("leader"):
+            return "not the cluster's leader"
+        index = server.get("index")
+        if type(index) is int:
+            if index < self._known_index:
+                return "behind another server of its cluster"
+            self._known_index = index
+        return ""
+
+    def _on_schema(self, reply: Reply) -> None:
+        if reply.error is not None:
+            self._hang_up(f"no {self.name} database there: {error_of(reply.error)}", skip=True)
+            return
+        schema = schema_from_json(reply.result)
+        if self._schema is not None and canonical(schema) != canonical(self._schema):
+            self._last_transaction = NO_TRANSACTION
+        self._schema = schema
+        self._method = 0
+        # Request the lock before monitoring, so that a client that sees rows already knows whether it holds the lock.
+        self._agree_on_lock()
+        self._ask_monitor()
+        # Not earlier: a conversion between the schema and the monitor must end the connection, or the schema would be out of date.
+        if self.reconnect.connected:
+            self._ask("set_db_change_aware", [True], lambda reply: None)
+
+    def _ask_monitor(self) -> None:
+        assert self._schema is not None
+        method = METHODS[self._method]
+        try:
+            requests = self._copy.requests(self._schema, conditional=method != "monitor")
+        except OvsdbError as error:
+            self.refusal = str(error)
+            self._hang_up(self.refusal)
+            return
+        params: list[Any] = [self.name, self._monitor, requests]
+        if self._unapplied_conditions:
+            # The last transaction id belongs to other conditions, so everything must be fetched.
+            self._last_transaction = NO_TRANSACTION
+        self._unapplied_conditions.clear()
+        if method == "monitor_cond_since":
+            params.append(self._last_transaction)
+        self._ask(method, params, self._on_monitor)
+
+    def _on_monitor(self, reply: Reply) -> None:
+        if reply.error is not None and self._method + 1 < len(METHODS):
+            self._method += 1
+            self._ask_monitor()
+            return
+        if reply.error is not None:
+            self._hang_up(f"monitor refused: {error_of(reply.error)}")
+            return
+        form = FORM[METHODS[self._method]]
+        self._take_first(reply.result, form)
+        self.refusal = ""
+        self._watching = self.synced = True
+
+    def _take_first(self, result: Any, form: str) -> None:
+        """Apply the reply to a monitor request: a complete copy, or the changes that were missed."""
+        found, transaction_id, updates = False, NO_TRANSACTION, result
+        if form == "update3":
+            found, transaction_id = result[0], result[1]
+            updates = result.part(2) if isinstance(result, Undecoded) and not found else result[2]
+        self._apply(updates, form, transaction_id, is_complete=not found)
+
+    def _apply(self, updates: Any, form: str, transaction_id: str, *, is_complete: bool = False) -> None:
+        """Change the copy, wholly or not at all, and only then note how far it has come."""
+        apply = self._copy.replace_all if is_complete else self._copy.apply
+        self._changes += apply(updates, form=form, transaction_id=transaction_id)
+        self._last_transaction = transaction_id
+
+    def _agree_on_lock(self) -> None:
+        """Request or release locks if the server's state differs from what is wanted."""
+        if self._asked_lock == self.lock:
+            return
+        if self._asked_lock is not None:
+            self._ask("unlock", [self._asked_lock], lambda reply: None)
+            self._owns_lock = False
+        if self.lock is not None:
+            self._ask("lock", [self.lock], self._on_lock)
+        self._asked_lock = self.lock
+
+    def _on_lock(self, reply: Reply) -> None:
+        self._owns_lock = reply.error is None and bool(reply.result.get("locked"))
+
+    def _lose(self, reason: str) -> None:
+        """The connection ended: transactions in flight have failed."""
+        if reason:
+            what = "dropped" if self.reconnect.connected else "attempt failed"
+            connection_log.info("%s: connection %s (%s)", self.reconnect.remote, what, reason)
+        if self._conditions_under_way:
+            self._last_transaction = NO_TRANSACTION
+        self._watching = self._owns_lock = self._conditions_under_way = False
+        self._asked_lock = None
+        self._replies.clear()
+        under_way, self._under_way = self._under_way, {}
+        for pending, _, _ in under_way.values():
+            pending.done, pending.error = True, OvsdbError("disconnected", reason or "connection closed")
+        forwarded, self._forwarded = self._forwarded, {}
+        for ident, then in forwarded.items():
+            then(Reply(ident, None, "canceled"))
+
+    def _hang_up(self, reason: str, *, skip: bool = False) -> None:
+        self._lose(reason)
+        self._effects.append(Close(reason))
+        if skip:
+            self.reconnect.skip(self._now)
+        else:
+            self.reconnect.closed(self._now)
+
+    # Messages
+
+    def _ask(self, method: str, params: list[Any], then: Then) -> None:
+        self._replies[self._next_id] = then
+        self._request(method, params)
+
+    def _request(self, method: str, params: list[Any]) -> None:
+        self._send(Request(method, params, self._next_id))
+        self._next_id += 1
+
+    def _send(self, message: Message) -> None:
+        self._effects.append(sent(self.reconnect.remote, message))
+
+    def _arrived(self, data: bytes) -> None:
+        for frame in self._framer.take(data):
+            if not self.reconnect.connected:
+                return
+            is_long = len(frame) > LARGE
+            with collector_at_rest(is_long):
+                self._take(decode_long(frame) if is_long else decode(frame))
+
+    def _take(self, message: Message) -> None:
+        received(self.reconnect.remote, message)
+        if isinstance(message, Reply):
+            self._answered(message)
+        elif isinstance(message, Request):
+            known = message.method == "echo"
+            self._send(Reply(message.id, message.params if known else None, None if known else "unknown method"))
+        else:
+            self._hear(message)
+
+    def _answered(self, reply: Reply) -> None:
+        if type(reply.id) is not int:
+            return
+        then = self._replies.pop(reply.id, None)
+        if then is not None:
+            then(reply)
+        elif reply.id in self._forwarded:
+            self._forwarded[reply.id](reply)
+            del self._forwarded[reply.id]
+        elif reply.id in self._under_way:
+            pending, operations, skipped = self._under_way[reply.id]
+            _settle(pending, operations, reply, skipped=skipped)
+            del self._under_way[reply.id]
+
+    def _hear(self, message: Notify) -> None:
+        params = message.params
+        if message.method in ("update", "update2", "update3"):
+            if params[0] == SERVER_MONITOR:
+                self._hear_of_servers(params[-1])
+            elif params[0] == self._monitor:
+                transaction_id = params[1] if message.method == "update3" else NO_TRANSACTION
+                if isinstance(params, Undecoded) and isinstance(self._copy, Copy):
+                    self._changes += self._copy.apply_encoded(params.part(-1), self._inserting())
+                    self._last_transaction = transaction_id
+                else:
+                    self._apply(params[-1], message.method, transaction_id)
+        elif message.method in ("locked", "stolen") and params == [self.lock]:
+            self._owns_lock = message.method == "locked"
+        elif message.method == "monitor_canceled" and params == [self._monitor]:
+            self._hang_up("the server has canceled the monitor")
+
+    def _inserting(self) -> list[InsertRows]:
+        return [each for _, operations, _ in self._under_way.values() for each in operations if isinstance(each, InsertRows)]
+
+    def _send_conditions(self) -> None:
+        if not self._watching or self._conditions_under_way or not self._unapplied_conditions or METHODS[self._method] == "monitor":
+            return
+        assert self._schema is not None
+        theirs, names, self._unapplied_conditions = self._schema.tables, sorted(self._unapplied_conditions), set()
+        wanted = {name: self._copy.interests[name].where_for(theirs[name]) for name in names if name in theirs}
+        if wanted:
+            changed = {name: [{"where": [True] if where is None else self._copy.conditions(name, where)}] for name, where in wanted.items()}
+            self._conditions_under_way = True
+            self._ask("monitor_cond_change", [self._monitor, self._monitor, changed], self._on_conditions)
+
+    def _on_conditions(self, reply: Reply) -> None:
+        if reply.error is None:
+            self._conditions_under_way = False
+        else:
+            # Rows would be missing. The next connection asks for them at its start, or for all rows if that is refused too.
+            self._hang_up(f"conditions refused: {error_of(reply.error)}")
+
+
+def _copy_of(schema: ModuleType, tables: Mapping[type[Table], Interest] | None) -> Copy:
+    classes = tables_of(schema)
+    wanted = dict.fromkeys(classes, EVERYTHING) if tables is None else {each.__table__: how for each, how in tables.items()}
+    return Copy(schema.SCHEMA, classes, wanted)
+
+
+def _settle(pending: Pending, operations: list[Operation], reply: Reply, *, skipped: int) -> None:
+    """Complete `pending` with a transaction's reply, leaving out the first `skipped` results."""
+    pending.done = True
+    if reply.error is not None:
+        pending.error = error_of(reply.error)
+        return
+    outcome = outcome_from_json(operations, reply.result)
+    pending.results, pending.error = outcome.results[skipped:], outcome.error
+
+
+def error_of(error: Any) -> OvsdbError:
+    """A reply's `error` as an `OvsdbError`."""
+    return error_from_json(error) if isinstance(error, dict) and "error" in error else OvsdbError(str(error))

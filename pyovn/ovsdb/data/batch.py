@@ -1,0 +1,146 @@
+"""Many new rows of a table to JSON and back, column by column: the loops are then those of C, at a fifth of the cost of row by row.
+
+A row is an object without the columns that hold their defaults, as in an `insert`, an `update2` and a file's record.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from functools import lru_cache
+from operator import attrgetter
+from typing import Any
+
+import msgspec
+from msgspec import UNSET
+
+from pyovn.ovsdb.data.condition import ATTRIBUTE, column_of
+from pyovn.ovsdb.data.schema import Type
+from pyovn.ovsdb.data.value import AS_IS, Reader, writer
+from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.operation import InsertRows
+from pyovn.ovsdb.row import Table, default_of, make, table_schema
+
+MIN_ROWS = 8
+"""Fewer rows are quicker one by one."""
+
+MAX_ROWS = 2000
+"""So many are converted at a time, which bounds the memory for their intermediate forms."""
+
+REMEMBERED = 4096
+"""How many decoded values of a column are cached."""
+
+UNUSUAL = (msgspec.DecodeError, UnicodeDecodeError, RecursionError, OvsdbError)
+"""What reading raises for rows that are invalid, or that name other rows. Reading them one by one tells which."""
+
+ColumnWriter = Callable[[Iterable[Any]], list[Any]]
+
+
+def in_batches(items: Sequence[Any]) -> Iterator[Sequence[Any]]:
+    """The items, `MAX_ROWS` at a time."""
+    return (items[first : first + MAX_ROWS] for first in range(0, len(items), MAX_ROWS))
+
+
+def encoded_values(table: type[Table], values: Sequence[Sequence[Any]]) -> list[bytes]:
+    """The JSON of rows, each given by its values in the order of the class."""
+    return [text for some in in_batches(values) for text in _encoded(table, table.__columns__, zip(*some))]
+
+
+def encoded_rows(rows: Sequence[Table], names: tuple[str, ...]) -> list[bytes]:
+    """The JSON of some columns of rows of one table."""
+    if not names:
+        return [b"{}"] * len(rows)
+    getters = [attrgetter(ATTRIBUTE.get(name, name)) for name in names]
+    return [text for some in in_batches(rows) for text in _encoded(type(some[0]), names, [map(get, some) for get in getters])]
+
+
+def recognized(operation: InsertRows, told: Mapping[str, msgspec.Raw]) -> Iterator[tuple[str, Table]]:
+    """The operation's rows that a server reports as they were sent. They share their values with the sender, which saves memory."""
+    table = operation.table
+    for rows in in_batches(operation.rows):
+        texts = encoded_values(table, [values for _, values in rows])
+        yield from [(uuid, make(table, uuid, values)) for (uuid, values), text in zip(rows, texts) if bytes(told.get(uuid, b"")) == text]
+
+
+def _encoded(table: type[Table], names: tuple[str, ...], columns: Iterable[Iterable[Any]]) -> Iterator[bytes]:
+    struct, writers = _writing(table, names)
+    return map(_encode, map(struct, *[write(column) for write, column in zip(writers, columns)]))
+
+
+_encode = msgspec.json.Encoder().encode
+_decode = msgspec.json.Decoder().decode
+
+
+@lru_cache(1024)
+def _writing(table: type[Table], names: tuple[str, ...]) -> tuple[Callable[..., Any], list[ColumnWriter]]:
+    columns = [column for name in names if (column := column_of(table_schema(table), name))]
+    return _struct(names, [(Any, UNSET)] * len(names)), [_column_writer(column.type) for column in columns]
+
+
+def _struct(names: Sequence[str], kinds: Sequence[tuple[Any, Any]], **how: Any) -> Any:
+    """A struct with a field of some type and default for each column. The fields are numbered, as a column may have any name."""
+    fields = [(f"c{place}", *kind) for place, kind in enumerate(kinds)]
+    return msgspec.defstruct("Row", fields, rename={f"c{place}": name for place, name in enumerate(names)}, gc=False, **how)
+
+
+def _column_writer(type_: Type) -> ColumnWriter:
+    """Like `value.writer`, with a loop of its own for each common type. A default becomes `UNSET`, which is not encoded."""
+    default, kind, write = default_of(type_), type_.key.kind, writer(type_)
+    if type_.value is not None:
+        if kind in AS_IS and type_.value.kind in AS_IS:
+            return lambda column: [UNSET if value == default else ("map", [*value.items()]) for value in column]
+    elif type_.max == 1 and kind in AS_IS:
+        return lambda column: [UNSET if value == default else value for value in column]
+    elif type_.max == 1 and kind == "uuid":
+        return lambda column: [UNSET if value == default else ("uuid", value) for value in column]
+    return lambda column: [UNSET if value == default else write(value) for value in column]
+
+
+@dataclass(frozen=True, slots=True)
+class ReadColumn:
+    """How a column is read: values of the type `plain` as they are, others by `read`. If it is missing, it holds its `default`, unless that
+    is `msgspec.NODEFAULT`."""
+
+    name: str
+    plain: Any
+    read: Reader
+    default: Any
+
+
+class _Known(dict[bytes, Any]):
+    """The values of a column by their JSON, which mostly repeats that of other rows."""
+
+    def __init__(self, column: ReadColumn) -> None:
+        self._read, self._default = column.read, column.default
+
+    def __missing__(self, text: bytes) -> Any:
+        if len(self) >= REMEMBERED:
+            self.clear()
+        value = self[text] = self._read(_decode(text), None) if text else self._default
+        return value
+
+
+class RowsReader:
+    """Reads rows with these columns; others are ignored, unless it is `strict`. See `UNUSUAL`."""
+
+    def __init__(self, columns: Sequence[ReadColumn], *, strict: bool = False) -> None:
+        kinds = [
+            (column.plain or msgspec.Raw, column.default if column.plain or column.default is msgspec.NODEFAULT else msgspec.Raw())
+            for column in columns
+        ]
+        self.struct = _struct([column.name for column in columns], kinds, forbid_unknown_fields=strict, kw_only=True)
+        """What a row is decoded to, for `values`."""
+        self._decode = msgspec.json.Decoder(self.struct).decode
+        self._known = [None if column.plain else _Known(column) for column in columns]
+
+    def read(self, texts: Sequence[msgspec.Raw]) -> list[tuple[Any, ...]]:
+        """The values of each row."""
+        return [values for some in in_batches(texts) for values in self.values([*map(self._decode, some)])]
+
+    def values(self, structs: Sequence[Any]) -> Iterator[tuple[Any, ...]]:
+        """The same from decoded rows. Equal values of a column become one object."""
+        columns = zip(*map(msgspec.structs.astuple, structs))
+        return zip(*[
+            map({}.setdefault, column, column) if known is None else map(known.__getitem__, map(bytes, column))
+            for known, column in zip(self._known, columns)
+        ])  # fmt: skip

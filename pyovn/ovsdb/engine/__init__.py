@@ -1,0 +1,1 @@
+"""A database in memory and its transactions. Begin with `database`."""

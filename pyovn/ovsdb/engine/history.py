@@ -1,0 +1,104 @@
+"""The latest commits by position, so that a slow or reconnecting client gets only what it missed (`monitor_cond_since`).
+
+The history is bounded: a client that comes back later gets a complete copy, and a slow one the sum of what it missed.
+A history with `kept` false serves slow clients only: it reports `NO_TRANSACTION` as every commit's id and is dropped when no client lags.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+
+from pyovn.ovsdb.change import Change
+from pyovn.ovsdb.engine.database import Committed
+
+NO_TRANSACTION = "00000000-0000-0000-0000-000000000000"
+
+MAX_COMMITS = 1000
+MAX_CHANGES = 200_000
+
+NetChanges = dict[tuple[str, str], Change]
+"""The sum of some commits, by table and uuid."""
+
+
+@dataclass(slots=True, eq=False)
+class History:
+    """Commits `start` to `end` (exclusive); a position is the number of commits before it."""
+
+    kept: bool = True
+    """Whether reconnecting clients may resume from it (`monitor_cond_since`)."""
+    start: int = 0
+    commits: list[Committed] = field(default_factory=list)
+    changes: int = 0
+    positions: dict[str, int] = field(default_factory=dict)
+
+    @property
+    def end(self) -> int:
+        """The position after the last commit."""
+        return self.start + len(self.commits)
+
+    def append(self, committed: Committed, *, trim: bool = True) -> None:
+        """Append a commit, and `trim` the history unless the caller does."""
+        self.commits.append(committed)
+        self.positions[committed.transaction_id] = self.end
+        self.changes += len(committed.changes)
+        if trim:
+            self.trim()
+
+    def trim(self) -> list[Committed]:
+        """Drop the oldest commits beyond the limits, and return them."""
+        dropped = []
+        while len(self.commits) > MAX_COMMITS or (self.changes > MAX_CHANGES and len(self.commits) > 1):
+            oldest = self.commits.pop(0)
+            self.positions.pop(oldest.transaction_id, None)
+            self.changes -= len(oldest.changes)
+            self.start += 1
+            dropped.append(oldest)
+        return dropped
+
+    def forget(self) -> None:
+        """Drop commits that no client needs; called when none lags."""
+        if not self.kept:
+            self.start = self.end
+            self.commits.clear()
+            self.positions.clear()
+            self.changes = 0
+
+    def after(self, transaction_id: str) -> int | None:
+        """The position after that transaction; None if it is no longer remembered."""
+        return self.positions.get(transaction_id) if self.kept else None
+
+    def told(self, transaction_id: str) -> str:
+        """The transaction id that clients are told: one to resume from, or `NO_TRANSACTION`."""
+        return transaction_id if self.kept and transaction_id else NO_TRANSACTION
+
+    def since(self, position: int) -> list[Committed]:
+        """The commits from `position` on, which must still be remembered."""
+        assert position >= self.start
+        return self.commits[position - self.start :]
+
+
+def merged(commits: Iterable[Committed]) -> list[Change]:
+    """Several commits as one: each row once, from its first to its last state."""
+    net: NetChanges = {}
+    merge(net, commits)
+    return list(net.values())
+
+
+def merge(net: NetChanges, commits: Iterable[Committed]) -> None:
+    """Add later commits to the sum of earlier ones; rows that have come and gone leave nothing."""
+    for committed in commits:
+        add_to(net, committed.changes)
+
+
+def add_to(net: NetChanges, changes: Iterable[Change]) -> None:
+    """The same for changes."""
+    for change in changes:
+        key = (change.table.__table__, change.uuid)
+        first = net.get(key)
+        if first is None:
+            net[key] = change
+        elif first.old is change.new:
+            del net[key]
+        else:
+            net[key] = first._replace(new=change.new)

@@ -1,0 +1,91 @@
+"""The insertions of a long transaction in batches. A compiler's first transaction is hundreds of thousands of them, each with its uuid."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from functools import cache
+from itertools import groupby
+from typing import Any, Literal
+
+import msgspec
+
+from pyovn.ovsdb.data.atom import UUID
+from pyovn.ovsdb.data.batch import MIN_ROWS, UNUSUAL, ReadColumn, RowsReader, in_batches
+from pyovn.ovsdb.data.value import reader
+from pyovn.ovsdb.engine.database import Database
+from pyovn.ovsdb.engine.tabledata import TableData
+from pyovn.ovsdb.engine.transaction import Transaction
+from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.operation import InsertRows, Operation
+from pyovn.ovsdb.protocol.undecoded import Undecoded
+from pyovn.ovsdb.protocol.wire import operation_from_json, outcome_to_json
+
+
+class _Insertion(msgspec.Struct, forbid_unknown_fields=True, gc=False):
+    op: Literal["insert"]
+    table: str
+    uuid: str
+    row: msgspec.Raw
+
+
+_decode_insertion = msgspec.json.Decoder(_Insertion).decode
+
+
+def checking_reader(data: TableData) -> RowsReader:
+    """Reads a table's rows with all checks of their columns."""
+    return RowsReader([
+        ReadColumn(
+            name, str if data.plain.get(name) is str and column.type.key.kind == "string" else None, reader(column.type),
+            msgspec.NODEFAULT if name in data.unfit_defaults else data.defaults[name],
+        )
+        for name, column in data.schema.columns.items()
+    ], strict=True)  # fmt: skip
+
+
+def transact_in_batches(database: Database, operations: Undecoded, **session: Any) -> list[Any] | None:
+    """Like `wire.transact_json`, but None unless it has batches and commits: run one by one, its operations tell which is at fault."""
+    steps = list(_steps(database, operations))
+    if len(steps) == len(operations):
+        return None
+    readers = cache(lambda table: checking_reader(database.tables[table]))
+    uuids: dict[int, list[str]] = {}
+
+    def parse(transaction: Transaction, step: Any, position: int) -> Operation:
+        if not isinstance(step, range):
+            return operation_from_json(transaction.tables, step, transaction.resolve, (position + 1, len(steps)))
+        run = [_decode_insertion(operations.part(each)) for each in step]
+        uuids[position] = [each.uuid.lower() for each in run]
+        return InsertRows(database.tables[run[0].table].table, _rows(readers(run[0].table), uuids[position], run))
+
+    outcome = database.transact(steps, parse=parse, **session)
+    if outcome is None or outcome.error is not None:
+        return None
+    results: list[Any] = []
+    for position, result in enumerate(outcome_to_json(database, steps, outcome)):
+        results += [{"uuid": ("uuid", uuid)} for uuid in uuids[position]] if position in uuids else [result]
+    return results
+
+
+def _steps(database: Database, operations: Undecoded) -> Iterator[Any]:
+    """The operations; for a batch of usual insertions into one table, the range of their positions."""
+    for table, run in groupby(range(len(operations)), lambda position: _table_of(operations.part(position))):
+        positions = list(run)
+        if table in database.tables and len(positions) >= MIN_ROWS:
+            yield from in_batches(range(positions[0], positions[-1] + 1))
+        else:
+            yield from map(operations.__getitem__, positions)
+
+
+def _table_of(text: msgspec.Raw) -> str:
+    try:
+        return _decode_insertion(text).table
+    except msgspec.DecodeError:
+        return ""
+
+
+def _rows(rows: RowsReader, uuids: list[str], run: Sequence[_Insertion]) -> list[tuple[str, tuple[Any, ...]]]:
+    with suppress(*UNUSUAL):
+        if len(set(uuids)) == len(uuids) and all(map(UUID.match, uuids)):
+            return list(zip(uuids, rows.read([each.row for each in run])))
+    raise OvsdbError("not supported", "an insertion does not fit into a batch")

@@ -1,0 +1,297 @@
+"""A transaction: runs operations one after the other on the live rows, and commits or rolls back all of them.
+
+Rows are replaced in place and their original versions are remembered. So a transaction reads its own writes at no cost, and both commit
+and rollback take time in proportion to the rows touched.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any
+
+from pyovn.ovsdb.data.condition import ATTRIBUTE, settle_condition
+from pyovn.ovsdb.data.mutation import mutable_column, mutated, settle_mutation
+from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.operation import (
+    NOTHING,
+    Abort,
+    Assert,
+    Comment,
+    Commit,
+    Condition,
+    Delete,
+    Insert,
+    InsertRows,
+    Mutate,
+    Operation,
+    Result,
+    Select,
+    Update,
+    Wait,
+)
+from pyovn.ovsdb.row import Table, make, replaced
+
+if TYPE_CHECKING:
+    from pyovn.ovsdb.engine.tabledata import TableData
+
+
+class MustWait(Exception):
+    """A `Wait` does not hold yet: roll back and retry after the next change."""
+
+
+def _holds_none(lock: str) -> bool:
+    return False
+
+
+class Transaction:
+    """A transaction: for each touched table and uuid, the row as it was before (None: absent).
+
+    `elapsed_ms` is the time since the first attempt, `holds_lock` tells whether the client holds a lock; operations `from_json` are
+    checked already. `again` is set if a row was replaced more than once and may be back to its original state.
+    """
+
+    def __init__(
+        self, tables: Mapping[str, TableData], new_uuid: Callable[[], str], version: str, *, elapsed_ms: float = float("inf"),
+        holds_lock: Callable[[str], bool] = _holds_none, from_json: bool = False, again: bool = False,
+    ) -> None:  # fmt: skip
+        self.tables = tables
+        self.new_uuid = new_uuid
+        self.version = version
+        self.elapsed_ms = elapsed_ms
+        self.holds_lock = holds_lock
+        self.from_json = from_json
+        self.again = again
+        self.before: dict[str, dict[str, Table | None]] = {}
+        self.names: dict[str, str] = {}
+        self.named: set[str] = set()
+        self.comments: list[str] = []
+        self.durable = False
+
+    def resolve(self, name: str) -> str:
+        """The uuid of a named row, which may be inserted later in the transaction."""
+        uuid = self.names.get(name)
+        if uuid is None:
+            uuid = self.names[name] = self.new_uuid()
+        return uuid
+
+    def data(self, table: type[Table]) -> TableData:
+        """A table's data."""
+        return self.tables[table.__table__]
+
+    def put(self, data: TableData, uuid: str, new: Table | None) -> None:
+        """Replace a row and remember its original version."""
+        old = data.put(uuid, new)
+        touched = self.before.get(data.schema.name)
+        if touched is None:
+            touched = self.before[data.schema.name] = {}
+        if uuid in touched:
+            self.again = True
+        else:
+            touched[uuid] = old
+
+    def add(self, data: TableData, made: dict[str, Table]) -> None:
+        """Insert rows whose uuids are new."""
+        data.add(made)
+        self.before.setdefault(data.schema.name, {}).update(dict.fromkeys(made))
+
+    def undo(self) -> None:
+        """Roll back: restore every touched row."""
+        for name, rows in reversed(self.before.items()):
+            data = self.tables[name]
+            for uuid, old in reversed(rows.items()):
+                if data.rows.get(uuid) is not old:
+                    data.put(uuid, old)
+            data.loosened.clear()
+        self.before.clear()
+
+
+def execute(transaction: Transaction, operation: Operation) -> Result:
+    """Run one operation. Raises `OvsdbError` if it fails and `MustWait` if it has to wait; the caller rolls back."""
+    return _EXECUTE[type(operation)](transaction, operation)
+
+
+def _insert(transaction: Transaction, operation: Insert) -> Result:
+    data = transaction.data(operation.table)
+    uuid = _uuid_of_insert(transaction, data, operation)
+    columns = _settled(transaction, data, operation.row)
+    for name, error in data.unfit_defaults.items():
+        if name not in columns:
+            raise error
+    transaction.put(data, uuid, make(data.table, uuid, {**data.defaults, **columns}.values(), transaction.version))
+    return Result(uuid=uuid)
+
+
+def _uuid_of_insert(transaction: Transaction, data: TableData, operation: Insert) -> str:
+    name, uuid = operation.uuid_name, operation.uuid
+    if uuid is not None:
+        _must_be_new(transaction, data, uuid)
+    if name is None:
+        return uuid or transaction.new_uuid()
+    if name in transaction.named:
+        details = 'This "uuid-name" appeared on an earlier "insert" operation.'
+        raise OvsdbError("duplicate uuid-name", details, syntax=f'"{name}"')
+    transaction.named.add(name)
+    if uuid is not None:
+        transaction.names[name] = uuid
+    return transaction.resolve(name)
+
+
+def _must_be_new(transaction: Transaction, data: TableData, uuid: str) -> None:
+    if uuid in data.rows or uuid in transaction.before.get(data.schema.name, ()):
+        details = "This UUID would duplicate a UUID already present within the table or deleted within the same transaction."
+        raise OvsdbError("duplicate uuid", details, syntax=f'"{uuid}"')
+
+
+def _insert_rows(transaction: Transaction, operation: InsertRows) -> Result:
+    table, version = operation.table, transaction.version
+    data = transaction.data(table)
+    made = {uuid: make(table, uuid, values, version) for uuid, values in operation.rows}
+    for uuid in sorted(made.keys() & data.rows.keys() | made.keys() & transaction.before.get(data.schema.name, {}).keys()):
+        _must_be_new(transaction, data, uuid)
+    assert len(made) == len(operation.rows), "each row has a uuid of its own"
+    transaction.add(data, made)
+    return Result(count=len(made))
+
+
+def _settled(transaction: Transaction, data: TableData, columns: Mapping[str, Any]) -> Mapping[str, Any]:
+    """The operation's values checked and names resolved; from JSON they already are."""
+    if transaction.from_json:
+        return columns
+    plain, settlers, resolve = data.plain, data.settlers, transaction.resolve
+    settled = dict(columns)
+    for name, value in columns.items():
+        if type(value) is not plain.get(name):
+            if name not in settlers:
+                raise OvsdbError("unknown column", f"No column {name} in table {data.schema.name}.")
+            settled[name] = settlers[name](value, resolve)
+    return settled
+
+
+def _matching(transaction: Transaction, data: TableData, where: Sequence[Condition]) -> list[Table]:
+    if transaction.from_json:
+        return data.matching(where)
+    return data.matching([settle_condition(data.table, condition, transaction.resolve) for condition in where])
+
+
+def _select(transaction: Transaction, operation: Select) -> Result:
+    data = transaction.data(operation.table)
+    columns = ("_uuid", "_version", *data.schema.columns) if operation.columns is None else operation.columns
+    rows = _matching(transaction, data, operation.where)
+    if operation.sort:
+        rows = sorted(rows, key=lambda row: [sort_key(value) for value in picked(row, operation.sort).values()])
+    found = [picked(row, columns) for row in rows]
+    if operation.columns is not None and "_uuid" not in columns:
+        # Rows that are equal in the requested columns are returned once (RFC 7047 5.2.2).
+        found = [*{repr(row): row for row in found}.values()]
+    return Result(rows=tuple(found))
+
+
+def sort_key(value: Any) -> Any:
+    """A sort key for a column's values: smaller sets and maps first, then by their elements."""
+    if isinstance(value, dict):
+        return len(value), tuple(value.items())
+    if isinstance(value, tuple):
+        return len(value), value
+    return (0, ()) if value is None else (1, (value,))
+
+
+def picked(row: Table, columns: Sequence[str]) -> dict[str, Any]:
+    """These columns of a row, which may include `_uuid` and `_version`."""
+    return {name: getattr(row, ATTRIBUTE.get(name, name)) for name in columns}
+
+
+def _update(transaction: Transaction, operation: Update) -> Result:
+    data = transaction.data(operation.table)
+    if not data.immutable.isdisjoint(operation.row):
+        name = next(name for name in operation.row if name in data.immutable)
+        raise OvsdbError("constraint violation", f"Cannot update immutable column {name} in table {data.schema.name}.")
+    columns = _settled(transaction, data, operation.row)
+    rows = _matching(transaction, data, operation.where)
+    for row in rows:
+        _change(transaction, data, row, columns)
+    return Result(count=len(rows))
+
+
+def _change(transaction: Transaction, data: TableData, row: Table, columns: Mapping[str, Any]) -> None:
+    """Replace the row if a column differs; unchanged columns keep their objects."""
+    different = {name: value for name, value in columns.items() if getattr(row, name) != value}
+    if different:
+        transaction.put(data, row.uuid, replaced(row, different, transaction.version))
+
+
+def _mutate(transaction: Transaction, operation: Mutate) -> Result:
+    data = transaction.data(operation.table)
+    mutations = operation.mutations
+    if not transaction.from_json:
+        mutations = [settle_mutation(data.table, mutation, transaction.resolve) for mutation in mutations]
+    types = {mutation.column: mutable_column(data.table, mutation.column).type for mutation in mutations}
+    rows = _matching(transaction, data, operation.where)
+    for row in rows:
+        columns: dict[str, Any] = {}
+        for mutation in mutations:
+            name = mutation.column
+            columns[name] = mutated(types[name], columns[name] if name in columns else getattr(row, name), mutation)
+        _change(transaction, data, row, columns)
+    return Result(count=len(rows))
+
+
+def _delete(transaction: Transaction, operation: Delete) -> Result:
+    data = transaction.data(operation.table)
+    rows = _matching(transaction, data, operation.where)
+    for row in rows:
+        transaction.put(data, row.uuid, None)
+    return Result(count=len(rows))
+
+
+def _wait(transaction: Transaction, operation: Wait) -> Result:
+    data = transaction.data(operation.table)
+    columns = tuple(data.schema.columns) if operation.columns is None else operation.columns
+    found = [picked(row, columns) for row in _matching(transaction, data, operation.where)]
+    wanted = [{**data.defaults, **_settled(transaction, data, _plain(row))} for row in operation.rows]
+    wanted = [{name: _uuid_or(row, given, name) for name in columns} for row, given in zip(wanted, operation.rows)]
+    # As in a select, rows that are equal in these columns count once.
+    equal = set(map(_frozen, found)) == set(map(_frozen, wanted))
+    if equal == (operation.until == "=="):
+        return NOTHING
+    if operation.timeout_ms is not None and transaction.elapsed_ms >= operation.timeout_ms:
+        waited_ms = operation.timeout_ms if transaction.elapsed_ms == float("inf") else int(transaction.elapsed_ms)
+        raise OvsdbError("timed out", f'"wait" timed out after {waited_ms} ms' if operation.timeout_ms else '"where" clause test failed')
+    raise MustWait
+
+
+def _frozen(row: Mapping[str, Any]) -> tuple[Any, ...]:
+    return tuple(frozenset(value.items()) if isinstance(value, dict) else value for value in row.values())
+
+
+def _plain(row: Mapping[str, Any]) -> dict[str, Any]:
+    return {name: value for name, value in row.items() if name not in ATTRIBUTE}
+
+
+def _uuid_or(row: Mapping[str, Any], given: Mapping[str, Any], name: str) -> Any:
+    return given.get(name) if name in ATTRIBUTE else row[name]
+
+
+def _commit(transaction: Transaction, operation: Commit) -> Result:
+    transaction.durable = transaction.durable or operation.durable
+    return NOTHING
+
+
+def _abort(transaction: Transaction, operation: Abort) -> Result:
+    raise OvsdbError("aborted", "aborted by request")
+
+
+def _comment(transaction: Transaction, operation: Comment) -> Result:
+    transaction.comments.append(operation.comment)
+    return NOTHING
+
+
+def _assert(transaction: Transaction, operation: Assert) -> Result:
+    if not transaction.holds_lock(operation.lock):
+        raise OvsdbError("not owner", f"Asserted lock {operation.lock} not held.")
+    return NOTHING
+
+
+_EXECUTE: dict[type, Callable[[Transaction, Any], Result]] = {
+    Insert: _insert, InsertRows: _insert_rows, Select: _select, Update: _update, Mutate: _mutate, Delete: _delete, Wait: _wait,
+    Commit: _commit, Abort: _abort, Comment: _comment, Assert: _assert,
+}  # fmt: skip

@@ -1,0 +1,146 @@
+"""The state machine of a connection: when to connect, probe, give up and back off.
+
+The first attempt is immediate. Each failure doubles the back-off; a connection that lasted resets it. With several remotes, all are
+tried before backing off.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from enum import Enum
+from hashlib import blake2b
+
+from pyovn.core.coverage import counter
+from pyovn.core.machine import NEVER
+from pyovn.core.number import whole_number
+
+MIN_BACKOFF_S = 1.0
+MAX_BACKOFF_S = 8.0
+PROBE_INTERVAL_S = 5.0
+SHORTEST_PROBE_S = 1.0
+LATE_S = 1.0
+"""A process that comes to a probe's deadline later than this has stood still itself, and may not have read the answer: it probes again."""
+
+ATTEMPTS = counter("reconnect_attempt")
+
+
+def shuffled(remotes: Sequence[str], salt: str) -> list[str]:
+    """The remotes in an order that depends on the salt alone, so that clients with random salts spread evenly over the servers."""
+    return sorted(remotes, key=lambda remote: blake2b(f"{salt} {remote}".encode(errors="replace")).digest())
+
+
+class State(Enum):
+    """The states of a connection."""
+
+    BACKOFF = "backoff"
+    CONNECTING = "connecting"
+    ACTIVE = "active"
+    PROBED = "probed"
+
+
+class Action(Enum):
+    """What the caller must do now."""
+
+    CONNECT = "connect"
+    PROBE = "probe"
+    DISCONNECT = "disconnect"
+
+
+@dataclass(slots=True)
+class Reconnect:
+    """A connection to one of `remotes`; `probe_interval_s` 0 switches inactivity probes off."""
+
+    remotes: Sequence[str]
+    probe_interval_s: float = PROBE_INTERVAL_S
+    min_backoff_s: float = MIN_BACKOFF_S
+    max_backoff_s: float = MAX_BACKOFF_S
+    state: State = State.BACKOFF
+    since: float = 0.0
+    backoff_s: float = 0.0
+    heard: float = 0.0
+    failures: int = 0
+    index: int = -1
+    probed_again: bool = False
+
+    @property
+    def remote(self) -> str:
+        """The remote in use or tried last."""
+        return self.remotes[max(self.index, 0)]
+
+    def probe_every(self, setting: str) -> None:
+        """Set the inactivity probe from an option in milliseconds: at least 1000, 0 switches it off. If the option is unset, remotes on
+        this machine are not probed, because a silent peer there is only busy."""
+        interval_ms = whole_number(setting, -1)
+        if interval_ms >= 0:
+            self.probe_interval_s = max(interval_ms / 1000, SHORTEST_PROBE_S) if interval_ms else 0.0
+        else:
+            self.probe_interval_s = 0.0 if all(remote.startswith("unix:") for remote in self.remotes) else PROBE_INTERVAL_S
+
+    @property
+    def connected(self) -> bool:
+        """Whether the connection is up."""
+        return self.state in (State.ACTIVE, State.PROBED)
+
+    def due(self) -> float:
+        """When `run` is due next; never if there is no remote."""
+        if not self.remotes:
+            return NEVER
+        if self.state is State.BACKOFF:
+            return self.since + self.backoff_s
+        if self.state is State.CONNECTING:
+            return self.since + max(self.backoff_s, self.min_backoff_s)
+        if not self.probe_interval_s:
+            return NEVER
+        return (self.heard if self.state is State.ACTIVE else self.since) + self.probe_interval_s
+
+    def run(self, now: float) -> Action | None:
+        """The action due at `now`, if any. After `DISCONNECT`, call `closed`."""
+        if now < self.due():
+            return None
+        if self.state is State.BACKOFF:
+            self.index = (self.index + 1) % len(self.remotes)
+            self._become(State.CONNECTING, now)
+            ATTEMPTS.count += 1
+            return Action.CONNECT
+        is_late = self.state is State.PROBED and not self.probed_again and now > self.due() + LATE_S
+        if self.state is State.ACTIVE or is_late:
+            self.probed_again = is_late
+            self._become(State.PROBED, now)
+            return Action.PROBE
+        self.closed(now)
+        return Action.DISCONNECT
+
+    def opened(self, now: float) -> None:
+        """The connection is up."""
+        self.heard = now
+        self._become(State.ACTIVE, now)
+
+    def activity(self, now: float) -> None:
+        """Data arrived, or the peer took some."""
+        self.heard = now
+        if self.state is State.PROBED:
+            self.state = State.ACTIVE
+
+    def closed(self, now: float) -> None:
+        """The connection was closed, or could not be opened."""
+        if self.connected:
+            # A connection that lasted is reopened at once; one that is always closed soon is not, or it would be retried in a busy loop.
+            self.backoff_s = 0.0 if now - self.since >= self.min_backoff_s else self.min_backoff_s
+            self.failures = 0
+        else:
+            self.failures += 1
+            rounds = self.failures // len(self.remotes)
+            whole_round = self.failures % len(self.remotes) == 0
+            self.backoff_s = min(self.min_backoff_s * 2 ** min(rounds - 1, 16), self.max_backoff_s) if whole_round else 0.0
+        self._become(State.BACKOFF, now)
+
+    def skip(self, now: float) -> None:
+        """Leave this remote for the next one, for example because it is not the leader."""
+        self._become(State.BACKOFF, now)
+        self.failures += 1
+        self.backoff_s = 0.0 if self.failures % len(self.remotes) else self.min_backoff_s
+
+    def _become(self, state: State, now: float) -> None:
+        self.state = state
+        self.since = now

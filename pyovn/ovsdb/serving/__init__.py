@@ -1,0 +1,1 @@
+"""The server: sessions, requests, monitors, rights and relays. Begin with `server`."""

@@ -1,0 +1,87 @@
+"""The monitors of a database by the rows that they want, so that a commit costs in proportion to the clients that it concerns."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+from pyovn.ovsdb.change import Change
+from pyovn.ovsdb.serving.clauses import EVERY_ROW, Clauses, Probe, without
+from pyovn.ovsdb.serving.monitor import View
+from pyovn.ovsdb.serving.session import Session, Watch
+
+Watches = dict[Watch, None]
+
+
+class Audience:
+    """An index from table, probe and key to monitors."""
+
+    def __init__(self) -> None:
+        self.sessions: dict[Watch, Session] = {}
+        self._watches: dict[str, dict[Probe, dict[Any, Watches]]] = {}
+
+    def join(self, watch: Watch, session: Session) -> None:
+        """Add a monitor."""
+        self.sessions[watch] = session
+        for name, table in watch.view.tables.items():
+            self._add(watch, name, table.clauses)
+
+    def leave(self, watch: Watch) -> None:
+        """Remove a monitor."""
+        del self.sessions[watch]
+        for name, table in watch.view.tables.items():
+            self._remove(watch, name, table.clauses)
+
+    def change(self, watch: Watch, view: View) -> None:
+        """Give a monitor a view with other conditions."""
+        for name, table in view.tables.items():
+            before = watch.view.tables[name].clauses
+            if before is not table.clauses:
+                self._remove(watch, name, without(before, table.clauses))
+                self._add(watch, name, without(table.clauses, before))
+        watch.view = view
+
+    def _add(self, watch: Watch, table: str, clauses: Clauses) -> None:
+        for probe, keys in clauses.items():
+            by_key = self._watches.setdefault(table, {}).setdefault(probe, {})
+            for key in keys:
+                by_key.setdefault(key, {})[watch] = None
+
+    def _remove(self, watch: Watch, table: str, clauses: Clauses) -> None:
+        for probe, keys in clauses.items():
+            by_key = self._watches[table][probe]
+            for key in keys:
+                del by_key[key][watch]
+                if not by_key[key]:
+                    del by_key[key]
+            if not by_key:
+                del self._watches[table][probe]
+
+    def shares(self, changes: Iterable[Change]) -> dict[Watch, list[list[Change]]]:
+        """For each monitor that wants a changed row, before or after: its changes, in lists that monitors share and that may overlap."""
+        by_table: dict[type, list[Change]] = {}
+        for change in changes if self.sessions else ():
+            by_table.setdefault(change.table, []).append(change)
+        shares: dict[Watch, list[list[Change]]] = {}
+        for changed in by_table.values():
+            for watches, share in self._shares_of_table(changed):
+                for watch in watches:
+                    shares.setdefault(watch, []).append(share)
+        return shares
+
+    def _shares_of_table(self, changes: list[Change]) -> Iterator[tuple[Watches, list[Change]]]:
+        for probe, by_key in self._watches.get(changes[0].table.__table__, {}).items():
+            if probe in EVERY_ROW:
+                yield by_key[True], changes
+                continue
+            found: dict[Any, list[Change]] = {}
+            for change in changes:
+                for key in filter(by_key.__contains__, _keys(probe, change)):
+                    found.setdefault(key, []).append(change)
+            yield from ((by_key[key], share) for key, share in found.items())
+
+
+def _keys(probe: Probe, change: Change) -> Iterable[Any]:
+    if change.old is None or change.new is None:
+        return probe.keys(change.old or change.new)
+    return dict.fromkeys((*probe.keys(change.old), *probe.keys(change.new)))

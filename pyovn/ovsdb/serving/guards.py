@@ -1,0 +1,69 @@
+"""Makes a role's transaction safe for a relay to forward.
+
+The source runs it with the relay's rights, later, and on rows that the relay may not have seen. So each change is preceded by `wait`
+operations that fail unless the role has its permission, and the client owns the rows, there and then.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from pyovn.ovsdb.engine.tabledata import TableData, elements
+from pyovn.ovsdb.engine.transaction import picked
+from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.protocol.wire import row_to_json
+from pyovn.ovsdb.serving.rbac import OPERATIONS, PERMISSIONS, ROLES, Actor, denial, permission_of
+
+RULES = ("authorization", "insert_delete", "update")
+
+
+class Guarded:
+    """The `operations` to forward in place of these, which the relay's own rows have allowed."""
+
+    def __init__(self, tables: Mapping[str, TableData], operations: Sequence[Any], actor: Actor) -> None:
+        self.operations: list[Any] = []
+        self._denials: list[OvsdbError | None] = []
+        """For each operation: what its failure means if it is a guard."""
+        for given in operations:
+            for guard in _guards(tables, given, actor):
+                self.operations.append({"op": "wait", "timeout": 0, **guard})
+                self._denials.append(denial(actor, OPERATIONS[given["op"]], given["table"]))
+            self.operations.append(given)
+            self._denials.append(None)
+
+    def results(self, answered: Sequence[Any]) -> list[Any]:
+        """The source's results as the client expects them: a failed guard is its operation's error."""
+        results, failure = [], None
+        for error, result in zip(self._denials, answered):
+            if error is None:
+                results.append(failure or result)
+                failure = None
+            elif result is not None and "error" in result:
+                failure = error.to_json()
+        return [*results, *answered[len(self._denials) :]]
+
+
+def _guards(tables: Mapping[str, TableData], given: Any, actor: Actor) -> Iterator[dict[str, Any]]:
+    if given["op"] not in OPERATIONS or ROLES not in tables or given.get("mutations") == []:
+        return
+    table = given["table"]
+    permission = permission_of(tables, actor.role, table)
+    reference = ["uuid", permission.uuid]
+    granted = [["name", "==", actor.role], ["permissions", "includes", ["map", [[table, reference]]]]]
+    yield {"table": ROLES, "where": granted, "columns": ["name"], "until": "!=", "rows": []}
+    rules = row_to_json(tables[PERMISSIONS], picked(permission, RULES))
+    yield {"table": PERMISSIONS, "where": [["_uuid", "==", reference]], "columns": list(RULES), "until": "==", "rows": [rules]}
+    words = tuple(elements(permission.authorization))
+    if given["op"] != "insert" and "" not in words:
+        foreign = [condition for word in words for condition in _not_owned(tables[table], word, actor.name)]
+        yield {"table": table, "where": [*given["where"], *foreign], "columns": ["_uuid"], "until": "==", "rows": []}
+
+
+def _not_owned(data: TableData, word: str, name: str) -> Iterator[list[Any]]:
+    """The condition that a row is not the client's by this word of `authorization`; none if the word makes no row anybody's."""
+    column, _, key = word.partition(":")
+    if column in data.schema.columns:
+        type_ = data.schema.columns[column].type
+        if type_.is_map == bool(key) and all(base.kind == "string" for base in (type_.key, type_.value) if base is not None):
+            yield [column, "excludes", ["map", [[key, name]]] if key else name]

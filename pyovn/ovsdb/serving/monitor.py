@@ -1,0 +1,305 @@
+"""Monitors: what a client watches and how it is told of changes, by `update` (RFC 7047 4.1.6), `update2` or `update3` (ovsdb-server(7)).
+
+A view is what is watched, without the client. Clients with equal requests share a view, and each update is encoded once for all of them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from dataclasses import replace as with_fields
+from functools import lru_cache, partial
+from itertools import groupby
+from operator import attrgetter, itemgetter
+from typing import Any, Literal
+
+import msgspec
+
+from pyovn.ovsdb.bulk import BULK, collector_at_rest
+from pyovn.ovsdb.change import Change
+from pyovn.ovsdb.data.atom import syntax_error
+from pyovn.ovsdb.data.batch import MIN_ROWS, encoded_rows
+from pyovn.ovsdb.data.condition import ATTRIBUTE, UUID_COLUMN, VERSION_COLUMN, condition_from_json
+from pyovn.ovsdb.data.difference import difference
+from pyovn.ovsdb.data.schema import Type
+from pyovn.ovsdb.data.value import writer
+from pyovn.ovsdb.engine.database import Database
+from pyovn.ovsdb.engine.tabledata import TableData
+from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.operation import Condition
+from pyovn.ovsdb.protocol.jsonrpc import encode_json
+from pyovn.ovsdb.row import Table, default_of, table_schema
+from pyovn.ovsdb.serving.clauses import EVERY_ROW, Clauses, candidates, clauses_of, meets, without
+
+Form = Literal["update", "update2", "update3"]
+Match = Callable[[Table], bool]
+Row2 = Callable[[Table], dict[str, Any]]
+
+EVENTS = ("initial", "insert", "delete", "modify")
+CACHED_UPDATES = 4
+
+sorted_json = msgspec.json.Encoder(order="sorted").encode
+"""JSON with sorted keys, by which equal requests are recognized."""
+
+
+@dataclass(frozen=True, slots=True)
+class WatchedColumn:
+    """One column of a view: how to read, encode and compare it, and for which events it is sent."""
+
+    name: str
+    attribute: str
+    type: Type
+    write: Callable[[Any], Any]
+    default: Any
+    events: frozenset[str]
+
+
+@dataclass(frozen=True, slots=True)
+class WatchedTable:
+    """One table of a view; `matches` is None if all rows match."""
+
+    data: TableData
+    columns: tuple[WatchedColumn, ...]
+    events: frozenset[str]
+    matches: Match | None
+    told: Mapping[str, Row2]
+    """How a new row is sent, by event."""
+    conditions: Sequence[Condition] = ()
+    clauses: Clauses = field(default_factory=lambda: EVERY_ROW)
+
+
+@dataclass(slots=True, eq=False, weakref_slot=True)
+class View:
+    """A database as seen by a client: its choice of tables, columns and rows in one of the three formats."""
+
+    database: Database
+    form: Form
+    tables: Mapping[str, WatchedTable]
+    updates: dict[tuple[str, int], bytes] = field(default_factory=dict)
+
+    def initial(self) -> bytes:
+        """The initial rows as JSON."""
+        found = [(table, _rows_of(table, table.clauses)) for table in self.tables.values() if "initial" in table.events]
+        with collector_at_rest(sum(len(rows) for _, rows in found) > BULK):
+            return encode_json({table.data.schema.name: _new_rows(self.form, table, "initial", rows) for table, rows in found if rows})
+
+    def update(self, transaction_id: str, changes: Iterable[Change], position: int = 0) -> bytes:
+        """A commit's changes as JSON, b"" if none is visible; cached for all clients that share the view. Its `position` in the history
+        tells it from another with the same id, which a copy has after it has changed to a source that lags."""
+        known = self.updates.get((transaction_id, position))
+        if known is None:
+            if len(self.updates) >= CACHED_UPDATES:
+                del self.updates[next(iter(self.updates))]
+            known = self.updates[transaction_id, position] = self.compose(changes)
+        return known
+
+    def compose(self, changes: Iterable[Change]) -> bytes:
+        """Changes as JSON, b"" if none is visible."""
+        told: dict[str, dict[str, Any]] = {}
+        for kind, run in groupby(changes, itemgetter(0)):
+            table = self.tables.get(kind.__table__)
+            if table is not None and (rows := self._compose(table, run)):
+                told.setdefault(kind.__table__, {}).update(rows)
+        return encode_json(told) if told else b""
+
+    def _compose(self, table: WatchedTable, changes: Iterable[Change]) -> dict[str, Any]:
+        tell = _tell if self.form == "update" else _tell2
+        told: dict[str, Any] = {}
+        inserted = []
+        for _, uuid, old, new in changes:
+            if table.matches is not None:
+                old, new = _seen(table, old), _seen(table, new)
+            if old is None:
+                inserted.append(new)
+            elif (event := "delete" if new is None else "modify") in table.events and (said := tell(table, event, old, new)) is not None:
+                told[uuid] = said
+        return _new_rows(self.form, table, "insert", [*filter(None, inserted)]) | told if "insert" in table.events else told
+
+
+def _new_rows(form: Form, table: WatchedTable, event: str, rows: Sequence[Table]) -> dict[str, Any]:
+    """The updates for rows that the client does not have."""
+    if form == "update" or len(rows) < MIN_ROWS:
+        tell = _tell if form == "update" else _tell2
+        return {row.uuid: tell(table, event, None, row) for row in rows}
+    texts = encoded_rows(rows, tuple(column.name for column in table.columns if event in column.events))
+    update = b'{"%b":%%b}' % event.encode()
+    return {row.uuid: msgspec.Raw(update % text) for row, text in zip(rows, texts)}
+
+
+def _rows_of(table: WatchedTable, clauses: Clauses) -> list[Table]:
+    rows = candidates(table.data, clauses)
+    return list(rows) if clauses is EVERY_ROW else [row for row in rows if meets(clauses, row)]
+
+
+def view_of(database: Database, form: Form, requests: Any, syntax: Any) -> View:
+    """The view for a monitor request; `OvsdbError`, worded as ovsdb-server words it, if the request is invalid."""
+    if type(requests) is not dict:
+        raise OvsdbError("syntax error", "<monitor-requests> must be object", syntax=_text(syntax))
+    tables = {}
+    for name, request in requests.items():
+        data = database.tables.get(name)
+        if data is None:
+            raise OvsdbError("syntax error", f"no table named {name}")
+        tables[name] = _watched(data, request if type(request) is list else [request], conditional=form != "update")
+    return View(database, form, tables)
+
+
+def view_with_conditions(view: View, requests: Any) -> View:
+    """The same view with the conditions of a `monitor_cond_change` request."""
+    if type(requests) is not dict:
+        raise OvsdbError("syntax error", "<monitor-cond-change-requests> must be object", syntax=_text(requests))
+    tables = dict(view.tables)
+    for name, request in requests.items():
+        table = tables.get(name)
+        if table is None:
+            raise OvsdbError("syntax error", f"no table named {name} in monitor session")
+        where: list[Any] = []
+        for each in request if type(request) is list else [request]:
+            where += _member(each, "where", list, f"table {name}", ("columns", "where")) or []
+        conditions = [condition_from_json(table.data.table, given) for given in where]
+        tables[name] = _with_conditions(table, conditions)
+    return View(view.database, view.form, tables)
+
+
+def changes_between(old: View, new: View) -> bytes:
+    """The update that takes a client from one view's rows to another's, as JSON; b"" if there is no difference."""
+    told: dict[str, dict[str, Any]] = {}
+    for name, table in new.tables.items():
+        before = old.tables[name]
+        if before is table:
+            continue
+        gone = [row for row in _rows_of(before, without(before.clauses, table.clauses)) if not meets(table.clauses, row)]
+        come = [row for row in _rows_of(table, without(table.clauses, before.clauses)) if not meets(before.clauses, row)]
+        if gone or come:
+            told[name] = {row.uuid: {"delete": None} for row in gone} | _new_rows(new.form, table, "insert", come)
+    return encode_json(told) if told else b""
+
+
+def any_of(data: TableData, conditions: list[Condition]) -> Match | None:
+    """A test for rows that meet at least one of the conditions; None for no conditions, which match every row."""
+    return partial(meets, clauses_of(data, conditions)) if conditions else None
+
+
+def _with_conditions(table: WatchedTable, conditions: list[Condition]) -> WatchedTable:
+    clauses = clauses_of(table.data, conditions)
+    return with_fields(table, matches=None if clauses is EVERY_ROW else partial(meets, clauses), conditions=conditions, clauses=clauses)
+
+
+def _watched(data: TableData, requests: list[Any], *, conditional: bool) -> WatchedTable:
+    """The view of one table from its <monitor-request>s, each of which may name other columns."""
+    columns: dict[str, WatchedColumn] = {}
+    conditions: list[Condition] = []
+    where = f"table {data.schema.name}"
+    allowed = ("columns", "where", "select") if conditional else ("columns", "select")
+    told: frozenset[str] = frozenset()
+    for request in requests:
+        events = _events(_member(request, "select", dict, where, allowed), where)
+        told |= events
+        names = _member(request, "columns", list, where, allowed)
+        for name in _all_columns(data) if names is None else _checked(data, names):
+            if name in columns:
+                raise syntax_error(names, "column name mentioned more than once")
+            columns[name] = _column(data.table, name, events)
+        conditions += [condition_from_json(data.table, given) for given in _member(request, "where", list, where, allowed) or []]
+    watched = tuple(columns.values())
+    rows = {event: _row2(watched, event) for event in ("initial", "insert")}
+    return _with_conditions(WatchedTable(data, watched, told, None, rows), conditions)
+
+
+def _member(request: Any, name: str, kind: type, where: str, allowed: tuple[str, ...]) -> Any:
+    if type(request) is not dict:
+        raise OvsdbError("syntax error", f"Parsing {where} failed: Object expected.")
+    for given in request:
+        if given not in allowed:
+            raise syntax_error(request, f"Parsing {where} failed: Member '{given}' is present but not allowed here.")
+    if name in request and type(request[name]) is not kind:
+        raise syntax_error(request, f"Parsing {where} failed: Type mismatch for member '{name}'.")
+    return request.get(name)
+
+
+def _events(select: dict[str, Any] | None, where: str) -> frozenset[str]:
+    for name, value in (select or {}).items():
+        if name not in EVENTS:
+            raise syntax_error(select, f"Parsing {where} select failed: Member '{name}' is present but not allowed here.")
+        if type(value) is not bool:
+            raise syntax_error(select, f"Parsing {where} select failed: Type mismatch for member '{name}'.")
+    return frozenset(event for event in EVENTS if (select or {}).get(event, True))
+
+
+def _all_columns(data: TableData) -> list[str]:
+    return [*data.schema.columns, "_version"]
+
+
+def _checked(data: TableData, names: list[Any]) -> list[str]:
+    for name in names:
+        if type(name) is not str:
+            raise syntax_error(names, "array of column names expected")
+        if name not in data.schema.columns and name not in ATTRIBUTE:
+            raise syntax_error(names, f"{name} is not a valid column name")
+    if len(set(names)) != len(names):
+        raise syntax_error(names, "column name mentioned more than once")
+    return names
+
+
+@lru_cache(maxsize=4096)
+def _column(table: type[Table], name: str, events: frozenset[str]) -> WatchedColumn:
+    column = table_schema(table).columns.get(name) or (UUID_COLUMN if name == "_uuid" else VERSION_COLUMN)
+    return WatchedColumn(name, ATTRIBUTE.get(name, name), column.type, writer(column.type), default_of(column.type), events)
+
+
+def _seen(table: WatchedTable, row: Table | None) -> Table | None:
+    """The row, if the view includes it."""
+    return row if row is None or table.matches is None or table.matches(row) else None
+
+
+def _tell(table: WatchedTable, event: str, old: Table | None, new: Table | None) -> dict[str, Any] | None:
+    """A <row-update> (RFC 7047 4.1.6): the new row, and the old values of changed columns."""
+    columns = [column for column in table.columns if event in column.events]
+    said: dict[str, Any] = {}
+    if old is not None:
+        differing = columns if new is None else [each for each in columns if getattr(old, each.attribute) != getattr(new, each.attribute)]
+        if new is not None and not differing:
+            return None
+        said["old"] = {column.name: column.write(getattr(old, column.attribute)) for column in differing}
+    if new is not None:
+        said["new"] = {column.name: column.write(getattr(new, column.attribute)) for column in columns}
+    return said
+
+
+def _tell2(table: WatchedTable, event: str, old: Table | None, new: Table | None) -> dict[str, Any] | None:
+    """A <row-update2> (ovsdb-server(7) 4.1.14): of a new row the columns without default values, of a modified one the differences."""
+    if event == "delete":
+        return {"delete": None}
+    assert new is not None
+    if event == "modify":
+        assert old is not None
+        return _modification(table, old, new)
+    return {event: table.told[event](new)}
+
+
+def _row2(columns: Iterable[WatchedColumn], event: str) -> Row2:
+    """A function from a new row to what `update2` sends of it: the columns without default values."""
+    how = [(column.name, attrgetter(column.attribute), column.default, column.write) for column in columns if event in column.events]
+
+    def tell(row: Table) -> dict[str, Any]:
+        said = {}
+        for name, get, default, write in how:
+            value = get(row)
+            if value != default:
+                said[name] = write(value)
+        return said
+
+    return tell
+
+
+def _modification(table: WatchedTable, old: Table, new: Table) -> dict[str, Any] | None:
+    row = {}
+    for column in table.columns:
+        before, after = getattr(old, column.attribute), getattr(new, column.attribute)
+        if before != after and "modify" in column.events:
+            row[column.name] = column.write(difference(column.type, before, after))
+    return {"modify": row} if row else None
+
+
+def _text(value: Any) -> str:
+    return sorted_json(value).decode()

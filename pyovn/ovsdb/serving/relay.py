@@ -1,0 +1,121 @@
+"""A database that mirrors another server's and is served in turn: a relay or an active-backup copy. A `Replica` feeds it. Each update
+becomes one commit with the other server's transaction id."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any
+
+import msgspec
+
+from pyovn.ovsdb.change import Change
+from pyovn.ovsdb.client.copy import Interest, Updates
+from pyovn.ovsdb.data.schema import DatabaseSchema
+from pyovn.ovsdb.engine.database import Database
+from pyovn.ovsdb.engine.history import NO_TRANSACTION
+from pyovn.ovsdb.engine.tabledata import TableData
+from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.operation import Condition
+from pyovn.ovsdb.row import Table
+from pyovn.ovsdb.storage.record import row_from_json
+
+log = logging.getLogger("replication")
+
+Accept = Callable[[DatabaseSchema], Database]
+Put = tuple[TableData, str, Table | None]
+
+
+class Followed:
+    """See `Copying`. `accept` returns the database for a schema, or raises `OvsdbError`; excluded tables are not touched."""
+
+    def __init__(self, name: str, accept: Accept, exclude: frozenset[str] = frozenset()) -> None:
+        self.name = name
+        self.interests: dict[str, Interest] = {}
+        self.database: Database | None = None
+        self._accept = accept
+        self._exclude = exclude
+        self._copied: tuple[str, ...] = ()
+        self._is_whole = True
+        """Whether all tables are copied, so that a transaction's id stands for the same rows as at the source."""
+
+    @property
+    def tables(self) -> Mapping[str, TableData]:
+        """The rows, once there is a schema."""
+        return {} if self.database is None else self.database.tables
+
+    def requests(self, schema: DatabaseSchema, *, conditional: bool) -> dict[str, list[dict[str, Any]]]:
+        """The <monitor-requests> for all tables and columns that both sides have."""
+        self.database = self._accept(schema)
+        ours = self.database.tables
+        self._copied = tuple(name for name in schema.tables if name in ours and name not in self._exclude)
+        self._is_whole = len(self._copied) == len(ours)
+        return {
+            name: [{"columns": [column for column in schema.tables[name].columns if column in ours[name].schema.columns]}]
+            for name in self._copied
+        }
+
+    def conditions(self, name: str, where: Sequence[Condition]) -> list[Any]:
+        """No conditions: everything is copied."""
+        return []
+
+    def replace_all(self, updates: Updates | msgspec.Raw, *, form: str, transaction_id: str) -> list[Change]:
+        """Make the database equal to a complete set of rows."""
+        if isinstance(updates, msgspec.Raw):
+            updates = msgspec.json.decode(updates, type=dict[str, dict[str, Any]])
+        gone = [
+            (self.tables[name], uuid, None) for name in self._copied for uuid in self.tables[name].rows if uuid not in updates.get(name, {})
+        ]
+        return self._commit([*gone, *self._puts(updates, transaction_id, complete=True)], transaction_id)
+
+    def apply(self, updates: Updates, *, form: str, transaction_id: str) -> list[Change]:
+        """Apply an update."""
+        return self._commit(list(self._puts(updates, transaction_id)), transaction_id)
+
+    def _commit(self, puts: list[Put], transaction_id: str) -> list[Change]:
+        """Commit the rows and notify the listeners."""
+        assert self.database is not None
+        known = transaction_id if self._is_whole and transaction_id != NO_TRANSACTION else ""
+        if puts:
+            self.database.apply(puts, known)
+        elif known:
+            self.database.last_transaction_id = known
+        return []
+
+    def _puts(self, updates: Updates, version: str, *, complete: bool = False) -> Iterator[Put]:
+        for name, rows in updates.items():
+            data = self.tables[name]
+            for uuid, update in rows.items():
+                old = data.rows.get(uuid)
+                new = _row_after(data, uuid, None if complete else old, update, version)
+                if new is None or old is None or not _same(old, new):
+                    yield data, uuid, new
+
+
+def _row_after(data: TableData, uuid: str, old: Table | None, update: Mapping[str, Any], version: str) -> Table | None:
+    """The row after an update in any format."""
+    for event in ("new", "initial", "insert"):
+        if event in update:
+            return row_from_json(data, (uuid, old), update[event], is_diff=False, version=version)
+    if "modify" in update:
+        if old is None:
+            raise OvsdbError("ovsdb error", f"row {uuid} of table {data.schema.name} is modified but was not there")
+        return row_from_json(data, (uuid, old), update["modify"], is_diff=True, version=version)
+    return None
+
+
+def _same(one: Table, other: Table) -> bool:
+    return all(getattr(one, column) == getattr(other, column) for column in type(one).__columns__)
+
+
+def check_replicable(database: str, ours: DatabaseSchema, theirs: DatabaseSchema) -> None:
+    """Raise unless this schema has every table and column of the other server's, with the same types."""
+    if ours.version != theirs.version:
+        log.info("Schema version mismatch, checking if %s can still be replicated or not.", database)
+    for table, said in theirs.tables.items():
+        known = {} if table not in ours.tables else ours.tables[table].columns
+        if not known or any(name not in known or known[name].type != column.type for name, column in said.columns.items()):
+            log.warning("%s cannot be replicated", database)
+            raise OvsdbError("ovsdb error", f"table {table} of the active server does not fit")
+    if ours.version != theirs.version:
+        log.info("%s can be replicated", database)

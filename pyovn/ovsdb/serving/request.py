@@ -1,0 +1,356 @@
+"""The requests that a database server answers, one function each (RFC 7047 4.1, ovsdb-server(7) 4.1)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from hashlib import blake2b
+from typing import Any
+
+from pyovn.core.coverage import counter
+from pyovn.core.machine import NEVER
+from pyovn.ovsdb.data.atom import IDENTIFIER, UUID, syntax_error
+from pyovn.ovsdb.engine.database import Outcome
+from pyovn.ovsdb.engine.history import NO_TRANSACTION, merged
+from pyovn.ovsdb.engine.insertions import transact_in_batches
+from pyovn.ovsdb.engine.transaction import Transaction
+from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.operation import Comment, Operation, Wait
+from pyovn.ovsdb.protocol.jsonrpc import Reply, Request, encode_json
+from pyovn.ovsdb.protocol.undecoded import Undecoded
+from pyovn.ovsdb.protocol.wire import operation_from_json, outcome_to_json
+from pyovn.ovsdb.serving.guards import Guarded
+from pyovn.ovsdb.serving.monitor import Form, View, changes_between, sorted_json, view_of, view_with_conditions
+from pyovn.ovsdb.serving.rbac import OPERATIONS
+from pyovn.ovsdb.serving.rights import DENIALS, check_operation, is_restricted, may_convert, may_lock, sees
+from pyovn.ovsdb.serving.served import Served, ServerState
+from pyovn.ovsdb.serving.session import Forwarded, Parked, Session, Watch, notification
+
+REQUESTS, TRANSACTIONS = counter("jsonrpc_request"), counter("ovsdb_transaction")
+RESUMED, COPIED = counter("ovsdb_monitor_resumed"), counter("ovsdb_monitor_copied")
+
+MODIFYING = set(OPERATIONS)
+LOCK_WORD = {False: "lock", True: "steal"}
+
+
+class Refusal(Exception):
+    """An error that is not an OVSDB error; `args[0]` is its JSON."""
+
+
+class Encoded:
+    """A result that is encoded already."""
+
+    __slots__ = ("json",)
+
+    def __init__(self, json: bytes) -> None:
+        self.json = json
+
+
+def answer(server: ServerState, session: Session, request: Request) -> Reply | bytes | None:
+    """The reply to a request; None if it comes later."""
+    method = METHODS.get(request.method)
+    if method is None or (not server.conditional and method in CONDITIONAL):
+        return Reply(request.id, None, "unknown method")
+    REQUESTS.count += 1
+    try:
+        result = method(server, session, request)
+    except OvsdbError as error:
+        return Reply(request.id, None, error.to_json())
+    except Refusal as refusal:
+        return Reply(request.id, None, refusal.args[0])
+    if isinstance(result, Encoded):
+        return b'{"id":%b,"result":%b,"error":null}' % (encode_json(request.id), result.json)
+    return None if result is None else Reply(request.id, result)
+
+
+def cancel(server: ServerState, session: Session, params: Any) -> None:
+    """Cancel a waiting transaction (RFC 7047 4.1.4); the notification itself has no reply."""
+    for parked in [each for each in session.parked if [each.ident] == params]:
+        session.parked.remove(parked)
+        server.send(session, Reply(parked.ident, None, "canceled"))
+    for forwarded in [each for each in session.forwarded if [each.ident] == params]:
+        if forwarded.cancel is not None:
+            forwarded.cancel()
+
+
+def run_transaction(server: ServerState, session: Session, asked: Parked) -> Any:
+    """Run a transaction; returns its result, or None if it has to wait (again)."""
+    TRANSACTIONS.count += 1
+    served = server.databases[asked.database]
+    elapsed_ms = (server.now() - asked.since) * 1000
+    if isinstance(asked.operations, Undecoded) and not is_restricted(served, session):
+        results = transact_in_batches(served.database, asked.operations, elapsed_ms=elapsed_ms, holds_lock=server.holds(session))
+        if results is not None:
+            return results
+    outcome = _run(server, session, served, asked.operations, elapsed_ms)
+    if outcome is None and is_restricted(served, session):
+        failure = _failure_of_trial(server, session, served, asked.operations)
+        # Another error may be gone when the wait is over.
+        if failure is not None and failure.error is not None and failure.error.tag in DENIALS:
+            outcome = failure
+    if outcome is not None:
+        return outcome_to_json(served.database, asked.operations, outcome)
+    session.parked.append(Parked(asked.ident, asked.database, asked.operations, asked.since, _next_timeout(asked, elapsed_ms)))
+    return None
+
+
+def _run(
+    server: ServerState, session: Session, served: Served, operations: Sequence[Any], elapsed_ms: float, *, is_trial: bool = False
+) -> Outcome | None:
+    """Run operations with the session's rights. A trial passes over what would wait, and is rolled back by one more operation."""
+    total, restricted = len(operations), is_restricted(served, session)
+
+    def parse(transaction: Transaction, given: Any, position: int) -> Operation:
+        operation = operation_from_json(transaction.tables, given, transaction.resolve, (position + 1, total))
+        if restricted:
+            check_operation(served, session, transaction.tables, given["op"], operation)
+        return Comment("") if is_trial and isinstance(operation, Wait) and operation.timeout_ms != 0 else operation
+
+    run = [*operations, {"op": "abort"}] if is_trial else operations
+    return served.database.transact(run, parse=parse, elapsed_ms=elapsed_ms, holds_lock=server.holds(session))
+
+
+def _failure_of_trial(server: ServerState, session: Session, served: Served, operations: Sequence[Any]) -> Outcome | None:
+    """How a transaction would fail if it did not have to wait; None if every operation is valid and allowed."""
+    outcome = _run(server, session, served, operations, 0.0, is_trial=True)
+    assert outcome is not None
+    return outcome if len(outcome.results) < len(operations) else None
+
+
+def _next_timeout(asked: Parked, elapsed_ms: float) -> float:
+    timeouts = (op.get("timeout") for op in asked.operations if isinstance(op, dict) and op.get("op") == "wait")
+    pending = [timeout for timeout in timeouts if isinstance(timeout, int) and timeout > elapsed_ms]
+    # Rather a little late than early: the clock may round down.
+    return asked.since + min(pending) / 1000 + 0.001 if pending else NEVER
+
+
+def _list_dbs(server: ServerState, session: Session, request: Request) -> Any:
+    return sorted(name for name in {*server.databases, *server.awaited} if sees(server, session, name))
+
+
+def _get_schema(server: ServerState, session: Session, request: Request) -> Any:
+    return Encoded(_served(server, session, request).database.schema.text.encode())
+
+
+def _get_server_id(server: ServerState, session: Session, request: Request) -> Any:
+    return server.server_id
+
+
+def _echo(server: ServerState, session: Session, request: Request) -> Any:
+    return request.params
+
+
+def _set_db_change_aware(server: ServerState, session: Session, request: Request) -> Any:
+    if len(request.params) != 1 or type(request.params[0]) is not bool:
+        raise syntax_error(request.params, "set_db_change_aware: true or false parameter expected")
+    session.change_aware = request.params[0]
+    return {}
+
+
+def _transact(server: ServerState, session: Session, request: Request) -> Any:
+    served = _served(server, session, request)
+    if served.forward is not None and any(type(each) is dict and str(each.get("op")) in MODIFYING for each in request.params[1:]):
+        return _pass_on(server, session, request, served)
+    result = run_transaction(server, session, Parked(request.id, served.name, request.params[1:], server.now(), NEVER))
+    if result is not None:
+        server.flush(session)
+    return result
+
+
+def _pass_on(server: ServerState, session: Session, request: Request, served: Served) -> Any:
+    """Forward the transaction to the server that the database is relayed from, if the session has the rights for all of it."""
+    operations = request.params[1:]
+    failure = _failure_of_trial(server, session, served, operations) if is_restricted(served, session) else None
+    if failure is not None:
+        server.flush(session)
+        return outcome_to_json(served.database, operations, failure)
+    guarded = Guarded(served.database.tables, operations, session.actor) if session.actor.role else None
+    forwarded = Forwarded(request.id)
+
+    def answered(reply: Reply) -> None:
+        if forwarded in session.forwarded:
+            result = reply.result if guarded is None or reply.error is not None else guarded.results(reply.result)
+            session.forwarded.remove(forwarded)
+            server.send_after_updates(session, Reply(request.id, result, reply.error))
+
+    assert served.forward is not None
+    session.forwarded.append(forwarded)
+    forwarded.cancel = served.forward(request.params if guarded is None else [served.name, *guarded.operations], answered)
+    return None
+
+
+def _convert(server: ServerState, session: Session, request: Request) -> Any:
+    served = _served(server, session, request)
+    if len(request.params) != 2:
+        raise syntax_error(request.params, "array expected")
+    if server.convert is None or not may_convert(served, session):
+        raise OvsdbError("not allowed", f"database {served.name} cannot be converted while it is served")
+    server.convert(served.database, request.params[1])
+    return {}
+
+
+# Monitors
+
+
+def _monitor(server: ServerState, session: Session, request: Request) -> Any:
+    if len(request.params) != 3:
+        raise syntax_error(request.params, "invalid parameters")
+    return Encoded(_watch(server, session, request, "update").view.initial())
+
+
+def _monitor_cond(server: ServerState, session: Session, request: Request) -> Any:
+    if len(request.params) != 3:
+        raise syntax_error(request.params, "invalid parameters")
+    return Encoded(_watch(server, session, request, "update2").view.initial())
+
+
+def _monitor_cond_since(server: ServerState, session: Session, request: Request) -> Any:
+    if len(request.params) != 4:
+        raise syntax_error(request.params, "invalid parameters")
+    known = request.params[3]
+    if type(known) is not str or not UUID.match(known):
+        raise syntax_error(known, "last-txn-id must be UUID format.")
+    watch = _watch(server, session, request, "update3")
+    history = server.databases[watch.database].history
+    latest = history.told(watch.view.database.last_transaction_id)
+    position = history.end if known == latest != NO_TRANSACTION else history.after(known)
+    (RESUMED if position is not None else COPIED).count += 1
+    if position is None:
+        return Encoded(b'[false,"%b",%b]' % (latest.encode(), watch.view.initial()))
+    missed = watch.view.compose(merged(history.since(position))) or b"{}"
+    return Encoded(b'[true,"%b",%b]' % (latest.encode(), missed))
+
+
+def _watch(server: ServerState, session: Session, request: Request, form: Form) -> Watch:
+    """A new monitor that has not been sent anything."""
+    served = _served(server, session, request)
+    _, ident, requests = request.params[:3]
+    key = sorted_json(ident)
+    if key in session.watches:
+        raise syntax_error(ident, "duplicate monitor ID")
+    view_key, view = shared_view(server, served, form, requests)
+    # The initial rows contain everything committed so far in this round.
+    server.flush(session)
+    watch = Watch(encode_json(ident), served.name, view_key, view, served.history.end)
+    session.watches[key] = watch
+    served.audience.join(watch, session)
+    return watch
+
+
+def shared_view(server: ServerState, served: Served, form: Form, requests: Any) -> tuple[bytes, View]:
+    """The view for a request; equal requests share one."""
+    key = _digest(sorted_json([served.name, form, requests]))
+    view = server.views.get(key)
+    if view is None or view.database is not served.database:
+        view = server.views[key] = view_of(served.database, form, requests, requests)
+    return key, view
+
+
+def _digest(key: bytes) -> bytes:
+    return blake2b(key, digest_size=20).digest()
+
+
+def _monitor_cond_change(server: ServerState, session: Session, request: Request) -> Any:
+    if len(request.params) != 3:
+        raise syntax_error(request.params, "invalid parameters")
+    old_ident, new_ident, requests = request.params
+    watch = session.watches.get(sorted_json(old_ident))
+    new_key = sorted_json(new_ident)
+    if watch is None or watch.view.form == "update":
+        raise syntax_error(old_ident, "unknown monitor session")
+    if new_key in session.watches and session.watches[new_key] is not watch:
+        raise syntax_error(new_ident, "duplicate monitor ID")
+    view = view_with_conditions(watch.view, requests)
+    server.flush(session)
+    session.watches[new_key] = session.watches.pop(sorted_json(old_ident))
+    # Views with changed conditions are shared by clients that made the same change.
+    watch.ident, watch.key = encode_json(new_ident), _digest(watch.key + sorted_json(requests))
+    served, known = server.databases[watch.database], server.views.setdefault(watch.key, view)
+    view = known if known.database is served.database else view
+    told = changes_between(watch.view, view)
+    served.audience.change(watch, view)
+    if told:
+        session.out.append(notification(watch, served.history.told(view.database.last_transaction_id), told))
+    return {}
+
+
+def _monitor_cancel(server: ServerState, session: Session, request: Request) -> Any:
+    watch = session.watches.pop(sorted_json(request.params[0]), None) if len(request.params) == 1 else None
+    if watch is None:
+        raise Refusal("unknown monitor")
+    server.databases[watch.database].audience.leave(watch)
+    return {}
+
+
+# Locks
+
+
+def _lock(server: ServerState, session: Session, request: Request) -> Any:
+    return _request_lock(server, session, request, steal=False)
+
+
+def _steal(server: ServerState, session: Session, request: Request) -> Any:
+    return _request_lock(server, session, request, steal=True)
+
+
+def _request_lock(server: ServerState, session: Session, request: Request, *, steal: bool) -> Any:
+    name = _lock_name(request)
+    if not may_lock(server, session):
+        raise OvsdbError("permission error", f'role "{session.actor.role}" has no locks on a server of other databases')
+    if name in session.locks:
+        raise syntax_error(request.params, f'must issue "unlock" before new "{LOCK_WORD[steal]}"')
+    session.locks.add(name)
+    robbed = server.locks.request(name, session, steal=steal)
+    server.tell_robbed(name, robbed)
+    return {"locked": server.locks.owner(name) is session}
+
+
+def _unlock(server: ServerState, session: Session, request: Request) -> Any:
+    name = _lock_name(request)
+    if name not in session.locks:
+        raise syntax_error(request.params, 'unlock: "unlock" without "lock" or "steal"')
+    session.locks.remove(name)
+    server.tell_owner(name, server.locks.release(name, session))
+    return {}
+
+
+def _lock_name(request: Request) -> str:
+    params = request.params
+    if len(params) != 1 or type(params[0]) is not str or not IDENTIFIER.match(params[0]):
+        raise syntax_error(params, f"{request.method} request params must be <id>")
+    return str(params[0])
+
+
+def _served(server: ServerState, session: Session, request: Request) -> Served:
+    """The database that the first parameter names."""
+    params, method = request.params, request.method
+    if not params or type(params[0]) is not str:
+        raise syntax_error(params, f"{method} request params must begin with <db-name>")
+    is_seen = not session.actor.role or sees(server, session, params[0])
+    served = server.databases.get(params[0]) if is_seen else None
+    if is_seen and params[0] in server.awaited:
+        cause = f"{params[0]} which is not yet available because it has not completed joining its cluster"
+        raise OvsdbError("database not available", f"{method} request specifies database {cause}")
+    if served is None:
+        raise syntax_error(params, f"{method} request specifies unknown database {params[0]}", "unknown database")
+    return served
+
+
+METHODS: dict[str, Callable[[ServerState, Session, Request], Any]] = {
+    "list_dbs": _list_dbs,
+    "get_schema": _get_schema,
+    "get_server_id": _get_server_id,
+    "echo": _echo,
+    "set_db_change_aware": _set_db_change_aware,
+    "transact": _transact,
+    "convert": _convert,
+    "monitor": _monitor,
+    "monitor_cond": _monitor_cond,
+    "monitor_cond_since": _monitor_cond_since,
+    "monitor_cond_change": _monitor_cond_change,
+    "monitor_cancel": _monitor_cancel,
+    "lock": _lock,
+    "steal": _steal,
+    "unlock": _unlock,
+}
+
+CONDITIONAL = {_monitor_cond, _monitor_cond_since, _monitor_cond_change}

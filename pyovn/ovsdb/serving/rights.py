@@ -1,0 +1,52 @@
+"""What a session may do on a server: which databases it sees, what it may change in them, and whether it may take locks.
+
+A session is restricted by its remote, which may be read-only or have a role, and by the database, which may be a read-only copy.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from pyovn.ovsdb.engine.tabledata import TableData
+from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.operation import Operation
+from pyovn.ovsdb.serving.rbac import OPERATIONS, ROLES, check_allowed
+from pyovn.ovsdb.serving.served import Served, ServerState
+from pyovn.ovsdb.serving.serverdb import NAME as SERVER_DATABASE
+from pyovn.ovsdb.serving.session import Session
+
+DENIALS = ("not allowed", "permission error")
+"""The errors for a lack of rights."""
+
+
+def sees(server: ServerState, session: Session, name: str) -> bool:
+    """Whether a database exists for the session. A role belongs to the database whose row gave it; one from a configuration file belongs
+    to the databases that define roles."""
+    actor = session.actor
+    if not actor.role or name == SERVER_DATABASE:
+        return True
+    if actor.database:
+        return name == actor.database
+    return name in server.databases and ROLES in server.databases[name].database.tables
+
+
+def may_lock(server: ServerState, session: Session) -> bool:
+    """Locks belong to the whole server, so they are for sessions that see all of it: others could lock out other databases' clients."""
+    return all(sees(server, session, name) for name in (*server.databases, *server.awaited))
+
+
+def may_convert(served: Served, session: Session) -> bool:
+    """Whether the session may give the database another schema; a copy has its source's."""
+    return not is_restricted(served, session) and served.forward is None
+
+
+def is_restricted(served: Served, session: Session) -> bool:
+    """Whether `check_operation` can refuse anything."""
+    return served.read_only or session.read_only or bool(session.actor.role)
+
+
+def check_operation(served: Served, session: Session, tables: Mapping[str, TableData], kind: str, operation: Operation) -> None:
+    """Raise one of `DENIALS` unless the session may run this operation on the rows as they are now."""
+    if kind in OPERATIONS and (served.read_only or session.read_only):
+        raise OvsdbError("not allowed", f"{kind} operation not allowed when database server is in read only mode")
+    check_allowed(tables, operation, session.actor)

@@ -1,0 +1,98 @@
+"""What requests see of a server: its databases, sessions and locks. `server.py` adds the connections and the order of work."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import Any
+from weakref import WeakValueDictionary
+
+from pyovn.core.timer_queue import Agenda
+from pyovn.ovsdb.engine.database import Database
+from pyovn.ovsdb.engine.history import History
+from pyovn.ovsdb.engine.lock import Locks
+from pyovn.ovsdb.protocol.jsonrpc import Message, Notify, Reply, encode
+from pyovn.ovsdb.serving.audience import Audience
+from pyovn.ovsdb.serving.monitor import View
+from pyovn.ovsdb.serving.session import Session, flush_watches
+
+Forward = Callable[[list[Any], Callable[[Reply], None]], Callable[[], None] | None]
+"""Forwards the parameters of a `transact` to another server and calls back with its reply; may return a function that cancels it."""
+
+
+@dataclass(slots=True, eq=False)
+class Served:
+    """A served database. If it belongs to another server, `forward` sends transactions there."""
+
+    name: str
+    database: Database
+    history: History
+    read_only: bool = False
+    forward: Forward | None = None
+    audience: Audience = field(default_factory=Audience)
+
+
+class ServerState:
+    """The databases, sessions and locks of a server."""
+
+    def __init__(self, server_id: str, locks: Locks) -> None:
+        self.server_id = server_id
+        self.locks = locks
+        self.databases: dict[str, Served] = {}
+        self.awaited: set[str] = set()
+        self.conditional = True
+        self.sessions: dict[int, Session] = {}
+        self.views: WeakValueDictionary[bytes, View] = WeakValueDictionary()
+        self.convert: Callable[[Database, Any], None] | None = None
+        self._busy: dict[Session, None] = {}
+        """Sessions that may have output, in a deterministic order."""
+        self._stirred = False
+        """Whether there is output, or a commit, that no input has caused, so that the caller does not know of it."""
+        self._agenda = Agenda()
+        self._now = 0.0
+
+    def send(self, session: Session, message: Message | bytes) -> None:
+        """Queue a message, encoded or not."""
+        session.out.append(message if isinstance(message, bytes) else encode(message))
+        self._busy[session] = None
+
+    def send_after_updates(self, session: Session, reply: Reply) -> None:
+        """Queue a reply that comes from elsewhere; the session is first told of the commits so far."""
+        session.replies.append(reply)
+        self._busy[session] = None
+        self._stirred = True
+
+    def flush(self, session: Session) -> None:
+        """Queue all updates that the session has not been sent."""
+        if session.watches:
+            flush_watches(session, {name: served.history for name, served in self.databases.items()})
+        self._busy[session] = None
+
+    def plan(self, session: Session) -> None:
+        """Note that the session may be due earlier."""
+        self._agenda.plan(session.port, session.due())
+
+    def now(self) -> float:
+        """The time of the latest event."""
+        return self._now
+
+    def holds(self, session: Session) -> Callable[[str], bool]:
+        """A function that tells whether the session holds a lock."""
+        return lambda name: self.locks.owner(name) is session
+
+    def locks_of(self, port: int) -> tuple[list[str], list[str]]:
+        """The locks that a session holds and those it waits for."""
+        session = self.sessions.get(port)
+        names = sorted(session.locks) if session is not None else []
+        held = [name for name in names if self.locks.owner(name) is session]
+        return held, [name for name in names if name not in held]
+
+    def tell_owner(self, name: str, owner: object) -> None:
+        """Notify a session that it now owns a lock."""
+        if isinstance(owner, Session):
+            self.send(owner, Notify("locked", [name]))
+
+    def tell_robbed(self, name: str, robbed: object) -> None:
+        """Notify a session that its lock was stolen."""
+        if isinstance(robbed, Session):
+            self.send(robbed, Notify("stolen", [name]))

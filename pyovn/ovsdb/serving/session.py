@@ -1,0 +1,139 @@
+"""One client of a database server: its monitors, locks, waiting transactions and output."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, field
+from itertools import chain
+from typing import Any, NamedTuple
+
+from pyovn.core.coverage import counter
+from pyovn.core.machine import NEVER
+from pyovn.ovsdb.change import Change
+from pyovn.ovsdb.engine.history import History, NetChanges, add_to
+from pyovn.ovsdb.protocol.jsonrpc import Framer, Reply
+from pyovn.ovsdb.serving.monitor import View
+from pyovn.ovsdb.serving.rbac import ANYBODY, Actor
+
+UPDATES = counter("ovsdb_monitor_update")
+
+LARGEST_REQUEST = 256 * 1024 * 1024
+"""Maximum size of a client's message; inserting a few hundred thousand flows takes 100 MB."""
+
+
+@dataclass(slots=True, eq=False)
+class Watch:
+    """A monitor: its view, its id, and the history's position when it was last up to date."""
+
+    ident: bytes
+    database: str
+    key: bytes
+    view: View
+    position: int
+    missed: NetChanges = field(default_factory=dict)
+    """The sum of its shares of commits that the history has dropped while the client was slow."""
+    shares: dict[int, list[list[Change]]] = field(default_factory=dict)
+    """The changes that concern it and that it has not been sent, by their commit's position."""
+
+    def sum_up(self, end: int) -> None:
+        """Add its shares of the commits before a position to what it has missed."""
+        while self.shares and (position := next(iter(self.shares))) < end:
+            add_to(self.missed, _each_once(self.shares.pop(position)))
+
+
+def _each_once(share: list[list[Change]]) -> Iterable[Change]:
+    """The changes of a share, when they are needed."""
+    if len({changes[0].table for changes in share}) == len(share):
+        yield from chain.from_iterable(share)
+    else:
+        yield from {(change.table, change.uuid): change for changes in share for change in changes}.values()
+
+
+class Parked(NamedTuple):
+    """A transaction whose `Wait` does not hold yet; it arrived at `since`, and its next time-out is at `due`."""
+
+    ident: Any
+    database: str
+    operations: Sequence[Any]
+    since: float
+    due: float
+
+
+@dataclass(slots=True, eq=False)
+class Forwarded:
+    """A transaction that a relay has passed to its source, and the function that cancels it there, if any."""
+
+    ident: Any
+    cancel: Callable[[], None] | None = None
+
+
+@dataclass(slots=True, eq=False)
+class Session:
+    """The state of one connection. `probe_interval_s` 0: no inactivity probes. `orderly`: it is being closed without an error. `frames`:
+    requests that wait for their turn, still encoded."""
+
+    port: int
+    peer: str
+    heard: float
+    probe_interval_s: float = 0.0
+    read_only: bool = False
+    actor: Actor = ANYBODY
+    framer: Framer = field(default_factory=lambda: Framer(LARGEST_REQUEST))
+    frames: deque[bytes | Any] = field(default_factory=deque)
+    watches: dict[bytes, Watch] = field(default_factory=dict)
+    parked: list[Parked] = field(default_factory=list)
+    locks: set[str] = field(default_factory=set)
+    change_aware: bool = False
+    probed: bool = False
+    slow: bool = False
+    out: list[bytes] = field(default_factory=list)
+    closing: str | None = None
+    orderly: bool = False
+    probed_at: float = 0.0
+    probed_again: bool = False
+    forwarded: list[Forwarded] = field(default_factory=list)
+    replies: list[Reply] = field(default_factory=list)
+    """The source's replies to forwarded transactions, which follow the updates that came before them."""
+
+    def hear(self, now: float) -> None:
+        """Note a sign of life."""
+        self.heard, self.probed = now, False
+
+    def probe_due(self) -> float:
+        """When a probe is to be sent, or its answer must have come."""
+        return (self.probed_at if self.probed else self.heard) + self.probe_interval_s if self.probe_interval_s else NEVER
+
+    def due(self) -> float:
+        """When the session needs attention without new input."""
+        probe = self.probe_due()
+        return min([probe, *[parked.due for parked in self.parked]]) if self.parked else probe
+
+
+def flush_watches(session: Session, histories: dict[str, History]) -> None:
+    """Queue all updates since the last call; a client that has lagged beyond the history gets them as one."""
+    for watch in session.watches.values():
+        history = histories[watch.database]
+        if watch.missed:
+            watch.sum_up(history.end)
+            _queue(session, watch, history.told(watch.view.database.last_transaction_id), watch.view.compose(watch.missed.values()))
+            watch.missed.clear()
+        for position, share in watch.shares.items():
+            ident = history.commits[position - history.start].transaction_id
+            _queue(session, watch, history.told(ident), watch.view.update(ident, _each_once(share), position))
+        watch.shares.clear()
+        watch.position = history.end
+
+
+def _queue(session: Session, watch: Watch, transaction_id: str, update: bytes) -> None:
+    if update:
+        UPDATES.count += 1
+        session.out.append(notification(watch, transaction_id, update))
+
+
+def notification(watch: Watch, transaction_id: str, update: bytes) -> bytes:
+    """An update notification in the monitor's format, encoded."""
+    form = watch.view.form
+    if form == "update3":
+        return b'{"id":null,"method":"update3","params":[%b,"%b",%b]}' % (watch.ident, transaction_id.encode(), update)
+    return b'{"id":null,"method":"%b","params":[%b,%b]}' % (form.encode(), watch.ident, update)

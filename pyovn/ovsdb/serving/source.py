@@ -1,0 +1,158 @@
+"""A served database's connection to the server that it is copied from, as a machine on a byte stream (ovsdb(7), service models).
+
+What is served is a state that the source had. Until there is one, a relay's database is not available, and a backup's is not `connected`
+in `_Server`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from pyovn.core.machine import Close, Open
+from pyovn.ovsdb.client.replica import Replica, Then
+from pyovn.ovsdb.data.schema import DatabaseSchema, canonical
+from pyovn.ovsdb.engine.database import Database
+from pyovn.ovsdb.protocol.jsonrpc import Reply
+from pyovn.ovsdb.protocol.reconnect import MAX_BACKOFF_S
+from pyovn.ovsdb.serving.relay import Followed, check_replicable
+from pyovn.ovsdb.serving.remotes import RemoteOptions
+from pyovn.ovsdb.serving.server import Server
+
+PROBE_INTERVAL_S = 60.0
+
+CANCELED = Reply(None, None, "canceled")
+
+
+class Source:
+    """What relays and backups share: a `Replica` that feeds a `Followed`, after whose events `_update_server` runs."""
+
+    def __init__(self, server: Server, followed: Followed, remotes: Sequence[str], not_server: str = "") -> None:
+        self.replica = Replica(followed, remotes, probe_interval_s=PROBE_INTERVAL_S, not_server=not_server)
+        self._server = server
+        self._followed = followed
+
+    def set_options(self, options: RemoteOptions) -> None:
+        """Apply the connection's timers."""
+        self.replica.reconnect.probe_interval_s = options.probe_interval_s(PROBE_INTERVAL_S)
+        self.replica.reconnect.max_backoff_s = options.max_backoff_s(MAX_BACKOFF_S)
+
+    def close(self) -> None:
+        """Stop copying."""
+        self.replica.set_remotes(())
+
+    def receive(self, port: object, data: object, now: float) -> None:
+        """See `Machine`."""
+        self.replica.receive(port, data, now)
+        self._update_server()
+
+    def tick(self, now: float) -> None:
+        """See `Machine`."""
+        self.replica.tick(now)
+        self._update_server()
+
+    def due(self) -> float:
+        """See `Machine`."""
+        return self.replica.due()
+
+    def take(self) -> list[bytes | Open | Close]:
+        """See `Machine`."""
+        return self.replica.take()
+
+    def _update_server(self) -> None:
+        raise NotImplementedError
+
+
+class Backup(Source):
+    """Copies into a database that the server has, which is read-only meanwhile; `exclude` are tables to leave alone."""
+
+    def __init__(self, server: Server, name: str, remotes: Sequence[str], exclude: frozenset[str] = frozenset()) -> None:
+        super().__init__(server, Followed(name, self._database_for, exclude), remotes, server.server_id)
+        self._served = server.databases[name]
+        self._served.read_only = True
+        self._has_copy = False
+        server.set_connected(name, False)
+
+    def close(self) -> None:
+        """Stop copying; the database can be written again."""
+        super().close()
+        self._served.read_only = False
+        self._server.set_connected(self._served.name, True)
+
+    def _database_for(self, schema: DatabaseSchema) -> Database:
+        check_replicable(self._served.name, self._served.database.schema, schema)
+        return self._served.database
+
+    def _update_server(self) -> None:
+        if self.replica.synced and not self._has_copy:
+            self._has_copy = True
+            self._server.set_connected(self._served.name, True)
+
+
+@dataclass(slots=True, eq=False)
+class _Forwarded:
+    """A client's transaction, with its request's id once it is sent."""
+
+    params: list[Any]
+    then: Then
+    ident: int | None = None
+
+
+class Relay(Source):
+    """Copies into a database in memory, made by `new_database` for each schema of the source, and forwards changes to the source."""
+
+    def __init__(self, server: Server, name: str, remotes: Sequence[str], new_database: Callable[[DatabaseSchema], Database]) -> None:
+        super().__init__(server, Followed(name, self._database_for), remotes)
+        self._new_database = new_database
+        self._unsent: dict[_Forwarded, None] = {}
+        self._is_connected = False
+        served = server.databases.get(name)
+        if served is None:
+            server.await_database(name)
+        else:
+            self._followed.database, served.forward = served.database, self.forward
+
+    def forward(self, params: list[Any], then: Then) -> Callable[[], None]:
+        """See `Forward`. Without a connection, the transaction waits for one."""
+        forwarded = _Forwarded(params, then)
+        self._unsent[forwarded] = None
+        self._send()
+        return lambda: self._cancel(forwarded)
+
+    def close(self) -> None:
+        """Stop copying; forwarded transactions are canceled."""
+        super().close()
+        self._update_server()
+        for forwarded in tuple(self._unsent):
+            self._cancel(forwarded)
+
+    def _cancel(self, forwarded: _Forwarded) -> None:
+        if forwarded.ident is not None:
+            self.replica.cancel(forwarded.ident)
+        elif forwarded in self._unsent:
+            del self._unsent[forwarded]
+            forwarded.then(CANCELED)
+
+    def _send(self) -> None:
+        if self.replica.connected:
+            unsent, self._unsent = self._unsent, {}
+            for forwarded in unsent:
+                forwarded.ident = self.replica.forward("transact", forwarded.params, forwarded.then)
+
+    def _database_for(self, schema: DatabaseSchema) -> Database:
+        known = self._followed.database
+        return known if known is not None and canonical(known.schema) == canonical(schema) else self._new_database(schema)
+
+    def _update_server(self) -> None:
+        name, database = self._followed.name, self._followed.database
+        served = self._server.databases.get(name)
+        if self.replica.connected and database is not None:
+            if served is None:
+                self._server.add_database(database, forward=self.forward)
+            elif served.database is not database:
+                self._server.replace_database(database)
+        if self.replica.connected != self._is_connected:
+            self._is_connected = self.replica.connected
+            self._server.set_connected(name, self._is_connected)
+        self._send()

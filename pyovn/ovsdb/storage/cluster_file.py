@@ -1,0 +1,95 @@
+"""Files of clustered databases, as the tools need them (ovsdb(5)): created for a server that starts or joins a cluster, read, converted to
+standalone.
+
+The first record holds the server's identity and a snapshot; each later record with `data` is a transaction. RAFT itself is left to
+`ovsdb-server` of Open vSwitch, which runs these files.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+import msgspec
+
+from pyovn.ovsdb.data.schema_json import schema_from_json
+from pyovn.ovsdb.engine.database import Database
+from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.storage.cluster_log import ClusterLog
+from pyovn.ovsdb.storage.database_file import World, converted, database_of, write_new
+from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, decode, encode, records
+from pyovn.ovsdb.storage.record import snapshot
+
+Entry = tuple[Any, Any]
+"""A schema or None, and a transaction or None."""
+
+
+def create_cluster(world: World, path: str, data: tuple[dict[str, Any], dict[str, Any]], address: str, *, election_ms: int = 0) -> None:
+    """Create the file of a cluster's first server. `data` is the schema and a transaction that inserts every row; ephemeral columns are
+    stored too. `election_ms` is the election timer; 0 leaves the server's default."""
+    server, (schema, transaction) = world.new_uuid(), data
+    header = {
+        "server_id": server, "local_address": address, "name": schema["name"], "cluster_id": world.new_uuid(),
+        "prev_term": 1, "prev_index": 1, "prev_eid": world.new_uuid(), "prev_servers": {server: address},
+        "prev_data": [without_ephemeral(schema), transaction],
+    }  # fmt: skip
+    timer = encode({"term": 1, "index": 2, "election_timer": election_ms}, CLUSTER_MAGIC) if election_ms else b""
+    write_new(world.storage, path, encode(header, CLUSTER_MAGIC) + timer)
+
+
+def without_ephemeral(schema: dict[str, Any]) -> dict[str, Any]:
+    """The schema without ephemeral columns: in a cluster, a new leader must know everything the old one knew."""
+    tables = {
+        name: {**table, "columns": {each: _persistent(column) for each, column in table["columns"].items()}}
+        for name, table in schema["tables"].items()
+    }
+    return {**schema, "tables": tables}
+
+
+def _persistent(column: dict[str, Any]) -> dict[str, Any]:
+    return {name: said for name, said in column.items() if name != "ephemeral"}
+
+
+def check_address(address: str) -> None:
+    """Raise unless the address is one at which other servers of a cluster can connect."""
+    scheme, colon, rest = address.partition(":")
+    if not colon or scheme not in ("unix", "tcp", "ssl"):
+        raise OvsdbError("ovsdb error", f'{address}: expected "tcp" or "ssl" address')
+    host, _, port = rest.rpartition(":")
+    if scheme != "unix" and not (host and port.isascii() and port.isdigit() and int(port) < 65536):
+        raise OvsdbError("ovsdb error", f"{address}: syntax error in address")
+
+
+def join_cluster(world: World, path: str, name: str, address: str, *, remotes: list[str], cluster: str = "") -> None:
+    """Create the file of a server that joins the cluster of the servers at `remotes`; `cluster` is the expected cluster id, if known."""
+    header = {"server_id": world.new_uuid(), "local_address": address, "name": name, "remote_addresses": remotes}
+    write_new(world.storage, path, encode(header | ({"cluster_id": cluster} if cluster else {}), CLUSTER_MAGIC))
+
+
+def read_header(data: bytes, name: str) -> dict[str, Any]:
+    """The first record."""
+    for record, _ in records(data, name, magic=CLUSTER_MAGIC):
+        return record
+    raise OvsdbError("ovsdb error", f"{name}: the file holds no header")
+
+
+def standalone_file(world: World, data: bytes, name: str) -> bytes:
+    """The contents of a clustered database as a standalone file."""
+    parts: list[bytes] = []
+    for entry in ClusterLog(data, name).entries.values():
+        schema, transaction = entry.get("data", (None, None))
+        if schema is not None and transaction is None and parts:
+            database = converted(database_in(world, b"".join(parts), name), schema_from_json(schema), world)
+            parts = [snapshot(database, world.now_ms(), "converted")]
+        elif schema is not None:
+            # A snapshot, or a conversion that comes with all rows.
+            parts = [encode(schema)]
+        if transaction:
+            parts.append(encode(transaction))
+    if not parts:
+        raise OvsdbError("ovsdb error", f"{name}: the server has not joined its cluster: there is no data")
+    return b"".join(parts)
+
+
+def database_in(world: World, standalone: bytes, name: str) -> Database:
+    """The database in the bytes of a standalone file; `OvsdbError` if its records do not add up to one."""
+    return database_of(world, decode(standalone, name, members=msgspec.Raw), name)

@@ -1,0 +1,388 @@
+"""A database with its file: records in the file become tables in memory, each commit becomes a record. The files are interchangeable with
+Open vSwitch's; changed sets and maps are written as differences (`_is_diff`), as Open vSwitch does since 2.15."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Generator, Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+import msgspec
+
+from pyovn.ovsdb.bulk import collector_at_rest
+from pyovn.ovsdb.data.atom import UUID
+from pyovn.ovsdb.data.batch import UNUSUAL
+from pyovn.ovsdb.data.schema import DatabaseSchema
+from pyovn.ovsdb.data.schema_json import schema_from_json
+from pyovn.ovsdb.engine.database import Committed, Database
+from pyovn.ovsdb.engine.insertions import checking_reader
+from pyovn.ovsdb.engine.tabledata import TableData
+from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.row import Table, make, tables_for
+from pyovn.ovsdb.storage.log import Contents, File, Log, Storage, Total, decode, encode, records
+from pyovn.ovsdb.storage.record import pieces_of_file, record_of, row_from_json, snapshot, snapshot_pieces
+
+Classes = Mapping[str, type[Table]]
+FindClasses = Callable[[DatabaseSchema], Classes]
+"""Returns the row classes for a schema."""
+
+
+LATE_RECORDS = 100
+"""How many records that were committed during a compaction are copied in one step."""
+
+BATCH = 100
+"""More rows of a table in one record are worth a reader of batches."""
+
+
+@dataclass(frozen=True, slots=True)
+class World:
+    """What a stored database needs from outside: files, uuids, the time in milliseconds, and row classes."""
+
+    storage: Storage
+    new_uuid: Callable[[], str]
+    now_ms: Callable[[], int]
+    classes: FindClasses = lambda schema: tables_for(schema)
+
+
+class DatabaseFile:
+    """A database and its locked file: commits are appended, `compact` rewrites the file."""
+
+    def __init__(self, world: World, path: str, unlock: Callable[[], None]) -> None:
+        """Read the file, whose lock is held; see `open_file`. The path is made absolute, so a daemon may change its directory."""
+        self.path = world.storage.real_path(path)
+        self._world = world
+        self._unlock = unlock
+        self.database, contents = load(world, path)
+        self.warning = contents.warning
+        try:
+            self.log = Log(world.storage.open(path), path, contents.end)
+        except OSError as error:
+            raise io_error(path, "open failed", error) from None
+        if contents.warning:
+            self.log.cut()
+        self.compacted_size = contents.end
+        self._late: list[bytes] = []
+        """The records that were committed during the compaction in progress."""
+        self._compaction: Generator[None, None, None] | None = None
+        self._is_closed = False
+        self.database.journal = self._append
+
+    def _append(self, committed: Committed) -> None:
+        record = record_of(self.database, committed, encoded=True)
+        if record:
+            # Scripts remove the time stamps from records with text tools, which expect them before the tables.
+            stamped = {"_date": self._world.now_ms(), "_is_diff": True, **record}
+            written = self.log.append(stamped, durable=committed.durable)
+            if self._compaction is not None:
+                self._late.append(written)
+        elif committed.durable:
+            # It found what it wanted to write, and relies on that.
+            self.log.sync()
+
+    def compact(self, comment: str) -> None:
+        """Replace the file by the schema and one record with all rows, in one go; see `compaction`."""
+        for _ in self.compaction(comment):
+            pass
+
+    def compaction(self, comment: str) -> Iterator[None]:
+        """Compact in short steps, one for each `next`. Transactions may run in between: they are written to the old file and, at the end,
+        appended to the new one. The old file is in use until the last step. If compaction fails with `OvsdbError`, the old file stays in
+        use."""
+        self._check_idle()
+        self._compaction = steps = self._compact(self._world.storage, comment, self._late)
+        try:
+            yield from steps
+        finally:
+            self._compaction, self._late = None, []
+        self._check_idle()
+
+    def _check_idle(self) -> None:
+        if self._is_closed or self._compaction is not None:
+            raise OvsdbError("ovsdb error", f"{self.path}: {'was closed' if self._is_closed else 'is being compacted'}")
+
+    def _compact(self, storage: Storage, comment: str, late: list[bytes]) -> Generator[None, None, None]:
+        pieces, total = [], Total()
+        for piece in snapshot_pieces(self.database, self._world.now_ms(), comment):
+            pieces.append(piece)
+            total.add(piece)
+            yield
+        with _replacement(storage, self.path) as file:
+            end = 0
+            for data in pieces_of_file(self.database, pieces, total):
+                end += _write(file, data)
+                yield
+            while len(late) > LATE_RECORDS:
+                end += _write(file, b"".join(late[:LATE_RECORDS]))
+                del late[:LATE_RECORDS]
+                yield
+            end += _write(file, b"".join(late))
+        self._use(file, end)
+
+    def convert(self, schema: DatabaseSchema) -> Database:
+        """Convert the database to another schema: a new database with the same rows replaces this one. If they do not fit, `OvsdbError` is
+        raised and nothing has changed."""
+        self._check_idle()
+        database = converted(self.database, schema, self._world)
+        data = snapshot(database, self._world.now_ms(), "converted")
+        with _replacement(self._world.storage, self.path) as file:
+            _write(file, data)
+        self.database.journal, self.database = None, database
+        database.journal = self._append
+        self._use(file, len(data))
+        return database
+
+    def _use(self, file: File, end: int) -> None:
+        """Switch to another file of this length, which has taken the database's name."""
+        self.log.continue_in(file, end)
+        self.compacted_size = end
+        try:
+            self._world.storage.sync_folder(self.path)
+        except OSError as error:
+            # After a crash the name may refer to the old file again, which would lack later commits: sync the directory or stop writing.
+            self.log.distrust(error)
+            raise io_error(self.path, "fsync of its folder failed", error) from None
+
+    def close(self) -> None:
+        """Close and unlock the file; later commits are not stored, and a compaction in progress fails."""
+        self._is_closed = True
+        if self._compaction is not None:
+            self._compaction.close()
+        self.database.journal = None
+        self.log.close()
+        self._unlock()
+
+
+def open_file(world: World, path: str) -> DatabaseFile:
+    """Open a database for reading and writing; `OvsdbError` if it is damaged or locked by another process."""
+    unlock = lock_file(world.storage, path)
+    try:
+        return DatabaseFile(world, path, unlock)
+    except BaseException:
+        unlock()
+        raise
+
+
+def create_file(world: World, path: str, schema: DatabaseSchema) -> None:
+    """Create an empty database; `OvsdbError` if the file exists."""
+    write_new(world.storage, path, encode(msgspec.Raw(schema.text)))
+
+
+def load(world: World, path: str) -> tuple[Database, Contents]:
+    """The database in a file, for reading only: no lock, no writes."""
+    with collector_at_rest():
+        contents = read_file(world.storage, path, members=msgspec.Raw)
+        database = _empty(contents, path, world.classes, world.new_uuid)
+        contents = _possible(contents, database, path)
+        return _filled(database, contents, path), contents
+
+
+def _possible(contents: Contents, database: Database, path: str) -> Contents:
+    """The records without a last one that names a table the schema lacks: no server can have acknowledged it."""
+    last = contents.records[-1]
+    alien = next((name for name in last if not name.startswith("_") and name not in database.tables), None)
+    if len(contents.records) == 1 or alien is None or contents.warning:
+        return contents
+    error = OvsdbError("unknown table", f"No table named {alien}.", syntax=msgspec.json.encode(last).decode())
+    warning = f"{path}: {error}; dropping the last record, at offset {contents.last}"
+    return Contents(contents.records[:-1], contents.last, contents.last, warning)
+
+
+def read_file(storage: Storage, path: str, *, members: type = object) -> Contents:
+    """The records of a file, which has at least a schema; `members` as in `log.decode`."""
+    contents = decode(_read(storage, path), path, members=members)
+    if not contents.records:
+        raise OvsdbError("ovsdb error", f"{path}: the file holds no schema")
+    return contents
+
+
+def read_schema(storage: Storage, path: str) -> DatabaseSchema:
+    """The schema of a file, whatever state its other records are in."""
+    for record, _ in records(_read(storage, path), path):
+        return schema_from_json(record)
+    raise OvsdbError("ovsdb error", f"{path}: the file holds no schema")
+
+
+def _read(storage: Storage, path: str) -> bytes:
+    try:
+        return storage.read(path)
+    except OSError as error:
+        raise io_error(path, "open failed", error) from None
+
+
+def lock_file(storage: Storage, path: str) -> Callable[[], None]:
+    """Lock a file against other writers, whatever name they use for it; returns a function that unlocks it."""
+    try:
+        return storage.lock(storage.real_path(path))
+    except OSError as error:
+        raise io_error(path, "failed to lock lockfile", error) from None
+
+
+def write_new(storage: Storage, path: str, data: bytes) -> None:
+    """Create a file, which must not exist, with this content, synced to disk."""
+    unlock = lock_file(storage, path)
+    try:
+        with _new_file(storage, path) as file:
+            _write(file, data)
+        file.close()
+        storage.sync_folder(path)
+    except OSError as error:
+        raise io_error(path, "create failed", error) from None
+    finally:
+        unlock()
+
+
+def write_over(storage: Storage, path: str, data: bytes) -> None:
+    """Replace `path` by a new file with this content, atomically even if the machine crashes."""
+    with _replacement(storage, path) as file:
+        _write(file, data)
+    try:
+        file.close()
+        storage.sync_folder(path)
+    except OSError as error:
+        raise io_error(path, "write failed", error) from None
+
+
+@contextlib.contextmanager
+def _replacement(storage: Storage, path: str) -> Iterator[File]:
+    """A new file that takes this name when the block ends, and stays open. `OvsdbError` if it cannot be written."""
+    temporary = f"{path}.tmp"
+    try:
+        storage.remove(temporary)
+        with _new_file(storage, temporary) as file:
+            yield file
+            storage.replace(path, temporary)
+    except OSError as error:
+        raise io_error(temporary, "write failed", error) from None
+
+
+@contextlib.contextmanager
+def _new_file(storage: Storage, path: str) -> Iterator[File]:
+    """A new file that is deleted unless the block ends normally: a part of it would only fill the disk, or be taken for all of it."""
+    file = storage.create(path)
+    try:
+        yield file
+    except (Exception, GeneratorExit):
+        with contextlib.suppress(OSError):
+            file.close()
+        with contextlib.suppress(OSError):
+            storage.remove(path)
+        raise
+
+
+def _write(file: File, data: bytes) -> int:
+    """Write to a file and sync it; returns the number of bytes."""
+    file.append(data)
+    file.sync()
+    return len(data)
+
+
+def io_error(path: str, what: str, error: OSError) -> OvsdbError:
+    """An `OSError` as an `OvsdbError`."""
+    return OvsdbError("I/O error", f"{path}: {what}", io_error=error.strerror or str(error))
+
+
+# Records to rows
+
+
+def _decoded(record: dict[str, msgspec.Raw], path: str) -> dict[str, Any]:
+    """The schema's record, decoded; invalid UTF-8 is found here."""
+    try:
+        return {name: msgspec.json.decode(member) for name, member in record.items()}
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+        raise OvsdbError("syntax error", f"{path}: the schema: {error}") from None
+
+
+def _replayed(database: Database, found: list[dict[str, msgspec.Raw]], path: str) -> dict[str, dict[str, Table]]:
+    """The rows after replaying all records; members are decoded row by row."""
+    rows: dict[str, dict[str, Table]] = {name: {} for name in database.tables}
+    version = database.new_uuid()
+    for number, record in enumerate(found, 1):
+        try:
+            _replay(database, rows, record, version)
+        except (OvsdbError, msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+            raise OvsdbError("syntax error", f"{path}: record {number}: {error}") from None
+    return rows
+
+
+def _replay(database: Database, rows: dict[str, dict[str, Table]], record: dict[str, msgspec.Raw], version: str) -> None:
+    is_diff = bytes(record.get("_is_diff", b"")) == b"true"
+    for name, changes in record.items():
+        if name.startswith("_"):
+            if name not in ("_date", "_comment", "_is_diff"):
+                raise OvsdbError("syntax error", f"unknown member {name}")
+            continue
+        if name not in database.tables:
+            raise OvsdbError("unknown table", f"No table named {name}.")
+        data, table = database.tables[name], rows[name]
+        texts = msgspec.json.decode(changes, type=dict[str, msgspec.Raw])
+        made = _new_rows(data, {uuid: text for uuid, text in texts.items() if uuid not in table}, version) if len(texts) > BATCH else {}
+        table |= made
+        for uuid, columns in texts.items():
+            if uuid not in made:
+                _replay_row(data, table, uuid, msgspec.json.decode(columns), (is_diff, version))
+
+
+def _new_rows(data: TableData, texts: dict[str, msgspec.Raw], version: str) -> dict[str, Table]:
+    """Many insertions at once; none if one is unusual."""
+    with contextlib.suppress(*UNUSUAL):
+        if all(map(UUID.match, texts)):
+            values = checking_reader(data).read(list(texts.values()))
+            return {uuid: make(data.table, uuid, row, version) for uuid, row in zip(texts, values)}
+    return {}
+
+
+def _replay_row(data: TableData, table: dict[str, Table], uuid: str, columns: Any, how: tuple[bool, str]) -> None:
+    is_diff, version = how
+    if not UUID.match(uuid):
+        raise OvsdbError("syntax error", f'"{uuid}" is not a valid UUID')
+    old = table.get(uuid)
+    if columns is None:
+        if old is None:
+            raise OvsdbError("syntax error", f"row {uuid} of table {data.schema.name} is deleted but was not there")
+        del table[uuid]
+        return
+    if type(columns) is not dict or not columns.keys() <= data.readers.keys():
+        raise OvsdbError("unknown column", f"row {uuid} of table {data.schema.name} has columns that the schema has not")
+    table[uuid] = row_from_json(data, (uuid, old), columns, is_diff=is_diff, version=version)
+
+
+def database_of(world: World, contents: Contents, path: str) -> Database:
+    """The database after replaying records whose members are still encoded."""
+    return database_of_records(contents, path, world.new_uuid, world.classes)
+
+
+def database_of_records(contents: Contents, path: str, new_uuid: Callable[[], str], classes: FindClasses = tables_for) -> Database:
+    """`database_of` for a program that has no files."""
+    return _filled(_empty(contents, path, classes, new_uuid), contents, path)
+
+
+def _empty(contents: Contents, path: str, classes: FindClasses, new_uuid: Callable[[], str]) -> Database:
+    schema = schema_from_json(_decoded(contents.records[0], path))
+    return Database(schema, classes(schema), new_uuid)
+
+
+def _filled(database: Database, contents: Contents, path: str) -> Database:
+    database.fill(_replayed(database, contents.records[1:], path))
+    return database
+
+
+def converted(database: Database, schema: DatabaseSchema, world: World) -> Database:
+    """The rows under another schema: columns it lacks are dropped, new ones hold their defaults. `OvsdbError` if a value does not fit its
+    column's new type."""
+    return copy_rows(database, Database(schema, world.classes(schema), world.new_uuid))
+
+
+def copy_rows(database: Database, target: Database) -> Database:
+    """Fill an empty database of another schema, and return it; see `converted`."""
+    version = target.new_uuid()
+    rows = []
+    for name, data in target.tables.items():
+        source = database.tables.get(name)
+        for uuid, row in source.rows.items() if source is not None else ():
+            assert source is not None
+            shared = [column for column in data.readers if column in source.writers]
+            values = {column: data.readers[column](source.writers[column](getattr(row, column)), None) for column in shared}
+            rows.append((data, uuid, make(data.table, uuid, (data.defaults | values).values(), version)))
+    target.apply(rows)
+    return target

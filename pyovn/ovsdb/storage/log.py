@@ -1,0 +1,320 @@
+"""The file format of a standalone database: records of `OVSDB JSON <length> <sha1>` and a line of JSON (ovsdb(5)).
+
+The first record is the schema, each further one a transaction. What a crash leaves of an unfinished write, a beginning with or without
+zeros or stale blocks for what did not reach the disk, is dropped with a warning. Any other damage is an error that names the offset, and
+the file is left as it is.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import re
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from typing import Any, Protocol
+
+import msgspec
+
+from pyovn.core.coverage import counter
+from pyovn.ovsdb.errors import OvsdbError
+
+WRITES, SYNCS = counter("ovsdb_log_write"), counter("ovsdb_log_sync")
+
+MAGIC = b"OVSDB JSON "
+CLUSTER_MAGIC = b"OVSDB CLUSTER "
+HEADER = re.compile(rb"OVSDB (?:JSON|CLUSTER) ([0-9]{1,19}) ([0-9a-f]{40})\n")
+SMALLEST_RECORD = len(MAGIC) + len("3 ") + 40 + len("\n{}\n")
+"""Minimum length of a record: fewer bytes at the end of a file cannot be a whole one."""
+
+CUT_HEADER = re.compile(rb"OVSDB (?:JSON|CLUSTER) [0-9]{0,19}( [0-9a-f]{0,40})?\Z")
+ZEROS = re.compile(rb"\0+")
+SECTOR = 512
+RECORD_END = re.compile(rb"[ -~]{3}\}\n")
+
+SNAPSHOT = re.compile(HEADER.pattern + rb'\{"_date":[0-9]+,"_comment":"(?:compacting |compacted |converted|created from |produced by )')
+"""How a record with all rows begins. It is never appended to a file in use, so no crash cuts it short, and without it nothing is left."""
+
+
+class File(Protocol):
+    """A file open for appending; every method may raise `OSError`."""
+
+    def append(self, data: bytes) -> None:
+        """Write all of it at the end."""
+
+    def sync(self) -> None:
+        """Sync the file to disk."""
+
+    def truncate(self, length: int) -> None:
+        """Truncate the file to `length` bytes."""
+
+    def close(self) -> None:
+        """Close the file."""
+
+
+class Storage(Protocol):
+    """The file system operations that a database needs; every method may raise `OSError`."""
+
+    def real_path(self, path: str) -> str:
+        """The path with symbolic links resolved."""
+
+    def lock(self, path: str) -> Callable[[], None]:
+        """Lock a file against other writers; returns a function that unlocks it. `BlockingIOError` if it is locked."""
+
+    def read(self, path: str) -> bytes:
+        """The whole file."""
+
+    def open(self, path: str) -> File:
+        """Open an existing file for appending."""
+
+    def create(self, path: str) -> File:
+        """Create a file that must not exist yet."""
+
+    def replace(self, path: str, by: str) -> None:
+        """Atomically replace `path` by the file `by`."""
+
+    def sync_folder(self, path: str) -> None:
+        """Sync the directory that contains `path`."""
+
+    def remove(self, path: str) -> None:
+        """Delete a file if it exists."""
+
+
+@dataclass(frozen=True, slots=True)
+class Contents:
+    """The contents of a file: records, where the last whole record begins and ends, and a warning about a truncated tail."""
+
+    records: list[dict[str, Any]]
+    end: int
+    last: int
+    warning: str | None = None
+
+
+def encode(record: dict[str, Any] | msgspec.Raw, magic: bytes = MAGIC) -> bytes:
+    """A record in the file's format."""
+    body = _encode_json(record) + b"\n"
+    return b"%b%d %b\n%b" % (magic, len(body), hashlib.sha1(body).hexdigest().encode(), body)
+
+
+_encode_json = msgspec.json.Encoder().encode
+
+
+class Total:
+    """Length and hash of a record whose JSON is written in pieces."""
+
+    def __init__(self) -> None:
+        self._length = 0
+        self._sha1 = hashlib.sha1()
+
+    def add(self, piece: bytes) -> None:
+        """Add the next piece."""
+        self._length += len(piece)
+        self._sha1.update(piece)
+
+    def header(self, magic: bytes = MAGIC) -> bytes:
+        """The line before the JSON."""
+        return b"%b%d %s\n" % (magic, self._length, self._sha1.hexdigest().encode())
+
+
+def decode(data: bytes, name: str, *, members: type = object) -> Contents:
+    """The records in a file's bytes; `OvsdbError` for damage, naming the file and the offset. With `members=msgspec.Raw` the members of
+    each record stay encoded, which needs a fraction of the memory."""
+    found = []
+    last = offset = 0
+    refusal = warning = None
+    try:
+        for record, end in records(data, name, members):
+            found.append(record)
+            last, offset = offset, end
+    except OvsdbError as error:
+        # A tail shorter than the shortest record was never acknowledged, whatever it is.
+        if offset == 0 or (len(data) - offset >= SMALLEST_RECORD and not _is_stale(data[offset:])):
+            raise
+        refusal = error
+    if len(found) == 1 and SNAPSHOT.match(data, offset):
+        raise OvsdbError("ovsdb error", f"{name}: the file is cut off: the record with all rows, at offset {offset}, is not whole")
+    if offset < len(data):
+        what = str(refusal or f"{name}: the last record, at offset {offset}, was cut short")
+        warning = f"{what}; dropping its {len(data) - offset} bytes"
+    return Contents(found, offset, last, warning)
+
+
+def records(data: bytes, name: str, members: type = object, magic: bytes = MAGIC) -> Iterator[tuple[dict[str, Any], int]]:
+    """Each whole record of a file's bytes and the offset of its end; `OvsdbError` at damage."""
+    if magic == MAGIC:
+        check_kind(data, name)
+    for body, end in _bodies(data, name):
+        yield _json(body, end - len(body), name, members), end
+
+
+def check_kind(data: bytes, name: str) -> None:
+    """Raise unless the bytes begin as a standalone database."""
+    if data.startswith(CLUSTER_MAGIC):
+        raise OvsdbError("ovsdb error", f"{name}: cannot apply this operation to clustered database file")
+    if not data.startswith(MAGIC):
+        raise OvsdbError("ovsdb error", f"{name}: unexpected file format")
+
+
+def _bodies(data: bytes, name: str) -> Iterator[tuple[bytes, int]]:
+    """The JSON of each whole record and its end; stops at a torn tail."""
+    offset = 0
+    while offset < len(data):
+        try:
+            body, offset = _body_at(data, offset, name)
+        except OvsdbError:
+            if _is_torn(data, offset):
+                return
+            raise
+        yield body, offset
+
+
+def _body_at(data: bytes, offset: int, name: str) -> tuple[bytes, int]:
+    header = HEADER.match(data, offset)
+    if header is None:
+        line = data[offset : offset + 100].split(b"\n", 1)[0].replace(b"\0", b"\\0").decode("utf-8", "replace")
+        raise OvsdbError("syntax error", f'{name}: parse error at offset {offset} in header line "{line}"')
+    start, length = header.end(), int(header[1])
+    body = data[start : start + length]
+    _check_body(body, length, header[2].decode(), f"{name}: {length} bytes starting at offset {start}")
+    return body, start + length
+
+
+def _is_torn(data: bytes, offset: int) -> bool:
+    """Whether a crash can have left what is from here on: the beginning of a record; then perhaps zeros up to the end of the file or of a
+    sector; and no whole record after them."""
+    hole = ZEROS.search(data, offset)
+    if hole is None:
+        return _is_cut(data[offset:])
+    if not _is_cut(data[offset : hole.start()]) or (hole.end() < len(data) and hole.end() % SECTOR):
+        return False
+    later = HEADER.finditer(data, hole.end())
+    return not any(hashlib.sha1(data[each.end() : each.end() + int(each[1])]).hexdigest().encode() == each[2] for each in later)
+
+
+def _is_stale(tail: bytes) -> bool:
+    """Whether the file has grown by blocks that still hold something else, as a file system without ordered data leaves them. Nothing in
+    them may look like the end or the header of a record, so a record that was written whole and damaged later never passes for this."""
+    if RECORD_END.search(tail) or HEADER.search(tail, 1):
+        return False
+    header = HEADER.match(tail)
+    if header is None:
+        return True
+    body = tail[header.end() : header.end() + int(header[1])]
+    return not body.endswith(b"}\n") and not _is_whole(body[:-2] + b"}\n", header[2])
+
+
+def _is_cut(tail: bytes) -> bool:
+    """Whether these bytes could be the beginning of a record."""
+    header = HEADER.match(tail)
+    if header is None:
+        return MAGIC.startswith(tail) or CLUSTER_MAGIC.startswith(tail) or CUT_HEADER.match(tail) is not None
+    body = tail[header.end() :]
+    return len(body) < int(header[1]) and not _is_whole(body, header[2])
+
+
+def _is_whole(body: bytes, sha1: bytes) -> bool:
+    """Whether a record that claims to be longer than the rest of the file is damaged rather than truncated: the rest is a whole record or
+    contains further ones."""
+    return hashlib.sha1(body).hexdigest().encode() == sha1 or b"\nOVSDB " in body
+
+
+def _check_body(body: bytes, length: int, sha1: str, what: str) -> None:
+    found = hashlib.sha1(body).hexdigest()
+    if len(body) < length:
+        raise OvsdbError("syntax error", f"{what} would go {length - len(body)} bytes past the end of the file, whose records are whole")
+    if found != sha1:
+        raise OvsdbError("syntax error", f"{what} have SHA-1 hash {found} but should have hash {sha1}")
+
+
+def _json(body: bytes, offset: int, name: str, members: type) -> dict[str, Any]:
+    try:
+        return msgspec.json.decode(body, type=dict[str, members])  # type: ignore[valid-type]
+    except msgspec.ValidationError:
+        raise OvsdbError("syntax error", f"{name}: {len(body)} bytes starting at offset {offset} are not a JSON object") from None
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+        raise OvsdbError("syntax error", f"{name}: {len(body)} bytes starting at offset {offset} are not valid JSON ({error})") from None
+
+
+class Log:
+    """A file to which records are appended. A failed write leaves the file as it was; after a failed sync nothing more is written."""
+
+    def __init__(self, file: File, name: str, end: int) -> None:
+        self.name = name
+        self.end = end
+        self._file = file
+        self._cut_first = False
+        self._broken: OSError | None = None
+
+    @property
+    def problem(self) -> str:
+        """Why nothing can be appended; "" if it can."""
+        return "" if self._broken is None else str(_io_error(f"{self.name}: an earlier write may be lost", self._broken))
+
+    def append(self, record: dict[str, Any], *, durable: bool) -> bytes:
+        """Append a record, synced to disk before this returns if `durable`; returns its length. `OvsdbError` on failure."""
+        self._check_trusted()
+        data = encode(record)
+        try:
+            if self._cut_first:
+                self._clear_tail()
+            self._cut_first = True
+            self._file.append(data)
+        except OSError as error:
+            self._try_clear_tail()
+            raise _io_error(f"{self.name}: write failed", error) from None
+        self._cut_first = False
+        WRITES.count += 1
+        self.end += len(data)
+        if durable:
+            self.sync()
+        return data
+
+    def sync(self) -> None:
+        """Sync all records to disk."""
+        self._check_trusted()
+        SYNCS.count += 1
+        try:
+            self._file.sync()
+        except OSError as error:
+            # The system may have dropped the unwritten pages, so later syncs could succeed without them.
+            self._broken = error
+            raise _io_error(f"{self.name}: fsync failed", error) from None
+
+    def _check_trusted(self) -> None:
+        if self._broken is not None:
+            raise _io_error(f"{self.name}: an earlier write may be lost; restart the server", self._broken)
+
+    def _clear_tail(self) -> None:
+        """Remove what a failed write left at the end."""
+        if self._cut_first:
+            self._file.truncate(self.end)
+            self._cut_first = False
+
+    def _try_clear_tail(self) -> None:
+        try:
+            self._clear_tail()
+        except OSError:
+            self._cut_first = True
+
+    def continue_in(self, file: File, end: int) -> None:
+        """Append further records to this file instead, which has `end` bytes."""
+        old, self._file, self.end = self._file, file, end
+        self._cut_first, self._broken = False, None
+        with contextlib.suppress(OSError):
+            old.close()
+
+    def distrust(self, error: OSError) -> None:
+        """Stop writing: a commit written from now on could be lost in a crash."""
+        self._broken = error
+
+    def cut(self) -> None:
+        """Remove everything after the last whole record before the next append."""
+        self._cut_first = True
+
+    def close(self) -> None:
+        """Close the file."""
+        self._file.close()
+
+
+def _io_error(details: str, error: OSError) -> OvsdbError:
+    return OvsdbError("I/O error", details, io_error=error.strerror or str(error))

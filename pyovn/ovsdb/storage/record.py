@@ -1,0 +1,106 @@
+"""Converts commits and whole databases to records of a file (ovsdb(5)) and back. A changed set or map is written as its difference, as Open
+vSwitch does since 2.15."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import groupby
+from operator import itemgetter
+from typing import Any
+
+import msgspec
+
+from pyovn.ovsdb.data.batch import MIN_ROWS, encoded_rows
+from pyovn.ovsdb.data.difference import diff_type, difference, patched
+from pyovn.ovsdb.data.value import from_json
+from pyovn.ovsdb.engine.database import Committed, Database
+from pyovn.ovsdb.engine.tabledata import TableData
+from pyovn.ovsdb.row import Table, make, replaced
+from pyovn.ovsdb.storage.log import Total, encode
+
+PIECE_ROWS = 250
+"""Rows in one piece of a snapshot's JSON: a few milliseconds of work."""
+
+WRITTEN_PIECES = 8
+"""Pieces that are written and synced together."""
+
+
+def record_of(database: Database, committed: Committed, *, encoded: bool = False) -> dict[str, Any]:
+    """A commit as a record without a date; empty if no stored column changed. If `encoded`, new rows may be JSON already."""
+    record: dict[str, Any] = {}
+    for table, run in groupby(committed.changes, itemgetter(0)):
+        data, changes = database.tables[table.__table__], list(run)
+        new = [change.new for change in changes if change.old is None and change.new is not None] if encoded else []
+        if len(new) >= MIN_ROWS:
+            record.setdefault(data.schema.name, {}).update(_inserted(data, new))
+            changes = [change for change in changes if change.old is not None]
+        for change in changes:
+            columns = None if change.new is None else _written(data, change.old, change.new)
+            if columns is None or columns or change.old is None:
+                record.setdefault(data.schema.name, {})[change.uuid] = columns
+    if record and committed.comment:
+        record["_comment"] = committed.comment
+    return record
+
+
+def _inserted(data: TableData, rows: Sequence[Table]) -> dict[str, msgspec.Raw]:
+    texts = encoded_rows(rows, tuple(column.name for column in data.kept))
+    return {row.uuid: msgspec.Raw(text) for row, text in zip(rows, texts)}
+
+
+def _written(data: TableData, old: Table | None, new: Table) -> dict[str, Any]:
+    """The stored columns: of a new row those without default values, of a changed one the differences."""
+    if old is None:
+        return {
+            name: value if write is None else write(value)
+            for (name, default, write, _, _), value in zip(data.kept, data.fetch_kept(new))
+            if value is not default and value != default
+        }
+    written = {}
+    for (name, _, _, type_, write), before, after in zip(data.kept, data.fetch_kept(old), data.fetch_kept(new)):
+        if before is not after and before != after:
+            told = difference(type_, before, after)
+            written[name] = told if write is None else write(told)
+    return written
+
+
+def row_from_json(data: TableData, known: tuple[str, Table | None], columns: dict[str, Any], *, is_diff: bool, version: str) -> Table:
+    """A row from a record: a new one if `row` is None, else `row` with differences applied or values replaced."""
+    uuid, old = known
+    if old is None:
+        values = {name: data.readers[name](value, None) for name, value in columns.items()}
+        return make(data.table, uuid, (data.defaults | values).values(), version)
+    if not is_diff:
+        return replaced(old, {name: data.readers[name](value, None) for name, value in columns.items()}, version)
+    types = {name: data.schema.columns[name].type for name in columns}
+    changed = {name: patched(types[name], getattr(old, name), from_json(diff_type(types[name]), columns[name])) for name in columns}
+    return replaced(old, changed, version)
+
+
+def snapshot(database: Database, now_ms: int, comment: str) -> bytes:
+    """A whole file: the schema and one record that inserts every row."""
+    pieces, total = list(snapshot_pieces(database, now_ms, comment)), Total()
+    for piece in pieces:
+        total.add(piece)
+    return b"".join(pieces_of_file(database, pieces, total))
+
+
+def snapshot_pieces(database: Database, now_ms: int, comment: str) -> Iterator[bytes]:
+    """The JSON of a record that inserts every row, in pieces that each take a few milliseconds; contains the rows that exist when this
+    begins."""
+    tables = [(data, tuple(data.rows.values())) for data in database.tables.values() if data.rows]
+    yield msgspec.json.encode({"_date": now_ms, "_comment": comment})[:-1]
+    for data, rows in tables:
+        before = b",%b:{" % msgspec.json.encode(data.schema.name)
+        for first in range(0, len(rows), PIECE_ROWS):
+            yield before + msgspec.json.encode(_inserted(data, rows[first : first + PIECE_ROWS]))[1:-1]
+            before = b","
+        yield b"}"
+    yield b"}\n"
+
+
+def pieces_of_file(database: Database, pieces: Sequence[bytes], total: Total) -> Iterator[bytes]:
+    """The bytes of a file with the schema and one record, whose JSON and total are given, in groups of pieces."""
+    yield encode(database.schema.to_json()) + total.header()
+    for first in range(0, len(pieces), WRITTEN_PIECES):
+        yield b"".join(pieces[first : first + WRITTEN_PIECES])

@@ -1,0 +1,119 @@
+"""Reverts commits that are still in a database's file, with one new transaction.
+
+Later commits are kept: of a set or map, only the elements that a commit touched are put back. If a later commit has changed the same
+value, nothing is taken back.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from hashlib import sha1
+from typing import Any, NamedTuple
+
+import msgspec
+
+from pyovn.ovsdb.change import Change, changed_columns
+from pyovn.ovsdb.engine.database import Database
+from pyovn.ovsdb.operation import Delete, Insert, Operation, Update, Wait, by_uuid
+from pyovn.ovsdb.row import Table, replaced, table_schema
+from pyovn.ovsdb.storage.log import Contents
+from pyovn.ovsdb.storage.record import row_from_json
+
+Columns = Mapping[str, Collection[str]]
+"""Names of columns, by table."""
+
+
+class PastCommit(NamedTuple):
+    """A record of the file."""
+
+    name: str
+    """A prefix of the record's hash. Positions are not used as names, because compaction changes them."""
+    date_ms: int
+    comment: str
+    changes: tuple[Change, ...]
+
+
+class UndoConflict(Exception):
+    """A later commit has changed a row that was to be put back; `column` is empty if it inserted or deleted the row."""
+
+    def __init__(self, commit: PastCommit, change: Change, column: str) -> None:
+        super().__init__(commit.name)
+        self.commit, self.change, self.column = commit, change, column
+
+
+def past_commits(database: Database, contents: Contents) -> list[PastCommit]:
+    """The commits of the file from which `database` was read, oldest first; not the first, which holds all rows after a compaction."""
+    rows: dict[tuple[str, str], Table | None] = {}
+    commits = []
+    for raw in map(msgspec.json.encode, contents.records[1:]):
+        record, changes = msgspec.json.decode(raw), []
+        is_diff = record.get("_is_diff") is True
+        for name in sorted(record.keys() & database.tables.keys()):
+            data = database.tables[name]
+            for uuid, columns in record[name].items():
+                old = rows.get((name, uuid))
+                rows[name, uuid] = new = None if columns is None else row_from_json(data, (uuid, old), columns, is_diff=is_diff, version="")
+                changes.append(Change(data.table, uuid, old, new))
+        commits.append(PastCommit(sha1(raw).hexdigest()[:8], record.get("_date", 0), str(record.get("_comment", "")), tuple(changes)))
+    return commits[1:]
+
+
+def reverted(database: Database, commits: Sequence[PastCommit], status: Columns) -> list[Change]:
+    """The changes that revert these commits; `UndoConflict` if a later commit conflicts.
+
+    `status` are the columns that daemons write; a later change in them does not prevent deleting a row.
+    """
+    planned: dict[tuple[str, str], Change] = {}
+    for commit in reversed(commits):
+        for change in commit.changes:
+            key = change.table.__table__, change.uuid
+            stored = database.tables[key[0]].rows.get(change.uuid)
+            row = planned[key].new if key in planned else stored
+            planned[key] = Change(change.table, change.uuid, stored, _row_before(commit, change, row, status.get(key[0], ())))
+    return [change for change in planned.values() if change.old is not change.new and changed_columns(change)]
+
+
+def _row_before(commit: PastCommit, change: Change, row: Table | None, status: Collection[str]) -> Table | None:
+    """The row as it would be without this change."""
+    if (row is None) != (change.new is None):
+        raise UndoConflict(commit, change, "")
+    if row is None:
+        return change.old
+    if change.old is None:
+        for column in changed_columns(change._replace(old=row)):
+            if column not in status:
+                raise UndoConflict(commit, change, column)
+        return None
+    values = {}
+    for column in changed_columns(change):
+        fits, values[column] = _value_before(*(getattr(each, column) for each in (change.old, change.new, row)))
+        if not fits:
+            raise UndoConflict(commit, change, column)
+    return replaced(row, values, "")
+
+
+def _value_before(old: Any, new: Any, now: Any) -> tuple[bool, Any]:
+    """Whether `now` still contains the change from `old` to `new`, and the value with that change reverted."""
+    if isinstance(now, tuple):
+        fits, members = _value_before(*(dict.fromkeys(each, True) for each in (old, new, now)))
+        return fits, tuple(members)
+    if not isinstance(now, dict):
+        return now == new, old
+    touched = {key for key, _ in old.items() ^ new.items()}
+    pairs = [*(pair for pair in now.items() if pair[0] not in touched), *(pair for pair in old.items() if pair[0] in touched)]
+    return all(now.get(key) == new.get(key) for key in touched), dict(sorted(pairs))
+
+
+def guarded_operations(changes: Sequence[Change], status: Columns) -> Iterator[Operation]:
+    """Operations that make these changes, and fail if the server's rows are no longer those of the file."""
+    for change in changes:
+        table, where, schema = change.table, by_uuid(change.uuid), table_schema(change.table)
+        columns = [name for name in changed_columns(change) if not schema.columns[name].ephemeral]
+        if change.old is not None:
+            seen = {name: getattr(change.old, name) for name in columns if change.new or name not in status.get(schema.name, ())}
+            yield Wait(table, where, list(seen), [seen], timeout_ms=0)
+        if change.new is None:
+            yield Delete(table, where)
+        else:
+            values = {name: getattr(change.new, name) for name in columns}
+            yield Insert(table, values, uuid=change.uuid) if change.old is None else Update(table, where, values)

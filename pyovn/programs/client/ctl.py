@@ -1,0 +1,113 @@
+"""Runs a ctl program as a process: arguments, streams, the database's socket, and a fast exit."""
+
+from __future__ import annotations
+
+import codecs
+import gc
+import os
+import sys
+
+from pyovn.cli.client import CommandError
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from typing import NoReturn
+
+    from pyovn.cli.client import Client, Switch, Target
+    from pyovn.cli.ctl.program import Program
+
+
+LONGEST_COMPLETION_S = 3
+MAX_FILE_BYTES = 4 << 20
+"""Of a file of expectations: some 100,000 lines."""
+
+
+def connect(target: Target) -> Client:
+    """Connect to a database's socket, or read the file of a northbound or southbound database."""
+    if target.database in ("OVN_Northbound", "OVN_Southbound") and os.path.isfile(target.remotes):
+        return _read(target)
+    from pyovn.programs.client.ctl_client import connect_to
+
+    return connect_to(target)
+
+
+def _read(target: Target) -> Client:
+    from pyovn.cli.packages import reach_packages
+
+    reach_packages()
+    from pyovn.cli.copies import ReadOnlyClient
+    from pyovn.programs.client.database_copy import CopyError, read_database
+    from pyovn.schemas import nb, sb
+
+    try:
+        return ReadOnlyClient(read_database(nb if target.database == nb.SCHEMA else sb, target.remotes).database, target.remotes)
+    except CopyError as error:
+        raise CommandError(str(error)) from None
+
+
+def open_switch(remote: str, tls: Mapping[str, str]) -> Switch:
+    """Open a session with an OpenFlow switch."""
+    from pyovn.cli.packages import reach_packages
+
+    reach_packages()
+    from pyovn.cli.ofctl.client import OpenFlowClient
+    from pyovn.programs.client.openflow_client import dial_switch
+
+    return OpenFlowClient(dial_switch(remote, tls), remote)
+
+
+def read_file(name: str) -> str:
+    """The text of a small file, or for `-` of the standard input. Raises `CommandError`."""
+    try:
+        with open(0 if name == "-" else name, "rb", closefd=name != "-") as file:
+            data = file.read(MAX_FILE_BYTES + 1)
+    except OSError as error:
+        raise CommandError(f"{name}: {error.strerror}") from None
+    if len(data) > MAX_FILE_BYTES:
+        raise CommandError(f"{name} is larger than {MAX_FILE_BYTES >> 20} MiB")
+    return data.decode("utf-16" if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8", "replace")
+
+
+def run_as_process(program: Program) -> NoReturn:
+    """Run a ctl program on the arguments of this process, and end it."""
+    from pyovn.cli.ctl.session import run
+
+    # Objects live as long as the command, so garbage collection would only cost time.
+    gc.disable()
+    words = sys.argv[1:]
+    if words[:1] == ["--complete"]:
+        end(complete(program, words[1:]))
+    if concerns(program, words, os.environ):
+        from pyovn.programs.client.ctl_daemon import run as run_by_daemon
+
+        status = run_by_daemon(program, words, os.environ, out=sys.stdout, err=sys.stderr)
+        if status is not None:
+            end(status)
+    end(run(program, words, os.environ, out=sys.stdout, err=sys.stderr, connect=connect, open_switch=open_switch, read_file=read_file))
+
+
+def complete(program: Program, words: list[str]) -> int:
+    """Print completions for bash, with a time limit; returns the exit status."""
+    from pyovn.cli.ctl.complete import run
+    from pyovn.programs.client.blocking import end_after
+
+    end_after(LONGEST_COMPLETION_S)
+    return run(program, words, os.environ, out=sys.stdout, connect=connect)
+
+
+def concerns(program: Program, argv: list[str], env: Mapping[str, str]) -> bool:
+    """Whether a command line could be for a daemon: a cheap test."""
+    if not program.daemon_variable:
+        return False
+    return bool(env.get(program.daemon_variable)) or any(word.startswith(("-u", "--u", "--det")) for word in argv)
+
+
+def end(status: int) -> NoReturn:
+    """Flush the output and exit without the interpreter's clean-up, which would cost time."""
+    try:
+        sys.stdout.flush()
+        sys.stderr.flush()
+    except OSError:
+        status = status or 1
+    os._exit(status)

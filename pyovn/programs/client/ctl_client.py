@@ -1,0 +1,145 @@
+"""Connects command lines to databases over sockets: the `Client` of `pyovn.cli.client`, with time limits enforced by SIGALRM."""
+
+from __future__ import annotations
+
+import os
+import time
+from math import inf
+
+from pyovn.cli.client import ServerError, Target, TimedOut, Unreachable
+from pyovn.programs.client.blocking import BlockingClient, CallError, ConnectError, connect
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any
+
+    from pyovn.programs.client.blocking import Secure
+
+RETRY_S = 1
+FOREVER_S = 3600.0
+NOT_THE_LEADER = "not the leader"
+
+
+class CtlClient:
+    """A `Client` on a socket."""
+
+    def __init__(self, remote: str, connection: BlockingClient) -> None:
+        self.remote = remote
+        self._connection = connection
+
+    def call(self, method: str, params: list[Any], /) -> Any:
+        """The result of a request."""
+        try:
+            return self._connection.call(method, params)
+        except CallError as error:
+            raise ServerError(error.error) from None
+        except ConnectError as error:
+            raise Unreachable(self.remote, str(error)) from None
+
+    def wait(self, seconds: float | None, /) -> list[tuple[str, Any]]:
+        """See `Client`."""
+        try:
+            self._connection.wait(FOREVER_S if seconds is None else seconds)
+        except ConnectError as error:
+            raise Unreachable(self.remote, str(error)) from None
+        taken, self._connection.notifications = self._connection.notifications, []
+        return taken
+
+    def close(self) -> None:
+        """Close the connection."""
+        self._connection.close()
+
+
+class Hurried:
+    """A client that waits for its server and for changes until the command's time limit, for a process that runs several commands."""
+
+    def __init__(self, target: Target, timeout_s: int) -> None:
+        self._end = time.monotonic() + timeout_s if timeout_s else inf
+        self._client = client = reach(target, self._end)
+        self.call = client.call
+        self.close = client.close
+
+    def wait(self, seconds: float | None, /) -> list[tuple[str, Any]]:
+        """See `Client`."""
+        left = self._end - time.monotonic()
+        if left <= 0:
+            raise TimedOut
+        return self._client.wait(min(left, FOREVER_S if seconds is None else seconds))
+
+
+def connect_to(target: Target) -> CtlClient:
+    """Connect as `target` says; its time limit holds for this process."""
+    if target.timeout_s:
+        limit(target.timeout_s)
+    return reach(target)
+
+
+def reach(target: Target, until: float = inf) -> CtlClient:
+    """Connect to a server in `target` that has its database (and is the leader, if required). Retries as `target` says, and raises
+    `TimedOut` at the time `until`."""
+    secure = None
+    if "ssl:" in target.remotes:
+        from pyovn.programs.client.ctl_tls import secure_with
+
+        try:
+            secure = secure_with(target.tls)
+        except ConnectError as error:
+            raise Unreachable(target.remotes, str(error), error.log) from None
+    remotes = target.remotes.split(",")
+    if target.shuffle:
+        remotes.sort(key=lambda _: os.urandom(4))
+    while True:
+        errors = []
+        for remote in remotes:
+            try:
+                return first_contact(target, remote, secure, alone=len(remotes) == 1)
+            except ConnectError as error:
+                errors.append(error)
+        # A cluster that answers has a leader again soon.
+        if not target.retry and NOT_THE_LEADER not in map(str, errors):
+            raise Unreachable(target.remotes, str(errors[-1]), errors[-1].log)
+        time.sleep(RETRY_S)
+        if time.monotonic() >= until:
+            raise TimedOut
+
+
+def first_contact(target: Target, remote: str, secure: Secure | None, *, alone: bool) -> CtlClient:
+    """A client at this remote; `ConnectError` if it is not suitable."""
+    client = CtlClient(target.remotes, connect(remote, secure=secure))
+    if alone or not (problem := unsuitable(client, target)):
+        return client
+    client.close()
+    raise ConnectError(problem)
+
+
+def unsuitable(client: CtlClient, target: Target) -> str:
+    """Why another server of the list should be used: this one has no current copy, or is not the leader. Standalone servers are both."""
+    select = {"op": "select", "table": "Database", "where": [["name", "==", target.database]], "columns": ["leader", "connected"]}
+    try:
+        rows = client.call("transact", ["_Server", select])[0]["rows"]
+    except ServerError:
+        return ""
+    if target.leader_only and not all(row["leader"] for row in rows):
+        return NOT_THE_LEADER
+    return "" if rows and all(row["connected"] for row in rows) else "the database is not available there"
+
+
+def limit(seconds: int) -> None:
+    """End this process by SIGALRM after this many seconds."""
+    import signal
+
+    signal.signal(signal.SIGALRM, _alarm)
+    signal.alarm(seconds)
+
+
+def _alarm(number: int, _frame: object) -> None:
+    """Log the message that scripts expect, and end by the signal."""
+    import signal
+    import sys
+
+    now = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
+    sys.stderr.write(f"{now}|00001|fatal_signal|WARN|terminating with signal {number} (Alarm clock)\n")
+    sys.stdout.flush()
+    sys.stderr.flush()
+    signal.signal(number, signal.SIG_DFL)
+    signal.raise_signal(number)

@@ -1,0 +1,47 @@
+"""TLS for command lines; loaded only for `ssl:` remotes."""
+
+from __future__ import annotations
+
+import ssl
+from typing import TYPE_CHECKING, Any
+
+from pyovn.cli.client import CommandError
+from pyovn.cli.options import Options
+from pyovn.core.tls_settings import settings_from
+from pyovn.programs.client.blocking import ConnectError
+from pyovn.runtime.io.tls import Tls
+
+if TYPE_CHECKING:
+    import socket as sockets
+    from collections.abc import Mapping
+
+    from pyovn.programs.client.blocking import Secure
+
+
+LOG = "stream_ssl"
+NEEDED = (("private-key", "Private key"), ("certificate", "Certificate"), ("ca-cert", "CA certificate"))
+
+
+def secure_with(options: Mapping[str, str]) -> Secure:
+    """A function that adds TLS to a socket, from `--private-key --certificate --ca-cert` and so on; `ConnectError` without these."""
+    bootstrap = options.get("bootstrap-ca-cert", "")
+    given = dict(options) | ({"ca-cert": bootstrap} if bootstrap and not options.get("ca-cert") else {})
+    lacking = tuple((LOG, "ERR", f"{word} must be configured to use SSL") for name, word in NEEDED if not given.get(name))
+    if lacking:
+        raise ConnectError("Protocol not available", lacking)
+    tls = Tls(settings_from(Options({name: (value,) for name, value in options.items()})))
+    context, learns = tls.client(), tls.bootstrapping
+    if context is None:
+        raise CommandError(f"{', '.join(tls.settings.files)}: cannot be used as a TLS identity")
+
+    def secure(sock: Any, host: str) -> sockets.socket:
+        try:
+            wrapped = context.wrap_socket(sock, server_hostname=tls.server_name(host))
+        except ssl.SSLError as error:
+            raise ConnectError("Protocol error", ((LOG, "WARN", f"SSL_connect: {error}"),)) from None
+        if learns:
+            # The connection that bootstraps the CA certificate is used for nothing else.
+            raise ConnectError(tls.learn(wrapped) or "Protocol error")
+        return wrapped
+
+    return secure

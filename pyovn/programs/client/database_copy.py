@@ -1,0 +1,137 @@
+"""Copies of databases for programs that only read: from a file, or from a server."""
+
+from __future__ import annotations
+
+import os
+import re
+import sys
+import zlib
+from collections.abc import Mapping
+from dataclasses import replace
+from types import ModuleType
+
+import msgspec
+
+from pyovn.core.paths import ovs_paths
+from pyovn.daemons.link import Link, remotes_of
+from pyovn.ovsdb.client.copy import EVERYTHING, Interest
+from pyovn.ovsdb.client.local import Local
+from pyovn.ovsdb.client.replica import Replica
+from pyovn.ovsdb.engine.database import Database
+from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.row import Table, schema_of, tables_for, tables_of
+from pyovn.ovsdb.storage.cluster_file import database_in, standalone_file
+from pyovn.ovsdb.storage.database_file import World, converted, database_of
+from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, MAGIC, Contents, decode, records
+from pyovn.ovsdb.store import Store
+from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.io.network import Network
+from pyovn.runtime.io.storage import disk_world, new_uuid
+from pyovn.runtime.io.tls import Tls
+
+SCHEMES = ("unix:", "tcp:", "ssl:")
+PATIENCE_S = 30.0
+GZIP_MAGIC, GZIP_WINDOW = b"\x1f\x8b", 16 + zlib.MAX_WBITS
+MAX_UNPACKED = 2 << 30
+OTHER_FORMATS = {
+    rb"\xfd7zXZ|BZh|\x28\xb5\x2f\xfd|PK\x03\x04|.{257}ustar": "an archive, or compressed by something other than gzip: unpack it first",
+    rb"\w+ table\r?\n|_uuid +:|\{.{0,200}\"caption\"": "a listing without the schema: `ovsdb-client backup` makes a file to read",
+    rb"\s*\{": "JSON, such as a schema, and no database",
+    rb"\Z": "empty",
+}
+"""What files are that begin so."""
+
+
+class CopyError(Exception):
+    """There is no copy; the text says why."""
+
+
+def is_remote(where: str) -> bool:
+    """Whether this names servers and not a file."""
+    return where.startswith(SCHEMES)
+
+
+def read_database(module: ModuleType, path: str) -> Local:
+    """The database in a file; `CopyError` if there is none. Files of other releases are converted in memory, and a torn
+    end is left out with a warning."""
+    found, contents = read_records(module.SCHEMA, path)
+    if contents.warning:
+        sys.stderr.write(f"warning: {contents.warning}. The latest changes may be missing\n")
+    return _of_this_release(module, found)
+
+
+def database_from(module: ModuleType, backup: bytes, name: str) -> Local:
+    """The database in the output of `ovsdb-client backup`."""
+    return _of_this_release(module, database_in(disk_world(tables_for), backup, name))
+
+
+def _of_this_release(module: ModuleType, found: Database) -> Local:
+    try:
+        return Local(converted(found, schema_of(module), disk_world(lambda _: tables_of(module))))
+    except OvsdbError as error:
+        raise CopyError(error.details or str(error)) from None
+
+
+def read_records(name: str, path: str) -> tuple[Database, Contents]:
+    """The database of this name in a standalone or clustered file, which may be gzipped, and its records; `CopyError` if there is none."""
+    world = disk_world(tables_for)
+    try:
+        contents = _contents(world, world.storage.read(path), path)
+        if len(contents.records) < 2 and contents.warning:
+            raise CopyError(f"{path}: the file is cut off before its first rows are whole")
+        found = database_of(world, contents, path)
+        if found.schema.name != name:
+            raise CopyError(f"{path} is a database {found.schema.name}; {name} is needed here")
+        return found, contents
+    except OSError as error:
+        raise CopyError(f"{path}: {error.strerror}") from None
+    except OvsdbError as error:
+        raise CopyError(error.details or str(error)) from None
+
+
+def _contents(world: World, data: bytes, path: str) -> Contents:
+    """The whole records in a file's bytes, as those of a standalone file."""
+    data, warning = _unpacked(data, path) if data.startswith(GZIP_MAGIC) else (data, None)
+    if not data.startswith((MAGIC, CLUSTER_MAGIC)):
+        kinds = (kind for start, kind in OTHER_FORMATS.items() if re.match(start, data, re.DOTALL))
+        raise CopyError(warning or f"{path} is {next(kinds, 'no database: unexpected file format')}")
+    if data.startswith(CLUSTER_MAGIC):
+        end = max((end for _, end in records(data, path, msgspec.Raw, CLUSTER_MAGIC)), default=0)
+        warning = f"{path}: the last record, at offset {end}, was cut short" if end < len(data) else warning
+        data = standalone_file(world, data, path) if end else b""
+    contents = decode(data, path, members=msgspec.Raw) if data else Contents([], 0, 0)
+    return replace(contents, warning=contents.warning or warning)
+
+
+def _unpacked(data: bytes, path: str) -> tuple[bytes, str | None]:
+    """What can be unpacked of gzip's members, and a warning if the last is not whole."""
+    parts: list[bytes] = []
+    while data.startswith(GZIP_MAGIC):
+        unpacker, room = zlib.decompressobj(GZIP_WINDOW), MAX_UNPACKED - sum(map(len, parts))
+        try:
+            parts.append(unpacker.decompress(data, room + 1))
+        except zlib.error as error:
+            raise CopyError(f"{path}: the compressed data is damaged ({error})") from None
+        if len(parts[-1]) > room:
+            raise CopyError(f"{path} unpacks to more than {MAX_UNPACKED >> 30} GiB")
+        data = unpacker.unused_data
+    return b"".join(parts), None if unpacker.eof else f"{path}: the compressed data is cut short"
+
+
+def fetch(module: ModuleType, where: str, tables: Mapping[type[Table], Interest] | None, tls: Tls) -> Store:
+    """A copy of these tables (None: all) from a file or from the first server that answers; `CopyError` if there is none."""
+    if not is_remote(where):
+        return read_database(module, where)
+    loop, replica = Loop(), Replica(module, remotes_of(where, new_uuid()), tables=tables)
+    link = Link(Network(loop, ovs_paths(os.environ).rundir, tls), replica)
+    loop.add(link)
+    loop.run(lambda: replica.synced or bool(replica.refusal) or replica.reconnect.failures >= len(replica.reconnect.remotes), PATIENCE_S)
+    link.close()
+    if not replica.synced:
+        raise CopyError(replica.refusal or f"{where}: no connection to the database {replica.name}")
+    return replica
+
+
+def only(*tables: type[Table]) -> dict[type[Table], Interest]:
+    """Whole tables, as `Replica` and `fetch` take them."""
+    return dict.fromkeys(tables, EVERYTHING)

@@ -1,0 +1,88 @@
+"""Keeps `ovsdb-client` running as a process: handles notifications, signals, and commands of `ovs-appctl -t ovsdb-client`."""
+
+from __future__ import annotations
+
+import os
+import signal
+import time
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from pyovn.core.management import Commands
+from pyovn.core.paths import ovs_paths
+from pyovn.core.remote import RemoteError
+from pyovn.daemons.real.unixctl import serve_commands, socket_file
+from pyovn.programs.client.blocking import BlockingClient, ConnectError
+from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.io.network import Network
+
+Heard = Callable[[str, Any], None]
+Ask = Callable[[list[str]], str]
+
+
+class Killed(Exception):
+    """Ended by the signal `args[0]`."""
+
+
+def die_of(number: int) -> None:
+    """End this process by the signal."""
+    signal.signal(number, signal.SIG_DFL)
+    os.kill(os.getpid(), number)
+
+
+def pause(seconds: float) -> None:
+    """Do nothing for a while."""
+    time.sleep(seconds)
+
+
+def follow(client: BlockingClient, program: str, heard: Heard, asked: Mapping[str, tuple[Ask, int]]) -> None:
+    """Call `heard` for every notification until the server disconnects (`ConnectError`) or a signal or `exit` ends it. `asked` are further
+    commands with their numbers of arguments; notifications that a command causes are handled at once."""
+    loop, commands, ends = Loop(), Commands(), list[ConnectError]()
+
+    def listen() -> None:
+        try:
+            for method, params in client.take():
+                heard(method, params)
+        except ConnectError as error:
+            ends.append(error)
+            loop.stop()
+
+    def carry_out(ask: Ask) -> Ask:
+        def run(words: list[str]) -> str:
+            said = ask(words)
+            listen()
+            return said
+
+        return run
+
+    def leave(words: list[str]) -> str:
+        loop.stop()
+        return ""
+
+    commands.register("exit", leave)
+    for name, (ask, words) in asked.items():
+        commands.register(name, carry_out(ask), min_args=words, max_args=words)
+    close = _offer(loop, commands, program)
+    try:
+        listen()
+        loop.catch_signals()
+        loop.watch_read(client.fileno(), listen)
+        loop.run(until=lambda: bool(ends))
+    finally:
+        close()
+    if ends:
+        raise ends[0]
+    if loop.stopped_by is not None:
+        raise Killed(loop.stopped_by)
+
+
+def _offer(loop: Loop, commands: Commands, program: str) -> Callable[[], None]:
+    """Serve the commands on a control socket if the run directory exists; returns a function that removes it."""
+    rundir = ovs_paths(os.environ).rundir
+    try:
+        service, listener = serve_commands(Network(loop, rundir), commands, socket_file(rundir, program, ""))
+    except RemoteError:
+        return lambda: None
+    loop.add(service)
+    return listener.close

@@ -1,0 +1,33 @@
+"""The socket and the clock of command lines that talk to a switch."""
+
+from __future__ import annotations
+
+from time import time
+
+from pyovn.cli.client import Unreachable
+from pyovn.programs.client.blocking import ConnectError, dial
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from _socket import socket
+    from collections.abc import Mapping
+
+PORT = 6653
+
+
+def now() -> float:
+    """The time in seconds since 1970."""
+    return time()
+
+
+def dial_switch(remote: str, tls: Mapping[str, str]) -> socket:
+    """A blocking socket; `Unreachable` says why there is none."""
+    secure = None
+    if remote.startswith("ssl:"):
+        from pyovn.programs.client.ctl_tls import secure_with
+
+        secure = secure_with(dict(tls))
+    try:
+        return dial(remote, default_port=PORT, secure=secure)
+    except ConnectError as error:
+        raise Unreachable(remote, str(error)) from None

@@ -1,0 +1,70 @@
+"""`ovn-trace --detach`: a daemon that answers `trace` on its control socket (ovn-trace(8), "Daemon Mode").
+
+Each trace has a thread and connections of its own, and reads the database as it is then.
+"""
+
+from __future__ import annotations
+
+import sys
+import threading
+from collections.abc import Mapping
+from io import StringIO
+from typing import TYPE_CHECKING
+
+from pyovn.cli.client import CommandError, ServerError, Unreachable
+from pyovn.cli.options import COMMON, DAEMON, LOGGING, TLS, Option
+from pyovn.cli.trace import NAME, OPTIONS, Line, answer, make_request, parse
+from pyovn.core.management import MANY, Later
+from pyovn.core.management import CommandError as Refused
+from pyovn.daemons.real.program import Process, Program, run_program
+from pyovn.programs.client.ctl import connect, open_switch
+
+if TYPE_CHECKING:
+    from typing import Literal
+
+    from pyovn.trace.request import Request
+
+TAKES: Mapping[bool | None, Literal["no", "required", "optional"]] = {True: "required", False: "no", None: "optional"}
+PRINTED = {"detailed", "summary", "minimal", "all"}
+"""The options that a trace has of its own."""
+
+
+def serve(line: Line, argv: list[str], env: Mapping[str, str]) -> int:
+    """Become the daemon; returns its exit status."""
+    if line.operands:
+        sys.stderr.write(f"{NAME}: non-option arguments not supported with --detach (use --help for help)\n")
+        return 1
+    known = {option.name for option in (*COMMON, *DAEMON, *LOGGING, *TLS)}
+    own = tuple(Option(name, TAKES[takes]) for name, takes in OPTIONS.items() if name not in known)
+
+    def setup(process: Process) -> None:
+        process.commands.register(
+            "trace", lambda words: begin(process, line, words), usage="[OPTIONS] [DATAPATH] MICROFLOW", min_args=1, max_args=MANY
+        )
+
+    return run_program(Program(NAME, "explains what becomes of packets", setup, own), argv, env)
+
+
+def begin(process: Process, line: Line, words: list[str]) -> Later:
+    """Run a trace in its own thread."""
+    later = Later()
+    try:
+        asked = parse(words)
+        if not asked.flags.keys() <= PRINTED:
+            raise Refused("unknown option")
+        request = make_request(line, asked)
+    except CommandError as error:
+        raise Refused(str(error).removesuffix(" (use --help for help)")) from None
+    threading.Thread(target=_work, args=(process, line, request, later), daemon=True).start()
+    return later
+
+
+def _work(process: Process, line: Line, request: Request, later: Later) -> None:
+    problem = ""
+    try:
+        later.text = answer(request, line, process.env, err=StringIO(), connect=connect, open_switch=open_switch)
+    except Unreachable as error:
+        problem = f"{error.remote}: database connection failed ({error})"
+    except ServerError as error:
+        problem = f"transaction error: {error.error}"
+    process.loop.post(lambda: later.finish(problem))

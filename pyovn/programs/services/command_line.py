@@ -1,0 +1,67 @@
+"""What ovn-ctl and ovs-ctl share: folders, output, and how a command line runs."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Mapping, Sequence
+
+from pyovn.cli import without_effect
+from pyovn.cli.services.daemon import Daemon
+from pyovn.cli.services.settings import Folders, Settings, parse
+from pyovn.cli.version import version_text
+from pyovn.core.paths import ovn_paths, ovs_paths
+from pyovn.programs.services import service
+from pyovn.programs.services.commands import ServiceError
+from pyovn.runtime.io.folders import make_folders
+
+
+def folders(env: Mapping[str, str]) -> tuple[Folders, Folders]:
+    """The folders of OVN and of Open vSwitch."""
+    ovn_, ovs = ovn_paths(env), ovs_paths(env)
+    return (
+        Folders(ovn_.rundir, ovn_.dbdir, env.get("OVN_LOGDIR") or "/var/log/ovn", f"{ovn_.sysconfdir}/ovn"),
+        Folders(ovs.rundir, ovs.dbdir, ovs.logdir, f"{ovs.sysconfdir}/openvswitch"),
+    )
+
+
+def say(text: str) -> None:
+    """Print a line at once, so that it stands before what a daemon prints."""
+    print(text, flush=True)
+
+
+def start(daemon: Daemon, settings: Settings, place: Folders) -> None:
+    """Start a daemon, whose user gets the folders in which it writes."""
+    own_folders(daemon, place)
+    (service.start_supervised if settings["supervised"] else service.start)(daemon, say)
+
+
+def own_folders(daemon: Daemon, place: Folders) -> None:
+    """Give the standard folders to a daemon's user. Others, which options name, are the operator's to prepare."""
+    if daemon.user:
+        owned = (place.run, place.logs, *([place.databases] if daemon.file else []))
+        make_folders(*owned)
+        service.hand_over(daemon.user, *owned)
+
+
+def run_command(
+    name: str, help_text: str, arguments: Sequence[str], defaults: Mapping[str, str], carry_out: Callable[[Settings], int]
+) -> int:
+    """Parse a command line of ovn-ctl or ovs-ctl and carry it out; returns the exit status."""
+    if {"-h", "--help", "help"} & set(arguments):
+        sys.stdout.write(help_text)
+        return 0
+    if {"-V", "--version"} & set(arguments):
+        sys.stdout.write(version_text(name))
+        return 0
+    idle = without_effect.options(name)
+    settings = parse(arguments, {**defaults, **{option.name: "no" if option.argument == "no" else "" for option in idle}})
+    for option in idle:
+        if option.name in settings.given:
+            sys.stderr.write(f"{name}: --{option.name} {option.help}\n")
+    for word in settings.unknown:
+        sys.stderr.write(f'{name}: unknown option "{word}" (use --help for help)\n')
+    try:
+        return carry_out(settings)
+    except (ServiceError, OSError) as error:
+        sys.stderr.write(f"{name}: {error}\n")
+        return 1

@@ -1,0 +1,90 @@
+"""Prepares the file of a database server: creates it, converts it to the current schema, or makes it a cluster's."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+import subprocess
+from collections.abc import Callable
+from itertools import chain, count
+
+from pyovn.cli.services.daemon import File
+from pyovn.programs.services.commands import ServiceError, program, run
+from pyovn.runtime.io.folders import make_folders
+
+CLUSTER_S = 30.0
+"""How long a member may take to reach its cluster."""
+
+
+def prepare_file(file: File, say: Callable[[str], object]) -> None:
+    """Make a file ready for its server. The old file is kept beside a changed one."""
+    make_folders(os.path.dirname(file.path))
+    if not os.path.exists(file.path):
+        say(f"Creating {file.path}.")
+        run("ovsdb-tool", *(file.cluster or ("create", file.path, file.schema)))
+    elif not file.cluster:
+        _convert(file, say)
+    elif _is_standalone(file.path):
+        _make_clustered(file, say)
+
+
+def _is_standalone(path: str) -> bool:
+    return subprocess.run([program("ovsdb-tool"), "db-is-standalone", path], capture_output=True, check=False).returncode == 0
+
+
+def _convert(file: File, say: Callable[[str], object]) -> None:
+    if run("ovsdb-tool", "needs-conversion", file.path, file.schema).strip() != "yes":
+        return
+    old, new = run("ovsdb-tool", "db-version", file.path).strip(), run("ovsdb-tool", "schema-version", file.schema).strip()
+    if _numbers(old) > _numbers(new):
+        say(f"{file.path} has schema {old}, which is later than {new}; it stays as it is.")
+        return
+    backup = _unused(f"{file.path}.backup{old}")
+    say(f"Converting {file.path} from schema {old} to {new}; {backup} keeps the old file.")
+    shutil.copy2(file.path, backup)
+    run("ovsdb-tool", "convert", file.path, file.schema)
+
+
+def _numbers(version: str) -> list[int]:
+    return [int(part) for part in version.split(".")]
+
+
+def _unused(path: str) -> str:
+    """This name, or the first with a number after it that no file has: a backup never replaces another."""
+    return next(name for name in chain([path], (f"{path}.{number}" for number in count(1))) if not os.path.exists(name))
+
+
+def _make_clustered(file: File, say: Callable[[str], object]) -> None:
+    """Replace a standalone file: the first member of a cluster begins with its rows, and one that joins gets the cluster's."""
+    backup, made = _unused(f"{file.path}.standalone"), _unused(f"{file.path}.clustered")
+    names = {file.path: made, file.schema: file.path}
+    rows = "its rows" if file.schema in file.cluster else "the cluster's rows"
+    say(f"Making {file.path} the file of a cluster, with {rows}; {backup} keeps the old file.")
+    run("ovsdb-tool", *(names.get(word, word) for word in file.cluster))
+    os.link(file.path, backup)
+    os.replace(made, file.path)
+
+
+def upgrade_cluster(file: File, say: Callable[[str], object]) -> None:
+    """Convert a cluster's database to the current schema, if it has an earlier one."""
+    name, new = (run("ovsdb-tool", f"schema-{what}", file.schema).strip() for what in ("name", "version"))
+
+    def client(command: str, *words: str) -> str:
+        return run("ovsdb-client", f"--timeout={CLUSTER_S:.0f}", command, file.upgrade_at, *words).strip()
+
+    def is_earlier() -> bool:
+        return _numbers(client("get-schema-version", name)) < _numbers(new)
+
+    # A member that knows the schema to be current need not wait for the others.
+    with contextlib.suppress(ServiceError):
+        if not is_earlier():
+            return
+    try:
+        client("wait", name, "connected")
+    except ServiceError:
+        say(f"This server has not reached its cluster in {CLUSTER_S:.0f} s. It keeps trying; the schema of {name} was not upgraded.")
+        return
+    if is_earlier():
+        say(f"Converting the cluster's {name} to schema {new}.")
+        client("convert", file.schema)

@@ -1,0 +1,241 @@
+"""Starts, stops and watches daemons as processes of this machine."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import select
+import signal
+import socket
+import time
+from collections.abc import Callable, Iterator
+
+from pyovn.cli.services.daemon import Daemon
+from pyovn.cli.services.units import WATCHDOG_S
+from pyovn.core.management import LEFT_OUT, REMOTE_ERRORS
+from pyovn.core.paths import lock_file_of
+from pyovn.programs.client.blocking import CallError, ConnectError, connect
+from pyovn.programs.services.commands import ServiceError, program, run
+from pyovn.programs.services.database_files import prepare_file, upgrade_cluster
+from pyovn.runtime.io.folders import make_folders
+from pyovn.runtime.process.notify import notify
+from pyovn.runtime.process.pidfile import DaemonError, read_pidfile
+from pyovn.runtime.process.privileges import ids_of, raise_open_files_limit
+
+STEP_S = 0.05
+EXIT_S, TERM_S, KILL_S = 5.0, 8.0, 10.0
+"""How long a daemon may take to end after its exit command, SIGTERM and SIGKILL."""
+LISTEN_S = 30.0
+TAIL = 1 << 16
+
+
+def pid_of(daemon: Daemon) -> int:
+    """The process of a daemon; 0 if it does not run."""
+    try:
+        return read_pidfile(daemon.pidfile)
+    except DaemonError:
+        return 0
+
+
+def hand_over(user: str, *paths: str) -> None:
+    """Give folders and files, as far as they exist, to the user of a daemon. Links are not followed: that user may have made them."""
+    if not user:
+        return
+    try:
+        uid, gid = ids_of(user)
+    except DaemonError as error:
+        raise ServiceError(str(error)) from None
+    for path in filter(os.path.lexists, paths):
+        os.lchown(path, uid, gid)
+
+
+def start_supervised(daemon: Daemon, say: Callable[[str], object]) -> None:
+    """Start a daemon for its unit, and tell systemd its process."""
+    # The watchdog is for the daemon and not for this process; a reload is not told its time.
+    os.environ.pop("WATCHDOG_PID", None)
+    os.environ.setdefault("WATCHDOG_USEC", str(WATCHDOG_S * 1_000_000))
+    if daemon.file and daemon.file.cluster:
+        # Open vSwitch's server has no watchdog.
+        notify(os.environ, "WATCHDOG_USEC=0")
+    start(daemon, say)
+    notify(os.environ, f"MAINPID={pid_of(daemon)}")
+
+
+def start(daemon: Daemon, say: Callable[[str], object]) -> None:
+    """Start a daemon, unless it runs, and wait until it is ready."""
+    if pid_of(daemon):
+        say(f"{daemon.name} is already running.")
+        return
+    with _failure_logged(daemon):
+        _prepare(daemon, say)
+        say(f"Starting {daemon.name}.")
+        with _priority(daemon.priority):
+            run(*daemon.command, umask=_umask(daemon.umask))
+    if daemon.oom_score:
+        with open(f"/proc/{pid_of(daemon)}/oom_score_adj", "w", encoding="ascii") as file:
+            file.write(daemon.oom_score)
+    _complete(daemon, say)
+
+
+def _umask(text: str) -> int:
+    """The value of an option for a umask; -1 for none."""
+    if text and not re.fullmatch("0?[0-7]{1,3}", text):
+        raise ServiceError(f"{text} is not a umask such as 0027")
+    return int(text or "-1", 8)
+
+
+def _complete(daemon: Daemon, say: Callable[[str], object]) -> None:
+    """What is left to do once a daemon runs."""
+    if daemon.file and daemon.file.upgrade_at:
+        upgrade_cluster(daemon.file, say)
+    if daemon.init:
+        run(*daemon.init)
+
+
+@contextlib.contextmanager
+def _failure_logged(daemon: Daemon) -> Iterator[None]:
+    """Write the reason why a daemon did not start into its log, where `status` finds it."""
+    try:
+        yield
+    except ServiceError as error:
+        with contextlib.suppress(OSError), open(daemon.log, "a", encoding="utf-8") as log:
+            log.write(f"{time.strftime('%Y-%m-%dT%H:%M:%S.000Z', time.gmtime())}|00001|start|EMER|{error}\n")
+        raise
+
+
+def become(daemon: Daemon, say: Callable[[str], object]) -> None:
+    """Replace this process by a daemon that stays in the foreground."""
+    if pid := pid_of(daemon):
+        raise ServiceError(f"{daemon.name} is already running with pid {pid}")
+    with _failure_logged(daemon):
+        _prepare(daemon, say)
+    if daemon.file and os.fork() == 0:
+        ends = time.monotonic() + LISTEN_S
+        while not pid_of(daemon) and time.monotonic() < ends:
+            time.sleep(STEP_S)
+        try:
+            _complete(daemon, say)
+        except ServiceError as error:
+            say(str(error))
+        os._exit(0)
+    os.execv(program(daemon.command[0]), daemon.command)
+
+
+def _prepare(daemon: Daemon, say: Callable[[str], object]) -> None:
+    """Create missing folders and the database file, or convert the file to the current schema."""
+    if "/" in daemon.command[0] and not os.path.exists(daemon.command[0]):
+        raise ServiceError(f"{daemon.command[0]} is missing: clusters need Open vSwitch's own ovsdb-server")
+    make_folders(os.path.dirname(daemon.pidfile), os.path.dirname(daemon.log))
+    if file := daemon.file:
+        prepare_file(file, say)
+        hand_over(daemon.user, file.path, lock_file_of(file.path))
+    raise_open_files_limit()
+
+
+@contextlib.contextmanager
+def _priority(nice: str) -> Iterator[None]:
+    """Set this process's niceness within the block, if permitted, so that its children inherit it."""
+    before = os.getpriority(os.PRIO_PROCESS, 0)
+    with contextlib.suppress(OSError, ValueError):
+        os.setpriority(os.PRIO_PROCESS, 0, int(nice))
+    try:
+        yield
+    finally:
+        with contextlib.suppress(OSError):
+            os.setpriority(os.PRIO_PROCESS, 0, before)
+
+
+def stop(daemon: Daemon, say: Callable[[str], object], *words: str) -> None:
+    """Stop a daemon: by its exit command with these words, or by signals if that does not end it."""
+    pid = pid_of(daemon)
+    if not pid:
+        return
+    say(f"Stopping {daemon.name} ({pid}).")
+    with contextlib.suppress(ServiceError):
+        ask(daemon, "exit", *words, patience_s=LISTEN_S)
+    if _ends(pid, EXIT_S):
+        return
+    for number, patience_s in ((signal.SIGTERM, TERM_S), (signal.SIGKILL, KILL_S)):
+        say(f"{daemon.name} ({pid}) does not stop; sending {number.name}.")
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, number)
+        if _ends(pid, patience_s):
+            return
+    raise ServiceError(f"{daemon.name} ({pid}) cannot be stopped")
+
+
+def _ends(pid: int, patience_s: float) -> bool:
+    """Wait for a process to end. It need not be reaped: in a container, nobody may do that."""
+    try:
+        process = os.pidfd_open(pid)
+    except ProcessLookupError:
+        return True
+    try:
+        return bool(select.select([process], [], [], patience_s)[0])
+    finally:
+        os.close(process)
+
+
+def status(daemon: Daemon) -> tuple[bool, str]:
+    """Whether a daemon runs, and lines about it: what keeps it from its work, or the last error of its log if it does not run."""
+    if pid := pid_of(daemon):
+        return True, "\n  ".join((f"{daemon.name} is running with pid {pid}", *_troubles(daemon)))
+    stale = f"; its pid file {daemon.pidfile} is left over" if os.path.exists(daemon.pidfile) else ""
+    error = _last_error(daemon.log)
+    return False, f"{daemon.name} is not running{stale}{f'; {daemon.log} ends with: {error}' if error else ''}"
+
+
+def _troubles(daemon: Daemon) -> Iterator[str]:
+    """A switch's datapath; the addresses that a daemon cannot listen on, rows that it cannot write, databases that it cannot reach."""
+    try:
+        # The reference's daemons do not have every command.
+        known = ask(daemon, "list-commands").split()
+        if "dpif/show-provider" in known:
+            yield f"its datapath: {ask(daemon, 'dpif/show-provider').strip()}"
+        if REMOTE_ERRORS in known:
+            yield from (f"{line}; it keeps trying" for line in ask(daemon, REMOTE_ERRORS).splitlines())
+        if LEFT_OUT in known:
+            yield from ask(daemon, LEFT_OUT).splitlines()
+        for database, command in daemon.peers:
+            if command in known and ask(daemon, command).strip() != "connected":
+                yield f"it has no connection to the {database} database, and keeps trying; {daemon.log} tells more"
+    except ServiceError as error:
+        yield f"it does not answer ({error})"
+
+
+def _last_error(log: str) -> str:
+    """The error among the last lines of a log."""
+    try:
+        with open(log, "rb") as file:
+            file.seek(max(0, os.path.getsize(log) - TAIL))
+            lines = file.read().decode(errors="replace").splitlines()[-5:]
+    except OSError:
+        return ""
+    return next((line for line in reversed(lines) if "|ERR|" in line or "|EMER|" in line), "")
+
+
+def ask(daemon: Daemon, *words: str, patience_s: float = EXIT_S) -> str:
+    """The answer of a daemon to a command on its control socket."""
+    control = daemon.control or f"{os.path.dirname(daemon.pidfile)}/{daemon.name}.{pid_of(daemon)}.ctl"
+    try:
+        with contextlib.closing(connect(f"unix:{control}")) as client:
+            return str(client.call(words[0], list(words[1:]), patience_s))
+    except (ConnectError, CallError, TimeoutError) as error:
+        raise ServiceError(f"{daemon.name}: {error}") from None
+
+
+def own_address(remote: str) -> str:
+    """This host's source address for a remote such as `tcp:IP:PORT`; `127.0.0.1` if that is on this machine."""
+    kind, _, rest = remote.partition(",")[0].partition(":")
+    host = rest.rpartition(":")[0].strip("[]")
+    if kind not in ("tcp", "ssl") or not host:
+        return "127.0.0.1"
+    family = socket.AF_INET6 if ":" in host else socket.AF_INET
+    with socket.socket(family, socket.SOCK_DGRAM) as probe:
+        try:
+            # Connecting a UDP socket sends nothing.
+            probe.connect((host, 9))
+        except OSError as error:
+            raise ServiceError(f"{host}: {error.strerror}") from None
+        return str(probe.getsockname()[0])

@@ -1,0 +1,1 @@
+"""The commands of `pyovn`; `programs/pyovn.py` lists them."""

@@ -1,0 +1,56 @@
+"""`pyovn graph`: draws the network of a northbound and a southbound database."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Sequence
+
+from pyovn.cli.graph import NAME, OPTIONS, PARTS, drawn, wanted_part
+from pyovn.cli.options import COMMON, TLS, OptionError, Options, parse_options
+from pyovn.core.paths import default_nb_db, default_sb_db
+from pyovn.core.tls_settings import settings_from
+from pyovn.daemons.real.program import shown
+from pyovn.northd.problems.finder import SB_TABLES
+from pyovn.programs.client.database_copy import CopyError, fetch, is_remote, only
+from pyovn.runtime.io.tls import Tls
+from pyovn.schemas import nb, sb
+
+
+def usage() -> str:
+    """The help text."""
+    lines = [f"  {shown(option):28}{option.help}" for option in (*OPTIONS, *TLS, *COMMON[:1])]
+    return "\n".join([f"usage: {NAME} [OPTIONS] [{'|'.join(PARTS)}]", "", "Draws the logical network, the hosts, or both.", "", *lines, ""])
+
+
+def main(words: Sequence[str]) -> int:
+    """Run a command line; returns the exit status."""
+    try:
+        options = parse_options(words, (*COMMON, *OPTIONS, *TLS))
+        if "help" in options:
+            sys.stdout.write(usage())
+            return 0
+        wanted_part(options)
+        _draw(options)
+    except (OptionError, CopyError) as error:
+        sys.stderr.write(f"{NAME}: {error}\n")
+        return 1
+    except OSError as error:
+        sys.stderr.write(f"{NAME}: {error.filename}: {error.strerror}\n")
+        return 1
+    return 0
+
+
+def _draw(options: Options) -> None:
+    tls = Tls(settings_from(options))
+    northbound = options.last("nb", default_nb_db(os.environ))
+    # A northbound file may be unrelated to this machine's southbound database.
+    southbound = options.last("sb", default_sb_db(os.environ) if is_remote(northbound) else "")
+    stores = [fetch(nb, northbound, None, tls), *([fetch(sb, southbound, only(*SB_TABLES), tls)] if southbound else [])]
+    image = drawn(stores, options, color=sys.stdout.isatty() and not os.environ.get("NO_COLOR"))
+    file = options.last("output", "-")
+    if file == "-":
+        sys.stdout.write(image)
+    else:
+        with open(file, "w", encoding="utf-8") as output:
+            output.write(image)

@@ -1,0 +1,62 @@
+"""`pyovn lab`: a prompt or pages with commands, on a network in this process or on a real one in namespaces."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from pyovn.cli.options import Option, OptionError, Options, parse_options
+from pyovn.lab.topology_file import SMALL, SUFFIXES
+from pyovn.lab.topology_formats import parse, written
+from pyovn.programs.subcommands.lab_pages import play_pages
+from pyovn.programs.subcommands.lab_prompt import open_prompt
+from pyovn.programs.subcommands.lab_terminal import prepare, refuse, say
+
+OPTIONS = (
+    Option("quiet", short="q"), Option("json"), Option("command", "required", "c"), Option("example", "optional"),
+    Option("real", "optional"), Option("yes", short="y"), Option("help", short="h"),
+)  # fmt: skip
+USAGE = """\
+usage: pyovn lab [OPTION...]                      a prompt on a small network in this process
+       pyovn lab [OPTION...] FILE.toml|FILE.yaml  a prompt on the network that a topology file describes
+       pyovn lab [OPTION...] PAGE...              play pages (Markdown, text, HTML; - is the standard input) and compare the output
+
+  -c LINE           run a line of the prompt instead of asking for lines; may be repeated. Lines may also come from the standard input
+  -q, --quiet       with pages: print only what is not as written, and the summary
+  --json            print results for programs: a list of pages, or an object for each line of the prompt
+  --example[=yaml]  print the topology file of the small network, to begin with
+  --real            as root: start real daemons in namespaces of the kernel, which are removed at the end
+  --real=path       the same with the programs found on PATH, such as Open vSwitch's and OVN's
+  -y, --yes         do not ask before that
+  -h, --help        display this help message
+
+The exit status is that of the last line. With pages, it is 0 if every command ran,
+and its output is the same or differs for a known reason.
+"""
+
+
+def main(words: Sequence[str], pages: Sequence[str] = ()) -> int:
+    """Run the command line `pyovn lab WORDS…`; `pages` are played if it names no file. Returns the exit status."""
+    prepare()
+    try:
+        options = parse_options(words, OPTIONS)
+        return _run(options, options.operands or pages)
+    except OptionError as error:
+        return refuse(f"{error}; --help lists the options")
+    except KeyboardInterrupt:
+        return refuse("interrupted", 130)
+    except BrokenPipeError:
+        return 1
+
+
+def _run(options: Options, files: Sequence[str]) -> int:
+    for name, values in (("real", ("", "path")), ("example", ("", "toml", "yaml"))):
+        if options.last(name, "") not in values:
+            raise OptionError(f"--{name} takes no value but {' or '.join(values[1:])}")
+    if "help" in options or "example" in options:
+        say(USAGE if "help" in options else written(parse(SMALL)[0], as_yaml=options.last("example", "") == "yaml"))
+        return 0
+    if files and "command" not in options and not any(file.lower().endswith(SUFFIXES) for file in files):
+        return play_pages(files, options)
+    if len(files) > 1:
+        raise OptionError("a prompt takes one topology file, and no pages")
+    return open_prompt("".join(files), options)

@@ -1,0 +1,56 @@
+"""`map` at the lab's prompt: a server in a thread of its own shows copies of the lab's databases, which are taken after each line."""
+
+from __future__ import annotations
+
+import os
+import threading
+from functools import partial
+from types import ModuleType
+
+from pyovn.core.paths import ovs_paths
+from pyovn.daemons.link import Service, listen_on
+from pyovn.lab.cloud import Cloud
+from pyovn.map.metrics import metrics
+from pyovn.map.site import Site
+from pyovn.map.view import View
+from pyovn.ovsdb.store import Store
+from pyovn.programs.client.database_copy import database_from
+from pyovn.programs.subcommands.map import LOOPBACK, Questions
+from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.io.network import Network
+from pyovn.schemas import nb, sb
+
+
+class LabMap:
+    """The map of a lab, on a free port of this machine, until it is closed. Raises `Failed` if the databases do not answer."""
+
+    def __init__(self, cloud: Cloud) -> None:
+        self._cloud = cloud
+        self._view, self._loop = View(*self._copies(), is_live=True), Loop()
+        network = Network(self._loop, ovs_paths(os.environ).rundir)
+        service = Service(network, Site(self._view, Questions(self._loop, self._view, (), {}).ask, self._metrics))
+        self._listener = listen_on(network, f"ptcp:0:{LOOPBACK}", service.accept)
+        self.address = f"http://{LOOPBACK}:{self._listener.port}/"
+        self._loop.add(service)
+        self._thread = threading.Thread(target=self._loop.run, daemon=True)
+        self._thread.start()
+
+    def _metrics(self) -> str:
+        return metrics(dict(zip((nb.SCHEMA, sb.SCHEMA), self._view.stores)), self._view.seen())
+
+    def _copies(self) -> tuple[Store, Store]:
+        return self._copy(nb, "ovnnb_db"), self._copy(sb, "ovnsb_db")
+
+    def _copy(self, module: ModuleType, name: str) -> Store:
+        backup = self._cloud.must(self._cloud.hosts()[0], f"ovsdb-client backup unix:/var/run/ovn/{name}.sock {module.SCHEMA}")
+        return database_from(module, backup.encode(), name)
+
+    def follow(self) -> None:
+        """Show the lab as it is. Raises `Failed`."""
+        self._loop.post(partial(self._view.show, *self._copies()))
+
+    def close(self) -> None:
+        """Stop serving."""
+        self._loop.post(self._loop.stop)
+        self._thread.join()
+        self._listener.close()

@@ -1,0 +1,65 @@
+"""What the lab's commands show on a terminal besides their results: progress, color, errors, and the question before a real network."""
+
+from __future__ import annotations
+
+import gc
+import io
+import logging
+import os
+import sys
+from collections.abc import Iterable
+
+from pyovn.core import failure
+from pyovn.lab.page.report import harmless
+
+
+def prepare() -> None:
+    """Hide the logs of simulated daemons, except for faults of the code, and print text in any language whatever the locale is."""
+    # A network is many objects that live long, and scanning them often would cost an eighth of the time.
+    gc.set_threshold(200_000)
+    logging.getLogger().addHandler(logging.NullHandler())
+    if logging.lastResort:
+        failure.log.addHandler(logging.lastResort)
+    if isinstance(sys.stdout, io.TextIOWrapper):
+        sys.stdout.reconfigure(errors="backslashreplace")
+
+
+def has_color() -> bool:
+    """Whether the output may have color."""
+    return sys.stdout.isatty() and not os.environ.get("NO_COLOR")
+
+
+def progress(text: str = "") -> None:
+    """Replace the line of progress, or remove it."""
+    if sys.stderr.isatty():
+        sys.stderr.write(f"\r\x1b[K{harmless(text)[:70]}" + (" ..." if text else ""))
+        sys.stderr.flush()
+
+
+def say(text: str) -> None:
+    """Print in place of the line of progress."""
+    progress()
+    sys.stdout.write(text)
+    sys.stdout.flush()
+
+
+def refuse(text: str, status: int = 2) -> int:
+    """Print an error; returns the exit status."""
+    progress()
+    sys.stderr.write(f"pyovn lab: {harmless(text)}\n")
+    return status
+
+
+def agrees(commands: Iterable[tuple[str, str]], hosts: Iterable[str], *, uses_own: bool, also: str) -> bool:
+    """Say which commands are going to run on which hosts, and ask."""
+    text = "".join(f"  {host}# {command}\n" for host, command in commands) + (
+        f"\nThe commands above run as root, in new network, mount and process namespaces for each of: {', '.join(hosts)}.\n"
+        f"Before them, the daemons {'of pyovn' if uses_own else 'found on PATH'} start there. The namespaces are not connected to this "
+        f"machine's network,\nand are removed at the end. {also}\n"
+    )
+    sys.stderr.write(harmless(text))
+    if not sys.stdin.isatty():
+        refuse("nobody is there to answer; --yes starts without asking")
+        return False
+    print("Start? [y/N] ", end="", file=sys.stderr, flush=True)
+    return sys.stdin.readline().strip().lower() in ("y", "yes")

@@ -1,0 +1,172 @@
+"""`pyovn map`: serves the picture of the network to browsers, and figures to Prometheus."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, closing
+from functools import cache, partial
+from types import ModuleType
+
+from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
+from pyovn.cli.copies import scratch
+from pyovn.cli.options import COMMON, TLS, Option, OptionError, Options, parse_options
+from pyovn.cli.why.remedy import tried
+from pyovn.cli.why.replies import is_small
+from pyovn.cli.why.servers import fetch_through
+from pyovn.core.paths import default_nb_db, default_ovs_db, default_sb_db, ovs_paths
+from pyovn.core.remote import RemoteError, format_address
+from pyovn.core.tls_settings import settings_from
+from pyovn.daemons.link import Link, Service, listen_on, remotes_of
+from pyovn.daemons.real.program import shown
+from pyovn.map.metrics import metrics
+from pyovn.map.site import Site, Then
+from pyovn.map.view import View, refusal
+from pyovn.northd.problems.finder import SB_TABLES
+from pyovn.ovsdb.change import Change
+from pyovn.ovsdb.client.copy import Interest
+from pyovn.ovsdb.client.replica import Replica
+from pyovn.ovsdb.row import Table, tables_of
+from pyovn.ovsdb.store import Store
+from pyovn.programs.client.ctl import connect
+from pyovn.programs.client.database_copy import CopyError, is_remote, only, read_database
+from pyovn.reach.network import ReadNetwork
+from pyovn.reach.rows import Fetch
+from pyovn.reach.store import fetch_in
+from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.io.network import Network
+from pyovn.runtime.io.storage import new_uuid
+from pyovn.runtime.io.tls import Tls
+from pyovn.schemas import nb, sb, vswitch
+from pyovn.why.answer import answer
+from pyovn.why.preview import Preview
+from pyovn.why.result import Answer, Unclear
+from pyovn.why.words import is_complete
+
+NAME = "pyovn map"
+PORT, LOOPBACK = "8642", "127.0.0.1"
+OPTIONS = (
+    Option("nb", "required", help="remotes of the northbound database, or its file"),
+    Option("sb", "required", help="remotes of the southbound database, or its file"),
+    Option("ovs", "required", help="the host's database, for its traffic in /metrics"),
+    Option("port", "required", help=f"the TCP port to listen on (default: {PORT})"),
+    Option("listen", "required", help=f"the address to listen on (default: {LOOPBACK}, for browsers on this machine only)"),
+    Option("name", "required", help="a host name in the page's address, such as ovn.example.org; can be given several times"),
+)
+MAX_QUESTIONS = 16
+"""How many questions may wait."""
+
+
+def usage() -> str:
+    """The help text."""
+    lines = [f"  {shown(option):28}{option.help}" for option in (*OPTIONS, *TLS, *COMMON[:1])]
+    about = "Shows the network to browsers, and figures to Prometheus at /metrics."
+    return "\n".join([f"usage: {NAME} [OPTIONS]", "", about, "", *lines, ""])
+
+
+class Questions:
+    """Asks `pyovn why` in a thread, because this may take a while."""
+
+    def __init__(self, loop: Loop, view: View, remotes: Sequence[str], tls: dict[str, str]) -> None:
+        self._loop = loop
+        self._view = view
+        self._remotes = remotes
+        """Where the northbound and the southbound database are; nothing if the view's stores are all there is."""
+        self._tls = tls
+        self._threads = ThreadPoolExecutor(1)
+        self._waiting = 0
+
+    def ask(self, source: str, destination: str, traffic: str, then: Then) -> bool:
+        """See `pyovn.map.site.Ask`."""
+        if self._waiting >= MAX_QUESTIONS:
+            return False
+        self._waiting += 1
+        # The loop goes on changing a server's copy.
+        store = self._view.northbound
+        rows = [Change(table, row.uuid, None, row) for table in tables_of(nb).values() for row in store.rows(table).values()]
+        self._threads.submit(self._work, [source, destination, traffic], rows, then)
+        return True
+
+    def _work(self, words: Sequence[str], rows: list[Change], then: Then) -> None:
+        try:
+            found = self._view.answer(self._answer(words, cache(lambda: Preview(scratch(nb, rows), scratch(sb)))))
+        except (CommandError, CopyError, Unclear) as error:
+            found = refusal(str(error))
+        except Unreachable as error:
+            found = refusal(f"{error.remote}: database connection failed ({error})")
+        except ServerError as error:
+            found = refusal(str(error.error))
+        except Exception as error:
+            found = refusal(f"This question found a mistake in pyovn: {error!r}")
+            raise
+        finally:
+            self._loop.post(partial(self._finish, then, found))
+
+    def _answer(self, words: Sequence[str], compiled: Callable[[], Preview]) -> Answer:
+        """As `pyovn why` does. Servers are read by connections of their own: the map's copies have no logical flows."""
+        with ExitStack() as clients:
+            has_hosts, fetches = self._view.southbound is not None, list[Fetch]()
+            for where, store, module in zip(self._remotes or ("", ""), self._view.stores, (nb, sb)):
+                client = clients.enter_context(closing(connect(Target(where, module.SCHEMA, tls=self._tls)))) if is_remote(where) else None
+                fetches.append(fetch_through(client, module.SCHEMA) if client else fetch_in(store, tables_of(module)))
+            northbound, southbound = fetches if has_hosts else compiled().fetches
+            found = answer(northbound, southbound, *words, on_hosts=has_hosts)
+            is_tried = is_complete(found.remedy) and is_small(ReadNetwork(northbound, southbound))
+        return tried(found, compiled(), words[0], words[1]) if is_tried else found
+
+    def _finish(self, then: Then, found: bytes) -> None:
+        self._waiting -= 1
+        then(found)
+
+
+def main(words: Sequence[str]) -> int:
+    """Serve until told to stop; returns the exit status."""
+    try:
+        options = parse_options(words, (*COMMON, *OPTIONS, *TLS))
+        if "help" in options:
+            sys.stdout.write(usage())
+            return 0
+        if options.operands:
+            raise OptionError(f"'{options.operands[0]}' is not understood; use --help for usage")
+        return _serve(options)
+    except (OptionError, CopyError) as error:
+        sys.stderr.write(f"{NAME}: {error}\n")
+    except RemoteError as error:
+        sys.stderr.write(f"{NAME}: cannot listen on port {options.last('port', PORT)}: {error}; choose another one with --port\n")
+    return 1
+
+
+def _serve(options: Options) -> int:
+    loop = Loop()
+    network = Network(loop, ovs_paths(os.environ).rundir, Tls(settings_from(options)))
+    northbound = options.last("nb", default_nb_db(os.environ))
+    # A northbound file may be unrelated to this machine's southbound database.
+    southbound = options.last("sb", default_sb_db(os.environ) if is_remote(northbound) else "")
+    stores = [_store(network, nb, northbound)]
+    stores += [_store(network, sb, southbound, only(*SB_TABLES))] if southbound else []
+    view = View(stores[0], stores[1] if southbound else None, is_live=is_remote(northbound))
+    host = _store(network, vswitch, options.last("ovs", default_ovs_db(os.environ)), only(vswitch.Interface))
+    databases = dict(zip((nb.SCHEMA, sb.SCHEMA), stores)) | {vswitch.SCHEMA: host}
+    tls = {name: options.last(name, "") for name in ("private-key", "certificate", "ca-cert") if name in options}
+    questions = Questions(loop, view, (northbound, southbound), tls)
+    site = Site(view, questions.ask, lambda: metrics(databases, view.seen()), options.all("name"))
+    service = Service(network, site)
+    address = options.last("listen", LOOPBACK)
+    listener = listen_on(network, f"ptcp:{options.last('port', PORT)}:{f'[{address}]' if ':' in address else address}", service.accept)
+    loop.add(service)
+    loop.catch_signals()
+    sys.stdout.write(f"http://{format_address(address, listener.port)}/\n")
+    sys.stdout.flush()
+    loop.run()
+    return 0
+
+
+def _store(network: Network, module: ModuleType, where: str, tables: Mapping[type[Table], Interest] | None = None) -> Store:
+    """The database in a file, or a copy of a server's that follows it."""
+    if not is_remote(where):
+        return read_database(module, where)
+    replica = Replica(module, remotes_of(where, new_uuid()), tables=tables)
+    network.loop.add(Link(network, replica))
+    return replica

@@ -1,0 +1,91 @@
+"""`pyovn why` and `pyovn check`."""
+
+from __future__ import annotations
+
+import gc
+import os
+import sys
+
+from pyovn.cli.client import CommandError
+from pyovn.cli.why.invocation import HostAccess
+from pyovn.programs.client import blocking
+from pyovn.programs.client.ctl import connect, read_file
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from types import ModuleType
+
+    from pyovn.ovsdb.client.local import Local
+
+COMPILERS = ("ovn-northd", "ovn-central")
+COMPILER_PATIENCE_S = 2.0
+INTERRUPTED, PIPE_CLOSED = 130, 141
+"""The exit status as shells show it for SIGINT and SIGPIPE."""
+
+
+class ThisHost(HostAccess):
+    """The files and daemons of this machine."""
+
+    patience_s = 0
+
+    def read(self, name: str) -> str:
+        """See `HostAccess`."""
+        return read_file(name)
+
+    def database(self, schema: ModuleType, name: str) -> Local:
+        """See `HostAccess`."""
+        from pyovn.programs.client.database_copy import CopyError, read_database
+
+        try:
+            return read_database(schema, name)
+        except CopyError as error:
+            raise CommandError(str(error)) from None
+
+    def ask_compiler(self, request: str) -> str | None:
+        """See `HostAccess`. Does not wait for an ovn-northd that is busy or is the C implementation."""
+        folder = os.environ.get("OVN_RUNDIR") or "/var/run/ovn"
+        for name in COMPILERS:
+            try:
+                client = blocking.connect(f"unix:{folder}/{name}.{self.read(f'{folder}/{name}.pid').strip()}.ctl")
+            except (CommandError, blocking.ConnectError):
+                continue
+            try:
+                return str(client.call("pyovn/why", [request], COMPILER_PATIENCE_S))
+            except (blocking.CallError, blocking.ConnectError, TimeoutError):
+                continue
+            finally:
+                client.close()
+        return None
+
+
+def main(words: list[str]) -> int:
+    """Run `pyovn why`; returns the exit status."""
+    from pyovn.cli.why.ask import run
+
+    return _run(run, words)
+
+
+def check(words: list[str]) -> int:
+    """Run `pyovn check`; returns the exit status."""
+    from pyovn.cli.why.check import run
+
+    return _run(run, words)
+
+
+class _Flushed:
+    """The standard output, where each report appears at once, in a pipe too."""
+
+    def write(self, text: str) -> None:
+        print(text, end="", flush=True)
+
+
+def _run(command: Callable[..., int], words: list[str]) -> int:
+    # Rows and results stay, and have no cycles: searching them for garbage would only make pauses.
+    gc.set_threshold(100_000, 50, 100)
+    try:
+        return command(words, os.environ, out=_Flushed(), err=sys.stderr, connect=connect, host=ThisHost())
+    except KeyboardInterrupt:
+        return INTERRUPTED
+    except BrokenPipeError:
+        return PIPE_CLOSED

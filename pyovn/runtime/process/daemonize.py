@@ -1,0 +1,137 @@
+"""Daemonizing: fork, session, pid file, monitor process. The parent exits with status 0 when its child has called `complete`, or with the
+child's status if that ended before."""
+
+from __future__ import annotations
+
+import contextlib
+import faulthandler
+import logging
+import os
+import signal
+import time
+from dataclasses import dataclass
+
+from pyovn.runtime.process.pidfile import check_free, make_pidfile
+from pyovn.runtime.process.privileges import become, raise_open_files_limit
+
+RESTARTING_SIGNALS = {signal.SIGABRT, signal.SIGALRM, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGPIPE, signal.SIGSEGV}
+RESTARTING_SIGNALS |= {signal.SIGXCPU, signal.SIGXFSZ}
+CRASHED = os.EX_SOFTWARE
+"""The exit status of a daemon that an exception has ended after its start."""
+SHORTEST_LIFE_S = 10.0
+"""Minimum seconds between restarts of a program that crashes, after the first."""
+
+log = logging.getLogger("daemon_unix(monitor)")
+trace_log = logging.getLogger("backtrace(monitor)")
+
+
+@dataclass(slots=True)
+class Daemon:
+    """How to daemonize, and the state of it."""
+
+    detach: bool = False
+    chdir: bool = True
+    monitor: bool = False
+    pidfile: str = ""
+    overwrite_pidfile: bool = False
+    user: str = ""
+    capabilities: tuple[int, ...] = ()
+    """What it keeps as that user."""
+    keeps_streams: bool = False
+    startup_fd: int = -1
+    pidfile_fd: int = -1
+
+
+def start(daemon: Daemon) -> None:
+    """Fork as requested and lock the pid file. Returns only in the process that will serve, which then calls `complete`."""
+    if daemon.pidfile and not daemon.overwrite_pidfile:
+        check_free(daemon.pidfile)
+    raise_open_files_limit()
+    if daemon.detach:
+        daemon.startup_fd = _fork_and_wait()
+        os.setsid()
+    if daemon.monitor:
+        _fork_monitored(daemon)
+    if daemon.pidfile:
+        daemon.pidfile_fd = make_pidfile(daemon.pidfile)
+    if daemon.user:
+        become(daemon.user, daemon.capabilities)
+
+
+def complete(daemon: Daemon) -> None:
+    """Tell the parent that the daemon is ready, and close the terminal; does nothing if called again."""
+    if daemon.startup_fd >= 0:
+        os.write(daemon.startup_fd, b"\0")
+        os.close(daemon.startup_fd)
+        daemon.startup_fd = -1
+        if daemon.detach:
+            _close_standard_streams((0,) if daemon.keeps_streams else (0, 1, 2))
+            if daemon.chdir:
+                os.chdir("/")
+
+
+def finish(daemon: Daemon) -> None:
+    """Remove the pid file."""
+    if daemon.pidfile_fd >= 0:
+        with contextlib.suppress(OSError):
+            os.unlink(daemon.pidfile)
+        os.close(daemon.pidfile_fd)
+        daemon.pidfile_fd = -1
+
+
+def _fork_and_wait() -> int:
+    """Fork; the child gets a pipe to report on, and the parent exits after the report."""
+    reading, writing = os.pipe()
+    pid = os.fork()
+    if pid == 0:
+        os.close(reading)
+        return writing
+    os.close(writing)
+    os._exit(0 if os.read(reading, 1) else _status_of(pid))
+
+
+def _status_of(pid: int) -> int:
+    _, status = os.waitpid(pid, 0)
+    return os.WEXITSTATUS(status) if os.WIFEXITED(status) and os.WEXITSTATUS(status) else 1
+
+
+def _fork_monitored(daemon: Daemon) -> None:
+    """Stay as a monitor process that restarts the program when it crashes, by a signal or an exception, and logs where it crashed."""
+    trace = os.memfd_create("backtrace")
+    crashes, started = 0, -SHORTEST_LIFE_S
+    while True:
+        pid = os.fork()
+        if pid == 0:
+            faulthandler.enable(trace)
+            return
+        if daemon.startup_fd >= 0:
+            os.close(daemon.startup_fd)
+            daemon.startup_fd = -1
+            _close_standard_streams()
+        _, status = os.waitpid(pid, 0)
+        number = os.WTERMSIG(status) if os.WIFSIGNALED(status) else 0
+        died = f"pid {pid} died, " + (f"killed ({signal.strsignal(number)})" if number else f"exit status {os.WEXITSTATUS(status)}")
+        if number not in RESTARTING_SIGNALS and os.waitstatus_to_exitcode(status) != CRASHED:
+            log.info("%s, exiting", died)
+            os._exit(1 if number else os.WEXITSTATUS(status))
+        crashes += 1
+        _tell_trace(trace, number)
+        log.error("%d crashes: %s, restarting", crashes, died)
+        # A program that always crashes must not use up the machine.
+        time.sleep(max(0.0, started + SHORTEST_LIFE_S - time.monotonic()))
+        started = time.monotonic()
+
+
+def _tell_trace(trace: int, number: int) -> None:
+    """Log the stack trace that the program wrote when it crashed, if any, and delete it."""
+    text = os.pread(trace, os.fstat(trace).st_size, 0).decode(errors="replace").strip()
+    os.ftruncate(trace, 0)
+    if text:
+        trace_log.warning("%s detected, backtrace:\n%s", signal.Signals(number).name, text)
+
+
+def _close_standard_streams(streams: tuple[int, ...] = (0, 1, 2)) -> None:
+    null = os.open("/dev/null", os.O_RDWR)
+    for fd in streams:
+        os.dup2(null, fd)
+    os.close(null)

@@ -1,0 +1,66 @@
+"""What a daemon may do: its user, the capabilities that it keeps (capabilities(7)), and how many files it may open."""
+
+from __future__ import annotations
+
+import contextlib
+import grp
+import os
+import pwd
+import resource
+import struct
+from collections.abc import Iterable
+
+from pyovn.runtime.process.pidfile import DaemonError
+
+CAP_NET_BIND_SERVICE, CAP_NET_ADMIN, CAP_NET_RAW, CAP_SYS_ADMIN = 10, 12, 13, 21
+PR_SET_KEEPCAPS = 8
+LINUX_CAPABILITY_VERSION_3 = 0x20080522
+
+MAX_OPEN_FILES = 1 << 20
+
+
+def ids_of(user: str) -> tuple[int, int]:
+    """The user and group ids for `USER[:GROUP]`; without USER, this process's."""
+    name, _, group = user.partition(":")
+    try:
+        entry = pwd.getpwnam(name) if name else pwd.getpwuid(os.getuid())
+        return entry.pw_uid, grp.getgrnam(group).gr_gid if group else entry.pw_gid
+    except KeyError:
+        raise DaemonError(f"user {user} not found, aborting.") from None
+
+
+def become(user: str, capabilities: Iterable[int] = ()) -> None:
+    """Change to user `USER[:GROUP]`, and keep these of the capabilities that the process has."""
+    import ctypes
+
+    libc = ctypes.CDLL(None, use_errno=True)
+
+    def call(name: str, *arguments: object) -> None:
+        if getattr(libc, name)(*arguments):
+            raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+
+    uid, gid = ids_of(user)
+    # The data are the effective, permitted and inheritable sets of capabilities 0 to 31, and then of 32 to 63 (capget(2)).
+    header, data = ctypes.create_string_buffer(struct.pack("=Ii", LINUX_CAPABILITY_VERSION_3, 0)), ctypes.create_string_buffer(24)
+    try:
+        call("capget", header, data)
+        kept = struct.unpack_from("=I", data.raw, 4)[0] & sum(1 << number for number in set(capabilities))
+        call("prctl", PR_SET_KEEPCAPS, *map(ctypes.c_ulong, (1, 0, 0, 0)))
+        os.setgroups([gid])
+        os.setgid(gid)
+        os.setuid(uid)
+        if uid:
+            call("capset", header, struct.pack("=6I", kept, kept, 0, 0, 0, 0))
+    except OSError as error:
+        raise DaemonError(f"user {user}: {error.strerror}, aborting.") from None
+    # Modules are imported when they are first needed.
+    for file in (os.__file__, __file__):
+        if not os.access(file, os.R_OK):
+            raise DaemonError(f"user {user} cannot read {os.path.dirname(file)}; install pyovn and Python where it can, such as in /opt")
+
+
+def raise_open_files_limit() -> None:
+    """Raise the soft limit, usually 1,024, to the hard one: a switch needs a descriptor for each port, a server for each client."""
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    with contextlib.suppress(OSError, ValueError):
+        resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(hard, MAX_OPEN_FILES)), hard))

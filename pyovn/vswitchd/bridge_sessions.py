@@ -1,0 +1,125 @@
+"""The OpenFlow sessions of bridges: connections to their management sockets, and connections to controllers."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+
+from pyovn.core.remote import OPENFLOW_PORT, RemoteError, is_passive, with_port
+from pyovn.core.transport import ByteStream, StreamListener
+from pyovn.daemons.link import Link, listen_on
+from pyovn.daemons.real.program import Process
+from pyovn.openflow.connection import READ_SIZE, Connection, SnoopConnection
+from pyovn.vswitch.effects import Connect
+from pyovn.vswitch.sessions.session import Session
+from pyovn.vswitch.switch import Switch
+
+log = logging.getLogger("bridge")
+
+SNOOP = "snoop"
+"""The suffix of the socket on which `ovs-ofctl snoop` listens to a bridge, and its name among the targets."""
+
+
+class Sessions:
+    """All sessions of a switch."""
+
+    def __init__(self, process: Process, switch: Switch) -> None:
+        self._process = process
+        self._switch = switch
+        self._listeners: dict[tuple[str, str], StreamListener] = {}
+        """The listening sockets, by bridge and target; "" for the management socket."""
+        self._sessions: dict[tuple[str, str], tuple[Link, Session]] = {}
+        self._snoopers: dict[str, list[SnoopConnection]] = {}
+        self._served: dict[str, dict[Link, Callable[[], None]]] = {}
+        """By bridge: the sessions with its management socket, each with the function that ends it."""
+
+    def close(self) -> None:
+        """Close everything."""
+        for listener in self._listeners.values():
+            listener.close()
+
+    def offer(self, bridge: str) -> None:
+        self._listen(bridge, "", f"punix:{self._process.paths.rundir}/{bridge}.mgmt")
+        self._listen(bridge, SNOOP, f"punix:{self._process.paths.rundir}/{bridge}.{SNOOP}")
+
+    def _listen(self, bridge: str, target: str, remote: str) -> None:
+        accept = self._accept_snooper if target == SNOOP else self._accept
+        try:
+            listener = listen_on(self._process.network, remote, lambda stream: accept(bridge, stream))
+        except RemoteError as error:
+            log.error("%s: could not listen (%s)", remote.removeprefix("punix:"), error)
+        else:
+            self._listeners[bridge, target] = listener
+
+    def _accept(self, bridge: str, stream: ByteStream) -> None:
+        connection = Connection.accepted(self._switch.versions(bridge))
+        link = Link(self._process.network, connection)
+        session = self._switch.attach(bridge, connection.channel)
+        session.is_slow, link.read_size = link.is_slow, READ_SIZE
+        connection.tap = lambda data: self._copy(bridge, data, of_controller=False)
+
+        def end() -> None:
+            session.log_flow_mods(self._process.loop.now())
+            self._switch.detach(session)
+
+        self._serve(bridge, link, stream, end)
+        session.peer = connection.peer
+
+    def _accept_snooper(self, bridge: str, stream: ByteStream) -> None:
+        connection, snoopers = SnoopConnection(), self._snoopers.setdefault(bridge, [])
+        snoopers.append(connection)
+        self._serve(bridge, Link(self._process.network, connection), stream, lambda: snoopers.remove(connection))
+
+    def _copy(self, bridge: str, data: bytes, *, of_controller: bool) -> None:
+        """Copy messages to `ovs-ofctl snoop`: those of the bridge's controllers or, without any, of its other sessions."""
+        for snooper in self._snoopers.get(bridge, ()):
+            if of_controller or all(name != bridge for name, _ in self._sessions):
+                snooper.copy(data)
+
+    def _serve(self, bridge: str, link: Link, stream: ByteStream, forget: Callable[[], None]) -> None:
+        served = self._served.setdefault(bridge, {})
+
+        def end() -> None:
+            del served[link]
+            self._process.loop.remove(link)
+            forget()
+
+        link.on_end = served[link] = end
+        self._process.loop.add(link)
+        link.serve(stream)
+
+    def withdraw(self, bridge: str) -> None:
+        self.disconnect(bridge, "")
+        self.disconnect(bridge, SNOOP)
+        self._snoopers.pop(bridge, None)
+        # Sessions with a deleted bridge are closed, or their clients would wait for ever.
+        for link, end in list(self._served.get(bridge, {}).items()):
+            link.close()
+            end()
+
+    def connect(self, wanted: Connect) -> None:
+        try:
+            remote = with_port(wanted.target, OPENFLOW_PORT)
+        except RemoteError as error:
+            log.error("bridge %s: controller %s cannot be reached (%s)", wanted.bridge, wanted.target, error)
+            return
+        if is_passive(remote):
+            self._listen(wanted.bridge, wanted.target, remote)
+            return
+        connection = Connection.dialling(remote, wanted.inactivity_probe_ms / 1000, self._switch.versions(wanted.bridge))
+        connection.tap = lambda data: self._copy(wanted.bridge, data, of_controller=True)
+        link = self._process.link(connection)
+        session = self._switch.attach(wanted.bridge, connection.channel, service=False, target=wanted.target)
+        session.is_slow, link.read_size = link.is_slow, READ_SIZE
+        self._sessions[wanted.bridge, wanted.target] = (link, session)
+
+    def disconnect(self, bridge: str, target: str) -> None:
+        listener = self._listeners.pop((bridge, target), None)
+        if listener is not None:
+            listener.close()
+        link, session = self._sessions.pop((bridge, target), (None, None))
+        if link is not None and session is not None:
+            self._process.loop.remove(link)
+            if link.stream is not None:
+                link.stream.close()
+            self._switch.detach(session)

@@ -1,0 +1,87 @@
+"""Chooses the host's datapath provider: the openvswitch module, else eBPF, else Python."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+
+from pyovn.runtime.linux import netdev
+from pyovn.runtime.linux.netdev import NetdevError
+from pyovn.vswitch.effects import UseDatapath
+from pyovn.vswitchd.ebpf.leftovers import UPLINKS, Leftovers
+from pyovn.vswitchd.ebpf.provider import EbpfProvider
+from pyovn.vswitchd.openvswitch.families import Families
+from pyovn.vswitchd.openvswitch.provider import ModuleProvider, delete_datapath, existing_ports
+from pyovn.vswitchd.provider import Provider, Surroundings
+from pyovn.vswitchd.userspace import UserspaceProvider
+
+log = logging.getLogger("bridge")
+
+
+def open_provider(wanted: UseDatapath, around: Surroundings, present: Provider | None, end: Callable[[bool], None]) -> Provider:
+    """The best provider that the settings and the host allow; `present` if that is it. Its description says why.
+
+    Otherwise `end` is called to close that one, with whether it is final. The eBPF and the Python datapath take over each other's devices
+    and connections.
+    """
+    module = _module(wanted, around, present)
+    if not isinstance(module, str):
+        if module is not present:
+            end(True)
+            Leftovers(around.loop.now()).remove()
+        return module
+    if wanted.provider == "module":
+        log.error("other_config:datapath-provider=module cannot be followed: %s", module)
+    refusal = "TCP sequence numbers are checked" if around.switch.userspace.conntrack.checks_sequence else ""
+    refusal = wanted.reason if wanted.provider == "python" else refusal
+    if not isinstance(present, UserspaceProvider if refusal else EbpfProvider):
+        end(isinstance(present, ModuleProvider))
+        present, refusal = _open_own(around, refusal)
+    assert isinstance(present, UserspaceProvider | EbpfProvider)
+    around.switch.userspace.refusal = refusal
+    present.datapath.description = f"Python ({'; '.join(dict.fromkeys((module, refusal)))})" if refusal else f"eBPF ({module})"
+    return present
+
+
+def _open_own(around: Surroundings, refusal: str) -> tuple[Provider, str]:
+    """The eBPF datapath; or the Python datapath, with the reason against the other."""
+    leftovers = Leftovers(around.loop.now())
+    if not refusal:
+        try:
+            return EbpfProvider(around, leftovers), ""
+        except (OSError, NetdevError) as error:
+            refusal = f"the kernel takes no programs ({error})"
+    return UserspaceProvider(around, leftovers), refusal
+
+
+def _module(wanted: UseDatapath, around: Surroundings, present: Provider | None) -> Provider | str:
+    """The module's provider, or the reason against it."""
+    if isinstance(present, ModuleProvider):
+        return wanted.reason or present
+    try:
+        families = Families()
+    except OSError:
+        return wanted.reason or "the kernel has no openvswitch module"
+    try:
+        reason = _against(wanted, families)
+        if not reason:
+            return ModuleProvider(families, around)
+    except OSError as error:
+        reason = f"the openvswitch module makes no datapath: {error.strerror}"
+    families.channel.close()
+    return reason
+
+
+def _against(wanted: UseDatapath, families: Families) -> str:
+    ports = existing_ports(families)
+    is_ours = not set(ports).isdisjoint(wanted.bridges)
+    if wanted.reason and is_ours:
+        delete_datapath(families)
+    if wanted.reason or is_ours or wanted.provider == "module":
+        return wanted.reason
+    if ports:
+        return "the module's datapath has the bridges of another switch"
+    # Another provider would make the devices of internal ports anew, without their addresses.
+    if any(map(netdev.read_link, (*UPLINKS, *wanted.bridges))):
+        return "the host has run without the openvswitch module since it was booted"
+    return ""

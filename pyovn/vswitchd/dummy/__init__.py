@@ -1,0 +1,1 @@
+"""Dummy devices (`--enable-dummy`), which replace the network of the kernel in tests. Begin with `devices`."""

@@ -1,0 +1,260 @@
+"""The eBPF datapath behind the datapath interface: megaflows become the kernel's flows, and its upcalls the switch's packets."""
+
+from __future__ import annotations
+
+import secrets
+import time
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from pyovn.core.coverage import counter
+from pyovn.kernel_datapath.counters import Reason
+from pyovn.packet import slot
+from pyovn.packet.flow import SCTP
+from pyovn.packet.fragmentation import fragment
+from pyovn.packet.offload import whole_frames
+from pyovn.packet.packet import Packet
+from pyovn.vswitch.conntrack import fragments
+from pyovn.vswitch.datapath.actions import DpAction, Meter, Output, TunnelOutput, flattened
+from pyovn.vswitch.datapath.interface import DpPacket, Usage
+from pyovn.vswitch.datapath.megaflow import Megaflow
+from pyovn.vswitch.model.port import BridgePort
+from pyovn.vswitchd.ebpf import keys
+from pyovn.vswitchd.ebpf.actions import UnsupportedError, encode
+from pyovn.vswitchd.ebpf.connections import KernelConnections
+from pyovn.vswitchd.ebpf.kernel import Kernel, Upcall
+from pyovn.vswitchd.ebpf.ports import Ports
+from pyovn.vswitchd.ebpf.tables import REST_S, Actions, ActionTable, FlowTable, FullError, KernelFlow
+from pyovn.vswitchd.ebpf.tunnels import Tunnels
+
+TABLE_FULL, STALE, REFUSED = counter("ebpf_flow_table_full"), counter("ebpf_drop_stale_upcall"), counter("ebpf_drop_execute_refused")
+_DUMPED_AT_ONCE = 200
+_TAG = keys.field("headers.inner_tag.tci")
+_FROM_THE_KERNEL = keys.IN_PORT.bits | keys.RECIRC_ID.bits | keys.field("tunnel").bits
+
+
+class _Handle(NamedTuple):
+    key: int
+    mru: int
+
+
+@dataclass(slots=True, eq=False)
+class _Installed:
+    """The kernel's flows for one megaflow, by masked key."""
+
+    flows: dict[int, tuple[KernelFlow, Actions]] = field(default_factory=dict)
+    packets: int = 0
+    octets: int = 0
+    used: float = 0.0
+    """What the switch has not been told yet."""
+
+
+class EbpfDatapath:
+    """See `Datapath`."""
+
+    first_id = 0
+    """A previous process's flows are told apart by their generation."""
+
+    def __init__(self, kernel: Kernel, ports: Ports, tunnels: Tunnels, waiting: fragments.Fragments) -> None:
+        settings = kernel.settings
+        self._kernel, self._ports, self._tunnels, self._fragments = kernel, ports, tunnels, waiting
+        self.connections = KernelConnections(kernel)
+        self.description = "eBPF"
+        self._flows, self._actions = FlowTable(kernel.maps, settings.secret), ActionTable(kernel.maps)
+        self._installed: dict[Megaflow, _Installed] = {}
+        self.inherited = list(self._flows.inherit())
+        """The flows of a previous process."""
+        for flow in self.inherited:
+            self._actions.inherit(self._flows.array[flow.number].first_action)
+        # A process that never had OpenFlow flows has only inherited ones that are worth keeping.
+        settings.inherited_generation = (settings.inherited_generation or settings.generation) if self.inherited else 0
+        settings.generation = settings.generation % 0xFFFF + 1
+        self._generation = settings.generation << keys.GENERATION.shift
+
+    def delete_inherited(self) -> None:
+        """From now on, only this process's flows count."""
+        self._kernel.settings.inherited_generation = 0
+        while self.inherited:
+            self._flows.delete(self.inherited.pop())
+        self._actions.forget_inherited()
+
+    def add_port(self, port: BridgePort) -> None:
+        """See `Datapath`. Devices have their number since they were opened."""
+        if port.tunnel is not None:
+            self._tunnels.add(port, port.tunnel.port)
+
+    def remove_port(self, port: BridgePort) -> None:
+        """See `Datapath`."""
+        if port.tunnel is not None:
+            self._tunnels.remove(port)
+
+    def count_ports(self) -> None:
+        """See `Datapath`. Ports count the packets of the megaflows that name them."""
+        for megaflow, installed in self._installed.items():
+            self._collect(megaflow, installed)
+
+    def count_too_long(self, ports: Iterable[BridgePort]) -> None:
+        """Take the frames that exceeded the ports' MTUs out of what these have sent."""
+        self.count_ports()
+        for port in ports:
+            counted = self._kernel.ports[self._kernel.numbers.get(port.name, 0)]
+            packets, octets = counted.too_long.take(), counted.too_long_octets.take()
+            port.tx_packets, port.tx_bytes = max(port.tx_packets - packets, 0), max(port.tx_bytes - octets, 0)
+            port.tx_dropped += packets
+
+    def put(self, megaflow: Megaflow, packet: DpPacket) -> None:
+        """See `Datapath`."""
+        _count_received(megaflow, 1, len(packet.frame))
+        key = packet.handle.key
+        mask = keys.mask_of(megaflow.mask, key)
+        installed = self._installed.setdefault(megaflow, _Installed())
+        if key & mask in installed.flows:
+            return
+        try:
+            actions = self._place(_actions_of(megaflow), keys.ETH_TYPE.of(key))
+            installed.flows[key & mask] = self._flows.put(key, mask, actions.first), actions
+            actions.users += 1
+        except FullError:
+            TABLE_FULL.count += 1
+        except UnsupportedError:
+            pass
+
+    def _place(self, actions: Sequence[DpAction], eth_type: int) -> Actions:
+        return self._actions.place(encode(actions, eth_type, self._kernel.numbers))
+
+    def modify(self, changes: Sequence[tuple[Megaflow, Megaflow]]) -> Iterable[Usage]:
+        """See `Datapath`."""
+        usages = []
+        for old, new in changes:
+            installed = self._installed.get(old)
+            if installed is not None and not new.is_slow:
+                usages.append(self._usage(old, installed))
+                with suppress(FullError, UnsupportedError):
+                    self._change(installed, _actions_of(new))
+                    self._installed[new] = self._installed.pop(old)
+        return [*(usage for usage in usages if usage.packets), *self.delete([old for old, _ in changes])]
+
+    def _change(self, installed: _Installed, actions: Sequence[DpAction]) -> None:
+        for key, (flow, old) in installed.flows.items():
+            new = self._place(actions, keys.ETH_TYPE.of(key))
+            self._flows.array[flow.number].first_action = new.first
+            installed.flows[key] = flow, new
+            old.users -= 1
+            new.users += 1
+
+    def delete(self, megaflows: Sequence[Megaflow]) -> Iterable[Usage]:
+        """See `Datapath`."""
+        usages = []
+        for megaflow in megaflows:
+            if (installed := self._installed.pop(megaflow, None)) is not None:
+                for flow, actions in installed.flows.values():
+                    self._flows.delete(flow)
+                    actions.users -= 1
+                usages.append(self._usage(megaflow, installed))
+        return [usage for usage in usages if usage.packets]
+
+    def dump(self, now: float) -> Iterator[Usage | None]:
+        """See `Datapath`."""
+        self._actions.count_meters()
+        for position, megaflow in enumerate(list(self._installed), 1):
+            if megaflow in self._installed and (usage := self._usage(megaflow, self._installed[megaflow])).packets:
+                yield usage
+            if not position % _DUMPED_AT_ONCE:
+                yield None
+
+    def _collect(self, megaflow: Megaflow, installed: _Installed) -> None:
+        for flow, _ in installed.flows.values():
+            packets, octets, used = self._flows.take_usage(flow)
+            if packets:
+                installed.packets, installed.octets = installed.packets + packets, installed.octets + octets
+                installed.used = max(installed.used, used)
+                _count_received(megaflow, packets, octets)
+                _count_sent(megaflow.actions, packets, octets)
+
+    def _usage(self, megaflow: Megaflow, installed: _Installed) -> Usage:
+        self._collect(megaflow, installed)
+        usage = Usage(megaflow, installed.packets, installed.octets, installed.used)
+        installed.packets = installed.octets = 0
+        return usage
+
+    def execute(self, packet: DpPacket, actions: Sequence[DpAction], now: float) -> bool:
+        """See `Datapath`."""
+        frame = packet.frame
+        if len(actions) == 1 and isinstance(only := actions[0], Output | TunnelOutput) and only.max_len:
+            frame, actions = frame[: only.max_len], (only._replace(max_len=0),)
+        try:
+            first = self._place(actions, packet.flow[slot.ETH_TYPE]).first
+        except UnsupportedError:
+            return False
+        except FullError:
+            TABLE_FULL.count += 1
+            return True
+        key, mru = packet.handle or (0, 0)
+        _count_sent(actions, 1, len(frame))
+        if first and not self._kernel.execute(frame, key & _FROM_THE_KERNEL | self._generation | keys.metadata_of(packet.flow), first, mru):
+            REFUSED.count += 1
+        return True
+
+    def take(self, upcall: Upcall, now: float) -> Iterator[DpPacket]:
+        """The packets for the switch; none if the kernel only needed help with an action."""
+        key, step, port = upcall.key, self._actions.steps.get(upcall.action), self._kernel.names.get(upcall.port)
+        is_stale = upcall.action and (step is None or time.monotonic_ns() - upcall.sent_ns > REST_S * 1e9)
+        if is_stale or port is None or key & keys.GENERATION.bits != self._generation:
+            STALE.count += 1
+            return
+        subject = step and step.subject
+        if upcall.reason is Reason.UPCALL_TAP and isinstance(subject, Output):
+            self._ports.write(subject.port.name, upcall.frame, upcall.offload)
+            return
+        frames = [upcall.frame] if upcall.offload is None else whole_frames(upcall.frame, upcall.offload)
+        if upcall.reason is Reason.UPCALL_TUNNEL and isinstance(subject, TunnelOutput):
+            self._tunnels.send(subject, frames, now)
+            return
+        for packet in (self._parse(frame, key) for frame in frames):
+            if upcall.reason in (Reason.UPCALL_MISS, Reason.UPCALL_USERSPACE):
+                frame, tunnel = packet.frame, keys.read_metadata(key, packet.flow)
+                ids = keys.RECIRC_ID.of(key), step.number if step else 0
+                yield DpPacket(frame, packet.flow, port, *ids, tunnel, _Handle(key, upcall.mru))
+            else:
+                self._help(packet, upcall, now)
+
+    def _parse(self, frame: bytes, key: int) -> Packet:
+        """The kernel cannot write the ports of SCTP."""
+        packet = Packet(frame, vlan_limit=2 if _TAG.of(key) else self._kernel.settings.vlan_limit)
+        flow = packet.flow
+        if flow[slot.NW_PROTO] == SCTP and packet.layers.l4 >= 0:
+            fields = keys.fields_for(flow[slot.ETH_TYPE])
+            flow[slot.TP_SRC], flow[slot.TP_DST] = fields[slot.TP_SRC].of(key), fields[slot.TP_DST].of(key)
+        return packet
+
+    def _help(self, packet: Packet, upcall: Upcall, now: float) -> None:
+        """Fragments wait for those of the same port, and the whole packet goes on at the action `ct`, as in Linux's module. Any other
+        packet goes back to its output."""
+        if upcall.reason is not Reason.UPCALL_FRAGMENT:
+            for frame in fragment(packet, upcall.mru, secrets.randbits(32)) if upcall.mru and packet.layers.l4 >= 0 else (packet.frame,):
+                self._kernel.execute(frame, upcall.key, upcall.action, is_single=True)
+        elif (whole := fragments.gather(self._fragments, packet, upcall.port, now)) is not None:
+            self._kernel.execute(whole.frame, upcall.key, upcall.action, whole.mru)
+
+    def tidy(self, now: float) -> None:
+        """Free what is not needed any more, and let packets find their masks sooner."""
+        self._actions.tidy()
+        self._flows.sort_masks()
+        fragments.expire(self._fragments, now)
+
+
+def _actions_of(megaflow: Megaflow) -> tuple[DpAction, ...]:
+    return *map(Meter, megaflow.policers), *megaflow.actions
+
+
+def _count_received(megaflow: Megaflow, packets: int, octets: int) -> None:
+    if not megaflow.point.recirc_id and (port := megaflow.point.origin) is not None:
+        port.rx_packets, port.rx_bytes = port.rx_packets + packets, port.rx_bytes + octets
+
+
+def _count_sent(actions: Iterable[DpAction], packets: int, octets: int) -> None:
+    for action in flattened(actions):
+        if isinstance(action, Output | TunnelOutput):
+            action.port.tx_packets, action.port.tx_bytes = action.port.tx_packets + packets, action.port.tx_bytes + octets

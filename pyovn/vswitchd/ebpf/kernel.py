@@ -1,0 +1,218 @@
+"""The programs and maps in the kernel, the devices that they know, and the uplink. All of it stays when the daemon ends, and the next one
+takes it over if its layout is the same."""
+
+from __future__ import annotations
+
+import os
+import platform
+import re
+import secrets
+import time
+from collections import deque
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing
+from itertools import compress, count
+from struct import Struct
+from typing import NamedTuple
+
+from pyovn.ebpf.compiler import compile_program
+from pyovn.ebpf.language import offsetof
+from pyovn.kernel_datapath import programs, upcall, upkeep
+from pyovn.kernel_datapath.connections import CONNECTION_INDEX, CONNECTIONS, buckets_for
+from pyovn.kernel_datapath.counters import Reason
+from pyovn.kernel_datapath.settings import DEVICES, IP_UNDERLAY, MAX_PORTS, PORTS, SETTINGS, UNDERLAY, UPLINK, Device, Port, Role
+from pyovn.kernel_datapath.skb import SHOT, Skb
+from pyovn.packet import offload as offloads
+from pyovn.packet.offload import HEADER_SIZE, Offload
+from pyovn.runtime.linux import bpf, ingress_programs, netdev
+from pyovn.runtime.linux.bpf_loader import Maps
+from pyovn.runtime.linux.netdev import NetdevError
+from pyovn.vswitchd.devices import open_tap
+from pyovn.vswitchd.ebpf import keys
+
+UPLINK_NAME = "ovs-uplink"
+LAYOUT = 3
+"""Part of the names of programs and maps. It changes with the layout or the meaning of any map. A change of `Connection` also needs a
+conversion in `leftovers`."""
+RELEASE = [int(each) for each in re.findall(r"\d+", platform.release())[:2]]
+"""Linux's."""
+_TAG, _TAG_TYPE = Struct(">HH"), 0x88A8
+_TICKET = Struct(f"=qqII{keys.SIZE}s")
+"""A `Ticket` up to the end of its key."""
+_KEPT_TICKETS = 512
+"""Tickets stay taken for so many further ones, because the kernel may send a long frame up as several with one ticket."""
+_LOST_AFTER_NS = 10_000_000_000
+
+
+class Upcall(NamedTuple):
+    """A frame from the kernel."""
+
+    frame: bytes
+    offload: Offload | None
+    reason: Reason
+    action: int
+    mru: int
+    key: int
+    port: int
+    sent_ns: int
+    is_first: bool
+    """Of the frames with its ticket."""
+
+
+class Kernel:
+    """`OSError` or `NetdevError` if the kernel does not take the programs."""
+
+    def __init__(self, connection_slots: int) -> None:
+        """A table of connections that is there already stays, unless it is smaller."""
+        if platform.machine() != "x86_64":
+            raise NetdevError(f"the order of memory accesses on {platform.machine()} is not provided for")
+        with ExitStack() as opened:
+            self.uplink = open_tap(UPLINK_NAME)
+            opened.callback(lambda: self.uplink.close())
+            self.maps = opened.enter_context(closing(self._inherit(connection_slots)))
+            self.program, self.upkeep = (self._load(each, opened) for each in (programs.receive, upkeep.upkeep))
+            self.settings, self.ports, self.devices = self.maps.array(SETTINGS)[0], self.maps.array(PORTS), self.maps.hash(DEVICES)
+            self._upcalls, self._executions = self.maps.array(upcall.UPCALLS), self.maps.array(upcall.EXECUTIONS)
+            self.slots = self.maps.array(CONNECTIONS).length
+            self._configure()
+            self._use_uplink()
+            self._opened = opened.pop_all()
+        self._read: deque[int] = deque()
+        self._is_read: set[int] = set()
+        self._sent = count()
+        first_bytes = self.ports.memory[offsetof(Port, "name") :: self.ports.stride]
+        stored = ((bytes(self.ports[number].name).rstrip(b"\0"), number) for number in compress(count(), first_bytes))
+        self.numbers = {os.fsdecode(name): number for name, number in stored}
+        """Of ports by name, also those of a previous process. 0 is for the switch's own packets."""
+        self.names = {0: "", **{number: name for name, number in self.numbers.items()}}
+        self._last_number = max(self.names)
+        self.reclaim_tickets(0)
+        for number in self.names:
+            self.ports[number].served = self.ports[number].upcalls.value
+
+    def _inherit(self, slots: int) -> Maps:
+        prefix, found = f"{ingress_programs.FAMILY}{LAYOUT}", ingress_programs.maps_at(netdev.must_read_link(UPLINK_NAME).ifindex)
+        table = found.get(prefix + CONNECTIONS.name)
+        self.has_new_table = table is None or table.entries < slots
+        for name in list(found):
+            if not name.startswith(prefix) or self.has_new_table:
+                os.close(found.pop(name).descriptor)
+        return Maps(prefix, found, {CONNECTIONS: slots, CONNECTION_INDEX: buckets_for(slots)})
+
+    def _load(self, main: Callable[[Skb], int], opened: ExitStack) -> int:
+        program = self.maps.load(compile_program(main, SHOT))
+        opened.callback(os.close, program)
+        return program
+
+    def _configure(self) -> None:
+        settings = self.settings
+        settings.secret = settings.secret or secrets.randbits(63)
+        settings.vlan_limit = settings.vlan_limit or 1
+        settings.connection_buckets, settings.usable_slots = buckets_for(self.slots), self.slots
+        settings.can_change_family = RELEASE >= [6, 3]
+
+    def _use_uplink(self) -> None:
+        netdev.silence(UPLINK_NAME)
+        netdev.set_queue_length(UPLINK_NAME, upcall.MAX_TICKETS)
+        netdev.set_up(UPLINK_NAME)
+        self.settings.uplink = netdev.must_read_link(UPLINK_NAME).ifindex
+        self.attach(self.settings.uplink, Role(UPLINK))
+        ingress_programs.attach(self.program, self.settings.uplink, bpf.EGRESS)
+        self.uplink.persist(True)
+
+    def renew_uplink(self) -> None:
+        """Make the uplink again, after somebody has deleted it."""
+        self.devices.remove(Device(self.settings.uplink))
+        self.uplink.close()
+        self.uplink = open_tap(UPLINK_NAME)
+        self._use_uplink()
+
+    def attach(self, ifindex: int, role: Role) -> None:
+        """Let the program take what comes in at a device."""
+        self.devices.put(Device(ifindex), role)
+        ingress_programs.attach(self.program, ifindex)
+
+    def attach_underlay(self) -> None:
+        """Replace the program of a previous process at the underlay's devices."""
+        for device, role in list(self.devices.items()):
+            if role.kind in (UNDERLAY, IP_UNDERLAY):
+                try:
+                    self.attach(device.ifindex, role)
+                except OSError:
+                    self.devices.remove(device)
+
+    def detach(self, ifindex: int) -> None:
+        """Leave a device to the host."""
+        ingress_programs.detach(ifindex)
+        self.devices.remove(Device(ifindex))
+
+    def add_port(self, name: str, ifindex: int = 0, mtu: int = 0) -> int:
+        """The number of a port. A new one gets the number that has been free for longest."""
+        if name not in self.numbers:
+            free = ((self._last_number + step) % MAX_PORTS for step in range(MAX_PORTS))
+            if (number := next((each for each in free if each not in self.names), None)) is None:
+                raise NetdevError(f"the datapath has {MAX_PORTS - 1} ports")
+            self.numbers[name], self.names[number], self._last_number = number, name, number
+        port = self.ports[self.numbers[name]]
+        port.name[:], port.mtu, port.ifindex = list(os.fsencode(name).ljust(len(port.name), b"\0")), mtu, ifindex
+        return self.numbers[name]
+
+    def remove_port(self, name: str) -> None:
+        """Nothing is sent by the port any more."""
+        number = self.numbers.pop(name)
+        del self.names[number]
+        port = self.ports[number]
+        port.ifindex, port.name[:] = 0, [0] * len(port.name)
+
+    def read(self) -> Iterator[Upcall]:
+        """Some upcalls; `NetdevError` if the uplink is gone."""
+        for data in self.uplink.read_raw():
+            tag_type, number = _TAG.unpack_from(data, HEADER_SIZE + 12)
+            # The kernel sends packets of its own on a TAP device.
+            if tag_type != _TAG_TYPE or number >= upcall.MAX_TICKETS:
+                continue
+            sent_ns, reason, action, mru, stored = _TICKET.unpack_from(self._upcalls.memory, number * self._upcalls.stride)
+            if not sent_ns:
+                continue
+            key = int.from_bytes(stored)
+            header = offloads.shortened(data[:HEADER_SIZE], _TAG.size)
+            frame, unfinished = offloads.read(header, data[HEADER_SIZE : HEADER_SIZE + 12] + data[HEADER_SIZE + 16 :])
+            yield Upcall(frame, unfinished, Reason(reason), action, mru, key, keys.IN_PORT.of(key), sent_ns, self._is_first(number))
+
+    def _is_first(self, ticket: int) -> bool:
+        if ticket in self._is_read:
+            return False
+        self._is_read.add(ticket)
+        self._read.append(ticket)
+        if len(self._read) > _KEPT_TICKETS:
+            self._is_read.remove(oldest := self._read.popleft())
+            self._upcalls.words[oldest * self._upcalls.stride // 8] = 0
+        return True
+
+    def reclaim_tickets(self, age_ns: int = _LOST_AFTER_NS) -> list[int]:
+        """Free the tickets of frames that never came; returns their ports. A frame that comes after all is ignored."""
+        until, ports = time.monotonic_ns() - age_ns, []
+        for number, sent_ns in enumerate(self._upcalls.words[:: self._upcalls.stride // 8]):
+            if 0 < sent_ns <= until and number not in self._is_read:
+                ticket = self._upcalls[number]
+                ports.append(ticket.branch.key.in_port)
+                port = self.ports[ports[-1]]
+                port.served, ticket.taken.value = min(port.served + 1, port.upcalls.value), 0
+        return ports
+
+    def execute(
+        self, frame: bytes, key: int, action: int, mru: int = 0, *, is_single: bool = False, offload: Offload | None = None
+    ) -> bool:
+        """Let a frame with the metadata of a key go on at an action, or without one find its flow. False if the kernel refuses it."""
+        number = next(self._sent) % self._executions.length
+        self._executions[number] = _TICKET.pack(0, is_single, action, mru, key.to_bytes(keys.SIZE))
+        tagged = frame[:12] + _TAG.pack(_TAG_TYPE, number) + frame[12:]
+        return self.uplink.write(tagged, offload and offload._replace(start=offload.start + _TAG.size))
+
+    def close(self, *, is_final: bool) -> None:
+        """Unless it is final, the kernel goes on forwarding by the flows that it has."""
+        if is_final:
+            for device, _ in list(self.devices.items()):
+                self.detach(device.ifindex)
+            self.uplink.persist(False)
+        self._opened.close()

@@ -1,0 +1,88 @@
+"""What an eBPF datapath has left in the kernel: that of the last process, of an earlier release, or of this process before a change.
+
+Its program at the uplink leads to its maps. Whatever their layout, its connections are taken over.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import socket
+from contextlib import closing, suppress
+from itertools import starmap
+
+from pyovn.ebpf.language import sizeof
+from pyovn.kernel_datapath.connections import CONNECTIONS, Connection
+from pyovn.runtime.linux import bpf, ingress_programs, netdev
+from pyovn.runtime.linux.bpf_loader import SharedArray
+from pyovn.runtime.linux.netdev import NetdevError
+from pyovn.vswitch.conntrack import record
+from pyovn.vswitchd.devices import open_tap
+from pyovn.vswitchd.ebpf.connections import pack
+from pyovn.vswitchd.ebpf.kernel import UPLINK_NAME
+from pyovn.vswitchd.openvswitch.vports import delete_device
+
+UPLINKS = UPLINK_NAME, "ovs-ebpf"
+"""With its name in layout 1."""
+_TUNNEL_DEVICE = re.compile(r"(genev|vxlan)_sys_\d+")
+
+
+class Leftovers:
+    """There are none while another switch of the network namespace has the uplink open."""
+
+    def __init__(self, now: float) -> None:
+        self._uplinks = [name for name in UPLINKS if _is_abandoned(name)]
+        self._now = now
+        self._tables: dict[str, bpf.Map] = {}
+        for name in self._uplinks:
+            with suppress(OSError, NetdevError):
+                self._keep_tables(ingress_programs.maps_at(netdev.must_read_link(name).ifindex))
+
+    def _keep_tables(self, maps: dict[str, bpf.Map]) -> None:
+        for name, found in maps.items():
+            is_table = (name, found.value_size) == (record.MAP_NAME, record.RECORD.size)
+            if is_table or (name.endswith(CONNECTIONS.name) and found.value_size == sizeof(Connection)):
+                self._tables[name] = found
+            else:
+                os.close(found.descriptor)
+
+    @property
+    def are_there(self) -> bool:
+        """Whether `remove` has anything to do."""
+        return bool(self._uplinks)
+
+    def take_connections(self, *, is_wanted: bool = True) -> bytes:
+        """A copy of the connections, as slots of the table; only once."""
+        slots = b"".join(starmap(self._slots_of, self._tables.items())) if is_wanted else b""
+        while self._tables:
+            os.close(self._tables.popitem()[1].descriptor)
+        return slots
+
+    def _slots_of(self, name: str, table: bpf.Map) -> bytes:
+        if name == record.MAP_NAME:
+            return pack(record.read_record(stored, self._now) for _, stored in table.items())
+        return SharedArray(table, Connection).memory[:]
+
+    def remove_tunnel_devices(self, but: int = -1) -> None:
+        """Delete those that have one of the switch's programs, except `but`."""
+        for ifindex, name in socket.if_nameindex() if self._uplinks else ():
+            if _TUNNEL_DEVICE.fullmatch(name) and ingress_programs.detach(ifindex, but):
+                delete_device(name)
+
+    def remove(self, but: int = -1) -> None:
+        """Remove the programs and their devices, except the program `but` and its own."""
+        self.take_connections(is_wanted=False)
+        self.remove_tunnel_devices(but)
+        for ifindex, name in socket.if_nameindex() if self._uplinks else ():
+            if name not in self._uplinks:
+                ingress_programs.detach(ifindex, but)
+            elif but < 0 or name != UPLINK_NAME:
+                delete_device(name)
+        self._uplinks = []
+
+
+def _is_abandoned(name: str) -> bool:
+    if netdev.is_tap(name):
+        with suppress(NetdevError), closing(open_tap(name)):
+            return True
+    return False

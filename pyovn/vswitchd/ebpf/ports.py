@@ -1,0 +1,138 @@
+"""The devices of the eBPF datapath's ports.
+
+Linux's module gets a frame after tc and the host's VLAN devices; the program comes before them. So it leaves the tags of VLAN devices
+alone. And where other tools have filters, it lets frames pass, and nftables brings them to the uplink's egress, where it runs again.
+"""
+
+from __future__ import annotations
+
+import logging
+from contextlib import suppress
+from functools import partial
+from itertools import islice
+
+from pyovn.kernel_datapath.settings import BY_DAEMON, FILTERED_PORT, HOST_VLAN, PORT, TUNNEL_DEVICE, Device, Role
+from pyovn.packet.offload import Offload
+from pyovn.runtime.linux import ingress_programs, netdev
+from pyovn.runtime.linux.netdev import LinkState
+from pyovn.vswitch.effects import Unfinished
+from pyovn.vswitchd.devices import Tap
+from pyovn.vswitchd.ebpf import keys
+from pyovn.vswitchd.ebpf.kernel import Kernel
+from pyovn.vswitchd.host_devices import HostDevices
+from pyovn.vswitchd.openvswitch.vports import delete_device
+from pyovn.vswitchd.provider import Surroundings
+
+log = logging.getLogger("bridge")
+
+CHECKED_AT_ONCE = 10
+
+
+class Ports:
+    """See `Provider` for the methods that it has too."""
+
+    def __init__(self, kernel: Kernel, around: Surroundings) -> None:
+        self._kernel, self._intake, self._lose = kernel, around.intake, around.lose
+        self._devices = HostDevices(around.loop, self._follow)
+        self._users: dict[str, tuple[frozenset[int], bool]] = {}
+        """The tags of a port's VLAN devices, and whether it has filters; the port that was checked longest ago comes first."""
+
+    def open_device(self, name: str, kind: str) -> str:
+        """The daemon reads and writes TAP devices."""
+        io, link = self._devices.add(name, kind, is_deaf=True)
+        try:
+            number = self._kernel.add_port(name, BY_DAEMON if isinstance(io, Tap) else link.ifindex, link.mtu)
+            if isinstance(io, Tap):
+                self._intake.add(io, name, partial(self._lose, name), partial(self._inject, number))
+            else:
+                self._attach(name)
+        except (OSError, netdev.NetdevError) as error:
+            self._devices.remove(name, delete=False)
+            raise netdev.refusal(error) if isinstance(error, OSError) else error from None
+        return io.name
+
+    def _attach(self, name: str) -> None:
+        (io, link), kernel = self._devices.open[name], self._kernel
+        old_tags, had_filters = self._users.pop(name, (frozenset(), False))
+        tags, has_filters = self._users[name] = self._devices.users.tags(link.ifindex), ingress_programs.has_others(link.ifindex)
+        for tag in tags:
+            kernel.devices.put(Device(link.ifindex, tag), Role(HOST_VLAN))
+        is_forwarded = has_filters and self._devices.barrier.forward(io.name, tags, kernel.settings.uplink)
+        kernel.attach(link.ifindex, Role(FILTERED_PORT if is_forwarded else PORT, kernel.numbers[name]))
+        if not is_forwarded:
+            self._devices.barrier.open_at(io.name)
+        if has_filters and not is_forwarded and not had_filters:
+            log.warning("the tc filters and programs at the ingress of %s see no packets: that needs Linux 6.9 and nftables", io.name)
+        for tag in old_tags - tags:
+            kernel.devices.remove(Device(link.ifindex, tag))
+
+    def _follow(self, name: str) -> None:
+        # The device may be gone by now.
+        with suppress(OSError):
+            self._attach(name)
+
+    def check_some(self) -> None:
+        """The kernel does not tell when programs are attached or detached by tcx."""
+        for name in list(islice(self._users, CHECKED_AT_ONCE)):
+            if self._users[name][1] == ingress_programs.has_others(self._devices.open[name].first.ifindex):
+                self._users[name] = self._users.pop(name)
+            else:
+                self._follow(name)
+
+    def follow_uplink(self) -> None:
+        """The uplink is another device."""
+        for name in [name for name, (_, has_filters) in self._users.items() if has_filters]:
+            self._follow(name)
+
+    def _inject(self, number: int, got: bytes | Unfinished, now: float) -> None:
+        frame, offload = got if isinstance(got, Unfinished) else (got, None)
+        self._kernel.execute(frame, number << keys.IN_PORT.shift, 0, offload=offload)
+
+    def write(self, name: str, frame: bytes, offload: Offload | None) -> None:
+        """Send a frame by a TAP device."""
+        if name in self._devices.open:
+            self._devices.open[name].io.write(frame, offload)
+
+    def close_device(self, name: str, *, delete: bool) -> None:
+        """A device that is moved to another namespace takes the program along, which must leave it alone there."""
+        tags, _ = self._users.pop(name, (frozenset(), False))
+        if (device := self._devices.open.get(name)) is not None:
+            if isinstance(device.io, Tap):
+                self._intake.remove(device.io)
+            elif delete or (link := netdev.read_link(device.io.name)) is None or link.ifindex != device.first.ifindex:
+                self._kernel.detach(device.first.ifindex)
+                self._kernel.add_port(name)
+                for tag in tags:
+                    self._kernel.devices.remove(Device(device.first.ifindex, tag))
+        self._devices.remove(name, delete=delete)
+        if delete and name in self._kernel.numbers:
+            self._kernel.remove_port(name)
+
+    def link(self, name: str) -> LinkState | None:
+        """It is asked after each change, so the program learns the MTU here."""
+        link = self._devices.link(name)
+        if link is not None:
+            self._kernel.ports[self._kernel.numbers[name]].mtu = link.mtu
+        return link
+
+    def forget_strangers(self, tunnels: set[str]) -> None:
+        """`tunnels` are the datapath's other ports."""
+        kernel = self._kernel
+        wanted = {(self._devices.open[name].first.ifindex, tag) for name, (tags, _) in self._users.items() for tag in (0, *tags)}
+        for device, role in list(kernel.devices.items()):
+            if role.kind == TUNNEL_DEVICE and (name := kernel.names.get(role.port, "")) not in tunnels:
+                kernel.detach(device.ifindex)
+                delete_device(name)
+            elif role.kind == HOST_VLAN and (device.ifindex, device.tag) not in wanted:
+                kernel.devices.remove(device)
+            elif role.kind in (PORT, FILTERED_PORT) and (device.ifindex, 0) not in wanted:
+                kernel.detach(device.ifindex)
+        for name in {*kernel.numbers} - {*self._devices.open, *tunnels}:
+            kernel.remove_port(name)
+        self._devices.forget_strangers(has_uplink=True)
+
+    def close(self, *, is_final: bool) -> None:
+        """Close all devices."""
+        for name in list(self._devices.open):
+            self.close_device(name, delete=is_final)
+        self._devices.close(is_final=is_final)

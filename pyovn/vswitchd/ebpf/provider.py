@@ -1,0 +1,162 @@
+"""The eBPF datapath as a provider: its start, its upcalls, and its work at intervals."""
+
+from __future__ import annotations
+
+import logging
+import os
+
+from pyovn.core.coverage import counter
+from pyovn.core.failure import LeftOut
+from pyovn.kernel_datapath.counters import COUNTERS, Reason
+from pyovn.runtime.linux import netdev
+from pyovn.runtime.linux.netdev import LinkState, NetdevError
+from pyovn.vswitch.conntrack import entry
+from pyovn.vswitch.datapath.interface import Connections
+from pyovn.vswitch.effects import Effect
+from pyovn.vswitch.model.ofproto import count_lost
+from pyovn.vswitchd.ebpf.connections import SLOT_SIZE, pack
+from pyovn.vswitchd.ebpf.datapath import EbpfDatapath
+from pyovn.vswitchd.ebpf.kernel import UPLINK_NAME, Kernel, Upcall
+from pyovn.vswitchd.ebpf.leftovers import Leftovers
+from pyovn.vswitchd.ebpf.ports import Ports
+from pyovn.vswitchd.ebpf.tunnels import Tunnels
+from pyovn.vswitchd.provider import Surroundings
+from pyovn.vswitchd.takeover import Takeover
+
+log = logging.getLogger("bridge")
+
+TURN_S, PATH_MTU_S = 1.0, 10.0
+_MEMORY = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+DEFAULT_SLOTS, MAX_SLOTS = 1 << max(16, (_MEMORY >> 16).bit_length() - 1), min(_MEMORY >> 10, 1 << 24)
+"""One connection for about 64 KB of the host's memory, and at most one for each KB. Each takes 192 bytes."""
+
+
+class EbpfProvider:
+    """See `Provider`. `OSError` or `NetdevError` if the kernel does not take the programs."""
+
+    def __init__(self, around: Surroundings, leftovers: Leftovers) -> None:
+        self._loop, self._switch, self._intake, *_ = around
+        self._leftovers, self._renew = leftovers, around.renew
+        tracker = self._tracker = around.switch.userspace.conntrack
+        self._chosen_most = tracker.chosen_most
+        kernel = self._kernel = Kernel(min(max(DEFAULT_SLOTS, tracker.chosen_most or 0), MAX_SLOTS))
+        self._ports, self._tunnels = Ports(kernel, around), Tunnels(kernel, around)
+        self.datapath = EbpfDatapath(kernel, self._ports, self._tunnels, tracker.fragments)
+        slots = leftovers.take_connections(is_wanted=kernel.has_new_table)
+        if kernel.has_new_table:
+            self.datapath.connections.adopt((pack(entry.connections(tracker)) + slots)[: kernel.slots * SLOT_SIZE])
+        entry.flush(tracker, lambda connection: True)
+        _copy_limits(around.switch.userspace.connections, self.datapath.connections)
+        tracker.default_most, tracker.is_followed = kernel.slots, True
+        self._counters = kernel.maps.array(COUNTERS)
+        self._counted = {reason: self._counters[reason].value for reason in Reason}
+        self._turn_at = self._paths_at = self._loop.now()
+        self._takeover = Takeover(self._switch.ofproto, self._loop.now())
+        self._intake.watch(kernel.uplink.fileno(), self._read)
+
+    def _read(self) -> None:
+        try:
+            for upcall in self._kernel.read():
+                self._intake.put(upcall.port, upcall, self._serve)
+        except NetdevError:
+            log.warning("%s was deleted, and is made again", UPLINK_NAME)
+            self._intake.forget(self._kernel.uplink.fileno())
+            self._kernel.renew_uplink()
+            self._ports.follow_uplink()
+            self._intake.watch(self._kernel.uplink.fileno(), self._read)
+
+    def _serve(self, upcall: Upcall, now: float) -> None:
+        self._kernel.ports[upcall.port].served += upcall.is_first
+        with LeftOut(lambda: "a packet from the kernel"):
+            for packet in self.datapath.take(upcall, now):
+                self._switch.receive(None, packet, now)
+
+    def open_device(self, name: str, kind: str) -> str:
+        """See `Provider`."""
+        return self._ports.open_device(name, kind)
+
+    def close_device(self, name: str, *, delete: bool) -> None:
+        """See `Provider`."""
+        self._ports.close_device(name, delete=delete)
+
+    def link(self, name: str) -> LinkState | None:
+        """See `Provider`."""
+        return self._ports.link(name)
+
+    def carry_out(self, effects: list[Effect]) -> list[Effect]:
+        """See `Provider`."""
+        if self.datapath.inherited and self._takeover.is_over(self._loop.now()):
+            self.datapath.delete_inherited()
+        return effects
+
+    def forget_strangers(self) -> None:
+        """See `Provider`."""
+        self._takeover.configured()
+        self._ports.forget_strangers(set(self._tunnels.users))
+        self._kernel.attach_underlay()
+        self._leftovers.remove(but=self._kernel.program)
+
+    def turn(self, now: float) -> None:
+        """See `Provider`."""
+        tracker, settings = self._tracker, self._kernel.settings
+        if tracker.chosen_most != self._chosen_most and min(tracker.most, MAX_SLOTS) > self._kernel.slots:
+            self._renew()
+            return
+        settings.vlan_limit, settings.usable_slots = self._switch.ofproto.vlan_limit, min(tracker.most, self._kernel.slots)
+        settings.gathered_families = sum(1 << version for version, is_enabled in tracker.fragments.enabled.items() if is_enabled)
+        self._tunnels.close_unused()
+        if now >= self._turn_at:
+            self._turn_at = now + TURN_S
+            self.datapath.tidy(now)
+            self.datapath.connections.sweep(TURN_S / tracker.sweep_s)
+            self._count()
+            self._repair(now)
+
+    def _repair(self, now: float) -> None:
+        if (state := netdev.read_link(UPLINK_NAME)) is not None and not state.up:
+            log.warning("%s was set down, and is set up again", UPLINK_NAME)
+            netdev.set_up(UPLINK_NAME)
+        self._tunnels.repair()
+        self._ports.check_some()
+        if now >= self._paths_at:
+            self._paths_at = now + PATH_MTU_S
+            self._tunnels.underlay.look_at_paths()
+
+    def _count(self) -> None:
+        before, self._counted = self._counted, {reason: self._counters[reason].value for reason in Reason}
+        news = {reason for reason in Reason if self._counted[reason] != before[reason]}
+        for reason in Reason:
+            ours = counter(f"ebpf_{reason.name.lower()}")
+            if reason is Reason.DROP_CONNTRACK_FULL and reason in news and not ours.count:
+                log.warning("the table of connections is full, and new ones are dropped; dpctl/ct-set-maxconns enlarges it")
+            ours.count += self._counted[reason] - before[reason]
+        ofproto, kernel = self._switch.ofproto, self._kernel
+        for number in kernel.reclaim_tickets():
+            count_lost(ofproto, kernel.names.get(number), 1)
+        if news & {Reason.LOST_OVER_BUDGET, Reason.LOST_QUEUE_FULL}:
+            for number, name in kernel.names.items():
+                count_lost(ofproto, name, kernel.ports[number].lost.take())
+        if Reason.DROP_TOO_LONG in news:
+            self.datapath.count_too_long(port for _, port in ofproto.by_device.values())
+
+    def due(self) -> float:
+        """See `Provider`."""
+        return self._turn_at
+
+    def close(self, *, is_final: bool) -> None:
+        """See `Provider`."""
+        self._tracker.default_most, self._tracker.is_followed = entry.MAX_CONNECTIONS, False
+        self._tracker.limits.clear()
+        _copy_limits(self.datapath.connections, self._switch.userspace.connections)
+        self._intake.forget(self._kernel.uplink.fileno())
+        self._intake.drop_waiting()
+        self._ports.close(is_final=is_final)
+        self._tunnels.close(is_final=is_final)
+        self._kernel.close(is_final=is_final)
+
+
+def _copy_limits(old: Connections, new: Connections) -> None:
+    default, limits = old.limits(())
+    new.set_limit(None, default)
+    for zone, limit, _ in limits:
+        new.set_limit(zone, limit)

@@ -1,0 +1,97 @@
+"""The devices of ports where the module is not used. The eBPF and the Python datapath have the same, so either takes over the other's."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+from typing import NamedTuple
+
+from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.linux import netdev
+from pyovn.runtime.linux.device_users import DeviceUsers
+from pyovn.runtime.linux.ingress_drop import Barrier
+from pyovn.runtime.linux.internal import InternalPorts, near_end
+from pyovn.runtime.linux.netdev import LinkState, NetdevError
+from pyovn.vswitchd.devices import PacketPort, Tap, open_packet, open_tap
+
+
+class HostDevice(NamedTuple):
+    """A port's device; of a veth pair, the near end."""
+
+    io: PacketPort | Tap
+    first: LinkState
+    """Its state when it was opened."""
+
+
+class HostDevices:
+    """The open devices by port, and what keeps their frames from the host's own stack."""
+
+    def __init__(self, loop: Loop, follow: Callable[[str], None]) -> None:
+        """`follow` is called with a port's name when VLAN devices or tc filters on its device have changed."""
+        self.open: dict[str, HostDevice] = {}
+        self.barrier, self.users = Barrier(), DeviceUsers()
+        self._loop, self._follow, self._internal = loop, follow, InternalPorts()
+        loop.watch_read(self.users.fileno(), self._users_changed)
+
+    def add(self, name: str, kind: str, *, is_deaf: bool) -> HostDevice:
+        """Open or create a device; `NetdevError` if that fails. An internal port is a veth pair, unless Open vSwitch's userspace datapath
+        has left a TAP device. A deaf socket only keeps its device in promiscuous mode."""
+        io: PacketPort | Tap
+        try:
+            if kind == "tap" or (kind == "internal" and netdev.is_tap(name)):
+                io = open_tap(name)
+                io.persist(True)
+            elif kind == "internal":
+                self._internal.make(name)
+                io = open_packet(near_end(name), is_deaf=is_deaf)
+            else:
+                io = open_packet(name, is_deaf=is_deaf)
+        except NetdevError:
+            self.barrier.open_at(name)
+            raise
+        try:
+            self.open[name] = HostDevice(io, netdev.must_read_link(io.name))
+        except NetdevError:
+            io.close()
+            raise
+        return self.open[name]
+
+    def remove(self, name: str, *, delete: bool) -> None:
+        """See `Provider.close_device`."""
+        device = self.open.pop(name, None)
+        if device is not None:
+            if delete and isinstance(device.io, Tap):
+                device.io.persist(False)
+            device.io.close()
+        if delete:
+            self._internal.remove(name)
+            self.barrier.open_at(name if device is None else device.io.name)
+
+    def link(self, name: str) -> LinkState | None:
+        """See `Provider`."""
+        if name not in self.open:
+            return None
+        io, first = self.open[name]
+        if io.name != name:
+            return self._internal.state(name)
+        # A TAP device that was moved to another namespace is invisible here, though its frames still arrive.
+        return netdev.read_link(name) or (replace(first, up=False, running=False) if isinstance(io, Tap) else None)
+
+    def _users_changed(self) -> None:
+        changed = self.users.changed()
+        for name, device in self.open.items() if changed is None or changed else ():
+            if isinstance(device.io, PacketPort) and (changed is None or device.first.ifindex in changed):
+                self._follow(name)
+
+    def forget_strangers(self, *, has_uplink: bool) -> None:
+        """See `Provider`. Only one switch of a network namespace can have the barrier or the uplink; the pairs of others stay."""
+        if self.barrier.open_others() or has_uplink:
+            for name in set(self._internal.names()) - set(self.open):
+                self._internal.remove(name)
+
+    def close(self, *, is_final: bool) -> None:
+        """End, after all devices have been removed."""
+        self._loop.forget(self.users.fileno())
+        self.users.close()
+        self._internal.close()
+        self.barrier.end(is_final=is_final)

@@ -1,0 +1,251 @@
+"""The module behind the datapath interface."""
+
+from __future__ import annotations
+
+import struct
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+from pyovn.core.coverage import counter
+from pyovn.packet import slot
+from pyovn.packet.flow import parse_flow
+from pyovn.runtime.linux.netlink import attribute
+from pyovn.vswitch.datapath.actions import Controller, DpAction, Meter, TunnelOutput, flattened
+from pyovn.vswitch.datapath.interface import DatapathError, DpPacket, Usage
+from pyovn.vswitch.datapath.megaflow import Megaflow
+from pyovn.vswitch.datapath.upcalls import execute_slowly
+from pyovn.vswitch.model.dp_ports import datapath_name
+from pyovn.vswitch.model.port import BridgePort
+from pyovn.vswitchd.openvswitch import keys, vports
+from pyovn.vswitchd.openvswitch.actions import Encoder, Kernel, Unsupported
+from pyovn.vswitchd.openvswitch.conntrack import KernelConnections
+from pyovn.vswitchd.openvswitch.families import Families, number_in, parsed, u32
+from pyovn.vswitchd.openvswitch.features import Features
+from pyovn.vswitchd.openvswitch.flows import FlowTable, KernelFlow
+from pyovn.vswitchd.openvswitch.meters import Meters
+from pyovn.vswitchd.openvswitch.uapi import Action, Key, PacketAttr, Vport
+from pyovn.vswitchd.openvswitch.vports import Port, UpcallSocket
+from pyovn.vswitchd.provider import Surroundings
+
+_VPORT_STATS = struct.Struct("=8Q")
+_SHORTEST_FRAME = 14
+UNSENT = counter("datapath_execute_refused")
+
+
+class Received(NamedTuple):
+    """`DpPacket.handle`: the kernel's key, and the attributes that it wants back with the packet."""
+
+    key: bytes
+    mark: int
+    rest: bytes
+
+
+class ModuleDatapath:
+    """See `Datapath`."""
+
+    description = "Linux's openvswitch module"
+
+    def __init__(self, families: Families, around: Surroundings, features: Features) -> None:
+        self._families, self._intake, self._ofproto = families, around.intake, around.switch.ofproto
+        self.table, self.meters, self.connections = FlowTable(families), Meters(families), KernelConnections(families)
+        self.meters.taken |= self.table.inherited_meters
+        self.first_id = self.table.generation << 24
+        self.ports: dict[str, Port] = {}
+        self._names: dict[int, str] = {}
+        self._packets: dict[int, tuple[DpPacket, Sequence[DpAction], float]] = {}
+        """Those that wait, by their place among the requests."""
+        self._own, self._bfd, self._samples = (UpcallSocket(self._upcall) for _ in range(3))
+        """For packets that the switch has made; for BFD, which no flood may delay; for samples, which must delay nothing."""
+        self.spare_pid = self._own.pid
+        self._kernel = Kernel(
+            self._port_number, self.meters.id_of, self.connections.timeout_policy, features, self._bfd.pid, self._samples.pid
+        )
+        for source in (self._own, self._bfd, self._samples):
+            self._intake.add(source)
+
+    # Ports
+
+    def attach(self, name: str, *, is_internal: bool, is_shared: bool = False) -> Port:
+        """Make a device a vport, or take that over; raises `OSError`."""
+        upcalls = UpcallSocket(self._upcall)
+        try:
+            number = vports.attach(self._families, name, upcalls.pid, is_internal=is_internal)
+        except OSError:
+            upcalls.close()
+            raise
+        port = self.ports[name] = Port(name, number, is_internal, upcalls)
+        self._names[number] = name
+        self._intake.add(upcalls, None if is_shared else name)
+        return port
+
+    def release(self, name: str, *, delete: bool) -> None:
+        """Stop using a vport."""
+        if (port := self.ports.pop(name, None)) is None:
+            return
+        self._intake.remove(port.upcalls)
+        port.upcalls.close()
+        del self._names[port.number]
+        if delete:
+            vports.detach(self._families, port.number)
+
+    def add_port(self, port: BridgePort) -> None:
+        """Tunnels of one type and UDP port share a device."""
+        if port.tunnel is None:
+            return
+        name = datapath_name(port)
+        if name not in self.ports:
+            try:
+                vports.make_tunnel_device(name, port.kind, port.tunnel.port)
+                self.attach(name, is_internal=False, is_shared=True)
+            except OSError as error:
+                vports.delete_device(name)
+                raise DatapathError(error.strerror) from None
+        self.ports[name].users += 1
+
+    def remove_port(self, port: BridgePort) -> None:
+        """The provider deletes a tunnel's device that stays without users."""
+        if port.tunnel is not None and (shared := self.ports.get(datapath_name(port))) is not None:
+            shared.users -= 1
+
+    def _port_number(self, port: BridgePort) -> int:
+        found = self.ports.get(datapath_name(port))
+        return 0 if found is None else found.number
+
+    def count_ports(self) -> None:
+        """An internal device counts as the host sees it. Tunnel ports are counted by their megaflows."""
+        with suppress(OSError):
+            for found in self._families.dump(self._families.vport):
+                name = self._names.get(number_in(found[Vport.PORT_NO]), "")
+                if name in self._ofproto.by_device:
+                    port, stats = self._ofproto.by_device[name][1], _VPORT_STATS.unpack(found[Vport.STATS])
+                    rx, tx = (stats[1::2], stats[0::2]) if self.ports[name].is_internal else (stats[0::2], stats[1::2])
+                    (port.rx_packets, port.rx_bytes), (port.tx_packets, port.tx_bytes, _, port.tx_dropped) = rx[:2], tx
+
+    def _count_tunnels(self, usages: Iterable[Usage | None]) -> Iterator[Usage | None]:
+        for usage in usages:
+            if usage is not None:
+                point = usage.megaflow.point
+                _count(None if point.recirc_id else point.origin, usage.megaflow.actions, usage.packets, usage.bytes)
+            yield usage
+
+    # Flows
+
+    def _upcall(self, message: bytes) -> DpPacket:
+        found = parsed(message)
+        key, frame = found[PacketAttr.KEY], found[PacketAttr.PACKET]
+        flow, in_port, recirc_id, tunnel = keys.parse_key(key, self._ofproto.vlan_limit)
+        if flow[slot.ND_TARGET]:
+            # The kernel's key lacks these.
+            flow[slot.ND_RESERVED : slot.REG0] = parse_flow(frame, 0, self._ofproto.vlan_limit)[slot.ND_RESERVED : slot.REG0]
+        userdata = number_in(found[PacketAttr.USERDATA][:4].ljust(4)) if PacketAttr.USERDATA in found else 0
+        rest = b"".join(attribute(kind, found[kind]) for kind in (PacketAttr.MRU, PacketAttr.HASH) if kind in found)
+        return DpPacket(frame, flow, self._names.get(in_port, ""), recirc_id, userdata, tunnel, Received(key, flow[slot.PKT_MARK], rest))
+
+    def _encoder(self, packet: DpPacket) -> Encoder:
+        upcalls = self.ports[packet.port].upcalls if packet.port in self.ports else self._own
+        return Encoder(self._kernel, packet.flow.copy(), upcalls.pid)
+
+    def _encode(self, megaflow: Megaflow, packet: DpPacket) -> tuple[bytes, bytes] | None:
+        """The mask and actions of a flow; None if the kernel cannot have it."""
+        encoder, key = self._encoder(packet), packet.handle.key
+        if megaflow.point.recirc_id and any(isinstance(action, Controller) for action in flattened(megaflow.actions)):
+            # The packets of all ports share this flow, and the port of the first one may go.
+            encoder.pid = self._own.pid
+        try:
+            actions = encoder.encode((*map(Meter, megaflow.policers), *megaflow.actions))
+        except Unsupported:
+            return None
+        bits = dict(megaflow.mask) | encoder.needs
+        return (keys.mask_for(key, bits, is_first_pass=not megaflow.point.recirc_id), actions) if keys.is_matchable(key, bits) else None
+
+    def put(self, megaflow: Megaflow, packet: DpPacket) -> None:
+        """Beside flows of a previous process none is put: it might hide them, and the tables are still empty."""
+        if self.table.inherited or len(self.table.flows) >= self._ofproto.rounds.flow_limit:
+            return
+        if (encoded := self._encode(megaflow, packet)) is not None:
+            first = packet._replace(frame=b"")
+            self.table.put(KernelFlow(megaflow, first, encoded[0], megaflow.used), packet.handle.key, encoded[1])
+
+    def modify(self, changes: Sequence[tuple[Megaflow, Megaflow]]) -> Iterable[Usage]:
+        """See `Datapath`."""
+        self.flush()
+        modified, deleted = [], []
+        for old, new in changes:
+            for ufid, flow in (old.handle or {}).items():
+                encoded = None if new.is_slow else self._encode(new, flow.first)
+                if encoded is not None and encoded[0] == flow.mask:
+                    modified.append((ufid, flow.first.handle.key, encoded[1]))
+                else:
+                    deleted.append(ufid)
+        usage = self.table.change(modified, deleted)
+        for old, new in changes:
+            old.handle, new.handle = None, old.handle
+            for flow in (new.handle or {}).values():
+                flow.megaflow = new
+        return filter(None, self._count_tunnels(usage))
+
+    def delete(self, megaflows: Sequence[Megaflow]) -> Iterable[Usage]:
+        """See `Datapath`."""
+        self.flush()
+        return filter(None, self._count_tunnels(self.table.change((), [ufid for each in megaflows for ufid in each.handle or ()])))
+
+    def dump(self, now: float) -> Iterator[Usage | None]:
+        """Also deletes the idle flows of a megaflow that has others."""
+        with suppress(OSError):
+            yield from self._count_tunnels(self.table.dump())
+        self.flush()
+        flows, oldest = self.table.flows, now - self._ofproto.rounds.max_idle_s
+        idle = [ufid for ufid, flow in flows.items() if flow.used < oldest and len(flow.megaflow.handle) > 1]
+        yield from self._count_tunnels(self.table.change((), idle))
+        if self.meters:
+            actions = (action for flow in flows.values() for action in flattened(flow.megaflow.actions))
+            used = {action.meter for action in actions if isinstance(action, Meter | Controller) and action.meter}
+            self.meters.count(used.union(*(flow.megaflow.policers for flow in flows.values())))
+
+    # Packets
+
+    def execute(self, packet: DpPacket, actions: Sequence[DpAction], now: float) -> bool:
+        """See `Datapath`."""
+        try:
+            encoded = self._encoder(packet).encode(actions)
+        except Unsupported:
+            return False
+        key, mark, rest = packet.handle or Received(keys.metadata_key(packet.flow), packet.flow[slot.PKT_MARK], b"")
+        if encoded and len(packet.frame) >= _SHORTEST_FRAME:
+            if mark != packet.flow[slot.PKT_MARK]:
+                encoded = attribute(Action.SET, u32(Key.SKB_MARK, packet.flow[slot.PKT_MARK])) + encoded
+            self._packets[len(self.table.waiting)] = packet, actions, now
+            self.table.waiting.append(self._families.execution(packet.frame, key, encoded, rest))
+            _count(None, actions, 1, len(packet.frame))
+        return True
+
+    def flush(self) -> None:
+        """Send the flows and packets that wait."""
+        while self.table.waiting:
+            packets, self._packets = self._packets, {}
+            for at, with_flow in self.table.flush().items():
+                if with_flow:
+                    execute_slowly(self._ofproto, *packets[at])
+                else:
+                    UNSENT.count += 1
+
+    def close(self) -> None:
+        """Close the sockets."""
+        for name in list(self.ports):
+            self.release(name, delete=False)
+        for source in (self._own, self._bfd, self._samples):
+            self._intake.remove(source)
+            source.close()
+        self.connections.close()
+
+
+def _count(received_by: BridgePort | None, actions: Iterable[DpAction], packets: int, length: int) -> None:
+    """Count packets for tunnel ports."""
+    if received_by is not None and received_by.tunnel is not None:
+        received_by.rx_packets += packets
+        received_by.rx_bytes += length
+    for action in flattened(actions):
+        if isinstance(action, TunnelOutput):
+            action.port.tx_packets += packets
+            action.port.tx_bytes += length

@@ -1,0 +1,149 @@
+"""The kernel's flow table: the flows of megaflows with their counters, and those that a previous process has left."""
+
+from __future__ import annotations
+
+import logging
+import struct
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from hashlib import blake2b
+
+from pyovn.core.coverage import counter
+from pyovn.runtime.linux.genetlink import Request
+from pyovn.runtime.linux.netlink import CREATE, ECHO, attribute, attributes
+from pyovn.vswitch.datapath.interface import DpPacket, Usage
+from pyovn.vswitch.datapath.megaflow import Megaflow
+from pyovn.vswitchd.openvswitch import uapi
+from pyovn.vswitchd.openvswitch.families import Families, number_in, parsed, u32
+from pyovn.vswitchd.openvswitch.uapi import Action, Cmd, FlowAttr
+
+log = logging.getLogger("dpif_netlink")
+
+_MAGIC = b"pyo"
+"""Our flows' identifiers begin with this and the generation of their process."""
+_STATS, _USED = struct.Struct("=QQ"), struct.Struct("=Q")
+_ONLY_STATS = u32(FlowAttr.UFID_FLAGS, uapi.UFID_F_OMIT_ALL)
+IN_A_TURN = 2000
+REFUSED = counter("datapath_flow_refused")
+
+
+@dataclass(slots=True, eq=False)
+class KernelFlow:
+    """A flow; `Megaflow.handle` has those of a megaflow by their identifiers. There are several where the kernel matches on more."""
+
+    megaflow: Megaflow
+    first: DpPacket
+    """The miss that it was made for, without the frame."""
+    mask: bytes
+    used: float
+    packets: int = 0
+    bytes: int = 0
+
+
+class FlowTable:
+    """The flows of a datapath."""
+
+    def __init__(self, families: Families) -> None:
+        self._families = families
+        self.flows: dict[bytes, KernelFlow] = {}
+        self.waiting: list[Request] = []
+        """Requests that `flush` sends."""
+        self._puts: dict[int, bytes] = {}
+        """The flows among them, by their place."""
+        self._logged: set[int | None] = set()
+        self.inherited: list[bytes] = []
+        """What names each flow of a previous process."""
+        self.inherited_meters: set[int] = set()
+        generations = {0}
+        for found in families.dump(families.flow):
+            ufid = found.get(FlowAttr.UFID)
+            self.inherited.append(attribute(FlowAttr.KEY, found[FlowAttr.KEY]) if ufid is None else attribute(FlowAttr.UFID, ufid))
+            self.inherited_meters.update(_meters_in(found.get(FlowAttr.ACTIONS, b"")))
+            generations.add(ufid[len(_MAGIC)] if ufid is not None and ufid.startswith(_MAGIC) else 0)
+        self.generation = min(set(range(256)) - generations, default=1)
+
+    def put(self, flow: KernelFlow, key: bytes, actions: bytes) -> None:
+        """Add a flow at the next `flush`. The kernel may have it already, if its packets were waiting or somebody has deleted it."""
+        megaflow = flow.megaflow
+        masked = blake2b(flow.mask + _masked(key, flow.mask), digest_size=12).digest()
+        ufid = _MAGIC + bytes((self.generation,)) + masked
+        if ufid in self.flows and self.flows[ufid].megaflow is not megaflow:
+            return
+        megaflow.handle = megaflow.handle or {}
+        megaflow.handle[ufid] = self.flows.setdefault(ufid, flow)
+        self._puts[len(self.waiting)] = ufid
+        self.waiting.append(self._flow(Cmd.NEW, ufid, _match(key, flow.mask, actions), CREATE))
+
+    def _flow(self, command: int, ufid: bytes, rest: bytes, flags: int) -> Request:
+        return self._families.message(self._families.flow, command, attribute(FlowAttr.UFID, ufid) + _ONLY_STATS + rest, flags)
+
+    def flush(self) -> dict[int, bool]:
+        """Send what waits. Returns the places of the packets that the kernel refused, each with whether it refused its flow, too."""
+        requests, puts, self.waiting, self._puts = self.waiting, self._puts, [], {}
+        replies = self._families.channel.send(requests).items()
+        errors = {at: error for at, error in replies if isinstance(error, OSError) and not isinstance(error, FileExistsError)}
+        for at in errors.keys() & puts.keys():
+            self.flows[puts[at]].megaflow.is_slow = True
+            REFUSED.count += 1
+            if errors[at].errno not in self._logged:
+                self._logged.add(errors[at].errno)
+                log.warning("the kernel refuses a flow (%s), so the daemon forwards its packets; dmesg may say why", errors[at].strerror)
+        return {at: at - 1 in puts and at - 1 in errors for at in errors if at not in puts}
+
+    def change(self, modified: Sequence[tuple[bytes, bytes, bytes]], deleted: Sequence[bytes]) -> list[Usage]:
+        """Set the actions of flows, given as (identifier, key, actions), and delete others; their usage so far."""
+        requests = [self._flow(Cmd.SET, ufid, _match(key, self.flows[ufid].mask, actions), ECHO) for ufid, key, actions in modified]
+        requests += (self._flow(Cmd.DEL, ufid, b"", ECHO) for ufid in deleted)
+        replies = self._families.channel.send(requests)
+        usage = list(self._usage(parsed(reply) for reply in replies.values() if isinstance(reply, bytes)))
+        for ufid in deleted:
+            del self.flows.pop(ufid).megaflow.handle[ufid]
+        refused = [ufid for at, (ufid, _, _) in enumerate(modified) if isinstance(replies.get(at), OSError)]
+        return usage + self.change((), refused) if refused else usage
+
+    def dump(self) -> Iterator[Usage | None]:
+        """See `Datapath.dump`."""
+        for count, found in enumerate(self._families.dump(self._families.flow, _ONLY_STATS), 1):
+            yield from self._usage((found,))
+            if not count % IN_A_TURN:
+                yield None
+
+    def _usage(self, replies: Iterable[dict[int, bytes]]) -> Iterator[Usage]:
+        for found in replies:
+            flow = self.flows.get(found.get(FlowAttr.UFID, b""))
+            if flow is not None and FlowAttr.STATS in found and FlowAttr.USED in found:
+                (packets, length), used = _STATS.unpack(found[FlowAttr.STATS]), _USED.unpack(found[FlowAttr.USED])[0] / 1000
+                # Fewer than before: the flow was made anew, or a dump is older than a later reply.
+                if packets > flow.packets or used > flow.used:
+                    old = (flow.packets, flow.bytes) if packets >= flow.packets else (0, 0)
+                    flow.packets, flow.bytes, flow.used = packets, length, max(used, flow.used)
+                    yield Usage(flow.megaflow, packets - old[0], length - old[1], used)
+
+    def delete_inherited(self) -> None:
+        """Delete the flows of the previous process."""
+        self._families.channel.send([self._families.message(self._families.flow, Cmd.DEL, named) for named in self.inherited])
+        self.inherited = []
+
+
+def _match(key: bytes, mask: bytes, actions: bytes) -> bytes:
+    return attribute(FlowAttr.KEY, key) + attribute(FlowAttr.MASK, mask) + attribute(FlowAttr.ACTIONS, actions)
+
+
+def _masked(key: bytes, mask: bytes, nested: Sequence[int] = (uapi.Key.ENCAP, uapi.Key.TUNNEL)) -> bytes:
+    """What all packets of a flow have in common."""
+    values, parts = dict(attributes(key)), []
+    for kind, bits in attributes(mask):
+        value = values.get(kind)
+        if value is not None and kind in nested:
+            parts.append(_masked(value, bits, nested if kind == uapi.Key.ENCAP else ()))
+        elif value is not None:
+            parts.append(b"%d:%x" % (kind, int.from_bytes(value, "big") & int.from_bytes(bits, "big")))
+    return b",".join(parts)
+
+
+def _meters_in(actions: bytes) -> Iterator[int]:
+    for kind, data in attributes(actions):
+        if kind == Action.METER:
+            yield number_in(data)
+        elif kind == Action.CLONE:
+            yield from _meters_in(data)

@@ -1,0 +1,135 @@
+"""The ports of the kernel's datapath. Each has a socket of its own for upcalls, so that one cannot crowd out the others."""
+
+from __future__ import annotations
+
+import errno
+import os
+import socket
+import struct
+from collections.abc import Callable
+from contextlib import closing, suppress
+from dataclasses import dataclass
+
+from pyovn.runtime.linux import netdev
+from pyovn.runtime.linux.genetlink import open_socket
+from pyovn.runtime.linux.netlink import CREATE, ECHO, EXCLUSIVE, SOL_NETLINK, Netlink, attribute
+from pyovn.vswitch.datapath.interface import DpPacket
+from pyovn.vswitch.model.port import Kind
+from pyovn.vswitchd.openvswitch import uapi
+from pyovn.vswitchd.openvswitch.families import Families, datapath_of, number_in, parsed, u32
+from pyovn.vswitchd.openvswitch.uapi import Cmd, Vport
+
+MAX_READ = 32
+_NO_ENOBUFS, _NLMSG_HEADER = 5, 16
+_NEW_LINK, _DELETE_LINK, _LINK = 16, 17, struct.Struct("=BxHiII")
+_IFNAME, _MTU, _LINKINFO, _INFO_KIND, _INFO_DATA = 3, 4, 18, 1, 2
+_TUNNEL_MTU = 65000
+_GENEVE_PORT, _GENEVE_COLLECT_METADATA, _GENEVE_UDP_ZERO_CSUM6_RX = 5, 6, 10
+_VXLAN_LEARNING, _VXLAN_PORT, _VXLAN_UDP_ZERO_CSUM6_RX, _VXLAN_COLLECT_METADATA = 7, 15, 20, 25
+_GRE_COLLECT_METADATA = 18
+
+
+class UpcallSocket:
+    """A `Source` of upcalls."""
+
+    def __init__(self, parse: Callable[[bytes], DpPacket]) -> None:
+        self._parse, self._sock = parse, open_socket()
+        self._sock.setsockopt(SOL_NETLINK, _NO_ENOBUFS, 1)
+        self.pid: int = self._sock.getsockname()[0]
+
+    def fileno(self) -> int:
+        """See `Source`."""
+        return self._sock.fileno()
+
+    def read(self) -> list[DpPacket]:
+        """See `Source`."""
+        messages = []
+        with suppress(BlockingIOError):
+            for _ in range(MAX_READ):
+                messages.append(self._sock.recv(1 << 17, socket.MSG_DONTWAIT))
+        return [self._parse(message[_NLMSG_HEADER:]) for message in messages]
+
+    def dropped(self) -> int:
+        """See `Source`."""
+        return netdev.socket_drops(self._sock)
+
+    def close(self) -> None:
+        """Close it."""
+        self._sock.close()
+
+
+@dataclass(slots=True, eq=False)
+class Port:
+    """A vport."""
+
+    name: str
+    number: int
+    is_internal: bool
+    upcalls: UpcallSocket
+    users: int = 0
+    """The number of OpenFlow ports that share a tunnel's."""
+
+
+def _named(name: str) -> bytes:
+    return attribute(Vport.NAME, os.fsencode(name) + b"\0")
+
+
+def find(families: Families, name: str) -> dict[int, bytes] | None:
+    """The attributes of the datapath's port with this name."""
+    try:
+        reply = families.request(families.vport, Cmd.GET, _named(name))
+    except OSError:
+        return None
+    return parsed(reply) if datapath_of(reply) == families.ifindex else None
+
+
+def attach(families: Families, name: str, pid: int, *, is_internal: bool) -> int:
+    """Take over a port or make it; returns its number, raises `OSError`."""
+    kind = uapi.VPORT_TYPE_INTERNAL if is_internal else uapi.VPORT_TYPE_NETDEV
+    found = find(families, name)
+    if found is not None and number_in(found[Vport.TYPE]) != kind:
+        detach(families, number_in(found[Vport.PORT_NO]))
+        found = None
+    body = _named(name) + u32(Vport.TYPE, kind) + u32(Vport.UPCALL_PID, pid)
+    return number_in(parsed(families.request(families.vport, Cmd.NEW if found is None else Cmd.SET, body, ECHO))[Vport.PORT_NO])
+
+
+def detach(families: Families, number: int) -> None:
+    """Delete a port, if it is there. An internal port's device goes with it."""
+    with suppress(OSError):
+        families.request(families.vport, Cmd.DEL, u32(Vport.PORT_NO, number))
+
+
+def make_tunnel_device(name: str, kind: Kind, udp_port: int) -> None:
+    """A device that takes each packet's outer headers from its flow, as Open vSwitch makes it; `OSError` if that fails."""
+    port = udp_port.to_bytes(2, "big")
+    kinds = {
+        Kind.GENEVE: (b"geneve", {_GENEVE_PORT: port, _GENEVE_COLLECT_METADATA: b"", _GENEVE_UDP_ZERO_CSUM6_RX: b"\1"}),
+        Kind.VXLAN: (
+            b"vxlan",
+            {_VXLAN_LEARNING: b"\0", _VXLAN_PORT: port, _VXLAN_COLLECT_METADATA: b"\1", _VXLAN_UDP_ZERO_CSUM6_RX: b"\1"},
+        ),
+        Kind.GRE: (b"gretap", {_GRE_COLLECT_METADATA: b""}),
+        Kind.IP6GRE: (b"ip6gretap", {_GRE_COLLECT_METADATA: b""}),
+    }
+    if kind not in kinds:
+        raise OSError(errno.EOPNOTSUPP, f"{kind.value} needs other_config:datapath-provider=python")
+    driver, settings = kinds[kind]
+    info = attribute(_INFO_KIND, driver) + attribute(_INFO_DATA, b"".join(attribute(*each) for each in settings.items()))
+    with closing(Netlink()) as netlink, suppress(FileExistsError):
+        netlink.request(_NEW_LINK, _link(name) + u32(_MTU, _TUNNEL_MTU) + attribute(_LINKINFO, info), CREATE | EXCLUSIVE)
+    try:
+        netdev.set_mtu(name, _TUNNEL_MTU)
+        netdev.set_up(name)
+    except netdev.NetdevError as error:
+        raise OSError(errno.EIO, str(error)) from None
+
+
+def delete_device(name: str) -> None:
+    """Delete a tunnel's or TAP device, if it is there."""
+    with closing(Netlink()) as netlink, suppress(OSError):
+        netlink.request(_DELETE_LINK, _link(name))
+
+
+def _link(name: str) -> bytes:
+    return _LINK.pack(0, 0, 0, 0, 0) + attribute(_IFNAME, os.fsencode(name) + b"\0")

@@ -1,0 +1,126 @@
+"""The Python datapath on a host: packet sockets and TAP devices for ports, UDP sockets for tunnels."""
+
+from __future__ import annotations
+
+import logging
+from collections import defaultdict
+from functools import partial
+
+from pyovn.core.machine import NEVER
+from pyovn.runtime.linux import ingress_programs
+from pyovn.runtime.linux.netdev import LinkState
+from pyovn.runtime.linux.udp import UdpError
+from pyovn.vswitch.conntrack import entry
+from pyovn.vswitch.effects import CloseUdp, Effect, OpenUdp, Transmit, Udp, Unsent
+from pyovn.vswitchd.devices import PacketPort, transmit
+from pyovn.vswitchd.ebpf.connections import unpack
+from pyovn.vswitchd.ebpf.leftovers import Leftovers
+from pyovn.vswitchd.host_devices import HostDevices
+from pyovn.vswitchd.provider import Surroundings
+from pyovn.vswitchd.tunnel_sockets import TunnelSockets
+
+log = logging.getLogger("bridge")
+
+RETRY_S = 1.0
+"""The interval of attempts to open a tunnels' port that is taken."""
+
+
+class UserspaceProvider:
+    """See `Provider`."""
+
+    def __init__(self, around: Surroundings, leftovers: Leftovers) -> None:
+        self._loop, self._switch, self._intake, self._lose, *_ = around
+        self.datapath = around.switch.userspace
+        self._devices, self._tunnels = HostDevices(around.loop, self._shield), TunnelSockets()
+        self._taken: set[int] = set()
+        """The tunnels' ports that could not be opened."""
+        self._retry_at = NEVER
+        self._leftovers = leftovers
+        leftovers.remove_tunnel_devices()
+        tracker, now = self.datapath.conntrack, self._loop.now()
+        for _, connection in unpack(leftovers.take_connections(), now):
+            if connection.key not in tracker.by_key and connection.answer not in tracker.by_key:
+                entry.add(tracker, connection, now)
+
+    def open_device(self, name: str, kind: str) -> str:
+        """See `Provider`."""
+        io, link = self._devices.add(name, kind, is_deaf=False)
+        self._intake.add(io, name, partial(self._lose, name))
+        self._shield(name)
+        if self._leftovers.are_there:
+            ingress_programs.detach(link.ifindex)
+        return io.name
+
+    def _shield(self, name: str) -> None:
+        """Give the host the frames of its VLAN devices, and no others."""
+        io, link = self._devices.open[name]
+        if isinstance(io, PacketPort):
+            io.ignored_tags = self._devices.users.tags(link.ifindex)
+            self._devices.barrier.close_at(io.name, io.ignored_tags)
+
+    def close_device(self, name: str, *, delete: bool) -> None:
+        """See `Provider`."""
+        if name in self._devices.open:
+            self._intake.remove(self._devices.open[name].io)
+        self._devices.remove(name, delete=delete)
+
+    def link(self, name: str) -> LinkState | None:
+        """See `Provider`."""
+        return self._devices.link(name)
+
+    def carry_out(self, effects: list[Effect]) -> list[Effect]:
+        """See `Provider`."""
+        frames: dict[str, list[Transmit]] = defaultdict(list)
+        datagrams, others = [], []
+        for effect in effects:
+            if type(effect) is Transmit:
+                frames[effect.interface].append(effect)
+            elif type(effect) is Udp:
+                datagrams.append(effect)
+            elif type(effect) is OpenUdp:
+                self._listen(effect.port)
+            elif type(effect) is CloseUdp:
+                self._taken.discard(effect.port)
+                self._tunnels.close_port(effect.port, self._intake.remove)
+            else:
+                others.append(effect)
+        unsent, devices = self._tunnels.send(datagrams) if datagrams else [], self._devices.open
+        for name, some in frames.items():
+            unsent += map(Unsent, transmit(devices[name].io, some) if name in devices else some)
+        for each in unsent:
+            self._switch.receive(None, each, self._loop.now())
+        return others
+
+    def _listen(self, port: int) -> None:
+        try:
+            for receiver in self._tunnels.open(port):
+                self._intake.add(receiver)
+            self._taken.discard(port)
+        except UdpError as error:
+            if port not in self._taken:
+                log.warning("could not listen on %s (%s)", f"UDP port {port}" if port else "GRE", error)
+            self._taken.add(port)
+            self._retry_at = self._loop.now() + RETRY_S
+
+    def forget_strangers(self) -> None:
+        """See `Provider`."""
+        self._devices.forget_strangers(has_uplink=self._leftovers.are_there)
+        self._leftovers.remove()
+
+    def turn(self, now: float) -> None:
+        """See `Provider`."""
+        if now >= self._retry_at:
+            self._retry_at = NEVER
+            for port in list(self._taken):
+                self._listen(port)
+
+    def due(self) -> float:
+        """See `Provider`."""
+        return self._retry_at
+
+    def close(self, *, is_final: bool) -> None:
+        """See `Provider`."""
+        for name in list(self._devices.open):
+            self.close_device(name, delete=is_final)
+        self._tunnels.close(self._intake.remove)
+        self._devices.close(is_final=is_final)

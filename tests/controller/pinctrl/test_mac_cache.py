@@ -1,0 +1,90 @@
+"""Whose stamp is renewed, and who is asked."""
+
+from __future__ import annotations
+
+import pytest
+
+from pyovn.controller.pinctrl.mac_cache import HEARD, SENT_TO, SHARE, STATIONS, Refresher, own_address
+from pyovn.controller.rule import cookie_of
+from pyovn.openflow.match import ANY
+from pyovn.openflow.message import FlowStats, FlowStatsRequest, PacketOut
+from pyovn.ovsdb.operation import Update, by_uuid
+from pyovn.schemas import sb
+from tests.controller.rows import feed, host, uuid
+
+ROUTER, SWITCH, PORT, PEER, NEIGHBOR, STATION = (uuid(number) for number in range(0x50, 0x56))
+AGE_S = 160
+
+
+def network(**ids):
+    """A gateway router of this chassis that knows a neighbor, and a switch that knows a station."""
+    db = host()
+    feed(db, sb.DatapathBinding, ROUTER, tunnel_key=1, external_ids=ids or {"mac_binding_age_threshold": str(AGE_S)})
+    feed(db, sb.DatapathBinding, SWITCH, tunnel_key=2, external_ids={"fdb_age_threshold": "1000"})
+    port = {"type": "l3gateway", "mac": ("02:00:00:00:00:01 10.0.0.1/24 fd00::1/64",), "datapath": ROUTER}
+    feed(db, sb.PortBinding, PORT, logical_port="r-s", tunnel_key=3, options={"peer": "s-r", "l3gateway-chassis": "hv1"}, **port)
+    back = {"peer": "r-s", "l3gateway-chassis": "hv1"}
+    feed(db, sb.PortBinding, PEER, logical_port="s-r", type="l3gateway", datapath=SWITCH, tunnel_key=4, options=back)
+    feed(db, sb.MACBinding, NEIGHBOR, logical_port="r-s", ip="10.0.0.9", mac="02:00:00:00:00:09", datapath=ROUTER, timestamp=1000)
+    feed(db, sb.FDB, STATION, mac="02:00:00:00:00:08", dp_key=2, port_key=4, timestamp=1000)
+    return db
+
+
+def seen(table, row, idle_s=1, packets=5):
+    """What the switch says of a rule."""
+    return FlowStats(ANY, (), table, cookie=cookie_of(row), idle_s=idle_s, packets=packets)
+
+
+def test_the_switch_is_asked_as_often_as_the_shortest_age_wants():
+    refresher = Refresher(network())
+    assert not list(refresher.tick(0.0))
+    assert refresher.due() == SHARE * AGE_S
+    assert list(refresher.tick(refresher.due())) == [FlowStatsRequest(table=table) for table in (HEARD, SENT_TO, STATIONS)]
+    assert refresher.due() == 2 * SHARE * AGE_S
+
+
+def test_where_nothing_ages_the_switch_is_left_alone():
+    db = network(name="r")
+    feed(db, sb.DatapathBinding, SWITCH, tunnel_key=2, external_ids={})
+    assert not list(Refresher(db).tick(0.0)) and Refresher(db).due() == float("inf")
+
+
+LATER = 1000 + int(1000 * SHARE * AGE_S)
+
+
+@pytest.mark.parametrize(
+    ("flow", "wall_ms", "row"),
+    [
+        (seen(HEARD, NEIGHBOR), LATER, NEIGHBOR),
+        (seen(HEARD, NEIGHBOR), LATER - 1, None),
+        (seen(HEARD, NEIGHBOR, idle_s=AGE_S), LATER, None),
+        (seen(HEARD, NEIGHBOR, packets=0), LATER, None),
+        (seen(HEARD, STATION), 10 * LATER, None),
+        (seen(STATIONS, STATION), 10 * LATER, STATION),
+        (seen(SENT_TO, NEIGHBOR), LATER, None),
+    ],
+    ids=["in use", "stamped lately", "silent for too long", "never heard", "another table", "a station", "only sent to"],
+)
+def test_what_is_in_use_gets_a_new_stamp(flow, wall_ms, row):
+    refresher = Refresher(network())
+    refresher.hear([flow])
+    table = sb.FDB if row == STATION else sb.MACBinding
+    assert list(refresher.operations(wall_ms)) == ([Update(table, by_uuid(row), {"timestamp": wall_ms})] if row else [])
+    assert not list(refresher.operations(wall_ms))
+
+
+@pytest.mark.parametrize("packets", [0, 5])
+def test_who_is_only_sent_to_is_asked(packets):
+    refresher = Refresher(network())
+    refresher.hear([seen(SENT_TO, NEIGHBOR, packets=packets)])
+    assert not list(refresher.operations(LATER))
+    (question,) = refresher.tick(0.0)
+    assert isinstance(question, PacketOut)
+    assert question.data.hex() == "ffffffffffff020000000001080600010800060400010200000000010a000001" + "00" * 6 + "0a000009"
+
+
+def test_a_port_asks_from_its_address_in_the_neighbor_s_network():
+    port = sb.PortBinding(PORT, logical_port="r", mac=("02:00:00:00:00:01 10.0.0.1/24 10.1.0.1/16 fd00::1/64",))
+    neighbors = ((4, 0x0A010909), (4, 0x0B000001), (6, 0xFD << 120 | 9))
+    own = {number: (found := own_address(port, number)) and found[1][1] for number in neighbors}
+    assert own == {(4, 0x0A010909): 0x0A010001, (4, 0x0B000001): None, (6, 0xFD << 120 | 9): 0xFD << 120 | 1}

@@ -1,0 +1,131 @@
+"""How a client gets a prefix, keeps it and loses it."""
+
+from __future__ import annotations
+
+from itertools import pairwise
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from pyovn.controller.pinctrl.dhcp6 import Message, format_option, parse_options
+from pyovn.controller.pinctrl.prefix_client import Grant, Prefix, PrefixClient, State, read_grant
+
+SOLICIT, ADVERTISE, REQUEST, RENEW, REBIND, REPLY = 1, 2, 3, 5, 6, 7
+SERVER, NUMBER = b"\0\3\0\1server", 7
+GIVEN = Prefix(0xFD11 << 112, 64)
+
+
+def granted(*, number=NUMBER, renew=100, rebind=160, preferred=200, valid=300, prefix=GIVEN, status=0):
+    """What a server says of a prefix."""
+    times = b"".join(value.to_bytes(4, "big") for value in (number, renew, rebind))
+    said = preferred.to_bytes(4, "big") + valid.to_bytes(4, "big") + bytes((prefix.length,)) + prefix.address.to_bytes(16, "big")
+    return times + format_option(26, said) + (format_option(13, status.to_bytes(2, "big")) if status else b"")
+
+
+class Talk:
+    """A client and what it says."""
+
+    def __init__(self):
+        self.client, self.now = PrefixClient(0x020000000001, NUMBER), 0.0
+
+    def next(self):
+        """The kind of the next message, and its options."""
+        self.now = max(self.now, self.client.due)
+        message = self.client.speak(self.now)
+        return (message[0], dict(parse_options(message[4:]))) if message else None
+
+    def answer(self, kind, option, transaction=None):
+        """What a server says."""
+        options = {1: b"", 2: SERVER, 25: option}
+        return self.client.hear(Message(None, kind, transaction or self.client.transaction, options), self.now)
+
+
+def having():
+    """A client that has its prefix."""
+    talk = Talk()
+    assert talk.next()[0] == SOLICIT
+    assert talk.answer(ADVERTISE, granted())
+    kind, options = talk.next()
+    assert (kind, options[2], options[1].hex()) == (REQUEST, SERVER, "00030001020000000001")
+    assert options[25][12:].hex() == "001a0019" + "00" * 8 + "40" + "fd11" + "00" * 14
+    assert talk.answer(REPLY, granted())
+    assert (talk.client.state, str(talk.client.prefix), talk.client.due) == (State.HAVING, "fd11::/64", talk.now + 100)
+    return talk
+
+
+def test_a_prefix_is_renewed_in_time():
+    talk = having()
+    began = talk.now
+    for turn in (1, 2, 3):
+        kind, options = talk.next()
+        assert (kind, options[2], talk.now) == (RENEW, SERVER, began + 100 * turn)
+        assert talk.answer(REPLY, granted())
+
+
+def test_where_the_server_is_silent_others_are_asked_and_in_the_end_a_new_prefix():
+    talk = having()
+    heard = {}
+    while talk.now < 400:
+        kind, options = talk.next()
+        heard.setdefault(kind, (talk.now, 2 in options))
+    assert [*heard] == [RENEW, REBIND, SOLICIT]
+    assert heard[RENEW] == (100.0, True) and 160 <= heard[REBIND][0] <= 190 and 300 <= heard[SOLICIT][0] <= 330
+    assert not heard[REBIND][1] and not heard[SOLICIT][1]
+
+
+def test_who_gets_no_answer_asks_less_and_less():
+    talk, times = Talk(), []
+    for _ in range(8):
+        assert talk.next()[0] == SOLICIT
+        times.append(talk.now)
+    assert [after - before for before, after in pairwise(times)] == [1, 2, 4, 8, 16, 30, 30]
+
+
+def test_an_offer_that_nobody_stands_by_is_given_up():
+    talk = Talk()
+    talk.next()
+    talk.answer(ADVERTISE, granted())
+    assert [talk.next()[0] for _ in range(11)] == [REQUEST] * 10 + [SOLICIT]
+
+
+def test_a_server_that_has_forgotten_is_asked_anew():
+    talk = having()
+    talk.next()
+    assert talk.answer(REPLY, granted(status=3))
+    assert talk.next()[0] == SOLICIT
+
+
+def test_what_is_no_answer():
+    talk = Talk()
+    talk.next()
+    assert not talk.answer(ADVERTISE, granted(), transaction=b"abc")
+    assert talk.answer(ADVERTISE, granted(status=6)) and talk.answer(REPLY, granted())
+    assert talk.client.state is State.ASKING
+
+
+@pytest.mark.parametrize(
+    ("option", "grant"),
+    [
+        (granted(), Grant(GIVEN, 100, 160, 300)),
+        (granted(renew=0, rebind=0), Grant(GIVEN, 100, 160, 300)),
+        (granted(renew=2**32 - 1, rebind=2**32 - 1, valid=2**32 - 1), Grant(GIVEN, float("inf"), float("inf"), float("inf"))),
+        (granted(number=8), None),
+        (granted(valid=0, preferred=0), None),
+        (granted(preferred=301), None),
+        (granted(renew=161), None),
+        (granted(status=6), None),
+        (granted(prefix=Prefix(0, 129)), None),
+        (granted()[:12], None),
+        (granted()[:-1], None),
+        (b"", None),
+    ],
+)
+def test_what_a_server_gives(option, grant):
+    assert read_grant(option, NUMBER) == grant
+
+
+@given(st.binary(max_size=60))
+def test_no_option_raises(noise):
+    read_grant(noise, 0)
+    read_grant(bytes(12) + noise, 0)

@@ -1,0 +1,99 @@
+"""Zones: what is asked for, what was held, else the lowest free one; and who finds his empty."""
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from pyovn.controller.facts import zone_number
+from pyovn.controller.host.ct_zones import USERS, CtZones, User, arrange, restore, to_empty, zone_range
+from pyovn.schemas import sb
+from tests.controller.rows import OURS, feed, host, uuid
+
+
+@pytest.mark.parametrize(
+    ("held", "users", "span", "zones"),
+    [
+        ({}, {"b": None, "a": None}, (1, 9), {"a": 1, "b": 2}),
+        ({"a": 2}, {"a": None, "b": None}, (1, 9), {"a": 2, "b": 1}),
+        ({"a": 1, "c": 3}, {"a": None, "b": None, "c": None, "d": None}, (1, 9), {"a": 1, "b": 2, "c": 3, "d": 4}),
+        ({"a": 1, "gone": 2}, {"a": None, "b": None}, (1, 9), {"a": 1, "b": 2}),
+        # Who asks gets it, whoever has it; several may ask for one.
+        ({"a": 1}, {"a": None, "r": 1}, (1, 9), {"a": 2, "r": 1}),
+        ({}, {"a": None, "r": 0, "s": 0}, (1, 9), {"a": 1, "r": 0, "s": 0}),
+        # Who asks no longer may keep what is not particular.
+        ({"r": 7}, {"r": None}, (1, 9), {"r": 7}),
+        ({"r": 0}, {"r": None}, (1, 9), {"r": 1}),
+        # Two that the bridge remembers with one number, one outside the range, and more users than numbers.
+        ({"a": 4, "b": 4}, {"a": None}, (1, 9), {"a": 4}),
+        ({"a": 1, "b": 12}, {"a": None, "b": None}, (10, 30), {"a": 10, "b": 12}),
+        ({}, {"a": None, "b": None, "c": None}, (5, 6), {"a": 5, "b": 6}),
+    ],
+)
+def test_arrange(held, users, span, zones):
+    assert arrange(held, [User(*user) for user in users.items()], span) == zones
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "emptied"),
+    [
+        ({}, {"a": 1, "b": 2}, {1, 2}),
+        ({"a": 1}, {"b": 1}, {1}),
+        ({"a": 1, "r": 7, "s": 7, "t": 0}, {"r": 7}, {1}),
+        ({"a": 1}, {"a": 1}, set()),
+        # The host's own connections, and those of a router that had the zone before another asked for it, stay.
+        ({}, {"r": 0}, set()),
+        ({"r": 7}, {"r": 7, "s": 7}, set()),
+    ],
+)
+def test_to_empty(before, after, emptied):
+    assert to_empty(before, after) == emptied
+
+
+@pytest.mark.parametrize(
+    ("external_ids", "zones"),
+    [
+        ({"ct-zone-p1": "7", "ct-zone-lr_snat": "0", "ovn-nb-cfg": "3"}, {"p1": 7, "lr_snat": 0}),
+        ({"ct-zone-p1": "seven", "ct-zone-p2": "-1", "ct-zone-p3": "65536"}, {}),
+    ],
+)
+def test_restore(external_ids, zones):
+    assert restore(external_ids) == zones
+
+
+@pytest.mark.parametrize(
+    ("said", "span", "complaints"),
+    [("10-30", (10, 30), 0), ("10", (10, 65535), 0), ("0-5", (1, 65535), 1), ("9-5", (1, 65535), 1), ("a-b", (1, 65535), 1),
+     ("1-65536", (1, 65535), 1), ("", (1, 65535), 0)],
+)  # fmt: skip
+def test_the_range_of_a_host(said, span, complaints, caplog):
+    assert zone_range(host(ct_zone_range=said)) == span
+    assert len(caplog.messages) == complaints
+
+
+@given(st.lists(st.dictionaries(st.text("abcdef", min_size=1, max_size=2), st.none() | st.integers(0, 9))))
+def test_only_those_who_ask_share_a_zone(steps):
+    zones = {}
+    for asked in steps:
+        zones = arrange(zones, [User(*user) for user in asked.items()], (1, 65535))
+        assert zones.keys() == asked.keys()
+        assert all(zones[name] == number for name, number in asked.items() if number is not None)
+        unasked = [zones[name] for name, number in asked.items() if number is None]
+        assert len(set(unasked)) == len(unasked)
+        assert not set(unasked) & {number for number in asked.values() if number is not None}
+
+
+def test_a_gateway_router_has_the_zone_that_it_asks_for_and_an_old_bridge_is_understood():
+    db = host()
+    router = uuid(0x20)
+    feed(db, sb.DatapathBinding, router, tunnel_key=1, external_ids={"name": "lr", "snat-ct-zone": "0"})
+    feed(db, sb.PortBinding, uuid(0x21), logical_port="lrp", datapath=router, type="l3gateway", options={"l3gateway-chassis": "hv1"},
+         chassis=OURS, tunnel_key=1)  # fmt: skip
+    zones = CtZones(db)
+    zones.restore({f"ct-zone-{router}_dnat": "9", "ct-zone-lrp": "3"})
+    assert zones.follow() == set()
+    assert zones.of == {"lr_dnat": 9, "lrp": 3, "lr_snat": 0}
+    assert [zone_number(db, name) for name in ("lr_dnat", "lr_snat")] == [9, 0]
+    feed(db, sb.DatapathBinding, router, tunnel_key=1, external_ids={"name": "lr", "snat-ct-zone": "9"})
+    assert zones.follow() == {1, 9}
+    assert zones.of == {"lr_dnat": 1, "lrp": 3, "lr_snat": 9}
+    assert User("lr_snat", 9) in db.items(USERS)

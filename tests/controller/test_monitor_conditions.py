@@ -1,0 +1,275 @@
+"""What a host asks for: too little for no rule, and nothing of what is elsewhere."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from random import Random
+
+import pytest
+
+from pyovn.controller import problems, routing
+from pyovn.controller.binding import additional, ha
+from pyovn.controller.binding import ports as binding
+from pyovn.controller.binding.local_datapaths import LOCAL
+from pyovn.controller.controller import Controller
+from pyovn.controller.evpn import neighbors
+from pyovn.controller.facts import ALLOCATORS, PROCESS, Allocators, CtZone, Fact, Process
+from pyovn.controller.host import ct_zones, mirrors, patch, qos
+from pyovn.controller.monitor_conditions import MAX_CLAUSES
+from pyovn.controller.ofctrl.desired import every_flow
+from pyovn.controller.pinctrl import advertiser, bfd, garp, mcast_snooping, next_hops, prefix_delegation, service_monitor
+from pyovn.controller.rules import take_rules
+from pyovn.openflow.connection import channel_pair
+from pyovn.ovsdb.client.local import Local
+from pyovn.ovsdb.client.replica import Replica
+from pyovn.ovsdb.operation import Delete, Insert, Named, Update, by_uuid
+from pyovn.query import Engine
+from pyovn.schemas import sb, vswitch
+from tests.controller.host import STARTUP_MS, FakeSwitch, Host, database
+from tests.northd import differential
+from tests.northd.random_rows import RandomRows
+from tests.ovsdb.wires import Wire, new_server
+
+PROCESS_FACT = Process("", "host.example", STARTUP_MS, "0e:00:00:00:00:01")
+
+
+class Remote:
+    """A host whose southbound database is behind a connection."""
+
+    def __init__(self, southbound) -> None:
+        self.near = Host(ip="192.0.2.77")
+        self.sb = Local(southbound)
+        self.server = new_server(southbound)
+        self.start()
+
+    def start(self) -> None:
+        """A new agent, with a new switch."""
+        self.replica = Replica(sb, ["tcp:central"])
+        self.wire = Wire(self.replica, {"tcp:central": self.server}, port=1000 * (len(self.server.sessions) + 1))
+        ours, theirs = channel_pair()
+        self.switch = FakeSwitch(theirs)
+        self.agent = Controller(self.replica, Local(self.near.switchdb), ours, PROCESS_FACT, lambda: STARTUP_MS)
+
+    def turns(self, count: int = 25) -> Iterator[None]:
+        """Round trips, one by one."""
+        for _ in range(count):
+            self.agent.tick(self.wire.now)
+            self.switch.run()
+            yield
+            self.wire.run(0.1)
+
+    def run(self, count: int = 25) -> None:
+        """Let everything happen."""
+        for _ in self.turns(count):
+            pass
+
+
+class Far(Remote):
+    """The same with two switches, one of which it may have a port on."""
+
+    def __init__(self) -> None:
+        super().__init__(database(sb, 1))
+        for key, name in ((1, "a"), (2, "b")):
+            flow = {"logical_datapath": Named("dp"), "pipeline": "ingress", "match": "1", "actions": "next;", "priority": key}
+            self.sb.transact([
+                Insert(sb.DatapathBinding, {"tunnel_key": key, "type": "logical-switch"}, uuid_name="dp"),
+                Insert(sb.PortBinding, {"logical_port": f"vm-{name}", "datapath": Named("dp"), "tunnel_key": 1}),
+                Insert(sb.LogicalFlow, flow),
+            ])  # fmt: skip
+        self.sb.transact([Insert(sb.SBGlobal, {"nb_cfg": 7})])
+
+    @property
+    def copied(self) -> set[int]:
+        """The priorities of the flows that the host has a copy of."""
+        return {row.priority for row in self.replica.rows(sb.LogicalFlow).values()}
+
+    @property
+    def acknowledged(self) -> int:
+        """What the host says of the configuration."""
+        return max((row.nb_cfg for row in self.sb.rows(sb.ChassisPrivate).values()), default=0)
+
+
+@pytest.fixture
+def far() -> Iterator[Far]:
+    made = Far()
+    made.run()
+    yield made
+
+
+def test_a_host_copies_the_flows_of_its_own_datapaths_alone(far: Far) -> None:
+    assert far.copied == set()
+    far.near.plug("tap1", "vm-b", 5)
+    far.run()
+    assert far.copied == {2}
+    assert {row.up for row in far.sb.rows(sb.PortBinding).values() if row.logical_port == "vm-b"} == {True}
+    assert any(place[1] == 2 for place in far.switch.rules)
+
+
+def test_a_host_that_is_told_to_copies_everything(far: Far) -> None:
+    (top,) = far.near.ovs.rows(vswitch.OpenvSwitch).values()
+    far.near.configure(Update(vswitch.OpenvSwitch, by_uuid(top.uuid), {"external_ids": {**top.external_ids, "ovn-monitor-all": "true"}}))
+    far.run()
+    assert far.copied == {1, 2}
+
+
+def test_a_port_is_up_and_a_configuration_acknowledged_only_with_all_rules(far: Far) -> None:
+    """The flows of a switch that begins to matter come with a later answer than the port."""
+    assert far.acknowledged == 7
+    far.near.plug("tap1", "vm-a", 5)
+    seen = []
+    for _ in far.turns():
+        up = any(row.up for row in far.sb.rows(sb.PortBinding).values())
+        seen.append((up, any(place[1] == 1 for place in far.switch.rules)))
+    assert seen[-1] == (True, True)
+    assert (True, False) not in seen
+
+
+def test_a_host_that_only_asks_for_other_rows_has_said_something(far: Far) -> None:
+    """Else its process sleeps before the question has left it."""
+    far.near.plug("tap1", "vm-b", 5)
+    far.run()
+    for datapath in far.sb.rows(sb.DatapathBinding).values():
+        columns = {"logical_port": f"to-{3 - datapath.tunnel_key}", "options": {"peer": f"to-{datapath.tunnel_key}"}}
+        far.sb.transact([Insert(sb.PortBinding, {**columns, "type": "patch", "datapath": datapath.uuid, "tunnel_key": 2})])
+    before = far.agent.spoken - far.agent.written - far.agent.switch.said
+    far.wire.run(0.1)
+    far.agent.tick(far.wire.now)
+    assert far.agent.spoken - far.agent.written - far.agent.switch.said > before
+    far.run()
+    assert far.copied == {1, 2}
+
+
+def test_a_flow_that_moves_to_a_new_datapath_group_stays_in_the_switch(far: Far) -> None:
+    far.near.plug("tap1", "vm-b", 5)
+    far.run()
+    (flow,) = far.replica.rows(sb.LogicalFlow)
+    before = far.switch.bundled
+    moved = far.sb.transact([
+        Insert(sb.LogicalDPGroup, {"datapaths": tuple(far.sb.rows(sb.DatapathBinding))}, uuid_name="g"),
+        Update(sb.LogicalFlow, by_uuid(flow), {"logical_datapath": None, "logical_dp_group": Named("g")}),
+    ])  # fmt: skip
+    far.run()
+    assert (moved.error, far.copied, far.switch.bundled) == (None, {2}, before)
+
+
+def guard(far, port, name, addresses):
+    """The operations that put a flow with an address set on a port's switch."""
+    (row,) = far.sb.find(sb.PortBinding, "logical_port", port)
+    flow = {"logical_datapath": row.datapath, "pipeline": "ingress", "match": f"ip4.src == ${name}", "actions": "drop;", "priority": 77}
+    return [Insert(sb.AddressSet, {"name": name, "addresses": addresses}), Insert(sb.LogicalFlow, flow)]
+
+
+def guarded(far):
+    return sum(place[1] == 77 for place in far.switch.rules)
+
+
+def test_a_host_copies_no_port_or_set_of_other_datapaths(far):
+    far.sb.transact([*guard(far, "vm-a", "a", ("10.0.0.1",)), *guard(far, "vm-b", "b", ("10.0.0.2",))])
+    far.near.plug("tap1", "vm-b", 5)
+    far.run()
+    assert [row.name for row in far.replica.rows(sb.AddressSet).values()] == ["b"]
+    assert [row.logical_port for row in far.replica.rows(sb.PortBinding).values()] == ["vm-b"]
+    far.near.unplug("tap1")
+    far.run()
+    assert not any(far.replica.rows(table) for table in (sb.AddressSet, sb.PortBinding, sb.LogicalFlow, sb.DatapathBinding))
+
+
+def test_a_port_is_installed_only_with_the_flows_of_its_address_sets(far):
+    far.sb.transact(guard(far, "vm-a", "a", ("10.0.0.1", "10.0.0.2")))
+    interface = far.near.plug("tap1", "vm-a", 5)
+    seen = [("ovn-installed" in far.near.ovs.rows(vswitch.Interface)[interface].external_ids, guarded(far)) for _ in far.turns()]
+    assert set(seen) == {(False, 0), (False, 2), (True, 2)}
+
+
+@pytest.mark.parametrize("cut_at", [None, 0, 1])
+def test_a_flow_stays_until_the_set_of_the_one_that_replaces_it_has_come(far, cut_at):
+    far.sb.transact(guard(far, "vm-a", "old", ("10.0.0.1",)))
+    far.near.plug("tap1", "vm-a", 5)
+    far.run()
+    far.sb.transact([Delete(sb.LogicalFlow, []), *guard(far, "vm-a", "new", ("10.0.0.2", "10.0.0.3"))])
+    seen = []
+    for number, _ in enumerate(far.turns(40)):
+        seen.append(guarded(far))
+        if number == cut_at:
+            far.wire.cut()
+    assert (set(seen), seen[-1]) == ({1, 2}, 2)
+
+
+def test_ports_that_are_plugged_in_without_a_pause_do_not_delay_changes(far):
+    far.near.plug("tap1", "vm-a", 5)
+    far.run()
+    for key in range(10, 50):
+        far.sb.transact([
+            Insert(sb.DatapathBinding, {"tunnel_key": key}, uuid_name="dp"),
+            Insert(sb.PortBinding, {"logical_port": f"vm{key}", "datapath": Named("dp"), "tunnel_key": 1}),
+        ])  # fmt: skip
+    far.sb.transact(guard(far, "vm-a", "a", ("10.0.0.1",)))
+    for key, _ in enumerate(far.turns(10), 10):
+        far.near.plug(f"tap{key}", f"vm{key}", key)
+    assert guarded(far) == 1
+
+
+def test_a_host_that_needs_very_many_sets_copies_all(far):
+    far.near.plug("tap1", "vm-a", 5)
+    far.sb.transact([each for number in range(MAX_CLAUSES + 1) for each in guard(far, "vm-a", f"a{number}", ("10.0.0.1",))])
+    far.sb.transact(guard(far, "vm-b", "b", ()))
+    far.run()
+    assert (len(far.replica.rows(sb.AddressSet)), far.agent.interest.met) == (MAX_CLAUSES + 2, True)
+
+
+def test_a_host_that_no_longer_copies_everything_keeps_its_flows(far):
+    far.sb.transact(guard(far, "vm-a", "a", ("10.0.0.1",)))
+    far.near.plug("tap1", "vm-a", 5)
+    (top,) = far.near.ovs.rows(vswitch.OpenvSwitch).values()
+    far.run()
+    before = far.switch.bundled
+    for word in ("true", "false", "true", "false"):
+        far.near.configure(Update(vswitch.OpenvSwitch, [], {"external_ids": {**top.external_ids, "ovn-monitor-all": word}}))
+        far.run()
+        assert (far.copied, far.switch.bundled) == ({1, 2, 77} if word == "true" else {1, 77}, before)
+
+
+WORK = (
+    LOCAL, ct_zones.USERS, ct_zones.LET_THROUGH, patch.WANTED, binding.UNBOUND, binding.CLAIMED, additional.UNSAID, ha.SESSIONS,
+    routing.TABLES, neighbors.TABLES, mirrors.WANTED, qos.QUEUES, problems.PROBLEMS, garp.ANNOUNCED, advertiser.ADVERTISED,
+    bfd.WATCHED, next_hops.ASKED, prefix_delegation.WISHES, service_monitor.TARGETS, mcast_snooping.SNOOPED, mcast_snooping.ASKING,
+)  # fmt: skip
+"""What a host does besides flows."""
+
+NETWORKS = sorted(path.stem for path in differential.recorded_path("").parent.glob("*.json"))
+SEEDS = int(os.environ.get("PYOVN_SEEDS", "0"))
+FEW = ("random_router_1", "random_switches_1", "random_dynamic_13", "several_gateway_ports", "containers", "mirrors", "acls_of_groups")
+CASES = [(name, seed) for name in NETWORKS for seed in range(SEEDS)] or [(name, 0) for name in FEW]
+
+
+def omniscient(host):
+    """The queries of the host if it had all rows."""
+    db, agent = Engine(), host.agent
+    db.feed([Fact(Process, PROCESS, None, PROCESS_FACT), Fact(Allocators, ALLOCATORS, None, agent.allocators)])
+    db.feed(Fact(CtZone, name, None, CtZone(name, number)) for name, number in agent.zones.of.items())
+    for tables in (host.sb.database.tables, host.near.switchdb.tables):
+        db.feed(Fact(data.table, uuid, None, row) for data in tables.values() for uuid, row in data.rows.items())
+    return db
+
+
+@pytest.mark.parametrize(("name", "seed"), CASES)
+def test_a_host_with_conditions_does_exactly_what_one_with_all_rows_does(name, seed):
+    central, random = differential.followed(differential.recorded(name)[0]), Random(f"{name} {seed}")
+    host, rows, plugged = Remote(central.sb), RandomRows(seed, central.nb), []
+    host.run(6)
+    for number in range(1, 7):
+        ports = sorted(row.logical_port for row in host.sb.rows(sb.PortBinding).values() if row.type in ("", "localport"))
+        if plugged and random.random() < 0.3:
+            host.near.unplug(plugged.pop(random.randrange(len(plugged))))
+        elif ports:
+            plugged.append(f"tap{number}")
+            host.near.plug(plugged[-1], random.choice(ports), number)
+        host.run(random.randrange(4))
+        random.choice([rows.next, rows.next, host.wire.cut, host.start])()
+        for _ in host.turns(50):
+            central.northd.tick(0.0)
+        assert host.agent.interest.met
+        everything = omniscient(host)
+        assert set(every_flow(host.agent.switch.desired)) == set(take_rules(everything).gained)
+        assert [set(host.agent.db.items(work)) for work in WORK] == [set(everything.items(work)) for work in WORK]

@@ -1,0 +1,75 @@
+"""Matches filled in from what matches of their kind have in common are what the long way makes of them."""
+
+from __future__ import annotations
+
+import random
+
+import pytest
+
+from pyovn.logical.compile import Compiled, Lookups, compile_match
+from pyovn.logical.expression import conjoin
+from pyovn.logical.lexer import LogicalError
+from pyovn.logical.match_cache import compile_alike
+from pyovn.logical.parser import parse
+from pyovn.packet import slot
+from tests.logical.recorded import PORTS, SCOPE, cases
+
+LOOKUPS = Lookups(PORTS.get, lambda port: port == "eth1", SCOPE)
+ASKED = [
+    "ip4.src == 10.0.0.7", "ip4.dst == 10.0.0.8", "ip4.dst == 10.0.0.9", "eth.src == 02:00:00:00:00:07", "arp.tpa == 10.0.0.1",
+    "arp.op == 1", "ip4.dst == {10.0.0.8}", "nd_ns_mcast", "ip6.dst == ff02::1:ff00:7", "ip4.mcast", "ip4.dst == 224.0.0.0/3",
+    "tcp.dst == 80", "tcp", "udp.src == 53", "icmp4.type == 8", "reg0 == 5", "reg0[3..7] == 2", "reg0[1] == 1", "xreg0[0..47] == 7",
+    "ip.ttl == 1", "vlan.vid == 5", "ct.new", "!ct.est", "ct_mark.blocked == 0", "flags.loopback", "nd_ns", "ip6", "ip4", "ip.proto == 6",
+    'inport == "lsp1"', 'outport == "lsp2"', 'inport == "gone"', 'is_chassis_resident("eth1")', '!is_chassis_resident("eth1")',
+    '(tcp.dst == 5 || udp.dst == 6)', "ip4.src == {10.0.0.1, 10.0.0.2}", "1", "0", "flags == 3", "ip4.src == 10.0.0.7",
+    "ip4.src == 10.0.0.0/24", "ip4.dst == 10.0.0.1/24", "arp.spa == 10.0.0.0/0", "ip6.dst == fe80::1",
+    "ip6.src == fd00::/64",
+    "ip6.src == fd00::5/128", "nd.target == fe80::7", "xxreg0 == fe80::5", "xxreg0 == fe80::/10", "reg1 == 10.0.0.0/31",
+    "eth.dst == 02:00:00:00:00:07/40",
+    "reg0 == 5/7", "ip4.src == 10.0.0.0/40", "reg0 == 10.0.0.1", "xxreg1 == 10.0.0.0/24", "ip6.dst == fe80::1::2",
+]  # fmt: skip
+
+
+def found(compiled: Compiled) -> set[object]:
+    return {compiled.conjunctions, *compiled.rules}
+
+
+def long_way(text: str, needs: str | None) -> Compiled:
+    return compile_match(text if needs is None else f"({text}) && {needs}", LOOKUPS)
+
+
+def drawn() -> list[str]:
+    draw = random.Random(5)
+    return [" && ".join(draw.choices(ASKED, k=draw.randint(1, 4))) for _ in range(1500)]
+
+
+@pytest.mark.parametrize("needs", [None, "ip4", "tcp"])
+def test_the_same_as_the_long_way(needs: str | None) -> None:
+    needed = parse(needs) if needs else None
+    filled = 0
+    for text in [*drawn(), *(text for text, _ in cases("flows.txt"))]:
+        try:
+            expected = long_way(text, needs)
+        except LogicalError:
+            with pytest.raises(LogicalError):
+                compile_alike(text, needed, LOOKUPS)
+            continue
+        alike = compile_alike(text, needed, LOOKUPS)
+        if alike is not None:
+            filled += 1
+            assert found(alike) == found(expected), text
+    assert filled > 800
+
+
+def test_what_is_asked_besides() -> None:
+    besides = ((slot.METADATA, 7, (1 << 64) - 1),)
+    alike = compile_alike("ip4.dst == 10.0.0.8", None, LOOKUPS, besides)
+    assert alike is not None
+    assert [rule.match.at(slot.METADATA) for rule in alike.rules] == [7]
+
+
+def test_needs_are_told_apart() -> None:
+    """What one flow's actions need is not asked of another's packets."""
+    text = "reg0 == 5"
+    kinds = [compile_alike(text, needs, LOOKUPS) for needs in (None, parse("ip4"), parse("ip6"), conjoin([parse("ip4"), parse("tcp")]))]
+    assert len({kind.rules for kind in kinds if kind is not None}) == 4
