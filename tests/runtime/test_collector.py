@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from pyovn.runtime.process.collector import YOUNG, Collector
+from pyovn.runtime.process.collector import MAX_SCANNED, MAX_TURNS, YOUNG, Collector, limit_collections
 
 
 class Ring:
@@ -38,3 +38,24 @@ def test_it_waits_until_there_is_something_to_look_at(collector: Collector) -> N
     gone = weakref.ref(Ring())
     collector.turn(0.0)
     assert gone() is not None
+
+
+def test_new_objects_are_scanned_though_as_many_old_ones_were_freed(collector: Collector) -> None:
+    gone = weakref.ref(Ring())
+    for _ in range(MAX_TURNS):
+        collector.turn(0.0)
+    assert gone() is None
+
+
+def test_a_full_collection_freezes_its_survivors_only_if_they_are_many() -> None:
+    limit_collections()
+    try:
+        few = [Ring() for _ in range(100)]
+        gc.collect()
+        gone = weakref.ref(few.pop())
+        gc.collect()
+        many = [[] for _ in range(MAX_SCANNED + 1)]
+        gc.collect()
+        assert gone() is None and len(gc.get_objects(2)) < len(many) // 10
+    finally:
+        gc.callbacks.pop()

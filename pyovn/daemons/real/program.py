@@ -5,7 +5,6 @@ A program declares a `Program`, whose `setup` builds machines and adds them to t
 
 from __future__ import annotations
 
-import gc
 import logging
 import os
 import signal
@@ -45,7 +44,7 @@ from pyovn.runtime.io.replay import TapeError
 from pyovn.runtime.io.storage import disk_world, seed_uuids
 from pyovn.runtime.io.tls import Tls
 from pyovn.runtime.process import daemonize as daemons
-from pyovn.runtime.process.collector import trim
+from pyovn.runtime.process.collector import limit_collections, trim
 from pyovn.runtime.process.notify import Watchdog, notify, watchdog_s
 from pyovn.runtime.process.pidfile import DaemonError
 from pyovn.runtime.process.privileges import CAP_NET_BIND_SERVICE, ids_of
@@ -240,7 +239,7 @@ def _run(program: Program, options: Options, env: Mapping[str, str]) -> int:
             process.ready()
         if watchdog_s(env):
             loop.add(Watchdog(env))
-        gc.freeze()
+        limit_collections()
         loop.run()
     except ProgramError:
         raise
