@@ -38,7 +38,8 @@ def _between_vms(plan, vm):
         if not (_is_distributed(plan, vm) or plan[f"subnet {vm}"] == plan[f"subnet {other}"]):
             continue
         # A dynamic address that nobody holds may be given to somebody else.
-        if exists(plan, other) or not plan[f"dynamic {other}"]:
+        # So may that of a sender without a port, which then answers itself.
+        if (exists(plan, other) or not plan[f"dynamic {other}"]) and address(plan, other) != address(plan, vm):
             for kind in ("tcp", "old"):
                 yield Probe(vm, address(plan, other), kind), {_answer(plan, vm, other, kind, address(plan, vm))}
         if has_ipv6(plan, vm) and has_ipv6(plan, other):

@@ -21,6 +21,18 @@ def test_a_history(seed):
     HISTORIES.check(seed)
 
 
+FOUND = {
+    "five packets wait for one next hop": (155, [["gateways a", "only node3"], ["router a", "3"]]),
+    "a VM without a port keeps an address that is given again": (168, [["port a2", ""], ["dynamic a0", "on"], ["subnet a0", "1"]]),
+}
+"""What seeds have found, shrunk."""
+
+
+@pytest.mark.parametrize("name", FOUND)
+def test_what_was_found(name):
+    play(*FOUND[name])
+
+
 def test_a_history_whose_daemons_do_very_little_in_a_turn(monkeypatch):
     start()
     monkeypatch.setattr(controller, "CHANGES_A_TURN", 3)

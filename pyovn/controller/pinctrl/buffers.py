@@ -18,9 +18,9 @@ from pyovn.schemas.sb_settings import PortOptions
 
 WAIT_S = 10.0
 """Maximum seconds that a packet waits."""
-PER_HOP = 4
-"""Maximum packets per next hop; the newest are kept, as RFC 1122 2.3.2.2 recommends."""
-HOPS = 1000
+MAX_HOPS = 1000
+MIN_DEPTH, MAX_DEPTH = 4, 32
+"""So many packets wait for a next hop while very many are unresolved, and while few are. The newest are kept (RFC 1122 2.3.2.2)."""
 
 
 class Hop(NamedTuple):
@@ -51,9 +51,10 @@ def hop_of(request: Request, version: int) -> Hop:
 def hold(buffers: Buffers, hop: Hop, packet: PacketIn, now: float) -> None:
     """Buffer a paused packet."""
     queue = buffers.setdefault(hop, Queue(now + WAIT_S))
-    queue.packets = [*queue.packets, packet][-PER_HOP:]
-    while len(buffers) > HOPS:
+    while len(buffers) > MAX_HOPS:
         del buffers[next(iter(buffers))]
+    depth = min(MIN_DEPTH * MAX_HOPS // len(buffers), MAX_DEPTH)
+    queue.packets = [*queue.packets, packet][-depth:]
 
 
 def release(db: Engine, buffers: Buffers, now: float) -> Iterator[Resume]:
