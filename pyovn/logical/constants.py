@@ -116,14 +116,9 @@ def format_ipv6(value: int) -> str:
 def parse_ethernet(text: str) -> int | None:
     """Six groups of one or two hexadecimal digits, or None."""
     parts = text.split(":")
-    if len(parts) != 6:
+    if len(parts) != 6 or text.strip("0123456789abcdefABCDEF:") or not all(0 < len(part) <= 2 for part in parts):
         return None
-    value = 0
-    for part in parts:
-        if not 1 <= len(part) <= 2 or not all(c in "0123456789abcdefABCDEF" for c in part):
-            return None
-        value = value << 8 | int(part, 16)
-    return value
+    return int("".join(parts) if len(text) == 17 else "".join(part.zfill(2) for part in parts), 16)
 
 
 def format_ethernet(value: int) -> str:

@@ -7,7 +7,7 @@ from hashlib import blake2b
 from typing import TypeAlias
 
 from pyovn.logical.expression import And, Compare, Expression, Resident, Truth
-from pyovn.logical.sets import Range, common, complement, merge, top_of
+from pyovn.logical.sets import Range, common, complement, contains, merge, top_of
 from pyovn.logical.simplify import simplify
 
 Box: TypeAlias = dict[tuple[str, int], tuple[Range, ...]]
@@ -86,6 +86,17 @@ def _both(one: Box, other: Box) -> Box | None:
         if not found[field]:
             return None
     return found
+
+
+def has_gap(boxes: list[Box], others: Iterable[Box]) -> bool:
+    """Whether the highest packet of one of the boxes is in none of the others. That settles most questions, and divides nothing."""
+    for other in others:
+        boxes = [box for box in boxes if not _has_highest(other, box)]
+    return bool(boxes)
+
+
+def _has_highest(other: Box, box: Box) -> bool:
+    return all(contains(ranges, box[field][-1][1] if field in box else (1 << field[1]) - 1) for field, ranges in other.items())
 
 
 def uncovered(boxes: list[Box], others: Iterable[Box]) -> list[Box]:

@@ -5,6 +5,7 @@ A cube's value has no bits outside its mask. Ranges are (first, last), ascending
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TypeAlias
 
@@ -42,6 +43,12 @@ def complement(ranges: Sequence[Range], bits: int) -> tuple[Range, ...]:
     if start < 1 << bits:
         gaps.append((start, (1 << bits) - 1))
     return tuple(gaps)
+
+
+def contains(ranges: Sequence[Range], value: int) -> bool:
+    """Whether a number is in one of the merged ranges."""
+    at = bisect_right(ranges, (value + 1, 0)) - 1
+    return at >= 0 and ranges[at][1] >= value
 
 
 def common(left: Sequence[Range], right: Sequence[Range]) -> tuple[Range, ...]:

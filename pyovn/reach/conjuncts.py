@@ -4,8 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from functools import lru_cache
+
+from pyovn.reach.values import INPORT, OUTPORT
 
 _STRUCTURE = re.compile(r'"(?:[^"\\]|\\.)*"|[()]|&&|\|\||/[/*]')
+_IN_GROUP = re.compile(r"(in|out)port == @([A-Za-z_][\w.]*)")
 KEPT = 1 << 15
 """For so many texts, what has been made of them is kept."""
 
@@ -31,3 +35,10 @@ def conjuncts(match: str) -> Iterator[str]:
             yield from conjuncts(part)
     else:
         yield from conjuncts(text[1:-1]) if text.startswith("(") and closed == len(text) and text.count("(") < 100 else (text,)
+
+
+@lru_cache(maxsize=KEPT)
+def port_group_of(match: str) -> tuple[int, str] | None:
+    """The slot of a port that has to be in a port group for a match to hold, and the group's name."""
+    found = next(filter(None, map(_IN_GROUP.fullmatch, conjuncts(match))), None) if "@" in match and "^" not in match else None
+    return found and (INPORT if found[1] == "in" else OUTPORT, found[2])

@@ -13,8 +13,8 @@ from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV6
 from pyovn.reach.addresses import parse_address
 from pyovn.reach.origins import WideSource
-from pyovn.reach.space import TARGET, Box, members, spread
-from pyovn.reach.values import Bits, dimension_of, number_at, read, whole_origin
+from pyovn.reach.space import Box
+from pyovn.reach.values import Bits, few_numbers, read, whole_origin
 from pyovn.trace.network import Row
 
 _OCTET = r"(?:0|[1-9]\d*)"
@@ -112,7 +112,7 @@ class FlowIndex:
             if isinstance(origin := value and whole_origin(value), WideSource):
                 found += {id(flow): flow for key in self._within(field, mask, origin, boxes) for flow in buckets[key]}.values()
                 continue
-            values = _numbers(value, boxes, len(buckets))
+            values = few_numbers(value, boxes, 2 * len(buckets))
             show = name_of if field.endswith("port") else _FORMATS[source.bits]
             for key in buckets if values is None else map(show, {value & mask for value in values}):
                 found += buckets.get(key, ())
@@ -130,14 +130,3 @@ class FlowIndex:
 def _number(key: str) -> int:
     address = parse_address(key)
     return address.ip if address else parse_ethernet(key) or 0
-
-
-def _numbers(value: Bits, boxes: list[Box], most: int) -> list[int] | None:
-    """The numbers that a field is in some packets; None if trying all flows is less work."""
-    if isinstance(value, int):
-        return [value]
-    dimension = dimension_of(value)
-    if dimension is None or dimension > TARGET:
-        return None
-    elements = spread(boxes, dimension)
-    return None if elements.bit_count() > 2 * most else [number_at(value, element) for element in members(elements)]

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from functools import lru_cache, partial
 from operator import itemgetter
 from typing import NamedTuple, TypeAlias
 
 from pyovn.packet import slot
-from pyovn.reach.conjuncts import KEPT
+from pyovn.reach.conjuncts import KEPT, port_group_of
 from pyovn.reach.flow_index import FlowIndex
 from pyovn.reach.memory import KeptFromRows
 from pyovn.reach.registers import Term, guard_of, loads_of
@@ -45,6 +45,12 @@ class Outlook(NamedTuple):
     """Those outside the indexes that they may match, in order."""
     loads: tuple[Term, ...] | None
     """If they all take the first, and it only sets registers: what it writes."""
+    by_group: dict[int, dict[str, list[Row]]]
+    """More flows, which are only for the members of a port group: by the slot of the port, and the group's name."""
+
+
+GroupsOf: TypeAlias = Callable[[int, Collection[str]], Iterable[str]]
+"""Which of some port groups have a port that some packets have in a slot."""
 
 
 class LogicalTable:
@@ -75,11 +81,20 @@ class LogicalTable:
         left = [(flow, verdict) for flow, guard in self._listed if (verdict := guard.verdict(fields)) is not False]
         flows, rival = [flow for flow, _ in left], max(self._top, left[1][0]["priority"] if len(left) > 1 else -1)
         loads = loads_of(flows[0]["actions"]) if left and left[0][1] and flows[0]["priority"] > rival else None
-        return Outlook(flows, loads)
+        by_group: dict[int, dict[str, list[Row]]] = {}
+        for flow in flows:
+            if group := port_group_of(flow["match"]):
+                by_group.setdefault(group[0], {}).setdefault(group[1], []).append(flow)
+        return Outlook([flow for flow in flows if not port_group_of(flow["match"])], loads, by_group)
 
-    def candidates(self, fields: list[Bits], boxes: list[Box], name_of: Callable[[int], str]) -> list[Row]:
+    def candidates(
+        self, fields: list[Bits], boxes: list[Box], name_of: Callable[[int], str], groups_of: GroupsOf = lambda at, names: names
+    ) -> list[Row]:
         """The flows that some of these packets may match, in order. `name_of` names a port by its number."""
-        listed, keyed = self.outlook(fields).flows, [flow for index in self._indexes for flow in index.candidates(fields, boxes, name_of)]
+        listed, _, by_group = self.outlook(fields)
+        keyed = [flow for index in self._indexes for flow in index.candidates(fields, boxes, name_of)]
+        for at, flows in by_group.items():
+            keyed += (flow for name in groups_of(at, flows) for flow in flows[name])
         return sorted(keyed + listed, key=precedence) if keyed else listed
 
     def any_uuid(self) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Collection
 from functools import lru_cache, partial
 
 from pyovn.logical.actions.environment import Action
@@ -16,15 +17,14 @@ from pyovn.logical.symbols import SYMBOLS
 from pyovn.logical.tables import Pipeline
 from pyovn.reach.addresses import parse_address
 from pyovn.reach.condition import ALWAYS, NEVER, Sieve, among, every, sieve_of
-from pyovn.reach.conjuncts import KEPT, conjuncts
+from pyovn.reach.conjuncts import KEPT, conjuncts, port_group_of
 from pyovn.reach.memory import remembered
 from pyovn.reach.network import ReadNetwork
 from pyovn.reach.packets import PacketSet
 from pyovn.reach.space import Box, Divided
-from pyovn.reach.values import INPORT, OUTPORT, within
+from pyovn.reach.values import few_numbers, within
 from pyovn.trace.network import as_list
 
-_IN_GROUP = re.compile(r"(in|out)port == @([A-Za-z_][\w.]*)")
 _IN_SET = re.compile(r"ip([46])\.(src|dst) == \$([A-Za-z_][\w.]*)")
 _SET = re.compile(r"([$@])([A-Za-z_][\w.]*)")
 _IN_LABEL = re.compile(r"\bct_label\.(blocked|natted|skip_snat|force_snat|ecmp_reply_port)\b")
@@ -46,8 +46,8 @@ def is_unreadable(match: str) -> bool:
 
 
 def _later(part: str) -> Sieve:
-    if in_group := _IN_GROUP.fullmatch(part):
-        return partial(_sift_group, INPORT if in_group[1] == "in" else OUTPORT, in_group[2])
+    if group := port_group_of(part):
+        return partial(_sift_group, *group)
     return partial(_sift_named if "$" in part or "@" in part else _sift_plain, part)
 
 
@@ -66,6 +66,24 @@ def _sift_named(part: str, network: ReadNetwork, packets: PacketSet, boxes: list
 
 def _sift_group(at: int, name: str, network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
     return within(packets.fields[at], _members(network, packets.datapath.key, name), boxes)
+
+
+def groups_of(network: ReadNetwork, packets: PacketSet, at: int, names: Collection[str]) -> Collection[str]:
+    """Those of some port groups that have a port which the packets have in a slot; all of them if the packets have many ports."""
+    ports = few_numbers(packets.fields[at], packets.boxes, len(names) // 2)
+    if ports is None:
+        return names
+    by_port = _groups_by_port(network, packets.datapath.key, tuple(names))
+    return {name: None for port in ports for name in by_port.get(port, ())}
+
+
+@remembered
+def _groups_by_port(network: ReadNetwork, datapath_key: int, names: tuple[str, ...]) -> dict[int, list[str]]:
+    found: dict[int, list[str]] = {}
+    for row in network.southbound.among("Port_Group", "name", [f"{datapath_key}_{name}" for name in names]):
+        for port in as_list(row["ports"]):
+            found.setdefault(network.port_number(port), []).append(row["name"].partition("_")[2])
+    return found
 
 
 @remembered

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from bisect import bisect_right
 from collections.abc import Mapping, Sequence
 from functools import lru_cache
 
-from pyovn.logical.sets import Range
+from pyovn.logical.sets import Range, contains
 from pyovn.reach.ranges import RangeSet, matching
 from pyovn.reach.space import LAST, numbers
 
@@ -84,9 +83,3 @@ class Tabulated(BitSource):
         if len(ranges) < len(self._values) > sum(last - first for first, last in ranges):
             return sum(self.having(value, (1 << self.bits) - 1) for first, last in ranges for value in range(first, last + 1))
         return sum(1 << element for element, own in self._values.items() if contains(ranges, own))
-
-
-def contains(ranges: Sequence[Range], value: int) -> bool:
-    """Whether a number is in one of the merged ranges."""
-    at = bisect_right(ranges, (value + 1, 0)) - 1
-    return at >= 0 and ranges[at][1] >= value

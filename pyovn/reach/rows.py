@@ -120,7 +120,9 @@ class FetchedRows:
         missing = [] if lookups.is_complete else [value for value in values if value not in lookups.found]
         if missing and len(lookups.found) + len(missing) > MANY:
             lookups.is_complete = True
-            self._file(lookups, self.fetch(table, [[]], tuple({*lookups.columns, column}))[0])
+            # The whole table is read once, however many columns its rows are looked up by.
+            wider = columns if column in lookups.columns else " ".join((*lookups.columns[1:], column))
+            self._file(lookups, self.prefetch(table, "", [""], columns=wider).found[""].values())
         elif missing:
             for value, rows in zip(missing, self.fetch(table, list(map(lookups.condition, missing)), lookups.columns)):
                 lookups.found[value] = {row["_uuid"]: row for row in rows}

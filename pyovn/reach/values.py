@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple, TypeAlias
 
-from pyovn.logical.sets import Range, merge, to_cubes
+from pyovn.logical.sets import Range, contains, merge, to_cubes
 from pyovn.openflow.fields import FIELDS, Subfield
 from pyovn.packet import slot
-from pyovn.reach.origins import BitSource, contains
+from pyovn.reach.origins import BitSource
 from pyovn.reach.space import TARGET, Box, Divided, divide, members, spread
 
 INPORT, OUTPORT, FLAGS = slot.REG0 + 14, slot.REG0 + 15, slot.REG0 + 10
@@ -215,6 +215,17 @@ def cases(value: Bits, boxes: list[Box]) -> Iterator[tuple[int, list[Box]]]:
         alike[number] = alike.get(number, 0) | 1 << element
     for number, elements in alike.items():
         yield number, divide(boxes, dimension, elements)[0]
+
+
+def few_numbers(value: Bits, boxes: list[Box], limit: int) -> list[int] | None:
+    """The numbers that a value is in some packets; None if they may be more than `limit`."""
+    if isinstance(value, int):
+        return [value]
+    dimension = dimension_of(value)
+    if dimension is None or dimension > TARGET:
+        return None
+    elements = spread(boxes, dimension)
+    return None if elements.bit_count() > limit else [number_at(value, element) for element in members(elements)]
 
 
 def is_chosen(value: Bits) -> bool:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
 from heapq import heappop, heappush
 from typing import Any, TypeAlias
 
@@ -18,7 +19,7 @@ from pyovn.logical.tables import Pipeline
 from pyovn.logical.templates import expand_templates
 from pyovn.packet import slot
 from pyovn.reach.flows import TableId
-from pyovn.reach.matches import actions_of, match_sieve
+from pyovn.reach.matches import actions_of, groups_of, match_sieve
 from pyovn.reach.network import ANY_HOST, NO_HOST, ReadNetwork
 from pyovn.reach.packets import PacketSet
 from pyovn.reach.parties import Party
@@ -123,7 +124,7 @@ class SetWalk:
             if table.is_idle:
                 packets.table += 1
                 continue
-            flows, loads = table.outlook(fields)
+            flows, loads, _ = table.outlook(fields)
             if loads is None or (loads and not all(isinstance(fields[at], int) for at, _, _ in loads)):
                 return packets
             if loads or self.scene.tracing:
@@ -135,7 +136,8 @@ class SetWalk:
     def _visit(self, packets: PacketSet) -> None:
         """Divide packets among the flows of their table."""
         table = self.network.tables.table((packets.datapath.uuid, (_WORDS[packets.pipeline], packets.table)))
-        if left := self._try_all(table.candidates(packets.fields, packets.boxes, self.network.port_number.names.__getitem__), packets):
+        name_of, groups = self.network.port_number.names.__getitem__, partial(groups_of, self.network, packets)
+        if left := self._try_all(table.candidates(packets.fields, packets.boxes, name_of, groups), packets):
             self.lost.append(self._matched({"_uuid": table.any_uuid()}, packets, left))
 
     def _try_all(self, flows: list[Row], packets: PacketSet) -> list[Box]:

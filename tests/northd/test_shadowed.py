@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import pytest
 
 from pyovn.logical.annotate import annotate
-from pyovn.logical.cover import boxes_of, uncovered
+from pyovn.logical.cover import boxes_of, has_gap, uncovered
 from pyovn.logical.parser import parse
 from pyovn.northd.problems.finder import Finder
 from pyovn.ovsdb.client.local import Local
@@ -79,3 +79,4 @@ def test_a_cover_is_found_just_where_every_packet_is_taken():
         packets = [{"tcp": SimpleNamespace(src=one, dst=other)} for one, other in product(range(5), repeat=2)]
         is_left = any(eval(f"{matches[0]} and not ({matches[1]} or {matches[2]})", packet) for packet in packets)
         assert bool(uncovered(own, others[0] + others[1])) == is_left, matches
+        assert is_left or not has_gap(own, others[0] + others[1]), matches

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from pyovn.logical.annotate import annotate
-from pyovn.logical.cover import Box, TooComplex, boxes_of, uncovered
+from pyovn.logical.cover import Box, TooComplex, boxes_of, has_gap, uncovered
 from pyovn.logical.lexer import LogicalError
 from pyovn.logical.parser import Scope, parse
 from pyovn.northd.flow import Problem, nbctl
@@ -76,8 +76,12 @@ def _precedes(rival: ACL, row: ACL) -> bool:
 def _shadows(db: Engine, row: ACL, switch: str) -> list[ACL] | None:
     """The ACLs that take all packets of one on a switch; None if some are left."""
     left, found = _packets(db, row.match, switch), []
-    for rival in (each for each in _acls_on(db, switch) if left and _precedes(each, row)):
-        rest = uncovered(left, _packets(db, rival.match, switch if "@" in rival.match else ""))
+    earlier = [each for each in _acls_on(db, switch) if _precedes(each, row)] if left else []
+    rivals = [(each, _packets(db, each.match, switch if "@" in each.match else "")) for each in earlier]
+    if has_gap(left, (box for _, boxes in rivals for box in boxes)):
+        return None
+    for rival, boxes in rivals:
+        rest = uncovered(left, boxes)
         found += [] if rest is left else [rival]
         left = rest
     return None if left else found
