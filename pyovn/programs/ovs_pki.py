@@ -33,7 +33,7 @@ Options:
   -B, --bits=N          bits of new keys (default: 2048)
   -b, --batch           sign without asking about the fingerprint
   -f, --force           overwrite files
-  -u, --unique          take NAME as it is, without an id
+  -u, --unique          take NAME as it is, without an id (so are names of over 24 characters)
   -h, --help            show this
   -V, --version         show which release this is
 """
@@ -86,10 +86,11 @@ def command(options: Options) -> None:
             sys.stdout.write(pki.fingerprint(f"{name}-req.pem"))
         case ("sign", name, *kind):
             sys.stdout.write(pki.fingerprint(f"{name}-req.pem"))
-            if "batch" not in options and input("Does fingerprint match? (yes/no)\n") != "yes":
+            if "batch" not in options and not _is_confirmed():
                 raise PkiError("Match failure, aborting")
             pki.sign(name, place, _kind(kind), force=force)
         case ("req+sign", name, *kind):
+            pki.authority_of(place, _kind(kind))
             pki.request(name, _bits(options), force=force, is_unique="unique" in options)
             pki.sign(name, place, _kind(kind), force=force)
             sys.stdout.write(pki.fingerprint(f"{name}-req.pem"))
@@ -103,6 +104,13 @@ def command(options: Options) -> None:
             raise PkiError("missing command name; use --help for help")
         case _:
             raise PkiError(f"{' '.join(options.operands)}: not a command with its arguments; use --help for help")
+
+
+def _is_confirmed() -> bool:
+    try:
+        return input("Does fingerprint match? (yes/no)\n") == "yes"
+    except EOFError:
+        return False
 
 
 def _kind(words: Sequence[str]) -> str:

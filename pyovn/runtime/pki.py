@@ -13,9 +13,13 @@ from tempfile import TemporaryDirectory
 AUTHORITIES = {"controller": "controllerca", "switch": "switchca"}
 DAYS = "3650"
 
+MAX_NAME = 64
+"""The length of a common name (RFC 5280, appendix A.1)."""
+
 REQUEST = """\
 [req]
 prompt = no
+utf8 = yes
 distinguished_name = name
 [name]
 O = Open vSwitch
@@ -25,14 +29,40 @@ CN = {name}
 basicConstraints = critical, CA:true
 keyUsage = critical, keyCertSign, cRLSign
 subjectKeyIdentifier = hash
+[request]
+subjectAltName = @names
 [member]
 basicConstraints = CA:false
-subjectAltName = DNS:{dns}
+subjectAltName = @names
 subjectKeyIdentifier = hash
 authorityKeyIdentifier = keyid
+[names]
+DNS = {dns}
 """
 """The configuration of `openssl req`. Authorities that Open vSwitch has made sign only requests with their own organization."""
-"""The configuration of openssl."""
+
+SIGNING = f"""\
+[ca]
+default_ca = authority
+[authority]
+certificate = cacert.pem
+private_key = private/cakey.pem
+database = index.txt
+new_certs_dir = newcerts
+rand_serial = yes
+unique_subject = no
+default_days = {DAYS}
+default_md = sha512
+copy_extensions = copy
+policy = subject
+[subject]
+organizationName = match
+organizationalUnitName = optional
+commonName = supplied
+[usr_cert]
+basicConstraints = CA:false
+"""
+"""An authority's `ca.cnf`, with which the reference's ovs-pki signs."""
 
 
 class PkiError(Exception):
@@ -53,8 +83,21 @@ def openssl(*words: str) -> str:
 
 def _configuration(folder: str, unit: str, name: str, dns: str) -> str:
     file = Path(folder, "openssl.cnf")
-    file.write_text(REQUEST.format(unit=unit, name=name, dns=dns))
+    file.write_text(REQUEST.format(unit=unit, name=_quoted(name), dns=_quoted(dns)))
     return str(file)
+
+
+def _quoted(text: str) -> str:
+    """A value in openssl's configuration that stands for itself."""
+    return '"' + text.replace("\\", "\\\\").replace('"', '\\"') + '"'
+
+
+def _subject_of(name: str) -> str:
+    """The name that a certificate with these files is for."""
+    subject = Path(name).name
+    if not 0 < len(subject) <= MAX_NAME or not subject.isprintable():
+        raise PkiError(f"{subject!r}: a certificate's name has 1 to {MAX_NAME} printable characters")
+    return subject
 
 
 def _free(*files: Path, force: bool) -> None:
@@ -84,6 +127,9 @@ def make_authorities(pki: Path, bits: int, *, force: bool) -> None:
         private.mkdir(parents=True, exist_ok=True)
         private.chmod(0o700)
         _new_key(private / "cakey.pem", bits)
+        (pki / authority / "newcerts").mkdir(exist_ok=True)
+        (pki / authority / "index.txt").write_text("")
+        (pki / authority / "ca.cnf").write_text(SIGNING)
         with TemporaryDirectory() as folder:
             name = f"OVS {authority} CA Certificate ({time.strftime('%Y %b %d %H:%M:%S')})"
             configuration = _configuration(folder, authority, name, "none")
@@ -94,17 +140,20 @@ def make_authorities(pki: Path, bits: int, *, force: bool) -> None:
 
 
 def request(name: str, bits: int, *, force: bool, is_unique: bool) -> None:
-    """Make a private key and a request for a certificate."""
+    """Make a private key and a request for a certificate. Its name gets an id, unless it `is_unique` or leaves no room for one."""
     key, wanted = Path(f"{name}-privkey.pem"), Path(f"{name}-req.pem")
     _free(key, wanted, force=force)
-    common = Path(name).name if is_unique else f"{Path(name).name} id:{uuid.uuid4()}"
+    subject = _subject_of(name)
+    with_id = f"{subject} id:{uuid.uuid4()}"
+    common = subject if is_unique or len(with_id) > MAX_NAME else with_id
     _new_key(key, bits)
     with TemporaryDirectory() as folder:
-        configuration = _configuration(folder, "Open vSwitch certifier", common, Path(name).name)
-        openssl("req", "-new", "-config", configuration, "-key", str(key), "-out", str(wanted))
+        configuration = _configuration(folder, "Open vSwitch certifier", common, subject)
+        openssl("req", "-new", "-config", configuration, "-reqexts", "request", "-key", str(key), "-out", str(wanted))
 
 
-def _authority(pki: Path, kind: str) -> Path:
+def authority_of(pki: Path, kind: str) -> Path:
+    """The folder of the authority for switches or controllers."""
     if kind not in AUTHORITIES:
         raise PkiError("type argument must be 'switch' or 'controller'")
     folder = pki / AUTHORITIES[kind]
@@ -115,13 +164,13 @@ def _authority(pki: Path, kind: str) -> Path:
 
 def sign(name: str, pki: Path, kind: str, *, force: bool) -> None:
     """Sign a request."""
-    authority = _authority(pki, kind)
+    authority = authority_of(pki, kind)
     wanted, certificate = Path(f"{name}-req.pem"), Path(f"{name}-cert.pem")
     if not wanted.exists():
         raise PkiError(f"{wanted} does not exist")
     _free(certificate, force=force)
     with TemporaryDirectory() as folder:
-        configuration = _configuration(folder, "", "", Path(name).name)
+        configuration = _configuration(folder, "", "", _subject_of(name))
         openssl(
             "x509", "-req", "-in", str(wanted), "-CA", str(authority / "cacert.pem"), "-CAkey", str(authority / "private" / "cakey.pem"),
             "-set_serial", f"0x{uuid.uuid4().hex}", "-sha512", "-days", DAYS, "-extfile", configuration, "-extensions", "member",
@@ -133,12 +182,16 @@ def self_sign(name: str, *, force: bool) -> None:
     """Sign a request with its own key."""
     certificate = Path(f"{name}-cert.pem")
     _free(certificate, force=force)
-    openssl("x509", "-req", "-in", f"{name}-req.pem", "-signkey", f"{name}-privkey.pem", "-sha512", "-days", DAYS, "-out", str(certificate))
+    with TemporaryDirectory() as folder:
+        openssl(
+            "x509", "-req", "-in", f"{name}-req.pem", "-signkey", f"{name}-privkey.pem", "-sha512", "-days", DAYS,
+            "-extfile", _configuration(folder, "", "", _subject_of(name)), "-extensions", "member", "-out", str(certificate),
+        )  # fmt: skip
 
 
 def verify(name: str, pki: Path, kind: str) -> str:
     """Check that a certificate comes from an authority."""
-    return openssl("verify", "-CAfile", str(_authority(pki, kind) / "cacert.pem"), f"{name}-cert.pem")
+    return openssl("verify", "-CAfile", str(authority_of(pki, kind) / "cacert.pem"), f"{name}-cert.pem")
 
 
 def fingerprint(file: str) -> str:

@@ -1,10 +1,12 @@
 """Certificates from ovs-pki: signed by the right authority, with keys for their owner alone."""
 
+import io
 import shutil
 
 import pytest
 
 from pyovn.programs.ovs_pki import run
+from pyovn.runtime.pki import openssl
 
 pytestmark = pytest.mark.skipif(not shutil.which("openssl"), reason="there is no openssl")
 
@@ -29,5 +31,36 @@ def test_wrong_command_lines_make_nothing(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     for words in (["-d", "pki", "-B", "1024", "init"], ["-d", "pki", "sign", "x"], ["foo"], [], ["-d", "pki", "req"]):
         assert run(words) == 1
+    for words in (["req", "x" * 65], ["req", "a\nb"], ["-d", "pki", "req+sign", "x"]):
+        assert run(words) == 1
     assert list(tmp_path.iterdir()) == []
     assert "at least 2048" in capsys.readouterr().err
+
+
+@pytest.fixture(scope="module")
+def authorities(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("authorities") / "pki"
+    assert run(["-d", str(folder), "init"]) == 0
+    return folder
+
+
+def described(name):
+    return openssl("x509", "-in", f"{name}-cert.pem", "-noout", "-text", "-nameopt", "sep_multiline")
+
+
+@pytest.mark.parametrize("name", ["compute-017.rack4.example.org", 'a long name with $HOME, # and "quotes"'])
+def test_a_name_is_taken_as_it_is(name, authorities, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    assert run(["-d", str(authorities), "req+sign", name]) == 0
+    assert f"CN={name}\n" in described(name) and f"DNS:{name}\n" in described(name)
+
+
+def test_a_request_is_signed_by_itself_or_by_the_authoritys_configuration(authorities, tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("sys.stdin", io.StringIO())
+    assert run(["-u", "req", "host1"]) == 0
+    assert run(["-d", str(authorities), "sign", "host1"]) == 1 and "Match failure" in capsys.readouterr().err
+    assert run(["self-sign", "host1"]) == 0
+    assert "Version: 3" in described("host1") and "DNS:host1\n" in described("host1")
+    monkeypatch.chdir(authorities / "switchca")
+    assert "DNS:host1\n" in openssl("ca", "-config", "ca.cnf", "-extensions", "usr_cert", "-batch", "-in", f"{tmp_path}/host1-req.pem")
