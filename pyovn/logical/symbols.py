@@ -187,9 +187,10 @@ def _icmp() -> Iterator[Symbol]:
     yield _predicate("icmp", "icmp4 || icmp6", nominal=True)
     yield from (_field(f"icmp4.{part}", f"icmp_{part}", "icmp4", nominal=True) for part in ("type", "code"))
     yield from (_field(f"icmp6.{part}", f"icmpv6_{part}", "icmp6", nominal=True, crossed=True) for part in ("type", "code"))
-    # OpenFlow cannot set these: they are sent to ovn-controller as notes (see `actions/fields`).
+    # OpenFlow cannot set these: ovn-controller does (see `actions/fields`).
     yield Symbol("icmp4.frag_mtu", 16, Level.NOMINAL, full=0xFFFF)
     yield Symbol("icmp6.frag_mtu", 32, Level.NOMINAL, full=0xFFFFFFFF)
+    yield Symbol("icmp4.inner_ip4.src", 32, Level.NOMINAL, full=0xFFFFFFFF)
     yield _predicate("igmp", "ip4.mcast && ip.proto == 2", nominal=True)
     yield _predicate("mldv1", "eth.mcastv6 && ip6.src == fe80::/10 && icmp6.type == {130, 131, 132}", nominal=True)
     yield _predicate("mldv2", "eth.mcastv6 && ip6.dst == ff02::16 && icmp6.type == 143", nominal=True)

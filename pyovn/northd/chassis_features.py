@@ -38,6 +38,9 @@ MAC_STAMPED = "mac-binding-timestamp"
 FDB_STAMPED = "fdb-timestamp"
 """The chassis maintains time stamps of FDB rows."""
 
+INNER_SOURCE = "icmp4-inner-ip4-src"
+"""The chassis supports `icmp4.inner_ip4.src`, which OVN 26.03 does not."""
+
 FEATURES = {
     "mac_binding_timestamp": MAC_STAMPED,
     "fdb_timestamp": FDB_STAMPED,
@@ -49,25 +52,31 @@ FEATURES = {
     "ct_label_flush": FLUSH_LABELS,
     "ct_state_save": STATE_SAVED,
 }
-"""Every feature, by its name in `debug/chassis-features-list`."""
+"""Every feature of OVN 26.03, by its name in `debug/chassis-features-list`."""
 
 
-def _lacking(db: Engine, ref: str) -> Iterator[tuple[str, bool]]:
+def _announced(db: Engine, ref: str) -> Iterator[tuple[tuple[str, bool], bool]]:
     row = db.get(Chassis, ref)
     if row is None or ChassisConfig.is_remote(row.other_config):
         return
-    for feature in FEATURES.values():
-        if not flag(row.other_config, feature):
-            yield feature, True
+    for feature in (*FEATURES.values(), INNER_SOURCE):
+        yield (feature, flag(row.other_config, feature)), True
 
 
-_LACKING = index((Chassis, _lacking))
+_ANNOUNCED = index((Chassis, _announced))
+"""By a feature, and whether a chassis has it."""
 
 
 @query
 def everywhere(db: Engine, feature: str) -> bool:
     """Whether all chassis have a feature; true as long as there are none, and with `ignore_chassis_features`."""
-    return is_on(db, GlobalOptions.ignore_chassis_features) or not _LACKING(db, feature)
+    return is_on(db, GlobalOptions.ignore_chassis_features) or not _ANNOUNCED(db, (feature, False))
+
+
+@query
+def announced_by_all(db: Engine, feature: str) -> bool:
+    """Whether there are chassis, and all have a feature that is not to be taken for granted."""
+    return bool(_ANNOUNCED(db, (feature, True))) and not _ANNOUNCED(db, (feature, False))
 
 
 def shown(db: Engine) -> str:

@@ -637,6 +637,10 @@ class NATOptions(Settings, of="NAT.options"):
     stateless = Flag("stateless")
     """`dnat_and_snat`: translate without connection tracking."""
 
+    stateless_icmp_helper = Flag("stateless_icmp_helper", True, only_here=True)
+    """With `stateless` and IPv4: ovn-controller also translates the packet that an arriving ICMP error quotes, so that path MTU discovery
+    works. This applies while every chassis runs pyovn's agent."""
+
     add_route = Flag("add_route")
     """Neighboring routers reach the external address without a static route."""
 

@@ -97,4 +97,4 @@ def dec_ttl(step: Step, action: fields.DecTtl) -> None:
 @simulates(fields.OvnFieldLoad)
 def load_note(step: Step, action: fields.OvnFieldLoad) -> None:
     """`icmp4.frag_mtu = N;`"""
-    step.say(Kind.CHANGE, f"{format_ref(action.target)} = {action.value.value}")
+    step.say(Kind.CHANGE, action.format().removesuffix(";"))

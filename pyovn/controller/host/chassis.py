@@ -33,6 +33,7 @@ FEATURES: dict[str, str] = {
     "ct-no-masked-label": "true",
     "ct-state-save": "true",
     "fdb-timestamp": "true",
+    "icmp4-inner-ip4-src": "true",
     "ls-dpg-column": "true",
     "mac-binding-timestamp": "true",
     "ovn-ct-lb-related": "true",

@@ -19,7 +19,7 @@ from pyovn.controller.pinctrl.bfd import Sessions
 from pyovn.controller.pinctrl.buffers import Buffers, hold, hop_of, next_expiry, release
 from pyovn.controller.pinctrl.events import Events
 from pyovn.controller.pinctrl.garp import GarpSender
-from pyovn.controller.pinctrl.icmp import icmp_error, mtu_of, with_mtu
+from pyovn.controller.pinctrl.icmp import icmp_error, mtu_of, with_inner_source, with_mtu
 from pyovn.controller.pinctrl.learning import Thing, learning_operations, moved, neighbor4, neighbor6, remember, station
 from pyovn.controller.pinctrl.mac_cache import Refresher
 from pyovn.controller.pinctrl.mcast_snooping import Snooper
@@ -31,7 +31,9 @@ from pyovn.controller.pinctrl.reset import refusal, sctp_abort, tcp_reset
 from pyovn.controller.pinctrl.router_advertisement import advertise, is_for_other_gateway
 from pyovn.controller.pinctrl.service_monitor import Prober
 from pyovn.controller.tables import LogicalFlag
+from pyovn.core.coverage import counter
 from pyovn.core.failure import LeftOut
+from pyovn.core.value import replace
 from pyovn.logical.actions.userdata import Opcode
 from pyovn.openflow.fields import FIELDS
 from pyovn.openflow.message import FlowStats, Message, PacketIn, Resume
@@ -39,6 +41,8 @@ from pyovn.ovsdb.operation import Operation
 from pyovn.query import Engine
 
 log = logging.getLogger("pinctrl")
+
+PACKET_INS = counter("pinctrl_total_pin_pkts")
 
 MAX_EARLY = 1000
 """How many packets wait for the first copy of the southbound database."""
@@ -106,6 +110,7 @@ class Dispatcher:
 
     def take(self, packet: PacketIn, now: float) -> None:
         """Serve one packet."""
+        PACKET_INS.count += 1
         request = parse_request(packet)
         if request is None:
             self.counters.dropped["UNKNOWN"] += 1
@@ -124,6 +129,8 @@ class Dispatcher:
             served = self._answer(request, PAUSED[request.opcode])
         elif request.opcode is Opcode.DNS_LOOKUP:
             served = self._answer(request, lambda frame, _: dns.answer(self._db, request.read(METADATA), frame))
+        elif request.opcode is Opcode.PUT_ICMP4_INNER_IP4_SRC:
+            served = self._resume(request, with_inner_source(request.frame, request.payload))
         elif request.opcode in self._hearers:
             served = self._hearers[request.opcode](request, now)
         elif request.opcode in (Opcode.ARP, Opcode.ND_NS):
@@ -196,6 +203,11 @@ class Dispatcher:
         self._out.append(Resume(answered(request.packet, answer, reply is not None, request.frame if reply is None else reply, flags)))
         return reply is not None
 
+    def _resume(self, request: Request, frame: bytes | None) -> bool:
+        """A paused packet continues as `frame`, or unchanged."""
+        self._out.append(Resume(replace(request.packet, data=frame or request.frame)))
+        return frame is not None
+
     def _look_for_neighbor(self, request: Request, now: float) -> bool:
         if request.opcode is Opcode.ARP:
             version, question = 4, arp_request(request.frame)
@@ -248,7 +260,7 @@ PAUSED: dict[Opcode, Callable[[bytes, bytes], bytes | None]] = {
 }
 """Services that replace a paused packet by a reply."""
 
-WITHOUT_ROWS = frozenset({*MADE, *PAUSED, Opcode.LOG}) - {Opcode.PUT_ND_RA_OPTS}
+WITHOUT_ROWS = frozenset({*MADE, *PAUSED, Opcode.LOG, Opcode.PUT_ICMP4_INNER_IP4_SRC}) - {Opcode.PUT_ND_RA_OPTS}
 """Services that get all they need from the flow."""
 
 LEARNED: dict[Opcode, Callable[[Request], Thing | None]] = {

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pyovn.controller.pinctrl.frame import ETHERNET, ICMP, ICMPV6, IPV4, IPV6, Ip, ethernet, icmpv6, ipv4, parse_ip, with_checksum
 from pyovn.openflow.action import Actions, Note
-from pyovn.packet.checksum import pseudo_header
+from pyovn.packet.checksum import checksum, pseudo_header
 
 UNREACHABLE4, HOST = 3, 1
 UNREACHABLE6, ADMINISTRATIVELY = 1, 1
@@ -49,6 +49,20 @@ def with_mtu(frame: bytes | None, mtu: int | None) -> bytes | None:
     partial = 0 if ip.version == 4 else pseudo_header(ip.src, ip.dst, ICMPV6, ip.end - ip.data)
     message = frame[ip.data : ip.data + 4] + (mtu & 0xFFFFFFFF).to_bytes(4, "big") + frame[ip.data + 8 :]
     return frame[: ip.data] + with_checksum(message, 2, partial)
+
+
+def with_inner_source(frame: bytes, address: bytes) -> bytes | None:
+    """An ICMPv4 error whose quoted packet has another source address (RFC 5508, 4.2); None if it quotes no valid header.
+
+    The quoted header gets a new checksum, so its sum stays, and with it the checksum of the message."""
+    ip = parse_ip(frame)
+    if ip is None or ip.version != 4 or len(address) != 4 or not _is_error(frame, ip) or ip.end < ip.data + 28:
+        return None
+    at = ip.data + 8
+    end = at + (frame[at] & 0x0F) * 4
+    if not at + 20 <= end <= ip.end or checksum(frame[at:end]):
+        return None
+    return frame[:at] + with_checksum(frame[at : at + 12] + address + frame[at + 16 : end], 10) + frame[end:]
 
 
 GROUP4, GROUP6 = 0xE0000000, 0xFF << 120

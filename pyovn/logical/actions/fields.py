@@ -5,6 +5,7 @@ from __future__ import annotations
 from pyovn.core.value import Value
 from pyovn.logical.actions.environment import EncodeEnvironment, OpenFlowActions
 from pyovn.logical.actions.reader import Reader, check_readable, format_ref, subfield_of
+from pyovn.logical.actions.userdata import Opcode, controller
 from pyovn.logical.constants import Constant, format_constant
 from pyovn.logical.lexer import LogicalError, quote
 from pyovn.logical.parser import ConstantSet, FieldRef, check_type, parse_constants
@@ -106,10 +107,11 @@ class DecTtl(Value, frozen=True):
 
 NOTE_KINDS = {"icmp4.frag_mtu": 0, "icmp6.frag_mtu": 1}
 """The fields that are sent to ovn-controller as notes, with their numbers there."""
+INNER_SOURCE = "icmp4.inner_ip4.src"
 
 
 class OvnFieldLoad(Value, frozen=True):
-    """`icmp4.frag_mtu = N;` and the like: a field of the packet that ovn-controller will create."""
+    """`icmp4.frag_mtu = N;` and the like: a field that only ovn-controller can set."""
 
     target: FieldRef
     value: Constant
@@ -119,7 +121,9 @@ class OvnFieldLoad(Value, frozen=True):
         return f"{format_ref(self.target)} = {format_constant(self.value)};"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A note: "ovn", the field's number, its value."""
+        """For a packet that ovn-controller will create, a note: "ovn", the field's number, its value. Another packet pauses."""
+        if self.target.symbol.name == INNER_SOURCE:
+            return [controller(Opcode.PUT_ICMP4_INNER_IP4_SRC, environment, self.value.value.to_bytes(4, "big"), pause=True)]
         size = self.target.bits // 8
         kind = NOTE_KINDS[self.target.symbol.name]
         return [openflow.Note(b"ovn\0" + kind.to_bytes(2, "big") + bytes(2) + self.value.value.to_bytes(size, "big"))]
@@ -183,7 +187,7 @@ def read_load(reader: Reader, target: FieldRef) -> Load | OvnFieldLoad:
     check_type(target.symbol, ConstantSet(constants.values, constants.is_string, False))
     reader.use(target)
     value = constants.values[0]
-    if target.symbol.name in NOTE_KINDS:
+    if target.symbol.name in (*NOTE_KINDS, INNER_SOURCE):
         assert isinstance(value, Constant)
         return OvnFieldLoad(target, value)
     return Load(target, value)

@@ -42,6 +42,7 @@ class Opcode(IntEnum):
     SPLIT_BUF_ACTION = 27
     DHCP_RELAY_REQ_CHK = 28
     DHCP_RELAY_RESP_CHK = 29
+    PUT_ICMP4_INNER_IP4_SRC = 30
 
 
 def controller(opcode: Opcode, environment: EncodeEnvironment, payload: bytes = b"", *, pause: bool = False) -> openflow.Controller:

@@ -44,6 +44,7 @@ class Nat:
     logical_port: str | None
     external_mac: str | None
     stateless: bool
+    icmp_helper: bool
     port_range: str
     allowed: str | None
     """`allowed_ext_ips`: an address set; only traffic with these external addresses is translated."""
@@ -131,6 +132,7 @@ def nat(db: Engine, ref: str) -> Nat | None:
         is_placed=central or port is not None, is_central=bool(port and port.peer and other_half(db, port.peer)),
         logical_port=row.logical_port, external_mac=mac,
         stateless=row.type == "dnat_and_snat" and NATOptions.stateless(row.options),
+        icmp_helper=NATOptions.stateless_icmp_helper(row.options),
         port_range=row.external_port_range, allowed=_set_name(db, row.allowed_ext_ips),
         exempted=_set_name(db, row.exempted_ext_ips), match=row.match, priority=row.priority,
         routable=NATOptions.add_route(row.options),

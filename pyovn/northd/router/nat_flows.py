@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.northd.chassis_features import INNER_SOURCE, announced_by_all
+from pyovn.northd.copp import controller_meter
 from pyovn.northd.flow import DROP, NEXT, Flow
 from pyovn.northd.global_options import is_on
 from pyovn.northd.load_balancers import has_vips
@@ -87,12 +89,18 @@ def dnat_flows(db: Engine, nat: Nat) -> Iterator[Flow]:
     if nat.exempted:
         yield Flow(Stage.LR_IN_DNAT, priority + 2, f"{match} && {nat.ip}.src == ${nat.exempted}", NEXT, hint=nat.uuid)
     prefix = "" if nat.port else f"{_forced(db, nat)}flags.loopback = 1; "
+    match += _only_with(nat, "src") + _condition(nat)
     if nat.stateless:
         actions = f"{nat.ip}.dst={nat.internal.address}; {NEXT}"
+        if nat.icmp_helper and not nat.external.is_ipv6 and announced_by_all(db, INNER_SOURCE):
+            # An error quotes a packet with the external address, which neither the VM nor its switch's conntrack knows.
+            errors, inner = f"{match} && icmp4.type == {{3, 11, 12}}", f"icmp4.inner_ip4.src = {nat.internal.address}; "
+            meter = controller_meter(db, nat.router, "icmp4-error")
+            yield Flow(Stage.LR_IN_DNAT, priority + 1, errors, prefix + inner + actions, hint=nat.uuid, meter=meter)
     else:
         zone = "_in_czone" if uses_common_zone(db, nat) else ""
         actions = f"ct_dnat{zone}({_target(nat.internal.address, nat)});"
-    yield Flow(Stage.LR_IN_DNAT, priority, f"{match}{_only_with(nat, 'src')}{_condition(nat)}", prefix + actions, hint=nat.uuid)
+    yield Flow(Stage.LR_IN_DNAT, priority, match, prefix + actions, hint=nat.uuid)
 
 
 def _forced(db: Engine, nat: Nat) -> str:

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pyovn.controller.pinctrl.icmp import icmp_error, mtu_of, with_mtu
+from pyovn.controller.pinctrl.icmp import icmp_error, mtu_of, with_inner_source, with_mtu
 from pyovn.openflow.action import Note
 from pyovn.packet.checksum import checksum
 from tests.controller.pinctrl.frames import CLIENT, SERVER, icmp4, solicit6, udp4
@@ -65,3 +65,14 @@ def test_the_mtu_of_a_note_is_told() -> None:
         at = 34 if made[12:14] == b"\x08\0" else 54
         assert int.from_bytes(made[at + 4 : at + 8], "big") == 1400
     assert checksum((with_mtu(icmp_error(udp4()), 1400) or b"")[34:]) == 0
+
+
+def test_the_quoted_packet_of_an_error_gets_another_source() -> None:
+    error, address = icmp_error(udp4()), bytes((10, 9, 8, 7))
+    assert error is not None
+    made = with_inner_source(error, address)
+    assert made is not None
+    assert (made[:52], made[54:58], made[58:]) == (error[:52], address, error[58:])
+    assert checksum(made[42:62]) == checksum(made[34:]) == 0
+    damaged, short = error[:50] + b"\1" + error[51:], error[:16] + b"\0\x28" + error[18:54]
+    assert [with_inner_source(frame, address) for frame in (udp4(), damaged, short)] == [None] * 3

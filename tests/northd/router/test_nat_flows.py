@@ -134,3 +134,13 @@ def test_a_translation_that_is_none_is_passed_over(columns: dict[str, str]) -> N
 def test_even_a_translation_that_means_nothing_has_everything_tracked() -> None:
     rows = at_a_gateway_router(floating(type="dnat", logical_ip="10.0.0.0/24"))
     check_among(rows, Stage.LR_OUT_UNDNAT, "50 ip -> flags.loopback = 1; ct_dnat;")
+
+
+def test_errors_are_translated_within_while_every_chassis_can() -> None:
+    rule, came = floating(options={"stateless": "true"}), f"ip && ip4.dst == 172.16.0.3 && {IN}"
+    able = Chassis("hv8", name="hv8", encaps=("e",), other_config={"icmp4-inner-ip4-src": "true"})
+    plain = f"100 {came} -> ip4.dst=10.0.0.3; next;"
+    errors = f"101 {came} && icmp4.type == {{3, 11, 12}} -> icmp4.inner_ip4.src = 10.0.0.3; ip4.dst=10.0.0.3; next;"
+    check([*at_a_gateway_port(rule), able], Stage.LR_IN_DNAT, errors, plain)
+    check([*at_a_gateway_port(rule), able, Chassis("hv9", name="hv9", encaps=("e",))], Stage.LR_IN_DNAT, plain)
+    check([*at_a_gateway_port(floating(options={"stateless": "true", "stateless_icmp_helper": "false"})), able], Stage.LR_IN_DNAT, plain)
