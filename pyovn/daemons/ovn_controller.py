@@ -126,7 +126,7 @@ def setup(process: DaemonProcess) -> Controller:
     name, world = process.options.last("chassis", "") or overriding_name(process), process.world
     facts = Facts(name, process.hostname, world.now_ms(), _local_mac(world.new_uuid()))
     machine = Controller(southbound, switchdb, switch.channel, facts, world.now_ms)
-    process.loop.add(Agent(process, machine, southbound, switch))
+    process.add_timed("flow-generation", Agent(process, machine, southbound, switch))
     register(process.commands, machine, lambda: southbound.connected, process.exit)
     offer_cluster_reset(process.commands, {"sb": southbound})
     offer_left_out(process.commands, lambda: (*machine.sb.left_out, *machine.ovs.left_out))

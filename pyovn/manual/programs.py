@@ -58,7 +58,7 @@ DAEMONS: Mapping[Program, str] = {
     """,
     ovs_vswitchd.program(): """
         It follows its database, ovs-vswitchd.conf.db(5), and forwards packets as OpenFlow rules say. Established connections are carried by
-        the kernel, by eBPF programs that it loads itself, where it may; `ovs-appctl dpif/show` tells. They go on while the daemon is
+        the kernel, by eBPF programs that it loads itself, where it may; `ovs-appctl dpif/show-provider` tells. They go on while it is
         restarted; `ovs-appctl exit --cleanup` removes them, and the ports that it made.
     """,
     ovsdb_server.PROGRAM: """

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 
+from pyovn.core.coverage import counter
 from pyovn.core.machine import NEVER, Close, Closed, Open, Opened, Slow
 from pyovn.core.value import replace
 from pyovn.openflow.channel import Channel, LocalChannel, channel_pair
@@ -28,6 +29,8 @@ if TYPE_CHECKING:
 __all__ = ["Channel", "Connection", "LocalChannel", "channel_pair"]
 
 log, traffic_log = logging.getLogger("rconn"), logging.getLogger("vconn")
+
+SENT, RECEIVED, OPENED = counter("rconn_sent"), counter("vconn_received"), counter("vconn_open")
 
 HELLO_S = 5.0
 READ_SIZE = 16 * 1024
@@ -157,6 +160,7 @@ class Connection:
             message = replace(message, data=self._recent.get(xid) or self._earlier.get(xid, b""))
         parts = encode_parts(message, self.version, xid, self._forms)
         self._effects += parts
+        SENT.count += len(parts)
         if self.tap or self._is_logged:
             for part in parts:
                 self._show("sent (Success)", part)
@@ -166,6 +170,7 @@ class Connection:
 
     def _open(self, now: float) -> None:
         self._life.opened(now)
+        OPENED.count += 1
         if self._life.remotes:
             log.info("%s: connected", self._life.remote)
             self._hello_by = now + HELLO_S
@@ -217,6 +222,7 @@ class Connection:
     def _hear(self, data: bytes) -> None:
         """Process one message."""
         xid = int.from_bytes(data[4:8], "big")
+        RECEIVED.count += 1
         self._show("received", data)
         try:
             if self.version and data[0] != self.version and data[1] > _LAST_OF_ANY_VERSION:

@@ -7,6 +7,7 @@ from types import MappingProxyType
 from typing import NamedTuple, TypeAlias
 
 from pyovn.packet.offload import Offload
+from pyovn.vswitch.model.port import LinkModes
 from pyovn.vswitch.model.qos import Qos
 from pyovn.vswitch.model.tuples import maker
 
@@ -221,6 +222,7 @@ class Examined(NamedTuple):
     counters: Mapping[str, int] = MappingProxyType({})
     """Counters that only the device has."""
     error: str = ""
+    modes: LinkModes = LinkModes()
 
 
 class DevicesChanged(NamedTuple):

@@ -38,7 +38,6 @@ def open_provider(wanted: UseDatapath, around: Surroundings, present: Provider |
         end(isinstance(present, ModuleProvider))
         present, refusal = _open_own(around, refusal)
     assert isinstance(present, UserspaceProvider | EbpfProvider)
-    around.switch.userspace.refusal = refusal
     present.datapath.description = f"Python ({'; '.join(dict.fromkeys((module, refusal)))})" if refusal else f"eBPF ({module})"
     return present
 

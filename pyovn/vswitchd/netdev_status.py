@@ -15,7 +15,7 @@ from pyovn.runtime.linux.netdev import NetdevError, name_field, owner_in, read_a
 from pyovn.runtime.linux.netlink import Netlink, attribute, attributes
 from pyovn.vswitch.effects import Examined
 from pyovn.vswitch.model.ofproto import IngressPort
-from pyovn.vswitch.model.port import Kind
+from pyovn.vswitch.model.port import Kind, LinkModes
 from pyovn.vswitch.switch import Switch
 
 _GET_ROUTE, _IFLA_STATS64 = 26, 23
@@ -23,6 +23,16 @@ _RTA_DST, _RTA_OIF = 1, 4
 _SIOCETHTOOL, _GET_SETTINGS, _GET_DRIVER = 0x8946, 0x01, 0x03
 _UNKNOWN_SPEED = (0, 0xFFFF, 0xFFFFFFFF)
 _DUPLEX = {0: "half", 1: "full"}
+
+_RATES = ((10, 0), (10, 1), (100, 0), (100, 1), (1000, 0), (1000, 1), (10_000, 1), (40_000, 1), (100_000, 1), (1_000_000, 1))
+"""Mbit/s and duplex of the first bits of OpenFlow's port features."""
+_OTHER, _COPPER, _FIBER, _AUTO_NEG, _PAUSE, _PAUSE_ASYM = (1 << bit for bit in range(10, 16))
+_CONNECTORS = {0: _COPPER, 3: _FIBER}
+_FEATURES = {
+    **{1 << bit: 1 << bit for bit in range(5)}, 1 << 5: 1 << 5 | 1 << 17, 1 << 6: 1 << 12 | 7 << 18, 1 << 7: 15 << 23,
+    _COPPER: 1 << 7, _FIBER: 1 << 10, _AUTO_NEG: 1 << 6, _PAUSE: 1 << 13, _PAUSE_ASYM: 1 << 14,
+}  # fmt: skip
+"""For each feature of OpenFlow, the bits of ethtool's link modes that have it."""
 
 _COUNTERS = {
     "rx_errors": 4, "tx_errors": 5, "rx_multicast_packets": 8, "collisions": 9, "rx_over_err": 11, "rx_crc_err": 12, "rx_frame_err": 13,
@@ -100,8 +110,9 @@ class Examiner:
             return None
         counted = said.get(_IFLA_STATS64, b"")
         counters = {key: struct.unpack_from("=Q", counted, 8 * at)[0] for key, at in _COUNTERS.items() if len(counted) >= 8 * at + 8}
-        speed, duplex = _speed(name)
-        return Examined(_driver(name), speed, duplex, counters, f"network device {name} is part of {owner}, too" if owner else "")
+        speed, duplex, modes = _link(name)
+        error = f"network device {name} is part of {owner}, too" if owner else ""
+        return Examined(_driver(name), speed, duplex, counters, error, modes)
 
     def tunnel(self, remote: int, family: int) -> Examined:
         """The output device for datagrams to an address; an error if there is no route."""
@@ -131,14 +142,22 @@ def _driver(name: str) -> dict[str, str]:
     return {key: answer[at : at + 32].partition(b"\0")[0].decode(errors="replace") for key, at in parts.items()}
 
 
-def _speed(name: str) -> tuple[int | None, str | None]:
-    """The speed in bit/s, and "half" or "full"; None if the device has none."""
+def _link(name: str) -> tuple[int | None, str | None, LinkModes]:
+    """The speed in bit/s and "half" or "full", each None if the device has none, and the same for OpenFlow."""
     answer = _ethtool(name, _GET_SETTINGS, 44)
     if not answer:
-        return None, None
-    low, duplex, high = struct.unpack_from("=12xHB13xH", answer)
-    speed = high << 16 | low
-    return None if speed in _UNKNOWN_SPEED else speed * 1_000_000, _DUPLEX.get(duplex)
+        return None, None, LinkModes()
+    supported, advertised, low, duplex, connector, negotiates, high, peer = struct.unpack_from("=4xIIHBB2xB9xH2xI", answer)
+    mbps = 0 if (high << 16 | low) in _UNKNOWN_SPEED else high << 16 | low
+    current = 1 << _RATES.index((mbps, duplex)) if (mbps, duplex) in _RATES else _OTHER * bool(mbps)
+    current |= _CONNECTORS.get(connector, 0) | _AUTO_NEG * bool(negotiates)
+    fastest = max((rate for bit, (rate, _) in enumerate(_RATES) if _features(supported) >> bit & 1), default=0)
+    speeds = (min(1000 * each, 0xFFFFFFFF) for each in (mbps, fastest and max(fastest, mbps)))
+    return mbps * 1_000_000 or None, _DUPLEX.get(duplex), LinkModes(current, *map(_features, (advertised, supported, peer)), *speeds)
+
+
+def _features(modes: int) -> int:
+    return sum(feature for feature, bits in _FEATURES.items() if modes & bits)
 
 
 def _ethtool(name: str, command: int, size: int) -> bytes:

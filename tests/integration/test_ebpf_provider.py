@@ -126,17 +126,17 @@ def test_connections_and_limits_outlast_each_change_of_the_datapath(pair):
     ask(pair, "dpctl/ct-set-limits", "zone=3,limit=77")
     setting = "set", "open_vswitch", "."
     changes = [
-        (lambda: pair.vsctl("a", *setting, "other_config:fast-path=false"), "fast path: none, other_config:fast-path=false"),
-        (lambda: pair.vsctl("a", *setting, "other_config:fast-path=true", "other_config:datapath-provider=shortcuts"), "by eBPF"),
-        (lambda: ask(pair, "dpctl/ct-enable-tcp-seq-chk"), "fast path: none, TCP sequence numbers are checked"),
-        (lambda: ask(pair, "dpctl/ct-disable-tcp-seq-chk"), "by eBPF"),
-        (lambda: ask(pair, "dpctl/ct-set-maxconns", str(DEFAULT_SLOTS + 1000)), "by eBPF"),
+        (lambda: pair.vsctl("a", *setting, "other_config:fast-path=false"), "Python (other_config:fast-path=false"),
+        (lambda: pair.vsctl("a", *setting, "other_config:fast-path=true", "other_config:datapath-provider=shortcuts"), "eBPF ("),
+        (lambda: ask(pair, "dpctl/ct-enable-tcp-seq-chk"), "TCP sequence numbers are checked"),
+        (lambda: ask(pair, "dpctl/ct-disable-tcp-seq-chk"), "eBPF ("),
+        (lambda: ask(pair, "dpctl/ct-set-maxconns", str(DEFAULT_SLOTS + 1000)), "eBPF ("),
     ]
     with exchange_by_nat(pair) as (near, far):
         before = ask(pair, "dpctl/dump-conntrack")
         for change, shown in changes:
             change()
-            eventually(lambda shown=shown: shown in ask(pair, "dpif/show"))
+            eventually(lambda shown=shown: shown in ask(pair, "dpif/show-provider"))
             assert traffic.answered(near, far, PATIENCE_S)
             assert ask(pair, "dpctl/dump-conntrack") == before != ""
             assert "zone=3,limit=77,count=1" in ask(pair, "dpctl/ct-get-limits")
@@ -287,7 +287,7 @@ def test_ports_and_fast_path_go_over_with_the_lock(pair):
         pair.daemon("a", "ovs_vswitchd", "second", f"unix:{folder}/db.sock")
     finally:
         os.kill(first, signal.SIGCONT)
-    eventually(lambda: "in the kernel" in pair.program("ovs_appctl", "-t", f"{folder}/second.ctl", "dpif/show", host="a"))
+    eventually(lambda: "eBPF (" in pair.program("ovs_appctl", "-t", f"{folder}/second.ctl", "dpif/show-provider", host="a"))
     send_bulk(pair, "g1", "m2", "10.0.0.2")
     assert to_daemon(pair, "a") < FEW
     assert "NORMAL" in pair.program("ovs_ofctl", "dump-flows", "br0", host="a")
@@ -301,6 +301,6 @@ def test_a_daemon_that_may_not_load_programs_says_so_and_forwards(pair):
     pair.run("setpriv", "--bounding-set=-bpf,-sys_admin", "--inh-caps=-all", *our("ovs_vswitchd"), *options, host="a")
     pair.guest("a", "g3", "10.0.0.3")
     assert "3 received" in pair.ping("g1", "10.0.0.3")
-    assert "fast path: none, the kernel takes no programs" in ask(pair, "dpif/show")
+    assert "the kernel takes no programs" in ask(pair, "dpif/show-provider")
     assert (folder / "alone.log").read_text().count("the kernel takes no programs") == 1
     assert "ovs-uplink" not in pair.run("ip", "-brief", "link", host="a")

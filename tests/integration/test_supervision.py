@@ -134,7 +134,7 @@ ovs-appctl -t $OVN_RUNDIR/ovnnb_db.ctl ovsdb-server/compact
 ovs-appctl vlog/reopen
 ovn-nbctl --wait=hv sync
 ip netns exec vm1 sh "$PINGS" 3 -i 0.2 10.0.0.2
-ovs-appctl dpif/show
+ovs-appctl dpif/show-provider
 for file in /run/*/RUN/*.pid; do echo "${file##*/}" $(awk '/^(Uid|CapEff|CapPrm)/ { print $2 }' "/proc/$(cat "$file")/status"); done
 grep -h 'Permission denied\\|not permitted' /run/*/LOG/*.log || true
 """

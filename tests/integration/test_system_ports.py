@@ -242,6 +242,7 @@ def test_what_a_device_tells(veths):
     veths.guest("a", "g1", "10.0.0.1")
     eventually(lambda: "driver_name=veth" in interface(veths, "g1", "status"))
     assert interface(veths, "g1", "link_speed") == "10000000000" and interface(veths, "g1", "duplex") == "full"
+    assert "current:    10GB-FD COPPER\n     speed: 10000 Mbps now" in veths.program("ovs_ofctl", "dump-ports-desc", "br0", "g1", host="a")
     eventually(lambda: "rx_crc_err=0" in interface(veths, "g1", "statistics"))
     veths.run("ip", "link", "set", "eth0", "down", host="g1")
     eventually(lambda: interface(veths, "g1", "link_resets") == "1")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from pyovn.core.coverage import counter
 from pyovn.ovsdb.operation import EVERY, Insert, Mutate, Mutation, Named, Update
 from pyovn.schemas import vswitch as db
 from pyovn.vswitch.commands.command import CommandRefused
@@ -129,3 +130,13 @@ def test_a_tagged_packets_flow_is_shown(board: Board) -> None:
 
 def test_learned_addresses_as_json(board: Board) -> None:
     assert ANSWERS["fdb/show"].answer(board.switch, ["br0"], 7.0).value == [{"port": 1, "vlan": 0, "mac": "00:00:00:00:00:02", "age": 7}]
+
+
+def test_the_counters_that_exporters_read_follow_the_work() -> None:
+    names = ("bridge_reconfigure", "ofproto_recv_openflow", "xlate_actions")
+    before = [counter(name).count for name in names]
+    board = make_board("p1", "p2")
+    board.add("actions=2")
+    board.send("p1", udp("10.0.0.1", "10.0.0.2", 1, 2))
+    configured, received, translated = (counter(name).count - old for name, old in zip(names, before))
+    assert configured > 0 and (received, translated) == (2, 1)

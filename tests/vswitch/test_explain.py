@@ -79,7 +79,7 @@ def test_what_the_switch_holds_can_be_shown(board: Board) -> None:
     first = "recirc_id(0),in_port(1),eth(),eth_type(0x0800),ipv4(frag=no), packets:0, bytes:0, used:never, actions:ct(zone=5),recirc(0x1)"
     assert first in ask(board, "dpif/dump-flows", "br0")
     assert "recirc_id(0x1),in_port(p1),ct_state(+new+trk)," in ask(board, "dpctl/dump-flows", "--names")
-    assert "    p1 1/1: (dummy)" in ask(board, "dpif/show").splitlines()
+    assert ask(board, "dpif/show").splitlines()[1:3] == ["  br0:", "    p1 1/1: (dummy)"]
     assert "  port 2: p2 (dummy)" in ask(board, "dpctl/show").splitlines()
     ask(board, "dpctl/flush-conntrack")
     assert ask(board, "dpctl/dump-conntrack") == ""

@@ -13,6 +13,7 @@ from dataclasses import replace as with_fields
 from types import ModuleType
 from typing import Any, TypeVar, cast
 
+from pyovn.core.coverage import counter
 from pyovn.core.machine import Close, Closed, Open, Opened, Progress
 from pyovn.ovsdb.bulk import LARGE, collector_at_rest
 from pyovn.ovsdb.change import Change
@@ -34,6 +35,8 @@ T = TypeVar("T", bound=Table)
 Then = Callable[[Reply], None]
 
 log, connection_log = logging.getLogger("ovsdb_idl"), logging.getLogger("reconnect")
+
+TXN_SUCCESS, TXN_ERROR, TXN_TRY_AGAIN = counter("txn_success"), counter("txn_error"), counter("txn_try_again")
 
 SERVER_COLUMNS = ["name", "leader", "connected", "index"]
 
@@ -131,6 +134,7 @@ class Replica:
         pending = Pending()
         if not self._watching:
             pending.done, pending.error = True, OvsdbError("not connected", f"no connection to the {self.name} database")
+            TXN_TRY_AGAIN.count += 1
             return pending
         guarded = list(operations) if self.lock is None else [Assert(self.lock), *operations]
         self._under_way[self._next_id] = (pending, guarded, len(guarded) - len(operations))
@@ -373,6 +377,7 @@ class Replica:
         under_way, self._under_way = self._under_way, {}
         for pending, _, _ in under_way.values():
             pending.done, pending.error = True, OvsdbError("disconnected", reason or "connection closed")
+            TXN_TRY_AGAIN.count += 1
         forwarded, self._forwarded = self._forwarded, {}
         for ident, then in forwarded.items():
             then(Reply(ident, None, "canceled"))
@@ -428,6 +433,7 @@ class Replica:
         elif reply.id in self._under_way:
             pending, operations, skipped = self._under_way[reply.id]
             _settle(pending, operations, reply, skipped=skipped)
+            (TXN_SUCCESS if pending.error is None else TXN_ERROR).count += 1
             del self._under_way[reply.id]
 
     def _hear(self, message: Notify) -> None:

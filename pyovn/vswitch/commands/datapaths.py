@@ -53,20 +53,11 @@ def show_dpif(switch: Switch, words: list[str], now: float) -> str:
     refresh(ofproto, now)
     for name in datapaths(switch):
         lines.append(f"{name}: hit:{ofproto.hits} missed:{ofproto.misses}")
-        lines += _carrier(switch)
         for bridge in sorted(ofproto.bridges.values(), key=lambda bridge: bridge.name):
             if datapath_of(bridge) == name:
                 lines.append(f"  {bridge.name}:")
                 lines += (f"    {_port(switch, bridge, port)}" for port in sorted(bridge.ports.values(), key=lambda port: port.name))
     return "".join(f"{line}\n" for line in lines)
-
-
-def _carrier(switch: Switch) -> Iterator[str]:
-    """Whether the kernel or this process forwards established connections."""
-    if switch.ofproto.datapath is not switch.userspace:
-        yield f"  fast path: in the kernel, by {switch.ofproto.datapath.description}"
-    elif switch.userspace.refusal:
-        yield f"  fast path: none, {switch.userspace.refusal}"
 
 
 def _port(switch: Switch, bridge: Bridge, port: BridgePort) -> str:

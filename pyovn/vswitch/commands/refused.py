@@ -17,7 +17,7 @@ SENTENCES = {
         "dpif-netdev/pmd-stats-show dpif-netdev/pmd-stats-clear dpif-netdev/pmd-rxq-show dpif-netdev/pmd-perf-show "
         "dpif-netdev/pmd-perf-log-set dpif-netdev/pmd-rxq-rebalance dpif-netdev/pmd-sleep-show"
     ),
-    "hardware offload is not supported: dpif/show tells what the kernel carries": "dpctl/offload-stats-show dpif/offload/show",
+    "hardware offload is not supported: dpif/show-provider tells what the kernel carries": "dpctl/offload-stats-show dpif/offload/show",
     "datapaths and their ports follow the database: use ovs-vsctl": "dpctl/add-dp dpctl/del-dp dpctl/add-if dpctl/del-if dpctl/set-if",
     "megaflows are made from the flow tables only: use ovs-ofctl": "dpctl/add-flow dpctl/mod-flow dpctl/add-flows dpctl/mod-flows",
     "ALGs are not supported, so no connections are expected": "dpctl/dump-conntrack-exp",

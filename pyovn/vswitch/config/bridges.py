@@ -9,6 +9,7 @@ import logging
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import accumulate, groupby
 
+from pyovn.core.coverage import counter
 from pyovn.openflow import ports as of
 from pyovn.openflow.action import Output
 from pyovn.openflow.message import ALL_GROUPS, ALL_METERS, ALL_TABLES, FlowCommand, FlowMod, GroupCommand, GroupMod, MeterCommand, MeterMod
@@ -31,6 +32,8 @@ from pyovn.vswitch.tables.group_mods import group_mod, meter_mod
 from pyovn.vswitch.tables.transaction import Transaction, finish
 
 log = logging.getLogger("bridge")
+
+RECONFIGURED, FLUSHED = counter("bridge_reconfigure"), counter("ofproto_flush")
 
 MAX_COST = 200
 """The work of one turn, in rows read."""
@@ -65,6 +68,7 @@ def take_changes(applied: AppliedConfig, store: Store) -> None:
 
 def begin(applied: AppliedConfig, store: Store, *, leads: bool) -> None:
     """Begin to apply the configuration, or to remove all bridges."""
+    RECONFIGURED.count += 1
     outdated, applied.outdated_ports, applied.is_outdated = applied.outdated_ports, set(), False
     applied.steps = _configure(applied, store, wanted_bridges(store) if leads else {}, outdated)
 
@@ -204,6 +208,7 @@ def _configure_bridge(applied: AppliedConfig, state: BridgeState, wanted: Wanted
 
 def _flush(ofproto: Ofproto, bridge: Bridge, now: float) -> None:
     """The first primary controller finds empty tables, and the last one leaves them empty (ovs-vswitchd.conf.db(5), Bridge controller)."""
+    FLUSHED.count += 1
     change_flows(ofproto, bridge, FlowMod(command=FlowCommand.DELETE, table=ALL_TABLES), now)
     transaction = Transaction(ofproto, bridge, now)
     finish(group_mod(transaction, GroupMod(GroupCommand.DELETE, ALL_GROUPS)))

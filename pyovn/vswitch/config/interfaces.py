@@ -118,10 +118,13 @@ def was_set(applied: AppliedConfig, interface: str, error: str) -> None:
 
 def was_examined(applied: AppliedConfig, interface: str, found: Examined) -> None:
     """The system reported the state of a device or tunnel."""
-    for _, entry in applied.entries(interface):
+    for state, entry in applied.entries(interface):
         if entry.found._replace(counters=found.counters) != found:
             applied.unreported[interface] = None
         entry.found = found
+        if entry.port is not None and entry.port.modes != found.modes:
+            entry.port.modes = found.modes
+            port_changed(applied.agent, state.bridge, entry.port, PortReason.MODIFY)
 
 
 def was_shaped(applied: AppliedConfig, interface: str, error: str) -> None:

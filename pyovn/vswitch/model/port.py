@@ -123,6 +123,17 @@ class VlanConfig(NamedTuple):
         return self.mode == "access" or self.is_qinq or (self.mode == "native-untagged" and vlan == self.tag)
 
 
+class LinkModes(NamedTuple):
+    """What a device says of its link: features as the bits of OpenFlow 1.1, speeds in kbit/s; 0 if unknown."""
+
+    current: int = 0
+    advertised: int = 0
+    supported: int = 0
+    peer: int = 0
+    current_speed_kbps: int = 0
+    max_speed_kbps: int = 0
+
+
 @dataclass(slots=True, eq=False)
 class BridgePort:
     """A port of a bridge."""
@@ -141,6 +152,7 @@ class BridgePort:
     """The number of link state changes."""
     admin_up: bool = True
     mtu: int = 1500
+    modes: LinkModes = field(default_factory=LinkModes)
     created: float = 0.0
     rx_packets: int = 0
     rx_bytes: int = 0

@@ -13,7 +13,7 @@ def describe_port(port: BridgePort) -> PortDesc:
     """The OpenFlow description of a port."""
     config = port.config | (0 if port.admin_up else PortConfig.DOWN)
     state = PortState.LIVE if port.is_live else 0 if port.up else PortState.LINK_DOWN
-    return PortDesc(port.number, port.name, port.mac, config, state)
+    return PortDesc(port.number, port.name, port.mac, config, state, *port.modes)
 
 
 def lasted(duration_s: float) -> tuple[int, int]:

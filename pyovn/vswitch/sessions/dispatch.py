@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from itertools import islice
 
+from pyovn.core.coverage import counter
 from pyovn.core.failure import tell_left_out
 from pyovn.openflow import message as of
 from pyovn.openflow.error import Fault, OpenFlowError
@@ -15,6 +16,8 @@ from pyovn.vswitch.sessions.session import Agent, Call, Handlers, Session
 from pyovn.vswitch.tables.transaction import Steps, finish
 
 log = logging.getLogger("connmgr")
+
+RECEIVED = counter("ofproto_recv_openflow")
 
 MAX_STEPS = 400
 """So many messages or flows of a session are processed in one turn; packets from ports are processed in between."""
@@ -68,6 +71,7 @@ def _take_turn(agent: Agent, session: Session) -> None:
     bridge, taken = agent.ofproto.bridges.get(session.bridge), 0
     while taken < MAX_STEPS and (queue := agent.next_queue(session)):
         xid, message = queue.popleft()
+        RECEIVED.count += 1
         if bridge is not None:
             steps = _handle(Call(agent, session, bridge, xid, session.epoch), message)
             if (count := _advance(steps)) == MAX_STEPS:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pyovn.core.coverage import counter
 from pyovn.openflow import message as of
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.packet.packet import Packet
@@ -13,6 +14,8 @@ from pyovn.vswitch.tables.flow_mods import checked_uses
 from pyovn.vswitch.tables.transaction import Transaction
 from pyovn.vswitch.xlate.packet_ins import resumed, state_with
 
+PACKET_OUTS = counter("ofproto_packet_out")
+
 
 def check_packet(transaction: Transaction, message: of.PacketOut) -> None:
     """Refuse a packet that cannot be sent."""
@@ -23,6 +26,7 @@ def check_packet(transaction: Transaction, message: of.PacketOut) -> None:
 
 def send_packet(call: Call, message: of.PacketOut) -> None:
     """Carry out the actions of a packet-out."""
+    PACKET_OUTS.count += 1
     state = fresh_state(call.bridge, message.in_port, by_packet_out(message.actions))
     packet = Packet(message.data, vlan_limit=call.ofproto.vlan_limit)
     packet_out(call.ofproto, state_with(state, message.metadata, packet), packet, call.now)

@@ -33,8 +33,6 @@ class UserspaceDatapath(DatapathState):
     """See `Datapath`. It counts and learns for each packet, so it reports no usage."""
 
     description: str = "Python"
-    refusal: str = ""
-    """Why a host has no datapath in the kernel."""
     first_id: int = 0
     udp_ports: Counter[int] = field(default_factory=Counter)
     """The number of tunnels by their UDP port."""

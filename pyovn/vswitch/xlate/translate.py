@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pyovn.core.coverage import counter
 from pyovn.packet.flow import Flow
 from pyovn.vswitch.datapath.actions import the_last_itself
 from pyovn.vswitch.datapath.megaflow import Megaflow
@@ -18,9 +19,12 @@ from pyovn.vswitch.xlate.tracking import note_if_new
 
 assert actions.__name__ and PERFORM, "the actions are registered when their module is imported"
 
+TRANSLATIONS = counter("xlate_actions")
+
 
 def translate(ofproto: Ofproto, point: RecircPoint, flow: Flow, *, explain: bool = False) -> tuple[Megaflow, Xlate]:
     """The megaflow for a packet at a point, and how it came about. Nothing is learned or counted."""
+    TRANSLATIONS.count += 1
     xlate = begin(ofproto, point.state, flow, explain=explain)
     xlate.origin = point.origin
     if not ofproto.has_wildcards:
