@@ -7,7 +7,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
-from pyovn.cli.ctl.grammar import TLS, next_option
+from pyovn.cli.ctl.grammar import TLS
+from pyovn.cli.getopt import next_option
 from pyovn.cli.packages import reach_packages
 from pyovn.cli.trace import default_remote
 

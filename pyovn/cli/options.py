@@ -1,7 +1,8 @@
-"""The option parser of the daemons: GNU long and short options, with getopt's error messages."""
+"""The options of daemons and tools, declared with their help."""
 
 from __future__ import annotations
 
+from pyovn.cli.getopt import WrongOption, getopt
 from pyovn.core.value import Value
 
 TYPE_CHECKING = False
@@ -86,64 +87,9 @@ def listing(known: Sequence[Option]) -> str:
 
 def parse_options(arguments: Sequence[str], known: Sequence[Option], *, stop_at_operand: bool = False) -> Options:
     """Parse a command line without the program's name; options and operands can be mixed unless `stop_at_operand`."""
-    values: dict[str, list[str]] = {}
-    operands: list[str] = []
-    rest = list(arguments)
-    while rest:
-        word = rest.pop(0)
-        if word == "--":
-            operands += rest
-            break
-        if word.startswith("--"):
-            _long(word[2:], rest, known, values)
-        elif word.startswith("-") and word != "-":
-            _short(word[1:], rest, known, values)
-        else:
-            operands.append(word)
-            if stop_at_operand:
-                operands += rest
-                break
-    return Options({name: tuple(given) for name, given in values.items()}, tuple(operands))
-
-
-def _long(text: str, rest: list[str], known: Sequence[Option], values: dict[str, list[str]]) -> None:
-    name, equals, argument = text.partition("=")
-    option = _find_long(name, known)
-    if option.argument == "no" and equals:
-        raise OptionError(f"option '--{option.name}' doesn't allow an argument")
-    if option.argument == "required" and not equals:
-        if not rest:
-            raise OptionError(f"option '--{option.name}' requires an argument")
-        argument = rest.pop(0)
-    values.setdefault(option.name, []).append(argument)
-
-
-def _find_long(name: str, known: Sequence[Option]) -> Option:
-    """The option called `name`, or the only one with this prefix."""
-    candidates = [option for option in known if option.name.startswith(name)]
-    exact = [option for option in candidates if option.name == name]
-    if exact:
-        return exact[0]
-    if not candidates:
-        raise OptionError(f"unrecognized option '--{name}'")
-    if len(candidates) > 1:
-        possibilities = " ".join(f"'--{option.name}'" for option in candidates)
-        raise OptionError(f"option '--{name}' is ambiguous; possibilities: {possibilities}")
-    return candidates[0]
-
-
-def _short(letters: str, rest: list[str], known: Sequence[Option], values: dict[str, list[str]]) -> None:
-    by_letter = {option.short: option for option in known if option.short}
-    while letters:
-        letter, letters = letters[0], letters[1:]
-        if letter not in by_letter:
-            raise OptionError(f"invalid option -- '{letter}'")
-        option = by_letter[letter]
-        argument = ""
-        if option.argument != "no":
-            argument, letters = letters, ""
-        if option.argument == "required" and not argument:
-            if not rest:
-                raise OptionError(f"option requires an argument -- '{letter}'")
-            argument = rest.pop(0)
-        values.setdefault(option.name, []).append(argument)
+    takes = {option.name: {"no": False, "required": True, "optional": None}[option.argument] for option in known}
+    try:
+        given, operands = getopt(takes, {option.short: option.name for option in known}, arguments, stop_at_operand=stop_at_operand)
+    except WrongOption as wrong:
+        raise OptionError(wrong.wording(getopt=True)) from None
+    return Options({name: tuple(value for other, value in given if other == name) for name, _ in given}, tuple(operands))

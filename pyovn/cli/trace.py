@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from pyovn import forward
 from pyovn.cli.client import CommandError, ServerError, Target, TimedOut, Unreachable
-from pyovn.cli.ctl.grammar import TLS, next_option
+from pyovn.cli.ctl.grammar import TLS
+from pyovn.cli.getopt import next_option
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

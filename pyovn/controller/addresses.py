@@ -5,13 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from ipaddress import ip_address
 
-
-def mac_number(text: str) -> int | None:
-    """An Ethernet address as a number; None if it is invalid."""
-    parts = text.split(":")
-    if len(parts) != 6 or not all(len(part) in (1, 2) and set(part) <= set("0123456789abcdefABCDEF") for part in parts):
-        return None
-    return int("".join(part.rjust(2, "0") for part in parts), 16)
+from pyovn.packet.address import parse_mac
 
 
 def ip_number(text: str) -> tuple[int, int] | None:
@@ -25,4 +19,4 @@ def ip_number(text: str) -> tuple[int, int] | None:
 
 def first_mac(addresses: Sequence[str]) -> int | None:
     """The Ethernet address at the beginning of `MAC [IP…]`."""
-    return mac_number(addresses[0].split()[0]) if addresses and addresses[0].strip() else None
+    return parse_mac(addresses[0].split()[0]) if addresses and addresses[0].strip() else None

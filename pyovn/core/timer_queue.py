@@ -1,44 +1,47 @@
-"""A timer queue for sessions: finding the earliest deadline costs the same with ten sessions as with ten thousand.
-
-An entry may be too early, never too late: a session taken too early is planned again.
-"""
+"""A queue of timers: finding the earliest costs the same with ten as with ten thousand."""
 
 from __future__ import annotations
 
+from collections.abc import Hashable
 from heapq import heappop, heappush
+from typing import Generic, TypeVar
 
 from pyovn.core.machine import NEVER
 
+Key = TypeVar("Key", bound=Hashable)
 
-class Agenda:
-    """Session numbers by deadline."""
+
+class TimerQueue(Generic[Key]):
+    """Keys by their deadlines; equal ones come in the order in which they were planned."""
 
     def __init__(self) -> None:
-        self._heap: list[tuple[float, int]] = []
-        self._planned: dict[int, float] = {}
+        self._heap: list[tuple[float, int, Key]] = []
+        self._planned: dict[Key, float] = {}
+        self._count = 0
 
-    def plan(self, number: int, due: float) -> None:
-        """Schedule a session for `due`, unless it is scheduled earlier already."""
-        if due < self._planned.get(number, NEVER):
-            self._planned[number] = due
-            heappush(self._heap, (due, number))
+    def plan(self, key: Key, due: float) -> None:
+        """Set a key's timer, unless it is set earlier already."""
+        if due < self._planned.get(key, NEVER):
+            self._planned[key] = due
+            self._count += 1
+            heappush(self._heap, (due, self._count, key))
 
-    def forget(self, number: int) -> None:
-        """Remove a session that ended."""
-        self._planned.pop(number, None)
+    def forget(self, key: Key) -> None:
+        """Stop a key's timer."""
+        self._planned.pop(key, None)
 
     def earliest(self) -> float:
-        """The earliest planned time."""
+        """The earliest deadline."""
         heap = self._heap
-        while heap and self._planned.get(heap[0][1]) != heap[0][0]:
+        while heap and self._planned.get(heap[0][2]) != heap[0][0]:
             heappop(heap)
         return heap[0][0] if heap else NEVER
 
-    def take_ripe(self, now: float) -> list[int]:
-        """Remove and return the sessions planned up to `now`."""
+    def take_ripe(self, now: float) -> list[Key]:
+        """Stop and return the timers up to `now`."""
         ripe = []
         while self.earliest() <= now:
-            _, number = heappop(self._heap)
-            del self._planned[number]
-            ripe.append(number)
+            key = heappop(self._heap)[2]
+            del self._planned[key]
+            ripe.append(key)
         return ripe

@@ -22,7 +22,7 @@ from pyovn.logical.lexer import LogicalError
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.ovsdb.client.copy import Interest
 from pyovn.ovsdb.client.replica import Replica
-from pyovn.packet.ethernet import mac_text
+from pyovn.packet.address import format_mac
 from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.vswitch_settings import HostIds
@@ -167,4 +167,4 @@ def _inject(machine: Controller, microflow: str) -> str:
 
 def _local_mac(uuid: str) -> str:
     """A unicast MAC address, marked as locally administered, from the random end of a uuid."""
-    return mac_text(int(uuid[-12:], 16) & 0xFCFF_FFFF_FFFF | 0x0200_0000_0000)
+    return format_mac(int(uuid[-12:], 16) & 0xFCFF_FFFF_FFFF | 0x0200_0000_0000)

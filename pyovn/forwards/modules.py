@@ -67,7 +67,7 @@ MOVED = {
     "pyovn.openflow.action_codec": "pyovn.openflow.actions.codec",
     "pyovn.openflow.action_registry": "pyovn.openflow.actions.registry",
     "pyovn.openflow.subfield_wire": "pyovn.openflow.wire.subfield",
-    "pyovn.ovsdb.agenda": "pyovn.core.timer_queue",
+    "pyovn.ovsdb.agenda": "pyovn.forwards.agenda",
     "pyovn.ovsdb.followed": "pyovn.ovsdb.serving.relay",
     "pyovn.runtime.lab.lab_sockets": "pyovn.lab.real.lab_sockets",
 }

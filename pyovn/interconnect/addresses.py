@@ -6,6 +6,8 @@ from functools import lru_cache
 from ipaddress import IPv4Address, IPv6Address, ip_interface
 from typing import NamedTuple
 
+from pyovn.packet.address import format_ipv6, link_local, parse_mac
+
 LINK_LOCAL = {4: (0xA9FE << 16, 16), 6: (0xFE80 << 112, 10)}
 """The link-local prefix, by IP version."""
 BITS = {4: 32, 6: 128}
@@ -74,21 +76,11 @@ class Home(NamedTuple):
 def parse_home(text: str) -> Home | None:
     """`MAC [IP[/LENGTH]…]`; None unless it begins with a MAC address. A port without an IPv6 address has its link-local one."""
     mac, *words = text.split() or [""]
-    octets = mac.split(":")
-    try:
-        numbers = [int(octet, 16) for octet in octets]
-    except ValueError:
-        return None
-    if len(numbers) != 6 or not all(0 <= number <= 255 for number in numbers):
+    if (number := parse_mac(mac)) is None:
         return None
     found = [prefix for word in words if (prefix := parse_prefix(word)) is not None]
     first = {prefix.version: prefix.address for prefix in reversed(found)}
-    return Home(first.get(4, ""), first.get(6, "") or link_local(numbers))
-
-
-def link_local(mac: list[int]) -> str:
-    """The link-local address of a MAC address (RFC 4291, appendix A)."""
-    return str(IPv6Address(bytes([0xFE, 0x80, 0, 0, 0, 0, 0, 0, mac[0] ^ 2, *mac[1:3], 0xFF, 0xFE, *mac[3:]])))
+    return Home(first.get(4, ""), first.get(6, "") or format_ipv6(link_local(number)))
 
 
 def parse_vip(text: str) -> Prefix | None:

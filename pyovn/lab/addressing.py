@@ -9,7 +9,7 @@ from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
 
 from pyovn.lab.guest.packets import Address
 from pyovn.lab.mistake import Mistake
-from pyovn.packet.ethernet import mac_text
+from pyovn.packet.address import format_mac
 
 Subnet = IPv4Network | IPv6Network
 
@@ -99,4 +99,4 @@ def parse_mac(text: str) -> str:
 
 def mac_for(addresses: Sequence[Address], number: int = 0) -> str:
     """A MAC address whose last bytes are those of the first IP address or, without one, a number."""
-    return mac_text(LOCAL | (int(addresses[0]) & 0xFFFFFFFF if addresses else 0xFF000000 | number))
+    return format_mac(LOCAL | (int(addresses[0]) & 0xFFFFFFFF if addresses else 0xFF000000 | number))

@@ -20,6 +20,7 @@ from pyovn.logical.parser import NO_SCOPE, parse
 from pyovn.logical.symbols import SYMBOLS
 from pyovn.openflow.fields import read, write
 from pyovn.packet import ethernet, tcp, udp
+from pyovn.packet.address import format_mac
 from pyovn.packet.compose import compose
 from pyovn.packet.flow import parse_flow
 
@@ -68,7 +69,7 @@ class CapturedFrame:
         value = (read(parse_flow(self.data), symbol.source) & symbol.subfield().mask) >> symbol.offset
         if name in IPV4_FIELDS:
             return str(IPv4Address(value))
-        return ethernet.mac_text(value) if symbol.bits == 48 else str(IPv6Address(value)) if symbol.bits == 128 else value
+        return format_mac(value) if symbol.bits == 48 else str(IPv6Address(value)) if symbol.bits == 128 else value
 
     def matches(self, match: str) -> bool:
         """Whether it fits a match such as `tcp.dst == 80`."""

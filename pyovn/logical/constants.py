@@ -5,7 +5,9 @@ from __future__ import annotations
 from enum import Enum
 from typing import NamedTuple
 
+from pyovn import forward
 from pyovn.core.number import whole_number
+from pyovn.packet.address import format_ipv4, format_ipv6, format_mac, parse_ipv4, parse_ipv6, parse_mac
 
 
 class Format(Enum):
@@ -41,91 +43,6 @@ INVALID = "Invalid numeric constant."
 INCOMPATIBLE = "Value and mask have incompatible formats."
 
 
-_OCTETS = {str(octet): octet for octet in range(256)}
-
-
-def parse_ipv4(text: str) -> int | None:
-    """Four decimal octets, or None."""
-    try:
-        first, second, third, fourth = text.split(".")
-        return _OCTETS[first] << 24 | _OCTETS[second] << 16 | _OCTETS[third] << 8 | _OCTETS[fourth]
-    except (KeyError, ValueError):
-        return None
-
-
-def format_ipv4(value: int) -> str:
-    """Dotted quad."""
-    return f"{value >> 24 & 255}.{value >> 16 & 255}.{value >> 8 & 255}.{value & 255}"
-
-
-def _groups(text: str) -> list[int] | None:
-    """The 16-bit groups on one side of `::`; the last may be a dotted quad."""
-    if not text:
-        return []
-    groups: list[int] = []
-    parts = text.split(":")
-    for part in parts:
-        if "." in part and part is parts[-1]:
-            quad = parse_ipv4(part)
-            if quad is None:
-                return None
-            groups += [quad >> 16, quad & 0xFFFF]
-        elif 1 <= len(part) <= 4 and all(c in "0123456789abcdefABCDEF" for c in part):
-            groups.append(int(part, 16))
-        else:
-            return None
-    return groups
-
-
-def parse_ipv6(text: str) -> int | None:
-    """An IPv6 address (RFC 4291 2.2), or None."""
-    if text.count("::") > 1:
-        return None
-    head, gap, tail = text.partition("::")
-    before, after = _groups(head), _groups(tail)
-    if before is None or after is None:
-        return None
-    missing = 8 - len(before) - len(after)
-    if (missing < 1) if gap else (missing != 0):
-        return None
-    value = 0
-    for group in (*before, *[0] * missing, *after):
-        value = value << 16 | group
-    return value
-
-
-def format_ipv6(value: int) -> str:
-    """The shortest form (RFC 5952); IPv4-mapped and -compatible addresses end with a dotted quad."""
-    groups = [value >> shift & 0xFFFF for shift in range(112, -1, -16)]
-    if value >> 32 == 0xFFFF:
-        return "::ffff:" + format_ipv4(value & 0xFFFFFFFF)
-    if value >> 32 == 0 and value >> 16:
-        return "::" + format_ipv4(value)
-    best, length = 0, 0
-    for start in range(8):
-        run = 0
-        while start + run < 8 and groups[start + run] == 0:
-            run += 1
-        if run > length:
-            best, length = start, run
-    if length < 2:
-        return ":".join(f"{g:x}" for g in groups)
-    return ":".join(f"{g:x}" for g in groups[:best]) + "::" + ":".join(f"{g:x}" for g in groups[best + length :])
-
-
-def parse_ethernet(text: str) -> int | None:
-    """Six groups of one or two hexadecimal digits, or None."""
-    parts = text.split(":")
-    if len(parts) != 6 or text.strip("0123456789abcdefABCDEF:") or not all(0 < len(part) <= 2 for part in parts):
-        return None
-    return int("".join(parts) if len(text) == 17 else "".join(part.zfill(2) for part in parts), 16)
-
-
-def format_ethernet(value: int) -> str:
-    """Six pairs of hexadecimal digits."""
-    return ":".join(f"{value >> shift & 255:02x}" for shift in range(40, -1, -8))
-
-
 def _parse_value(text: str) -> tuple[int, Format]:
     """A number without its mask."""
     if text[:2] in ("0x", "0X"):
@@ -141,7 +58,7 @@ def _parse_value(text: str) -> tuple[int, Format]:
         if whole_number(text, 1 << 64) >= 1 << 64:
             raise BadConstant("Decimal constants must be less than 2**64.")
         return int(text), Format.DECIMAL
-    for parse, form in ((parse_ipv4, Format.IPV4), (parse_ethernet, Format.ETHERNET), (parse_ipv6, Format.IPV6)):
+    for parse, form in ((parse_ipv4, Format.IPV4), (parse_mac, Format.ETHERNET), (parse_ipv6, Format.IPV6)):
         value = parse(text)
         if value is not None:
             return value, form
@@ -181,7 +98,7 @@ def format_number(value: int, form: Format) -> str:
     if form is Format.IPV6:
         return format_ipv6(value)
     if form is Format.ETHERNET:
-        return format_ethernet(value)
+        return format_mac(value)
     return str(value) if form is Format.DECIMAL or not value else hex(value)
 
 
@@ -194,3 +111,6 @@ def format_constant(constant: Constant) -> str:
     if form in (Format.IPV4, Format.IPV6) and is_prefix(mask, form.value):
         return f"{text}/{mask.bit_count()}"
     return f"{text}/{format_number(mask, form)}"
+
+
+forward(__name__, parse_ethernet="pyovn.packet.address:parse_mac", format_ethernet="pyovn.packet.address:format_mac")

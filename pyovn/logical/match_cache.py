@@ -14,12 +14,12 @@ from typing import NamedTuple
 from pyovn.core.value import Value
 from pyovn.logical.annotate import annotate, field_needs
 from pyovn.logical.compile import Compiled, Lookups, Part, Rule, Term, combine_terms, compile_match, terms_of
-from pyovn.logical.constants import parse_ipv4, parse_ipv6
 from pyovn.logical.expression import And, Compare, Expression, Resident, conjoin
 from pyovn.logical.parser import parse
 from pyovn.logical.symbols import SYMBOLS, Symbol
 from pyovn.openflow.match import Match
 from pyovn.packet import slot
+from pyovn.packet.address import parse_ipv4, parse_ipv6
 
 _OCTET = r"(?:0|[1-9]\d{0,2})"
 _ADDRESS = rf"{_OCTET}(?:\.{_OCTET}){{3}}|[0-9a-f:]*::[0-9a-f:]*"

@@ -10,9 +10,9 @@ from typing import NamedTuple, TypeAlias
 
 from pyovn.core.number import whole_number
 from pyovn.core.value import Value
-from pyovn.logical.constants import parse_ethernet
 from pyovn.openflow.match import ETH_ARP, ETH_IPV4, ETH_IPV6, Asked, Match
 from pyovn.packet import slot
+from pyovn.packet.address import link_local, parse_mac
 from pyovn.packet.flow import Flow
 
 Span: TypeAlias = tuple[int, int]
@@ -80,7 +80,7 @@ def parse_entry(text: str) -> Entry | None:
     words = text.split()
     virtual = words[:1] == [VRRP]
     words = words[1:] if virtual else words
-    mac = parse_ethernet(words[0]) if words else None
+    mac = parse_mac(words[0]) if words else None
     if mac is None:
         return None
     routers: list[Span] = []
@@ -109,19 +109,13 @@ def _interface(text: str) -> Interface | None:
 def _router(text: str) -> Span | None:
     """Parse `MAC[/PREFIX]` of virtual routers; virtual router id 0 is invalid."""
     address, _, length = text.partition("/")
-    mac, prefix = parse_ethernet(address), whole_number(length) if length else 48
+    mac, prefix = parse_mac(address), whole_number(length) if length else 48
     if mac is None or not 40 <= prefix <= 48:
         return None
     span = mac, EXACT >> 48 - prefix << 48 - prefix
     known = any(mac & mask == first for first, mask in ANY_ROUTER)
     is_none = prefix == 48 and not mac & 0xFF
     return span if known and mac & span[1] == mac and not is_none else None
-
-
-def link_local(mac: int) -> int:
-    """The IPv6 link-local address of a MAC address (RFC 4291, Appendix A)."""
-    upper, lower = mac >> 24, mac & 0xFFFFFF
-    return 0xFE80 << 112 | (upper ^ 0x020000) << 40 | 0xFFFE << 24 | lower
 
 
 def _link_locals(mac: Span) -> Span:

@@ -6,9 +6,10 @@ import importlib
 from collections.abc import Iterator, Mapping
 
 from pyovn.cli import detrace, observe, ovn_debug, ovsdb_tool, trace
-from pyovn.cli.ctl.grammar import SHORT, global_options
+from pyovn.cli.ctl.grammar import global_options
 from pyovn.cli.ctl.program import Program as CtlProgram
 from pyovn.cli.ctl.usage import GLOBAL_HELP, option_words
+from pyovn.cli.getopt import SHORT
 from pyovn.cli.ofctl import program as ofctl
 from pyovn.cli.options import Option
 from pyovn.cli.ovsdb_client.commands import HELP as CLIENT_COMMANDS

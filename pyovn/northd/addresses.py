@@ -10,6 +10,8 @@ from functools import lru_cache
 from ipaddress import IPv4Interface, IPv6Address, ip_address, ip_interface
 from typing import NamedTuple
 
+from pyovn.packet.address import interface_id
+
 _MAC = re.compile(r"(?:[0-9a-f]+:){5}[0-9a-f]+", re.IGNORECASE)
 _PLAIN_MAC = re.compile(r"(?:[0-9a-f]{2}:){5}[0-9a-f]{2}")
 """A MAC address in the form that `parse_mac` returns."""
@@ -139,9 +141,7 @@ def link_local(mac: str) -> str:
 
 def eui64(prefix: str, mac: str) -> str:
     """The address in `prefix` (64 bits) with the interface identifier of a MAC."""
-    octets = bytes.fromhex(mac.replace(":", ""))
-    identifier = bytes([octets[0] ^ 2]) + octets[1:3] + b"\xff\xfe" + octets[3:]
-    return str(IPv6Address(IPv6Address(prefix).packed[:8] + identifier))
+    return str(IPv6Address(int(IPv6Address(prefix)) >> 64 << 64 | interface_id(int(mac.replace(":", ""), 16))))
 
 
 def solicited_node(address: str) -> str:

@@ -5,6 +5,8 @@ from __future__ import annotations
 from struct import Struct
 from typing import NamedTuple
 
+from pyovn import forward
+from pyovn.packet.address import parse_mac
 from pyovn.packet.malformed import Malformed
 
 BROADCAST = 0xFFFF_FFFF_FFFF
@@ -48,12 +50,9 @@ def build(frame: Ethernet) -> bytes:
 
 def mac_from_text(text: str) -> int:
     """`02:00:00:00:00:01` as a number; ValueError if it is invalid."""
-    octets = text.split(":")
-    if len(octets) != 6 or not all(1 <= len(octet) <= 2 for octet in octets):
+    if (mac := parse_mac(text)) is None:
         raise ValueError(f"{text}: not an Ethernet address")
-    return int("".join(octet.zfill(2) for octet in octets), 16)
+    return mac
 
 
-def mac_text(mac: int) -> str:
-    """A number as `02:00:00:00:00:01`."""
-    return mac.to_bytes(6, "big").hex(":")
+forward(__name__, mac_text="pyovn.forwards.packet:mac_text")

@@ -6,7 +6,7 @@ from functools import lru_cache
 
 from pyovn.core.number import whole_number
 from pyovn.core.value import Value
-from pyovn.logical.constants import format_ipv4, format_ipv6, parse_ethernet, parse_ipv4, parse_ipv6
+from pyovn.packet.address import format_ipv4, format_ipv6, parse_ipv4, parse_ipv6, parse_mac
 
 SOMEBODY = 0x0A0000000001
 """The MAC address of a machine of which the network knows none."""
@@ -46,7 +46,7 @@ def addresses_in(entries: tuple[str, ...]) -> tuple[PortAddress, ...]:
     """The IP addresses in a port's `addresses` or `port_security`: `MAC IP…`."""
     found: list[PortAddress | None] = []
     for first, *words in filter(None, map(str.split, entries)):
-        mac = parse_ethernet(first)
+        mac = parse_mac(first)
         found += [] if mac is None else [parse_address(word, mac) for word in words]
     return tuple(filter(None, found))
 
@@ -54,7 +54,7 @@ def addresses_in(entries: tuple[str, ...]) -> tuple[PortAddress, ...]:
 @lru_cache(maxsize=1 << 14)
 def mac_in(entries: tuple[str, ...]) -> int:
     """The first MAC address in a port's `addresses`."""
-    return next(filter(None, (parse_ethernet(entry.partition(" ")[0]) for entry in entries)), SOMEBODY)
+    return next(filter(None, (parse_mac(entry.partition(" ")[0]) for entry in entries)), SOMEBODY)
 
 
 _PRIVATE = ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16", "fc00::/6")

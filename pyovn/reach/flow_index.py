@@ -7,9 +7,9 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator
 from functools import lru_cache
 
-from pyovn.logical.constants import format_ethernet, format_ipv4, format_ipv6, parse_ethernet
 from pyovn.logical.symbols import SYMBOLS
 from pyovn.packet import slot
+from pyovn.packet.address import format_ipv4, format_ipv6, format_mac, parse_mac
 from pyovn.packet.flow import ETH_IPV6
 from pyovn.reach.addresses import parse_address
 from pyovn.reach.origins import WideSource
@@ -34,7 +34,7 @@ _NAMES = ("inport", "outport", "eth.src", "eth.dst", "ip4.src", "ip4.dst", "arp.
 _FIELDS = {name: SYMBOLS[name].subfield() for name in _NAMES}
 _IPV6_FIELDS = {name: SYMBOLS[name].subfield() for name in ("ip6.src", "ip6.dst", "nd.target")}
 _FORMATS: dict[int, Callable[[int], str]] = {
-    bits: lru_cache(maxsize=1 << 14)(show) for bits, show in ((32, format_ipv4), (48, format_ethernet), (128, format_ipv6))
+    bits: lru_cache(maxsize=1 << 14)(show) for bits, show in ((32, format_ipv4), (48, format_mac), (128, format_ipv6))
 }
 
 _UNKNOWN = ("", -1, "")
@@ -129,4 +129,4 @@ class FlowIndex:
 
 def _number(key: str) -> int:
     address = parse_address(key)
-    return address.ip if address else parse_ethernet(key) or 0
+    return address.ip if address else parse_mac(key) or 0

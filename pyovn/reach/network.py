@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from pyovn.logical.constants import parse_ethernet
+from pyovn.packet.address import parse_mac
 from pyovn.reach.addresses import PortAddress, addresses_in, parse_address
 from pyovn.reach.flows import LogicalTables
 from pyovn.reach.memory import KeptFromRows, ResultCache, remembered
@@ -151,14 +151,14 @@ class ReadNetwork:
         """The MAC addresses that a router's port knows, by IP address and whether that is IPv6."""
         static, learned = (self.southbound.where(table, "logical_port", port) for table in ("Static_MAC_Binding", "MAC_Binding"))
         rows = [*static, *learned, *(row for row in static if row["override_dynamic_mac"])]
-        return {(ip.ip, ip.ipv6): mac for row in rows if (ip := parse_address(row["ip"])) and (mac := parse_ethernet(row["mac"]))}
+        return {(ip.ip, ip.ipv6): mac for row in rows if (ip := parse_address(row["ip"])) and (mac := parse_mac(row["mac"]))}
 
     @remembered
     def fdb(self, switch: str) -> dict[int, int]:
         """The numbers of the ports at which a switch has learned MAC addresses."""
         rows = self.southbound.where("FDB", "dp_key", self.datapath(switch).key)
         names = {port.key: port.name for port in self.ports(switch)} if rows else {}
-        return {parse_ethernet(row["mac"]) or 0: self.port_number(names.get(row["port_key"], "none")) for row in rows}
+        return {parse_mac(row["mac"]) or 0: self.port_number(names.get(row["port_key"], "none")) for row in rows}
 
     @remembered
     def translates_acls(self) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 
 from pyovn.core.value import Value
-from pyovn.logical.port_security import link_local
+from pyovn.packet.address import link_local
 from pyovn.reach.addresses import PortAddress, addresses_in
 from pyovn.reach.memory import remembered
 from pyovn.reach.network import ANY_HOST, MACHINES, ReadNetwork

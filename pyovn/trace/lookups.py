@@ -5,13 +5,13 @@ from __future__ import annotations
 from pyovn.logical.actions import checks, dhcp, neighbors, services
 from pyovn.logical.actions.reader import format_ref, subfield_of
 from pyovn.logical.actions.router_advertisement import PutRaOptions
-from pyovn.logical.constants import format_ethernet, format_ipv4, format_ipv6, parse_ethernet
 from pyovn.logical.parser import FieldRef
 from pyovn.logical.port_security import admits, delivers
 from pyovn.logical.tables import Pipeline
 from pyovn.openflow.fields import FIELDS, read, read_bits, write_bits
 from pyovn.openflow.text.match_text import format_flow
 from pyovn.packet import slot
+from pyovn.packet.address import format_ipv4, format_ipv6, format_mac, parse_mac
 from pyovn.trace.engine import INPORT, OUTPORT, Step, simulates
 from pyovn.trace.fields import assign, assign_result
 from pyovn.trace.tree import Kind
@@ -35,7 +35,7 @@ def get_mac(step: Step, action: neighbors.GetMac) -> None:
     """`get_arp(PORT, IP);`"""
     mac = _neighbor(step, action.port, action.address)
     step.say(Kind.ACTION, f"/* MAC binding to {mac}. */" if mac else "/* No MAC binding. */")
-    step.flow[slot.ETH_DST] = parse_ethernet(mac) or 0 if mac else 0
+    step.flow[slot.ETH_DST] = parse_mac(mac) or 0 if mac else 0
     step.say(Kind.CHANGE, f"eth.dst = {mac or '00:00:00:00:00:00'}")
 
 
@@ -43,7 +43,7 @@ def get_mac(step: Step, action: neighbors.GetMac) -> None:
 def lookup_mac(step: Step, action: neighbors.LookupMac) -> None:
     """`R = lookup_arp(PORT, IP, MAC);`"""
     mac = _neighbor(step, action.port, action.address)
-    known = mac is not None and parse_ethernet(mac) == read_bits(step.flow, subfield_of(action.mac))
+    known = mac is not None and parse_mac(mac) == read_bits(step.flow, subfield_of(action.mac))
     step.say(Kind.ACTION, f"/* MAC binding to {mac} found. */" if known else "/* lookup failed - No MAC binding. */")
     write_bits(step.flow, subfield_of(action.target), known)
 
@@ -62,7 +62,7 @@ def get_fdb(step: Step, action: neighbors.GetFdb) -> None:
     if action.keyword == "get_remote_fdb":
         step.say(Kind.ACTION, "/* The remote FDB table is different per each chassis. */")
         return
-    mac = format_ethernet(read_bits(step.flow, subfield_of(action.mac)))
+    mac = format_mac(read_bits(step.flow, subfield_of(action.mac)))
     key = step.trace.network.fdb(step.datapath, mac)
     if key:
         step.say(Kind.ACTION, f"/* MAC lookup for {mac} found in FDB. */")
@@ -72,7 +72,7 @@ def get_fdb(step: Step, action: neighbors.GetFdb) -> None:
 @simulates(neighbors.LookupFdb)
 def lookup_fdb(step: Step, action: neighbors.LookupFdb) -> None:
     """`R = lookup_fdb(PORT, MAC);`"""
-    mac = format_ethernet(read_bits(step.flow, subfield_of(action.mac)))
+    mac = format_mac(read_bits(step.flow, subfield_of(action.mac)))
     key = step.trace.network.fdb(step.datapath, mac)
     known = key is not None and key == read_bits(step.flow, subfield_of(action.port))
     found = f"/* MAC lookup for {mac} found in FDB. */" if known else "/* lookup mac failed in mac learning table. */"

@@ -5,9 +5,9 @@ from __future__ import annotations
 from pyovn.logical.actions import balance, conntrack
 from pyovn.logical.actions.learned import Endpoint
 from pyovn.logical.actions.reader import format_ref, subfield_of
-from pyovn.logical.constants import parse_ipv4, parse_ipv6
 from pyovn.openflow.fields import FIELDS, write, write_bits
 from pyovn.packet import slot
+from pyovn.packet.address import parse_ipv4, parse_ipv6
 from pyovn.packet.flow import Flow
 from pyovn.trace.engine import Step, simulates
 from pyovn.trace.tree import Kind

@@ -10,10 +10,11 @@ from dataclasses import dataclass
 
 from pyovn.core.machine import NEVER
 from pyovn.daemons.real.program import Process
+from pyovn.packet.address import format_mac
 from pyovn.runtime.linux import netdev, netlink
 from pyovn.runtime.linux.netdev import LinkState, NetdevError
 from pyovn.schemas.vswitch import OpenvSwitch
-from pyovn.vswitch.config.wanted import mac_number, mac_text
+from pyovn.vswitch.config.wanted import mac_number
 from pyovn.vswitch.effects import (
     CloseBridge,
     CloseDevice,
@@ -296,7 +297,7 @@ def _set(wanted: SetDevice) -> str:
     name, mac, mtu, up, may_fail = wanted
     steps: list[tuple[str, Callable[[], None]]] = []
     if mac:
-        steps.append((f"address {mac_text(mac)}", lambda: netdev.set_mac(name, mac_text(mac))))
+        steps.append((f"address {format_mac(mac)}", lambda: netdev.set_mac(name, format_mac(mac))))
     if mtu:
         steps.append((f"MTU {mtu}", lambda: netdev.set_mtu(name, mtu)))
     if up is not None:

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from itertools import product
 from typing import NamedTuple
 
-from pyovn.logical.port_security import link_local
 from pyovn.packet import slot
+from pyovn.packet.address import link_local
 from pyovn.packet.flow import ICMP
 from pyovn.reach import headers
 from pyovn.reach.addresses import SOMEBODY, PortAddress, addresses_in, mac_in, parse_address

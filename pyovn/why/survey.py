@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from functools import cached_property
 from typing import NamedTuple
 
-from pyovn.logical.constants import format_ethernet
 from pyovn.logical.lexer import quote
 from pyovn.packet import slot
+from pyovn.packet.address import format_mac
 from pyovn.reach.addresses import text_of
 from pyovn.reach.memory import remembered
 from pyovn.reach.network import OUTWARD, ReadNetwork
@@ -113,8 +113,8 @@ class Reachability:
                 start, goal = passage.scene.sender.members[sender], passage.scene.receiver.members[target]
                 version, source, destination = 6 if start.address.ipv6 else 4, str(start.address), str(goal.address)
                 words = {
-                    "inport": quote(start.port.name if start.port else ""), "eth.src": format_ethernet(start.address.mac),
-                    "eth.dst": format_ethernet(hop), f"ip{version}.src": source, f"ip{version}.dst": destination, "ip.ttl": 64,
+                    "inport": quote(start.port.name if start.port else ""), "eth.src": format_mac(start.address.mac),
+                    "eth.dst": format_mac(hop), f"ip{version}.src": source, f"ip{version}.dst": destination, "ip.ttl": 64,
                     **probe.fields(ipv6=start.address.ipv6),
                 }  # fmt: skip
                 return *self.ends(passage, sender, target), " && ".join(f"{field} == {value}" for field, value in words.items()), ""

@@ -9,8 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from pyovn.logical.constants import parse_ethernet
-from pyovn.logical.port_security import link_local
+from pyovn.packet.address import link_local, parse_mac
 from pyovn.reach.addresses import PortAddress, addresses_in, mac_in, parse_address
 from pyovn.reach.forging import Watch
 from pyovn.reach.headers import ANY_ADDRESS, MULTICAST
@@ -116,7 +115,7 @@ def _by_mac(network: ReadNetwork, machines: list[LogicalPort], *, ipv6: bool) ->
     for switch in {port.datapath for port in machines}:
         yield subnets((own for port in network.ports(switch) for own in addresses_in(port.addresses) if own.mac in macs), ipv6=ipv6)
     for table in ("MAC_Binding", "Static_MAC_Binding") if machines else ():
-        bound = ((row["ip"], parse_ethernet(row["mac"]) or 0) for row in network.southbound.where(table))
+        bound = ((row["ip"], parse_mac(row["mac"]) or 0) for row in network.southbound.where(table))
         yield _parsed((ip for ip, mac in bound if mac in macs or mac >> MULTICAST_BIT & 1), ipv6=ipv6)
 
 

@@ -6,9 +6,9 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import NamedTuple
 
-from pyovn.logical.constants import format_ethernet
 from pyovn.logical.lexer import quote
 from pyovn.packet import slot
+from pyovn.packet.address import format_mac
 from pyovn.packet.flow import ICMP, TCP
 from pyovn.reach import headers
 from pyovn.reach.addresses import SOMEBODY, mac_in, parse_address, text_of
@@ -73,8 +73,8 @@ class Witness(NamedTuple):
         fields, ipv6, protocol = self.fields, self.arrival.packets.ipv6, self.fields[slot.NW_PROTO]
         version, (source, destination) = 6 if ipv6 else 4, (text_of(each, ipv6=ipv6) for each in self.addresses)
         words: dict[str, object] = {
-            "inport": quote(self.port.name), "eth.src": format_ethernet(fields[slot.ETH_SRC]),
-            "eth.dst": format_ethernet(fields[slot.ETH_DST]), f"ip{version}.src": source, f"ip{version}.dst": destination,
+            "inport": quote(self.port.name), "eth.src": format_mac(fields[slot.ETH_SRC]),
+            "eth.dst": format_mac(fields[slot.ETH_DST]), f"ip{version}.src": source, f"ip{version}.dst": destination,
             "ip.ttl": fields[slot.NW_TTL],
         }  # fmt: skip
         if protocol in NAMES:
@@ -101,8 +101,8 @@ class Witness(NamedTuple):
         icmp, target, hop = (fields[slot.TP_SRC], fields[slot.TP_DST]), self.arrival.target.port, fields[slot.ETH_DST]
         is_detour = target is not None and target.datapath == self.port.datapath and hop != mac_in(target.addresses)
         found = {
-            f"from the MAC address {format_ethernet(fields[slot.ETH_SRC])}": fields[slot.ETH_SRC] != own.mac,
-            f"to the MAC address {format_ethernet(hop)}": hop >> MULTICAST_BIT & 1 or is_detour,
+            f"from the MAC address {format_mac(fields[slot.ETH_SRC])}": fields[slot.ETH_SRC] != own.mac,
+            f"to the MAC address {format_mac(hop)}": hop >> MULTICAST_BIT & 1 or is_detour,
             f"from port {kind.source_port}": kind.number in NAMES and not CLIENT_PORTS >> kind.source_port & 1,
             "to port 0": kind.number in NAMES and not kind.port,
             f"of type {icmp[0]}, code {icmp[1]}": kind.number == ICMP and icmp != (ANSWERS[headers.icmp_of(ipv6=ipv6)][0], 0),

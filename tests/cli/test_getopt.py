@@ -29,8 +29,8 @@ GOOD: list[tuple[list[str], Options]] = [
 ]
 
 BAD = [
-    (["--x"], "unrecognized option '--x'"),
-    (["--x=1"], "unrecognized option '--x'"),
+    (["--x"], "unrecognized option '--x=1'"),
+    (["--x=1"], "unrecognized option '--x=1'"),
     (["-x"], "invalid option -- 'x'"),
     (["--remote"], "option '--remote' requires an argument"),
     (["-r"], "option requires an argument -- 'r'"),

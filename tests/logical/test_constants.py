@@ -8,7 +8,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from pyovn.logical.constants import BadConstant, Constant, Format, format_constant, format_ipv6, parse_constant, parse_ipv6
+from pyovn.logical.constants import BadConstant, Constant, Format, format_constant, parse_constant
+from pyovn.packet.address import format_ipv6, parse_ipv6
 
 WIDTHS = [
     ("5", 3), ("0x1f", 5), ("10.0.0.1", 32), ("10.0.0.0/8", 32), ("::1", 128), ("::1/::ff", 8), ("00:00:00:00:00:01", 48), ("6/3", 2),

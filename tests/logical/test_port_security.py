@@ -10,7 +10,8 @@ from hypothesis import strategies as st
 
 from pyovn.logical.microflow import parse_microflow
 from pyovn.logical.parser import NO_SCOPE
-from pyovn.logical.port_security import admits, delivers, link_local, parse_entry
+from pyovn.logical.port_security import admits, delivers, parse_entry
+from pyovn.packet.address import link_local
 
 MAC = "00:00:00:00:00:01"
 SENDER = f"eth.src == {MAC}"

@@ -15,7 +15,7 @@ from pyovn.openflow.message_codec import VERSIONS, decode, encode
 from pyovn.openflow.messages.flow_stats import format_flow_stats
 from pyovn.openflow.ports import TABLE_NAMES
 from pyovn.openflow.text.flow_dump import FlowPrinter
-from pyovn.openflow.text.value_text import format_ipv6
+from pyovn.packet.address import format_ipv6
 from tests.openflow.samples import ACTIONS, RECORDED, matches
 from tests.openflow.test_message_codec import FLOW
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from hypothesis import given
 from hypothesis import strategies as st
+from pyovn.ovsdb.agenda import Agenda
 
 from pyovn.core.machine import NEVER
-from pyovn.core.timer_queue import Agenda
 
 
 def test_an_earlier_time_replaces_a_later_one() -> None:

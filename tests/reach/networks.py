@@ -7,7 +7,7 @@ from random import Random
 
 from pyovn.cli.why.servers import ServedDatabase
 from pyovn.lab import Network
-from pyovn.packet.ethernet import mac_text
+from pyovn.packet.address import format_mac
 from pyovn.reach.network import ReadNetwork
 from tests.lab.networks import NODES, Machine, Plan, plan_network
 
@@ -31,7 +31,7 @@ def plan_routed(random: Random) -> Plan:
     plan = plan_network(random)
     while len(plan.machines) < 3:
         plan = plan_network(random)
-    macs = {f"lsp-set-addresses {each.name} 'unknown'": f" {mac_text(each.mac)}" for each in plan.machines}
+    macs = {f"lsp-set-addresses {each.name} 'unknown'": f" {format_mac(each.mac)}" for each in plan.machines}
     plan.commands = [command + macs.get(command, "") for command in plan.commands if not command.endswith("localport")]
     return with_security_groups(plan)
 
@@ -87,7 +87,7 @@ def _machine(plan: Plan, switch: int, number: int) -> None:
     name = f"m{switch}-{number}"
     mac, v4 = 0x020000010000 | switch << 8 | number, int(IPv4Address(f"10.0.{switch}.{number}"))
     plan.machines.append(Machine(name, plan.random.choice(NODES), switch, mac, v4, 0))
-    lives = f"{mac_text(mac)} {IPv4Address(v4)}"
+    lives = f"{format_mac(mac)} {IPv4Address(v4)}"
     plan.commands += [f"lsp-add s{switch} {name}", f"lsp-set-addresses {name} '{lives}'"]
     if plan.random.random() < 0.5:
         plan.commands.append(f"lsp-set-port-security {name} '{lives}'")

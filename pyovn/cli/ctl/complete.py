@@ -16,6 +16,7 @@ from pyovn.cli.ctl.session import Session, target_of
 from pyovn.cli.ctl.settings import keys_of
 from pyovn.cli.ctl.shell_words import replies, split
 from pyovn.cli.ctl.usage import arguments_of
+from pyovn.cli.getopt import SHORT, next_option
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -68,9 +69,9 @@ class Line:
         while at < len(self.given) and self.given[at].startswith("-") and self.given[at] != "--":
             word = self.given[at]
             try:
-                name, _, at = grammar.next_option(known, list(self.given), at)
+                name, _, at = next_option(known, list(self.given), at)
             except CommandError:
-                self.waiting = grammar.SHORT.get(word[1:], word.lstrip("-"))
+                self.waiting = SHORT.get(word[1:], word.lstrip("-"))
                 return
             if name in self.program.options:
                 self.local.append(name)

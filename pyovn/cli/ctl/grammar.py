@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.ctl.program import takes
+from pyovn.cli.getopt import WrongOption, next_option
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -21,11 +22,6 @@ COMMON = takes(
 DAEMON = takes("unixctl= detach no-self-confinement no-chdir pidfile? overwrite-pidfile monitor user=")
 """Global options of programs with a daemon mode."""
 
-SHORT = {
-    "h": "help", "V": "version", "t": "timeout", "u": "unixctl", "v": "verbose", "p": "private-key", "c": "certificate", "C": "ca-cert",
-    "f": "format", "d": "data",
-}  # fmt: skip
-
 TLS = frozenset(
     (
         "private-key", "certificate", "ca-cert", "bootstrap-ca-cert", "peer-ca-cert", "ssl-protocols", "ssl-ciphers", "ssl-ciphersuites",
@@ -33,9 +29,6 @@ TLS = frozenset(
     )
 )  # fmt: skip
 
-
-ONLY_HERE = ("preview", "check", "well-behaved")
-"""Options that must not make an abbreviation ambiguous that the reference's programs accept."""
 
 LONGEST_TIMEOUT_S = 2**31 - 1
 
@@ -148,78 +141,6 @@ def split(words: list[str]) -> list[list[str]]:
         else:
             segments[-1].append(word)
     return [segment for segment in segments if segment]
-
-
-def next_option(known: dict[str, bool | None], argv: list[str], at: int) -> tuple[str, str | bool, int]:
-    """The option at `at`: its full name, its value (True for a flag), and the next position."""
-    given = argv[at]
-    if not given.startswith("--"):
-        return short_option(known, argv, at)
-    word, equals, value = given[2:].partition("=")
-    name = whole_name(known, word, given)
-    valued = known[name]
-    if valued is True and not equals:
-        if at + 1 == len(argv):
-            raise WrongOption("needs", name, given)
-        return name, argv[at + 1], at + 2
-    if valued is False and equals:
-        raise WrongOption("takes none", name, given)
-    return name, value if equals else True, at + 1
-
-
-def short_option(known: dict[str, bool | None], argv: list[str], at: int) -> tuple[str, str | bool, int]:
-    """-tSECS, -t SECS; flags may be combined (-hV)."""
-    letter, rest = argv[at][1], argv[at][2:]
-    name = SHORT.get(letter, "")
-    if name not in known:
-        raise WrongOption("unknown", letter, "")
-    if known[name] is None:
-        return name, rest or True, at + 1
-    if known[name] is False:
-        if rest:
-            argv[at] = "-" + rest
-        return name, True, at if rest else at + 1
-    if rest:
-        return name, rest, at + 1
-    if at + 1 == len(argv):
-        raise WrongOption("needs", letter, "")
-    return name, argv[at + 1], at + 2
-
-
-def whole_name(known: dict[str, bool | None], word: str, given: str) -> str:
-    """The full name of an option or unambiguous prefix."""
-    found = [word] if word in known else [name for name in known if name.startswith(word)]
-    found = [name for name in found if name not in ONLY_HERE] or found
-    if not found:
-        raise WrongOption("unknown", word, given)
-    if len(found) > 1:
-        raise WrongOption("ambiguous", word, given, found)
-    return found[0]
-
-
-class WrongOption(CommandError):
-    """An unknown or misused option; `given` is empty for a single letter."""
-
-    def __init__(self, fault: str, name: str, given: str, likely: list[str] | None = None) -> None:
-        self.fault = fault
-        self.name = name
-        self.given = given
-        self.likely = likely or []
-        super().__init__(self.wording(getopt=False))
-
-    def wording(self, *, getopt: bool) -> str:
-        """The error message: Open vSwitch's programs use getopt's words, OVN's their own."""
-        given = self.given or self.name
-        if self.fault == "needs":
-            if getopt and not self.given:
-                return f"option requires an argument -- '{self.name}'"
-            return f"option '{'--' + self.name if self.given else '-' + self.name}' requires an argument"
-        if self.fault == "takes none":
-            return f"option '{'--' + self.name if getopt else given}' doesn't allow an argument"
-        if self.fault == "ambiguous" and getopt:
-            likely = " ".join(f"'--{name}'" for name in self.likely)
-            return f"option '{given}' is ambiguous; possibilities: {likely}"
-        return f"invalid option -- '{self.name}'" if getopt and not self.given else f"unrecognized option '{given}'"
 
 
 def add_once(options: dict[str, str | bool], name: str, value: str | bool, given: str) -> str | bool:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from pyovn.cli.ctl.grammar import SHORT, global_options
+from pyovn.cli.ctl.grammar import global_options
+from pyovn.cli.getopt import SHORT
 from pyovn.cli.version import OVN_VERSION, OVS_VERSION
 
 TYPE_CHECKING = False

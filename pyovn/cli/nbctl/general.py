@@ -86,7 +86,7 @@ def router_text(nb: Rows, router: Row) -> str:
         lines.append(f"    port {port['name']}\n")
         if port["mac"]:
             lines.append(f'        mac: "{port["mac"]}"\n')
-            lines.append(f'        ipv6-lla: "{link_local(port["mac"])}"\n')
+            lines.append(f'        ipv6-lla: "{_link_local(port["mac"])}"\n')
         if port["networks"]:
             lines.append("        networks: [" + ", ".join(f'"{network}"' for network in port["networks"]) + "]\n")
         if port["gateway_chassis"]:
@@ -108,10 +108,7 @@ def nat_lines(nat: Row) -> list[str]:
     return [*lines, f'        logical ip: "{nat["logical_ip"]}"\n', f'        type: "{nat["type"]}"\n']
 
 
-def link_local(mac: str) -> str:
-    """The IPv6 link-local address of a MAC address (RFC 4291 appendix A)."""
-    from ipaddress import IPv6Address
+def _link_local(mac: str) -> str:
+    from pyovn.packet.address import format_ipv6, link_local, parse_mac
 
-    octets = [int(group, 16) for group in mac.split()[0].split(":")]
-    octets[0] ^= 0x02
-    return str(IPv6Address(bytes([0xFE, 0x80, 0, 0, 0, 0, 0, 0, *octets[:3], 0xFF, 0xFE, *octets[3:]])))
+    return format_ipv6(link_local(parse_mac(mac.split()[0]) or 0))

@@ -9,9 +9,9 @@ from pyovn.openflow.match import ETH_IPV4, normalized
 from pyovn.openflow.text.frame_text import format_frame
 from pyovn.openflow.text.match_text import format_flow, parse_match
 from pyovn.openflow.text.tokens import parse_hex, parse_number, require
-from pyovn.openflow.text.value_text import format_ipv4, format_ipv6
 from pyovn.openflow.wire.layout import ONES32
 from pyovn.packet import pcap, slot
+from pyovn.packet.address import format_ipv4, format_ipv6
 from pyovn.packet.compose import compose
 from pyovn.packet.flow import dissect, empty_flow, parse_flow
 from pyovn.packet.malformed import Malformed

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pyovn.cli.getopt import WrongOption, getopt
 from pyovn.openflow.text.flow_formats import formats_of, name_formats, parse_formats
 from pyovn.openflow.versions import OF10, OF11, OF12, OF13, OF14, OF15, VERSION_NAMES
 
@@ -48,6 +49,7 @@ SHORT = {
     "p": "private-key", "c": "certificate", "C": "ca-cert",
 }  # fmt: skip
 _USAGES = {usage.partition("=")[0].rstrip("["): usage for usage in (*HELP, *DAEMON_OPTIONS, *LOG_OPTIONS, *TLS_OPTIONS)}
+_TAKES = {name: None if "[" in usage else "=" in usage for name, usage in _USAGES.items()}
 _COLORS = {"always": True, "yes": True, "force": True, "never": False, "no": False, "none": False}
 _FALLBACKS = (OF10, OF13, OF14, OF15, OF12, OF11)
 
@@ -56,15 +58,10 @@ class OfctlOptions:
     """A parsed command line; ValueError says what is wrong with it."""
 
     def __init__(self, argv: Sequence[str]) -> None:
-        self.given: list[tuple[str, str]] = []
-        self.operands: list[str] = []
-        rest = list(argv)
-        while rest and (word := rest.pop(0)) != "--":
-            if word.startswith("-") and word != "-":
-                self.given.append(_option(word, rest))
-            else:
-                self.operands.append(word)
-        self.operands += rest
+        try:
+            self.given, self.operands = getopt(_TAKES, SHORT, argv)
+        except WrongOption as wrong:
+            raise ValueError(wrong.wording(getopt=True)) from None
         self.values = dict(self.given)
         self.verbosity = self.given.count(("more", ""))
         self.is_debugging = any(name == "verbose" and not value.startswith("PATTERN") for name, value in self.given)
@@ -118,25 +115,3 @@ class OfctlOptions:
                 return usable & formats
         allowed = name_formats(self.formats)
         raise ValueError(f"none of the usable flow formats ({name_formats(usable)}) is among the allowed flow formats ({allowed})")
-
-
-def _option(word: str, rest: list[str]) -> tuple[str, str]:
-    """Name and value of an option; its value may be the first of the remaining words."""
-    if word.startswith("--"):
-        start, has_value, value = word[2:].partition("=")
-        names = [start] if start in _USAGES else [name for name in _USAGES if name.startswith(start)]
-    else:
-        names, has_value, value = [SHORT[word[1]]] if word[1] in SHORT else [], word[2:], word[2:]
-    if len(names) != 1:
-        raise ValueError(f"option '{word}' is ambiguous" if names else f"unrecognized option '{word}'")
-    name, usage = names[0], _USAGES[names[0]]
-    if has_value and "=" not in usage:
-        if word.startswith("--"):
-            raise ValueError(f"option '--{name}' doesn't allow an argument")
-        rest.insert(0, f"-{value}")
-        return name, ""
-    if not has_value and usage.endswith("=ARG"):
-        if not rest:
-            raise ValueError(f"option '--{name}' requires an argument")
-        value = rest.pop(0)
-    return name, value

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from pyovn.cli.client import CommandError, ServerError, Target, TimedOut, Unreachable
-from pyovn.cli.ctl.grammar import LONGEST_TIMEOUT_S, TLS, next_option
+from pyovn.cli.ctl.grammar import LONGEST_TIMEOUT_S, TLS
 from pyovn.cli.ctl.program import takes
+from pyovn.cli.getopt import SHORT, getopt
 from pyovn.cli.packages import reach_packages
 from pyovn.cli.why.servers import ServedDatabase
 from pyovn.core.number import whole_number
@@ -88,15 +89,8 @@ class QuestionRun:
         return WRONG
 
     def _parse(self, known: dict[str, bool | None], argv: list[str]) -> None:
-        at = 0
-        while at < len(argv) and argv[at] != "--":
-            if argv[at].startswith("-") and argv[at] != "-":
-                name, value, at = next_option(known, argv, at)
-                self.options[name] = "" if value is True else str(value)
-            else:
-                self.words.append(argv[at])
-                at += 1
-        self.words += argv[at + 1 :]
+        given, self.words = getopt(known, SHORT, argv)
+        self.options = dict(given)
         if self._is_compiled_here():
             self.options["no-hosts"] = ""
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.controller.addresses import ip_number, mac_number
+from pyovn.controller.addresses import ip_number
 from pyovn.controller.evpn.switches import config_of, local_address, switch_of
 from pyovn.controller.evpn.vteps import VTEPS, Binding, IpAddress, MacAddress, Vtep, binding_behind, binding_of, uuid_of
 from pyovn.controller.physical.neighbors import neighbor_rules, routers_of
@@ -14,6 +14,7 @@ from pyovn.openflow import ports
 from pyovn.openflow.action import DELETE_LEARNED, Actions, Learn, LearnLoad, LearnMatch, Output
 from pyovn.openflow.fields import whole
 from pyovn.openflow.match import Match
+from pyovn.packet.address import parse_mac
 from pyovn.query import Engine
 from pyovn.schemas.nb_settings import SwitchConfig
 
@@ -88,7 +89,7 @@ def broadcast_rules(db: Engine, vni: int) -> Iterator[Rule]:
 
 def mac_rules(db: Engine, address: MacAddress) -> Iterator[Rule]:
     """The flows for a MAC address that the routing daemon has reported, which is not learned from packets."""
-    binding, mac, cookie = binding_behind(db, address), mac_number(address.mac), cookie_of(uuid_of(address))
+    binding, mac, cookie = binding_behind(db, address), parse_mac(address.mac), cookie_of(uuid_of(address))
     if binding is None or mac is None:
         return
     there = Match.of({"metadata": binding.datapath_key, "eth_dst": mac})
@@ -99,7 +100,7 @@ def mac_rules(db: Engine, address: MacAddress) -> Iterator[Rule]:
 
 def ip_rules(db: Engine, address: IpAddress) -> Iterator[Rule]:
     """The flows by which the switch's routers find an IP address."""
-    mac, ip, cookie = mac_number(address.mac), ip_number(address.ip), cookie_of(uuid_of(address))
+    mac, ip, cookie = parse_mac(address.mac), ip_number(address.ip), cookie_of(uuid_of(address))
     is_last = SwitchConfig.dynamic_routing_arp_prefer_local(config_of(db, address.vni))
     switch = switch_of(db, address.vni)
     if mac is None or ip is None or switch is None:

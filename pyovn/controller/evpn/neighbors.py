@@ -11,12 +11,12 @@ from enum import StrEnum
 from ipaddress import ip_address
 from typing import NamedTuple
 
-from pyovn.controller.addresses import ip_number, mac_number
+from pyovn.controller.addresses import ip_number
 from pyovn.controller.binding.local_datapaths import PEERED, gateway_of, peer_of
 from pyovn.controller.binding.ports import is_main
 from pyovn.controller.evpn.switches import SWITCHES, config_of, switch_of
 from pyovn.controller.host.settings import listed
-from pyovn.packet.ethernet import mac_text
+from pyovn.packet.address import format_mac, parse_mac
 from pyovn.query import Engine, each, index, query
 from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import SwitchConfig
@@ -106,20 +106,20 @@ def _macs(db: Engine, vni: int) -> Iterator[tuple[tuple[int, Family], Address]]:
         holder = advertised_port(db, ref)
         row = db.get(sb.PortBinding, holder) if holder else None
         for text in row.mac if row else ():
-            mac = mac_number(text.split(" ")[0])
+            mac = parse_mac(text.split(" ")[0])
             if mac is not None:
-                yield (vni, Family.FDB), Address(mac_text(mac))
+                yield (vni, Family.FDB), Address(format_mac(mac))
 
 
 def _ips(db: Engine, ref: str) -> Iterator[tuple[tuple[int, Family], Address]]:
     """An IP address with its MAC address."""
     row = db.get(sb.AdvertisedMACBinding, ref)
     datapath = db.get(sb.DatapathBinding, row.datapath) if row else None
-    mac, ip = (mac_number(row.mac), ip_number(row.ip)) if row else (None, None)
+    mac, ip = (parse_mac(row.mac), ip_number(row.ip)) if row else (None, None)
     if row and datapath and mac is not None and ip and advertised_port(db, row.logical_port):
         vni = SwitchConfig.dynamic_routing_vni(datapath.external_ids)
         if switch_of(db, vni) == row.datapath:
-            yield (vni, Family.IPV4 if ip[0] == 4 else Family.IPV6), Address(mac_text(mac), str(ip_address(row.ip)))
+            yield (vni, Family.IPV4 if ip[0] == 4 else Family.IPV6), Address(format_mac(mac), str(ip_address(row.ip)))
 
 
 ADVERTISED = index((SWITCHES, _macs), (sb.AdvertisedMACBinding, _ips))

@@ -10,7 +10,6 @@ import logging
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import NamedTuple
 
-from pyovn.controller.addresses import mac_number
 from pyovn.controller.binding.local_datapaths import datapath_name, is_local
 from pyovn.controller.binding.ports import is_seed
 from pyovn.controller.facts import CtZone, Fact, zone_number
@@ -22,6 +21,7 @@ from pyovn.core.number import whole_number
 from pyovn.logical.symbols import CT_LABEL_BITS
 from pyovn.openflow.message import CtFlush, CtTuple
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, Operation, Update, by_uuid
+from pyovn.packet.address import parse_mac
 from pyovn.query import Engine, bag, each, index, query
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.nb_settings import LoadBalancerOptions, SwitchPortOptions
@@ -268,7 +268,7 @@ def _of_acl(db: Engine, ref: str) -> Iterator[CtFlush]:
 def _of_next_hop(db: Engine, ref: str) -> Iterator[CtFlush]:
     """Connections whose replies go to a next hop of an ECMP route with symmetric replies."""
     row = db.get(sb.ECMPNexthop, ref)
-    mac, zone = (mac_number(row.mac), zone_number(db, f"{datapath_name(db, row.datapath)}_dnat")) if row else (None, None)
+    mac, zone = (parse_mac(row.mac), zone_number(db, f"{datapath_name(db, row.datapath)}_dnat")) if row else (None, None)
     if mac is not None and zone is not None:
         yield CtFlush(zone=zone, labels=_label("ecmp_reply_eth", mac))
 

@@ -16,7 +16,8 @@ from ipaddress import ip_address
 from typing import NamedTuple
 
 from pyovn.controller.evpn.neighbors import FLOOD, Address, Family, Neighbor, Table
-from pyovn.packet.ethernet import mac_from_text, mac_text
+from pyovn.packet.address import format_mac
+from pyovn.packet.ethernet import mac_from_text
 from pyovn.runtime.linux.netlink import CREATE, DUMP, LINKS, NEIGHBORS, REPLACE, Netlink, Reply, Watch, attribute, attributes
 
 log = logging.getLogger("neighbor_exchange_netlink")
@@ -136,7 +137,7 @@ def _entry(state: int, flags: int, said: dict[int, bytes]) -> Entry:
     mac, ip = said.get(_MAC, b""), said.get(_DESTINATION, b"")
     port = _PORT.unpack(said[_UDP_PORT])[0] if len(said.get(_UDP_PORT, b"")) == 2 else 0
     vni = _NUMBER.unpack(said[_SOURCE_VNI])[0] if len(said.get(_SOURCE_VNI, b"")) == 4 else None
-    mac_shown = mac_text(int.from_bytes(mac, "big")) if len(mac) == 6 else ""
+    mac_shown = format_mac(int.from_bytes(mac, "big")) if len(mac) == 6 else ""
     return Entry(state, flags, mac_shown, str(ip_address(ip)) if len(ip) in (4, 16) else "", port, vni)
 
 

@@ -55,7 +55,7 @@ from pyovn.openflow.message import (
     TlvTableReply,
     TlvTableRequest,
 )
-from pyovn.openflow.text.value_text import format_ipv4, format_ipv6
+from pyovn.packet.address import format_ipv4, format_ipv6
 
 log, packet_log = logging.getLogger("ofctrl"), logging.getLogger("pinctrl")
 

@@ -18,9 +18,10 @@ from pyovn.controller.physical.ports import VIF, Plug, PortKeys, enter, plug_of,
 from pyovn.controller.rule import Rule
 from pyovn.controller.tables import OUTPORT, OFTable
 from pyovn.logical.actions.userdata import Opcode
-from pyovn.logical.port_security import Entry, link_local, parse_entry
+from pyovn.logical.port_security import Entry, parse_entry
 from pyovn.openflow.action import Controller
 from pyovn.openflow.match import Asked, Match
+from pyovn.packet.address import link_local
 from pyovn.query import Engine, query, some
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import PortOptions

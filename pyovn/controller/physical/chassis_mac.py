@@ -7,7 +7,7 @@ import logging
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.controller.addresses import first_mac, mac_number
+from pyovn.controller.addresses import first_mac
 from pyovn.controller.binding.local_datapaths import leads_on, peer_of, port_ref
 from pyovn.controller.binding.ports import is_here
 from pyovn.controller.host.chassis import chassis_ref
@@ -17,6 +17,7 @@ from pyovn.controller.rule import Rule, cookie_of, put
 from pyovn.controller.tables import OUTPORT, OFTable
 from pyovn.openflow.action import Conjunction, Output
 from pyovn.openflow.match import Asked, Match
+from pyovn.packet.address import parse_mac
 from pyovn.query import Engine, index
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
@@ -54,7 +55,7 @@ def parse_mappings(text: str) -> Iterator[tuple[str, int]]:
     """Parse `NETWORK:MAC,…` to (physical network, address) pairs; invalid parts are ignored."""
     for part in listed(text):
         network, _, address = part.partition(":")
-        mac = mac_number(address)
+        mac = parse_mac(address)
         if mac is not None:
             yield network, mac
         else:

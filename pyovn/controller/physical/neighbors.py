@@ -6,13 +6,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.controller.addresses import ip_number, mac_number
+from pyovn.controller.addresses import ip_number
 from pyovn.controller.binding.local_datapaths import datapath_key, is_local, peer_of, port_ref
 from pyovn.controller.lflow.names import PORTS_BY_KEY, is_switch
 from pyovn.controller.physical.ports import LOCALNET, VIF, PortKeys, port_keys
 from pyovn.controller.rule import Rule, cookie_of, put
 from pyovn.controller.tables import FLAGS, INPORT, OUTPORT, LogicalFlag, OFTable
 from pyovn.openflow.match import Asked, Match
+from pyovn.packet.address import parse_mac
 from pyovn.query import Engine, index, query
 from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import RouterOptions, SwitchPortOptions
@@ -59,7 +60,7 @@ def neighbor_rules(spot: PortKeys, mac: int, address: tuple[int, int], priority:
 def _lookups(db: Engine, row: sb.MACBinding | sb.StaticMACBinding, priority: int) -> Iterator[Rule]:
     port = port_ref(db, row.logical_port)
     spot = port_keys(db, port) if port else None
-    mac, address = mac_number(row.mac), ip_number(row.ip)
+    mac, address = parse_mac(row.mac), ip_number(row.ip)
     if spot is None or mac is None or address is None:
         return
     cookie = cookie_of(row.uuid)
@@ -102,7 +103,7 @@ def fdb_rules(db: Engine, ref: str) -> Iterator[Rule]:
     """The flows of an FDB entry."""
     row = db.get(sb.FDB, ref)
     datapath = next(iter(db.find(sb.DatapathBinding, "tunnel_key", row.dp_key)), None) if row else None
-    mac = mac_number(row.mac) if row else None
+    mac = parse_mac(row.mac) if row else None
     if row is None or datapath is None or mac is None or not is_local(db, datapath):
         return
     key, cookie = datapath_key(db, datapath), cookie_of(ref)

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 from zlib import crc32
 
-from pyovn.controller.addresses import ip_number, mac_number
+from pyovn.controller.addresses import ip_number
 from pyovn.controller.binding.local_datapaths import datapath_key, gateway_of, is_local, peer_of
 from pyovn.controller.binding.ports import is_here
 from pyovn.controller.pinctrl.frame import IPV6, ethernet, icmpv6
@@ -17,6 +17,7 @@ from pyovn.core.number import whole_number
 from pyovn.logical.actions.router_advertisement import advertisement
 from pyovn.logical.lexer import LogicalError, quote
 from pyovn.openflow.message import PacketOut
+from pyovn.packet.address import parse_mac
 from pyovn.query import Engine, each
 from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import RouterAdvertisements
@@ -50,7 +51,7 @@ def _advertised(db: Engine, ref: str) -> Iterator[Advertised]:
     peer = db.get(sb.PortBinding, peer_of(db, ref) or "")
     key = datapath_key(db, peer.datapath) if peer and is_local(db, peer.datapath) else None
     said = {name.removeprefix("ipv6_ra_"): value for name, value in row.options.items() if name.startswith("ipv6_ra_")}
-    mac, source = mac_number(said.get("src_eth", "")), ip_number(said.get("src_addr", ""))
+    mac, source = parse_mac(said.get("src_eth", "")), ip_number(said.get("src_addr", ""))
     if peer is None or key is None or mac is None or source is None or source[0] != 6:
         return
     # VMs elsewhere get advertisements from their own chassis, the physical network from the gateway's.
@@ -98,19 +99,19 @@ class Advertiser:
     """Sends the advertisements."""
 
     def __init__(self, db: Engine) -> None:
-        self._turns = Timers(db, ADVERTISED)
+        self._timers = Timers(db, ADVERTISED)
 
     def tick(self, now: float) -> Iterator[PacketOut]:
         """The advertisements that are due."""
-        for of, times in self._turns.ripe(now):
-            self._turns.put_off(of, now + _wait_s(of, times))
+        for of, times in self._timers.ripe(now):
+            self._timers.put_off(of, now + _wait_s(of, times))
             packet = announcement(of)
             if packet is not None:
                 yield packet
 
     def due(self) -> float:
         """When the next one is due."""
-        return self._turns.due()
+        return self._timers.due()
 
 
 def _wait_s(of: Advertised, said: int) -> float:

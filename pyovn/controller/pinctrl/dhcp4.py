@@ -8,9 +8,8 @@ from typing import NamedTuple
 
 from pyovn.controller.pinctrl.frame import UDP, Ip, parse_ip
 from pyovn.logical.actions.dhcp import encode_option
-from pyovn.openflow.text.value_text import format_ipv4
+from pyovn.packet.address import format_ipv4, format_mac
 from pyovn.packet.checksum import checksum
-from pyovn.packet.ethernet import mac_text
 
 log = logging.getLogger("pinctrl")
 
@@ -108,7 +107,7 @@ def reply(frame: bytes, offer: Offer) -> bytes | None:
 
 def _log_farewell(frame: bytes, message: Message, offer: Offer) -> None:
     """Log messages that get no reply, such as DHCPRELEASE (RFC 2131 4.3.3, 4.3.4)."""
-    client = mac_text(int.from_bytes(frame[6:12], "big"))
+    client = format_mac(int.from_bytes(frame[6:12], "big"))
     current = frame[message.at + 12 : message.at + 16]
     if message.kind == RELEASE:
         log.info("DHCPRELEASE %s %s", client, format_ipv4(int.from_bytes(current, "big")))

@@ -11,7 +11,6 @@ from collections.abc import Iterator
 from ipaddress import AddressValueError, IPv4Address
 from typing import NamedTuple
 
-from pyovn.controller.addresses import mac_number
 from pyovn.controller.binding.local_datapaths import datapath_key, is_local, peer_of, port_ref
 from pyovn.controller.binding.ports import is_here, is_main
 from pyovn.controller.host.settings import setting
@@ -23,7 +22,7 @@ from pyovn.controller.pinctrl.request import enter
 from pyovn.controller.pinctrl.timers import Timers
 from pyovn.core.number import whole_number
 from pyovn.openflow.message import PacketOut
-from pyovn.packet.ethernet import mac_text
+from pyovn.packet.address import format_mac, parse_mac
 from pyovn.query import Engine, each
 from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import RouterOptions, SwitchPortOptions
@@ -77,7 +76,7 @@ def _learned(db: Engine, of: Garp) -> Iterator[Neighbor]:
     for switch in db.find(sb.DatapathBinding, "tunnel_key", of.datapath) if of.ip is not None else ():
         for port, router, learns_requests in routers_of(db, switch):
             if port != of.port:
-                yield Neighbor(router.datapath, router.port, str(IPv4Address(of.ip)), mac_text(of.mac), learns_requests)
+                yield Neighbor(router.datapath, router.port, str(IPv4Address(of.ip)), format_mac(of.mac), learns_requests)
 
 
 LEARNED = each((ANNOUNCED, _learned))
@@ -109,7 +108,7 @@ def _translated(db: Engine, row: sb.PortBinding) -> Iterator[Addresses]:
 def parse_addresses(text: str) -> Addresses | None:
     """The MAC address and the IPv4 addresses in `MAC [IP…]`; None without a MAC address."""
     words = text.split()
-    mac = mac_number(words[0]) if words else None
+    mac = parse_mac(words[0]) if words else None
     return None if mac is None else (mac, tuple(_ipv4(words[1:])))
 
 
@@ -138,18 +137,18 @@ class GarpSender:
 
     def __init__(self, db: Engine) -> None:
         self._db = db
-        self._turns = Timers(db, ANNOUNCED)
+        self._timers = Timers(db, ANNOUNCED)
         self._told: tuple[Neighbor, ...] = ()
         self._again: tuple[Neighbor, ...] = ()
 
     def tick(self, now: float) -> Iterator[PacketOut]:
         """The announcements that are due."""
-        for of, times in self._turns.ripe(now):
+        for of, times in self._timers.ripe(now):
             yield announcement(of)
             limit, for_ever = longest_wait(self._db)
             wait_s = FIRST_S * 2 ** min(times - 1, DOUBLINGS)
             if for_ever or wait_s < limit:
-                self._turns.put_off(of, now + min(wait_s, limit))
+                self._timers.put_off(of, now + min(wait_s, limit))
 
     def learned(self) -> tuple[Neighbor, ...]:
         """What routers learn from new announcements."""
@@ -164,7 +163,7 @@ class GarpSender:
 
     def due(self) -> float:
         """When the next one is due."""
-        return self._turns.due()
+        return self._timers.due()
 
 
 def longest_wait(db: Engine) -> tuple[float, bool]:

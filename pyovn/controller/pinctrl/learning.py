@@ -57,11 +57,6 @@ BACKOFF_MS, LONGEST_BACKOFF_MS = 1000, 10_000
 """A virtual port can be claimed again only after a delay, which grows with each claim."""
 
 
-def format_mac(data: bytes) -> str:
-    """Six bytes as text."""
-    return ":".join(f"{byte:02x}" for byte in data)
-
-
 def neighbor4(request: Request) -> Neighbor | None:
     """The arguments of `put_arp`: the port, the IPv4 address, and the MAC address as the frame's source."""
     address = str(IPv4Address(request.read(FIELDS["reg0"])))
@@ -77,14 +72,14 @@ def neighbor6(request: Request) -> Neighbor | None:
 def _neighbor(request: Request, address: str) -> Neighbor | None:
     if len(request.frame) < 12:
         return None
-    return Neighbor(request.read(METADATA), request.read(INPORT), address, format_mac(request.frame[6:12]))
+    return Neighbor(request.read(METADATA), request.read(INPORT), address, request.frame[6:12].hex(":"))
 
 
 def station(request: Request) -> Station | None:
     """The arguments of `put_fdb`."""
     if len(request.frame) < 12:
         return None
-    return Station(request.read(METADATA), request.read(INPORT), format_mac(request.frame[6:12]))
+    return Station(request.read(METADATA), request.read(INPORT), request.frame[6:12].hex(":"))
 
 
 def moved(request: Request) -> Moved | None:

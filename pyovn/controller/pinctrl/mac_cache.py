@@ -10,7 +10,7 @@ import logging
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from pyovn.controller.addresses import ip_number, mac_number
+from pyovn.controller.addresses import ip_number
 from pyovn.controller.binding.local_datapaths import datapath_key, gateway_of, is_local, port_ref
 from pyovn.controller.binding.ports import is_here
 from pyovn.controller.pinctrl.neighbors import ask
@@ -21,6 +21,7 @@ from pyovn.core.number import whole_number
 from pyovn.openflow.message import FlowStats, FlowStatsRequest, Message, PacketOut
 from pyovn.openflow.ports import CONTROLLER
 from pyovn.ovsdb.operation import Operation, Update, by_uuid
+from pyovn.packet.address import parse_mac
 from pyovn.query import Engine, each, index
 from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import RouterOptions, SwitchConfig
@@ -138,7 +139,7 @@ def own_address(port: sb.PortBinding, neighbor: tuple[int, int]) -> tuple[int, t
     """A router port's MAC address, and its address in the neighbor's network."""
     version, number = neighbor
     words = port.mac[0].split() if port.mac else [""]
-    mac = mac_number(words[0])
+    mac = parse_mac(words[0])
     for word in words[1:] if mac is not None else ():
         text, _, length = word.partition("/")
         own, host_bits = ip_number(text), (32 if version == 4 else 128) - whole_number(length)

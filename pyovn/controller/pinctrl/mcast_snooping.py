@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from ipaddress import IPv4Address, IPv6Address
 from typing import NamedTuple
 
-from pyovn.controller.addresses import ip_number, mac_number
+from pyovn.controller.addresses import ip_number
 from pyovn.controller.binding.local_datapaths import datapath_key, is_local
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.settings import chassis_name
@@ -21,6 +21,7 @@ from pyovn.core.machine import NEVER
 from pyovn.openflow.message import PacketOut
 from pyovn.openflow.ports import CONTROLLER
 from pyovn.ovsdb.operation import Delete, Insert, Operation, Update, by_uuid
+from pyovn.packet.address import parse_mac
 from pyovn.query import Engine, each
 from pyovn.schemas import sb
 
@@ -74,7 +75,7 @@ def _asking(db: Engine, ref: str) -> Iterator[Querier]:
     if found is None or not found[0].querier:
         return
     row, key = found
-    mac, src4, src6 = mac_number(row.eth_src), ip_number(row.ip4_src), ip_number(row.ip6_src)
+    mac, src4, src6 = parse_mac(row.eth_src), ip_number(row.ip4_src), ip_number(row.ip6_src)
     if mac is not None:
         interval = row.query_interval or max(1, (row.idle_timeout or 300) // 2)
         four, six = src4[1] if src4 and src4[0] == 4 else None, src6[1] if src6 and src6[0] == 6 else None

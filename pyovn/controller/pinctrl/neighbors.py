@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pyovn.controller.pinctrl.frame import ARP, ETHERNET, ICMPV6, IPV6, ethernet, icmpv6, parse_ip
+from pyovn.packet.address import link_local
 
 REQUEST = 1
 BROADCAST = 0xFFFFFFFFFFFF
@@ -34,17 +35,11 @@ def _mac_of_multicast(address: int) -> bytes:
     return b"\x33\x33" + (address & 0xFFFFFFFF).to_bytes(4, "big")
 
 
-def link_local(mac: bytes) -> int:
-    """The link-local address of a MAC address (RFC 4291 2.5.6)."""
-    upper = mac[0] ^ 0x02
-    return 0xFE80 << 112 | int.from_bytes(bytes((upper, mac[1], mac[2], 0xFF, 0xFE, mac[3], mac[4], mac[5])), "big")
-
-
 def solicitation(frame: bytes, target: int) -> bytes | None:
     """A neighbor solicitation for `target` in place of an IP packet, also of an IPv4 packet (RFC 8950)."""
     if parse_ip(frame) is None:
         return None
-    return _solicitation(frame[6:12], link_local(frame[6:12]), target)
+    return _solicitation(frame[6:12], link_local(int.from_bytes(frame[6:12])), target)
 
 
 def _solicitation(mac: bytes, source: int, target: int) -> bytes:

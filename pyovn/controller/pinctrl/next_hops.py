@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.controller.addresses import ip_number, mac_number
+from pyovn.controller.addresses import ip_number
 from pyovn.controller.binding.local_datapaths import datapath_key
 from pyovn.controller.binding.ports import is_here
 from pyovn.controller.host.settings import setting
@@ -17,6 +17,7 @@ from pyovn.controller.pinctrl.request import leave
 from pyovn.controller.pinctrl.timers import Timers
 from pyovn.core.number import whole_number
 from pyovn.openflow.message import PacketOut
+from pyovn.packet.address import parse_mac
 from pyovn.query import Engine, each
 from pyovn.schemas import sb
 from pyovn.schemas.vswitch_settings import HostIds
@@ -44,7 +45,7 @@ def _asked(db: Engine, ref: str) -> Iterator[NeighborRequest]:
     key, target, (mac, *networks) = datapath_key(db, port.datapath), ip_number(row.nexthop), port.mac[0].split() or [""]
     own = [found for found in (ip_number(network.partition("/")[0]) for network in networks) if found]
     source = next((address for address in own if target and address[0] == target[0]), None)
-    number = mac_number(mac)
+    number = parse_mac(mac)
     if key is not None and number is not None and target and source:
         yield NeighborRequest(key, port.tunnel_key, number, source, target)
 
@@ -58,16 +59,16 @@ class NextHopResolver:
 
     def __init__(self, db: Engine) -> None:
         self._db = db
-        self._turns = Timers(db, ASKED)
+        self._timers = Timers(db, ASKED)
 
     def tick(self, now: float) -> Iterator[PacketOut]:
         """The requests that are due."""
-        for question, times in self._turns.ripe(now):
+        for question, times in self._timers.ripe(now):
             yield leave(ask(question.mac, question.source, question.target), question.datapath, question.port)
             longest_s = whole_number(setting(self._db, HostIds.arp_nd_max_timeout_sec) or "", LONGEST_S)
             if longest_s or times < TIMES:
-                self._turns.put_off(question, now + min(FIRST_S * 2 ** min(times - 1, DOUBLINGS), longest_s or LONGEST_S))
+                self._timers.put_off(question, now + min(FIRST_S * 2 ** min(times - 1, DOUBLINGS), longest_s or LONGEST_S))
 
     def due(self) -> float:
         """When the next one is due."""
-        return self._turns.due()
+        return self._timers.due()

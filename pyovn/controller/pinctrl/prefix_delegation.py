@@ -18,12 +18,12 @@ from pyovn.controller.binding.ports import is_here
 from pyovn.controller.host.chassis import set_keys
 from pyovn.controller.pinctrl.dhcp6 import parse_message
 from pyovn.controller.pinctrl.frame import IPV6, UDP, ethernet, ipv6, with_checksum
-from pyovn.controller.pinctrl.neighbors import link_local
 from pyovn.controller.pinctrl.prefix_client import Prefix, PrefixClient
 from pyovn.controller.pinctrl.request import Request, enter
 from pyovn.controller.pinctrl.timers import Timers
 from pyovn.openflow.message import PacketOut
 from pyovn.ovsdb.operation import Operation
+from pyovn.packet.address import link_local
 from pyovn.packet.checksum import pseudo_header
 from pyovn.query import Engine, each, index
 from pyovn.schemas import sb
@@ -81,23 +81,23 @@ class Delegations:
 
     def __init__(self, db: Engine) -> None:
         self._db = db
-        self._turns = Timers(db, WISHES)
+        self._timers = Timers(db, WISHES)
         self._clients: dict[PrefixRequest, PrefixClient] = {}
 
     def tick(self, now: float) -> Iterator[PacketOut]:
         """The messages that are due."""
-        for wish, times in self._turns.ripe(now):
+        for wish, times in self._timers.ripe(now):
             if times == 1:
                 self._clients[wish] = client_of(self._db, wish)
             client = self._clients[wish]
             message = client.speak(now)
-            self._turns.put_off(wish, client.due)
+            self._timers.put_off(wish, client.due)
             if message:
                 yield enter(frame_of(wish.uplink, message), wish.uplink.datapath, wish.uplink.port)
 
     def due(self) -> float:
         """When the next one is due."""
-        return self._turns.due()
+        return self._timers.due()
 
     def hear(self, request: Request, now: float) -> bool:
         """Receive a server's message."""
@@ -105,7 +105,7 @@ class Delegations:
         for wish in self._db.items(WISHES) if message else ():
             client = self._clients.get(wish)
             if client and message and client.hear(message, now):
-                self._turns.put_off(wish, client.due)
+                self._timers.put_off(wish, client.due)
                 return True
         return False
 
@@ -138,6 +138,6 @@ def client_of(db: Engine, wish: PrefixRequest) -> PrefixClient:
 def frame_of(uplink: Uplink, message: bytes) -> bytes:
     """A message to all servers from the port's link-local address (RFC 8415 18.2)."""
     mac = uplink.mac.to_bytes(6, "big")
-    source, length = link_local(mac), 8 + len(message)
+    source, length = link_local(int.from_bytes(mac)), 8 + len(message)
     datagram = with_checksum(PORTS + length.to_bytes(2, "big") + b"\0\0" + message, 6, pseudo_header(source, SERVERS, UDP, length))
     return ethernet(SERVERS_MAC, mac, IPV6, ipv6(source, SERVERS, UDP, datagram))

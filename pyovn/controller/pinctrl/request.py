@@ -14,9 +14,8 @@ from pyovn.openflow.error import OpenFlowError
 from pyovn.openflow.fields import BY_HEADER, FIELDS, Field
 from pyovn.openflow.message import PacketIn, PacketOut
 from pyovn.openflow.ports import CONTROLLER
-from pyovn.openflow.text.value_text import format_ipv4
 from pyovn.packet import slot
-from pyovn.packet.ethernet import mac_text
+from pyovn.packet.address import format_ipv4, format_mac
 from pyovn.packet.flow import ETH_IPV6, parse_flow
 
 METADATA = FIELDS["metadata"]
@@ -121,7 +120,7 @@ def describe(request: Request) -> str:
     in_port = packet.metadata.get(FIELDS["in_port"])[0]
     parts = [f"pinctrl received  packet-in | opcode={request.opcode.name}", f"OF_Table_ID={packet.table}"]
     parts += [f"OF_Cookie_ID={packet.cookie:#x}", *([f"in-port={in_port}"] if in_port else [])]
-    parts.append(f"src-mac={mac_text(flow[slot.ETH_SRC])}, dst-mac={mac_text(flow[slot.ETH_DST])}")
+    parts.append(f"src-mac={format_mac(flow[slot.ETH_SRC])}, dst-mac={format_mac(flow[slot.ETH_DST])}")
     if flow[slot.ETH_TYPE] != ETH_IPV6:
         parts.append(f"src-ip={format_ipv4(flow[slot.NW_SRC])}, dst-ip={format_ipv4(flow[slot.NW_DST])}")
     return "| ".join(parts)

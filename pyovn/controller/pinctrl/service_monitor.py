@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from pyovn.controller.addresses import ip_number, mac_number
+from pyovn.controller.addresses import ip_number
 from pyovn.controller.binding.local_datapaths import datapath_key, port_ref
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.pinctrl.frame import ICMP, ICMPV6, IPV4, IPV6, TCP, UDP, Ip, ethernet, ipv4, ipv6, parse_ip, with_checksum
@@ -21,6 +21,7 @@ from pyovn.core.number import whole_number
 from pyovn.openflow.message import PacketOut
 from pyovn.ovsdb.operation import Operation, Update, by_uuid
 from pyovn.packet import icmp4, icmp6, tcp, udp
+from pyovn.packet.address import parse_mac
 from pyovn.packet.checksum import pseudo_header
 from pyovn.packet.malformed import Malformed
 from pyovn.query import Engine, each
@@ -69,12 +70,12 @@ def _target(db: Engine, ref: str) -> Iterator[Target]:
     port = db.get(sb.PortBinding, binding) if binding else None
     if port is None or port.chassis is None or port.chassis != chassis_ref(db) or not port.up:
         return
-    ip, src_ip, src_mac = ip_number(row.ip), ip_number(row.src_ip), mac_number(row.src_mac)
+    ip, src_ip, src_mac = ip_number(row.ip), ip_number(row.src_ip), parse_mac(row.src_mac)
     key = datapath_key(db, port.datapath)
     if ip is None or src_ip is None or ip[0] != src_ip[0] or src_mac is None or key is None:
         return
     is_function = row.type == FUNCTION
-    mac, entry = (mac_number(row.mac), _entry(db, row)) if is_function else (_mac_of(port, ip), port.tunnel_key)
+    mac, entry = (parse_mac(row.mac), _entry(db, row)) if is_function else (_mac_of(port, ip), port.tunnel_key)
     if mac is not None and entry is not None:
         protocol = NUMBERS[row.protocol or "tcp", ip[0]]
         yield Target(ref, key, port.tunnel_key, entry, protocol, *ip, src_ip[1], mac, src_mac, row.port, *_pace(row.options))
@@ -94,7 +95,7 @@ def _mac_of(port: sb.PortBinding, ip: tuple[int, int]) -> int | None:
         # Of `MAC dynamic`, the southbound database has only these words.
         ips = [word for word in words if word != "dynamic"]
         if not ips or ip in map(ip_number, ips):
-            return mac_number(first)
+            return parse_mac(first)
     return None
 
 

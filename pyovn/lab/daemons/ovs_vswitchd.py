@@ -13,7 +13,7 @@ from pyovn.lab.devices import Devices
 from pyovn.lab.guest.guest import Guest
 from pyovn.lab.underlay import Parcel, Underlay
 from pyovn.openflow.channel import Channel, LocalChannel
-from pyovn.packet.ethernet import mac_text
+from pyovn.packet.address import format_mac
 from pyovn.vswitch.effects import (
     CloseBridge,
     CloseDevice,
@@ -171,7 +171,7 @@ class Vswitchd(LabDaemon[Switch]):
                 self.receive(wanted.interface, DeviceSet("No such device"))
             return
         if wanted.mac:
-            device.mac = mac_text(wanted.mac)
+            device.mac = format_mac(wanted.mac)
         if wanted.mtu:
             device.mtu = wanted.mtu
         if wanted.up is not None:

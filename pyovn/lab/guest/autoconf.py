@@ -11,8 +11,9 @@ from typing import NamedTuple
 from pyovn.core.machine import NEVER
 from pyovn.lab.guest.discovery import ALL_ROUTERS, message
 from pyovn.lab.guest.packets import SMALLEST_MTU, Packet
-from pyovn.lab.guest.routing import CONNECTED_METRIC, EVERYWHERE, Lifetime, Route, Routing, interface_id
+from pyovn.lab.guest.routing import CONNECTED_METRIC, EVERYWHERE, Lifetime, Route, Routing
 from pyovn.packet import icmp6
+from pyovn.packet.address import interface_id
 from pyovn.packet.icmp6 import Icmp6
 from pyovn.packet.malformed import Malformed
 

@@ -13,7 +13,8 @@ from pyovn.lab.guest.routing import EVERYWHERE, Interface, Route
 from pyovn.lab.guest.stack import Stack
 from pyovn.lab.link import Hear, Link
 from pyovn.lab.world import World
-from pyovn.packet.ethernet import TYPE_VLAN, mac_from_text, mac_text
+from pyovn.packet.address import format_mac
+from pyovn.packet.ethernet import TYPE_VLAN, mac_from_text
 
 TAG = TYPE_VLAN.to_bytes(2, "big")
 
@@ -82,7 +83,7 @@ class Device:
     @property
     def mac(self) -> str:
         """The device's MAC address."""
-        return mac_text(self.stack.mac)
+        return format_mac(self.stack.mac)
 
     @mac.setter
     def mac(self, text: str) -> None:

@@ -17,6 +17,7 @@ from pyovn.lab.guest.tcp import TcpSocket
 from pyovn.lab.link import Hear
 from pyovn.lab.world import World
 from pyovn.packet import ethernet, ipv4
+from pyovn.packet.address import format_mac
 
 
 class Dhcp:
@@ -52,7 +53,7 @@ class ReleasedGuest(Device):
 
     @mac_number.setter
     def mac_number(self, mac: int) -> None:
-        self.set_mac(ethernet.mac_text(mac))
+        self.set_mac(format_mac(mac))
 
     @property
     def routes(self) -> list[tuple[Network, Address]]:

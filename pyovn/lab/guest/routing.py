@@ -9,6 +9,7 @@ from typing import NamedTuple, TypeAlias
 
 from pyovn.core.machine import NEVER
 from pyovn.lab.guest.packets import Address
+from pyovn.packet.address import interface_id
 
 Interface: TypeAlias = IPv4Interface | IPv6Interface
 Network: TypeAlias = IPv4Network | IPv6Network
@@ -145,8 +146,3 @@ def _same_scope(own: Address, destination: Address) -> bool:
 def link_local(mac: int) -> IPv6Interface:
     """The address that a device gives itself, made from its MAC address (RFC 4291, appendix A)."""
     return IPv6Interface((int(LINK_LOCAL.network_address) | interface_id(mac), 64))
-
-
-def interface_id(mac: int) -> int:
-    """The EUI-64 interface identifier of a MAC address."""
-    return (mac >> 24 ^ 0x020000) << 40 | 0xFFFE << 24 | mac & 0xFFFFFF

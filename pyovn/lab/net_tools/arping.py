@@ -10,7 +10,8 @@ from pyovn.lab.net_tools.command import Call
 from pyovn.lab.shell import Outcome
 from pyovn.lab.shell.arguments import ToolError, parse
 from pyovn.packet import arp, ethernet
-from pyovn.packet.ethernet import Ethernet, mac_text
+from pyovn.packet.address import format_mac
+from pyovn.packet.ethernet import Ethernet
 
 USUAL_COUNT, MAX_COUNT = 4, 65535
 INTERVAL_S = 1.0
@@ -36,7 +37,7 @@ def arping(call: Call) -> Outcome:
         if reply:
             answers, mac = answers + 1, 0 if "b" in options else reply
             milliseconds = (call.world.now - began) * 1000
-            lines.append(f"Unicast reply from {asked} [{mac_text(reply).upper()}]  {milliseconds:.3f}ms")
+            lines.append(f"Unicast reply from {asked} [{format_mac(reply).upper()}]  {milliseconds:.3f}ms")
             if "f" in options or "D" in options:
                 break
         if sent < count:

@@ -8,7 +8,8 @@ from pyovn.lab.guest.guest import Guest
 from pyovn.lab.guest.neighbors import Neighbor
 from pyovn.lab.guest.packets import address
 from pyovn.lab.net_tools.ip_view import SHOW, IpError, Record, View, settings
-from pyovn.packet.ethernet import mac_from_text, mac_text
+from pyovn.packet.address import format_mac
+from pyovn.packet.ethernet import mac_from_text
 
 
 def neighbor(view: View, command: str, words: list[str]) -> str:
@@ -45,7 +46,7 @@ def neighbor(view: View, command: str, words: list[str]) -> str:
 def _records(guest: Guest, view: View) -> Iterator[Record]:
     for found, entry in guest.stack.neighbors.known.items():
         if view.family in (0, found.version):
-            known = {"lladdr": mac_text(entry.mac)} if entry.mac is not None else {}
+            known = {"lladdr": format_mac(entry.mac)} if entry.mac is not None else {}
             router = {"router": None} if entry.router else {}
             yield {"dst": str(found), "dev": guest.name, **known, **router, "state": [entry.state(view.now)]}
 

@@ -11,7 +11,8 @@ from pyovn.lab.guest.packets import ICMP, ICMP6, Packet, parse
 from pyovn.lab.net_tools.tcpdump_icmp import icmp4_text, icmp6_text
 from pyovn.lab.net_tools.tcpdump_udp import udp_text
 from pyovn.packet import arp, ethernet, igmp, ipv4, ipv6, tcp, udp
-from pyovn.packet.ethernet import Ethernet, mac_text
+from pyovn.packet.address import format_mac
+from pyovn.packet.ethernet import Ethernet
 from pyovn.packet.malformed import Malformed
 from pyovn.packet.tcp import ACK, FIN, RST, SYN, URG, Tcp
 
@@ -60,7 +61,9 @@ class Printer:
         outer = ethernet.TYPE_VLAN if tag else frame.type
         kind = f"ethertype {ETHER_TYPES.get(outer, names)[0]} (0x{outer:04x})"
         inner = f"{tag}ethertype {names[0]} (0x{frame.type:04x}), " if tag else ""
-        return f"{mac_text(frame.src)} > {mac_text(frame.dst)}, {kind}, length {size}: {inner}{body.removeprefix(', ').removeprefix(' ')}"
+        return (
+            f"{format_mac(frame.src)} > {format_mac(frame.dst)}, {kind}, length {size}: {inner}{body.removeprefix(', ').removeprefix(' ')}"
+        )
 
     def _payload(self, frame: Ethernet) -> str:
         if frame.type == ethernet.TYPE_ARP:
@@ -168,12 +171,12 @@ def _header(packet: Packet, data: bytes) -> str:
 
 def _arp(data: bytes) -> str:
     message, end = arp.parse(data), f", length {len(data)}"
-    asked, own, mac = IPv4Address(message.tpa), IPv4Address(message.spa), mac_text(message.sha)
+    asked, own, mac = IPv4Address(message.tpa), IPv4Address(message.spa), format_mac(message.sha)
     if message.op == arp.REPLY:
         return f"Reply {own} is-at {mac}{end}"
     if message.op != arp.REQUEST:
         return f"Unknown ({message.op}){end}"
-    at = f" ({mac_text(message.tha)})" if message.tha else ""
+    at = f" ({format_mac(message.tha)})" if message.tha else ""
     return f"Request who-has {asked}{at} tell {own}{end}"
 
 

@@ -20,7 +20,7 @@ from pyovn.controller.pinctrl.dhcp6 import (
 )
 from pyovn.lab.guest.packets import Packet
 from pyovn.packet import bfd, dhcp4, dns, geneve, udp
-from pyovn.packet.ethernet import mac_text
+from pyovn.packet.address import format_mac
 
 DNS_PORT, MULTICAST_DNS, VXLAN, BFD = 53, 5353, 4789, 3784
 TYPES = {
@@ -47,7 +47,7 @@ def udp_text(packet: Packet, inner: Inner, *, link: bool) -> str:
     if ports & {DNS_PORT, MULTICAST_DNS} and len(data) >= 12:
         return _dns(data)
     if ports & {dhcp4.SERVER_PORT, dhcp4.CLIENT_PORT} and len(data) > 240:
-        sender = f" from {mac_text(int.from_bytes(data[28:34], 'big'))}" if data[0] == dhcp4.BOOT_REQUEST else ""
+        sender = f" from {format_mac(int.from_bytes(data[28:34], 'big'))}" if data[0] == dhcp4.BOOT_REQUEST else ""
         return f"BOOTP/DHCP, {'Reply' if data[0] == dhcp4.BOOT_REPLY else 'Request'}{sender}, length {len(data)}"
     if ports & {546, 547} and data and data[0] in DHCP6:
         return f"dhcp6 {DHCP6[data[0]]}"

@@ -7,11 +7,12 @@ from pyovn.core.number import whole_number
 from pyovn.core.value import Value
 from pyovn.logical.actions.environment import DNAT_ZONE, Bucket, EncodeEnvironment, GroupSpec, OpenFlowActions
 from pyovn.logical.actions.reader import OUTPORT, Reader, format_ref, subfield_of
-from pyovn.logical.constants import Format, format_ipv4, format_ipv6
+from pyovn.logical.constants import Format
 from pyovn.logical.lexer import LogicalError, quote
 from pyovn.logical.parser import FieldRef, bit_range
 from pyovn.openflow import action as openflow
 from pyovn.openflow.fields import FIELDS, Subfield
+from pyovn.packet.address import format_ipv4, format_ipv6
 
 NATTED, SKIP_SNAT, FORCE_SNAT = 2, 4, 8
 """Bits of the connection's mark (or label) that record how it was load-balanced."""

@@ -6,10 +6,11 @@ from __future__ import annotations
 from pyovn.core.value import Value
 from pyovn.logical.actions.environment import DNAT_ZONE, SNAT_ZONE, Action, EncodeEnvironment, OpenFlowActions, encode_all, format_actions
 from pyovn.logical.actions.reader import Reader
-from pyovn.logical.constants import Format, format_ipv4, format_ipv6
+from pyovn.logical.constants import Format
 from pyovn.logical.lexer import LogicalError
 from pyovn.openflow import action as openflow
 from pyovn.openflow.fields import Subfield
+from pyovn.packet.address import format_ipv4, format_ipv6
 
 MAX_PORT = 0xFFFF
 

@@ -9,9 +9,10 @@ from pyovn.logical.actions.environment import EncodeEnvironment, OpenFlowActions
 from pyovn.logical.actions.options import Option
 from pyovn.logical.actions.reader import Reader, format_ref, subfield_of
 from pyovn.logical.actions.userdata import Opcode, controller, result_bit
-from pyovn.logical.constants import Constant, Format, format_constant, format_ipv4
+from pyovn.logical.constants import Constant, Format, format_constant
 from pyovn.logical.lexer import LogicalError, quote
 from pyovn.logical.parser import ConstantSet, FieldRef, parse_constants
+from pyovn.packet.address import format_ipv4
 
 
 class Setting(Value, frozen=True):

@@ -8,12 +8,12 @@ from pyovn.core.number import whole_number
 from pyovn.core.value import Value
 from pyovn.logical.actions.environment import EncodeEnvironment, OpenFlowActions
 from pyovn.logical.actions.reader import Reader
-from pyovn.logical.constants import format_ipv4, format_ipv6, parse_ipv4, parse_ipv6
 from pyovn.logical.lexer import Token
 from pyovn.logical.tables import Table
 from pyovn.openflow import action as openflow
 from pyovn.openflow.action import DELETE_LEARNED, Learn, LearnLoad, LearnMatch
 from pyovn.openflow.fields import Subfield, whole
+from pyovn.packet.address import format_ipv4, format_ipv6, parse_ipv4, parse_ipv6
 
 PROTOCOLS = {"tcp": 6, "udp": 17, "sctp": 132}
 ECMP_BIT = 13

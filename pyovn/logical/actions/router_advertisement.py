@@ -12,9 +12,10 @@ from pyovn.logical.actions.environment import EncodeEnvironment, OpenFlowActions
 from pyovn.logical.actions.options import Option
 from pyovn.logical.actions.reader import ActionContext, Reader, format_ref, subfield_of
 from pyovn.logical.actions.userdata import Opcode, controller, result_bit
-from pyovn.logical.constants import Constant, Format, is_prefix, parse_ipv6
+from pyovn.logical.constants import Constant, Format, is_prefix
 from pyovn.logical.lexer import LogicalError
 from pyovn.logical.parser import FieldRef
+from pyovn.packet.address import parse_ipv6
 
 RA_OPTIONS = {
     name: Option(name, 0, kind)

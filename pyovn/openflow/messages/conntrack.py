@@ -5,8 +5,9 @@ from __future__ import annotations
 from pyovn.core.value import Value, replace
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message_registry import Message, WireForm, declare
-from pyovn.openflow.text.value_text import format_ipv4, format_ipv6, masked_hex
+from pyovn.openflow.text.value_text import masked_hex
 from pyovn.openflow.wire.layout import ONES32, Derived, PropertyList, WireLayout, nested
+from pyovn.packet.address import format_ipv4, format_ipv6
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -8,8 +8,9 @@ from pyovn.openflow.action import Action, Ct, CtClear, Nat
 from pyovn.openflow.actions.registry import decode_actions, decodes_nicira, encode_actions, encodes, nicira
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.fields import Subfield
-from pyovn.openflow.text.value_text import format_ipv4, format_ipv6, parse_ipv4, parse_ipv6
+from pyovn.openflow.text.value_text import parse_ipv4, parse_ipv6
 from pyovn.openflow.wire.subfield import header_of_32_bits, pack_range, subfield_of
+from pyovn.packet.address import format_ipv4, format_ipv6
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -8,7 +8,8 @@ from pyovn.openflow.fields import parse_subfield
 from pyovn.openflow.ports import format_table, parse_table
 from pyovn.openflow.text.action_text import Keyword, Keywords, bare_word, format_actions, parse_actions, syntax
 from pyovn.openflow.text.tokens import pairs, parse_number, require
-from pyovn.openflow.text.value_text import format_ipv4, format_ipv6, parse_ipv4, parse_ipv6
+from pyovn.openflow.text.value_text import parse_ipv4, parse_ipv6
+from pyovn.packet.address import format_ipv4, format_ipv6
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

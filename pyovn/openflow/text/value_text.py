@@ -5,6 +5,8 @@ from __future__ import annotations
 from pyovn.openflow.fields import Field, Format
 from pyovn.openflow.ports import format_port, parse_port
 from pyovn.openflow.text.tokens import integer, parse_number, require
+from pyovn.packet import address
+from pyovn.packet.address import format_ipv4, format_ipv6, format_mac
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -25,28 +27,6 @@ FRAGMENTS = {"no": (0, 3), "yes": (1, 1), "first": (1, 3), "later": (3, 3), "not
 def hexadecimal(value: int) -> str:
     """A number as C's `%#x` prints it: zero has no prefix."""
     return f"{value:#x}" if value else "0"
-
-
-def format_mac(value: int) -> str:
-    """aa:bb:cc:dd:ee:ff"""
-    return value.to_bytes(6, "big").hex(":")
-
-
-def format_ipv4(value: int) -> str:
-    """Dotted decimal."""
-    return f"{value >> 24}.{value >> 16 & 255}.{value >> 8 & 255}.{value & 255}"
-
-
-def format_ipv6(value: int) -> str:
-    """RFC 5952, with IPv4-mapped addresses in dotted form as C libraries print them."""
-    if value >> 32 == 0xFFFF or (value >> 32 == 0 and value >> 16 and value > 0xFFFF):
-        return f"::{'ffff:' if value >> 32 else ''}{format_ipv4(value & 0xFFFFFFFF)}"
-    text = ":" + ":".join([group.lstrip("0") or "0" for group in value.to_bytes(16).hex(":", 2).split(":")]) + ":"
-    for zeros in range(8, 1, -1):
-        head, run, tail = text.partition(":0" * zeros + ":")
-        if run:
-            return f"{head[1:]}::{tail[:-1]}"
-    return text[1:-1]
 
 
 def _prefix(mask: int, bits: int) -> int | None:
@@ -128,31 +108,24 @@ VALUE_PRINTERS: dict[Format, Callable[[int, int, int], str]] = {
 
 def parse_mac(text: str) -> int:
     """Six bytes in hexadecimal with colons; ValueError otherwise."""
-    parts = text.split(":")
-    if len(parts) != 6 or not all(len(part) <= 2 and part.isalnum() for part in parts):
-        raise ValueError(f"{text}: invalid Ethernet address")
-    try:
-        return int("".join(part.zfill(2) for part in parts), 16)
-    except ValueError:
-        raise ValueError(f"{text}: invalid Ethernet address") from None
+    return _valid(address.parse_mac(text), f"{text}: invalid Ethernet address")
 
 
 def parse_ipv4(text: str) -> int:
-    """Dotted decimal; ValueError otherwise."""
-    parts = text.split(".")
-    if len(parts) != 4 or not all(part.isdecimal() and len(part) <= 3 and int(part) <= 255 for part in parts):
-        raise ValueError(f"{text}: invalid IP address")
-    return int.from_bytes(bytes(int(part) for part in parts), "big")
+    """Dotted decimal, also with leading zeros; ValueError otherwise."""
+    unpadded = ".".join(part.lstrip("0") or "0" if 1 < len(part) <= 3 else part for part in text.split("."))
+    return _valid(address.parse_ipv4(unpadded), f"{text}: invalid IP address")
 
 
 def parse_ipv6(text: str) -> int:
     """An IPv6 address; ValueError otherwise."""
-    from ipaddress import IPv6Address
+    return _valid(address.parse_ipv6(text), f"{text}: invalid IPv6 address")
 
-    try:
-        return int(IPv6Address(text))
-    except ValueError:
-        raise ValueError(f"{text}: invalid IPv6 address") from None
+
+def _valid(number: int | None, otherwise: str) -> int:
+    if number is None:
+        raise ValueError(otherwise)
+    return number
 
 
 def _parse_address(text: str, bits: int, address: Callable[[str], int]) -> tuple[int, int]:

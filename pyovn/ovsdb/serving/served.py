@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any
 from weakref import WeakValueDictionary
 
-from pyovn.core.timer_queue import Agenda
+from pyovn.core.timer_queue import TimerQueue
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.engine.history import History
 from pyovn.ovsdb.engine.lock import Locks
@@ -48,7 +48,7 @@ class ServerState:
         """Sessions that may have output, in a deterministic order."""
         self._stirred = False
         """Whether there is output, or a commit, that no input has caused, so that the caller does not know of it."""
-        self._agenda = Agenda()
+        self._timers: TimerQueue[int] = TimerQueue()
         self._now = 0.0
 
     def send(self, session: Session, message: Message | bytes) -> None:
@@ -70,7 +70,7 @@ class ServerState:
 
     def plan(self, session: Session) -> None:
         """Note that the session may be due earlier."""
-        self._agenda.plan(session.port, session.due())
+        self._timers.plan(session.port, session.due())
 
     def now(self) -> float:
         """The time of the latest event."""

@@ -152,7 +152,7 @@ class Server(ServerState):
         for session in held:
             self._attend(session, self._arrived, b"")
         self._stirred = bool(held and self._news)
-        for port in self._agenda.take_ripe(now):
+        for port in self._timers.take_ripe(now):
             session = self.sessions[port]
             if session.due() <= now:
                 self._attend(session, self._expire, now)
@@ -162,7 +162,7 @@ class Server(ServerState):
         """The earliest deadline of a session; now if requests wait, or if something has happened that others have yet to see."""
         if self._stirred or (self._held and any(not session.slow for session in self._held)):
             return self._now
-        return self._agenda.earliest()
+        return self._timers.earliest()
 
     def take(self) -> list[tuple[int, bytes | Close | Reading]]:
         """Retry transactions that a commit may have unblocked, then return what is to be sent."""
@@ -344,7 +344,7 @@ class Server(ServerState):
             if forwarded.cancel is not None:
                 forwarded.cancel()
         self.sessions.pop(session.port, None)
-        self._agenda.forget(session.port)
+        self._timers.forget(session.port)
         for watch in session.watches.values():
             self.databases[watch.database].audience.leave(watch)
         self._parking.pop(session, None)

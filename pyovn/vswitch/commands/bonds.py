@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.core.machine import NEVER
+from pyovn.packet.address import format_mac
 from pyovn.packet.ethernet import mac_from_text
 from pyovn.vswitch.commands.command import Command, CommandRefused
-from pyovn.vswitch.config.wanted import mac_text
 from pyovn.vswitch.model.bonds import HASHES, Bond, Member, Mode, address_hash
 from pyovn.vswitch.switch import Switch
 
@@ -41,7 +41,7 @@ def _details(bond: Bond) -> Iterator[str]:
     yield "lacp_fallback_ab: false"
     missing = " (no such member)" if config.primary and config.primary not in bond.members else ""
     yield f"active-backup primary: {config.primary or '<none>'}{missing}"
-    yield f"active member mac: {mac_text(active.mac if active else 0)}({active.name if active else 'none'})"
+    yield f"active member mac: {format_mac(active.mac if active else 0)}({active.name if active else 'none'})"
 
 
 def _members(bond: Bond, now: float) -> Iterator[str]:

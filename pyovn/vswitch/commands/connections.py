@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Sequence
 
 from pyovn.openflow.text.flush_text import parse_flush
-from pyovn.openflow.text.value_text import format_ipv4, format_ipv6
+from pyovn.packet.address import format_ipv4, format_ipv6
 from pyovn.packet.flow import ICMP, ICMPV6, SCTP, TCP, UDP
 from pyovn.vswitch.commands.command import Command, CommandRefused
 from pyovn.vswitch.commands.datapaths import datapaths

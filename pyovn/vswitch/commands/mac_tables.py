@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pyovn.openflow import ports
 from pyovn.openflow.text.value_text import parse_mac
+from pyovn.packet.address import format_mac
 from pyovn.vswitch.commands.command import Command, CommandRefused, bridge_of, with_json
-from pyovn.vswitch.config.wanted import mac_text
 from pyovn.vswitch.model import mac_learning
 from pyovn.vswitch.model.bridge import macs_of
 from pyovn.vswitch.model.changes import invalidate
@@ -19,14 +19,14 @@ def show_fdb(switch: Switch, words: list[str], now: float) -> str:
     for (vlan, address), learned in bridge_of(switch, words[0]).macs.learned.items():
         port = "LOCAL" if learned.port == ports.LOCAL else str(learned.port)
         age = "static" if learned.is_static else f"{int(now - learned.heard):3d}"
-        lines.append(f"{port:>5}  {vlan:4d}  {mac_text(address)}  {age}")
+        lines.append(f"{port:>5}  {vlan:4d}  {format_mac(address)}  {age}")
     return "\n".join(lines) + "\n"
 
 
 def fdb_as_json(switch: Switch, words: list[str], now: float) -> object:
     """`fdb/show BRIDGE` with `--format json`."""
     return [
-        {"port": port, "vlan": vlan, "mac": mac_text(address), **({"static": True} if is_static else {"age": int(now - heard)})}
+        {"port": port, "vlan": vlan, "mac": format_mac(address), **({"static": True} if is_static else {"age": int(now - heard)})}
         for (vlan, address), (port, heard, is_static) in bridge_of(switch, words[0]).macs.learned.items()
     ]
 

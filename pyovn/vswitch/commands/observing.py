@@ -6,8 +6,8 @@ import json
 from collections.abc import Iterable
 from typing import Any
 
-from pyovn.openflow.text.value_text import format_ipv4, format_ipv6, format_mac
 from pyovn.packet import slot
+from pyovn.packet.address import format_ipv4, format_ipv6, format_mac
 from pyovn.packet.flow import ETH_ARP, ETH_IPV4, ETH_IPV6, ICMP, ICMPV6, dissect, empty_flow
 from pyovn.vswitch.commands.command import Command, CommandRefused
 from pyovn.vswitch.conntrack.key import Key, key_of, quoted

@@ -7,7 +7,8 @@ from ipaddress import ip_address, ip_interface
 
 from pyovn.core.number import whole_number
 from pyovn.openflow.text.value_text import hexadecimal
-from pyovn.packet.ethernet import mac_from_text, mac_text
+from pyovn.packet.address import format_mac
+from pyovn.packet.ethernet import mac_from_text
 from pyovn.vswitch.commands.command import Command, CommandRefused
 from pyovn.vswitch.model.dp_ports import datapath_name
 from pyovn.vswitch.model.ofproto import every_tunnel
@@ -115,7 +116,7 @@ def show_neighbors(switch: Switch, words: list[str], now: float) -> str:
     """`tnl/neigh/show`."""
     lines = [f"{'IP':<46}{'MAC':<20}Bridge", "=" * 74]
     for (device, address), neighbor in _underlay(switch).neighbors.items():
-        lines.append(f"{address!s:<46}{mac_text(neighbor.mac)}   {device}{'' if now < neighbor.expires else ' STALE'}")
+        lines.append(f"{address!s:<46}{format_mac(neighbor.mac)}   {device}{'' if now < neighbor.expires else ' STALE'}")
     return "\n".join(lines) + "\n"
 
 

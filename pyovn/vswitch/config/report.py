@@ -11,9 +11,10 @@ from pyovn.openflow.message import Role
 from pyovn.ovsdb.operation import Operation, Update, by_uuid
 from pyovn.ovsdb.row import Ref, Table
 from pyovn.ovsdb.store import Store
+from pyovn.packet.address import format_mac
 from pyovn.schemas import vswitch as db
 from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState
-from pyovn.vswitch.config.wanted import DATAPATH_TYPES, IFACE_TYPES, mac_text
+from pyovn.vswitch.config.wanted import DATAPATH_TYPES, IFACE_TYPES
 from pyovn.vswitch.model.liveness import status
 from pyovn.vswitch.model.port import Kind
 
@@ -59,7 +60,7 @@ def report(applied: AppliedConfig, store: Store, *, counters: bool) -> list[Oper
             operations += _differences(store, db.Interface, entry.wanted.row.uuid, _of_interface(applied, state, entry))
             ports.setdefault(entry.wanted.owner.uuid, None)
     for uuid, active in ports.items():
-        operations += _differences(store, db.Port, uuid, {"bond_active_slave": None if active is None else mac_text(active.mac)})
+        operations += _differences(store, db.Port, uuid, {"bond_active_slave": None if active is None else format_mac(active.mac)})
     for state in applied.bridges.values():
         operations += _differences(store, db.Bridge, state.wanted.row.uuid, _of_bridge(state))
         operations += _of_controllers(applied, store, state)
@@ -99,7 +100,7 @@ def _of_interface(applied: AppliedConfig, state: BridgeState, entry: PortState) 
     return {
         "ofport": port.number,
         "error": _error(state, entry, _patch_error(applied, entry)),
-        "mac_in_use": mac_text(port.mac),
+        "mac_in_use": format_mac(port.mac),
         "admin_state": "up" if port.admin_up else "down",
         "link_state": "up" if port.up else "down",
         "mtu": port.mtu or None,

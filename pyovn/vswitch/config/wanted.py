@@ -11,6 +11,7 @@ from pyovn.openflow.fields import FIELDS, parse_subfield
 from pyovn.openflow.text.match_text import parse_match
 from pyovn.ovsdb.row import Ref
 from pyovn.ovsdb.store import Store
+from pyovn.packet.address import parse_mac
 from pyovn.packet.flow import ETH_QINQ, ETH_VLAN
 from pyovn.schemas import vswitch as db
 from pyovn.schemas.vswitch import Bridge, Controller, Interface, OpenvSwitch, Port
@@ -237,13 +238,4 @@ def _hexadecimal(text: str) -> int | None:
 
 def mac_number(text: str) -> int:
     """An Ethernet address as a number, 0 if it is invalid."""
-    digits = text.replace(":", "")
-    try:
-        return int(digits, 16) if len(digits) == 12 and text.count(":") == 5 else 0
-    except ValueError:
-        return 0
-
-
-def mac_text(number: int) -> str:
-    """An Ethernet address as text."""
-    return number.to_bytes(6, "big").hex(":")
+    return parse_mac(text) or 0

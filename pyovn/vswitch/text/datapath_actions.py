@@ -9,8 +9,9 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from pyovn.openflow.text.value_text import format_ipv4, format_ipv6, hexadecimal, masked_hex
+from pyovn.openflow.text.value_text import hexadecimal, masked_hex
 from pyovn.packet import slot
+from pyovn.packet.address import format_ipv4, format_ipv6
 from pyovn.packet.flow import ETH_VLAN, TAGS, Flow, labels_of, parse_flow
 from pyovn.vswitch.datapath.actions import (
     CheckPktLen,

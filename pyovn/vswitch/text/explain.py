@@ -12,8 +12,9 @@ from typing import NamedTuple
 from pyovn.openflow import ports
 from pyovn.openflow.match import Match
 from pyovn.openflow.text.match_text import format_flow, format_match
-from pyovn.openflow.text.value_text import CT_STATES, format_ipv4, format_ipv6, masked_flags
+from pyovn.openflow.text.value_text import CT_STATES, masked_flags
 from pyovn.packet import slot
+from pyovn.packet.address import format_ipv4, format_ipv6
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TAGS, Flow
 from pyovn.vswitch.conntrack import table as ct
 from pyovn.vswitch.datapath.actions import CheckPktLen, Clone, Ct, DpAction, Output, Recirc, Reshape, SetFields

@@ -6,20 +6,9 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from typing import NamedTuple
 
-from pyovn.openflow.text.value_text import (
-    CT_STATES,
-    TCP_FLAGS,
-    format_ipv4,
-    format_ipv6,
-    format_mac,
-    hexadecimal,
-    masked_flags,
-    masked_hex,
-    parse_ipv4,
-    parse_ipv6,
-    parse_mac,
-)
+from pyovn.openflow.text.value_text import CT_STATES, TCP_FLAGS, hexadecimal, masked_flags, masked_hex, parse_ipv4, parse_ipv6, parse_mac
 from pyovn.packet import slot
+from pyovn.packet.address import format_ipv4, format_ipv6, format_mac
 from pyovn.packet.flow import ETH_ARP, ETH_IPV4, ETH_IPV6, ETH_NONE, ETH_RARP, ETH_VLAN, ICMP, ICMPV6, LABELS, SCTP, TCP, UDP, Flow
 
 

@@ -9,9 +9,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
-from pyovn.openflow.text.value_text import format_ipv4, format_ipv6, hexadecimal
+from pyovn.openflow.text.value_text import hexadecimal
 from pyovn.packet import ethernet, ipv4, ipv6, slot
-from pyovn.packet.ethernet import TYPE_IPV4, mac_text
+from pyovn.packet.address import format_ipv4, format_ipv6, format_mac
+from pyovn.packet.ethernet import TYPE_IPV4
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMPV6, UDP
 from pyovn.vswitch.datapath.actions import TunnelOutput
 from pyovn.vswitch.effects import Udp
@@ -54,7 +55,7 @@ def describe_way(ofproto: Ofproto, op: TunnelOutput) -> Iterator[str]:
     hop, local = route.gateway or remote, underlays.address_of(op.local, op.family) if op.local else route.source
     yield f"tunneling to {hop} via {route.device}"
     mac, own = underlays.find_neighbor(underlay, route.device, hop, 0.0), underlay.macs.get(route.device, 0)
-    yield f"neighbor {hop} is unknown" if mac is None else f"tunneling from {mac_text(own)} {local} to {mac_text(mac)} {hop}"
+    yield f"neighbor {hop} is unknown" if mac is None else f"tunneling from {format_mac(own)} {local} to {format_mac(mac)} {hop}"
 
 
 def push(ofproto: Ofproto, op: TunnelOutput, tos: int, ttl: int) -> Pushed | None:
@@ -76,7 +77,7 @@ def push(ofproto: Ofproto, op: TunnelOutput, tos: int, ttl: int) -> Pushed | Non
         network = f"ipv6({ends},label=0,proto={packet6.proto},tclass={packet6.traffic_class:#x},hlimit={packet6.hops})"
     else:
         return None
-    before = f"eth(dst={mac_text(outer.dst)},src={mac_text(outer.src)},dl_type={outer.type:#06x})"
+    before = f"eth(dst={format_mac(outer.dst)},src={format_mac(outer.src)},dl_type={outer.type:#06x})"
     kind = _OVER_IPV6.get(op.port.kind, op.port.kind) if op.family == 6 else op.port.kind
     text = f"header(size={len(frame)},type={_TYPES[kind]},{before},{network},{_tunnel_text(op, config, header)})"
     return Pushed(text, frame, device)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.logical.constants import format_ethernet, parse_ethernet
+from pyovn.packet.address import format_mac, parse_mac
 from pyovn.reach.addresses import SOMEBODY, addresses_in, mac_in, parse_address
 from pyovn.reach.rows import only
 from pyovn.schemas.nb_settings import SwitchPortOptions
@@ -39,7 +39,7 @@ def disabled(question: Question, port: LogicalPort, row: Columns) -> Iterator[Ca
 def nameless(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
     """No addresses: neither its switch nor routers know where it is."""
     told = ", ".join(as_list(row["addresses"]))
-    if port.kind or "unknown" in port.addresses or any(parse_ethernet(each.partition(" ")[0]) for each in port.addresses):
+    if port.kind or "unknown" in port.addresses or any(parse_mac(each.partition(" ")[0]) for each in port.addresses):
         return
     if "dynamic" in told:
         switch = question.network.datapath(port.datapath)
@@ -72,11 +72,11 @@ def mislabeled(question: Question, port: LogicalPort, row: Columns) -> Iterator[
     """A VM on this host to which its hypervisor has given another MAC address than its port has."""
     macs = {mac_in((each,)) for each in port.addresses}
     for ids in (each["external_ids"] for each in question.interfaces if each["external_ids"].get("iface-id") == port.name):
-        mac = parse_ethernet(ids.get("attached-mac", ""))
+        mac = parse_mac(ids.get("attached-mac", ""))
         if mac and macs and mac not in macs and "unknown" not in port.addresses:
             told, *ips = port.addresses[0].split(" ")
-            remedy = nbctl("lsp-set-addresses", port.name, " ".join([format_ethernet(mac), *ips]), *port.addresses[1:])
-            yield Cause(f"{port.name} has the MAC address {told}, but its VM has {format_ethernet(mac)}", _of(row, "addresses"), (remedy,))
+            remedy = nbctl("lsp-set-addresses", port.name, " ".join([format_mac(mac), *ips]), *port.addresses[1:])
+            yield Cause(f"{port.name} has the MAC address {told}, but its VM has {format_mac(mac)}", _of(row, "addresses"), (remedy,))
 
 
 def homeless(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
@@ -151,7 +151,7 @@ def doubled(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cau
             yield Cause(f"{port.name} and {other.name} both have the address {address}", decided, (remedy,))
         if mac_in(other.addresses) == mac != SOMEBODY:
             remedy = nbctl("lsp-set-addresses", other.name, " ".join(["MAC", *ips_of(other)]))
-            yield Cause(f"{port.name} and {other.name} both have the MAC address {format_ethernet(mac)}", decided, (remedy,))
+            yield Cause(f"{port.name} and {other.name} both have the MAC address {format_mac(mac)}", decided, (remedy,))
 
 
 def unrouted(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from ipaddress import ip_address
 
-from pyovn.logical.constants import format_ethernet
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
+from pyovn.packet.address import format_mac
 from pyovn.reach.addresses import SOMEBODY, mac_in
 from pyovn.reach.values import INPORT, OUTPORT
 from pyovn.schemas.sb_settings import PortOptions
@@ -77,7 +77,7 @@ def closed_port(question: Question, leg: Leg, last: Passed) -> Cause:
 
 def unknown(question: Question, leg: Leg, last: Passed) -> Cause:
     """A MAC address that no port of a switch has."""
-    name, mac = called(last.datapath), format_ethernet(last.packet[slot.ETH_DST])
+    name, mac = called(last.datapath), format_mac(last.packet[slot.ETH_DST])
     for side in question.network.ports(last.datapath.uuid):
         peer = question.network.peer(side)
         if peer is not None and mac_in(side.addresses) == last.packet[slot.ETH_DST] != SOMEBODY:
@@ -89,6 +89,6 @@ def unknown(question: Question, leg: Leg, last: Passed) -> Cause:
 
 def _other_mac(side: LogicalPort, port: LogicalPort) -> Cause:
     """A switch's port for a router that tells machines another MAC address than the router has."""
-    told, own = (format_ethernet(mac_in(each.addresses)) for each in (side, port))
+    told, own = (format_mac(mac_in(each.addresses)) for each in (side, port))
     fact = f"{side.name} has the MAC address {told}, but its router port {port.name} has {own}"
     return Cause(fact, Row("Logical_Switch_Port", side.name, "addresses"), (nbctl("lsp-set-addresses", side.name, "router"),))

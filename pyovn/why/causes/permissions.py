@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.core.value import Value
-from pyovn.logical.constants import format_ethernet
 from pyovn.logical.lexer import quote
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
+from pyovn.packet.address import format_mac
 from pyovn.packet.flow import ETH_ARP, ETH_IPV6, ICMP, ICMPV6, Flow
 from pyovn.reach.addresses import addresses_in, parse_address, text_of
 from pyovn.reach.matches import is_unreadable
@@ -190,7 +190,7 @@ def by_port_security(question: Question, leg: Leg, last: Passed) -> Cause:
     if row is not None and only(row["enabled"]) is False:
         return next(disabled(question, port, row))
     packet, ipv6 = last.packet, last.packet[slot.ETH_TYPE] == ETH_IPV6
-    mac = format_ethernet(packet[slot.ETH_SRC if sends else slot.ETH_DST])
+    mac = format_mac(packet[slot.ETH_SRC if sends else slot.ETH_DST])
     at = (slot.IPV6_SRC if ipv6 else slot.NW_SRC) if sends else (slot.IPV6_DST if ipv6 else slot.NW_DST)
     used = f"{mac} {text_of(packet[at], ipv6=ipv6)}"
     fact = f"port_security of {port.name} does not let it {'send from' if sends else 'receive for'} {used}"
@@ -207,5 +207,5 @@ def unclaimable(question: Question, leg: Leg) -> Iterator[Cause]:
     listed = addresses_in(port.security)
     if listed and not any(each.covers(address) for each in listed) and leg.seen_destination in question.goal.addresses:
         fact = f"port_security of {port.name} does not let it answer for {address}, only for {' or '.join(port.security)}"
-        remedy = nbctl("lsp-set-port-security", port.name, *port.security, f"{format_ethernet(listed[0].mac)} {address}")
+        remedy = nbctl("lsp-set-port-security", port.name, *port.security, f"{format_mac(listed[0].mac)} {address}")
         yield Cause(fact, Row("Logical_Switch_Port", port.name, "port_security"), (remedy,))

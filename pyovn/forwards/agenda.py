@@ -1,0 +1,28 @@
+"""`pyovn.ovsdb.agenda` of earlier releases."""
+
+from __future__ import annotations
+
+from pyovn.core.timer_queue import TimerQueue
+
+
+class Agenda:
+    """A `TimerQueue` of numbers."""
+
+    def __init__(self) -> None:
+        self._queue = TimerQueue[int]()
+
+    def plan(self, number: int, due: float) -> None:
+        """See `TimerQueue`."""
+        self._queue.plan(number, due)
+
+    def forget(self, number: int) -> None:
+        """See `TimerQueue`."""
+        self._queue.forget(number)
+
+    def earliest(self) -> float:
+        """See `TimerQueue`."""
+        return self._queue.earliest()
+
+    def take_ripe(self, now: float) -> list[int]:
+        """See `TimerQueue`."""
+        return self._queue.take_ripe(now)
