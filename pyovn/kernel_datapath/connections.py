@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Annotated
 
 from pyovn.ebpf.language import Array, Atomic, PerCpu, Struct, be32, i64, random32, separate, u8, u32, view
-from pyovn.kernel_datapath.index import ENTRIES, ENTRIES_IN_USE, NUMBER, Bucket, entry_of, mix
+from pyovn.kernel_datapath.index import ENTRIES, ENTRIES_IN_USE, NUMBER, Bucket, entry_of, mix, scaled
 from pyovn.kernel_datapath.key import Label, Tuple, Words
 from pyovn.kernel_datapath.settings import SETTINGS
 
@@ -82,7 +82,7 @@ def _digest(ends: Tuple) -> int:
 
 
 def _bucket(digest: int) -> Bucket:
-    return CONNECTION_INDEX[(digest & NUMBER) * SETTINGS[0].connection_buckets >> 32]
+    return CONNECTION_INDEX[scaled(digest, SETTINGS[0].connection_buckets)]
 
 
 @separate

@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import Annotated
 
 from pyovn.ebpf.language import Array, Atomic, Struct, cpu, i64, separate, u16, u32, view
-from pyovn.kernel_datapath.index import ENTRIES, ENTRIES_IN_USE, NUMBER, Bucket, entry_of, mix
+from pyovn.kernel_datapath.index import ENTRIES, ENTRIES_IN_USE, NUMBER, Bucket, entry_of, mix, scaled
 from pyovn.kernel_datapath.key import WORDS, Packet, Words
 from pyovn.kernel_datapath.settings import SETTINGS
 
@@ -68,7 +68,7 @@ STATISTICS = Array("statistics", Statistics, SHARDS * MAX_FLOWS)
 
 def list_of(first_word: int) -> int:
     """The list of masks for the word of a key that has input port and recirculation id."""
-    return mix(0, first_word) >> 40 & MASK_LISTS.length - 1
+    return scaled(mix(0, first_word), MASK_LISTS.length)
 
 
 @separate
@@ -93,7 +93,7 @@ def _probe(packet: Packet, mask_number: int) -> bool:
             break
         part = mask.words[position]
         digest = mix(digest, key.at[part.word] & part.bits)
-    entries = FLOW_INDEX[digest & FLOW_INDEX.length - 1].entries
+    entries = FLOW_INDEX[scaled(digest, FLOW_INDEX.length)].entries
     wanted = entry_of(digest, 0)
     for position in range(ENTRIES):
         entry = entries[position].value

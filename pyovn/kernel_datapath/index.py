@@ -24,6 +24,12 @@ def mix(state: int, word: int) -> int:
     return product ^ (product >> 32 & NUMBER)
 
 
+def scaled(digest: int, length: int) -> int:
+    """A number below `length`, by the highest bits of the digest's low half. The lowest do not depend on the last bytes of the last
+    word, where fields in network byte order differ most."""
+    return (digest & NUMBER) * length >> 32
+
+
 def entry_of(digest: int, number: int) -> int:
     """Never 0."""
     return digest & ~NUMBER | NUMBER + 1 | number

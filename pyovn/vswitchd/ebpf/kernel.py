@@ -31,7 +31,7 @@ from pyovn.vswitchd.devices import open_tap
 from pyovn.vswitchd.ebpf import keys
 
 UPLINK_NAME = "ovs-uplink"
-LAYOUT = 3
+LAYOUT = 4
 """Part of the names of programs and maps. It changes with the layout or the meaning of any map. A change of `Connection` also needs a
 conversion in `leftovers`."""
 RELEASE = [int(each) for each in re.findall(r"\d+", platform.release())[:2]]

@@ -16,7 +16,7 @@ from struct import Struct, pack
 from pyovn.kernel_datapath import flow_table
 from pyovn.kernel_datapath.actions import ACTIONS, Kind
 from pyovn.kernel_datapath.flow_table import DELETED, MAX_FLOWS, MAX_LISTED_MASKS, SHARDS, list_of
-from pyovn.kernel_datapath.index import ENTRIES, NUMBER, entry_of, mix
+from pyovn.kernel_datapath.index import ENTRIES, NUMBER, entry_of, mix, scaled
 from pyovn.kernel_datapath.meter import METERS, Band, Meter
 from pyovn.openflow.message import MeterFlag
 from pyovn.runtime.linux.bpf_loader import Maps
@@ -205,7 +205,7 @@ class FlowTable:
         values = [words[word] for word, _ in parts]
         for value in values:
             digest = mix(digest, value)
-        start, listed = (digest & flow_table.FLOW_INDEX.length - 1) * ENTRIES, (list_of(words[0]), mask_number)
+        start, listed = scaled(digest, flow_table.FLOW_INDEX.length) * ENTRIES, (list_of(words[0]), mask_number)
         entry_at = next((at for at in range(start, start + ENTRIES) if self._index[at] in (0, DELETED)), None)
         masks = self._lists[listed[0]]
         if entry_at is None or (listed not in self._listed and masks.count >= MAX_LISTED_MASKS):
