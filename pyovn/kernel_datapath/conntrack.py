@@ -111,12 +111,14 @@ def _continue(packet: Packet, ct: Ct, connection: Connection, place: int, state:
     if stage == stages.REOPEN:
         connections.end(place >> 1, state, packet.now)
         return AGAIN
-    after = state_for(ct.zone, stage, packet.now)
+    after = state if stage == stages.REFUSED else state_for(ct.zone, stage, packet.now)
     if after != state and not connection.state.change(state, after):
         return AGAIN
     if direction and not connection.is_replied:
         connection.is_replied = True
     _tell(packet, ct, connection, direction, ESTABLISHED if connection.is_replied else NEW)
+    if stage == stages.REFUSED:
+        connections.end(place >> 1, state, packet.now)
     return GO_ON
 
 

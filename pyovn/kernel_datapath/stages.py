@@ -40,8 +40,9 @@ class Stage(IntEnum):
 
 _TIMEOUTS_S = dict(zip(Stage, (120, 60, 432000, 120, 60, 30, 120, 10, 300, 30, 120, 30, 30, 10, 210, 600), strict=True))
 STREAM_S = 2
-INVALID, REOPEN = 0, -1
-"""In place of a stage: the segment does not belong to the connection; it begins a new one with the same tuple."""
+INVALID, REOPEN, REFUSED = 0, -1, -2
+"""In place of a stage: the segment does not belong to the connection; it begins a new one with the same tuple; it resets the first SYN,
+and the connection ends with it."""
 
 
 def timeouts_of(policy: Mapping[str, int]) -> dict[int, int]:
@@ -75,10 +76,10 @@ def next_datagram_stage(stage: int, protocol: int, is_replied: int, is_old: int)
 
 
 def next_tcp_stage(stage: int, flags: int, is_reply: int, is_replied: int, is_expected: int) -> int:
-    """The stage after a segment with valid flags, INVALID or REOPEN. `is_expected` is about its sequence number."""
+    """The stage after a segment with valid flags, INVALID, REOPEN or REFUSED. `is_expected` is about its sequence number."""
     is_open = stage in (Stage.TCP_ESTABLISHED, Stage.TCP_UNACK)
     if flags & RST:
-        return Stage.TCP_UNACK if is_open and not is_expected else Stage.TCP_CLOSE
+        return REFUSED if stage == Stage.TCP_SYN_SENT else Stage.TCP_UNACK if is_open and not is_expected else Stage.TCP_CLOSE
     if flags & SYN:
         if not flags & ACK:
             return REOPEN if stage in (Stage.TCP_TIME_WAIT, Stage.TCP_CLOSE, Stage.TCP_UNACK) else stage

@@ -96,6 +96,11 @@ class Packet:
             assert self.frame
         return self._layers
 
+    @property
+    def as_written(self) -> tuple[bytes, Layers]:
+        """The frame as last written, and its layers: for reading what the flow does not have, without the cost of `frame`."""
+        return self._frame, self._layers
+
     def copy(self) -> Packet:
         """An independent copy."""
         other = Packet.__new__(Packet)

@@ -42,6 +42,7 @@ NO_SEGMENT: Segment = 0, 0, 0
 read_segment: Callable[[bytes, int], Segment] = Struct(">4xIIxB").unpack_from
 """From the TCP header at an offset."""
 
+_NULL_BINDING = Nat("src")
 _next_tcp_stage, _next_datagram_stage = cache(stages.next_tcp_stage), cache(stages.next_datagram_stage)
 
 
@@ -115,7 +116,7 @@ class Conntrack:
         return {zone: len(members) for zone, members in self.zones.items()}
 
 
-def begin(tracker: Conntrack, key: Key, flags: int, want: Nat | None, *, now: float) -> CtEntry:
+def begin(tracker: Conntrack, key: Key, stage: int, want: Nat | None, *, now: float) -> CtEntry:
     """Create a connection for a packet that may begin one; `CommitError` if there is no room or no free tuple."""
     limit = tracker.limits.get(key.zone, tracker.default_limit)
     if limit and len(tracker.zones.get(key.zone, ())) >= limit:
@@ -124,7 +125,6 @@ def begin(tracker: Conntrack, key: Key, flags: int, want: Nat | None, *, now: fl
     if len(tracker.by_key) >= 2 * tracker.most:
         FULL.count += 1
         raise CommitError
-    stage = stages.first_stage(key.protocol, flags, key.dport)
     expires = now + tracker.policies.get(key.zone, TIMEOUTS)[stage]
     connection = CtEntry(key, _free_answer(tracker, key, want, now), stage, now, expires)
     add(tracker, connection, now)
@@ -133,6 +133,9 @@ def begin(tracker: Conntrack, key: Key, flags: int, want: Nat | None, *, now: fl
 
 def _free_answer(tracker: Conntrack, key: Key, want: Nat | None, now: float) -> Key:
     """The key for the replies of a new connection, which no other connection has."""
+    # OVN commits with a NAT that changes nothing unless it must.
+    if want == _NULL_BINDING and find(tracker, answer := reversed_key(key), now) is None:
+        return answer
     is_short, tries = now < tracker.short_search_until, 0
     for wire in (key,) if want is None or not want.kind else islice(nat.candidates(key, want), SHORT_SEARCH if is_short else None):
         if find(tracker, answer := reversed_key(wire), now) is None:
@@ -162,7 +165,8 @@ def find(tracker: Conntrack, key: Key, now: float) -> CtEntry | None:
 
 
 def advance(tracker: Conntrack, connection: CtEntry, is_reply: bool, segment: Segment, now: float) -> int:
-    """Update a connection for a packet, and return its stage; or change nothing and return `stages.INVALID` or `stages.REOPEN`."""
+    """Update a connection for a packet, and return its stage; remove it and return `stages.REFUSED`; or change nothing and return
+    `stages.INVALID` or `stages.REOPEN`."""
     sequence, acknowledgment, flags = segment
     key, is_replied = connection.key, connection.replied or is_reply
     if key[2] != TCP:
@@ -171,6 +175,9 @@ def advance(tracker: Conntrack, connection: CtEntry, is_reply: bool, segment: Se
         is_expected = flags & RST and sequence == connection.acknowledged[not is_reply]
         stage = _next_tcp_stage(connection.stage, flags & (FIN | SYN | RST | ACK), is_reply, is_replied, is_expected)
         if stage <= stages.INVALID:
+            if stage == stages.REFUSED:
+                connection.replied = is_replied
+                remove(tracker, connection)
             return stage
         if flags & ACK:
             connection.acknowledged[is_reply] = acknowledgment

@@ -6,17 +6,20 @@ ct_state bits are those of Open vSwitch.
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from functools import cache
 
 from pyovn.kernel_datapath import stages
 from pyovn.packet import slot
 from pyovn.packet.flow import ICMP, ICMPV6, TCP, Flow
 from pyovn.packet.packet import Packet
 from pyovn.vswitch.conntrack import nat, window
-from pyovn.vswitch.conntrack.entry import NO_SEGMENT, Conntrack, CtEntry, advance, begin, find, read_segment, remove, write_marks
+from pyovn.vswitch.conntrack.entry import NO_SEGMENT, Conntrack, CtEntry, Segment, advance, begin, find, read_segment, remove, write_marks
 from pyovn.vswitch.conntrack.key import Inner, Key, key_of, quoted, reversed_key
 from pyovn.vswitch.datapath.actions import Ct
 
 NEW, ESTABLISHED, RELATED, REPLY, INVALID, TRACKED, SNAT, DNAT = (1 << bit for bit in range(8))
+
+_are_valid = cache(stages.are_valid)
 
 
 @dataclass(slots=True, eq=False)
@@ -28,6 +31,8 @@ class Visits:
     absent: list[Key] = field(default_factory=list)
     is_unique: bool = False
     """Whether they also depended on something else."""
+    is_translated: bool = False
+    """Whether one of the connections has NAT."""
 
 
 def track(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visits | None = None) -> None:
@@ -36,22 +41,16 @@ def track(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visit
     flow, visits = packet.flow, visits or Visits()
     if flow[slot.CT_STATE] & (SNAT | DNAT) and flow[slot.CT_ZONE] == how.zone and _stays_translated(tracker, packet, how, now, visits):
         return
-    frame, layers = packet.frame, packet.layers
-    forget(flow)
-    flow[slot.CT_STATE], flow[slot.CT_ZONE] = TRACKED | INVALID, how.zone
+    frame, layers = packet.as_written
     key = key_of(flow, frame, layers, how.zone)
-    if key is not None and (key.protocol != TCP or stages.are_valid(flow[slot.TCP_FLAGS])):
-        _track(tracker, packet, key, how, now=now, visits=visits)
+    if key is None or (key.protocol == TCP and not _are_valid(flow[slot.TCP_FLAGS])):
+        visits.is_unique = True
+        _tell_invalid(flow, how.zone)
+        if (inner := quoted(flow, packet.frame, packet.layers, how.zone)) is not None:
+            _track_error(tracker, packet, inner, how=how, now=now)
         return
-    visits.is_unique = True
-    if (inner := quoted(flow, frame, layers, how.zone)) is not None:
-        _track_error(tracker, packet, inner, how=how, now=now)
-
-
-def _track(tracker: Conntrack, packet: Packet, key: Key, how: Ct, *, now: float, visits: Visits) -> None:
-    flow, connection = packet.flow, find(tracker, key, now)
-    segment = read_segment(packet.frame, packet.layers.l4) if key.protocol == TCP else NO_SEGMENT
-    if connection is not None:
+    segment = read_segment(frame, layers.l4) if key.protocol == TCP else NO_SEGMENT
+    if (connection := find(tracker, key, now)) is not None:
         is_reply = key != connection.key
         if is_reply and how.force and how.commit:
             stage = stages.REOPEN
@@ -61,39 +60,51 @@ def _track(tracker: Conntrack, packet: Packet, key: Key, how: Ct, *, now: float,
             stage = stages.INVALID
         visits.is_unique |= stage in _UNSTEADY or connection.windows is not None
         if stage == stages.INVALID:
+            _tell_invalid(flow, how.zone)
             return
         if stage != stages.REOPEN:
             _tell(packet, key, connection, how, ESTABLISHED | REPLY * is_reply if connection.replied else NEW)
             visits.found.append((connection, is_reply, connection.version))
+            visits.is_translated |= connection.translated
             return
         remove(tracker, connection)
+    _track_new(tracker, packet, key, segment, how, now=now, visits=visits)
+
+
+def _track_new(tracker: Conntrack, packet: Packet, key: Key, segment: Segment, how: Ct, *, now: float, visits: Visits) -> None:
     visits.absent.append(key)
-    if stages.first_stage(key.protocol, segment[2], key.dport) == stages.INVALID:
+    stage = stages.first_stage(key.protocol, segment[2], key.dport)
+    if stage == stages.INVALID:
         visits.is_unique |= key.protocol == TCP
+        _tell_invalid(packet.flow, key.zone)
     elif not how.commit:
-        flow[slot.CT_STATE] = TRACKED | NEW
-        _describe(flow, key, None)
+        _describe(packet.flow, TRACKED | NEW, key, 0, 0)
     else:
-        connection = begin(tracker, key, segment[2], how.nat, now=now)
+        connection = begin(tracker, key, stage, how.nat, now=now)
         connection.acknowledged[0], visits.is_unique = segment[1], True
+        visits.is_translated |= connection.translated
         if tracker.checks_sequence and key.protocol == TCP:
             connection.windows = window.begin(window.read(packet.frame, packet.layers))
         _tell(packet, key, connection, how, NEW)
 
 
-_UNSTEADY = frozenset((stages.INVALID, stages.REOPEN, stages.Stage.TCP_SYN_SENT))
+_UNSTEADY = frozenset((stages.INVALID, stages.REOPEN, stages.REFUSED, stages.Stage.TCP_SYN_SENT))
 """After any other stage, all valid segments without SYN continue the connection."""
+
+
+def _tell_invalid(flow: Flow, zone: int) -> None:
+    forget(flow)
+    flow[slot.CT_STATE], flow[slot.CT_ZONE] = TRACKED | INVALID, zone
 
 
 def _tell(packet: Packet, key: Key, connection: CtEntry, how: Ct, state: int) -> None:
     """Set the fields of a packet that has a connection."""
-    packet.flow[slot.CT_STATE] = TRACKED | state
     if how.commit:
         write_marks(connection, how)
-    _describe(packet.flow, key, connection)
+    _describe(packet.flow, TRACKED | state, connection.key, connection.mark, connection.label)
     # As in Linux, only a commit translates a new packet.
     # Load balancers with affinity drop the first one, and need its repetition as it was.
-    if how.nat is not None and (how.commit or state != NEW):
+    if connection.translated and how.nat is not None and (how.commit or state != NEW):
         _translate(packet, key, connection)
 
 
@@ -143,8 +154,7 @@ def _track_error(tracker: Conntrack, packet: Packet, inner: Inner, *, how: Ct, n
         return
     came_back = reversed_key(inner.key)
     reply = came_back == connection.answer
-    packet.flow[slot.CT_STATE] = TRACKED | RELATED | (REPLY if reply else 0)
-    _describe(packet.flow, connection.key, connection)
+    _describe(packet.flow, TRACKED | RELATED | REPLY * reply, connection.key, connection.mark, connection.label)
     if how.nat is not None and connection.translated:
         original = connection.key if reply else connection.answer
         flow = packet.flow
@@ -158,26 +168,15 @@ def _track_error(tracker: Conntrack, packet: Packet, inner: Inner, *, how: Ct, n
         flow[slot.CT_STATE] |= _nat_bits(connection, reply=reply)
 
 
-def _describe(flow: Flow, key: Key, connection: CtEntry | None) -> None:
-    """Set the packet's ct_mark, ct_label and original addresses."""
-    original = key
-    if connection is not None:
-        original = connection.key
-        flow[slot.CT_MARK], flow[slot.CT_LABEL] = connection.mark, connection.label
-    flow[slot.CT_NW_PROTO] = original.protocol
-    if original.family == 4:
-        flow[slot.CT_NW_SRC], flow[slot.CT_NW_DST] = original.src, original.dst
-    else:
-        flow[slot.CT_IPV6_SRC], flow[slot.CT_IPV6_DST] = original.src, original.dst
-    if original.protocol in (ICMP, ICMPV6):
-        flow[slot.CT_TP_SRC], flow[slot.CT_TP_DST] = original.dport, 0
-    else:
-        flow[slot.CT_TP_SRC], flow[slot.CT_TP_DST] = original.sport, original.dport
+def _describe(flow: Flow, state: int, original: Key, mark: int, label: int) -> None:
+    """Set all ct fields of a packet."""
+    zone, family, protocol, src, dst, sport, dport = original
+    addresses = (src, dst, 0, 0) if family == 4 else (0, 0, src, dst)
+    ports = (dport, 0) if protocol in (ICMP, ICMPV6) else (sport, dport)
+    flow[_CT_SLOTS] = state, zone, mark, label, protocol, *addresses, *ports
 
 
 def _translate(packet: Packet, key: Key, connection: CtEntry) -> None:
-    if not connection.translated:
-        return
     reply = key == connection.answer
     target = reversed_key(connection.key if reply else connection.answer)
     nat.rewrite_flow(packet.flow, key, target)
@@ -195,7 +194,8 @@ def _nat_bits(connection: CtEntry, *, reply: bool) -> int:
 
 def forget(flow: Flow) -> None:
     """Clear all ct fields of a packet."""
-    flow[slot.CT_STATE : slot.CT_TP_DST + 1] = _UNTRACKED
+    flow[_CT_SLOTS] = _UNTRACKED
 
 
+_CT_SLOTS = slice(slot.CT_STATE, slot.CT_TP_DST + 1)
 _UNTRACKED = [0] * (slot.CT_TP_DST + 1 - slot.CT_STATE)

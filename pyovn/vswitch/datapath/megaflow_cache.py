@@ -109,4 +109,7 @@ def _masked(terms: tuple[tuple[int, int], ...]) -> Extract:
     if len(parts) == 1:
         at, mask = parts[0]
         return lambda flow: (get(flow), flow[at] & mask)
+    if len(parts) == 2:
+        (at, mask), (other_at, other_mask) = parts
+        return lambda flow: (get(flow), flow[at] & mask, flow[other_at] & other_mask)
     return lambda flow: (get(flow), *[flow[at] & mask for at, mask in parts])

@@ -1,7 +1,8 @@
 """The exact-match cache: for one direction of a connection, all its megaflows and passes through connection tracking as one entry.
 
 An entry is made from what happened to a packet, and applies only to the same headers. Nothing tells it of changes: each packet checks that
-the megaflows are still there, and that the connections have the same version.
+the megaflows are still there, and that the connections have the same version. Connections that keep their addresses and ports share a
+`Rewriting` with all others of their chain, so that their first packets are cheap too.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from pyovn.packet import offload as offloads
 from pyovn.packet import slot
 from pyovn.packet.flow import UDP
 from pyovn.packet.offload import Offload, completed, whole_frames
+from pyovn.packet.packet import Packet
 from pyovn.vswitch.conntrack.entry import NO_SEGMENT, Conntrack, advance, read_segment
 from pyovn.vswitch.conntrack.table import Visits
 from pyovn.vswitch.datapath.actions import CheckPktLen, Ct, CtClear, Output, Recirc, Reshape, SetFields, TunnelOutput, flattened
@@ -36,20 +38,23 @@ _CONTINUING, _PICKING_UP = frozenset((ACK, FIN | ACK, RST, RST | ACK)), frozense
 """The TCP segments that get the same answer from a connection in any stage, and those that do from a zone without it."""
 _SIMPLE = (SetFields, Output, TunnelOutput, Ct, CtClear, CheckPktLen, Reshape, Recirc)
 """Actions that do the same to every packet of a connection."""
+_ENDS = frozenset((slot.NW_SRC, slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST, slot.TP_SRC, slot.TP_DST))
+_BUT_ENDS = slice(-12)
+"""A key without its ports and, for IPv4, its addresses."""
 
 
 @dataclass(slots=True, eq=False)
 class Trail:
     """What happens to a packet on its way through the megaflows."""
 
+    key: bytes
     received: bytes
+    offload: Offload | None
     passes: list[tuple[Megaflow, int]] = field(default_factory=list)
     """The megaflows, each with the bytes that the frame had gained by then."""
     visits: Visits = field(default_factory=Visits)
     sent: bytes = b""
     """The last frame sent."""
-    is_open: bool = False
-    """Whether its checksum was unfinished."""
 
 
 @dataclass(slots=True, eq=False)
@@ -61,6 +66,10 @@ class Chain:
     """None if they allow no entries, or one of them is gone."""
     longest: int
     """The maximum length to which this applies; 0: any."""
+    keeps_ends: bool
+    """Whether only NAT can change addresses and ports."""
+    rewritings: dict[bytes, Rewriting] = field(default_factory=dict)
+    """Those of packets that it has not changed, by the rest of their keys."""
     packets: int = 0
     bytes: int = 0
     used: float = 0.0
@@ -75,9 +84,6 @@ class Entry:
     chain: Chain
     visits: Visits
     rewriting: Rewriting
-    protocol: int
-    tcp_at: int
-    """See `Headers`."""
 
 
 class ExactMatchCache:
@@ -91,20 +97,31 @@ class ExactMatchCache:
         self._filled: list[dict[bytes, Entry]] = []
         self._clear_at = 0.0
 
-    def entry_for(self, tracker: Conntrack, source: BridgePort, trail: Trail) -> Entry | None:
-        """The entry for packets like one that has just been sent, if they will all be treated alike."""
-        if trail.visits.is_unique or not self.is_enabled or not _is_current(tracker, trail.visits, 0.0):
-            return None
+    def as_sent(self, trail: Trail, packet: Packet) -> tuple[bytes, Offload | None]:
+        """The frame of a packet that leaves, and its offloads."""
+        how = _shared_rewriting(self._chains.get(tuple(trail.passes)), trail)
+        if how is None:
+            trail.sent = packet.frame
+            return trail.sent, packet.offload
+        trail.sent = apply(how, trail.received, is_open=trail.offload is not None)
+        return trail.sent, trail.offload and _moved(how, trail.offload)
+
+    def follow(self, tracker: Conntrack, source: BridgePort, entries: dict[bytes, Entry], trail: Trail) -> None:
+        """Add the entry for packets like one that has just been sent to those of its port, if they will all be treated alike."""
+        visits = trail.visits
+        if not self.is_enabled or (visits.is_unique and visits.is_translated):
+            return
         chain = self._chain_of(tuple(trail.passes))
         if chain is None or chain.exit is None:
-            return None
-        before, after = read_headers(trail.received), read_headers(trail.sent)
-        if before is None or after is None or (before.eth_type, before.protocol) != (after.eth_type, after.protocol):
-            return None
-        rewriting = compare(before, after)
-        if apply(rewriting, trail.received, is_open=trail.is_open) != trail.sent:
-            return None
-        return Entry(source, chain, trail.visits, rewriting, before.protocol, before.tcp_at)
+            return
+        how = _shared_rewriting(chain, trail) or _new_rewriting(chain, trail)
+        if how is None or visits.is_unique or not _is_current(tracker, visits, 0.0):
+            return
+        if not entries:
+            self._filled.append(entries)
+        elif len(entries) >= MAX_ENTRIES:
+            entries.clear()
+        entries[trail.key] = Entry(source, chain, visits, how)
 
     def _chain_of(self, passes: tuple[tuple[Megaflow, int], ...]) -> Chain | None:
         """None if a megaflow was not kept. Each megaflow's `handle` has its chains."""
@@ -116,19 +133,11 @@ class ExactMatchCache:
                 megaflow.handle.append(chain)
         return chain
 
-    def keep(self, entries: dict[bytes, Entry], key: bytes, entry: Entry) -> None:
-        """Add an entry to those of a port."""
-        if not entries:
-            self._filled.append(entries)
-        elif len(entries) >= MAX_ENTRIES:
-            entries.clear()
-        entries[key] = entry
-
     def forward(self, tracker: Conntrack, entry: Entry, frame: bytes, offload: Offload | None, now: float) -> bool:
         """Forward a frame with the entry's key; False, with nothing done, if it has to pass the megaflows."""
         chain, how, visits = entry.chain, entry.rewriting, entry.visits
-        way, segment = chain.exit, read_segment(frame, entry.tcp_at) if entry.tcp_at else NO_SEGMENT
-        if way is None or (entry.tcp_at and segment[2] & _FLAGS not in (_PICKING_UP if visits.absent else _CONTINUING)):
+        way, segment = chain.exit, read_segment(frame, how.tcp_at) if how.tcp_at else NO_SEGMENT
+        if way is None or (how.tcp_at and segment[2] & _FLAGS not in (_PICKING_UP if visits.absent else _CONTINUING)):
             return False
         if (offload is not None and offload[:2] != how.offloaded) or not _is_current(tracker, visits, now):
             return False
@@ -153,7 +162,7 @@ class ExactMatchCache:
         `prefix` is that of their tunnel."""
         first, offload = received[0] if isinstance(received[0], Unfinished) else (received[0], None)
         entry = entries.get(prefix + exact_key(first))
-        if entry is None or entry.protocol != UDP or (offload is not None and offload.kind):
+        if entry is None or entry.rewriting.protocol != UDP or (offload is not None and offload.kind):
             return 0
         if not self.forward(tracker, entry, first, offload, now):
             return 0
@@ -221,6 +230,23 @@ class ExactMatchCache:
                 megaflow.handle = None
 
 
+def _shared_rewriting(chain: Chain | None, trail: Trail) -> Rewriting | None:
+    return None if chain is None or trail.visits.is_translated else chain.rewritings.get(trail.key[_BUT_ENDS])
+
+
+def _new_rewriting(chain: Chain, trail: Trail) -> Rewriting | None:
+    """What has turned the received frame into the sent one; the chain keeps it if it can be shared."""
+    before, after = read_headers(trail.received), read_headers(trail.sent)
+    if before is None or after is None or (before.eth_type, before.protocol) != (after.eth_type, after.protocol):
+        return None
+    how = compare(before, after)
+    if apply(how, trail.received, is_open=trail.offload is not None) != trail.sent:
+        return None
+    if chain.keeps_ends and not trail.visits.is_translated:
+        chain.rewritings[trail.key[_BUT_ENDS]] = how
+    return how
+
+
 def _is_current(tracker: Conntrack, visits: Visits, now: float) -> bool:
     for connection, _, version in visits.found:
         if connection.version != version or connection.expires <= now:
@@ -242,7 +268,8 @@ def _analysed(passes: tuple[tuple[Megaflow, int], ...]) -> Chain:
     is_fixed = all(at in FIXED or not is_header(at) for at in read | written) and slot.TUN_TTL not in read
     is_simple = all(isinstance(action, _SIMPLE) for action in actions) and not any(_needs_each_packet(each) for each, _ in passes)
     way = exits[0] if is_fixed and is_simple and len(exits) == 1 and not exits[0].max_len else None
-    return Chain(passes, way, min((action.length for action in actions if isinstance(action, CheckPktLen)), default=0))
+    longest = min((action.length for action in actions if isinstance(action, CheckPktLen)), default=0)
+    return Chain(passes, way, longest, written.isdisjoint(_ENDS))
 
 
 def _needs_each_packet(megaflow: Megaflow) -> bool:

@@ -37,7 +37,7 @@ from pyovn.vswitch.datapath.learning import learn
 from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.datapath.revalidator import revalidate
 from pyovn.vswitch.datapath.upcalls import is_drawn, new_megaflow, packet_out, reshape, to_userspace
-from pyovn.vswitch.effects import Datagram, Transmit, Unfinished
+from pyovn.vswitch.effects import Datagram, Transmit, Unfinished, make_transmit
 from pyovn.vswitch.model import liveness
 from pyovn.vswitch.model.frozen_state import FROM_THE_START, fresh_state
 from pyovn.vswitch.model.meters import admits
@@ -167,20 +167,20 @@ def _receive_inner(dp: DatapathState, datagram: Datagram, arrival: Arrival, fram
 
 def _by_megaflows(dp: DatapathState, ingress: PortCache, packet: Packet, key: bytes, now: float) -> None:
     """Follow a packet's megaflows. If it has an `exact_key`, those like it may get an entry of the cache."""
-    trail = dp.trail = Trail(packet.frame) if key else None
+    trail = dp.trail = Trail(key, packet.frame, packet.offload) if key else None
     enter(dp, ingress.point, packet, now)
     dp.trail = None
     if dp.ofproto.changes.invalidated:
         revalidate(dp.ofproto)
-    if trail is not None and trail.sent and (entry := dp.cache.entry_for(dp.conntrack, ingress.port, trail)) is not None:
-        dp.cache.keep(ingress.entries, key, entry)
+    if trail is not None and trail.sent:
+        dp.cache.follow(dp.conntrack, ingress.port, ingress.entries, trail)
 
 
 def enter(dp: DatapathState, point: RecircPoint, packet: Packet, now: float, depth: int = 0) -> None:
     """Find or make the megaflow of a packet at a point, and follow it."""
     if depth > MAX_RECIRC_DEPTH:
         return
-    ofproto = dp.ofproto
+    ofproto, length = dp.ofproto, packet.length
     if ofproto.changes.invalidated:
         revalidate(ofproto)
     megaflow = megaflow_cache.find(point.cache, packet.flow)
@@ -188,14 +188,14 @@ def enter(dp: DatapathState, point: RecircPoint, packet: Packet, now: float, dep
         ofproto.hits += 1
     elif point.state.bridge in ofproto.bridges:
         ofproto.misses += 1
-        megaflow = new_megaflow(ofproto, point, packet.flow, packet.length, now)
+        megaflow = new_megaflow(ofproto, point, packet.flow, length, now)
     else:
         return
-    count(ofproto, megaflow, packet.length, now)
+    count(ofproto, megaflow, length, now)
     if megaflow.learning:
         learn(ofproto, megaflow, now)
     if dp.trail is not None:
-        dp.trail.passes.append((megaflow, packet.length - len(dp.trail.received)))
+        dp.trail.passes.append((megaflow, length - len(dp.trail.received)))
     execute(dp, packet, megaflow.actions, now, depth)
 
 
@@ -215,9 +215,8 @@ def _set_fields(dp: DatapathState, packet: Packet, action: SetFields, now: float
 
 
 def _output(dp: DatapathState, packet: Packet, action: Output, now: float, depth: int) -> bool:
-    port, frame, offload = action.port, packet.frame, packet.offload
-    if dp.trail is not None:
-        dp.trail.sent, dp.trail.is_open = frame, offload is not None
+    port = action.port
+    frame, offload = (packet.frame, packet.offload) if dp.trail is None else dp.cache.as_sent(dp.trail, packet)
     if action.max_len or packet.reassembled or (offload is not None and packet.flow[slot.ETH_TYPE] in MPLS_TYPES):
         # The kernel does not segment frames with MPLS labels.
         for whole in _frames_of(packet):
@@ -226,7 +225,7 @@ def _output(dp: DatapathState, packet: Packet, action: Output, now: float, depth
             dp.ofproto.effects.append(Transmit(port.name, part, queue=action.queue))
         return True
     _count_sent(port, frame)
-    dp.ofproto.effects.append(Transmit(port.name, frame, offload, action.queue))
+    dp.ofproto.effects.append(make_transmit((port.name, frame, offload, action.queue)))
     return True
 
 
@@ -241,9 +240,11 @@ def _frames_of(packet: Packet) -> list[bytes]:
 
 
 def _tunnel_output(dp: DatapathState, packet: Packet, action: TunnelOutput, now: float, depth: int) -> bool:
-    frame, frames = packet.frame, _frames_of(packet)
-    if dp.trail is not None:
-        dp.trail.sent, dp.trail.is_open = frame, packet.offload is not None
+    if dp.trail is None or packet.reassembled or packet.flow[slot.ETH_TYPE] in MPLS_TYPES:
+        frames = _frames_of(packet)
+    else:
+        frame, offload = dp.cache.as_sent(dp.trail, packet)
+        frames = [frame] if offload is None else whole_frames(frame, offload)
     dp.ofproto.effects.extend(encap.datagrams(action, [each[: action.max_len] for each in frames] if action.max_len else frames, now))
     return True
 

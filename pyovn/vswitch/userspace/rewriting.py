@@ -38,8 +38,9 @@ class Rewriting:
     port_change: int
     identifier: bytes
     """The new identifier of a ping, if it changes."""
-    optional: bool
-    """Whether a zero checksum means that there is none."""
+    protocol: int
+    tcp_at: int
+    """See `Headers`."""
 
 
 def compare(before: Headers, after: Headers) -> Rewriting:
@@ -66,7 +67,8 @@ def compare(before: Headers, after: Headers) -> Rewriting:
         0 if protocol == ICMP else addresses,
         ports,
         after.ports[2:] if is_ping and before.ports != after.ports else b"",
-        protocol == UDP,
+        protocol,
+        before.tcp_at,
     )
 
 
@@ -113,10 +115,10 @@ def _fix_transport(out: bytearray, how: Rewriting, is_open: bool) -> None:
         total = (out[at] << 8 | out[at + 1]) + how.address_change
         out[at : at + 2] = (total % 0xFFFF or 0xFFFF).to_bytes(2, "big")
         return
-    change = how.address_change + how.port_change
-    if change and not (how.optional and not out[at] and not out[at + 1]):
+    change, is_optional = how.address_change + how.port_change, how.protocol == UDP
+    if change and not (is_optional and not out[at] and not out[at + 1]):
         _adjust(out, at, change)
-        if how.optional and not out[at] and not out[at + 1]:
+        if is_optional and not out[at] and not out[at + 1]:
             out[at : at + 2] = b"\xff\xff"
 
 

@@ -23,6 +23,7 @@ def make_pair() -> tuple[Board, Board]:
 def random_rules(random: Random) -> list[str]:
     """A pipeline through the connection tracker, with rewriting, address translation and lengths on the way."""
     extras = ("", "dec_ttl,", "mod_dl_src:02:00:00:00:00:99,", "mod_nw_tos:32,", "mod_vlan_vid:7,", "strip_vlan,", "ct_clear,")
+    extras += ("mod_nw_dst:10.0.0.2,", "mod_tp_dst:80,")
     rules = [
         "table=0,priority=1,ip actions=ct(zone=1,nat,table=1)",
         f"table=0,priority=2,udp,tp_dst={random.choice((53, 80))} actions={random.choice(extras)}resubmit(,2)",

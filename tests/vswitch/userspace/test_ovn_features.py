@@ -37,13 +37,13 @@ FEATURES = {
 
 @pytest.mark.parametrize("feature", FEATURES)
 def test_only_the_first_packets_pass_the_megaflows(feature, monkeypatch):
-    net, (commands, more), slow, enter = load(NETWORK), FEATURES[feature], [], ExactMatchCache.entry_for
+    net, (commands, more), slow, enter = load(NETWORK), FEATURES[feature], [], ExactMatchCache.follow
     net.must("node1", f"ovn-nbctl --wait=hv {commands}")
     net.must("outside", "ip addr add 198.51.100.2/24 dev eth0")
     for server in ("near", "db", "outside"):
         net.must(server, "iperf3 -s -D")
     # It is asked about each packet that megaflows have sent. The outside is a hub, so the second host also gets frames that it drops.
-    monkeypatch.setattr(ExactMatchCache, "entry_for", lambda *arguments: (slow.append(1), enter(*arguments))[1])
+    monkeypatch.setattr(ExactMatchCache, "follow", lambda *arguments: (slow.append(1), enter(*arguments))[1])
     counts = {}
     for address in ("10.0.1.3", "fd01::3", "10.0.2.2", "fd02::2", "198.51.100.1", *more):
         for command in (f"iperf3 -n 60K -c {address}", f"ping -c 40 -i 0.01 {address}"):
