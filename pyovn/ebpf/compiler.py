@@ -35,7 +35,7 @@ _COMPARISONS: dict[type, tuple[int, int, Callable[[int, int], bool]]] = {
 }  # fmt: skip
 """The jump if it holds, and if it does not."""
 _BIG_ENDIAN = ctypes.c_uint16.__ctype_be__, ctypes.c_uint32.__ctype_be__
-_ATOMICS: dict[object, int] = {Atomic.add: o.ATOMIC_ADD, Atomic.compare_exchange: o.COMPARE_EXCHANGE}
+_ATOMICS: dict[object, int] = {Atomic.add: o.ATOMIC_ADD, Atomic.fetch_add: o.FETCH_ADD, Atomic.compare_exchange: o.COMPARE_EXCHANGE}
 
 
 class CompileError(Exception):

@@ -7,7 +7,7 @@ from functools import cache
 from typing import Any, NamedTuple, TypeAlias
 
 from pyovn.ebpf.language import Map
-from pyovn.ebpf.operations import FRAME_POINTER, JA, JGE, MOV, Function, Label, Op, Operand, Var, allocate
+from pyovn.ebpf.operations import FETCH_ADD, FRAME_POINTER, JA, JGE, MOV, Function, Label, Op, Operand, Var, allocate
 
 INSTRUCTION = struct.Struct("<BBhI")
 _LOAD, _STORE, _ATOMIC, _WIDE, _SWAP, _CALL, _EXIT, _BY_REGISTER = 0x61, 0x63, 0xDB, 0x18, 0xDC, 0x85, 0x95, 0x08
@@ -91,7 +91,7 @@ class _Encoder:
                 self.arguments(op.ins)
                 self.copy(0, 2)
                 self.emit(_ATOMIC, 1, len(op.ins), value=op.code)
-                return 0
+                return 2 if op.code == FETCH_ADD else 0
         return out
 
     def arguments(self, operands: tuple[Operand, ...]) -> None:

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import ctypes
 import inspect
+import platform
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Generic, TypeVar, get_args, get_origin
 
@@ -141,14 +142,28 @@ def cpu() -> int:
     raise NotImplementedError
 
 
+KEEPS_ORDER = platform.machine() == "x86_64"
+"""Whether the processor keeps loads in order, and stores. Arm keeps only a load behind the one that gave its address."""
+
+
 class Atomic(Struct):
-    """A number that several processors change. Under CPython, its methods are not atomic."""
+    """A number that several processors change. No access to memory moves past `fetch_add`, or past a `compare_exchange` that stores.
+    Under CPython, the methods are not atomic."""
 
     value: i64
 
     def add(self, amount: int) -> None:
         """Add to the number."""
         self.value += amount
+
+    def fetch_add(self, amount: int) -> int:
+        """The same; returns what it was."""
+        self.value += amount
+        return self.value - amount
+
+    def acquire(self) -> int:
+        """The number. Later loads see all that was stored before the `change` that gave it this value."""
+        return self.value if KEEPS_ORDER else self.fetch_add(0)
 
     def compare_exchange(self, old: int, new: int) -> int:
         """Store `new` if the number is `old`; returns what it was."""

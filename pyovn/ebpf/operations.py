@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
+from collections import defaultdict
 from dataclasses import dataclass, field
+from itertools import chain
 from typing import Any, Literal, TypeAlias
 
 from pyovn.ebpf.language import Map
 
 ADD, SUB, MUL, DIV, OR, AND, LSH, MOD, XOR, MOV, ARSH = 0x07, 0x17, 0x27, 0x37, 0x47, 0x57, 0x67, 0x97, 0xA7, 0xB7, 0xC7
 JA, JEQ, JGE, JNE, JSGT, JSGE, JSLT, JSLE = 0x05, 0x15, 0x35, 0x55, 0x65, 0x75, 0xC5, 0xD5
-ATOMIC_ADD, COMPARE_EXCHANGE = 0x00, 0xF1
+ATOMIC_ADD, FETCH_ADD, COMPARE_EXCHANGE = 0x00, 0x01, 0xF1
 # Registers 0 and 1 are kept free, for constants and for variables that live on the stack.
 _CALLER_SAVED, _CALLEE_SAVED, FRAME_POINTER = [2, 3, 4, 5], [6, 7, 8, 9], 10
 
@@ -81,47 +82,51 @@ def reachable(ops: list[Op]) -> list[Op]:
     return kept[::-1]
 
 
-def _live_after(ops: list[Op]) -> list[set[Var]]:
+def _live_after(ops: list[Op], bits: dict[Var, int]) -> list[int]:
     """For each operation, the variables that may be read later."""
     edges = [(index, successor) for index, successors in enumerate(_successors(ops)) for successor in successors][::-1]
-    before = [{each for each in op.ins if isinstance(each, Var)} for op in ops]
-    after: list[set[Var]] = [set() for _ in ops]
+    before, after = [0] * len(ops), [0] * len(ops)
+    for index, op in enumerate(ops):
+        for each in op.ins:
+            before[index] |= bits[each] if isinstance(each, Var) else 0
+    kept = [~bits[op.out] if op.out else -1 for op in ops]
     changed = True
     while changed:
         changed = False
         for index, successor in edges:
-            if not before[successor] <= after[index]:
+            if before[successor] & ~after[index]:
                 after[index] |= before[successor]
-                before[index] |= after[index] - {ops[index].out}
+                before[index] |= after[index] & kept[index]
                 changed = True
     return after
 
 
 def allocate(function: Function) -> dict[Var, int]:
-    """Each variable's home: a register, or if negative a place on the stack. The most used choose first."""
-    rivals = defaultdict(set, {each: set(function.parameters) for each in function.parameters})
-    friends: dict[Var, list[Var]] = defaultdict(list)
-    uses = Counter(list(function.parameters))
-    outlive_calls: set[Var] = set()
-    for op, live in zip(function.ops, _live_after(function.ops)):
+    """Each variable's home: a register, or if negative a place on the stack. The most used choose first. Sets of variables are bits."""
+    uses = dict.fromkeys(function.parameters, 1)
+    for op in function.ops:
         for each in (op.out, *op.ins):
             if isinstance(each, Var):
-                uses[each] += 4**op.loops
-        if op.kind in ("call", "atomic"):
-            outlive_calls |= live - {op.out}
+                uses[each] = uses.get(each, 0) + 4**op.loops
+    bits = {var: 1 << position for position, var in enumerate(uses)}
+    rivals = defaultdict(int, dict.fromkeys(function.parameters, (1 << len(function.parameters)) - 1))
+    friends: dict[Var, list[Var]] = defaultdict(list)
+    outlive_calls = 0
+    for op, live in zip(function.ops, _live_after(function.ops, bits)):
         if op.out:
             rivals[op.out] |= live
-            for other in live:
-                rivals[other].add(op.out)
+        if op.out and op.kind in ("call", "atomic"):
+            outlive_calls |= live & ~bits[op.out]
         if op.out and op.ins and isinstance(op.ins[0], Var):
             friends[op.out].append(op.ins[0])
             friends[op.ins[0]].append(op.out)
-    homes = {FRAME: FRAME_POINTER}
-    stack = range(-function.stack - 8, -4096, -8)
-    for var, _ in uses.most_common():
-        taken = {homes.get(rival) for rival in rivals[var]}
-        liked = {homes.get(friend) for friend in friends[var]}
-        allowed = _CALLEE_SAVED if var in outlive_calls else _CALLER_SAVED + _CALLEE_SAVED
-        choices = sorted(allowed, key=lambda home: (home in _CALLEE_SAVED, home not in liked))
-        homes.setdefault(var, next(home for group in (choices, stack) for home in group if home not in taken))
+    homes, stack = {FRAME: FRAME_POINTER}, range(-function.stack - 8, -4096, -8)
+    residents, their_rivals = defaultdict[int, int](int), defaultdict[int, int](int)
+    for var in sorted(uses.keys() - {FRAME}, key=lambda var: (-uses[var], bits[var])):
+        liked = [homes[friend] for friend in friends[var] if friend in homes]
+        groups = (_CALLEE_SAVED,) if bits[var] & outlive_calls else (_CALLER_SAVED, _CALLEE_SAVED)
+        choices = chain((home for group in groups for home in (*liked, *group) if home in group), stack)
+        home = homes[var] = next(each for each in choices if not (residents[each] & rivals[var] or their_rivals[each] & bits[var]))
+        residents[home] |= bits[var]
+        their_rivals[home] |= rivals[var]
     return homes

@@ -2,6 +2,9 @@
 
 There are no locks. Whoever changes a slot's `state` to BUSY owns it, and only the owner adds or removes its tuples; whoever meets a busy
 slot tries again. Whoever meets an expired connection, or wants its slot or tuple, ends it. A live one is never evicted.
+
+An owner gives a slot up by an exchange, which publishes all that it has written. So whoever relies on a slot's contents reads its state by
+`acquire` first, or changes it. The index leads to a tuple by its address, which keeps these two loads in order on every processor.
 """
 
 from __future__ import annotations

@@ -42,7 +42,7 @@ def track(packet: Packet, ct: Ct) -> int:
     if place == NOWHERE:
         return _track_new(packet, ct)
     connection = CONNECTIONS[place >> 1]
-    state = connection.state.value
+    state = connection.state.acquire()
     if state == BUSY or not connection.exists or connection.tuples[place & 1] != packet.wanted:
         return AGAIN
     is_error = packet.current.quote.family

@@ -73,8 +73,7 @@ def _send(skb: Skb, packet: Packet, number: int) -> bool:
 def _take_ticket(now: int) -> int:
     following = _NEXT[0]
     for _ in range(_TRIES):
-        following.add(1)
-        number = following.value & MAX_TICKETS - 1
+        number = following.fetch_add(1) & MAX_TICKETS - 1
         if UPCALLS[number].taken.change(0, now):
             return number
     return NO_TICKET

@@ -53,7 +53,7 @@ def _end(request: Request, slot: int, now: int) -> None:
     connection = CONNECTIONS[slot]
     # A packet may renew the connection meanwhile.
     for _ in range(4):
-        state = connection.state.value
+        state = connection.state.acquire()
         is_meant = request.zone == ALL_ZONES or request.zone == connection.tuples[ORIGINAL].zone
         if state > request.until or not connection.exists or not is_meant or connections.end(slot, state, now):
             break

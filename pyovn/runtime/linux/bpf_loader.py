@@ -5,12 +5,24 @@ from __future__ import annotations
 import mmap
 import os
 import re
+import threading
 from collections.abc import Iterator, Mapping
 from typing import Any, Generic
 
 from pyovn.ebpf.language import Array, Hash, Key, Map, PerCpu, Value, sizeof
 from pyovn.ebpf.linking import Image
 from pyovn.runtime.linux import bpf
+
+_LOCK = threading.Lock()
+
+
+def fence() -> None:
+    """Programs see what was written to shared arrays before this call no later than what is written after it. Python has no barrier, but
+    the release of a lock and the next acquisition are one: Arm keeps earlier accesses before the first, later ones behind the second, and
+    these two in order."""
+    for _ in range(2):
+        with _LOCK:
+            pass
 
 
 class SharedArray(Generic[Value]):

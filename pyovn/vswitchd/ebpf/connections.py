@@ -15,6 +15,7 @@ from pyovn.kernel_datapath.stages import timeouts_of
 from pyovn.kernel_datapath.upkeep import ALL_ZONES, SLOTS_AT_ONCE, Request
 from pyovn.openflow.message import CtFlush
 from pyovn.runtime.linux import bpf
+from pyovn.runtime.linux.bpf_loader import fence
 from pyovn.vswitch.conntrack.entry import CtEntry
 from pyovn.vswitch.conntrack.key import Key
 from pyovn.vswitch.conntrack.selection import matches
@@ -94,6 +95,7 @@ class KernelConnections:
         for policy, number in numbers.items():
             if number < self._policies.length:
                 self._policies[number] = policy
+        fence()
         for zone in {*of_zones, *self._zones_with("policy")}:
             number = of_zones.get(zone, 0)
             self._zones[zone].policy = number if number < self._policies.length else 0

@@ -64,7 +64,7 @@ class Kernel:
 
     def __init__(self, connection_slots: int) -> None:
         """A table of connections that is there already stays, unless it is smaller."""
-        if platform.machine() != "x86_64":
+        if platform.machine() not in ("x86_64", "aarch64"):
             raise NetdevError(f"the order of memory accesses on {platform.machine()} is not provided for")
         with ExitStack() as opened:
             self.uplink = open_tap(UPLINK_NAME)
