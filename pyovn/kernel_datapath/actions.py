@@ -48,7 +48,7 @@ class Kind(IntEnum):
     CHECK_PKT_LEN = auto()
     """The length above which the packet goes to `other`."""
     METER = auto()
-    """The meter."""
+    """The meter. A packet that exceeds it is dropped, or with `other` skips the next action."""
     USERSPACE = auto()
     """The userdata. Of 2**32 packets, `other` are left out at random."""
     PUSH_VLAN = auto()
@@ -130,7 +130,9 @@ def _rare_step(skb: Skb, packet: Packet, action: Action, index: int) -> int:
         if _longest(skb, packet) > action.number:
             packet.current.action = action.other
     elif kind == Kind.METER:
-        return GO_ON if admits(METERS[action.number], packet.length) else drop(Reason.DROP_METER)
+        if not admits(METERS[action.number], packet.length):
+            count(Reason.DROP_METER)
+            packet.current.action = ACTIONS[action.next].next if action.other else 0
     elif kind == Kind.USERSPACE:
         if random32() >= action.other:
             _upcall(skb, packet, Reason.UPCALL_USERSPACE, index)

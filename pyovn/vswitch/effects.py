@@ -154,7 +154,7 @@ Effect: TypeAlias = (
 # What the world tells a switch, as the data of `receive`.
 
 
-class Unfinished(NamedTuple):
+class OffloadedFrame(NamedTuple):
     """A frame from a network device with unfinished checksum or segmentation; a complete frame is passed as bytes."""
 
     frame: bytes
@@ -245,4 +245,4 @@ class Datagram(NamedTuple):
     """The index of the device by which it came."""
 
 
-make_transmit, make_unfinished = maker(Transmit), maker(Unfinished)
+make_transmit, make_offloaded_frame = maker(Transmit), maker(OffloadedFrame)

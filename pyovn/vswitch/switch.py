@@ -1,6 +1,6 @@
 """The switch as a machine, configured by a database and controlled by OpenFlow sessions.
 
-The ports of `receive` are: an interface's name with a frame (bytes, or `Unfinished`), an upcall (`DpPacket`) or news of its
+The ports of `receive` are: an interface's name with a frame (bytes, or `OffloadedFrame`), an upcall (`DpPacket`) or news of its
 device, and None with a datagram, a tunnel's upcall, or what could not be sent.
 """
 
@@ -34,8 +34,8 @@ from pyovn.vswitch.effects import (
     DeviceShaped,
     Effect,
     Examined,
+    OffloadedFrame,
     Outgoing,
-    Unfinished,
     Unsent,
     UseDatapath,
 )
@@ -93,7 +93,7 @@ class Switch:
                 revalidator.revalidate(self.ofproto)
             if isinstance(data, DpPacket):
                 handle_upcall(self.ofproto, data, now)
-            elif isinstance(data, Unfinished):
+            elif isinstance(data, OffloadedFrame):
                 assert port is not None
                 receive_frame(self.userspace, port, data.frame, now, data.offload)
             elif isinstance(data, (bytes, bytearray)):
@@ -109,14 +109,14 @@ class Switch:
             else:
                 self._device_news(port or "", data, now)
         except Exception as error:
-            if not isinstance(data, (bytes, bytearray, DpPacket, Unfinished, Outgoing, Datagram, Unsent)):
+            if not isinstance(data, (bytes, bytearray, DpPacket, OffloadedFrame, Outgoing, Datagram, Unsent)):
                 raise
             self._lose_packet(port, error)
         if self.ofproto.packet_ins:
             self.packet_ins += len(self.ofproto.packet_ins)
             tell_packet_ins(self.agent)
 
-    def receive_alike(self, port: str, frames: Sequence[bytes | Unfinished], now: float) -> int:
+    def receive_alike(self, port: str, frames: Sequence[bytes | OffloadedFrame], now: float) -> int:
         """Receive the first of several frames as far as that is faster together; returns their number."""
         try:
             return receive_alike(self.userspace, port, frames, now)

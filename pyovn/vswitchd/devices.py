@@ -21,7 +21,7 @@ from pyovn.packet.offload import HEADER_SIZE, Offload
 from pyovn.runtime.linux.batch import NUMBER, shared, shared_sender
 from pyovn.runtime.linux.device_users import TYPE_AND_VLAN_ID
 from pyovn.runtime.linux.netdev import NetdevError, disable_lro, name_field, owner_of, refusal, socket_drops, tx_dropped
-from pyovn.vswitch.effects import Transmit, Unfinished, make_unfinished
+from pyovn.vswitch.effects import OffloadedFrame, Transmit, make_offloaded_frame
 from pyovn.vswitchd.shaping import priority_of
 
 LONGEST_FRAME = 65536 + 64 + HEADER_SIZE
@@ -60,7 +60,7 @@ class Device(Protocol):
     def fileno(self) -> int:
         """The file descriptor to poll."""
 
-    def read(self) -> list[bytes | Unfinished]:
+    def read(self) -> list[bytes | OffloadedFrame]:
         """Received frames, a limited number at a time; raises `NetdevError` if the device no longer exists."""
 
     def dropped(self) -> int:
@@ -86,7 +86,7 @@ class Tap:
         """See `Device`."""
         return self._fd
 
-    def read(self) -> list[bytes | Unfinished]:
+    def read(self) -> list[bytes | OffloadedFrame]:
         """See `Device`."""
         return [parse_arrival(data[:HEADER_SIZE], data[HEADER_SIZE:]) for data in self.read_raw()]
 
@@ -136,15 +136,15 @@ class PacketPort:
         """See `Device`."""
         return self._sock.fileno()
 
-    def read(self) -> list[bytes | Unfinished]:
+    def read(self) -> list[bytes | OffloadedFrame]:
         """See `Device`. A deleted device is noticed by its index, not here."""
-        frames: list[bytes | Unfinished] = []
+        frames: list[bytes | OffloadedFrame] = []
         last, offload = offloads.WHOLE, None
         for header, frame, beside in shared().receive(self._sock.fileno(), HEADER_SIZE):
             content = frame
             if header != last or (offload is not None and offload.kind):
                 last, (content, offload) = header, offloads.read(header, frame)
-            got = content if offload is None else make_unfinished((content, offload))
+            got = content if offload is None else make_offloaded_frame((content, offload))
             if not beside or not beside[_STATUS_AT] & _VLAN_VALID:
                 frames.append(got)
             elif int.from_bytes(tag := _tag_of(beside)) & TYPE_AND_VLAN_ID not in self.ignored_tags:
@@ -200,10 +200,10 @@ def transmit(device: Device, frames: Sequence[Transmit]) -> list[Transmit]:
     return refused
 
 
-def parse_arrival(header: bytes, frame: bytes) -> bytes | Unfinished:
+def parse_arrival(header: bytes, frame: bytes) -> bytes | OffloadedFrame:
     """The frame after a virtio-net header."""
     frame, offload = offloads.read(header, frame)
-    return frame if offload is None else make_unfinished((frame, offload))
+    return frame if offload is None else make_offloaded_frame((frame, offload))
 
 
 def _tag_of(auxdata: bytes) -> bytes:
@@ -212,11 +212,11 @@ def _tag_of(auxdata: bytes) -> bytes:
     return struct.pack(">HH", tpid if status & _VLAN_TPID_VALID else 0x8100, tci)
 
 
-def _tagged(frame: bytes | Unfinished, tag: bytes) -> bytes | Unfinished:
+def _tagged(frame: bytes | OffloadedFrame, tag: bytes) -> bytes | OffloadedFrame:
     """The frame with its VLAN tag inserted."""
-    if isinstance(frame, Unfinished):
+    if isinstance(frame, OffloadedFrame):
         content, offload = frame
-        return Unfinished(content[:12] + tag + content[12:], offload._replace(start=offload.start + len(tag)))
+        return OffloadedFrame(content[:12] + tag + content[12:], offload._replace(start=offload.start + len(tag)))
     return frame[:12] + tag + frame[12:]
 
 

@@ -11,6 +11,7 @@ import struct
 from ipaddress import IPv4Address, IPv6Address
 from itertools import filterfalse, islice
 
+from pyovn.runtime.linux.links import IFLA_STATS64
 from pyovn.runtime.linux.netdev import NetdevError, name_field, owner_in, read_attributes, read_link
 from pyovn.runtime.linux.netlink import Netlink, attribute, attributes
 from pyovn.vswitch.effects import Examined
@@ -18,7 +19,7 @@ from pyovn.vswitch.model.ofproto import IngressPort
 from pyovn.vswitch.model.port import Kind, LinkModes
 from pyovn.vswitch.switch import Switch
 
-_GET_ROUTE, _IFLA_STATS64 = 26, 23
+_GET_ROUTE = 26
 _RTA_DST, _RTA_OIF = 1, 4
 _SIOCETHTOOL, _GET_SETTINGS, _GET_DRIVER = 0x8946, 0x01, 0x03
 _UNKNOWN_SPEED = (0, 0xFFFF, 0xFFFFFFFF)
@@ -108,7 +109,7 @@ class Examiner:
             owner = owner_in(said) if kind is Kind.SYSTEM else ""
         except OSError:
             return None
-        counted = said.get(_IFLA_STATS64, b"")
+        counted = said.get(IFLA_STATS64, b"")
         counters = {key: struct.unpack_from("=Q", counted, 8 * at)[0] for key, at in _COUNTERS.items() if len(counted) >= 8 * at + 8}
         speed, duplex, modes = _link(name)
         error = f"network device {name} is part of {owner}, too" if owner else ""

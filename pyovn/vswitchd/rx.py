@@ -18,7 +18,7 @@ from pyovn.core.machine import NEVER
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.linux.netdev import NetdevError
 from pyovn.vswitch.datapath.interface import DpPacket
-from pyovn.vswitch.effects import Datagram, Unfinished
+from pyovn.vswitch.effects import Datagram, OffloadedFrame
 from pyovn.vswitch.model.ofproto import count_lost
 from pyovn.vswitch.switch import Switch
 
@@ -42,7 +42,7 @@ class Source(Protocol):
     def fileno(self) -> int:
         """The descriptor to watch."""
 
-    def read(self) -> Sequence[bytes | Unfinished | Datagram | DpPacket]:
+    def read(self) -> Sequence[bytes | OffloadedFrame | Datagram | DpPacket]:
         """Some received packets; `NetdevError` if the device has disappeared."""
 
     def dropped(self) -> int:
@@ -80,7 +80,7 @@ class Intake:
         self._shared: dict[int, Queue] = {}
         """The queues of `put`."""
         self._waiting: set[Queue] = set()
-        self._least_s = 0.0
+        self._min_served_s = 0.0
         """The least `served_s` of the last round. A queue that was empty goes on from there: it saves up no time."""
         self._heard: set[Source] = set()
         """The sources that were read since their drops were counted."""
@@ -181,13 +181,13 @@ class Intake:
         """Serve, for about one slice, the queues that are less than a slice ahead of the last one; returns the time."""
         now = self._loop.now()
         end, queues = now + BULK_SLICE_S, sorted(self._waiting, key=_SERVED)
-        if queues and queues[0].served_s > self._least_s:
-            self._least_s = queues[0].served_s
+        if queues and queues[0].served_s > self._min_served_s:
+            self._min_served_s = queues[0].served_s
         for queue in queues:
-            if now >= end or queue.served_s >= self._least_s + queue.slice_s:
+            if now >= end or queue.served_s >= self._min_served_s + queue.slice_s:
                 break
             began, now = now, self._serve(queue, now)
-            queue.served_s = max(queue.served_s, self._least_s) + now - began
+            queue.served_s = max(queue.served_s, self._min_served_s) + now - began
         return now
 
     def _serve(self, queue: Queue, now: float) -> float:

@@ -96,10 +96,10 @@ def _shape(kernel: Netlink, link: LinkState, qos: Qos | None, mtu: int) -> None:
         _set_class(kernel, link.ifindex, handle, _TOP, each)
 
 
-def class_of(queue: Queue, most: int, mtu: int) -> Class:
-    """The class for a queue on a device with `most` bytes per second. A queue with rate 0 can still send a packet now and then."""
-    min_rate = min(max(queue.min_rate // 8, mtu), most)
-    max_rate = min(max(queue.max_rate // 8 or most, min_rate), most)
+def class_of(queue: Queue, link_rate: int, mtu: int) -> Class:
+    """The class for a queue on a device with `link_rate` bytes per second. A queue with rate 0 can still send a packet now and then."""
+    min_rate = min(max(queue.min_rate // 8, mtu), link_rate)
+    max_rate = min(max(queue.max_rate // 8 or link_rate, min_rate), link_rate)
     return Class(min_rate, max_rate, max(queue.burst // 8, mtu + _MTU_MARGIN), queue.priority)
 
 

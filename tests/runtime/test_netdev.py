@@ -9,7 +9,7 @@ import pytest
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.linux import netlink
 from pyovn.runtime.linux.netdev import NetdevError, read_link, set_mac, set_mtu, set_up
-from pyovn.vswitch.effects import Unfinished
+from pyovn.vswitch.effects import OffloadedFrame
 from pyovn.vswitchd.devices import Tap, open_packet, open_tap
 from tests.packet.test_offload import unfinished
 
@@ -75,7 +75,7 @@ def test_long_frames_cross_whole(tap: Tap) -> None:
     loop.watch_read(port.fileno(), lambda: heard.extend(port.read()))
     for version, protocol in ((4, 6), (6, 6), (4, 17), (6, 17)):
         frame, offload = unfinished(version, protocol, bytes(9000), 1400)
-        sent = Unfinished(frame, offload)
+        sent = OffloadedFrame(frame, offload)
         for sender in (port, tap):
             assert sender.write(*sent)
             assert loop.run(until=lambda sent=sent: sent in heard, timeout_s=120)

@@ -8,7 +8,7 @@ import pytest
 
 from pyovn.packet.offload import HEADER_SIZE, TCP_V4, UDP_SEGMENTS, Offload
 from pyovn.vswitch.datapath import upcalls
-from pyovn.vswitch.effects import Unfinished
+from pyovn.vswitch.effects import OffloadedFrame
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitchd.devices import parse_arrival
 from tests.packet.frames import FRAMES
@@ -87,7 +87,7 @@ def test_a_frame_is_not_cut_into_crumbs(long, size):
     board = make_board("p1", "p2")
     board.ask(parse_rule("actions=output:2"))
     offload = Offload(34, 16, TCP_V4, size) if long == 0 else Offload(34, 6, UDP_SEGMENTS, size)
-    board.switch.receive("p1", Unfinished(LONG[long], offload), 0.0)
+    board.switch.receive("p1", OffloadedFrame(LONG[long], offload), 0.0)
     assert not board.switch.take() and port(board, "p1").rx_errors == 1
 
 

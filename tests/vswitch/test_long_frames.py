@@ -8,7 +8,7 @@ from pyovn.openflow.message import PacketIn, SetConfig
 from pyovn.packet import slot
 from pyovn.packet.flow import parse_flow
 from pyovn.packet.offload import Offload, whole_frames
-from pyovn.vswitch.effects import Transmit, Udp, Unfinished
+from pyovn.vswitch.effects import OffloadedFrame, Transmit, Udp
 from pyovn.vswitch.model.ofproto import every_tunnel
 from pyovn.vswitch.tunnel.encap import decode_geneve
 from tests.packet.test_offload import unfinished
@@ -23,7 +23,7 @@ def effects_of(rules, frame=LONG, offload=OFFLOAD):
     """A switch with rules that name its ports, and what it does with a frame that comes in by the first."""
     board = make_board("p1", "p2", "p3", TUNNEL)
     board.ask(SetConfig(0, 0xFFFF), *(parse_rule(rule.format(**board.numbers())) for rule in rules.splitlines()))
-    board.switch.receive("p1", Unfinished(frame, offload), board.now)
+    board.switch.receive("p1", OffloadedFrame(frame, offload), board.now)
     return board, board.switch.take()
 
 

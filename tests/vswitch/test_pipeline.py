@@ -9,7 +9,7 @@ from pyovn.ovsdb.operation import EVERY, Insert, Named, Update
 from pyovn.packet.offload import UDP_SEGMENTS, Offload, whole_frames
 from pyovn.packet.sctp import crc32c
 from pyovn.schemas import vswitch as db
-from pyovn.vswitch.effects import Unfinished
+from pyovn.vswitch.effects import OffloadedFrame
 from tests.vswitch.board import Board, bridge_operations, ethernet, ipv4, make_board, udp
 from tests.vswitch.test_commands import ask
 
@@ -153,5 +153,5 @@ def test_all_bridges_forget_the_addresses_of_a_port_that_goes(board: Board) -> N
 def test_a_long_frame_is_segmented_within_its_label(board: Board) -> None:
     board.add("actions=encap(mpls),encap(ethernet),2")
     frame, offload = udp("10.0.0.1", "10.0.0.2", 1, 2, bytes(2500)), Offload(34, 6, UDP_SEGMENTS, 1000)
-    board.switch.receive("p1", Unfinished(frame, offload), 0.0)
+    board.switch.receive("p1", OffloadedFrame(frame, offload), 0.0)
     assert [effect.frame[18:] for effect in board.switch.take()] == whole_frames(frame, offload)

@@ -12,15 +12,15 @@ from contextlib import suppress
 from ipaddress import ip_address, ip_network
 
 from pyovn.controller.routing import KernelRoute, KernelTable, Route, Table
+from pyovn.runtime.linux import links
 from pyovn.runtime.linux.netlink import CREATE, DUMP, EXCLUSIVE, IPV4_ROUTES, IPV6_ROUTES, Netlink, Watch, attribute, attributes
 
 log = logging.getLogger("route_exchange_netlink")
 
-_NEW_LINK, _DELETE_LINK, _NEW_ROUTE, _DELETE_ROUTE, _GET_ROUTE = 16, 17, 24, 25, 26
-_LINK, _ROUTE, _NEXT_HOP, _NUMBER = struct.Struct("=BxHiII"), struct.Struct("=BBBBBBBBI"), struct.Struct("=HBBi"), struct.Struct("=I")
+_NEW_ROUTE, _DELETE_ROUTE, _GET_ROUTE = 24, 25, 26
+_ROUTE, _NEXT_HOP, _NUMBER = struct.Struct("=BBBBBBBBI"), struct.Struct("=HBBi"), struct.Struct("=I")
 _DESTINATION, _DEVICE, _GATEWAY, _METRIC, _SEVERAL, _TABLE, _VIA = 1, 4, 5, 6, 9, 15, 18
-_LINK_NAME, _LINK_INFO, _KIND, _DATA, _VRF_TABLE = 3, 18, 1, 2, 1
-_UP = 1
+_VRF_TABLE = 1
 OVN, STATIC = 84, 4
 """The protocol of a route (rt_protos). Routing daemons use numbers above `static`."""
 _UNICAST, _BLACKHOLE = 1, 6
@@ -50,11 +50,11 @@ class RouteTables:
                 self._write(Table(number, "", ()), self._read(number))
             # Keep VRF devices that somebody else will manage from here on.
             if table.vrf and (new is None or (new.vrf and new.vrf != table.vrf)):
-                self._change_vrf(_DELETE_LINK, table)
+                self._change_vrf(links.RTM_DELLINK, table)
         heard = {}
         for number, table in tables.items():
             if table.vrf and (number not in self._tables or self._tables[number].vrf != table.vrf):
-                self._change_vrf(_NEW_LINK, table)
+                self._change_vrf(links.RTM_NEWLINK, table)
             routes = self._read(number)
             self._write(table, routes)
             heard[number] = KernelTable(tuple(sorted({route for route in routes if isinstance(route, KernelRoute)})))
@@ -68,15 +68,14 @@ class RouteTables:
 
     def _change_vrf(self, kind: int, table: Table) -> None:
         """Create or delete the VRF device of a table."""
-        body = _LINK.pack(0, 0, 0, _UP, _UP) + attribute(_LINK_NAME, os.fsencode(table.vrf) + b"\0")
-        if kind == _NEW_LINK:
-            data = attribute(_DATA, attribute(_VRF_TABLE, _NUMBER.pack(table.number)))
-            body += attribute(_LINK_INFO, attribute(_KIND, b"vrf\0") + data)
+        body = links.by_name(table.vrf, links.IFF_UP)
+        if kind == links.RTM_NEWLINK:
+            body += links.link_info(b"vrf\0", attribute(_VRF_TABLE, _NUMBER.pack(table.number)))
         try:
-            self._netlink.request(kind, body, CREATE | EXCLUSIVE if kind == _NEW_LINK else 0)
+            self._netlink.request(kind, body, CREATE | EXCLUSIVE if kind == links.RTM_NEWLINK else 0)
         except OSError as error:
             if error.errno not in (errno.EEXIST, errno.ENODEV):
-                what = "create" if kind == _NEW_LINK else "remove"
+                what = "create" if kind == links.RTM_NEWLINK else "remove"
                 log.warning("Unable to %s VRF %s: %s.", what, table.vrf, os.strerror(error.errno or 0))
 
     def _read(self, number: int) -> list[Route | KernelRoute]:

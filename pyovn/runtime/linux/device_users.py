@@ -2,21 +2,18 @@
 
 from __future__ import annotations
 
-import struct
 import sys
 from contextlib import closing
 
 from pyovn.packet.flow import ETH_VLAN
-from pyovn.runtime.linux.netlink import DUMP, LINKS, TRAFFIC_CONTROL, Netlink, Reply, Watch, attribute, attributes
+from pyovn.runtime.linux import links
+from pyovn.runtime.linux.netlink import DUMP, LINKS, TRAFFIC_CONTROL, Netlink, Reply, Watch, attributes
 
 TYPE_AND_VLAN_ID = 0xFFFF0FFF
 """The bits of a tag that decide its device."""
 
-_NEW_LINK, _DELETE_LINK, _GET_LINK, _DELETE_QDISC, _NEW_FILTER, _DELETE_FILTER = 16, 17, 18, 37, 44, 45
-_LINK = struct.Struct("=B3xi8x")
-"""Family and index, which a message about tc has in the same places."""
-_PARENT, _LINK_INFO, _PARENT_NAMESPACE = 5, 18, 37
-_KIND, _DATA, _VLAN_ID, _VLAN_PROTOCOL = 1, 2, 1, 5
+_DELETE_QDISC, _NEW_FILTER, _DELETE_FILTER = 37, 44, 45
+_VLAN_ID, _VLAN_PROTOCOL = 1, 5
 
 
 class DeviceUsers:
@@ -31,7 +28,7 @@ class DeviceUsers:
     def _read_all(self) -> None:
         self._vlans.clear()
         with closing(Netlink()) as netlink:
-            for reply in netlink.request(_GET_LINK, _LINK.pack(0, 0) + attribute(_LINK_INFO, attribute(_KIND, b"vlan")), DUMP):
+            for reply in netlink.request(links.RTM_GETLINK, links.by_index() + links.link_info(b"vlan"), DUMP):
                 self._note(reply)
 
     def fileno(self) -> int:
@@ -51,15 +48,15 @@ class DeviceUsers:
         return {ifindex for reply in news for ifindex in self._note(reply)}
 
     def _note(self, reply: Reply) -> list[int]:
-        family, ifindex = _LINK.unpack_from(reply.body)
+        link = links.parse(reply.body)
         if reply.kind in (_DELETE_QDISC, _NEW_FILTER, _DELETE_FILTER):
-            return [ifindex]
+            return [link.ifindex]
         # A Linux bridge tells of its ports with a family of its own.
-        if reply.kind not in (_NEW_LINK, _DELETE_LINK) or family:
+        if reply.kind not in (links.RTM_NEWLINK, links.RTM_DELLINK) or link.family:
             return []
-        old, new = self._vlans.pop(ifindex, None), _vlan_in(reply.body) if reply.kind == _NEW_LINK else None
+        old, new = self._vlans.pop(link.ifindex, None), _vlan_in(link) if reply.kind == links.RTM_NEWLINK else None
         if new is not None:
-            self._vlans[ifindex] = new
+            self._vlans[link.ifindex] = new
         return [] if old == new else [each[0] for each in (old, new) if each is not None]
 
     def close(self) -> None:
@@ -67,11 +64,9 @@ class DeviceUsers:
         self._watch.close()
 
 
-def _vlan_in(message: bytes) -> tuple[int, int] | None:
-    said = dict(attributes(message[_LINK.size :]))
-    info = dict(attributes(said.get(_LINK_INFO, b"")))
-    if info.get(_KIND) != b"vlan\0" or _PARENT_NAMESPACE in said:
+def _vlan_in(link: links.Link) -> tuple[int, int] | None:
+    if link.info.get(links.IFLA_INFO_KIND) != b"vlan\0" or links.IFLA_LINK_NETNSID in link.attributes:
         return None
-    data = dict(attributes(info[_DATA]))
+    data = dict(attributes(link.info[links.IFLA_INFO_DATA]))
     tag = int.from_bytes(data.get(_VLAN_PROTOCOL, ETH_VLAN.to_bytes(2))) << 16 | int.from_bytes(data[_VLAN_ID], sys.byteorder)
-    return int.from_bytes(said[_PARENT], sys.byteorder), tag
+    return link.number(links.IFLA_LINK), tag

@@ -12,14 +12,12 @@ import struct
 from collections.abc import Iterator
 from contextlib import suppress
 
+from pyovn.runtime.linux import links
+from pyovn.runtime.linux.links import Link, by_index, by_name
 from pyovn.runtime.linux.netdev import LinkState, NetdevError, name_field, refusal, set_up, silence
-from pyovn.runtime.linux.netlink import CREATE, DUMP, EXCLUSIVE, Netlink, attribute, attributes
+from pyovn.runtime.linux.netlink import CREATE, DUMP, EXCLUSIVE, Netlink, attribute
 
-_NEW_LINK, _DELETE_LINK, _GET_LINK = 16, 17, 18
-_LINK = struct.Struct("=BxHiII")
-_ADDRESS, _NAME, _MTU, _PEER, _KIND_INFO, _ALIAS, _PEER_NAMESPACE, _NAMESPACE = 1, 3, 4, 5, 18, 20, 37, 46
-_KIND, _DATA, _VETH_PEER = 1, 2, 1
-_UP, _RUNNING = 0x1, 0x40
+_VETH_INFO_PEER = 1
 _LONGEST = 65535
 """The near end's MTU; only the far end's matters."""
 _PURPOSE = b"Open vSwitch's end of internal port "
@@ -42,11 +40,11 @@ class InternalPorts:
         if self.state(name) is not None:
             return
         near = near_end(name)
-        peer = attribute(_VETH_PEER, _LINK.pack(0, 0, 0, 0, 0) + attribute(_NAME, name_field(name) + b"\0"))
-        kind = attribute(_KIND_INFO, attribute(_KIND, b"veth") + attribute(_DATA, peer))
+        peer = by_index() + attribute(links.IFLA_IFNAME, name_field(name) + b"\0")
+        settings = attribute(links.IFLA_MTU, _NUMBER.pack(_LONGEST)) + links.link_info(b"veth", attribute(_VETH_INFO_PEER, peer))
         try:
-            self._netlink.request(_NEW_LINK, _named(near) + attribute(_MTU, _NUMBER.pack(_LONGEST)) + kind, CREATE | EXCLUSIVE)
-            self._netlink.request(_NEW_LINK, _named(near) + attribute(_ALIAS, _PURPOSE + os.fsencode(name)))
+            self._netlink.request(links.RTM_NEWLINK, by_name(near) + settings, CREATE | EXCLUSIVE)
+            self._netlink.request(links.RTM_NEWLINK, by_name(near) + attribute(links.IFLA_IFALIAS, _PURPOSE + os.fsencode(name)))
         except OSError as error:
             raise refusal(error) from None
         silence(near)
@@ -55,30 +53,29 @@ class InternalPorts:
     def state(self, name: str) -> LinkState | None:
         """The far end's state, in whatever namespace it is; None if the port has no pair. Its link is up while both ends are, so a near
         end that somebody has set down is set up again."""
-        near = self._ask(_named(near_end(name)))
+        near = self._ask(by_name(near_end(name)))
         if near is None:
             return None
-        _, flags, said = near
-        if not flags & _UP:
+        if not near.flags & links.IFF_UP:
             with suppress(NetdevError):
                 set_up(near_end(name))
-        where = attribute(_NAMESPACE, said[_PEER_NAMESPACE]) if _PEER_NAMESPACE in said else b""
-        far = self._ask(_LINK.pack(0, 0, *_NUMBER.unpack(said[_PEER]), 0, 0) + where) if _PEER in said else None
+        namespace = near.attributes.get(links.IFLA_LINK_NETNSID, b"")
+        where = namespace and attribute(links.IFLA_TARGET_NETNSID, namespace)
+        far = self._ask(by_index(near.number(links.IFLA_LINK)) + where) if links.IFLA_LINK in near.attributes else None
         if far is None:
             return None
-        index, flags, said = far
-        mac, (mtu,) = said.get(_ADDRESS, b"").hex(":"), _NUMBER.unpack(said[_MTU])
-        return LinkState(name, index, mac, mtu, bool(flags & _UP), bool(flags & _RUNNING))
+        mac, mtu = far.attributes.get(links.IFLA_ADDRESS, b"").hex(":"), far.number(links.IFLA_MTU)
+        return LinkState(name, far.ifindex, mac, mtu, bool(far.flags & links.IFF_UP), bool(far.flags & links.IFF_RUNNING))
 
     def remove(self, name: str) -> None:
         """Delete a port's pair, if it has one."""
         with suppress(OSError):
-            self._netlink.request(_DELETE_LINK, _named(near_end(name)))
+            self._netlink.request(links.RTM_DELLINK, by_name(near_end(name)))
 
     def names(self) -> Iterator[str]:
         """Ports with a veth pair."""
-        for reply in self._netlink.request(_GET_LINK, _LINK.pack(0, 0, 0, 0, 0), DUMP):
-            alias = dict(attributes(reply.body[_LINK.size :])).get(_ALIAS, b"").rstrip(b"\0")
+        for reply in self._netlink.request(links.RTM_GETLINK, by_index(), DUMP):
+            alias = links.parse(reply.body).attributes.get(links.IFLA_IFALIAS, b"").rstrip(b"\0")
             if alias.startswith(_PURPOSE):
                 yield os.fsdecode(alias.removeprefix(_PURPOSE))
 
@@ -86,16 +83,9 @@ class InternalPorts:
         """Close the socket."""
         self._netlink.close()
 
-    def _ask(self, question: bytes) -> tuple[int, int, dict[int, bytes]] | None:
-        """A device's index, flags and attributes; None if it does not exist."""
+    def _ask(self, request: bytes) -> Link | None:
+        """None if the device does not exist."""
         try:
-            (reply,) = self._netlink.request(_GET_LINK, question)
+            return links.get(self._netlink, request)
         except OSError:
             return None
-        _, _, found, flags, _ = _LINK.unpack_from(reply.body)
-        return found, flags, dict(attributes(reply.body[_LINK.size :]))
-
-
-def _named(name: str) -> bytes:
-    """The attributes that identify a device."""
-    return _LINK.pack(0, 0, 0, 0, 0) + attribute(_NAME, os.fsencode(name) + b"\0")

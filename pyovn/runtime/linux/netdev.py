@@ -7,11 +7,11 @@ import fcntl
 import os
 import socket
 import struct
-import sys
 from array import array
 from contextlib import closing, suppress
 from dataclasses import dataclass
 
+from pyovn.runtime.linux import links
 from pyovn.runtime.linux.netlink import Netlink, attribute, attributes
 
 _SIOCGIFFLAGS, _SIOCSIFFLAGS = 0x8913, 0x8914
@@ -19,10 +19,7 @@ _SIOCGIFMTU, _SIOCSIFMTU = 0x8921, 0x8922
 _SIOCSIFHWADDR, _SIOCGIFHWADDR = 0x8924, 0x8927
 _SIOCGIFINDEX, _SIOCSIFTXQLEN, _SIOCETHTOOL = 0x8933, 0x8943, 0x8946
 _ETHTOOL_GFLAGS, _ETHTOOL_SFLAGS, _ETH_FLAG_LRO = 0x25, 0x26, 1 << 15
-_IFF_UP, _IFF_RUNNING = 0x1, 0x40
 ARPHRD_ETHER, ARPHRD_NONE = 1, 0xFFFE
-_GET_LINK, _IFLA_IFNAME, _IFLA_MASTER, _IFLA_LINKINFO, _IFLA_STATS64 = 18, 3, 10, 18, 23
-_IFLA_INFO_KIND = 1
 _TX_DROPPED = struct.Struct("=56xQ")
 _SO_MEMINFO, _SOCKET_DROPS = 55, struct.Struct("=32xI")
 
@@ -52,7 +49,7 @@ def read_link(name: str) -> LinkState | None:
         mac = _ioctl(_SIOCGIFHWADDR, name)[18:24]
     except OSError:
         return None
-    return LinkState(name, ifindex, mac.hex(":"), mtu, bool(flags & _IFF_UP), bool(flags & _IFF_RUNNING))
+    return LinkState(name, ifindex, mac.hex(":"), mtu, bool(flags & links.IFF_UP), bool(flags & links.IFF_RUNNING))
 
 
 def must_read_link(name: str) -> LinkState:
@@ -64,19 +61,18 @@ def must_read_link(name: str) -> LinkState:
 
 def read_attributes(netlink: Netlink, name: str) -> dict[int, bytes]:
     """All netlink attributes of a device by type; `OSError` if it does not exist."""
-    (reply,) = netlink.request(_GET_LINK, bytes(16) + attribute(_IFLA_IFNAME, name_field(name) + b"\0"))
-    return dict(attributes(reply.body[16:]))
+    return links.get(netlink, links.by_index() + attribute(links.IFLA_IFNAME, name_field(name) + b"\0")).attributes
 
 
 def index_and_name(message: bytes) -> tuple[int, str]:
     """Which device a message of the group `LINKS` is about."""
-    name = next((data for kind, data in attributes(message[16:]) if kind == _IFLA_IFNAME), b"")
-    return int.from_bytes(message[4:8], sys.byteorder), os.fsdecode(name.rstrip(b"\0"))
+    link = links.parse(message)
+    return link.ifindex, os.fsdecode(link.attributes.get(links.IFLA_IFNAME, b"").rstrip(b"\0"))
 
 
 def owner_in(said: dict[int, bytes]) -> str:
     """The device that this one belongs to, such as a Linux bridge or bond; empty if none."""
-    return socket.if_indextoname(struct.unpack("=I", said[_IFLA_MASTER])[0]) if _IFLA_MASTER in said else ""
+    return socket.if_indextoname(struct.unpack("=I", said[links.IFLA_MASTER])[0]) if links.IFLA_MASTER in said else ""
 
 
 def owner_of(name: str) -> str:
@@ -91,7 +87,7 @@ def owner_of(name: str) -> str:
 def is_tap(name: str) -> bool:
     """Whether a TAP device with this name exists."""
     with suppress(OSError), closing(Netlink()) as netlink:
-        return dict(attributes(read_attributes(netlink, name).get(_IFLA_LINKINFO, b""))).get(_IFLA_INFO_KIND) == b"tun\0"
+        return dict(attributes(read_attributes(netlink, name).get(links.IFLA_LINKINFO, b""))).get(links.IFLA_INFO_KIND) == b"tun\0"
     return False
 
 
@@ -103,7 +99,7 @@ def hardware_type(name: str) -> int:
 def tx_dropped(name: str) -> int:
     """How many frames a device has dropped instead of sending them; 0 if it does not exist."""
     with suppress(OSError), closing(Netlink()) as netlink:
-        return int(_TX_DROPPED.unpack_from(read_attributes(netlink, name)[_IFLA_STATS64])[0])
+        return int(_TX_DROPPED.unpack_from(read_attributes(netlink, name)[links.IFLA_STATS64])[0])
     return 0
 
 
@@ -116,7 +112,7 @@ def set_up(name: str, up: bool = True) -> None:
     """Set the administrative state; `NetdevError` if the device does not exist."""
     try:
         (flags,) = struct.unpack_from("H", _ioctl(_SIOCGIFFLAGS, name), 16)
-        _ioctl(_SIOCSIFFLAGS, name, struct.pack("H", flags | _IFF_UP if up else flags & ~_IFF_UP))
+        _ioctl(_SIOCSIFFLAGS, name, struct.pack("H", flags | links.IFF_UP if up else flags & ~links.IFF_UP))
     except OSError as error:
         raise refusal(error) from None
 

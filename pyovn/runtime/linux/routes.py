@@ -5,6 +5,7 @@ from __future__ import annotations
 import struct
 from typing import NamedTuple
 
+from pyovn.runtime.linux import links
 from pyovn.runtime.linux.netlink import (
     IPV4_ADDRESSES,
     IPV4_ROUTES,
@@ -21,10 +22,9 @@ from pyovn.runtime.linux.netlink import (
 )
 from pyovn.runtime.linux.path_mtu import PathMtuWatch
 
-_GET_LINK, _GET_ROUTE = 18, 26
-_ROUTE, _LINK = struct.Struct("=BBBBBBBBI"), struct.Struct("=BxHiII")
+_GET_ROUTE, _ROUTE = 26, struct.Struct("=BBBBBBBBI")
 _DESTINATION, _SOURCE, _DEVICE, _PREFERRED_SOURCE, _METRICS = 1, 2, 4, 7, 8
-_LINK_MTU, _ROUTE_MTU = 4, 2
+_ROUTE_MTU = 2
 _IPV4, _IPV6, _UNICAST = 2, 10, 1
 _NUMBER = struct.Struct("=I")
 
@@ -87,13 +87,9 @@ class Routes:
             if reply.body[7] != _UNICAST or _DEVICE not in said:
                 return None
             (device,) = _NUMBER.unpack(said[_DEVICE])
-            widest, metrics = self._mtu_of(device), dict(attributes(said.get(_METRICS, b"")))
+            widest = links.get(self._netlink, links.by_index(device)).number(links.IFLA_MTU)
+            metrics = dict(attributes(said.get(_METRICS, b"")))
             (mtu,) = _NUMBER.unpack(metrics[_ROUTE_MTU]) if _ROUTE_MTU in metrics else (widest,)
             return Route(device, min(mtu, widest), local or said.get(_PREFERRED_SOURCE, b""), mtu < widest)
         except (OSError, ValueError, struct.error):
             return None
-
-    def _mtu_of(self, device: int) -> int:
-        (reply,) = self._netlink.request(_GET_LINK, _LINK.pack(0, 0, device, 0, 0))
-        (mtu,) = _NUMBER.unpack(dict(attributes(reply.body[_LINK.size :]))[_LINK_MTU])
-        return int(mtu)

@@ -96,21 +96,21 @@ def show_statistics(switch: Switch, words: list[str], now: float) -> str:
 
 def python_conntrack(switch: Switch) -> Conntrack:
     """For settings that the module does not have."""
-    if switch.ofproto.datapath is not switch.userspace and not switch.userspace.conntrack.is_followed:
+    if not switch.ofproto.datapath.follows_tracker:
         raise CommandRefused("the openvswitch module does not have this setting (Operation not supported)")
     return switch.userspace.conntrack
 
 
-def show_most(switch: Switch, words: list[str], now: float) -> str:
+def show_max_connections(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-get-maxconns [DATAPATH]`."""
-    return f"{python_conntrack(switch).most}\n"
+    return f"{python_conntrack(switch).max_connections}\n"
 
 
-def set_most(switch: Switch, words: list[str], now: float) -> str:
+def set_max_connections(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-set-maxconns [DATAPATH] N`."""
     if not words[-1].isdecimal():
         raise CommandRefused(f"maxconns missing or malformed {INVALID}")
-    python_conntrack(switch).most = int(words[-1])
+    python_conntrack(switch).max_connections = int(words[-1])
     return "setting maxconns successful\n"
 
 
@@ -158,8 +158,8 @@ def set_limits(switch: Switch, words: list[str], now: float) -> str:
         if not limit.isdecimal() or int(limit) >> 32 or ("default" not in parts and not _is_zone(zone)):
             raise CommandRefused(f"failed to parse zone limit {INVALID}")
         limits[None if "default" in parts else int(zone)] = int(limit)
-    for number, most in limits.items():
-        switch.ofproto.datapath.connections.set_limit(number, most)
+    for number, maximum in limits.items():
+        switch.ofproto.datapath.connections.set_limit(number, maximum)
     return ""
 
 
@@ -192,8 +192,8 @@ COMMANDS = (
     Command("dpctl/dump-conntrack", "[-m] [-s] [dp] [zone=N]", 0, 4, dump_connections),
     Command("dpctl/flush-conntrack", "[dp] [zone=N] [mark=X[/M]] [labels=Y[/N]] [ct-orig-tuple [ct-reply-tuple]]", 0, 6, flush_connections),
     Command("dpctl/ct-stats-show", "[-m] [dp] [zone=N]", 0, 3, show_statistics),
-    Command("dpctl/ct-get-maxconns", "[dp]", 0, 1, show_most),
-    Command("dpctl/ct-set-maxconns", "[dp] maxconns", 1, 2, set_most),
+    Command("dpctl/ct-get-maxconns", "[dp]", 0, 1, show_max_connections),
+    Command("dpctl/ct-set-maxconns", "[dp] maxconns", 1, 2, set_max_connections),
     Command("dpctl/ct-get-nconns", "[dp]", 0, 1, count_connections),
     Command("dpctl/ct-get-sweep-interval", "[dp]", 0, 1, show_interval),
     Command("dpctl/ct-set-sweep-interval", "[dp] ms", 1, 2, set_interval),

@@ -27,9 +27,9 @@ def show(switch: Switch, words: list[str], now: float) -> str:
     fragments = _fragments(switch)
     lines = ["Fragmentation Module Status", "-" * 27]
     lines += [f"{name} enabled: {fragments.enabled[version]:d}" for name, version in VERSIONS.items()]
-    lines += [f"max num frags (v4/v6): {fragments.most}", f"num frag: {sum(fragments.counts.values())}"]
+    lines += [f"max num frags (v4/v6): {fragments.max_waiting}", f"num frag: {sum(fragments.counts.values())}"]
     for name, version in VERSIONS.items():
-        lines.append(f"min {name} frag size: {fragments.least[version]}")
+        lines.append(f"min {name} frag size: {fragments.min_size[version]}")
         lines += [f"{name} frags {kind}: {fragments.seen[version, kind]}" for kind in KINDS]
     return "".join(f"\t{line}\n" for line in lines) + "\n"
 
@@ -46,20 +46,20 @@ def disable(switch: Switch, words: list[str], now: float) -> str:
     return "disabling fragmentation reassembly successful\n"
 
 
-def set_least(switch: Switch, words: list[str], now: float) -> str:
+def set_min_size(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ipf-set-min-frag [DATAPATH] v4|v6 BYTES`."""
     version = _version(words)
     if not words[-1].isdecimal() or int(words[-1]) < MIN_SIZE:
         raise CommandRefused("requested minimum fragment size too small; see documentation (Operation not permitted)")
-    _fragments(switch).least[version] = int(words[-1])
+    _fragments(switch).min_size[version] = int(words[-1])
     return "setting minimum fragment size successful\n"
 
 
-def set_most(switch: Switch, words: list[str], now: float) -> str:
+def set_max_waiting(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ipf-set-max-nfrags [DATAPATH] COUNT`."""
     if not words[-1].isdecimal() or int(words[-1]) > MAX_FRAGMENTS:
         raise CommandRefused("setting maximum fragments failed (Operation not permitted)")
-    _fragments(switch).most = int(words[-1])
+    _fragments(switch).max_waiting = int(words[-1])
     return "setting maximum fragments successful\n"
 
 
@@ -67,6 +67,6 @@ COMMANDS = (
     Command("dpctl/ipf-get-status", "[dp] [-m | --more]", 0, 2, show),
     Command("dpctl/ipf-set-enabled", "[dp] v4 | v6", 1, 2, enable),
     Command("dpctl/ipf-set-disabled", "[dp] v4 | v6", 1, 2, disable),
-    Command("dpctl/ipf-set-min-frag", "[dp] v4 | v6 minfragment", 2, 3, set_least),
-    Command("dpctl/ipf-set-max-nfrags", "[dp] maxfrags", 1, 2, set_most),
+    Command("dpctl/ipf-set-min-frag", "[dp] v4 | v6 minfragment", 2, 3, set_min_size),
+    Command("dpctl/ipf-set-max-nfrags", "[dp] maxfrags", 1, 2, set_max_waiting),
 )

@@ -88,27 +88,25 @@ class Conntrack:
     default_limit: int = 0
     policies: dict[int, Mapping[int, int]] = field(default_factory=dict)
     """Idle time-outs by stage, for the zones with a timeout policy."""
-    default_most: int = MAX_CONNECTIONS
-    chosen_most: int | None = None
+    default_max: int = MAX_CONNECTIONS
+    chosen_max: int | None = None
     checks_sequence: bool = False
     """Whether TCP segments with invalid sequence numbers are invalid."""
     sweep_s: float = SWEEP_S
     fragments: Fragments = field(default_factory=Fragments)
-    is_followed: bool = False
-    """Whether a datapath in the kernel follows `most`, `checks_sequence`, `sweep_s` and `fragments`."""
     short_search_until: float = 0.0
     """See `SHORT_SEARCH`."""
     sweep_at: float = NEVER
     unswept: list[CtEntry] = field(default_factory=list)
 
     @property
-    def most(self) -> int:
+    def max_connections(self) -> int:
         """The maximum number of connections in all zones together."""
-        return self.default_most if self.chosen_most is None else self.chosen_most
+        return self.default_max if self.chosen_max is None else self.chosen_max
 
-    @most.setter
-    def most(self, number: int) -> None:
-        self.chosen_most = number
+    @max_connections.setter
+    def max_connections(self, number: int) -> None:
+        self.chosen_max = number
 
     @property
     def zone_counts(self) -> dict[int, int]:
@@ -122,7 +120,7 @@ def begin(tracker: Conntrack, key: Key, stage: int, want: Nat | None, *, now: fl
     if limit and len(tracker.zones.get(key.zone, ())) >= limit:
         ZONE_FULL.count += 1
         raise CommitError
-    if len(tracker.by_key) >= 2 * tracker.most:
+    if len(tracker.by_key) >= 2 * tracker.max_connections:
         FULL.count += 1
         raise CommitError
     expires = now + tracker.policies.get(key.zone, TIMEOUTS)[stage]

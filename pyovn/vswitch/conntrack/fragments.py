@@ -67,8 +67,8 @@ class Fragments:
 
     gatherings: dict[Datagram, Gathering] = field(default_factory=dict)
     counts: dict[int, int] = field(default_factory=dict)
-    most: int = MAX_WAITING
-    least: dict[int, int] = field(default_factory=lambda: {4: 0, 6: 0})
+    max_waiting: int = MAX_WAITING
+    min_size: dict[int, int] = field(default_factory=lambda: {4: 0, 6: 0})
     """The minimum size of a fragment that is not the last, by IP version."""
     enabled: dict[int, bool] = field(default_factory=lambda: {4: True, 6: True})
     """Whether fragments are collected, by IP version. Otherwise each one is tracked alone, and those without ports are invalid."""
@@ -95,7 +95,7 @@ def _add(fragments: Fragments, datagram: Datagram, part: Part, now: float) -> li
     size, version = part.end - part.start, part.version
     if size <= 0 or part.end > LONGEST or (size % 8 and not part.is_last):
         return []
-    if not part.is_last and part.packet.layers.end - part.packet.layers.l3 < fragments.least[version]:
+    if not part.is_last and part.packet.layers.end - part.packet.layers.l3 < fragments.min_size[version]:
         fragments.seen[version, "too small"] += 1
         return []
     expire(fragments, now)
@@ -115,7 +115,7 @@ def _add(fragments: Fragments, datagram: Datagram, part: Part, now: float) -> li
     if parts[-1].is_last and gathering.bytes == parts[-1].end:
         _drop(fragments, datagram, "completed")
         return parts
-    if sum(fragments.counts.values()) > fragments.most:
+    if sum(fragments.counts.values()) > fragments.max_waiting:
         greedy = max(fragments.counts, key=fragments.counts.__getitem__)
         _drop(fragments, next(each for each in fragments.gatherings if each[0] == greedy), "purged")
     return []

@@ -107,6 +107,10 @@ class Datapath(Protocol):
         """Which provider it is, and why; for operators."""
 
     @property
+    def follows_tracker(self) -> bool:
+        """Whether the settings of the Python datapath's `Conntrack` hold for it: the table's size, sweeps, checks and fragments."""
+
+    @property
     def first_id(self) -> int:
         """Recirculation ids and userdata are this plus 1 to 2**24 - 1. Flows that a previous process has left use others."""
 

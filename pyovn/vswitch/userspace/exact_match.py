@@ -22,7 +22,7 @@ from pyovn.vswitch.conntrack.table import Visits
 from pyovn.vswitch.datapath.actions import CheckPktLen, Ct, CtClear, Output, Recirc, Reshape, SetFields, TunnelOutput, flattened
 from pyovn.vswitch.datapath.learning import learn
 from pyovn.vswitch.datapath.megaflow import LearnAddress, Megaflow, hit
-from pyovn.vswitch.effects import Unfinished, make_transmit
+from pyovn.vswitch.effects import OffloadedFrame, make_transmit
 from pyovn.vswitch.model.frozen_state import is_header
 from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.model.port import BridgePort
@@ -156,11 +156,11 @@ class ExactMatchCache:
         return True
 
     def forward_alike(
-        self, tracker: Conntrack, entries: dict[bytes, Entry], received: Sequence[bytes | Unfinished], prefix: bytes, now: float
+        self, tracker: Conntrack, entries: dict[bytes, Entry], received: Sequence[bytes | OffloadedFrame], prefix: bytes, now: float
     ) -> int:
         """Forward the first frames together, as far as they are short datagrams with the same entry and length; returns their number.
         `prefix` is that of their tunnel."""
-        first, offload = received[0] if isinstance(received[0], Unfinished) else (received[0], None)
+        first, offload = received[0] if isinstance(received[0], OffloadedFrame) else (received[0], None)
         entry = entries.get(prefix + exact_key(first))
         if entry is None or entry.rewriting.protocol != UDP or (offload is not None and offload.kind):
             return 0
@@ -170,7 +170,7 @@ class ExactMatchCache:
         read = header_reader(how.skip, how.is_ipv4)
         length, headers = len(first), read(first)
         for got in islice(received, 1, None):
-            frame, own = got if isinstance(got, Unfinished) else (got, None)
+            frame, own = got if isinstance(got, OffloadedFrame) else (got, None)
             if own != offload or len(frame) != length or read(frame) != headers:
                 break
             frames.append(apply(how, frame, is_open=offload is not None))

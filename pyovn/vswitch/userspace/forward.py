@@ -37,7 +37,7 @@ from pyovn.vswitch.datapath.learning import learn
 from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.datapath.revalidator import revalidate
 from pyovn.vswitch.datapath.upcalls import is_drawn, new_megaflow, packet_out, reshape, to_userspace
-from pyovn.vswitch.effects import Datagram, Transmit, Unfinished, make_transmit
+from pyovn.vswitch.effects import Datagram, OffloadedFrame, Transmit, make_transmit
 from pyovn.vswitch.model import liveness
 from pyovn.vswitch.model.frozen_state import FROM_THE_START, fresh_state
 from pyovn.vswitch.model.meters import admits
@@ -86,7 +86,7 @@ def receive_frame(dp: DatapathState, interface: str, frame: bytes, now: float, o
     _by_megaflows(dp, ingress, packet, key, now)
 
 
-def receive_alike(dp: DatapathState, interface: str, frames: Sequence[bytes | Unfinished], now: float) -> int:
+def receive_alike(dp: DatapathState, interface: str, frames: Sequence[bytes | OffloadedFrame], now: float) -> int:
     """Frames were received by a network device: forward the first ones together if that is possible, and return their number."""
     ingress = dp.ports.get(interface)
     if ingress is None or ingress.port.is_deaf or ingress.port.policers:

@@ -33,6 +33,7 @@ class UserspaceDatapath(DatapathState):
     """See `Datapath`. It counts and learns for each packet, so it reports no usage."""
 
     description: str = "Python"
+    follows_tracker: bool = True
     first_id: int = 0
     udp_ports: Counter[int] = field(default_factory=Counter)
     """The number of tunnels by their UDP port."""

@@ -41,7 +41,7 @@ class Step(NamedTuple):
     other: Steps | int
     arguments: bytes
     subject: _Subject | None
-    """For the daemon, if it has to send the packet; or the meter whose number is wanted."""
+    """For the daemon, if it has to send the packet; or the meter that decides."""
 
 
 Steps: TypeAlias = tuple[Step, ...]
@@ -94,11 +94,11 @@ def _encode(action: DpAction, rest: Steps, eth_type: int, ports: Mapping[str, in
             return _before(Kind.POP_VLAN, rest)
         case dp.Meter(meter) if len(meter.buckets) <= MAX_BANDS:
             return _before(Kind.METER, rest, subject=meter)
-        case dp.Controller(meter=MeterState() as meter, userdata=userdata):
-            return _on_copy(_encode(dp.Meter(meter), _before(Kind.USERSPACE, (), userdata), eth_type, ports), rest)
+        case dp.Controller(meter=MeterState() as meter, userdata=userdata) if len(meter.buckets) <= MAX_BANDS:
+            return _before(Kind.METER, _before(Kind.USERSPACE, rest, userdata, subject=meter), other=True, subject=meter)
         case dp.Sample(probability, _, userdata):
             return _before(Kind.USERSPACE, rest, userdata, int((1 - probability) * 0xFFFFFFFF))
-        case dp.Controller(userdata=userdata) | dp.ToBfd(userdata=userdata):
+        case dp.Controller(meter=None, userdata=userdata) | dp.ToBfd(userdata=userdata):
             return _before(Kind.USERSPACE, rest, userdata)
     raise UnsupportedError
 

@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from pyovn.core.coverage import counter
 from pyovn.kernel_datapath.counters import Reason
+from pyovn.openflow.message import MeterFlag
 from pyovn.packet import slot
 from pyovn.packet.flow import SCTP
 from pyovn.packet.fragmentation import fragment
@@ -20,6 +21,7 @@ from pyovn.vswitch.conntrack import fragments
 from pyovn.vswitch.datapath.actions import DpAction, Meter, Output, TunnelOutput, flattened
 from pyovn.vswitch.datapath.interface import DpPacket, Usage
 from pyovn.vswitch.datapath.megaflow import Megaflow
+from pyovn.vswitch.model.meters import MeterState
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitchd.ebpf import keys
 from pyovn.vswitchd.ebpf.actions import UnsupportedError, encode
@@ -54,6 +56,7 @@ class _Installed:
 class EbpfDatapath:
     """See `Datapath`."""
 
+    follows_tracker = True
     first_id = 0
     """A previous process's flows are told apart by their generation."""
 
@@ -139,7 +142,7 @@ class EbpfDatapath:
     def _change(self, installed: _Installed, actions: Sequence[DpAction]) -> None:
         for key, (flow, old) in installed.flows.items():
             new = self._place(actions, keys.ETH_TYPE.of(key))
-            self._flows.array[flow.number].first_action = new.first
+            self._flows.set_actions(flow, new.first)
             installed.flows[key] = flow, new
             old.users -= 1
             new.users += 1
@@ -212,6 +215,9 @@ class EbpfDatapath:
         if upcall.reason is Reason.UPCALL_TUNNEL and isinstance(subject, TunnelOutput):
             self._tunnels.send(subject, frames, now)
             return
+        if isinstance(subject, MeterState) and subject.flags & MeterFlag.PKTPS:
+            # The controller's meter has admitted one packet, not one for each segment.
+            del frames[1:]
         for packet in (self._parse(frame, key) for frame in frames):
             if upcall.reason in (Reason.UPCALL_MISS, Reason.UPCALL_USERSPACE):
                 frame, tunnel = packet.frame, keys.read_metadata(key, packet.flow)

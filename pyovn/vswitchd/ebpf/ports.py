@@ -15,7 +15,7 @@ from pyovn.kernel_datapath.settings import BY_DAEMON, FILTERED_PORT, HOST_VLAN, 
 from pyovn.packet.offload import Offload
 from pyovn.runtime.linux import ingress_programs, netdev
 from pyovn.runtime.linux.netdev import LinkState
-from pyovn.vswitch.effects import Unfinished
+from pyovn.vswitch.effects import OffloadedFrame
 from pyovn.vswitchd.devices import Tap
 from pyovn.vswitchd.ebpf import keys
 from pyovn.vswitchd.ebpf.kernel import Kernel
@@ -84,8 +84,8 @@ class Ports:
         for name in [name for name, (_, has_filters) in self._users.items() if has_filters]:
             self._follow(name)
 
-    def _inject(self, number: int, got: bytes | Unfinished, now: float) -> None:
-        frame, offload = got if isinstance(got, Unfinished) else (got, None)
+    def _inject(self, number: int, got: bytes | OffloadedFrame, now: float) -> None:
+        frame, offload = got if isinstance(got, OffloadedFrame) else (got, None)
         self._kernel.execute(frame, number << keys.IN_PORT.shift, 0, offload=offload)
 
     def write(self, name: str, frame: bytes, offload: Offload | None) -> None:

@@ -38,8 +38,8 @@ class EbpfProvider:
         self._loop, self._switch, self._intake, *_ = around
         self._leftovers, self._renew = leftovers, around.renew
         tracker = self._tracker = around.switch.userspace.conntrack
-        self._chosen_most = tracker.chosen_most
-        kernel = self._kernel = Kernel(min(max(DEFAULT_SLOTS, tracker.chosen_most or 0), MAX_SLOTS))
+        self._chosen_max = tracker.chosen_max
+        kernel = self._kernel = Kernel(min(max(DEFAULT_SLOTS, tracker.chosen_max or 0), MAX_SLOTS))
         self._ports, self._tunnels = Ports(kernel, around), Tunnels(kernel, around)
         self.datapath = EbpfDatapath(kernel, self._ports, self._tunnels, tracker.fragments)
         slots = leftovers.take_connections(is_wanted=kernel.has_new_table)
@@ -47,7 +47,7 @@ class EbpfProvider:
             self.datapath.connections.adopt((pack(entry.connections(tracker)) + slots)[: kernel.slots * SLOT_SIZE])
         entry.flush(tracker, lambda connection: True)
         _copy_limits(around.switch.userspace.connections, self.datapath.connections)
-        tracker.default_most, tracker.is_followed = kernel.slots, True
+        tracker.default_max = kernel.slots
         self._counters = kernel.maps.array(COUNTERS)
         self._counted = {reason: self._counters[reason].value for reason in Reason}
         self._turn_at = self._paths_at = self._loop.now()
@@ -99,10 +99,10 @@ class EbpfProvider:
     def turn(self, now: float) -> None:
         """See `Provider`."""
         tracker, settings = self._tracker, self._kernel.settings
-        if tracker.chosen_most != self._chosen_most and min(tracker.most, MAX_SLOTS) > self._kernel.slots:
+        if tracker.chosen_max != self._chosen_max and min(tracker.max_connections, MAX_SLOTS) > self._kernel.slots:
             self._renew()
             return
-        settings.vlan_limit, settings.usable_slots = self._switch.ofproto.vlan_limit, min(tracker.most, self._kernel.slots)
+        settings.vlan_limit, settings.usable_slots = self._switch.ofproto.vlan_limit, min(tracker.max_connections, self._kernel.slots)
         settings.gathered_families = sum(1 << version for version, is_enabled in tracker.fragments.enabled.items() if is_enabled)
         self._tunnels.close_unused()
         if now >= self._turn_at:
@@ -145,7 +145,7 @@ class EbpfProvider:
 
     def close(self, *, is_final: bool) -> None:
         """See `Provider`."""
-        self._tracker.default_most, self._tracker.is_followed = entry.MAX_CONNECTIONS, False
+        self._tracker.default_max = entry.MAX_CONNECTIONS
         self._tracker.limits.clear()
         _copy_limits(self.datapath.connections, self._switch.userspace.connections)
         self._intake.forget(self._kernel.uplink.fileno())

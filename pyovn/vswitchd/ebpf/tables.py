@@ -1,7 +1,7 @@
 """The kernel's flows, masks, actions and meters, which the daemon writes in shared memory.
 
-What a program can reach is complete before it becomes reachable, and is not used again until `REST_S` after it ceased to be. That relies on
-the order of stores that x86 keeps.
+What a program can reach is complete before it becomes reachable, and is not used again until `REST_S` after it ceased to be. A `fence`
+comes before each store that makes something reachable, and programs follow it by its address, so they need none.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from pyovn.kernel_datapath.flow_table import DELETED, MAX_FLOWS, MAX_LISTED_MASK
 from pyovn.kernel_datapath.index import ENTRIES, NUMBER, entry_of, mix, scaled
 from pyovn.kernel_datapath.meter import METERS, Band, Meter
 from pyovn.openflow.message import MeterFlag
-from pyovn.runtime.linux.bpf_loader import Maps
+from pyovn.runtime.linux.bpf_loader import Maps, fence
 from pyovn.vswitch.model.meters import Bucket, MeterState
 from pyovn.vswitchd.ebpf.actions import Step, Steps
 from pyovn.vswitchd.ebpf.keys import words_of
@@ -99,7 +99,8 @@ class ActionTable:
         following = 0
         for step in reversed(steps):
             other = step.other if isinstance(step.other, int) else self._write(step.other, placed)
-            number = self._use_meter(step.subject, placed) if isinstance(step.subject, MeterState) else step.number
+            meter = step.subject if step.kind is Kind.METER else None
+            number = self._use_meter(meter, placed) if isinstance(meter, MeterState) else step.number
             placed.slots.append(at := self._numbers.take())
             self.array[at] = _ACTION.pack(step.kind, following, other, number) + step.arguments
             self.steps[at], following = step, at
@@ -213,12 +214,18 @@ class FlowTable:
         flow = KernelFlow(self._numbers.take(), entry_at, listed)
         self.take_usage(flow)
         self.array[flow.number] = pack(f"=II{len(values)}q", mask_number, first_action, *values)
+        fence()
         self._index[entry_at] = entry_of(digest, flow.number)
         if listed not in self._listed:
             masks.masks[masks.count] = mask_number
             masks.count += 1
         self._count(flow)
         return flow
+
+    def set_actions(self, flow: KernelFlow, first_action: int) -> None:
+        """Each packet has either the old ones or these."""
+        fence()
+        self.array[flow.number].first_action = first_action
 
     def _count(self, flow: KernelFlow) -> None:
         self._listed[flow.listed] += 1

@@ -16,7 +16,6 @@ from pyovn.vswitch.tunnel.encap import encode_geneve, outer_of
 from pyovn.vswitch.xlate.tags import reshaped
 from pyovn.vswitchd.openvswitch import uapi
 from pyovn.vswitchd.openvswitch.families import u32
-from pyovn.vswitchd.openvswitch.features import Features
 from pyovn.vswitchd.openvswitch.keys import LAYOUTS
 from pyovn.vswitchd.openvswitch.uapi import Action, CtAttr, Key, NatAttr, Tunnel
 from pyovn.vswitchd.shaping import priority_of
@@ -41,7 +40,7 @@ class Kernel:
     meter_id: Callable[[MeterState], int]
     timeout_policy: Callable[[int, Flow], bytes | None]
     """See `KernelConnections.timeout_policy`."""
-    features: Features
+    hash_algorithm: int
     bfd_pid: int = 0
     sample_pid: int = 0
 
@@ -79,7 +78,7 @@ class Encoder:
             case dp.Clone(inner):
                 yield attribute(Action.CLONE, Encoder(self.kernel, self.flow.copy(), self.pid, self.needs, self.priority).encode(inner))
             case dp.Recirc(then, basis):
-                yield b"" if basis is None else attribute(Action.HASH, struct.pack("=II", self.kernel.features.hash_algorithm, basis))
+                yield b"" if basis is None else attribute(Action.HASH, struct.pack("=II", self.kernel.hash_algorithm, basis))
                 yield u32(Action.RECIRC, then.recirc_id)
             case dp.CheckPktLen(length, longer, other):
                 ways = (uapi.CHECK_PKT_LEN_ATTR_IF_GREATER, longer), (uapi.CHECK_PKT_LEN_ATTR_IF_LESS_EQUAL, other)

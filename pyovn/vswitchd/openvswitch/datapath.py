@@ -21,7 +21,6 @@ from pyovn.vswitchd.openvswitch import keys, vports
 from pyovn.vswitchd.openvswitch.actions import Encoder, Kernel, Unsupported
 from pyovn.vswitchd.openvswitch.conntrack import KernelConnections
 from pyovn.vswitchd.openvswitch.families import Families, number_in, parsed, u32
-from pyovn.vswitchd.openvswitch.features import Features
 from pyovn.vswitchd.openvswitch.flows import FlowTable, KernelFlow
 from pyovn.vswitchd.openvswitch.meters import Meters
 from pyovn.vswitchd.openvswitch.uapi import Action, Key, PacketAttr, Vport
@@ -45,8 +44,9 @@ class ModuleDatapath:
     """See `Datapath`."""
 
     description = "Linux's openvswitch module"
+    follows_tracker = False
 
-    def __init__(self, families: Families, around: Surroundings, features: Features) -> None:
+    def __init__(self, families: Families, around: Surroundings, hash_algorithm: int) -> None:
         self._families, self._intake, self._ofproto = families, around.intake, around.switch.ofproto
         self.table, self.meters, self.connections = FlowTable(families), Meters(families), KernelConnections(families)
         self.meters.taken |= self.table.inherited_meters
@@ -59,7 +59,7 @@ class ModuleDatapath:
         """For packets that the switch has made; for BFD, which no flood may delay; for samples, which must delay nothing."""
         self.spare_pid = self._own.pid
         self._kernel = Kernel(
-            self._port_number, self.meters.id_of, self.connections.timeout_policy, features, self._bfd.pid, self._samples.pid
+            self._port_number, self.meters.id_of, self.connections.timeout_policy, hash_algorithm, self._bfd.pid, self._samples.pid
         )
         for source in (self._own, self._bfd, self._samples):
             self._intake.add(source)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import errno
 import struct
-from typing import NamedTuple
 
 from pyovn.runtime.linux.netlink import attribute
 from pyovn.vswitchd.openvswitch import uapi
@@ -23,19 +22,16 @@ _NEEDED = {
 """The actions without which OVN's packets would not stay in the kernel. Linux has had them since 5.2, if it is built with NAT."""
 
 
-class Features(NamedTuple):
-    """What differs between usable kernels. Meters and timeout policies are tried when they are needed."""
-
-    hash_algorithm: int = uapi.HASH_ALG_L4
-    """A symmetric hash is computed from the headers. The other may be the sending socket's, which changes at retransmissions."""
-
-
-def probe(families: Families) -> Features:
-    """The module's features; `OSError` if it lacks an action that is needed."""
+def check_actions(families: Families) -> None:
+    """`OSError` if the module lacks an action that is needed. Meters and timeout policies are tried when they are used."""
     if missing := [name for name, action in _NEEDED.items() if not _takes(families, action)]:
-        raise OSError(errno.EOPNOTSUPP, f"this kernel's lacks the actions {', '.join(missing)}")
+        raise OSError(errno.EOPNOTSUPP, f"it lacks the actions {', '.join(missing)}")
+
+
+def best_hash_algorithm(families: Families) -> int:
+    """A symmetric hash is computed from the headers. The other may be the sending socket's, which changes at retransmissions."""
     is_symmetric = _takes(families, attribute(Action.HASH, struct.pack("=II", uapi.HASH_ALG_SYM_L4, 0)))
-    return Features(uapi.HASH_ALG_SYM_L4 if is_symmetric else uapi.HASH_ALG_L4)
+    return uapi.HASH_ALG_SYM_L4 if is_symmetric else uapi.HASH_ALG_L4
 
 
 def _takes(families: Families, action: bytes) -> bool:

@@ -15,7 +15,7 @@ from pyovn.vswitchd.devices import open_tap
 from pyovn.vswitchd.openvswitch import uapi, vports
 from pyovn.vswitchd.openvswitch.datapath import ModuleDatapath
 from pyovn.vswitchd.openvswitch.families import Families, datapath_of, number_in, parsed, u32
-from pyovn.vswitchd.openvswitch.features import probe
+from pyovn.vswitchd.openvswitch.features import best_hash_algorithm, check_actions
 from pyovn.vswitchd.openvswitch.uapi import Cmd, Dp, Vport
 from pyovn.vswitchd.provider import Surroundings
 from pyovn.vswitchd.takeover import Takeover
@@ -66,12 +66,12 @@ class ModuleProvider:
             reply = families.request(families.datapath, Cmd.SET, body, ECHO)
         families.ifindex = datapath_of(reply)
         try:
-            features = probe(families)
+            check_actions(families)
         except OSError:
             if not existing_ports(families):
                 delete_datapath(families)
             raise
-        self.datapath = ModuleDatapath(families, around, features)
+        self.datapath = ModuleDatapath(families, around, best_hash_algorithm(families))
         # Packets that the switch has made belong to the datapath's own port, also when they miss after a recirculation.
         families.request(families.vport, Cmd.SET, u32(Vport.PORT_NO, 0) + u32(Vport.UPCALL_PID, self.datapath.spare_pid))
         # Open vSwitch's ovs-dpctl changes to upcalls by CPU whenever it runs. They must arrive until `_check` has changed that back.

@@ -5,12 +5,11 @@ from __future__ import annotations
 import errno
 import os
 import socket
-import struct
 from collections.abc import Callable
 from contextlib import closing, suppress
 from dataclasses import dataclass
 
-from pyovn.runtime.linux import netdev
+from pyovn.runtime.linux import links, netdev
 from pyovn.runtime.linux.genetlink import open_socket
 from pyovn.runtime.linux.netlink import CREATE, ECHO, EXCLUSIVE, SOL_NETLINK, Netlink, attribute
 from pyovn.vswitch.datapath.interface import DpPacket
@@ -21,8 +20,6 @@ from pyovn.vswitchd.openvswitch.uapi import Cmd, Vport
 
 MAX_READ = 32
 _NO_ENOBUFS, _NLMSG_HEADER = 5, 16
-_NEW_LINK, _DELETE_LINK, _LINK = 16, 17, struct.Struct("=BxHiII")
-_IFNAME, _MTU, _LINKINFO, _INFO_KIND, _INFO_DATA = 3, 4, 18, 1, 2
 _TUNNEL_MTU = 65000
 _GENEVE_PORT, _GENEVE_COLLECT_METADATA, _GENEVE_UDP_ZERO_CSUM6_RX = 5, 6, 10
 _VXLAN_LEARNING, _VXLAN_PORT, _VXLAN_UDP_ZERO_CSUM6_RX, _VXLAN_COLLECT_METADATA = 7, 15, 20, 25
@@ -115,9 +112,9 @@ def make_tunnel_device(name: str, kind: Kind, udp_port: int) -> None:
     if kind not in kinds:
         raise OSError(errno.EOPNOTSUPP, f"{kind.value} needs other_config:datapath-provider=python")
     driver, settings = kinds[kind]
-    info = attribute(_INFO_KIND, driver) + attribute(_INFO_DATA, b"".join(attribute(*each) for each in settings.items()))
+    info = links.link_info(driver, b"".join(attribute(*each) for each in settings.items()))
     with closing(Netlink()) as netlink, suppress(FileExistsError):
-        netlink.request(_NEW_LINK, _link(name) + u32(_MTU, _TUNNEL_MTU) + attribute(_LINKINFO, info), CREATE | EXCLUSIVE)
+        netlink.request(links.RTM_NEWLINK, links.by_name(name) + u32(links.IFLA_MTU, _TUNNEL_MTU) + info, CREATE | EXCLUSIVE)
     try:
         netdev.set_mtu(name, _TUNNEL_MTU)
         netdev.set_up(name)
@@ -128,8 +125,4 @@ def make_tunnel_device(name: str, kind: Kind, udp_port: int) -> None:
 def delete_device(name: str) -> None:
     """Delete a tunnel's or TAP device, if it is there."""
     with closing(Netlink()) as netlink, suppress(OSError):
-        netlink.request(_DELETE_LINK, _link(name))
-
-
-def _link(name: str) -> bytes:
-    return _LINK.pack(0, 0, 0, 0, 0) + attribute(_IFNAME, os.fsencode(name) + b"\0")
+        netlink.request(links.RTM_DELLINK, links.by_name(name))

@@ -72,9 +72,7 @@ SEQUENCES: dict[str, list[Step]] = {
         Step(segment(SYN), "new"), Step(answer(SYN | ACK), "est rpl"), Step(segment(FIN | ACK), "est"),
         Step(answer(FIN | ACK), "est rpl"), Step(segment(ACK), "est"), Step(segment(SYN), "new"),
     ],
-    "a reset ends it soon": [
-        Step(segment(SYN), "new"), Step(answer(RST | ACK), "est rpl"), Step(segment(ACK), "new", at=10.0),
-    ],
+    "a refused connection ends at once": [Step(segment(SYN), "new"), Step(answer(RST | ACK), "est rpl"), Step(answer(RST | ACK), "inv")],
     "picked up in the middle": [Step(segment(ACK), "new"), Step(answer(ACK), "est rpl")],
     "a beginning is said again": [Step(segment(SYN), "new"), Step(segment(SYN), "new"), Step(segment(ACK), "inv")],
     "both begin": [Step(segment(SYN), "new"), Step(answer(SYN), "est rpl"), Step(segment(SYN | ACK), "est")],

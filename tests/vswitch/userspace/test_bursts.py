@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from pyovn.packet.offload import Offload
-from pyovn.vswitch.effects import Datagram, Udp, Unfinished
+from pyovn.vswitch.effects import Datagram, OffloadedFrame, Udp
 from pyovn.vswitch.tunnel.encap import encode_geneve
 from pyovn.vswitch.userspace.headers import exact_key
 from pyovn.vswitchd.tunnel_sockets import joined
@@ -43,7 +43,9 @@ def test_bursts_change_nothing(actions):
         board.ask(parse_rule(f"udp,tp_dst=53 actions={actions.format(**board.numbers())}"))
     for _ in range(30):
         unfinished = random.choice((0.05, 0.95))
-        frames = [Unfinished(frame, Offload(34, 6)) if random.random() < unfinished else frame for frame in random_burst(random, (8, 9))]
+        frames = [
+            OffloadedFrame(frame, Offload(34, 6)) if random.random() < unfinished else frame for frame in random_burst(random, (8, 9))
+        ]
         payloads = [encode_geneve(0, (), frame) for frame in random_burst(random, (8, 8))]
         for board in pair:
             done = board.switch.receive_alike("p1", frames, 0)

@@ -1,0 +1,61 @@
+"""rtnetlink's messages about network devices (rtnetlink(7), linux/if_link.h)."""
+
+from __future__ import annotations
+
+import os
+import struct
+from typing import NamedTuple
+
+from pyovn.runtime.linux.netlink import Netlink, attribute, attributes
+
+RTM_NEWLINK, RTM_DELLINK, RTM_GETLINK = 16, 17, 18
+IFLA_ADDRESS, IFLA_IFNAME, IFLA_MTU, IFLA_LINK, IFLA_MASTER, IFLA_LINKINFO = 1, 3, 4, 5, 10, 18
+IFLA_IFALIAS, IFLA_STATS64, IFLA_LINK_NETNSID, IFLA_TARGET_NETNSID = 20, 23, 37, 46
+IFLA_INFO_KIND, IFLA_INFO_DATA = 1, 2
+IFF_UP, IFF_RUNNING = 0x1, 0x40
+_IFINFOMSG = struct.Struct("=BxHiII")
+
+
+class Link(NamedTuple):
+    """What a message says about a device."""
+
+    family: int
+    ifindex: int
+    flags: int
+    attributes: dict[int, bytes]
+
+    @property
+    def info(self) -> dict[int, bytes]:
+        """The attributes in IFLA_LINKINFO."""
+        return dict(attributes(self.attributes.get(IFLA_LINKINFO, b"")))
+
+    def number(self, kind: int) -> int:
+        """An attribute of 32 bits; `KeyError` if it is missing."""
+        return int(struct.unpack("=I", self.attributes[kind])[0])
+
+
+def parse(body: bytes) -> Link:
+    """A message's body. One about tc has family and index in the same places."""
+    family, _, ifindex, flags, _ = _IFINFOMSG.unpack_from(body)
+    return Link(family, ifindex, flags, dict(attributes(body[_IFINFOMSG.size :])))
+
+
+def by_index(ifindex: int = 0, flags: int = 0) -> bytes:
+    """The start of a request about a device, or about all; `flags` are to be set."""
+    return _IFINFOMSG.pack(0, 0, ifindex, flags, flags)
+
+
+def by_name(name: str, flags: int = 0) -> bytes:
+    """The same for a name."""
+    return by_index(0, flags) + attribute(IFLA_IFNAME, os.fsencode(name) + b"\0")
+
+
+def link_info(kind: bytes, data: bytes = b"") -> bytes:
+    """The attribute with a device's driver and its settings."""
+    return attribute(IFLA_LINKINFO, attribute(IFLA_INFO_KIND, kind) + (data and attribute(IFLA_INFO_DATA, data)))
+
+
+def get(netlink: Netlink, request: bytes) -> Link:
+    """One device; `OSError` if it does not exist."""
+    (reply,) = netlink.request(RTM_GETLINK, request)
+    return parse(reply.body)
