@@ -1,1 +1,8 @@
-"""Everything that needs the operating system: clocks, sockets, devices, files, processes."""
+"""Wrappers of the operating system. They know no daemon, and no machine imports them.
+
+    io/        the event loop, streams with and without TLS, the files of databases; recording and replaying all that a process receives
+    linux/     netlink, network devices, routes, UDP sockets and bpf(2)
+    process/   forking, pid files, users and capabilities, systemd, the garbage collector
+
+A process has one thread. Its loop waits for descriptors and the earliest timer, and then gives every task a turn: begin with `io/loop.py`.
+"""

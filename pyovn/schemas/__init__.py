@@ -1,4 +1,9 @@
-"""The schemas of OVN and Open vSwitch as typed classes, one module a database."""
+"""The schemas of OVN and Open vSwitch as typed classes, one module a database.
+
+A table is a class (`pyovn.ovsdb.row`), a column an annotated attribute, and the sentence below it its entry in the manual. The schema files
+are made from these classes. The keys of map columns such as `options` are declared, too, in the modules `*_settings` (`setting.py`): code
+reads a setting by its declaration, and completion, warnings and the manual use the same one.
+"""
 
 from __future__ import annotations
 

@@ -11,5 +11,5 @@ that depended on the change.
     userspace/   the datapath in Python, with `conntrack/` and `tunnel/`
     text/        traces and dumps                          commands/    ovs-appctl
 
-Begin with `switch.py`, `datapath/interface.py` and `xlate/translate.py`. The datapaths in the kernel are in `pyovn.runtime`.
+Begin with `switch.py`, `datapath/interface.py` and `xlate/translate.py`. The datapaths in the kernel are in `pyovn.vswitchd`.
 """

@@ -29,7 +29,7 @@ GOOD: list[tuple[list[str], Options]] = [
 ]
 
 BAD = [
-    (["--x"], "unrecognized option '--x=1'"),
+    (["--x"], "unrecognized option '--x'"),
     (["--x=1"], "unrecognized option '--x=1'"),
     (["-x"], "invalid option -- 'x'"),
     (["--remote"], "option '--remote' requires an argument"),
