@@ -13,10 +13,10 @@ from msgspec import Struct, ValidationError, convert
 
 from pyovn.lab.addressing import parse_address, parse_subnet
 from pyovn.lab.cloud import NAME, OUTSIDE, Cloud
+from pyovn.lab.dry_run import DryRun
 from pyovn.lab.mistake import Failed, Mistake
 from pyovn.lab.network import Network
 from pyovn.lab.page.encoding import decode
-from pyovn.lab.paper import Paper
 from pyovn.lab.topology_formats import KeyLines, TopologyFileError, parse
 
 SUFFIXES = (".toml", ".yaml", ".yml")
@@ -117,7 +117,7 @@ def read(text: str) -> Topology:
         _typed(lines, ("commands",), content.get("commands", []), list[str]),
     )
     _check_size(topology)
-    build(topology, Paper())
+    build(topology, DryRun())
     return topology
 
 

@@ -12,6 +12,7 @@ from pyovn.northd.switch.acl import ABOVE_DEFAULTS
 from pyovn.observe.event import Cause, Sampled
 from pyovn.query import Engine
 from pyovn.schemas import sb
+from pyovn.schemas.sb_settings import FlowIds
 from pyovn.why.stages import ACL_ACTION, ACL_EVAL, PORT_SECURITY, ROUTING, stage_named
 
 MAX_ACL_PRIORITY = 32767
@@ -28,11 +29,11 @@ class Passed(NamedTuple):
     @property
     def stage(self) -> Stage | None:
         """Its stage."""
-        return stage_named(self.flow.external_ids.get("stage-name", ""))
+        return stage_named(FlowIds.stage_name(self.flow.external_ids))
 
     def cause(self, kind: str, text: str) -> Cause:
         """A cause that this flow stands for."""
-        return Cause(kind, text, self.flow.external_ids.get("stage-hint", ""), self.flow.uuid)
+        return Cause(kind, text, FlowIds.stage_hint(self.flow.external_ids), self.flow.uuid)
 
 
 def is_refusal(last: Passed) -> bool:
@@ -64,7 +65,7 @@ def cause_of(db: Engine, packet: Sampled, passed: Sequence[Passed]) -> Cause:
     if "ip.ttl" in flow.match:
         return last.cause("ttl", f"its TTL ends at {last.place}")
     if is_refusal(last):
-        return last.cause("flow", f"{last.place} in {flow.external_ids.get('stage-name', 'a stage')}: {flow.flow_desc or flow.match}")
+        return last.cause("flow", f"{last.place} in {FlowIds.stage_name(flow.external_ids) or 'a stage'}: {flow.flow_desc or flow.match}")
     return last.cause("undelivered", f"{last.place} has no way from this host to the port")
 
 
@@ -86,6 +87,6 @@ def _balancer(db: Engine, packet: Sampled, last: Passed) -> str:
     """Its name, if the host has its row."""
     vips = {packet.dst, f"[{packet.dst}]:{packet.dst_port}" if ":" in packet.dst else f"{packet.dst}:{packet.dst_port}"}
     rows = [row for ref in db.every(sb.LoadBalancer) if (row := db.get(sb.LoadBalancer, ref)) and not vips.isdisjoint(row.vips)]
-    hint = last.flow.external_ids.get("stage-hint")
+    hint = FlowIds.stage_hint(last.flow.external_ids)
     named = (row.name for row in rows if hint and row.external_ids.get("lb_id", row.uuid).startswith(hint))
     return next(filter(None, named), f"for {packet.dst}")

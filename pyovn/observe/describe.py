@@ -12,6 +12,7 @@ from pyovn.observe.event import Answer, Cause, Described, End, Question, Sampled
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMPV6
 from pyovn.query import Engine
 from pyovn.schemas import sb
+from pyovn.schemas.sb_settings import FlowIds
 
 MAX_COOKIES = 10_000
 _NEIGHBOR_DISCOVERY = range(130, 144)
@@ -43,7 +44,7 @@ def _passed(db: Engine, flows: dict[int, str], directory: Directory, packet: Sam
         if flow is None or datapath is None:
             found.clear()
         else:
-            is_router = flow.external_ids.get("stage-name", "").startswith("lr_")
+            is_router = FlowIds.stage_name(flow.external_ids).startswith("lr_")
             found.append(Passed(flow, f"{'router' if is_router else 'switch'} {name_of(datapath)}"))
     return found
 

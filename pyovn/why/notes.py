@@ -10,6 +10,7 @@ from pyovn.reach.network import ReadNetwork
 from pyovn.reach.rows import only
 from pyovn.reach.values import INPORT, OUTPORT
 from pyovn.schemas.nb_settings import RouterPortOptions
+from pyovn.schemas.vswitch_settings import InterfaceIds
 from pyovn.trace.network import LogicalPort, Row
 from pyovn.why.causes.hosts import own_tunnel, tunnels
 from pyovn.why.endpoints import INTERNET
@@ -78,7 +79,7 @@ def machine_mtu(question: Question) -> int:
     for port in filter(None, (question.start.port, question.goal.port)):
         options = _dhcp(question, port)
         known += [whole_number(options["options"].get("mtu", ""))] if options else []
-        known += [only(row["mtu"]) for row in question.interfaces if row["external_ids"].get("iface-id") == port.name]
+        known += [only(row["mtu"]) for row in question.interfaces if InterfaceIds.iface_id(row["external_ids"]) == port.name]
     return min(filter(None, known), default=ETHERNET_MTU)
 
 

@@ -138,6 +138,8 @@ class History:
         commits, agents = self.rules.commits, [self.net.nodes[host].agent for host in HOSTS]
         self.net.world.run_until(lambda: all(agent.sb.store.connected for agent in agents), self.net.now + PATIENCE_S)
         self._arrives("hv", "hosts follow")
+        # What a full disk has refused is tried again only after some seconds.
+        self.net.world.run_until(lambda: not any(agent.ovs.left_out or agent.sb.left_out for agent in agents), self.net.now + PATIENCE_S)
         for _ in range(PATIENCE_S // QUIET_S):
             commits.clear()
             self.net.wait(QUIET_S)

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from pyovn.lab.page.blocks import find_blocks, page_lines
-from pyovn.lab.page.cast import find_cast
 from pyovn.lab.page.compare import compare, matches
+from pyovn.lab.page.inventory import find_cast
 from pyovn.lab.page.page import known_programs
 from pyovn.lab.page.steps import Step, read_steps
 

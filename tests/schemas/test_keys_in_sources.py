@@ -11,7 +11,7 @@ import pyovn
 from tests.schemas.test_settings import SETTINGS, settings_for
 
 ROOT = Path(pyovn.__file__).parent
-DAEMONS = ("northd", "controller", "vswitch", "interconnect", "vtep")
+DAEMONS = ("northd", "controller", "vswitch", "interconnect", "vtep", "reach")
 DHCP = ROOT / "northd/switch/dhcp.py"
 """Its keys are DHCP options, which `northd/southbound/constants.py` declares with their codes."""
 MAPS = {"options", "other_config", "external_ids", "ipv6_ra_configs", "ids", "config"}

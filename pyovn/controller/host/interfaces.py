@@ -110,13 +110,6 @@ TUNNELS_TO = index((TUNNEL_PORTS, _by_chassis))
 """Tunnels by the name of the remote chassis."""
 
 
-class Patch(NamedTuple):
-    """A patch port of the integration bridge for a localnet or l2gateway port."""
-
-    logical_port: str
-    ofport: int
-
-
 def _patches(db: Engine, ref: str) -> Iterator[tuple[str, int]]:
     port = db.get(vswitch.Port, ref)
     name = (port.external_ids.get(PortIds.ovn_localnet_port) or port.external_ids.get(PortIds.ovn_l2gateway_port)) if port else None

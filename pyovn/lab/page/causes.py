@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from pyovn.lab.page.cast import ADDRESS, Cast
 from pyovn.lab.page.compare import UUID, Difference, matches
+from pyovn.lab.page.inventory import ADDRESS, Cast
 from pyovn.lab.page.steps import Step
 
 _EXISTS = re.compile(r"already exists|File exists|already (?:assigned|used|exist)|duplicate", re.IGNORECASE)

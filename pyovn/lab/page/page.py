@@ -7,18 +7,18 @@ from collections.abc import Callable, Iterator, Set
 from dataclasses import dataclass
 from functools import cache, partial
 
+from pyovn.lab.dry_run import DryRun
 from pyovn.lab.network import Network
 from pyovn.lab.page.blocks import find_blocks, page_lines
-from pyovn.lab.page.cast import find_cast
 from pyovn.lab.page.compare import matches
 from pyovn.lab.page.encoding import PageError, decode
 from pyovn.lab.page.examples import split_examples
+from pyovn.lab.page.inventory import find_cast
 from pyovn.lab.page.left_out import LeftOut, left_out
 from pyovn.lab.page.player import Played, Player, Verdict
 from pyovn.lab.page.prompts import defined_functions
 from pyovn.lab.page.setting import build_setting
 from pyovn.lab.page.steps import Step, read_steps
-from pyovn.lab.paper import Paper
 from pyovn.lab.shell.builtins import BUILTINS
 from pyovn.lab.site import LabSite
 from pyovn.lab.topology import DEFAULT, described, names, populate
@@ -60,7 +60,7 @@ def read_page(data: bytes) -> Page:
         return Page(text, steps, None, left_out(lines, blocks, steps, known))
     if own is None:
         return Page(text, console, DEFAULT, left_out(lines, blocks, console, known))
-    populate(Paper(), own)
+    populate(DryRun(), own)
     for step in console:
         if step.host and step.host not in hosts:
             raise PageError(f"line {step.line}: the topology has no {step.host}; add it there, or use {', '.join(sorted(hosts))}")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from pyovn.lab.page.cast import ALL, Cast
+from pyovn.lab.page.inventory import ALL, Cast
 from pyovn.lab.page.steps import Step
 from pyovn.lab.site import LabSite
 

@@ -10,9 +10,9 @@ from enum import StrEnum
 
 from pyovn.core.failure import place_of
 from pyovn.lab.mistake import Failed
-from pyovn.lab.page.cast import CHASSIS, Cast
 from pyovn.lab.page.causes import Causes, first_line
 from pyovn.lab.page.compare import SAME, UUID, Difference, compare, compare_interrupted, is_shortened, matches, steady
+from pyovn.lab.page.inventory import CHASSIS, Cast
 from pyovn.lab.page.places import DATABASES, Places
 from pyovn.lab.page.steps import PLACEHOLDER, Step, placeholder
 from pyovn.lab.shell import Outcome

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from ipaddress import IPv4Address, IPv4Network
 
 from pyovn.cli.version import OVS_VERSION
-from pyovn.lab.page.cast import Cast
+from pyovn.lab.page.inventory import Cast
 from pyovn.lab.site import LabSite
 
 USUAL = IPv4Network("192.168.209.0/24")

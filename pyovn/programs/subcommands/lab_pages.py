@@ -9,6 +9,7 @@ from contextlib import ExitStack, closing
 from pathlib import Path
 
 from pyovn.cli.options import Options
+from pyovn.lab.dry_run import DryRun
 from pyovn.lab.mistake import Failed
 from pyovn.lab.network import TUTORIALS, Network
 from pyovn.lab.page.encoding import MAX_BYTES, PageError
@@ -16,7 +17,6 @@ from pyovn.lab.page.page import Page, PageSites, read_page
 from pyovn.lab.page.player import Played, Verdict
 from pyovn.lab.page.report import Report, harmless, transcript
 from pyovn.lab.page.steps import Step
-from pyovn.lab.paper import Paper
 from pyovn.lab.real.limits import Exhausted, limited
 from pyovn.lab.site import LabSite
 from pyovn.lab.topology import TopologyError
@@ -95,7 +95,7 @@ def _new_site(options: Options, simulated: list[Network], opened: ExitStack) -> 
 
 
 def _agrees(pages: list[Page], options: Options) -> bool:
-    reports, sites = [Report("", page) for page in pages], PageSites(Paper)
+    reports, sites = [Report("", page) for page in pages], PageSites(DryRun)
     commands = [(each.host, each.step.command) for report in reports for each in play(report, sites)]
     hosts = dict.fromkeys(host for report in reports for host in report.hosts)
     if any(report.stopped for report in reports):

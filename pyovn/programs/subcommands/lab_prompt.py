@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING
 
 from pyovn.cli.options import Options
 from pyovn.lab.cloud import Cloud
+from pyovn.lab.dry_run import DryRun
 from pyovn.lab.mistake import Failed, Mistake
 from pyovn.lab.network import Network
 from pyovn.lab.page.encoding import PageError, decode
-from pyovn.lab.paper import Paper
 from pyovn.lab.prompt import Prompt
 from pyovn.lab.real.limits import Exhausted, limited
 from pyovn.lab.shell import Outcome
@@ -46,12 +46,12 @@ def _use_real(topology: Topology, options: Options) -> int:
     from pyovn.lab.real.real_network import RealNetwork
 
     check_machine()
-    paper, uses_own = Paper(), not options.last("real", "")
-    build(topology, paper)
+    dry_run, uses_own = DryRun(), not options.last("real", "")
+    build(topology, dry_run)
     also = "The hosts see the files of this machine." + "".join(
         f"\n{container_engine()} runs {name} from {vm.image}, and fetches that if needed." for name, vm in topology.vms.items() if vm.image
     )
-    if "yes" not in options and not agrees(paper.lines, paper.shells(), uses_own=uses_own, also=also):
+    if "yes" not in options and not agrees(dry_run.lines, dry_run.shells(), uses_own=uses_own, also=also):
         return 1
     with closing(RealNetwork(uses_own=uses_own)) as network:
         return _use(network, topology, options)

@@ -10,6 +10,7 @@ from pyovn.reach.network import ANY_HOST, MAPPINGS, bridge_mappings
 from pyovn.reach.values import HOST, OUTPORT
 from pyovn.reach.walk import RESIDENT
 from pyovn.schemas.sb_settings import PortOptions
+from pyovn.schemas.vswitch_settings import InterfaceIds, InterfaceOptions
 from pyovn.trace.network import LogicalPort, as_list
 from pyovn.trace.network import Row as Columns
 from pyovn.why.endpoints import owners
@@ -105,7 +106,7 @@ def _has_bridge(question: Question, host: int, port: LogicalPort) -> bool:
 
 def _is_here(question: Question, host: int) -> bool:
     """Whether the question is asked on a host, which is recognized by the interface of one of the two machines."""
-    plugged, ports = {row["external_ids"].get("iface-id") for row in question.interfaces}, (question.start.port, question.goal.port)
+    plugged, ports = {InterfaceIds.iface_id(row["external_ids"]) for row in question.interfaces}, (question.start.port, question.goal.port)
     return any(port.chassis and port.name in plugged and question.network.host_of(port) == host for port in filter(None, ports))
 
 
@@ -136,7 +137,7 @@ def own_tunnel(question: Question, near: int, far: int) -> Columns | None:
     if chassis is None or not _is_here(question, near):
         return None
     addresses = {row["ip"] for row in question.network.encapsulations(chassis)}
-    return next((row for row in question.interfaces if row["options"].get("remote_ip") in addresses), None)
+    return next((row for row in question.interfaces if InterfaceOptions.remote_ip(row["options"]) in addresses), None)
 
 
 def _tunnel(question: Question, near: int, far: int) -> Iterator[Cause]:

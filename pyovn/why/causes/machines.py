@@ -8,6 +8,7 @@ from pyovn.packet.address import format_mac, parse_mac
 from pyovn.reach.addresses import SOMEBODY, addresses_in, mac_in, parse_address
 from pyovn.reach.rows import only
 from pyovn.schemas.nb_settings import SwitchPortOptions
+from pyovn.schemas.vswitch_settings import InterfaceIds
 from pyovn.trace.network import LogicalPort, as_list
 from pyovn.trace.network import Row as Columns
 from pyovn.why.endpoints import ips_of
@@ -71,7 +72,7 @@ def untagged(question: Question, port: LogicalPort, row: Columns) -> Iterator[Ca
 def mislabeled(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
     """A VM on this host to which its hypervisor has given another MAC address than its port has."""
     macs = {mac_in((each,)) for each in port.addresses}
-    for ids in (each["external_ids"] for each in question.interfaces if each["external_ids"].get("iface-id") == port.name):
+    for ids in (each["external_ids"] for each in question.interfaces if InterfaceIds.iface_id(each["external_ids"]) == port.name):
         mac = parse_mac(ids.get("attached-mac", ""))
         if mac and macs and mac not in macs and "unknown" not in port.addresses:
             told, *ips = port.addresses[0].split(" ")
@@ -119,7 +120,7 @@ def _in_vm(question: Question, row: Columns, parent: str) -> Iterator[Cause]:
 
 def _unplugged(question: Question, port: LogicalPort, row: Columns) -> Cause:
     """No interface names the port; one on this host may nearly do so, or be called like it."""
-    told = {each["name"]: each["external_ids"].get("iface-id", "") for each in question.interfaces}
+    told = {each["name"]: InterfaceIds.iface_id(each["external_ids"]) for each in question.interfaces}
     broken = next((each for each in question.interfaces if told[each["name"]] == port.name), None)
     if broken is not None:
         reason = only(broken["error"]) or "is ovn-controller running, and the interface on its bridge?"

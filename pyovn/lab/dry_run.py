@@ -1,4 +1,4 @@
-"""A network on paper: nothing runs, and the command lines are only written down, to find mistakes and to show what would run."""
+"""A dry run of a network: nothing runs, and the command lines are only written down, to find mistakes and to show what would run."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pyovn.lab.underlay import UPLINK
 from pyovn.lab.world import World
 
 
-class Paper(Cloud):
+class DryRun(Cloud):
     """See `LabSite` for the methods."""
 
     def __init__(self) -> None:
