@@ -13,9 +13,11 @@ from pyovn.daemons.process import DaemonProcess
 from pyovn.daemons.standby import follow_lock, offer_left_out, offer_standby
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.northd import chassis_features
+from pyovn.northd.flow import Problem
 from pyovn.northd.global_options import global_option
 from pyovn.northd.northd import LOCK, Northd
 from pyovn.northd.statistics import Statistics
+from pyovn.northd.writebacks import reported_mistakes
 from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.store import Store
 from pyovn.schemas import nb, sb
@@ -34,44 +36,67 @@ log = logging.getLogger("ovn_northd")
 
 
 class Compiling:
-    """Runs the compiler after each wait, logs status changes, and applies the settings of `replicas`: both, or none."""
+    """Runs the compiler after each wait, logs status changes, and applies the settings of `replicas`: both, or none. `trim` is called
+    after work that has left much free memory."""
 
-    def __init__(self, machine: Northd, replicas: Sequence[Replica]) -> None:
+    def __init__(self, machine: Northd, replicas: Sequence[Replica], trim: Callable[[], None] = lambda: None) -> None:
         self._machine = machine
         self._replicas = replicas
+        self._trim = trim
         self._was_active = False
         self._told: set[object] = set()
+        self._is_checked = True
+        """Whether the problems of the last round have been told."""
 
     def turn(self, now: float) -> bool:
-        """See `Task`."""
+        """See `Task`. Problems are looked for while the servers work, and are known before the next round reports its progress."""
         machine = self._machine
         asks = bool(self._replicas) and follow_lock(machine, LOCK, self._replicas[1], [machine.nb])
-        transactions, rounds, is_new = machine.transactions, machine.rounds, False
+        has_more = machine.is_waiting and not machine.work_ahead()
+        if not has_more:
+            self._tidy_up()
+        transactions, rounds = machine.transactions, machine.rounds
         machine.tick(now)
         if machine.rounds != rounds or machine.is_active is not self._was_active:
-            is_new = self._tell()
+            self._tell_status()
+            self._is_checked &= machine.rounds == rounds
             for replica in self._replicas:
                 replica.reconnect.probe_every(global_option(machine.db, GlobalOptions.northd_probe_interval))
-        return machine.transactions != transactions or is_new or asks
+        return machine.transactions != transactions or asks or has_more or not self._is_checked
 
     def due(self) -> float:
         """See `Task`."""
         return self._machine.due()
 
-    def _tell(self) -> bool:
-        """Log changes; returns whether the number of problems has changed, which the next turn writes."""
-        if self._machine.is_active is not self._was_active:
-            self._was_active = self._machine.is_active
-            words = ("acquired", "active") if self._was_active else ("lost", "on standby")
-            log.info("ovn-northd lock %s. This ovn-northd instance is now %s.", *words)
-        problems = self._machine.problems if self._was_active else []
+    def _tell_status(self) -> None:
+        machine = self._machine
+        if machine.is_active is self._was_active:
+            return
+        self._was_active, self._told = machine.is_active, set()
+        words = ("acquired", "active") if self._was_active else ("lost", "on standby")
+        log.info("ovn-northd lock %s. This ovn-northd instance is now %s.", *words)
+        if self._was_active:
+            # Until it has counted, the number of the previous compiler stays.
+            machine.count_problems(reported_mistakes(machine.nb.rows(nb.NBGlobal).values()))
+
+    def _tidy_up(self) -> None:
+        """What follows a round, and can wait until its transactions are on their way."""
+        machine = self._machine
+        if not self._is_checked and self._was_active:
+            self._tell_problems(machine.problems)
+        self._is_checked = True
+        if machine.had_bulk and not machine.is_waiting:
+            machine.had_bulk = False
+            self._trim()
+
+    def _tell_problems(self, problems: list[Problem]) -> None:
         for problem in problems:
             if problem not in self._told:
                 log.warning("%s%s", problem.text, f"; {problem.remedy}" if problem.remedy else "")
         if problems and not self._told:
             log.warning("`ovn-nbctl problems` prints what is wrong and the commands that change it")
         self._told = set(problems)
-        return self._was_active and self._machine.count_problems(len(problems))
+        self._machine.count_problems(len(problems))
 
 
 def setup(process: DaemonProcess) -> Northd:
@@ -101,7 +126,7 @@ def drive(process: DaemonProcess, nb_store: Store, sb_store: Store, want_lock: C
     """Run a compiler whenever something changed; `want_lock` as for `register`."""
     machine = Northd(nb_store, sb_store, process.world.now_ms() / 1000 - process.loop.now())
     machine.paused = "dry-run" in process.options
-    process.add_timed(LOOP, Compiling(machine, [store for store in (nb_store, sb_store) if isinstance(store, Replica)]))
+    process.add_timed(LOOP, Compiling(machine, [store for store in (nb_store, sb_store) if isinstance(store, Replica)], process.trim))
     # Log this only once the loop runs: console output during start-up is taken for an error.
     process.loop.post(lambda: log.info("OVN internal version is : [%s]", INTERNAL_VERSION))
     register(process, machine, want_lock)

@@ -1,12 +1,13 @@
 """The table of contents of the compiler: which generators make flows for which kind of northbound row.
 
 A generator is a function of the engine and the facts about one row; it yields flows for the row's datapath. Generators for a switch or
-router run one by one, those for a port together, because ports are many and small.
+router run one by one, those for a port together, because ports are many and small. A generator that takes *traits* instead runs once for
+all switches or routers that have these.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Hashable, Iterator
 from functools import wraps
 from itertools import chain
 from typing import Any, TypeVar
@@ -15,7 +16,7 @@ from pyovn.northd import dhcp_relay, load_balancers, topology
 from pyovn.northd.drops import sampled
 from pyovn.northd.flow import DROP, Flow
 from pyovn.northd.multicast import GROUPS, SnoopedGroup
-from pyovn.northd.places import Placed, all_placed
+from pyovn.northd.places import FlowScope, Member, Placed, all_placed
 from pyovn.northd.port_groups import GROUPS_ON_SWITCHES
 from pyovn.northd.router import (
     admission,
@@ -45,6 +46,7 @@ from pyovn.northd.router import defaults as router_defaults
 from pyovn.northd.router import load_balancing as router_balancing
 from pyovn.northd.router.nat import Nat
 from pyovn.northd.router.route import Destination
+from pyovn.northd.router.traits import Routing, routing
 from pyovn.northd.switch import (
     acl,
     acl_stages,
@@ -70,8 +72,9 @@ from pyovn.northd.switch import (
     vtep,
 )
 from pyovn.northd.switch.acl_policy import APPLIED, Applied, member_by_group
+from pyovn.northd.switch.traits import Filtering, Switching, filtering, switching
 from pyovn.northd.topology import Router, RouterPort, Switch, SwitchPort
-from pyovn.query import Engine, bag, each
+from pyovn.query import Engine, bag, each, index
 from pyovn.schemas.nb import (
     NAT,
     ForwardingGroup,
@@ -85,27 +88,36 @@ from pyovn.schemas.nb import (
 )
 from pyovn.schemas.sb import ServiceMonitor
 
-SWITCH: tuple[Callable[[Engine, Switch], Iterator[Flow]], ...] = (
+SWITCHING: tuple[Callable[[Engine, Switching], Iterator[Flow]], ...] = (
     defaults.empty_stages,
     defaults.conntrack,
     defaults.service_monitor,
+    port_security.switch_port_security,
+    network_functions.no_member,
+    l2_lookup.multicast,
+)
+"""Flows that every switch has."""
+
+FILTERING: tuple[Callable[[Engine, Filtering], Iterator[Flow]], ...] = (
     acl_stages.tracked,
     acl_stages.hints,
     acl_stages.evaluation,
     acl_stages.established,
     acl_stages.verdicts,
     load_balancing.connections,
+)
+"""Flows around ACLs and load balancers."""
+
+SWITCH: tuple[Callable[[Engine, Switch], Iterator[Flow]], ...] = (
     load_balancing.hairpins,
-    port_security.switch_port_security,
     dns.answers,
     network_functions.redirected,
-    l2_lookup.multicast,
     snooping.reports,
     snooping.unasked,
     unknown.unknown_destinations,
     vtep.forwarding,
 )
-"""Flows of a switch that belong to no port."""
+"""Other flows of a switch that belong to no port."""
 
 SWITCH_PORT: tuple[Callable[[Engine, SwitchPort], Iterator[Flow]], ...] = (
     port_security.port_admission,
@@ -133,22 +145,26 @@ SWITCH_PORT: tuple[Callable[[Engine, SwitchPort], Iterator[Flow]], ...] = (
 )
 """Flows that each port adds to its switch."""
 
-ROUTER: tuple[Callable[[Engine, Router], Iterator[Flow]], ...] = (
+ROUTING: tuple[Callable[[Engine, Routing], Iterator[Flow]], ...] = (
     router_defaults.empty_stages,
     admission.admission,
+    neighbors.lookup,
+    neighbors.learn,
+    own_addresses.sanity,
+    connected.routing,
+    resolve.resolution,
+)
+"""Flows that every router has."""
+
+ROUTER: tuple[Callable[[Engine, Router], Iterator[Flow]], ...] = (
     nat_flows.tracking,
     nat_flows.translated_before,
     ct_commit.everything,
     router_balancing.connections,
     force_snat.forced,
-    neighbors.lookup,
-    neighbors.learn,
-    own_addresses.sanity,
     mcast_relay.forwarding,
-    connected.routing,
-    resolve.resolution,
 )
-"""Flows of a router that belong to no port."""
+"""Other flows of a router that belong to no port."""
 
 ROUTER_PORT: tuple[Callable[[Engine, RouterPort], Iterator[Flow]], ...] = (
     admission.port_admission,
@@ -219,6 +235,24 @@ def _of_router(generator: Callable[[Engine, Router], Iterator[Flow]]) -> Callabl
 
     flows.__name__ = generator.__name__
     return flows
+
+
+def _of_traits(generator: Callable[[Engine, Any], Iterator[Flow]]) -> Callable[[Engine, FlowScope], Iterator[Placed]]:
+    def flows(db: Engine, scope: FlowScope) -> Iterator[Placed]:
+        return all_placed(scope, generator(db, scope.traits))
+
+    flows.__name__ = generator.__name__
+    return flows
+
+
+def _by_traits(traits_of: Callable[[Engine, str], Hashable]) -> Callable[[Engine, str], Iterator[Member]]:
+    def members(db: Engine, ref: str) -> Iterator[Member]:
+        traits = traits_of(db, ref)
+        if traits is not None:
+            yield Member(FlowScope(traits_of.__name__, traits), ref)
+
+    members.__name__ = traits_of.__name__
+    return members
 
 
 def switch_port_flows(db: Engine, ref: str) -> Iterator[Placed]:
@@ -389,14 +423,21 @@ _UNITS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Placed]]], ...] = (
 )
 
 FLOWS = bag(*((source, _sampled(unit)) for source, unit in _UNITS))
-"""All logical flows but those for pairs of ports, which are many."""
+"""All logical flows but those that follow from traits, and those for pairs of ports, which are many."""
 
-COLLECTIONS = (FLOWS, resolve.ACQUAINTANCES, path_mtu.REFUSALS)
+_SHARING = ((LogicalSwitch, switching, SWITCHING), (LogicalSwitch, filtering, FILTERING), (LogicalRouter, routing, ROUTING))
+_SCOPES = [(index((table, _by_traits(traits_of))), generators) for table, traits_of, generators in _SHARING]
+
+COMMON_FLOWS = bag(*((scopes, _sampled(_of_traits(generator))) for scopes, generators in _SCOPES for generator in generators))
+"""The flows that follow from traits."""
+
+COLLECTIONS = (FLOWS, COMMON_FLOWS, resolve.ACQUAINTANCES, path_mtu.REFUSALS)
 """All collections of flows."""
 
 MEMBERS = each(
     (LogicalSwitch, load_balancers.members_of_switch),
     (LogicalRouter, load_balancers.members_of_router),
     (GROUPS_ON_SWITCHES, member_by_group),
+    *((table, _by_traits(traits_of)) for table, traits_of, _ in _SHARING),
 )
-"""The switches and routers of each `Place`."""
+"""The switches and routers of each `FlowScope`."""

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from pyovn.northd.bindings import owner
-from pyovn.northd.contents import COLLECTIONS, MEMBERS
+from pyovn.northd.contents import COLLECTIONS, COMMON_FLOWS, MEMBERS
 from pyovn.northd.flow import nbctl
 from pyovn.northd.northd import Northd
 from pyovn.northd.places import FlowScope, Member, Placed
@@ -50,7 +50,9 @@ class FlowRows:
                 or here == placed.where
                 or (isinstance(placed.where, FlowScope) and Member(placed.where, here) in self._members)
             ):
-                found |= {placed.flow.hint, *(uuid for _, uuid in self._provenance.rows(collection, placed))}
+                rows = (uuid for _, uuid in self._provenance.rows(collection, placed))
+                # Others with the same traits are not behind the flow on this datapath.
+                found |= {here} if here and collection is COMMON_FLOWS else {placed.flow.hint, *rows}
         return [self._rows[uuid] for uuid in found if uuid in self._rows]
 
     def removals(self, row: Table) -> Iterator[str]:

@@ -38,6 +38,9 @@ READ_BY_QUERIES = {
 MAX_ROUNDS = 8
 """How often a tick starts over because its own writes changed something; two or three times are usual."""
 
+UNITS_A_TURN = 50
+"""So many units are computed ahead in one turn: few, because a long transaction is sent a little in each turn, too."""
+
 MAX_BACKLOG = 10_000
 """After so many changed rows, a compiler on standby empties its engine's queues."""
 
@@ -71,6 +74,8 @@ class Northd:
         """The number of transactions sent."""
         self.rounds = 0
         """How often there was something to compile."""
+        self.had_bulk = False
+        """Whether many rows have come, which leaves much free memory; the program that returns it to the system resets this."""
         self.db = Engine()
         self._term: Term | None = None
         self._compilation: Compilation | None = None
@@ -126,6 +131,15 @@ class Northd:
         return self.nb.connected and self.sb.connected and self.sb.has_lock
 
     @property
+    def is_waiting(self) -> bool:
+        """Whether a database has yet to answer a transaction."""
+        return self._term is not None and self._term.is_busy
+
+    def work_ahead(self) -> bool:
+        """Use the time that a server takes: compute a share of the problems, and of what has changed since. True if nothing is left."""
+        return self._compilation is None or self.db.catch_up((PROBLEMS,), UNITS_A_TURN)
+
+    @property
     def problems(self) -> list[Problem]:
         """Mistakes in northbound rows."""
         return sorted([*self.db.items(PROBLEMS), *(self._compilation.allotments.problems if self._compilation else ())])
@@ -165,7 +179,9 @@ class Northd:
             self._term.sb.saw(southbound)
         if self._compilation is not None and not self._compilation.saw(southbound):
             self._compilation = None
-        return len(northbound) + len(southbound)
+        heard = len(northbound) + len(southbound)
+        self.had_bulk |= heard >= BULK
+        return heard
 
     def _stand_by(self, heard: int) -> None:
         """An engine that has compiled before queues work for every change, and differences for a reader that has left."""

@@ -10,10 +10,10 @@ from pyovn.northd.flow import Flow
 
 
 class FlowScope(NamedTuple):
-    """Switches or routers that share a load balancer, group or ACL and have the same traits; the members are listed elsewhere."""
+    """Switches or routers with the same traits, which may share a load balancer, group or ACL; the members are listed elsewhere."""
 
     via: str
-    """The uuid of what they share: a load balancer, a group of them, a port group."""
+    """The uuid of what they share: a load balancer, a group of them, a port group. Otherwise the kind of their traits."""
     traits: Hashable
     """The properties of the members that the flows depend on, as a tuple."""
 

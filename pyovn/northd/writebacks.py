@@ -5,7 +5,7 @@ Each query compares what a row holds with what it should hold.
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from pyovn.core.number import whole_number
@@ -171,6 +171,11 @@ def troubles(db: Engine, ref: str) -> Iterator[WriteBack]:
         }
         ids = {key: value for key, value in (row.external_ids | told).items() if value or key not in told}
         yield from _differing(row, external_ids=ids)
+
+
+def reported_mistakes(rows: Iterable[nb.NBGlobal]) -> int:
+    """The number of mistakes that `troubles` has written."""
+    return sum(max(0, whole_number(row.external_ids.get(COUNT, "")) - len(row.external_ids.get(LEFT_OUT, "").splitlines())) for row in rows)
 
 
 def session(db: Engine, ref: str) -> Iterator[WriteBack]:

@@ -25,12 +25,13 @@ size of the network.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Hashable, Iterable, Mapping
+from collections.abc import Callable, Collection, Hashable, Iterable
 from heapq import heappop
 from types import GeneratorType
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, overload
 
 from pyovn.core.failure import place_of, tell_left_out
+from pyovn.query._column_index import Buckets, join, keys_of, leave
 from pyovn.query.cell import CLEAN, DEAD, DIRTY, FAILED, STAINED, Cell, stain
 from pyovn.query.declared import DEFERRED, Cross, Declared, Difference, Each, Index, Some
 from pyovn.query.live import Live
@@ -121,21 +122,12 @@ def _left_out(live: Live, unit: Cell, error: Exception) -> tuple[()]:
     return ()
 
 
-def _bucket_keys(value: Any) -> Collection[Any]:
-    """The keys of a column's value in the column's index: elements of a set, (key, value) pairs of a map."""
-    if isinstance(value, tuple):
-        return value
-    if isinstance(value, Mapping):
-        return value.items()
-    return (value,)
-
-
 class Engine:
     """Holds the rows, the cached answers of queries, and the dependencies between them."""
 
     def __init__(self) -> None:
         self._rows: dict[type[Any], dict[str, Any]] = {}
-        self._indexes: dict[type[Any], dict[str, dict[Any, dict[str, None]]]] = {}
+        self._indexes: dict[type[Any], dict[str, Buckets]] = {}
         self.cells: dict[tuple[Any, ...], Cell] = {}
         """The cells of rows, index buckets and answers, by key."""
         self.reading: dict[Cell, None] | None = None
@@ -184,17 +176,15 @@ class Engine:
 
     def _reindex(self, table: type[Any], ref: str, old: Any, new: Any) -> None:
         for column, buckets in self._indexes.get(table, {}).items():
-            was = _bucket_keys(getattr(old, column)) if old is not None else ()
-            now = _bucket_keys(getattr(new, column)) if new is not None else ()
+            was = keys_of(getattr(old, column)) if old is not None else ()
+            now = keys_of(getattr(new, column)) if new is not None else ()
             if was == now:
                 continue
             for key in sorted(set(was).difference(now)):
-                del buckets[key][ref]
-                if not buckets[key]:
-                    del buckets[key]
+                leave(buckets, key, ref)
                 self._touch((table, column, key))
             for key in sorted(set(now).difference(was)):
-                buckets.setdefault(key, {})[ref] = None
+                join(buckets, key, ref)
                 self._touch((table, column, key))
 
     def _touch(self, key: tuple[Any, ...]) -> None:
@@ -256,15 +246,15 @@ class Engine:
             return cell.value  # type: ignore[no-any-return]
         return self._sorted(key, cell, self._buckets(table, column).get(value, ()))
 
-    def _buckets(self, table: type[Any], column: str) -> dict[Any, dict[str, None]]:
+    def _buckets(self, table: type[Any], column: str) -> Buckets:
         """The index of a column, made when first asked for."""
         indexes = self._indexes.setdefault(table, {})
         buckets = indexes.get(column)
         if buckets is None:
             buckets = indexes[column] = {}
             for ref, row in self._rows.get(table, {}).items():
-                for key in _bucket_keys(getattr(row, column)):
-                    buckets.setdefault(key, {})[ref] = None
+                for key in keys_of(getattr(row, column)):
+                    join(buckets, key, ref)
         return buckets
 
     def referrers(self, table: type[Any], column: str, ref: Hashable) -> tuple[str, ...]:

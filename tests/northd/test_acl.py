@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.northd.contents import FLOWS
+from pyovn.northd.contents import COMMON_FLOWS, FLOWS
 from pyovn.northd.pipeline import Stage
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.row import Table, replace
@@ -99,7 +99,7 @@ def test_samples_carry_point_and_collector() -> None:
 
 def test_refusals_may_be_metered() -> None:
     rows = [*with_acls(acl("a", "drop"), copp="cp"), Copp("cp", name="cp", meters={"reject": "m"}), Meter("m", name="m")]
-    metered = {flow.match for _, flow in engine(rows).items(FLOWS) if flow.meter == "m"}
+    metered = {flow.match for _, flow in engine(rows).items(COMMON_FLOWS) if flow.meter == "m"}
     assert metered == {"reg8[18] == 1"}
 
 

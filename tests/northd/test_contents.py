@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from pyovn.northd.contents import FLOWS, ROUTER, ROUTER_PORT, SWITCH, SWITCH_PORT
+from pyovn.northd.contents import COMMON_FLOWS, FILTERING, FLOWS, ROUTER, ROUTER_PORT, ROUTING, SWITCH, SWITCH_PORT, SWITCHING
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.row import replace
+from pyovn.schemas.nb import LoadBalancer, LogicalSwitch
 from tests.northd.compiled import engine, port, router, switch
 
 
 def test_every_generator_says_what_it_is_for() -> None:
-    for generator in (*SWITCH, *SWITCH_PORT, *ROUTER, *ROUTER_PORT):
+    for generator in (*SWITCHING, *FILTERING, *SWITCH, *SWITCH_PORT, *ROUTING, *ROUTER, *ROUTER_PORT):
         assert generator.__doc__
 
 
@@ -29,3 +30,24 @@ def test_a_changed_port_runs_its_own_unit_only() -> None:
     assert len(gained) == len(lost) > 0
     assert {row for name, row in ran if name.endswith("_flows")} == {"vm"}
     assert "switch" not in {name for name, _ in ran}
+
+
+def test_switches_with_equal_traits_share_their_common_flows():
+    db = engine([LogicalSwitch("one")])
+    assert db.take(COMMON_FLOWS).gained
+    db.feed([Change(LogicalSwitch, "alike", None, LogicalSwitch("alike"))])
+    assert db.take(COMMON_FLOWS) == ((), ())
+    db.feed([Change(LogicalSwitch, "other", None, LogicalSwitch("other", other_config={"vlan-passthru": "true"}))])
+    assert db.take(COMMON_FLOWS).gained
+
+
+def test_the_first_load_balancer_of_a_switch_leaves_the_flows_of_its_vms_alone():
+    rows = switch(port("vm", "00:00:00:00:00:01"))
+    db = engine([*rows, LoadBalancer("lb", vips={"10.0.0.1": "10.0.0.2"})])
+    db.take(FLOWS)
+    ran = []
+    db.on_run = lambda function, args: ran.append(function.__name__)
+    before = db.get(LogicalSwitch, "sw")
+    db.feed([Change(LogicalSwitch, "sw", before, replace(before, load_balancer=("lb",)))])
+    assert db.take(FLOWS).gained
+    assert "switch_port_flows" not in ran

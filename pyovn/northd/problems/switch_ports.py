@@ -26,7 +26,7 @@ PORT = "Logical_Switch_Port"
 
 
 def switch_port(db: Engine, ref: str) -> Iterator[Problem]:
-    """Bad addresses, a port in two switches, a missing peer."""
+    """Bad addresses, a port in two switches, a missing peer: all checks of a port in one unit, because ports are many."""
     row = db.get(LogicalSwitchPort, ref)
     if row is None:
         return
@@ -44,6 +44,8 @@ def switch_port(db: Engine, ref: str) -> Iterator[Problem]:
         yield Problem(PORT, row.name, fact, nbctl("remove", "Logical_Switch", holders[-1], "ports", ref))
     if row.type or row.options:
         yield from _ends(db, row)
+    yield from _forbidden_address(db, row)
+    yield from _shared_address(db, ref)
 
 
 def _is_whole(text: str) -> bool:
@@ -80,10 +82,10 @@ def _kind(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
         yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "options:arp_proxy=IP"))
 
 
-def forbidden_address(db: Engine, ref: str) -> Iterator[Problem]:
+def _forbidden_address(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
     """A port's own address that its port security does not allow."""
-    port = topology.switch_port(db, ref)
-    for lives in port.addresses if port and port.is_vif else ():
+    port = topology.switch_port(db, row.uuid)
+    for lives in port.addresses if port and port.is_vif and row.port_security else ():
         for network in (*lives.ipv4, *lives.ipv6):
             if port and not _is_allowed(network, [rule for rule in port.security if rule.mac == lives.mac]):
                 own = f"{lives.mac} {network.address}"
@@ -117,7 +119,7 @@ _BY_ADDRESS = index((LogicalSwitchPort, _addresses))
 """Ports by switch and address."""
 
 
-def shared_address(db: Engine, ref: str) -> Iterator[Problem]:
+def _shared_address(db: Engine, ref: str) -> Iterator[Problem]:
     """An address that two ports of a switch have: either may answer ARP requests for it."""
     port = topology.switch_port(db, ref)
     for (switch, address), name in dict.fromkeys(_addresses(db, ref)) if port else ():
@@ -155,7 +157,6 @@ def loop(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
-    (LogicalSwitchPort, switch_port), (LogicalSwitchPort, shared_address), (_JOINING, loop),
-    (some(LogicalSwitchPort, lambda row: bool(row.port_security)), forbidden_address), (ForwardingGroup, forwarding_group),
+    (LogicalSwitchPort, switch_port), (_JOINING, loop), (ForwardingGroup, forwarding_group),
 )  # fmt: skip
 """Which rows are checked, and how."""

@@ -9,14 +9,15 @@ from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import PORT_MAC
 from pyovn.northd.router.gateway import PATH_MTU_ERROR, serves_vtep, where_central
 from pyovn.northd.router.path_mtu import measuring, unmeasured
+from pyovn.northd.router.traits import Routing
 from pyovn.northd.switch.arp_proxy import router_macs
-from pyovn.northd.topology import Router, RouterPort
+from pyovn.northd.topology import RouterPort
 from pyovn.query import Engine
 
 ADMISSION = Stage.LR_IN_ADMISSION
 
 
-def admission(db: Engine, router: Router) -> Iterator[Flow]:
+def admission(db: Engine, traits: Routing) -> Iterator[Flow]:
     """Frames that no port accepts."""
     # An ICMP error about a tunnel packet concerns the tunnel, not a path through this router.
     yield Flow(ADMISSION, 110, f"{PATH_MTU_ERROR} && flags.tunnel_rx == 1", DROP)

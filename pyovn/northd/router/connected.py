@@ -9,7 +9,8 @@ from pyovn.northd.bfd import PORT, is_run
 from pyovn.northd.flow import ALWAYS, DROP, NEXT, Flow
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import ECMP_GROUP, IS_IPV4_NEXT_HOP, NEXT_HOP_IPV4, NEXT_HOP_IPV6, ROUTE_TABLE, SOURCE_IPV4, SOURCE_IPV6
-from pyovn.northd.topology import Router, RouterPort
+from pyovn.northd.router.traits import Routing
+from pyovn.northd.topology import RouterPort
 from pyovn.query import Engine
 
 ROUTING = Stage.LR_IN_IP_ROUTING
@@ -39,7 +40,7 @@ def scoped(port: RouterPort, network: str, match: str) -> str:
     return f"inport == {port.json} && {match}" if network.startswith("fe80:") else match
 
 
-def routing(db: Engine, router: Router) -> Iterator[Flow]:
+def routing(db: Engine, traits: Routing) -> Iterator[Flow]:
     """Flows for every routing decision."""
     yield Flow(Stage.LR_IN_IP_ROUTING_PRE, 0, ALWAYS, f"{ROUTE_TABLE} = 0; {NEXT}")
     # Router solicitations and advertisements are never routed.

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pyovn.northd.flow import ALWAYS, DROP, NEXT, OUTPUT, Flow
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import DESTINATION_IS_HERE
-from pyovn.northd.topology import Router
+from pyovn.northd.router.traits import Routing
 from pyovn.query import Engine
 
 PASS_BY_DEFAULT = (
@@ -26,7 +26,7 @@ DROP_BY_DEFAULT = (
 """Stages that drop packets without a matching flow."""
 
 
-def empty_stages(db: Engine, router: Router) -> Iterator[Flow]:
+def empty_stages(db: Engine, traits: Routing) -> Iterator[Flow]:
     """The default flow of each stage."""
     for stage in PASS_BY_DEFAULT:
         yield Flow(stage, 0, ALWAYS, NEXT)

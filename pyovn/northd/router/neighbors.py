@@ -4,13 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.northd.copp import controller_meter
 from pyovn.northd.flow import ALWAYS, NEXT, Flow
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import LEARN_WANTED, NEIGHBOR_KNOWN
 from pyovn.northd.router.gateway import on_gateway
-from pyovn.northd.router.transit import told_to_others
-from pyovn.northd.topology import Router, RouterPort, router
+from pyovn.northd.router.traits import Routing
+from pyovn.northd.topology import RouterPort, router
 from pyovn.query import Engine
 from pyovn.schemas.nb_settings import RouterOptions
 
@@ -23,15 +22,10 @@ KNOWS_NS = f"{NEIGHBOR_KNOWN} = lookup_nd(inport, ip6.src, nd.sll); "
 WANTED = f"{LEARN_WANTED} = 1; "
 
 
-def learns_from_requests(router: Router) -> bool:
-    """Whether the router learns from all ARP requests, or only from those for its addresses (`always_learn_from_arp_request`)."""
-    return RouterOptions.always_learn_from_arp_request(router.options)
-
-
-def lookup(db: Engine, router: Router) -> Iterator[Flow]:
+def lookup(db: Engine, traits: Routing) -> Iterator[Flow]:
     """Looks up whether the sender is known already."""
-    always = learns_from_requests(router)
-    wanted, told = "" if always else WANTED, told_to_others(db, router.uuid)
+    always = traits.learns_from_requests
+    wanted, told = "" if always else WANTED, traits.told_to_others
     # Nothing is learned from other packets.
     yield Flow(LOOKUP, 0, ALWAYS, f"{NEIGHBOR_KNOWN} = 1; {NEXT}")
     # The sender of an ARP reply is learned.
@@ -48,7 +42,7 @@ def lookup(db: Engine, router: Router) -> Iterator[Flow]:
 def port_lookup(db: Engine, port: RouterPort) -> Iterator[Flow]:
     """The sender of an ARP request is learned if it is in a network of the port."""
     holder = router(db, port.router)
-    always = holder is None or learns_from_requests(holder)
+    always = holder is None or RouterOptions.always_learn_from_arp_request(holder.options)
     for network in port.ipv4:
         sender = f"inport == {port.json} && arp.spa == {network.cidr}"
         asks = "" if always else f"{LEARN_WANTED} = lookup_arp_ip(inport, arp.spa); "
@@ -58,13 +52,13 @@ def port_lookup(db: Engine, port: RouterPort) -> Iterator[Flow]:
             yield Flow(LOOKUP, 110, match, f"{KNOWS_ARP}{WANTED}{NEXT}", hint=port.uuid)
 
 
-def learn(db: Engine, router: Router) -> Iterator[Flow]:
+def learn(db: Engine, traits: Routing) -> Iterator[Flow]:
     """Learns what is not known yet."""
     known = f"{NEIGHBOR_KNOWN} == 1"
-    if not learns_from_requests(router):
+    if not traits.learns_from_requests:
         known += f" || {LEARN_WANTED} == 0"
     yield Flow(LEARN, 100, known, f"mac_cache_use; {NEXT}")
-    arp, na, ns = (controller_meter(db, router.uuid, protocol) for protocol in ("arp", "nd-na", "nd-ns"))
+    arp, na, ns = map(traits.meter, ("arp", "nd-na", "nd-ns"))
     # For an advertisement without a link-layer address, `eth.src` is learned.
     yield Flow(LEARN, 95, "nd_na && nd.tll == 0", f"put_nd(inport, nd.target, eth.src); {NEXT}", meter=na)
     # Nothing is learned from a solicitation with the unspecified source address, or without a link-layer address.

@@ -13,7 +13,8 @@ from pyovn.northd.registers import EGRESS_LOOPBACK, PORT_MAC
 from pyovn.northd.router.force_snat import uses_port_addresses
 from pyovn.northd.router.gateway import arp_responder_chassis, where_central
 from pyovn.northd.router.nat import is_source
-from pyovn.northd.topology import Router, RouterPort, gateway_chassis, has_gateway_port
+from pyovn.northd.router.traits import Routing
+from pyovn.northd.topology import RouterPort, gateway_chassis, has_gateway_port
 from pyovn.query import Engine
 
 INPUT = Stage.LR_IN_IP_INPUT
@@ -27,7 +28,7 @@ SEND_BACK = "outport = inport; flags.loopback = 1; output;"
 TIME_EXCEEDED = ("/* Time exceeded */", "/* TTL exceeded in transit */")
 
 
-def sanity(db: Engine, router: Router) -> Iterator[Flow]:
+def sanity(db: Engine, traits: Routing) -> Iterator[Flow]:
     """Packets that no router forwards."""
     yield Flow(INPUT, 100, OUTSIDERS, DROP)
     # ARP and ND without an answer end here; router solicitations go on to their own stage.

@@ -6,13 +6,13 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.northd.addresses import Network, any_of
-from pyovn.northd.copp import controller_meter
 from pyovn.northd.flow import NEXT, Flow
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.places import Placed
 from pyovn.northd.registers import IS_IPV4_NEXT_HOP, NEXT_HOP_IPV4, NEXT_HOP_IPV6, SOURCE_IPV4
 from pyovn.northd.router.networks import in_network
-from pyovn.northd.topology import SIDES, Router, RouterPort, SwitchPort, router, router_port, switch_port
+from pyovn.northd.router.traits import Routing
+from pyovn.northd.topology import SIDES, RouterPort, SwitchPort, router, router_port, switch_port
 from pyovn.query import Engine, cross, index, some
 from pyovn.schemas.nb import LogicalSwitchPort
 from pyovn.schemas.nb_settings import RouterOptions
@@ -25,15 +25,15 @@ SILENT_TYPES = ("router", "virtual")
 UNRESOLVED = "eth.dst == 00:00:00:00:00:00"
 
 
-def resolution(db: Engine, router: Router) -> Iterator[Flow]:
+def resolution(db: Engine, traits: Routing) -> Iterator[Flow]:
     """Unknown next hops are looked up in MAC_Binding, and resolved by ARP or ND if they are not there."""
     # The MAC address of a multicast group follows from its IP address.
     yield Flow(RESOLVE, 500, "ip4.mcast || ip6.mcast", NEXT)
     yield Flow(RESOLVE, 1, f"{IS_IPV4_NEXT_HOP} == 1", f"get_arp(outport, {NEXT_HOP_IPV4}); {NEXT}")
     yield Flow(RESOLVE, 1, f"{IS_IPV4_NEXT_HOP} == 0", f"get_nd(outport, {NEXT_HOP_IPV6}); {NEXT}")
     arp = f"arp {{ eth.dst = ff:ff:ff:ff:ff:ff; arp.spa = {SOURCE_IPV4}; arp.tpa = {NEXT_HOP_IPV4}; arp.op = 1; output; }}; {NEXT}"
-    yield Flow(REQUEST, 100, f"{UNRESOLVED} && {IS_IPV4_NEXT_HOP} == 1", arp, meter=controller_meter(db, router.uuid, "arp-resolve"))
-    solicitation, meter = f"nd_ns {{ nd.target = {NEXT_HOP_IPV6}; output; }}; {NEXT}", controller_meter(db, router.uuid, "nd-ns-resolve")
+    yield Flow(REQUEST, 100, f"{UNRESOLVED} && {IS_IPV4_NEXT_HOP} == 1", arp, meter=traits.meter("arp-resolve"))
+    solicitation, meter = f"nd_ns {{ nd.target = {NEXT_HOP_IPV6}; output; }}; {NEXT}", traits.meter("nd-ns-resolve")
     yield Flow(REQUEST, 100, f"{UNRESOLVED} && {IS_IPV4_NEXT_HOP} == 0", solicitation, meter=meter)
 
 

@@ -17,7 +17,7 @@ from pyovn.northd.southbound.port_kinds import changes_hands, port_kind
 from pyovn.northd.southbound.wanted import Key, Wanted
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.operation import Delete, Insert, Operation, by_uuid
-from pyovn.ovsdb.row import Table, table_schema, values_of
+from pyovn.ovsdb.row import Table, defaults_of, table_schema, values_of
 from pyovn.query import Difference
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import HAChassisIds
@@ -285,7 +285,8 @@ class Reconciler:
     def _insert(self, key: Key, want: Wanted) -> Insert:
         columns, uuid = dict(want.initial) | self._plain(key.table, want.names, want.values), self.uuid_of(key)
         self._sent[uuid] = want, columns
-        return Insert(key.table, columns, uuid=uuid)
+        defaults = _defaults_of(key.table)
+        return Insert(key.table, {name: value for name, value in columns.items() if value != defaults[name]}, uuid=uuid)
 
     def _is_surplus(self, row: Table) -> bool:
         """Whether a duplicate is deleted."""
@@ -341,6 +342,9 @@ class Reconciler:
 
 
 ATOMS = {str, int, float, bool, type(None)}
+
+
+_defaults_of = cache(defaults_of)
 
 
 @cache

@@ -4,11 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.northd.copp import controller_meter
 from pyovn.northd.drops import said
 from pyovn.northd.flow import ALWAYS, NEXT, Flow
 from pyovn.northd.global_options import is_on
-from pyovn.northd.load_balancers import is_stateless
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import (
     ACL_ALLOW,
@@ -26,7 +24,8 @@ from pyovn.northd.registers import (
     NETWORK_FUNCTION,
 )
 from pyovn.northd.switch.acl_policy import EVAL, policy
-from pyovn.northd.topology import Switch, SwitchPort, is_guarded
+from pyovn.northd.switch.traits import Filtering
+from pyovn.northd.topology import SwitchPort, is_guarded
 from pyovn.query import Engine
 from pyovn.schemas.nb_settings import GlobalOptions
 
@@ -56,9 +55,9 @@ HINTS = (
 """Priority, `ct_state`, and what ACLs may do."""
 
 
-def tracked(db: Engine, switch: Switch) -> Iterator[Flow]:
+def tracked(db: Engine, traits: Filtering) -> Iterator[Flow]:
     """With an `allow-related` ACL everything passes conntrack, except packets that never belong to a connection."""
-    if not policy(db, switch.uuid).stateful_acls:
+    if not traits.policy.stateful_acls:
         return
     for stage in PRE:
         # ND, MLD and DHCPv6 do not belong to connections.
@@ -80,18 +79,18 @@ def untracked_port(db: Engine, port: SwitchPort) -> Iterator[Flow]:
         yield Flow(PRE[1], 110, f"ip && outport == {port.json}", NEXT, hint=port.uuid, port=port.name)
 
 
-def hints(db: Engine, switch: Switch) -> Iterator[Flow]:
+def hints(db: Engine, traits: Filtering) -> Iterator[Flow]:
     """Hints for ACLs, by `ct_state`; a switch without ACLs and load balancers skips them."""
-    asked = policy(db, switch.uuid)
+    asked = traits.policy
     for stage in HINT:
         yield Flow(stage, 0 if asked.has_acls or asked.has_vips else 65535, ALWAYS, NEXT)
         for priority, state, bits in HINTS if asked.is_stateful else ():
             yield Flow(stage, priority, state, "".join(f"{bit} = 1; " for bit in bits) + NEXT)
 
 
-def evaluation(db: Engine, switch: Switch) -> Iterator[Flow]:
+def evaluation(db: Engine, traits: Filtering) -> Iterator[Flow]:
     """Flows that apply whatever the ACLs are."""
-    asked = policy(db, switch.uuid)
+    asked = traits.policy
     skipped = not asked.has_acls and not asked.has_vips
     for stage in (IN_EVAL, OUT_EVAL):
         yield Flow(stage, 65535 if skipped else 0, ALWAYS, NEXT)
@@ -105,12 +104,12 @@ def evaluation(db: Engine, switch: Switch) -> Iterator[Flow]:
         yield Flow(OUT_EVAL, 34000, "eth.src == $svc_monitor_mac", ALLOWED)
 
 
-def established(db: Engine, switch: Switch) -> Iterator[Flow]:
+def established(db: Engine, traits: Filtering) -> Iterator[Flow]:
     """Flows that allow or drop packets by their conntrack state."""
-    asked = policy(db, switch.uuid)
+    asked = traits.policy
     if not asked.is_stateful:
         return
-    invalid = "ct.inv || " if is_on(db, GlobalOptions.use_ct_inv_match) and not is_stateless(db, switch.uuid) else ""
+    invalid = "ct.inv || " if is_on(db, GlobalOptions.use_ct_inv_match) and not traits.is_stateless else ""
     for stage, last_tier, related, kept in (
         (IN_EVAL, asked.tiers[0], f"{ALLOWED_AS_RELATED} = 1; ", f"{ACL_PERSISTED} = 1; "),
         (OUT_EVAL, asked.tiers[2], "", ""),
@@ -133,9 +132,9 @@ def established(db: Engine, switch: Switch) -> Iterator[Flow]:
         yield Flow(AFTER_LB_EVAL, 65532, f"{known} == 1", ALLOWED)
 
 
-def verdicts(db: Engine, switch: Switch) -> Iterator[Flow]:
+def verdicts(db: Engine, traits: Filtering) -> Iterator[Flow]:
     """Executes the verdict in registers; without one, the next tier is evaluated."""
-    asked = policy(db, switch.uuid)
+    asked = traits.policy
     default = said(db) if is_on(db, GlobalOptions.default_acl_drop) else NEXT
     for stage, eval_stage, last_tier in zip(ACTION, EVAL, asked.tiers):
         if not asked.has_acls:
@@ -145,7 +144,7 @@ def verdicts(db: Engine, switch: Switch) -> Iterator[Flow]:
         yield Flow(stage, 1000, f"{ACL_ALLOW} == 1", forget + NEXT)
         yield Flow(stage, 1000, f"{ACL_DROP} == 1", forget + said(db))
         rejection = f"{forget}{TURN_AROUND}{_way_back(stage)}; }};"
-        yield Flow(stage, 1000, f"{ACL_REJECT} == 1", rejection, meter=controller_meter(db, switch.uuid, "reject"))
+        yield Flow(stage, 1000, f"{ACL_REJECT} == 1", rejection, meter=traits.reject_meter)
         yield Flow(stage, 0, ALWAYS, forget + default)
         for tier in range(last_tier):
             again = f"next(pipeline={stage.pipeline},table={eval_stage.number});"

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.northd.copp import controller_meter
 from pyovn.northd.flow import ALWAYS, NEXT, Flow, quoted
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import (
@@ -20,7 +19,8 @@ from pyovn.northd.registers import (
     SKIP_ARP_REPLY,
 )  # fmt: skip
 from pyovn.northd.switch.acl_policy import policy
-from pyovn.northd.topology import Switch, SwitchPort, other_half
+from pyovn.northd.switch.traits import Switching
+from pyovn.northd.topology import SwitchPort, other_half
 from pyovn.query import Engine
 
 PASS_BY_DEFAULT = (
@@ -41,13 +41,13 @@ TOO_BIG = "(ip4 && icmp4.type == 3 && icmp4.code == 4)"
 TOO_BIG_V6 = "(ip6 && icmp6.type == 2 && icmp6.code == 0)"
 
 
-def empty_stages(db: Engine, switch: Switch) -> Iterator[Flow]:
+def empty_stages(db: Engine, traits: Switching) -> Iterator[Flow]:
     """The default flow of each stage."""
     for stage in PASS_BY_DEFAULT:
         yield Flow(stage, 0, ALWAYS, NEXT)
 
 
-def conntrack(db: Engine, switch: Switch) -> Iterator[Flow]:
+def conntrack(db: Engine, traits: Switching) -> Iterator[Flow]:
     """Flows that send packets to conntrack as the register bits request, and exempt packets that never need it."""
     # ND and MLD do not belong to connections.
     for stage in (Stage.LS_IN_PRE_LB, Stage.LS_OUT_PRE_LB):
@@ -81,14 +81,14 @@ def commits() -> Iterator[Flow]:
             yield Flow(stage, 100, wanted, f"ct_commit {{ {allowed}ct_label.nf = 0; ct_label.nf_id = 0; }}; next;")
 
 
-def service_monitor(db: Engine, switch: Switch) -> Iterator[Flow]:
+def service_monitor(db: Engine, traits: Switching) -> Iterator[Flow]:
     """Health checks bypass ACLs and load balancers, and their replies go to `ovn-controller`."""
     for stage in (Stage.LS_IN_PRE_ACL, Stage.LS_IN_PRE_LB):
         yield Flow(stage, 110, "eth.dst == $svc_monitor_mac", NEXT)
     for stage in (Stage.LS_OUT_PRE_ACL, Stage.LS_OUT_PRE_LB):
         yield Flow(stage, 110, "eth.src == $svc_monitor_mac", NEXT)
     answered = "eth.dst == $svc_monitor_mac && (tcp || icmp || icmp6)"
-    yield Flow(Stage.LS_IN_L2_LKUP, 110, answered, "handle_svc_check(inport);", meter=controller_meter(db, switch.uuid, "svc-monitor"))
+    yield Flow(Stage.LS_IN_L2_LKUP, 110, answered, "handle_svc_check(inport);", meter=traits.monitor_meter)
 
 
 def router_and_localnet_bypass(db: Engine, port: SwitchPort) -> Iterator[Flow]:
@@ -98,9 +98,11 @@ def router_and_localnet_bypass(db: Engine, port: SwitchPort) -> Iterator[Flow]:
             if name is not None:
                 marked = f"{SKIP_ARP_REPLY} = 1; next;"
                 yield Flow(Stage.LS_IN_CHECK_PORT_SEC, 70, f"inport == {quoted(name)}", marked, hint=port.uuid, port=name)
+    if not port.peer and port.type not in ("switch", "localnet"):
+        return
     asked = policy(db, port.switch)
     # Packets from a physical network may be for a VIP.
-    if not port.peer and port.type != "switch" and not (port.is_localnet and not asked.has_vips):
+    if port.is_localnet and asked.has_vips:
         return
     yield Flow(Stage.LS_IN_PRE_LB, 110, f"ip && inport == {port.json}", NEXT, hint=port.uuid, port=port.name)
     # `to-lport` ACLs still need `ct_state`.

@@ -11,18 +11,19 @@ from pyovn.northd.router.nat import EXTERNAL_MACS
 from pyovn.northd.router.peer_ports import facing
 from pyovn.northd.switch.arp_forwarding import FLOOD_L2, LOOKUP, request_flows
 from pyovn.northd.switch.arp_proxy import router_macs
-from pyovn.northd.topology import Switch, SwitchPort, other_half, router_port, unknown_ports
+from pyovn.northd.switch.traits import Switching
+from pyovn.northd.topology import SwitchPort, other_half, router_port, unknown_ports
 from pyovn.query import Engine
-from pyovn.schemas.nb_settings import SwitchConfig, SwitchPortOptions
+from pyovn.schemas.nb_settings import SwitchPortOptions
 
 FLOOD = f'outport = "_MC_flood"; {OUTPUT}'
 
 
-def multicast(db: Engine, switch: Switch) -> Iterator[Flow]:
+def multicast(db: Engine, traits: Switching) -> Iterator[Flow]:
     """Broadcast and multicast."""
     # The redirection to a network function has already set `outport`.
     yield Flow(LOOKUP, 100, f"{FROM_NETWORK_FUNCTION} == 1", OUTPUT)
-    if not SwitchConfig.broadcast_arps_to_all_routers(switch.other_config):
+    if not traits.floods_requests:
         # Routers get no copy; requests for a router's address match the flows of `router_addresses` instead.
         yield Flow(LOOKUP, 72, "eth.mcast && (arp.op == 1 || nd_ns)", FLOOD_L2)
     # Routers need neighbor advertisements, router solicitations and advertisements, and ARP,

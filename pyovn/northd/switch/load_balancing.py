@@ -22,6 +22,7 @@ from pyovn.northd.registers import (
     VIP_PORT,
 )
 from pyovn.northd.switch.acl_policy import policy
+from pyovn.northd.switch.traits import Filtering
 from pyovn.northd.topology import Switch
 from pyovn.northd.vip_actions import addressed, event, is_backend, kept_backends, learned, remembered, tracked, verdict
 from pyovn.northd.vips import Vip
@@ -33,9 +34,9 @@ PRE_STATEFUL = Stage.LS_IN_PRE_STATEFUL
 IN_REQUESTS = "ct.trk && ct.est && !ct.rpl"
 
 
-def connections(db: Engine, switch: Switch) -> Iterator[Flow]:
+def connections(db: Engine, traits: Filtering) -> Iterator[Flow]:
     """On a switch with a VIP every packet passes conntrack, so that an invalid reply does not reach the client untranslated."""
-    if not policy(db, switch.uuid).has_vips:
+    if not traits.policy.has_vips:
         return
     for stage in (Stage.LS_IN_PRE_LB, Stage.LS_OUT_PRE_LB):
         yield Flow(stage, 100, "ip", f"{NAT_WANTED} = 1; {NEXT}")

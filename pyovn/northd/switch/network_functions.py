@@ -24,6 +24,7 @@ from pyovn.northd.registers import (
 )
 from pyovn.northd.switch.acl_policy import redirections
 from pyovn.northd.switch.defaults import OBSERVATION
+from pyovn.northd.switch.traits import Switching
 from pyovn.northd.topology import Switch, SwitchPort, switch_port
 from pyovn.query import Engine
 from pyovn.schemas.nb import LogicalSwitchPort, NetworkFunction, NetworkFunctionGroup
@@ -43,14 +44,13 @@ class Pair(NamedTuple):
 
 def redirected(db: Engine, switch: Switch) -> Iterator[Flow]:
     """Packets that ACLs redirect go to the active member of the group."""
-    yield from _no_member()
     for ref, on_the_way_in in redirections(db, switch.uuid):
         group = db.get(NetworkFunctionGroup, ref)
         if group is not None:
             yield from _through(db, switch, group, on_the_way_in)
 
 
-def _no_member() -> Iterator[Flow]:
+def no_member(db: Engine, traits: Switching) -> Iterator[Flow]:
     """Without an active member, packets are dropped rather than let through."""
     for stage in (PRE_IN, PRE_OUT):
         yield Flow(stage, 1, REQUESTED, f"{NETWORK_FUNCTION_ID} = 0; {NEXT}")

@@ -8,7 +8,8 @@ from pyovn.northd.flow import ALWAYS, DROP, Flow
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import PORT_SEC_DROP
 from pyovn.northd.switch.defaults import TOO_BIG, TOO_BIG_V6
-from pyovn.northd.topology import Switch, SwitchPort, gateway_chassis, router_port
+from pyovn.northd.switch.traits import Switching
+from pyovn.northd.topology import SwitchPort, gateway_chassis, router_port
 from pyovn.query import Engine
 
 CHECK, APPLY = Stage.LS_IN_CHECK_PORT_SEC, Stage.LS_IN_APPLY_PORT_SEC
@@ -17,12 +18,12 @@ CHECK_OUT, APPLY_OUT = Stage.LS_OUT_CHECK_PORT_SEC, Stage.LS_OUT_APPLY_PORT_SEC
 UNDERLAY_TOO_BIG = f"({TOO_BIG} || {TOO_BIG_V6})"
 
 
-def switch_port_security(db: Engine, switch: Switch) -> Iterator[Flow]:
+def switch_port_security(db: Engine, traits: Switching) -> Iterator[Flow]:
     """Flows for all ports of the switch."""
     # Drop ICMP errors about tunnel packets, unless a flow of `too_big_turned_around` matches them.
     yield Flow(CHECK, 105, f"{UNDERLAY_TOO_BIG} && flags.tunnel_rx == 1", DROP, desc="ICMP: packet too big")
     # Logical networks have no VLAN tags, and no sender has a multicast address.
-    if not switch.carries_vlans:
+    if not traits.carries_vlans:
         yield Flow(CHECK, 100, "vlan.present", DROP, desc="VLANs blocked due to vlan-passthru option")
     yield Flow(CHECK, 100, "eth.src[40]", DROP, desc="Incoming Broadcast/multicast sourceaddress is invalid")
     # The agent compiles `check_in_port_sec()` for the ports of its chassis.

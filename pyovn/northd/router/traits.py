@@ -1,0 +1,32 @@
+"""All that the flows which most routers have depend on. Routers with equal traits share these flows, so they are made once."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from pyovn.northd import topology
+from pyovn.northd.copp import meters
+from pyovn.northd.router.transit import told_to_others
+from pyovn.query import Engine
+from pyovn.schemas.nb_settings import RouterOptions
+
+
+class Routing(NamedTuple):
+    """The traits for defaults, and for learning and resolving neighbors."""
+
+    learns_from_requests: bool
+    """It learns from all ARP requests, not only from those for its addresses (`always_learn_from_arp_request`)."""
+    told_to_others: str
+    meters: tuple[tuple[str, str], ...]
+
+    def meter(self, protocol: str) -> str | None:
+        """The meter for a kind of packet, if it exists."""
+        return dict(self.meters).get(protocol)
+
+
+def routing(db: Engine, ref: str) -> Routing | None:
+    """These traits of a router, if it is compiled."""
+    router = topology.router(db, ref)
+    if router is None or not router.enabled:
+        return None
+    return Routing(RouterOptions.always_learn_from_arp_request(router.options), told_to_others(db, ref), tuple(meters(db, ref).items()))

@@ -1,0 +1,46 @@
+"""All that the flows which most switches have depend on. Switches with equal traits share these flows, so they are made once."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from pyovn.northd import topology
+from pyovn.northd.copp import controller_meter
+from pyovn.northd.load_balancers import is_stateless
+from pyovn.northd.switch.acl_policy import Policy, policy
+from pyovn.query import Engine
+from pyovn.schemas.nb_settings import SwitchConfig
+
+
+class Switching(NamedTuple):
+    """The traits for defaults, port security and multicast."""
+
+    carries_vlans: bool
+    floods_requests: bool
+    """Routers get all ARP requests and neighbor solicitations (`broadcast-arps-to-all-routers`)."""
+    monitor_meter: str | None
+
+
+def switching(db: Engine, ref: str) -> Switching | None:
+    """These traits of a switch, if it is compiled."""
+    switch = topology.switch(db, ref)
+    if switch is None:
+        return None
+    floods_requests = SwitchConfig.broadcast_arps_to_all_routers(switch.other_config)
+    return Switching(switch.carries_vlans, floods_requests, controller_meter(db, ref, "svc-monitor"))
+
+
+class Filtering(NamedTuple):
+    """The traits for the stages around ACLs and load balancers."""
+
+    policy: Policy
+    is_stateless: bool
+    """`enable-stateless-acl-with-lb` is set."""
+    reject_meter: str | None
+
+
+def filtering(db: Engine, ref: str) -> Filtering | None:
+    """These traits of a switch, if it is compiled."""
+    if topology.switch(db, ref) is None:
+        return None
+    return Filtering(policy(db, ref), is_stateless(db, ref), controller_meter(db, ref, "reject"))

@@ -1,0 +1,35 @@
+"""The index of a column: from its values, or their elements, to rows."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from typing import Any
+
+
+def keys_of(value: Any) -> Collection[Any]:
+    """The keys of a column's value in the column's index: elements of a set, (key, value) pairs of a map."""
+    if isinstance(value, tuple):
+        return value
+    if type(value) is not str and isinstance(value, Mapping):
+        return value.items()
+    return (value,)
+
+
+Buckets = dict[Any, tuple[str] | dict[str, None]]
+"""The references of rows by key. Most keys have one row, and its tuple takes a quarter of a dict."""
+
+
+def join(buckets: Buckets, key: Any, ref: str) -> None:
+    held = buckets.get(key)
+    if isinstance(held, dict):
+        held[ref] = None
+    else:
+        buckets[key] = (ref,) if held is None else {held[0]: None, ref: None}
+
+
+def leave(buckets: Buckets, key: Any, ref: str) -> None:
+    held = buckets[key]
+    if isinstance(held, dict) and len(held) > 1:
+        del held[ref]
+    else:
+        del buckets[key]
