@@ -244,7 +244,7 @@ def tables_for(schema: DatabaseSchema) -> dict[str, type[Table]]:
 def table_schema(table: type[Table]) -> TableSchema:
     """The table's schema; read from its annotations once."""
     if table.__schema__ is None:
-        columns = {name: _column(name, hint) for name, hint in _hints(table).items()}
+        columns = {name: Column(name, *_declared(table.__module__, hint)) for name, hint in table.__annotations__.items()}
         table.__schema__ = TableSchema(table.__table__, columns, table.__indexes__, table.__max_rows__, table.__root__)
     schema = table.__schema__
     assert isinstance(schema, TableSchema)
@@ -289,13 +289,11 @@ def _class_for(schema: TableSchema) -> type[Table]:
     return typing.cast("type[Table]", made)
 
 
-def _hints(table: type[Table]) -> Mapping[str, Any]:
-    """The annotations, evaluated in the module of the class (not in the class, whose columns may be called `type`)."""
-    scope = vars(sys.modules[table.__module__])
-    return {name: eval(text, scope) if isinstance(text, str) else text for name, text in table.__annotations__.items()}
-
-
-def _column(name: str, hint: Any) -> Column:
+@cache
+def _declared(module: str, annotation: Any) -> tuple[Type, bool, bool]:
+    """A column's type, whether it is mutable, and whether it is ephemeral. The annotation is evaluated in the module of the class (not in
+    the class, whose columns may be called `type`), and once for all columns that have it."""
+    hint = eval(annotation, vars(sys.modules[module])) if isinstance(annotation, str) else annotation
     marks: tuple[Any, ...] = ()
     if typing.get_origin(hint) is Annotated:
         outer = hint.__metadata__
@@ -303,7 +301,7 @@ def _column(name: str, hint: Any) -> Column:
         inner = tuple(mark for mark in outer if mark not in marks)
         hint = Annotated[(hint.__origin__, *inner)] if inner else hint.__origin__
     type_ = _type(hint, next((mark for mark in marks if isinstance(mark, Size)), None))
-    return Column(name, type_, mutable=IMMUTABLE not in marks, ephemeral=EPHEMERAL in marks)
+    return type_, IMMUTABLE not in marks, EPHEMERAL in marks
 
 
 def _type(hint: Any, size: Size | None) -> Type:

@@ -11,11 +11,14 @@ import pytest
 from pyovn.ovsdb.client import replica
 from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.data import batch
-from pyovn.ovsdb.operation import Insert, InsertRows
+from pyovn.ovsdb.operation import Comment, Condition, Delete, Insert, InsertRows
+from pyovn.ovsdb.protocol import jsonrpc
 from pyovn.ovsdb.protocol.jsonrpc import Framer
-from pyovn.ovsdb.protocol.wire import operation_to_json, transact_json
+from pyovn.ovsdb.protocol.wire import operation_to_json, outcome_from_json, transact_json
 from pyovn.ovsdb.row import columns_of, tables_of
 from pyovn.ovsdb.serving import server
+from pyovn.ovsdb.serving.monitor import view_of
+from pyovn.ovsdb.serving.relay import Followed
 from pyovn.ovsdb.storage.database_file import database_of_records
 from pyovn.ovsdb.storage.log import decode
 from pyovn.ovsdb.storage.record import snapshot
@@ -81,6 +84,19 @@ def test_a_file_gives_back_the_rows():
     assert contents(database_of_records(records, "file", uuids(), lambda _: tables_of(sb)).tables) == contents(database.tables)
 
 
+def test_a_relay_gets_the_rows_and_later_only_what_differs():
+    source, copy = empty_database(sb), empty_database(sb)
+    source.transact(list(insertions()))
+    followed, commits = Followed(sb.SCHEMA, lambda schema: copy), []
+    copy.listeners.append(commits.append)
+    requests = followed.requests(source.schema, conditional=True)
+    for change in ([], [Delete(sb.PortBinding, [Condition("tunnel_key", "==", 1)])]):
+        source.transact(change)
+        followed.replace_all(msgspec.Raw(view_of(source, "update3", requests, None).initial()), form="update3", transaction_id=DATAPATH)
+        assert contents(copy.tables) == contents(source.tables)
+    assert [len(commit.changes) for commit in commits] == [2 * COUNT, 1]
+
+
 def test_copies_get_the_rows_and_the_sender_does_not_decode_its_own():
     source, database = empty_database(sb), empty_database(sb)
     source.transact(list(insertions()))
@@ -98,14 +114,35 @@ def test_copies_get_the_rows_and_the_sender_does_not_decode_its_own():
     assert all(row.tags is source.tables["Logical_Flow"].rows[uuid].tags for uuid, row in sender.replica.rows(sb.LogicalFlow).items())
 
 
+@pytest.mark.parametrize("guesses", [0, 2, 1000])
 @pytest.mark.parametrize("seed", range(10))
-def test_long_messages_are_framed_wherever_they_are_cut(seed):
+def test_long_messages_are_framed_wherever_they_are_cut(seed, guesses, monkeypatch):
+    monkeypatch.setattr(jsonrpc, "WORTH_A_GUESS", 2000)
+    monkeypatch.setattr(jsonrpc, "MAX_GUESSES", guesses)
     random = Random(seed)
     words = ["}", "{", '"', "\\", '\\"}', "x" * 3000, "y"]
     values = [{"a": [{"b": "".join(random.choices(words, k=3))} for _ in range(random.choice([0, 5, 100]))]} for _ in range(6)]
-    stream, framer, frames = "".join(map(json.dumps, values)).encode(), Framer(), []
+    stream, framer, frames = " \n"[: seed % 3].join(map(json.dumps, values)).encode(), Framer(), []
     while stream:
         size = random.choice([1, 700, 5000, 100_000])
         frames += framer.feed(stream[:size])
         stream = stream[size:]
     assert list(map(json.loads, frames)) == values
+
+
+def test_a_long_message_that_is_no_json_ends_where_its_braces_do():
+    message = b'{"a":[%b nonsense]}' % (b"{}," * 100_000)
+    assert Framer().feed(message + b"{}") == [message, b"{}"]
+
+
+@pytest.mark.parametrize(("answer", "results", "error"), [
+    ([{}, {"uuid": ["uuid", "a"]}, {"uuid": ["uuid", "b"]}], 3, None),
+    ([{}, {"uuid": ["uuid", "a"]}, {"uuid": ["uuid", "b"]}, {"error": "at commit"}], 3, "at commit"),
+    ([{}, {"uuid": ["uuid", "a"]}, {"error": "second"}], 2, "second"),
+    ([{}, {"error": "first"}, None], 1, "first"),
+    ([{"error": "before"}, None, None], 0, "before"),
+])  # fmt: skip
+def test_each_of_many_rows_has_a_result_up_to_an_error(answer, results, error):
+    outcome = outcome_from_json([Comment(""), InsertRows(sb.LogicalFlow, [("a", ()), ("b", ())])], answer)
+    assert [result.uuid for result in outcome.results] == [None, "a", "b"][:results]
+    assert (outcome.error and outcome.error.tag) == error

@@ -246,11 +246,12 @@ def _copied_columns(table: type[Table]) -> dict[str, CopiedColumn]:
     return {column.name: _copied(column.type) for column in table_schema(table).columns.values()}
 
 
+@lru_cache(maxsize=512)
 def _copied(type_: Type) -> CopiedColumn:
     """Ranges and enumerations are not checked: a newer server may allow more than this schema."""
     value = None if type_.value is None else BaseType(type_.value.kind)
     free = with_fields(type_, key=BaseType(type_.key.kind), value=value, min=min(type_.min, 1))
-    is_as_is = type_.is_scalar and type_.key.kind in AS_IS and type_.key.enum is None
+    is_as_is = type_.max == 1 and not type_.is_map and type_.key.kind in AS_IS and type_.key.enum is None
     return CopiedColumn(type_, PYTHON_TYPES[type_.key.kind] if is_as_is else None, sharing(free), reader(diff_type(free)))
 
 

@@ -9,14 +9,14 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 from operator import attrgetter
-from typing import Any
+from typing import Annotated, Any, Literal
 
 import msgspec
 from msgspec import UNSET
 
 from pyovn.ovsdb.data.condition import ATTRIBUTE, column_of
 from pyovn.ovsdb.data.schema import Type
-from pyovn.ovsdb.data.value import AS_IS, Reader, writer
+from pyovn.ovsdb.data.value import AS_IS, PYTHON_TYPES, Reader, is_free, writer
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import InsertRows
 from pyovn.ovsdb.row import Table, default_of, make, table_schema
@@ -33,7 +33,7 @@ REMEMBERED = 4096
 UNUSUAL = (msgspec.DecodeError, UnicodeDecodeError, RecursionError, OvsdbError)
 """What reading raises for rows that are invalid, or that name other rows. Reading them one by one tells which."""
 
-ColumnWriter = Callable[[Iterable[Any]], list[Any]]
+ColumnWriter = Callable[[Iterable[Any]], Iterable[Any]]
 
 
 def in_batches(items: Sequence[Any]) -> Iterator[Sequence[Any]]:
@@ -73,8 +73,13 @@ _decode = msgspec.json.Decoder().decode
 
 @lru_cache(1024)
 def _writing(table: type[Table], names: tuple[str, ...]) -> tuple[Callable[..., Any], list[ColumnWriter]]:
-    columns = [column for name in names if (column := column_of(table_schema(table), name))]
-    return _struct(names, [(Any, UNSET)] * len(names)), [_column_writer(column.type) for column in columns]
+    types = [column.type for name in names if (column := column_of(table_schema(table), name))]
+    kinds = [(Any, default_of(type_) if _is_as_is(type_) else UNSET) for type_ in types]
+    return _struct(names, kinds, omit_defaults=True), [_column_writer(type_) for type_ in types]
+
+
+def _is_as_is(type_: Type) -> bool:
+    return type_.value is None and type_.max == 1 and type_.key.kind in AS_IS
 
 
 def _struct(names: Sequence[str], kinds: Sequence[tuple[Any, Any]], **how: Any) -> Any:
@@ -84,16 +89,29 @@ def _struct(names: Sequence[str], kinds: Sequence[tuple[Any, Any]], **how: Any) 
 
 
 def _column_writer(type_: Type) -> ColumnWriter:
-    """Like `value.writer`, with a loop of its own for each common type. A default becomes `UNSET`, which is not encoded."""
+    """Like `value.writer`, with a loop of its own for each common type. The struct omits a default as it is, or as `UNSET`."""
     default, kind, write = default_of(type_), type_.key.kind, writer(type_)
     if type_.value is not None:
         if kind in AS_IS and type_.value.kind in AS_IS:
             return lambda column: [UNSET if value == default else ("map", [*value.items()]) for value in column]
-    elif type_.max == 1 and kind in AS_IS:
-        return lambda column: [UNSET if value == default else value for value in column]
+    elif _is_as_is(type_):
+        return lambda column: column
     elif type_.max == 1 and kind == "uuid":
         return lambda column: [UNSET if value == default else ("uuid", value) for value in column]
     return lambda column: [UNSET if value == default else write(value) for value in column]
+
+
+def plain_type(type_: Type) -> Any:
+    """The type with which msgspec checks a column's JSON, if that is the value itself; otherwise None."""
+    base = type_.key
+    if not (type_.is_scalar and base.kind in AS_IS):
+        return None
+    if base.enum is not None:
+        return Literal[base.enum] if base.kind == "string" else None
+    if base.kind == "integer":
+        low, high = (limit if given is None else int(given) for limit, given in ((-(1 << 63), base.low), ((1 << 63) - 1, base.high)))
+        return Annotated[int, msgspec.Meta(ge=low, le=high)]
+    return PYTHON_TYPES[base.kind] if is_free(base) else None
 
 
 @dataclass(frozen=True, slots=True)
@@ -119,6 +137,10 @@ class _Known(dict[bytes, Any]):
         value = self[text] = self._read(_decode(text), None) if text else self._default
         return value
 
+    def values_of(self, texts: Sequence[msgspec.Raw]) -> Iterable[Any]:
+        """The values of a column, which is often missing from all rows."""
+        return map(self.__getitem__, map(bytes, texts)) if any(texts) else [self._default] * len(texts)
+
 
 class RowsReader:
     """Reads rows with these columns; others are ignored, unless it is `strict`. See `UNUSUAL`."""
@@ -141,6 +163,6 @@ class RowsReader:
         """The same from decoded rows. Equal values of a column become one object."""
         columns = zip(*map(msgspec.structs.astuple, structs))
         return zip(*[
-            map({}.setdefault, column, column) if known is None else map(known.__getitem__, map(bytes, column))
+            map({}.setdefault, column, column) if known is None else known.values_of(column)
             for known, column in zip(self._known, columns)
         ])  # fmt: skip

@@ -52,7 +52,7 @@ def _with_due_marks(table: TableSchema, tables: dict[str, TableSchema]) -> Table
         bases = [base for base in (column.type.key, column.type.value) if base is not None and base.ref_table is not None]
         holds = any(base.is_strong and not tables[str(base.ref_table)].is_root for base in bases)
         loses = any(base.weak for base in bases)
-        columns[name] = with_fields(column, ephemeral=column.ephemeral and not holds, mutable=column.mutable or loses)
+        columns[name] = Column(name, column.type, mutable=column.mutable or loses, ephemeral=column.ephemeral and not holds)
     return with_fields(table, columns=columns)
 
 
@@ -107,7 +107,13 @@ def _index(given: Any, columns: dict[str, Column], table: Any) -> tuple[str, ...
 
 def _column(name: str, given: Any) -> Column:
     check_members(given, f"schema for column {name}", {"type": "type"}, {"mutable": "boolean", "ephemeral": "boolean"})
-    return Column(name, type_from_json(given["type"]), given.get("mutable", True), given.get("ephemeral", False))
+    return Column(name, _type(msgspec.json.encode(given["type"])), given.get("mutable", True), given.get("ephemeral", False))
+
+
+@lru_cache(maxsize=256)
+def _type(text: bytes) -> Type:
+    """Most columns have the type of another."""
+    return type_from_json(json.loads(text))
 
 
 def type_from_json(given: Any) -> Type:

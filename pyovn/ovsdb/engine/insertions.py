@@ -6,12 +6,13 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import cache
 from itertools import groupby
+from operator import attrgetter
 from typing import Any, Literal
 
 import msgspec
 
 from pyovn.ovsdb.data.atom import UUID
-from pyovn.ovsdb.data.batch import MIN_ROWS, UNUSUAL, ReadColumn, RowsReader, in_batches
+from pyovn.ovsdb.data.batch import MIN_ROWS, UNUSUAL, ReadColumn, RowsReader, in_batches, plain_type
 from pyovn.ovsdb.data.value import reader
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.engine.tabledata import TableData
@@ -30,17 +31,14 @@ class _Insertion(msgspec.Struct, forbid_unknown_fields=True, gc=False):
 
 
 _decode_insertion = msgspec.json.Decoder(_Insertion).decode
+_NO_INSERTION = _Insertion("insert", "", "", msgspec.Raw())
 
 
 def checking_reader(data: TableData) -> RowsReader:
     """Reads a table's rows with all checks of their columns."""
-    return RowsReader([
-        ReadColumn(
-            name, str if data.plain.get(name) is str and column.type.key.kind == "string" else None, reader(column.type),
-            msgspec.NODEFAULT if name in data.unfit_defaults else data.defaults[name],
-        )
-        for name, column in data.schema.columns.items()
-    ], strict=True)  # fmt: skip
+    defaults = data.defaults | dict.fromkeys(data.unfit_defaults, msgspec.NODEFAULT)
+    types = {name: column.type for name, column in data.schema.columns.items()}
+    return RowsReader([ReadColumn(name, plain_type(type_), reader(type_), defaults[name]) for name, type_ in types.items()], strict=True)
 
 
 def transact_in_batches(database: Database, operations: Undecoded, **session: Any) -> list[Any] | None:
@@ -52,11 +50,10 @@ def transact_in_batches(database: Database, operations: Undecoded, **session: An
     uuids: dict[int, list[str]] = {}
 
     def parse(transaction: Transaction, step: Any, position: int) -> Operation:
-        if not isinstance(step, range):
+        if not isinstance(step, tuple):
             return operation_from_json(transaction.tables, step, transaction.resolve, (position + 1, len(steps)))
-        run = [_decode_insertion(operations.part(each)) for each in step]
-        uuids[position] = [each.uuid.lower() for each in run]
-        return InsertRows(database.tables[run[0].table].table, _rows(readers(run[0].table), uuids[position], run))
+        uuids[position] = [each.uuid.lower() for each in step]
+        return InsertRows(database.tables[step[0].table].table, _rows(readers(step[0].table), uuids[position], step))
 
     outcome = database.transact(steps, parse=parse, **session)
     if outcome is None or outcome.error is not None:
@@ -68,20 +65,19 @@ def transact_in_batches(database: Database, operations: Undecoded, **session: An
 
 
 def _steps(database: Database, operations: Undecoded) -> Iterator[Any]:
-    """The operations; for a batch of usual insertions into one table, the range of their positions."""
-    for table, run in groupby(range(len(operations)), lambda position: _table_of(operations.part(position))):
-        positions = list(run)
-        if table in database.tables and len(positions) >= MIN_ROWS:
-            yield from in_batches(range(positions[0], positions[-1] + 1))
-        else:
-            yield from map(operations.__getitem__, positions)
+    """The operations; for a batch of usual insertions into one table, a tuple of them."""
+    first = 0
+    for table, group in groupby(map(_insertion, map(operations.part, range(len(operations)))), attrgetter("table")):
+        run = tuple(group)
+        yield from in_batches(run) if table in database.tables and len(run) >= MIN_ROWS else operations[first : first + len(run)]
+        first += len(run)
 
 
-def _table_of(text: msgspec.Raw) -> str:
+def _insertion(text: msgspec.Raw) -> _Insertion:
     try:
-        return _decode_insertion(text).table
+        return _decode_insertion(text)
     except msgspec.DecodeError:
-        return ""
+        return _NO_INSERTION
 
 
 def _rows(rows: RowsReader, uuids: list[str], run: Sequence[_Insertion]) -> list[tuple[str, tuple[Any, ...]]]:

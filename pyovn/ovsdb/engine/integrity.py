@@ -108,7 +108,7 @@ def _drop_dead_references(transaction: Transaction, data: TableData, rows: dict[
             # A row referred to earlier can only be missing if this transaction deleted it, and its own table handles that.
             if new is None or (old is not None and getattr(old, link.column) is getattr(new, link.column)):
                 continue
-            if any(ref not in link.target.rows for ref in link.refs(new)):
+            if not all(map(link.target.rows.__contains__, link.refs(new))):
                 _drop_dead(transaction, link, uuid)
 
 

@@ -57,6 +57,11 @@ WORTH_A_GLANCE = 1024
 GLANCE = 16384
 USUAL_DEPTH = 6
 
+WORTH_A_GUESS = 65536
+MAX_GUESSES = 6
+"""So many times a long message is examined as a whole, at places where it may end. After that it is scanned."""
+_MAY_END = re.compile(rb"\}(?=[ \t\r\n]*(?:\{|\Z))")
+
 FIRST_CHECK = 65536
 CHECK_FACTOR = 8
 """An incomplete message is checked for its depth at a length of `FIRST_CHECK`, and each time that it has grown by this factor."""
@@ -90,6 +95,9 @@ class Framer:
         self._in_string = False
         self._largest = largest
         self._check_at = FIRST_CHECK
+        self._guesses = MAX_GUESSES
+        self._guessed = 0
+        """How many bytes of the message have no end that could be guessed."""
 
     @property
     def pending(self) -> int:
@@ -111,6 +119,7 @@ class Framer:
         while end is not None:
             whole.append(bytes(memoryview(self._buffer)[start:end]))
             start = self._scanned = end
+            self._guesses, self._guessed = MAX_GUESSES, 0
             end = self._find_end(start)
         if start:
             del self._buffer[:start]
@@ -130,6 +139,8 @@ class Framer:
             return None
         size = len(buffer)
         while self._scanned < size:
+            if self._guesses and self._scanned - start >= WORTH_A_GUESS and ((end := self._guess(start)) or self._guesses):
+                return end
             is_long = self._scanned - start >= WORTH_A_GLANCE <= size - self._scanned
             if is_long and self._glance():
                 continue
@@ -137,6 +148,22 @@ class Framer:
                 return self._scanned
             if self._in_string:
                 return None
+        return None
+
+    def _guess(self, start: int) -> int | None:
+        """The end of a long object, if it has arrived. It is before the next object or the end of the bytes, which few braces are; the
+        decoder tells at a tenth of the cost of scanning."""
+        buffer = self._buffer
+        position, self._guessed = max(self._scanned, start + self._guessed), len(buffer) - start
+        while self._guesses and (found := _MAY_END.search(buffer, position)):
+            position = found.end()
+            try:
+                _skip_json(memoryview(buffer)[start:position])
+            except (msgspec.DecodeError, RecursionError) as error:
+                self._guesses = self._guesses - 1 if "truncated" in str(error) else 0
+            else:
+                self._depth, self._in_string = 0, False
+                return position
         return None
 
     def _step_to(self, stop: int) -> bool:

@@ -351,14 +351,19 @@ def _mutation_to_json(table: type[Table], mutation: Mutation) -> list[Any]:
 def outcome_from_json(operations: Sequence[Operation], answer: Sequence[Any]) -> Outcome:
     """The server's result of a `transact`, with one result for each inserted row."""
     results: list[Result] = []
-    sent = [operation for operation in operations for _ in range(len(operation.rows) if isinstance(operation, InsertRows) else 1)]
-    for position, said in enumerate(answer):
-        if said is None:
-            break
-        if "error" in said:
-            return Outcome(results, error_from_json(said))
-        results.append(_result_from_json(sent[position], said))
-    return Outcome(results)
+    for operation in operations:
+        count = len(operation.rows) if isinstance(operation, InsertRows) else 1
+        told = answer[len(results) : len(results) + count]
+        if isinstance(operation, InsertRows) and 0 < count == len(told) and "uuid" in (told[-1] or ()):
+            # The last row was inserted, so all were: their results need not be decoded.
+            results += [Result(uuid) for uuid, _ in operation.rows]
+            continue
+        for said in told:
+            if said is None or "error" in said:
+                return Outcome(results, None if said is None else error_from_json(said))
+            results.append(_result_from_json(operation, said))
+    at_commit = answer[len(results)] if len(answer) > len(results) else None
+    return Outcome(results, error_from_json(at_commit) if at_commit and "error" in at_commit else None)
 
 
 def _result_from_json(operation: Operation, said: Mapping[str, Any]) -> Result:

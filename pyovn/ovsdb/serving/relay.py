@@ -5,19 +5,22 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 import msgspec
 
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.copy import Interest, Updates
+from pyovn.ovsdb.data.batch import UNUSUAL
 from pyovn.ovsdb.data.schema import DatabaseSchema
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.engine.history import NO_TRANSACTION
+from pyovn.ovsdb.engine.insertions import checking_reader
 from pyovn.ovsdb.engine.tabledata import TableData
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Condition
-from pyovn.ovsdb.row import Table
+from pyovn.ovsdb.row import Table, columns_of, make
 from pyovn.ovsdb.storage.record import row_from_json
 
 log = logging.getLogger("replication")
@@ -61,12 +64,14 @@ class Followed:
 
     def replace_all(self, updates: Updates | msgspec.Raw, *, form: str, transaction_id: str) -> list[Change]:
         """Make the database equal to a complete set of rows."""
-        if isinstance(updates, msgspec.Raw):
-            updates = msgspec.json.decode(updates, type=dict[str, dict[str, Any]])
-        gone = [
-            (self.tables[name], uuid, None) for name in self._copied for uuid in self.tables[name].rows if uuid not in updates.get(name, {})
-        ]
-        return self._commit([*gone, *self._puts(updates, transaction_id, complete=True)], transaction_id)
+        tables: Mapping[str, Any] = updates if isinstance(updates, Mapping) else msgspec.json.decode(updates, type=dict[str, msgspec.Raw])
+        puts: list[Put] = []
+        for name in self._copied:
+            data = self.tables[name]
+            rows = _initial_rows(data, tables.get(name, {}), transaction_id)
+            puts += [(data, uuid, None) for uuid in data.rows if uuid not in rows]
+            puts += [(data, uuid, row) for uuid, row in rows.items() if _differs(data.rows.get(uuid), row)]
+        return self._commit(puts, transaction_id)
 
     def apply(self, updates: Updates, *, form: str, transaction_id: str) -> list[Change]:
         """Apply an update."""
@@ -82,14 +87,29 @@ class Followed:
             self.database.last_transaction_id = known
         return []
 
-    def _puts(self, updates: Updates, version: str, *, complete: bool = False) -> Iterator[Put]:
+    def _puts(self, updates: Updates, version: str) -> Iterator[Put]:
         for name, rows in updates.items():
             data = self.tables[name]
             for uuid, update in rows.items():
                 old = data.rows.get(uuid)
-                new = _row_after(data, uuid, None if complete else old, update, version)
-                if new is None or old is None or not _same(old, new):
+                new = _row_after(data, uuid, old, update, version)
+                if _differs(old, new):
                     yield data, uuid, new
+
+
+class _Initial(msgspec.Struct, gc=False):
+    initial: msgspec.Raw
+
+
+def _initial_rows(data: TableData, told: Any, version: str) -> Mapping[str, Table | None]:
+    """A table's rows from its updates. If these are still encoded, and have the usual form, they are read in batches."""
+    if isinstance(told, msgspec.Raw):
+        with suppress(*UNUSUAL):
+            updates = msgspec.json.decode(told, type=dict[str, _Initial])
+            values = checking_reader(data).read([update.initial for update in updates.values()])
+            return {uuid: make(data.table, uuid, row, version) for uuid, row in zip(updates, values)}
+        told = msgspec.json.decode(told)
+    return {uuid: _row_after(data, uuid, None, update, version) for uuid, update in told.items()}
 
 
 def _row_after(data: TableData, uuid: str, old: Table | None, update: Mapping[str, Any], version: str) -> Table | None:
@@ -104,8 +124,8 @@ def _row_after(data: TableData, uuid: str, old: Table | None, update: Mapping[st
     return None
 
 
-def _same(one: Table, other: Table) -> bool:
-    return all(getattr(one, column) == getattr(other, column) for column in type(one).__columns__)
+def _differs(old: Table | None, new: Table | None) -> bool:
+    return old is None or new is None or columns_of(old) != columns_of(new)
 
 
 def check_replicable(database: str, ours: DatabaseSchema, theirs: DatabaseSchema) -> None:

@@ -92,11 +92,11 @@ class Contents:
 
 def encode(record: dict[str, Any] | msgspec.Raw, magic: bytes = MAGIC) -> bytes:
     """A record in the file's format."""
-    body = _encode_json(record) + b"\n"
+    body = _encode_lines((record,))
     return b"%b%d %b\n%b" % (magic, len(body), hashlib.sha1(body).hexdigest().encode(), body)
 
 
-_encode_json = msgspec.json.Encoder().encode
+_encode_lines = msgspec.json.Encoder().encode_lines
 
 
 class Total:
