@@ -101,6 +101,12 @@ def balancer(shape: Shape, number: int) -> list[Operation]:
     return [new, add(nb.LoadBalancerGroup, GROUPED, "load_balancer", str(new.uuid))]
 
 
+def switch_balancer(shape: Shape, number: int) -> list[Operation]:
+    """A service more, on one node's switch."""
+    new = service(shape, shape.services + 100 + number)
+    return [new, add(nb.LogicalSwitch, uuid(SWITCH, number), "load_balancer", str(new.uuid))]
+
+
 def backends(shape: Shape, number: int) -> list[Operation]:
     """A service has other pods."""
     vips = {f"172.30.{number >> 8}.{number & 255}:80": f"{pod_ip(number, 7)}:8080"}
@@ -202,6 +208,7 @@ def switch_less(shape: Shape, number: int) -> list[Operation]:
 CHANGES: dict[str, Change] = {
     "port": port, "port less": port_less, "port's address": address, "port's security": security, "ACL": acl, "ACL's match": match,
     "address set": address_set, "port group": port_group, "load balancer": balancer, "load balancer's backends": backends,
+    "load balancer of a switch": switch_balancer,
     "NAT": translation, "route": static_route, "policy": router_policy, "switch": switch, "switch of a node": node_switch, "router": router,
     "router among 250": joining_router, "router port": router_port, "router port's MAC": port_mac, "DHCP": dhcp, "DNS": dns,
     "number of the state": state, "load balancer less": balancer_less, "policy less": policy_less, "switch less": switch_less,

@@ -1,11 +1,16 @@
 """A cloud of tenants on separate daemons: all ours, beside all the reference's in the same run where `PYOVN_REFERENCE` names it.
 
-    python bench/cloud.py [--of MAKER] [--hosts N] [--clients N] [--relays] [TENANTS]
+    python bench/cloud.py [--of MAKER] [--only PART,...] [--hosts N] [--clients N] [--keep DIR] [TENANTS]
 
 Each tenant has a router, a switch, 20 ports with port security, and a port group with two ACLs. Each host has an agent, a switch with dummy
-devices, and one VM of five tenants. Then the southbound server is restarted under the light clients of `crowd.py`, while ports are added
-for the hosts. With `--relays` that is repeated with two relays in front of a RAFT cluster, whose servers are the reference's for both.
-`--of` measures one maker (`ours` or `reference`); `--hosts 0` ends after the compiler, `--clients 0` after the hosts.
+devices, and one VM of five tenants. The compiler's start is always measured; the other parts are:
+
+    writing   the northbound is written by `ovn-nbctl`; without this part our programs do that once, in `--keep` for the next time too
+    hosts     the agents start, and another tenant gets ports
+    clients   the southbound server is restarted under the light clients of `crowd.py`, while ports are added for the hosts
+    relays    the same with two relays in front of a RAFT cluster, whose members are the reference's for both makers
+
+`--of` measures one maker (`ours` or `reference`). Each figure goes to stderr when it is known.
 """
 
 from __future__ import annotations
@@ -14,7 +19,9 @@ import argparse
 import compileall
 import os
 import resource
+import shutil
 import statistics
+import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing
@@ -29,6 +36,7 @@ from tenants import PORTS, VMS, Central, Host, Node, await_row, commands, port_o
 import pyovn
 from pyovn.schemas import nb, sb
 
+PARTS = ("writing", "hosts", "clients", "relays")
 TENANTS_A_CALL = 50
 MORE_PORTS = 40
 REST_S = 0.05
@@ -59,6 +67,18 @@ def written(central: Central, tenants: int) -> Figures:
         central.nbctl(*(word for tenant in some for command in commands(tenant) for word in ("--", *command)))
     yield "writing it all by ovn-nbctl, s", time.perf_counter() - start
     yield "  CPU of the commands and the server, s", children_cpu_s() + central.cpu_s("nb") - cpu
+
+
+def prepare(kept: Path, tenants: int) -> Path:
+    """A file with the northbound."""
+    file = kept / f"nb{tenants}.db"
+    if not file.exists():
+        with TemporaryDirectory(prefix="cloud") as work, closing(Central(Path(work, "central"), OURS)) as central:
+            central.begin()
+            list(written(central, tenants))
+            kept.mkdir(exist_ok=True)
+            shutil.copy(central.path / "nb.db", file)
+    return file
 
 
 def compiled(central: Central) -> Figures:
@@ -145,8 +165,8 @@ class Storm:
         return time.perf_counter() - start
 
 
-def clustered(central: Central, hosts: Sequence[Host], cluster: Node) -> dict[str, str]:
-    """Move the southbound to three members with two relays; returns the relays with their databases."""
+def clustered(central: Central, hosts: Sequence[Host], cluster: Node, front: Node) -> dict[str, str]:
+    """Move the southbound to three members with two relays on another node; returns the relays with their databases."""
     central.stop("northd")
     central.stop("sb")
     raft = [f"unix:{cluster.path}/{number}.raft" for number in range(3)]
@@ -165,47 +185,67 @@ def clustered(central: Central, hosts: Sequence[Host], cluster: Node) -> dict[st
     remotes = ",".join(map(cluster.remote, members))
     relays = {f"relay{number}": f"relay:{sb.SCHEMA}:{remotes}" for number in range(2)}
     for name, database in relays.items():
-        cluster.serve(name, database)
+        front.serve(name, database)
     for number, host in enumerate(hosts):
-        host.point_to(cluster.remote(f"relay{number % len(relays)}"))
+        host.point_to(front.remote(f"relay{number % len(relays)}"))
     central.compile(remotes)
     central.nbctl("--wait=hv", "sync")
     return relays
 
 
 def measured(programs: Path, asked: argparse.Namespace) -> Figures:
-    """All figures of one maker."""
+    """The chosen figures of one maker."""
     with TemporaryDirectory(prefix="cloud") as work, ExitStack() as nodes:
         central = nodes.enter_context(closing(Central(Path(work, "central"), programs)))
-        central.begin()
-        yield from written(central, asked.tenants)
+        central.begin(None if "writing" in asked.only else prepare(asked.keep, asked.tenants))
+        if "writing" in asked.only:
+            yield from written(central, asked.tenants)
         yield from compiled(central)
+        if asked.only.isdisjoint(PARTS[1:]) or not asked.hosts:
+            return
         hosts = [nodes.enter_context(closing(Host(Path(work, f"host{number}"), programs))) for number in range(asked.hosts)]
-        if hosts:
-            yield from started(central, hosts, asked.tenants)
-            yield from elsewhere(central, hosts, asked.tenants)
-        if hosts and asked.clients:
-            storm = Storm(central, hosts, asked.tenants, asked.clients)
+        yield from started(central, hosts, asked.tenants)
+        yield from elsewhere(central, hosts, asked.tenants)
+        storm = Storm(central, hosts, asked.tenants, asked.clients)
+        if "clients" in asked.only and asked.clients:
             yield from storm.restart("directly", central, {"sb": ""})
-            if asked.relays:
-                cluster = nodes.enter_context(closing(Node(Path(work, "cluster"), Path(os.environ["PYOVN_REFERENCE"]))))
-                yield from storm.restart("by relays", cluster, clustered(central, hosts, cluster))
+        if "relays" in asked.only and asked.clients and "PYOVN_REFERENCE" in os.environ:
+            cluster = nodes.enter_context(closing(Node(Path(work, "cluster"), Path(os.environ["PYOVN_REFERENCE"]))))
+            front = nodes.enter_context(closing(Node(Path(work, "front"), programs)))
+            yield from storm.restart("by relays", front, clustered(central, hosts, cluster, front))
+
+
+def told(maker: str, figures: Figures) -> Figures:
+    """The figures, each also written to stderr: a run takes minutes."""
+    for title, figure in figures:
+        print(f"{maker}: {title}: {figure:.2f}", file=sys.stderr, flush=True)
+        yield title, figure
+
+
+def options(kept: Path) -> argparse.Namespace:
+    """What the command line asks for."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--of", default="", metavar="MAKER")
+    parser.add_argument("--only", type=lambda text: set(filter(None, text.split(","))), default=set(PARTS), metavar="PART,...")
+    parser.add_argument("--hosts", type=int, default=10)
+    parser.add_argument("--clients", type=int, default=1000)
+    parser.add_argument("--keep", type=Path, default=kept, metavar="DIR")
+    parser.add_argument("tenants", type=int, nargs="?", default=1000)
+    asked = parser.parse_args()
+    if not asked.only.issubset(PARTS):
+        parser.error(f"the parts are {', '.join(PARTS)}")
+    return asked
 
 
 def main() -> None:
     """Measure each maker, and print."""
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--of", default="", metavar="MAKER")
-    parser.add_argument("--hosts", type=int, default=10)
-    parser.add_argument("--clients", type=int, default=1000)
-    parser.add_argument("--relays", action="store_true")
-    parser.add_argument("tenants", type=int, nargs="?", default=1000)
-    asked = parser.parse_args()
     # As an installation does.
     compileall.compile_dir(Path(pyovn.__file__).parent, quiet=1)
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     makers = {"ours": OURS} | ({"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {})
-    columns = {name: list(measured(programs, asked)) for name, programs in makers.items() if asked.of in name}
+    with TemporaryDirectory(prefix="northbound") as kept:
+        asked = options(Path(kept))
+        columns = {name: list(told(name, measured(programs, asked))) for name, programs in makers.items() if asked.of in name}
     print(f"{f'{asked.tenants} tenants':60}" + "".join(f"{name:>11}" for name in columns))
     for line in zip(*columns.values()):
         ratio = f"{line[0][1] / line[1][1]:9.2f} ×" if len(line) > 1 and line[1][1] else ""

@@ -1,24 +1,27 @@
 """The compiler's figures on a cluster, beside the reference's in the same run where `PYOVN_REFERENCE` names it.
 
-    python bench/northd.py [NODES [PODS [SERVICES [POLICIES]]]]
+    python bench/northd.py [--daemons] [--only WORD] [NODES [PODS [SERVICES [POLICIES]]]]
 
-Databases and compiler are in this process. Each line says how long it takes from a northbound change until the southbound
-has it, in wall and CPU time: the median and the maximum for each kind of change.
+Databases and compiler are in this process; with `--daemons` they are three, like the reference's. Each line says how long it takes from a
+northbound change until the southbound has it, in wall and CPU time: the median and the maximum for each kind of change, or for the kinds
+whose name has a word.
 """
 
 from __future__ import annotations
 
+import argparse
 import os
 import statistics
-import sys
 import time
 from collections.abc import Callable
 from itertools import count
+from pathlib import Path
 from types import ModuleType
 from uuid import UUID
 
 from changes import CHANGES
 from cluster import Shape, cluster
+from host import OURS
 from reference import Central, central, resident_megabytes
 
 from pyovn.northd.northd import Northd
@@ -92,29 +95,50 @@ def shown(spent: list[float]) -> str:
     return f"{1e3 * statistics.median(spent[1:]):8.2f} {1e3 * max(spent[1:]):8.2f}"
 
 
-def main() -> None:
-    """Build, change, print."""
-    shape = Shape(*map(int, sys.argv[1:]))
+def options() -> argparse.Namespace:
+    """What the command line asks for."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--daemons", action="store_true")
+    parser.add_argument("--only", default="", metavar="WORD")
+    parser.add_argument("shape", type=int, nargs="*")
+    return parser.parse_args()
+
+
+def in_process(shape: Shape, names: list[str]) -> dict[str, list[str]]:
+    """The columns of our compiler in this process."""
     ours = Ours()
     ours.report(shape)
-    with central() as node:
-        if node is not None:
-            report_reference(node, shape)
-        print(f"{'milliseconds, median and worst':30} {'ours':>17} {'of the CPU':>17} {'reference' if node else '':>17}")
-        for name in CHANGES:
-            ours.cpu.clear()
-            line = f"{name:30} {measured(ours.say, shape, name)} {shown(ours.cpu)}"
-            print(line, measured(node.say, shape, name) if node else "", flush=True)
+    spent = [(measured(ours.say, shape, name), shown(ours.cpu[-REPEAT - 1 :])) for name in names]
+    return {"ours": [wall for wall, _ in spent], "of the CPU": [cpu for _, cpu in spent]}
 
 
-def report_reference(node: Central, shape: Shape) -> None:
-    """Build the cluster with the reference, and print what that took."""
+def with_daemons(maker: str, programs: Path, shape: Shape, names: list[str]) -> dict[str, list[str]]:
+    """The column of a maker's daemons."""
+    with central(programs) as node:
+        report_daemons(maker, node, shape)
+        return {maker: [measured(node.say, shape, name) for name in names]}
+
+
+def main() -> None:
+    """Build, change, print."""
+    asked = options()
+    shape, names = Shape(*asked.shape), [name for name in CHANGES if asked.only in name]
+    columns = with_daemons("ours", OURS, shape, names) if asked.daemons else in_process(shape, names)
+    if "PYOVN_REFERENCE" in os.environ:
+        columns |= with_daemons("reference", Path(os.environ["PYOVN_REFERENCE"]), shape, names)
+    print(f"{'milliseconds, median and worst':30}", *(f"{title:>17}" for title in columns))
+    for name, *figures in zip(names, *columns.values()):
+        print(f"{name:30}", *figures)
+
+
+def report_daemons(maker: str, node: Central, shape: Shape) -> None:
+    """Build the cluster with daemons, and print what that took."""
     node.describe(list(cluster(shape)))
     start = time.perf_counter()
     node.compile()
     node.follow()
     wall = time.perf_counter() - start
-    print(f"reference: {node.flows()} flows from empty in {wall:.2f} s; {node.megabytes()} MB in compiler and southbound's server")
+    print(f"{maker}: {node.flows()} flows from empty in {wall:.2f} s; {node.megabytes()} MB in compiler and southbound's server")
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""The reference's two database servers and its compiler, for figures side by side."""
+"""Two database servers and a compiler, the reference's or ours, for figures side by side."""
 
 from __future__ import annotations
 
@@ -102,14 +102,10 @@ def resident_megabytes(pid: int) -> int:
 
 
 @contextmanager
-def central() -> Iterator[Central | None]:
-    """The reference, where `PYOVN_REFERENCE` names it."""
-    programs = os.environ.get("PYOVN_REFERENCE")
-    if not programs:
-        yield None
-        return
+def central(programs: Path) -> Iterator[Central]:
+    """The servers of a folder of programs."""
     with TemporaryDirectory(prefix="bench") as work:
-        node = Central(Path(programs), Path(work))
+        node = Central(programs, Path(work))
         try:
             yield node
         finally:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import subprocess
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -118,10 +119,12 @@ class Node(Folder):
 class Central(Node):
     """Two servers and a compiler, as `ovn-ctl start_northd` runs them."""
 
-    def begin(self) -> None:
-        """Start the servers."""
+    def begin(self, northbound: Path | None = None) -> None:
+        """Start the servers, empty or with a copy of a northbound's file."""
         for name, module in (("nb", nb), ("sb", sb)):
             self.create(name, module)
+            if module is nb and northbound is not None:
+                shutil.copy(northbound, self.path / "nb.db")
             self.serve(name)
         self.nb, self.sb = self.client("nb"), self.client("sb")
 
