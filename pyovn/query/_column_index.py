@@ -20,6 +20,7 @@ Buckets = dict[Any, tuple[str] | dict[str, None]]
 
 
 def join(buckets: Buckets, key: Any, ref: str) -> None:
+    """Add a row under a key."""
     held = buckets.get(key)
     if isinstance(held, dict):
         held[ref] = None
@@ -28,6 +29,7 @@ def join(buckets: Buckets, key: Any, ref: str) -> None:
 
 
 def leave(buckets: Buckets, key: Any, ref: str) -> None:
+    """Remove a row from under a key."""
     held = buckets[key]
     if isinstance(held, dict) and len(held) > 1:
         del held[ref]
