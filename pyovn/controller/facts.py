@@ -66,6 +66,8 @@ class Ready(NamedTuple):
     """The switch has the flows of a local interface; the reference is the interface's."""
 
     since_ms: int
+    port: tuple[str, int]
+    """The datapath and the tunnel key that the flows are for: a port that is created again has others."""
 
 
 class SwitchAway(NamedTuple):

@@ -97,12 +97,21 @@ def test_a_port_is_claimed_then_set_up_then_left_alone() -> None:
     assert (wanted.chassis, wanted.up, wanted.taken) == (OURS, False, False)
     port(db, chassis=OURS, up=False)
     assert not db.items(UNBOUND)
-    db.feed([Fact(Ready, TAP, None, Ready(5))])
+    db.feed([Fact(Ready, TAP, None, Ready(5, (SWITCH, 1)))])
     assert ready(db, PORT)
     assert [wanted.up for wanted in db.items(UNBOUND)] == [True]
     assert [marked.since_ms for marked in db.items(UNMARKED)] == [5]
     port(db, chassis=OURS, up=True)
     assert not db.items(UNBOUND)
+
+
+def test_a_port_that_is_created_again_is_not_up_by_the_flows_of_the_old_one() -> None:
+    db = host()
+    plugged(db, "p")
+    db.feed([Fact(Ready, TAP, None, Ready(5, (SWITCH, 1)))])
+    port(db, tunnel_key=2)
+    assert [wanted.up for wanted in db.items(UNBOUND)] == [False]
+    assert not db.items(UNMARKED)
 
 
 def test_a_port_of_another_chassis_is_known_as_taken() -> None:

@@ -24,6 +24,8 @@ PATIENCE_S = 60
 QUIET_S = 4
 PROBES = 24
 """How many of the model's probes are sent after healing, besides those that are wrong most often: of addresses that are translated."""
+OF_HOSTS = (sb.MACBinding, sb.ChassisPrivate)
+"""Hosts write these at times of their own: for gratuitous ARP, and when a problem has not been seen for a while."""
 SERVER = f"databases {CENTRAL}"
 
 
@@ -168,7 +170,7 @@ class History:
         self.site.daemons[f"ovn-northd {STANDBY}"].stop()
         self.net.must(CENTRAL, "ovn-ctl restart_northd")
         self.net.wait(0.5)
-        written = [change for where, change in commits if where == CENTRAL and change.table is not sb.MACBinding]
+        written = [change for where, change in commits if where == CENTRAL and change.table not in OF_HOSTS]
         self.require("a new compiler changes no row", not written, written[:2])
         self.net.must(host, "ovn-ctl restart_controller")
         self.net.wait(0.5)

@@ -30,6 +30,8 @@ class Rules:
         self._keys, self._owners, self._guarded, self._sets = {}, {}, {}, {}
         self._switches = {}
         """The switch of each VM's host at the time when it was plugged."""
+        self._created_ms = {}
+        """When each port has got its row in the southbound database."""
         self._acknowledged = None
         self._has_lost_keys = False
 
@@ -136,17 +138,27 @@ class Rules:
                 self._owners.pop(old.tunnel_key, None)
             elif type(new) is sb.PortBinding and "born" in new.external_ids:
                 self._keeps((new.logical_port, new.external_ids["born"], new.datapath), new.tunnel_key)
+                self._bound(old, new)
             elif type(new) is nb.LogicalSwitchPort and old is not None and old.dynamic_addresses:
                 self.require("a port keeps its address", old.dynamic_addresses == new.dynamic_addresses, (old, new))
             elif type(new) is vswitch.Interface and _is_installed(new) and not _is_installed(old):
-                self._installed(host, new.name)
+                self._installed(host, new.name, int(new.external_ids["ovn-installed-ts"]))
 
     def _keeps(self, owner, key):
         self.require("a port or datapath keeps its key", self._keys.setdefault(owner, key) == key, (owner, self._keys[owner], key))
 
-    def _installed(self, host, vm):
+    def _bound(self, old, new):
+        now_ms = int(1000 * self.site.net.now)
+        if old is None:
+            self._created_ms[new.logical_port] = now_ms
+        elif new.up and not old.up and new.chassis:
+            self._installed(self.site.central.sb.tables["Chassis"].rows[new.chassis].name, new.logical_port, now_ms)
+
+    def _installed(self, host, vm, said_ms):
         """A port that has been protected since its host could know of it must have the flows of its ACL. A switch that has been
-        restarted since the VM came has lost them."""
+        restarted since the VM came has lost them. What a host has said of an earlier port of the name may arrive late."""
+        if said_ms < self._created_ms.get(vm, 0):
+            return
         node, guard = self.site.net.nodes[host], self._guarded.get(vm)
         port = next((row for row in node.sb.rows(sb.PortBinding).values() if row.logical_port == vm), None)
         if not (guard and port and port.external_ids["born"] == guard[0] and self._switches[host, vm] is node.switch):
@@ -156,7 +168,7 @@ class Rules:
             keys = datapath.tunnel_key, port.tunnel_key
             acls = (flow.match for flow in flows_of(node) if flow.priority == ACL_PRIORITY)
             found = {(match.get(FIELDS["metadata"])[0], match.get(FIELDS["reg15"])[0]) for match in acls}
-            self.require("a port is installed only with its ACLs", keys in found, f"{vm} on {host} has {keys}, the ACL {found}")
+            self.require("a port is up or installed only with its ACLs", keys in found, f"{vm} on {host} has {keys}, the ACL {found}")
 
 
 def _is_installed(interface):

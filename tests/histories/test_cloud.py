@@ -24,8 +24,10 @@ def test_a_history(seed):
 FOUND = {
     "five packets wait for one next hop": (155, [["gateways a", "only node3"], ["router a", "3"]]),
     "a VM without a port keeps an address that is given again": (168, [["port a2", ""], ["dynamic a0", "on"], ["subnet a0", "1"]]),
+    "a port is created again while its interface is reported": (209, draw(Random(209))),
+    "a problem expires while the compiler restarts": (276, draw(Random(276))),
 }
-"""What seeds have found, shrunk."""
+"""What seeds have found."""
 
 
 @pytest.mark.parametrize("name", FOUND)

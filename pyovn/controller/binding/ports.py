@@ -175,7 +175,12 @@ def ready(db: Engine, ref: str) -> bool:
     if parent is not None:
         return ready(db, parent)
     interface = interface_of(db, row.logical_port)
-    return interface is not None and db.get(Ready, interface) is not None if row.type == VIF else True
+    return interface is not None and _ready_as(db, interface, row) is not None if row.type == VIF else True
+
+
+def _ready_as(db: Engine, interface: str, port: sb.PortBinding | None) -> Ready | None:
+    found = db.get(Ready, interface)
+    return found if found and port and found.port == (port.datapath, port.tunnel_key) else None
 
 
 UNBOUND = each((sb.PortBinding, _unbound))
@@ -208,10 +213,10 @@ def _unmarked(db: Engine, ref: str) -> Iterator[Marked]:
     row = db.get(vswitch.Interface, ref)
     if row is None:
         return
-    ready_row = db.get(Ready, ref)
     name = row.external_ids.get(InterfaceIds.iface_id)
     port = next(iter(db.find(sb.PortBinding, "logical_port", name)), None) if name else None
     ours = port is not None and interface_of(db, name or "") == ref and is_here(db, port)
+    ready_row = _ready_as(db, ref, db.get(sb.PortBinding, port) if port else None)
     installed = InterfaceIds.ovn_installed in row.external_ids
     if ours and ready_row and not installed:
         yield Marked(ref, ready_row.since_ms)
@@ -224,12 +229,18 @@ UNMARKED = each((vswitch.Interface, _unmarked))
 """Interfaces whose `ovn-installed` is wrong."""
 
 
-def _claimed(db: Engine, ref: str) -> Iterator[str]:
-    """The interface of a port that is bound here."""
+class Claim(NamedTuple):
+    """The interface of a port that is bound here, with the port's datapath and tunnel key."""
+
+    interface: str
+    port: tuple[str, int]
+
+
+def _claimed(db: Engine, ref: str) -> Iterator[Claim]:
     row, ours = db.get(sb.PortBinding, ref), chassis_ref(db)
     interface = interface_of(db, row.logical_port) if row and ours and has_port(row, ours) else None
-    if interface and is_here(db, ref):
-        yield interface
+    if row and interface and is_here(db, ref):
+        yield Claim(interface, (row.datapath, row.tunnel_key))
 
 
 CLAIMED = each((sb.PortBinding, _claimed))

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 
+from pyovn.controller.binding.ports import Claim
 from pyovn.controller.facts import SWITCH, Fact, Ready, SwitchAway
 from pyovn.controller.ofctrl.installed import Switch
 from pyovn.core.machine import NEVER
@@ -33,9 +34,9 @@ class Progress:
     _update: int = 0
     _since: float = 0.0
     """The `nb_cfg` in progress, the update that completes it, and when that was sent."""
-    _claimed: dict[str, None] = field(default_factory=dict)
+    _claimed: dict[Claim, None] = field(default_factory=dict)
     """New interfaces."""
-    _updates: dict[str, int] = field(default_factory=dict)
+    _updates: dict[Claim, int] = field(default_factory=dict)
     """The interfaces whose flows are being sent, with the update that has them."""
 
     def watch(self, now: float) -> None:
@@ -46,24 +47,24 @@ class Progress:
         if known != away:
             self.db.feed([Fact(SwitchAway, SWITCH, known, away)])
 
-    def follow(self, claimed: Iterable[str], released: Iterable[str], whole: bool) -> None:
+    def follow(self, claimed: Iterable[Claim], released: Iterable[Claim], whole: bool) -> None:
         """Interfaces were added or removed. Their flows are in the latest update only if the southbound copy is `whole`."""
         self._claimed |= dict.fromkeys(claimed)
         if whole:
             self._updates |= dict.fromkeys(self._claimed, self.switch.mark())
             self._claimed.clear()
-        for interface in released:
-            self._updates.pop(interface, None)
-            self._claimed.pop(interface, None)
-            ready = self.db.get(Ready, interface)
-            self.db.feed([Fact(Ready, interface, ready, None)] if ready else [])
+        for claim in released:
+            self._updates.pop(claim, None)
+            self._claimed.pop(claim, None)
+            ready = self.db.get(Ready, claim.interface)
+            self.db.feed([Fact(Ready, claim.interface, ready, None)] if ready else [])
 
     def confirm(self, nb_cfg: int | None, now: float) -> None:
         """Record what the switch has applied; `nb_cfg` is the wanted one, None while rows are missing."""
-        done = [interface for interface, update in self._updates.items() if update <= self.switch.confirmed]
-        for interface in done:
-            del self._updates[interface]
-        self.db.feed(Fact(Ready, interface, None, Ready(self.wall_ms())) for interface in done)
+        done = [claim for claim, update in self._updates.items() if update <= self.switch.confirmed]
+        for claim in done:
+            del self._updates[claim]
+        self.db.feed(Fact(Ready, interface, None, Ready(self.wall_ms(), port)) for interface, port in done)
         if nb_cfg is None:
             return
         if nb_cfg != self._nb_cfg or self._update > self.switch.mark():
