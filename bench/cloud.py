@@ -6,6 +6,7 @@ Each tenant has a router, a switch, 20 ports with port security, and a port grou
 devices, and one VM of five tenants. The compiler's start is always measured; the other parts are:
 
     writing   the northbound is written by `ovn-nbctl`; without this part our programs do that once, in `--keep` for the next time too
+    central   the compiler's start again, for ours as `ovn-central`, which is one process with both servers
     hosts     the agents start, and another tenant gets ports
     clients   the southbound server is restarted under the light clients of `crowd.py`, while ports are added for the hosts
     relays    the same with two relays in front of a RAFT cluster, whose members are the reference's for both makers
@@ -36,7 +37,7 @@ from tenants import PORTS, VMS, Central, Host, Node, await_row, commands, port_o
 import pyovn
 from pyovn.schemas import nb, sb
 
-PARTS = ("writing", "hosts", "clients", "relays")
+PARTS = ("writing", "central", "hosts", "clients", "relays")
 TENANTS_A_CALL = 50
 MORE_PORTS = 40
 REST_S = 0.05
@@ -91,6 +92,20 @@ def compiled(central: Central) -> Figures:
     rest(lambda: central.cpu_s(*central.running))
     yield "ovn-northd's memory, MB", resident_megabytes(central.running["northd"].pid)
     yield "the southbound server's memory, MB", resident_megabytes(central.running["sb"].pid)
+
+
+def in_one_process(path: Path, northbound: Path) -> tuple[float, float]:
+    """Fill a southbound by `ovn-central`: seconds and megabytes."""
+    with closing(Central(path, OURS)) as node:
+        shutil.copy(northbound, path / "ovnnb_db.db")
+        node.daemon("central", "ovn-central", "--dry-run", f"--remote=p{node.remote('nb')}")
+        node.client("nb").close()
+        start = time.perf_counter()
+        node.run("ovs-appctl", "-t", path / "central.ctl", "resume")
+        node.nbctl("--wait=sb", "sync")
+        spent = time.perf_counter() - start
+        rest(lambda: node.cpu_s("central"))
+        return spent, resident_megabytes(node.running["central"].pid)
 
 
 def started(central: Central, hosts: Sequence[Host], tenants: int) -> Figures:
@@ -200,8 +215,13 @@ def measured(programs: Path, asked: argparse.Namespace) -> Figures:
         central.begin(None if "writing" in asked.only else prepare(asked.keep, asked.tenants))
         if "writing" in asked.only:
             yield from written(central, asked.tenants)
-        yield from compiled(central)
-        if asked.only.isdisjoint(PARTS[1:]) or not asked.hosts:
+        yield from (first := list(compiled(central)))
+        if "central" in asked.only:
+            apart = first[0][1], sum(resident_megabytes(process.pid) for process in central.running.values())
+            spent, held = in_one_process(Path(work, "one"), prepare(asked.keep, asked.tenants)) if programs == OURS else apart
+            yield "from an empty southbound, ours by ovn-central, s", spent
+            yield "  memory of the compiler with both databases, MB", held
+        if asked.only.isdisjoint(PARTS[2:]) or not asked.hosts:
             return
         hosts = [nodes.enter_context(closing(Host(Path(work, f"host{number}"), programs))) for number in range(asked.hosts)]
         yield from started(central, hosts, asked.tenants)

@@ -11,19 +11,19 @@ import pytest
 from pyovn.ovsdb.client import replica
 from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.data import batch
-from pyovn.ovsdb.operation import Comment, Condition, Delete, Insert, InsertRows
-from pyovn.ovsdb.protocol import jsonrpc
-from pyovn.ovsdb.protocol.jsonrpc import Framer
+from pyovn.ovsdb.operation import Comment, Condition, Delete, Insert, InsertRows, Update
+from pyovn.ovsdb.protocol import jsonrpc, own_rows
+from pyovn.ovsdb.protocol.jsonrpc import Framer, Request
 from pyovn.ovsdb.protocol.wire import operation_to_json, outcome_from_json, transact_json
 from pyovn.ovsdb.row import columns_of, tables_of
-from pyovn.ovsdb.serving import server
+from pyovn.ovsdb.serving import request, server
 from pyovn.ovsdb.serving.monitor import view_of
 from pyovn.ovsdb.serving.relay import Followed
 from pyovn.ovsdb.storage.database_file import database_of_records
 from pyovn.ovsdb.storage.log import decode
 from pyovn.ovsdb.storage.record import snapshot
 from pyovn.schemas import sb
-from tests.ovsdb.wires import Client, Wire, empty_database, new_server, uuids
+from tests.ovsdb.wires import Client, Wire, deliver, empty_database, new_server, uuids
 
 DATAPATH = "dddddddd-0000-4000-8000-000000000000"
 COUNT = 150
@@ -32,6 +32,7 @@ COUNT = 150
 @pytest.fixture(autouse=True)
 def every_message_is_long(monkeypatch):
     monkeypatch.setattr(batch, "MAX_ROWS", 40)
+    monkeypatch.setattr(own_rows, "MIN_ROWS", 40)
     monkeypatch.setattr(Framer, "take", Framer.feed)
     for module in (server, replica):
         monkeypatch.setattr(module, "LARGE", 1000)
@@ -97,21 +98,43 @@ def test_a_relay_gets_the_rows_and_later_only_what_differs():
     assert [len(commit.changes) for commit in commits] == [2 * COUNT, 1]
 
 
-def test_copies_get_the_rows_and_the_sender_does_not_decode_its_own():
+@pytest.mark.parametrize("case", ["long update", "short update", "other server", "changed by the same transaction"])
+def test_copies_get_the_rows_and_the_sender_is_not_told_its_own(case, monkeypatch):
+    if case == "short update":
+        monkeypatch.setattr(replica, "LARGE", 1 << 30)
+    if case == "other server":
+        monkeypatch.delitem(request.METHODS, own_rows.METHOD)
     source, database = empty_database(sb), empty_database(sb)
     source.transact(list(insertions()))
     flows = InsertRows(sb.LogicalFlow, [(uuid, columns_of(row)) for uuid, row in source.tables["Logical_Flow"].rows.items()])
+    later = [Update(sb.LogicalFlow, [], {"table_id": 7})] if case.startswith("changed") else []
+    source.transact(later)
     servers = {"tcp:a": new_server(database)}
     sender, late = (Wire(Replica(sb, ["tcp:a"]), servers, port=port) for port in (10, 20))
     sender.run(1)
-    pending = sender.replica.transact([flows, *(each for each in insertions() if each.table is not sb.LogicalFlow)])
-    sender.run(1)
-    late.run(1)
-    assert (pending.error, len(pending.results)) == (None, 2 * COUNT)
+    pending = sender.replica.transact([flows, *(each for each in insertions() if each.table is not sb.LogicalFlow), *later])
+    for wire in (sender, late):
+        wire.run(1)
+    assert (pending.error, len(pending.results), sender.replica.epoch) == (None, 2 * COUNT + len(later), 1)
     for table in (sb.LogicalFlow, sb.PortBinding):
         wanted = contents(source.tables)[table.__table__]
         assert all({uuid: repr(columns_of(row)) for uuid, row in wire.replica.rows(table).items()} == wanted for wire in (sender, late))
-    assert all(row.tags is source.tables["Logical_Flow"].rows[uuid].tags for uuid, row in sender.replica.rows(sb.LogicalFlow).items())
+    sent = source.tables["Logical_Flow"].rows
+    is_shared = all(row.external_ids is sent[uuid].external_ids for uuid, row in sender.replica.rows(sb.LogicalFlow).items())
+    assert is_shared == case.endswith("update")
+
+
+def test_rows_are_omitted_for_the_session_that_asks_and_in_one_transaction():
+    served = new_server(empty_database(sb))
+    sender, other = Client(served, 1), Client(served, 2)
+    for client in (sender, other):
+        client.call("monitor_cond", sb.SCHEMA, "m", {"Address_Set": [{"columns": ["name"]}]})
+    sender.call(own_rows.METHOD, "Address_Set")
+    for name in "ab":
+        sender.send(Request("transact", [sb.SCHEMA, {"op": "insert", "table": "Address_Set", "row": {"name": name}}], name))
+    deliver(served, sender, other)
+    heard = [[row["insert"] for _, (_, told) in client.updates() for row in told["Address_Set"].values()] for client in (sender, other)]
+    assert heard == [[True, {"name": "b"}], [{"name": "a"}, {"name": "b"}]]
 
 
 @pytest.mark.parametrize("guesses", [0, 2, 1000])

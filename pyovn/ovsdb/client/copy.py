@@ -14,13 +14,14 @@ import msgspec
 
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.initial import InitialRows
-from pyovn.ovsdb.data.batch import ReadColumn, recognized
+from pyovn.ovsdb.data.batch import ReadColumn
 from pyovn.ovsdb.data.condition import VERSION_COLUMN, column_of
 from pyovn.ovsdb.data.difference import diff_type, patched
 from pyovn.ovsdb.data.schema import BaseType, DatabaseSchema, TableSchema, Type
 from pyovn.ovsdb.data.value import AS_IS, PYTHON_TYPES, Reader, from_json, reader, sharing
 from pyovn.ovsdb.engine.tabledata import TableData, tables_data
 from pyovn.ovsdb.operation import Condition, InsertRows
+from pyovn.ovsdb.protocol.own_rows import omitted_rows
 from pyovn.ovsdb.protocol.wire import condition_to_json
 from pyovn.ovsdb.row import Table, columns_of, make, replaced, table_schema
 
@@ -166,7 +167,7 @@ class Copy:
         return self._all_or_none(self._applying(updates, form))
 
     def apply_encoded(self, updates: msgspec.Raw, inserting: Sequence[InsertRows]) -> list[Change]:
-        """The same for a long `update2`. New rows that are, byte for byte, those which this client is `inserting` are not decoded."""
+        """The same for a long `update2`. It may omit the rows that this client is `inserting` (see `own_rows`)."""
         return self._all_or_none(self._applying_encoded(_of_tables(updates), inserting))
 
     def _applying_encoded(self, tables: Mapping[str, msgspec.Raw], inserting: Sequence[InsertRows]) -> Iterator[Change]:
@@ -175,7 +176,7 @@ class Copy:
             new = {uuid: update.insert for uuid, update in told.items() if update.insert and uuid not in data.rows}
             made: dict[str, Table] = {}
             for operation in inserting:
-                made.update(recognized(operation, new) if operation.table is data.table else ())
+                made.update(omitted_rows(operation, new) if operation.table is data.table else ())
             with contextlib.suppress(msgspec.DecodeError):
                 made |= self._initial_rows(name).inserted({uuid: text for uuid, text in new.items() if uuid not in made})
             data.add(made)

@@ -13,6 +13,8 @@ from dataclasses import replace as with_fields
 from types import ModuleType
 from typing import Any, TypeVar, cast
 
+import msgspec
+
 from pyovn.core.coverage import counter
 from pyovn.core.machine import Close, Closed, Open, Opened, Progress
 from pyovn.ovsdb.bulk import LARGE, collector_at_rest
@@ -23,7 +25,8 @@ from pyovn.ovsdb.data.schema_json import schema_from_json
 from pyovn.ovsdb.engine.history import NO_TRANSACTION
 from pyovn.ovsdb.errors import OvsdbError, error_from_json
 from pyovn.ovsdb.operation import Assert, Condition, InsertRows, Operation
-from pyovn.ovsdb.protocol.jsonrpc import Framer, Message, Notify, ProtocolError, Reply, Request, decode
+from pyovn.ovsdb.protocol import own_rows
+from pyovn.ovsdb.protocol.jsonrpc import Framer, Message, Notify, ProtocolError, Reply, Request, decode, encode_json
 from pyovn.ovsdb.protocol.reconnect import PROBE_INTERVAL_S, Action, Reconnect
 from pyovn.ovsdb.protocol.traffic import received, sent
 from pyovn.ovsdb.protocol.undecoded import Undecoded, decode_long
@@ -87,6 +90,8 @@ class Replica:
         self._replies: dict[int, Then] = {}
         self._under_way: dict[int, tuple[Pending, list[Operation], int]] = {}
         """By request id: the transaction, and the number of operations that were added before the user's."""
+        self._omitting = -1
+        """The id of the latest transaction whose update may omit rows."""
         self._forwarded: dict[int, Then] = {}
         self._next_id = 0
         self._now = 0.0
@@ -137,9 +142,16 @@ class Replica:
             TXN_TRY_AGAIN.count += 1
             return pending
         guarded = list(operations) if self.lock is None else [Assert(self.lock), *operations]
+        self._ask_to_omit(operations)
         self._under_way[self._next_id] = (pending, guarded, len(guarded) - len(operations))
         self._request("transact", [self.name, *encodable_operations(guarded)])
         return pending
+
+    def _ask_to_omit(self, operations: Sequence[Operation]) -> None:
+        interests = self._copy.interests if isinstance(self._copy, Copy) else {}
+        if tables := [name for name in own_rows.predictable_tables(operations) if name in interests and interests[name].columns is None]:
+            self._ask(own_rows.METHOD, tables, lambda reply: None)
+            self._omitting = self._next_id
 
     def forward(self, method: str, params: list[Any], then: Then) -> int:
         """Forward another client's request and return its id; `then` gets the reply, or the error "canceled" if the connection ends."""
@@ -442,16 +454,19 @@ class Replica:
             if params[0] == SERVER_MONITOR:
                 self._hear_of_servers(params[-1])
             elif params[0] == self._monitor:
-                transaction_id = params[1] if message.method == "update3" else NO_TRANSACTION
-                if isinstance(params, Undecoded) and isinstance(self._copy, Copy):
-                    self._changes += self._copy.apply_encoded(params.part(-1), self._inserting())
-                    self._last_transaction = transaction_id
-                else:
-                    self._apply(params[-1], message.method, transaction_id)
+                self._update(message.method, params, params[1] if message.method == "update3" else NO_TRANSACTION)
         elif message.method in ("locked", "stolen") and params == [self.lock]:
             self._owns_lock = message.method == "locked"
         elif message.method == "monitor_canceled" and params == [self._monitor]:
             self._hang_up("the server has canceled the monitor")
+
+    def _update(self, form: str, params: Sequence[Any], transaction_id: str) -> None:
+        if isinstance(self._copy, Copy) and form != "update" and (isinstance(params, Undecoded) or self._omitting in self._under_way):
+            encoded = params.part(-1) if isinstance(params, Undecoded) else msgspec.Raw(encode_json(params[-1]))
+            self._changes += self._copy.apply_encoded(encoded, self._inserting())
+            self._last_transaction = transaction_id
+        else:
+            self._apply(params[-1], form, transaction_id)
 
     def _inserting(self) -> list[InsertRows]:
         return [each for _, operations, _ in self._under_way.values() for each in operations if isinstance(each, InsertRows)]

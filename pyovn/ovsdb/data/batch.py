@@ -5,7 +5,7 @@ A row is an object without the columns that hold their defaults, as in an `inser
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 from operator import attrgetter
@@ -14,12 +14,12 @@ from typing import Annotated, Any, Literal
 import msgspec
 from msgspec import UNSET
 
+from pyovn import forward
 from pyovn.ovsdb.data.condition import ATTRIBUTE, column_of
 from pyovn.ovsdb.data.schema import Type
 from pyovn.ovsdb.data.value import AS_IS, PYTHON_TYPES, Reader, is_free, writer
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.operation import InsertRows
-from pyovn.ovsdb.row import Table, default_of, make, table_schema
+from pyovn.ovsdb.row import Table, default_of, table_schema
 
 MIN_ROWS = 8
 """Fewer rows are quicker one by one."""
@@ -52,14 +52,6 @@ def encoded_rows(rows: Sequence[Table], names: tuple[str, ...]) -> list[bytes]:
         return [b"{}"] * len(rows)
     getters = [attrgetter(ATTRIBUTE.get(name, name)) for name in names]
     return [text for some in in_batches(rows) for text in _encoded(type(some[0]), names, [map(get, some) for get in getters])]
-
-
-def recognized(operation: InsertRows, told: Mapping[str, msgspec.Raw]) -> Iterator[tuple[str, Table]]:
-    """The operation's rows that a server reports as they were sent. They share their values with the sender, which saves memory."""
-    table = operation.table
-    for rows in in_batches(operation.rows):
-        texts = encoded_values(table, [values for _, values in rows])
-        yield from [(uuid, make(table, uuid, values)) for (uuid, values), text in zip(rows, texts) if bytes(told.get(uuid, b"")) == text]
 
 
 def _encoded(table: type[Table], names: tuple[str, ...], columns: Iterable[Iterable[Any]]) -> Iterator[bytes]:
@@ -166,3 +158,6 @@ class RowsReader:
             map({}.setdefault, column, column) if known is None else known.values_of(column)
             for known, column in zip(self._known, columns)
         ])  # fmt: skip
+
+
+forward(__name__, recognized="pyovn.forwards.batch:recognized")

@@ -5,7 +5,7 @@ A view is what is watched, without the client. Clients with equal requests share
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from dataclasses import replace as with_fields
 from functools import lru_cache, partial
@@ -28,6 +28,7 @@ from pyovn.ovsdb.engine.tabledata import TableData
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Condition
 from pyovn.ovsdb.protocol.jsonrpc import encode_json
+from pyovn.ovsdb.protocol.own_rows import OMITTED
 from pyovn.ovsdb.row import Table, default_of, table_schema
 from pyovn.ovsdb.serving.clauses import EVERY_ROW, Clauses, candidates, clauses_of, meets, without
 
@@ -93,16 +94,16 @@ class View:
             known = self.updates[transaction_id, position] = self.compose(changes)
         return known
 
-    def compose(self, changes: Iterable[Change]) -> bytes:
-        """Changes as JSON, b"" if none is visible."""
+    def compose(self, changes: Iterable[Change], omitted: Container[str] = ()) -> bytes:
+        """Changes as JSON, b"" if none is visible. The client knows the new rows of the `omitted` tables (see `own_rows`)."""
         told: dict[str, dict[str, Any]] = {}
         for kind, run in groupby(changes, itemgetter(0)):
             table = self.tables.get(kind.__table__)
-            if table is not None and (rows := self._compose(table, run)):
+            if table is not None and (rows := self._compose(table, run, is_omitted=kind.__table__ in omitted)):
                 told.setdefault(kind.__table__, {}).update(rows)
         return encode_json(told) if told else b""
 
-    def _compose(self, table: WatchedTable, changes: Iterable[Change]) -> dict[str, Any]:
+    def _compose(self, table: WatchedTable, changes: Iterable[Change], *, is_omitted: bool) -> dict[str, Any]:
         tell = _tell if self.form == "update" else _tell2
         told: dict[str, Any] = {}
         inserted = []
@@ -113,7 +114,10 @@ class View:
                 inserted.append(new)
             elif (event := "delete" if new is None else "modify") in table.events and (said := tell(table, event, old, new)) is not None:
                 told[uuid] = said
-        return _new_rows(self.form, table, "insert", [*filter(None, inserted)]) | told if "insert" in table.events else told
+        rows = [*filter(None, inserted)] if "insert" in table.events else []
+        if is_omitted and self.form != "update":
+            return {row.uuid: OMITTED for row in rows} | told
+        return _new_rows(self.form, table, "insert", rows) | told if rows else told
 
 
 def _new_rows(form: Form, table: WatchedTable, event: str, rows: Sequence[Table]) -> dict[str, Any]:

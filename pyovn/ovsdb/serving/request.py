@@ -15,6 +15,7 @@ from pyovn.ovsdb.engine.insertions import transact_in_batches
 from pyovn.ovsdb.engine.transaction import Transaction
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Comment, Operation, Wait
+from pyovn.ovsdb.protocol import own_rows
 from pyovn.ovsdb.protocol.jsonrpc import Reply, Request, encode_json
 from pyovn.ovsdb.protocol.undecoded import Undecoded
 from pyovn.ovsdb.protocol.wire import operation_from_json, outcome_to_json
@@ -147,13 +148,25 @@ def _set_db_change_aware(server: ServerState, session: Session, request: Request
 
 
 def _transact(server: ServerState, session: Session, request: Request) -> Any:
+    own_tables, session.own_tables = session.own_tables, ()
     served = _served(server, session, request)
     if served.forward is not None and any(type(each) is dict and str(each.get("op")) in MODIFYING for each in request.params[1:]):
         return _pass_on(server, session, request, served)
+    position = served.history.end
     result = run_transaction(server, session, Parked(request.id, served.name, request.params[1:], server.now(), NEVER))
     if result is not None:
+        for watch in session.watches.values() if own_tables else ():
+            if watch.database == served.name:
+                watch.omitted[position] = own_tables
         server.flush(session)
     return result
+
+
+def _omit_own_rows(server: ServerState, session: Session, request: Request) -> Any:
+    if not all(type(name) is str for name in request.params):
+        raise syntax_error(request.params, "array of table names expected")
+    session.own_tables = request.params
+    return {}
 
 
 def _pass_on(server: ServerState, session: Session, request: Request, served: Served) -> Any:
@@ -342,6 +355,7 @@ METHODS: dict[str, Callable[[ServerState, Session, Request], Any]] = {
     "echo": _echo,
     "set_db_change_aware": _set_db_change_aware,
     "transact": _transact,
+    own_rows.METHOD: _omit_own_rows,
     "convert": _convert,
     "monitor": _monitor,
     "monitor_cond": _monitor_cond,

@@ -35,6 +35,8 @@ class Watch:
     """The sum of its shares of commits that the history has dropped while the client was slow."""
     shares: dict[int, list[list[Change]]] = field(default_factory=dict)
     """The changes that concern it and that it has not been sent, by their commit's position."""
+    omitted: dict[int, Sequence[str]] = field(default_factory=dict)
+    """The tables whose new rows the client knows, by the position of its own commit."""
 
     def sum_up(self, end: int) -> None:
         """Add its shares of the commits before a position to what it has missed."""
@@ -95,6 +97,8 @@ class Session:
     forwarded: list[Forwarded] = field(default_factory=list)
     replies: list[Reply] = field(default_factory=list)
     """The source's replies to forwarded transactions, which follow the updates that came before them."""
+    own_tables: Sequence[str] = ()
+    """What `omit_own_rows` has named for the next transaction."""
 
     def hear(self, now: float) -> None:
         """Note a sign of life."""
@@ -120,8 +124,11 @@ def flush_watches(session: Session, histories: dict[str, History]) -> None:
             watch.missed.clear()
         for position, share in watch.shares.items():
             ident = history.commits[position - history.start].transaction_id
-            _queue(session, watch, history.told(ident), watch.view.update(ident, _each_once(share), position))
+            changes, omitted = _each_once(share), watch.omitted.get(position)
+            update = watch.view.compose(changes, omitted) if omitted else watch.view.update(ident, changes, position)
+            _queue(session, watch, history.told(ident), update)
         watch.shares.clear()
+        watch.omitted.clear()
         watch.position = history.end
 
 
