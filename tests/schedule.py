@@ -3,6 +3,7 @@
 LONG = (
     "tests/why/test_preview.py::test_frames_fare_otherwise",
     "tests/cli/test_wrong.py",
+    "tests/containers/test_plugin.py::test_gc_removes_what",
     "tests/integration/test_ctl_commands.py",
     "tests/vswitch/test_forwarding.py::test_as_the_reference_does",
     "tests/vswitch/test_mirrors.py::test_the_reference_copies_the_same",

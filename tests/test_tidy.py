@@ -26,7 +26,7 @@ LAYERS = (
     ("core",), ("packet", "ebpf"), ("kernel_datapath",), ("ovsdb",), ("runtime",), ("schemas",), ("query",), ("edits",),
     ("openflow",), ("logical",),
     ("northd", "controller", "vswitch", "trace", "interconnect", "vtep"), ("reach",), ("why", "picture"), ("map", "observe"),
-    ("cli",), ("daemons",), ("lab", "vswitchd"), ("programs",), ("forwards", "manual", "pytest_plugin"),
+    ("cli",), ("daemons", "containers"), ("lab", "vswitchd"), ("programs",), ("forwards", "manual", "pytest_plugin"),
 )  # fmt: skip
 """The lowest first; a package imports those of earlier rows and itself, but no other of its own row.
 The one exception: `pyovn.forward` and `forwards/modules.py` name earlier import paths' targets in any row, and import them when used."""

@@ -14,6 +14,7 @@ from pyovn.cli.ofctl import program as ofctl
 from pyovn.cli.options import Option
 from pyovn.cli.ovsdb_client.commands import HELP as CLIENT_COMMANDS
 from pyovn.cli.why import ask, check
+from pyovn.containers import ovs_docker, plugin
 from pyovn.daemons.real.program import Program, shared_options, shown
 from pyovn.manual.page import Entry, Example, Heading, Page, Paragraph, Part
 from pyovn.programs import (
@@ -91,6 +92,8 @@ def pages() -> Iterator[Page]:
     yield Page("pyovn-observe", 1, "prints a host's drops and new connections as they happen", (Example(observe.USAGE),))
     yield Page("pyovn-check", 1, "tells whether a network is as a file expects", (Example(check.USAGE), Paragraph("See pyovn-why(1).")))
     yield Page("ovn-ctl", 8, "starts, stops and watches the daemons of a central node or host", (Example(ovn_ctl.HELP),))
+    yield Page("ovn-cni", 8, "attaches containers to logical switches", (Example(plugin.USAGE),))
+    yield Page("ovs-docker", 8, "connects running containers to bridges", (Example(ovs_docker.USAGE),))
     yield Page("ovs-dpctl", 8, "shows and changes the datapath", (Example(ovs_dpctl.USAGE),))
     yield Page("ovs-tcpdump", 8, "shows the packets of a switch port", (Example(ovs_tcpdump.USAGE),))
     yield Page("ovs-pki", 8, "makes keys and certificates for TLS", (Example(ovs_pki.HELP),))

@@ -64,7 +64,7 @@ def test_a_status_that_the_program_returns_is_the_exit_status(tmp_path):
 WITHOUT_PACKAGES = [
     ("ovs-ofctl", ["--help"], 0), ("ovn-trace", ["--db=unix:none", "sw0", "ip4"], 1), ("ovn-detrace", ["--help"], 0),
     ("ovn-debug", ["lflow-stage-to-ltable", "ls_in_acl_eval"], 0), ("ovs-dpctl", ["--help"], 0), ("ovs-pki", ["--help"], 0),
-    ("ovn-ctl", ["--help"], 0), ("ovs-ctl", ["--help"], 0),
+    ("ovn-ctl", ["--help"], 0), ("ovs-ctl", ["--help"], 0), ("ovs-docker", ["--help"], 0), ("ovn-cni", ["--help"], 0),
 ]  # fmt: skip
 
 
@@ -81,3 +81,9 @@ def test_appctl_starts_without_the_slow_parts_of_the_standard_library() -> None:
     code = f"import sys; sys.path.append({str(ROOT)!r}); {call}; print(*sys.modules)"
     loaded = set(subprocess.run([sys.executable, "-I", "-S", "-c", code], capture_output=True, text=True, check=True).stdout.split())
     assert "pyovn.runtime.process.pidfile" in loaded and not loaded & {"typing", "dataclasses", "logging", "re"}
+
+
+def test_the_cni_plugin_starts_without_the_slow_parts_of_the_standard_library() -> None:
+    code = f"import sys; sys.path.append({str(ROOT)!r}); import pyovn.programs.ovn_cni; print(*sys.modules)"
+    loaded = set(subprocess.run([sys.executable, "-I", "-S", "-c", code], capture_output=True, text=True, check=True).stdout.split())
+    assert "pyovn.runtime.linux.netlink" in loaded and not loaded & {"typing", "dataclasses", "logging", "re", "enum", "json"}

@@ -36,6 +36,8 @@ MAINS = {
     "ovn-debug": "pyovn.programs.ovn_debug:main",
     "ovn-ctl": "pyovn.programs.ovn_ctl:main",
     "ovs-ctl": "pyovn.programs.ovs_ctl:main",
+    "ovn-cni": "pyovn.programs.ovn_cni:main",
+    "ovs-docker": "pyovn.programs.ovs_docker:main",
     "ovn-trace": "pyovn.programs.ovn_trace:main",
     "ovn-northd": "pyovn.programs.ovn_northd:main",
     "ovn-central": "pyovn.programs.ovn_central:main",

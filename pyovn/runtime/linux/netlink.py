@@ -1,13 +1,16 @@
-"""Netlink sockets (rtnetlink(7)): requests with their replies, and notifications of changes."""
+"""Netlink sockets (rtnetlink(7)): requests with their replies, and notifications of changes.
+
+The CNI plugin uses it, so it imports nothing that slows start-up: only the C part of `socket`, and no `typing`.
+"""
 
 from __future__ import annotations
 
+import _socket as socket
 import errno
 import os
-import socket
 import struct
+from collections import namedtuple
 from collections.abc import Iterator
-from typing import NamedTuple
 
 REQUEST, ACK, ECHO, REPLACE, EXCLUSIVE, CREATE, DUMP = 0x1, 0x4, 0x8, 0x100, 0x200, 0x400, 0x300
 """Flags of a request."""
@@ -24,9 +27,10 @@ _NESTED = 0x3FFF
 _LONGEST_REPLY = 1 << 18
 
 
-class Reply(NamedTuple):
+class Reply(namedtuple("Reply", "kind body")):
     """A message from the kernel: its type, and its body after the header."""
 
+    __slots__ = ()
     kind: int
     body: bytes
 

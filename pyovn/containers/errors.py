@@ -1,0 +1,18 @@
+"""The errors of the CNI plugin, with the codes of the specification (section 5)."""
+
+from __future__ import annotations
+
+INCOMPATIBLE_VERSION, UNSUPPORTED_FIELD, INVALID_ENVIRONMENT, IO_FAILURE, DECODING_FAILURE, INVALID_CONFIG = 1, 2, 4, 5, 6, 7
+TRY_AGAIN_LATER = 11
+NOT_AVAILABLE, LIMITED_CONNECTIVITY = 50, 51
+"""Of STATUS: no container can be added; those that are there may be cut off, too."""
+IN_USE, REFUSED, NOT_AS_ADDED = 100, 101, 102
+"""The plugin's own: a name or address is taken; a database refuses a transaction; CHECK has found a difference."""
+
+
+class CniError(Exception):
+    """A command has failed; the runtime shows the text to its user."""
+
+    def __init__(self, code: int, text: str) -> None:
+        super().__init__(text)
+        self.code = code

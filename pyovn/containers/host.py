@@ -1,0 +1,102 @@
+"""What attaching a container needs of a host: its databases, its daemons, and network namespaces."""
+
+from __future__ import annotations
+
+from _blake2 import blake2s
+
+from pyovn.core.value import Value
+from pyovn.packet.address import format_mac, parse_mac
+
+MAX_NAME_BYTES = 15
+"""Of a device."""
+MIN_MTU, ETHERNET_MTU, MAX_MTU = 68, 1500, 65535
+EVERYWHERE = {4: "0.0.0.0/0", 6: "::/0"}
+"""The destination of a default route, by IP version."""
+_GROUP_BIT = 1 << 40
+
+
+class Link(Value, frozen=True):
+    """A network device."""
+
+    mac: str
+    mtu: int
+    is_up: bool
+
+
+class Route(Value, frozen=True):
+    """A route to a network such as `0.0.0.0/0`."""
+
+    destination: str
+    gateway: str
+
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from typing import Protocol
+
+    from pyovn.cli.client import Client, Target
+
+    class Namespace(Protocol):
+        """A network namespace. Addresses have a prefix length. What the kernel refuses raises `OSError`."""
+
+        def link(self, name: str, /) -> Link | None:
+            """A device; None if there is none of this name."""
+
+        def addresses(self, name: str, /) -> Sequence[str]:
+            """The addresses of a device."""
+
+        def routes(self, name: str, /) -> Sequence[Route]:
+            """The routes by gateways at a device."""
+
+        def mtu_at(self, address: str, /) -> int | None:
+            """The MTU of the device that has an address, which is without prefix length; None if none has it."""
+
+        def add_veth(self, name: str, peer: str, there: str, mtu: int, /) -> None:
+            """Make a veth pair, all at once: `name` is here and up, `peer` in the namespace of the file `there`, and down."""
+
+        def delete(self, name: str, /) -> None:
+            """Delete a device, if it exists, and its peer."""
+
+        def set_up(self, name: str, mac: str, /) -> None:
+            """Give a device an Ethernet address, unless that is empty, and set it up."""
+
+        def add_address(self, name: str, address: str, /) -> None:
+            """Add an address that can be used at once."""
+
+        def add_route(self, name: str, route: Route, /) -> None:
+            """Add a route; `FileExistsError` if its destination has one."""
+
+    class Host(Protocol):
+        """The machine on which the container runs."""
+
+        def connect(self, target: Target, /) -> Client:
+            """A session with a database; raises `Unreachable`."""
+
+        def namespace(self, file: str = "", /) -> Namespace:
+            """The host's network namespace, or that of a file; `OSError` if the file is no namespace, or the host's."""
+
+        def ask(self, daemon: str, command: str, /) -> str | None:
+            """A daemon's answer to a management command; None if it does not run."""
+
+        def limit(self, seconds: float, /) -> None:
+            """Let whatever still waits after this time raise `TimedOut`; an earlier limit ends."""
+
+
+def digest(*words: str) -> str:
+    """Twelve hexadecimal digits that stand for these words. Names that are made of them can be found again without any record."""
+    return blake2s("\0".join(words).encode(errors="surrogateescape"), digest_size=6).hexdigest()
+
+
+def is_device_name(name: str) -> bool:
+    """Whether Linux gives a device exactly this name."""
+    has_bad_character = any(character in "/:%" or character.isspace() or not character.isprintable() for character in name)
+    return not has_bad_character and 0 < len(name.encode()) <= MAX_NAME_BYTES and name not in (".", "..")
+
+
+def device_mac(text: str) -> str:
+    """An Ethernet address as Linux and OVN print it; `ValueError` if a device cannot have it."""
+    mac = parse_mac(text)
+    if not mac or mac & _GROUP_BIT:
+        raise ValueError(f"{text!r} is not an Ethernet address for a device")
+    return format_mac(mac)

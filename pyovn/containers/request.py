@@ -1,0 +1,206 @@
+"""What a runtime sends to the plugin: variables of the environment, and the network's configuration (CNI specification, section 2).
+
+Each command reads only what it needs. So a mistake that makes ADD fail does not keep DEL from succeeding, which runtimes repeat forever.
+"""
+
+from __future__ import annotations
+
+from ipaddress import IPv4Address, IPv6Address, ip_address, ip_interface, ip_network
+
+from pyovn.cli.json_values import text_of, value_of
+from pyovn.containers.errors import DECODING_FAILURE, INVALID_CONFIG, INVALID_ENVIRONMENT, UNSUPPORTED_FIELD, CniError
+from pyovn.containers.host import MAX_MTU, MIN_MTU, Route, device_mac, digest, is_device_name
+from pyovn.core.paths import default_nb_db
+from pyovn.core.value import Value
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+    from typing import Any, TypeVar
+
+    T = TypeVar("T")
+
+VERSIONS = ("0.4.0", "1.0.0", "1.1.0")
+TIMEOUT_S = 30
+MAX_TIMEOUT_S = 3600
+
+FIELDS = {
+    "switch": "the logical switch (default: the network's name)",
+    "northbound": "the northbound database, such as tcp:192.0.2.1:6641 (default: that of this machine)",
+    "privateKey": "for an ssl: remote, the file of the key",
+    "certificate": "the file of its certificate",
+    "caCert": "the file of the authority's certificate",
+    "mtu": "the container's MTU (default: what fits into a tunnel)",
+    "routes": 'a list of {"dst": NETWORK, "gw": ADDRESS}; "gw" defaults to the router (default: all goes there)',
+    "dns": "passed on to the runtime, as the specification has it",
+    "timeout": f"how many seconds to wait for each of ovn-northd and ovn-controller (default: {TIMEOUT_S})",
+}
+"""The plugin's fields in a configuration."""
+OF_THE_RUNTIME = ("cniVersion", "cniVersions", "name", "type", "args", "capabilities", "runtimeConfig", "prevResult")
+TLS = {"privateKey": "private-key", "certificate": "certificate", "caCert": "ca-cert"}
+_KINDS = {str: "a string", int: "an integer", list: "a list", dict: "an object"}
+
+
+class Attachment(Value, frozen=True):
+    """An interface of a container in a network."""
+
+    network: str
+    container: str
+    interface: str
+
+    @property
+    def device(self) -> str:
+        """The name of the interface's peer on the host, and of its port on the bridge."""
+        return f"cni{digest(self.network, self.container, self.interface)}"
+
+    def port(self, chassis: str) -> str:
+        """The name of the logical port. It begins with the container's id as runtimes abbreviate it."""
+        return f"{self.container[:12]}-{digest(chassis, self.network, self.container, self.interface)}"
+
+
+class Wishes(Value, frozen=True):
+    """What ADD is to make. An empty MAC address, an MTU of 0, no routes at all and an empty gateway leave the choice to the plugin."""
+
+    switch: str
+    mac: str
+    addresses: tuple[IPv4Address | IPv6Address, ...]
+    mtu: int
+    routes: tuple[Route, ...] | None
+    dns: dict[str, Any]
+    name: str
+    """What people call the container, if the runtime tells."""
+
+
+class Request:
+    """One call of the plugin. Each member raises `CniError` if what it reads is wrong."""
+
+    def __init__(self, env: Mapping[str, str], text: str) -> None:
+        self._env = env
+        try:
+            self._config = value_of(text)
+        except ValueError as error:
+            raise CniError(DECODING_FAILURE, f"the configuration is not JSON: {error}") from None
+        if not isinstance(self._config, dict):
+            raise CniError(DECODING_FAILURE, "the configuration is not a JSON object")
+        self.version = _field(self._config, "cniVersion", str, "")
+
+    def _variable(self, name: str, is_valid: Callable[[str], bool]) -> str:
+        value = self._env.get(name, "")
+        if not is_valid(value):
+            raise CniError(INVALID_ENVIRONMENT, f"{name} is invalid: {value!r}" if value else f"{name} is missing")
+        return value
+
+    @property
+    def network(self) -> str:
+        """The network's name."""
+        name = _field(self._config, "name", str, "")
+        if not _is_identifier(name):
+            raise CniError(INVALID_CONFIG, f'"name" is invalid: {name!r}')
+        return name
+
+    @property
+    def attachment(self) -> Attachment:
+        """What ADD, CHECK and DEL are about."""
+        return Attachment(self.network, self._variable("CNI_CONTAINERID", _is_identifier), self._variable("CNI_IFNAME", is_device_name))
+
+    @property
+    def namespace(self) -> str:
+        """The file of the container's network namespace."""
+        return self._variable("CNI_NETNS", bool)
+
+    @property
+    def northbound(self) -> tuple[str, dict[str, str]]:
+        """The remotes of the northbound database, and the options for TLS."""
+        tls = {option: _field(self._config, key, str, "") for key, option in TLS.items() if key in self._config}
+        return _field(self._config, "northbound", str, default_nb_db(self._env)), tls
+
+    @property
+    def timeout_s(self) -> int:
+        """How long each wait may take."""
+        return _number(self._config, "timeout", 1, MAX_TIMEOUT_S) or TIMEOUT_S
+
+    @property
+    def previous(self) -> dict[str, Any]:
+        """The result of the plugins before this one, or for CHECK that of ADD. Its lists hold objects."""
+        result = _field(self._config, "prevResult", dict, {})
+        return {**result, **{key: _objects(result, key) for key in ("interfaces", "ips", "routes")}}
+
+    @property
+    def valid_attachments(self) -> set[Attachment]:
+        """Those that GC leaves. Go writes an empty list as null."""
+        key = "cni.dev/valid-attachments"
+        if key not in self._config:
+            raise CniError(INVALID_CONFIG, f'"{key}" is missing')
+        pairs = [(_field(each, "containerID", str, ""), _field(each, "ifname", str, "")) for each in _objects(self._config, key)]
+        if not all(map(all, pairs)):
+            raise CniError(INVALID_CONFIG, f'an entry of "{key}" lacks "containerID" or "ifname"')
+        return {Attachment(self.network, *pair) for pair in pairs}
+
+    @property
+    def wishes(self) -> Wishes:
+        """The configuration for ADD. Addresses come by the capabilities `mac` and `ips`, or by `MAC` and `IP` in CNI_ARGS."""
+        config = self._config
+        for key, value in config.items():
+            if value and key not in (*FIELDS, *OF_THE_RUNTIME) and not key.startswith("cni.dev/"):
+                raise CniError(UNSUPPORTED_FIELD, f'"{key}": {text_of(value)} is not supported; there are {", ".join(FIELDS)}')
+        arguments = dict(pair.partition("=")[::2] for pair in self._env.get("CNI_ARGS", "").split(";"))
+        runtime = _field(config, "runtimeConfig", dict, {})
+        mac = _field(runtime, "mac", str, arguments.get("MAC", ""))
+        texts = _field(runtime, "ips", list, list(filter(None, arguments.get("IP", "").split(","))))
+        addresses = sorted((_parsed(ip_interface, text).ip for text in texts), key=lambda address: address.version)
+        if len({address.version for address in addresses}) < len(addresses):
+            raise CniError(INVALID_CONFIG, f"a container has one address of each family, not {', '.join(texts)}")
+        return Wishes(
+            _field(config, "switch", str, self.network),
+            mac and _parsed(device_mac, mac),
+            tuple(addresses),
+            _number(config, "mtu", MIN_MTU, MAX_MTU),
+            None if config.get("routes") is None else tuple(map(_route, _objects(config, "routes"))),
+            _field(config, "dns", dict, {}),
+            "/".join(filter(None, (arguments.get("K8S_POD_NAMESPACE"), arguments.get("K8S_POD_NAME")))),
+        )
+
+
+def _is_identifier(text: str) -> bool:
+    return text.isascii() and text[:1].isalnum() and all(character.isalnum() or character in "_.-" for character in text)
+
+
+def _field(fields: Mapping[str, Any], key: str, kind: type[T], default: T) -> T:
+    value = fields.get(key)
+    if value is None:
+        return default
+    if type(value) is not kind:
+        raise CniError(INVALID_CONFIG, f'"{key}" must be {_KINDS[kind]}, not {text_of(value)}')
+    return value
+
+
+def _number(fields: Mapping[str, Any], key: str, low: int, high: int) -> int:
+    """0 if it is not set."""
+    number = _field(fields, key, int, 0)
+    if number and not low <= number <= high:
+        raise CniError(INVALID_CONFIG, f'"{key}" must be from {low} to {high}, not {number}')
+    return number
+
+
+def _objects(fields: Mapping[str, Any], key: str) -> list[dict[str, Any]]:
+    found = _field(fields, key, list, [])
+    if not all(isinstance(each, dict) for each in found):
+        raise CniError(INVALID_CONFIG, f'"{key}" must be a list of objects, not {text_of(found)}')
+    return found
+
+
+def _parsed(parse: Callable[[str], T], value: object) -> T:
+    try:
+        return parse(str(value))
+    except ValueError as error:
+        raise CniError(INVALID_CONFIG, str(error)) from None
+
+
+def _route(fields: Mapping[str, Any]) -> Route:
+    if "dst" not in fields or fields.keys() - {"dst", "gw"}:
+        raise CniError(UNSUPPORTED_FIELD, f'"routes": {text_of(fields)} is not supported; a route has "dst", and may have "gw"')
+    destination = _parsed(ip_network, fields["dst"])
+    gateway = _parsed(ip_address, fields["gw"]) if fields.get("gw") else None
+    if gateway and gateway.version != destination.version:
+        raise CniError(INVALID_CONFIG, f"the route to {destination} has a gateway of another family, {gateway}")
+    return Route(str(destination), str(gateway or ""))

@@ -1,0 +1,58 @@
+"""This machine as the `Host` of `containers/host.py`."""
+
+from __future__ import annotations
+
+import _signal  # type: ignore[import-not-found]  # `signal` imports `enum`, which is slow.
+
+from pyovn.cli.client import CommandError, Target, TimedOut, Unreachable
+from pyovn.programs.client.ctl_client import connect_to
+from pyovn.programs.client.namespace import LinuxNamespace
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from pyovn.cli.client import Client
+
+
+SPARE_S = 1.0
+"""For each further wait after a limit, such as that for the reason."""
+
+
+class ThisHost:
+    """The environment says where the daemons' sockets are."""
+
+    def __init__(self, env: Mapping[str, str]) -> None:
+        self._env = env
+        self._namespaces: dict[str, LinuxNamespace] = {}
+
+    def connect(self, target: Target, /) -> Client:
+        """See `Host`."""
+        try:
+            return connect_to(target)
+        except CommandError as error:
+            raise Unreachable(target.remotes, str(error)) from None
+
+    def namespace(self, file: str = "", /) -> LinuxNamespace:
+        """See `Host`."""
+        if file not in self._namespaces:
+            self._namespaces[file] = LinuxNamespace(file)
+        return self._namespaces[file]
+
+    def ask(self, daemon: str, command: str, /) -> str | None:
+        """See `Host`."""
+        from pyovn.programs.client.appctl import AppctlError, ask, socket_of
+
+        try:
+            return str(ask(socket_of(f"{daemon[:3]}-appctl", daemon, self._env), daemon, "text", [command])).strip()
+        except AppctlError:
+            return None
+
+    def limit(self, seconds: float, /) -> None:
+        """See `Host`."""
+        _signal.signal(_signal.SIGALRM, _time_out)
+        _signal.setitimer(_signal.ITIMER_REAL, seconds, SPARE_S)
+
+
+def _time_out(_number: int, _frame: object) -> None:
+    raise TimedOut

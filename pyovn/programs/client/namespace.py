@@ -1,0 +1,156 @@
+"""The `Namespace` of `containers/host.py` in Linux: devices, addresses and routes by rtnetlink(7)."""
+
+from __future__ import annotations
+
+import errno
+import os
+import struct
+from _socket import AF_INET, AF_INET6, inet_ntop, inet_pton
+
+from pyovn.containers.host import Link, Route
+from pyovn.runtime.linux.netlink import CREATE, DUMP, EXCLUSIVE, Netlink, attribute, attributes
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+OWN = "/proc/thread-self/ns/net"
+CLONE_NEWNET = 0x40000000
+
+_NEW_LINK, _DELETE_LINK, _GET_LINK, _NEW_ADDRESS, _GET_ADDRESS, _NEW_ROUTE, _GET_ROUTE = 16, 17, 18, 20, 22, 24, 26
+_LINK, _ADDRESS, _ROUTE, _NUMBER = struct.Struct("=BxHiII"), struct.Struct("=BBBBI"), struct.Struct("=BBBBBBBBI"), struct.Struct("=I")
+_IFLA_ADDRESS, _IFLA_IFNAME, _IFLA_MTU, _IFLA_LINKINFO, _IFLA_AF_SPEC, _IFLA_NET_NS_FD = 1, 3, 4, 18, 26, 28
+_IFLA_INFO_KIND, _IFLA_INFO_DATA, _VETH_INFO_PEER, _IFLA_INET6_ADDR_GEN_MODE, _IN6_ADDR_GEN_MODE_NONE = 1, 2, 1, 8, b"\1"
+_IFA_ADDRESS, _IFA_LOCAL, _IFA_F_NODAD = 1, 2, 0x2
+_RTA_DST, _RTA_OIF, _RTA_GATEWAY, _RT_TABLE_MAIN, _RTPROT_BOOT, _RTN_UNICAST = 1, 4, 5, 254, 3, 1
+_IFF_UP = 0x1
+_LOOPBACK = 1
+"""The index of the loopback device."""
+
+
+class LinuxNamespace:
+    """A socket in this process's network namespace, or in that of a file."""
+
+    def __init__(self, file: str = "") -> None:
+        self._netlink = _netlink_in(file) if file else Netlink()
+
+    def close(self) -> None:
+        """Close the socket, which keeps the namespace alive."""
+        self._netlink.close()
+
+    def _request(self, what: str, kind: int, body: bytes, flags: int = 0) -> list[bytes]:
+        try:
+            return [reply.body for reply in self._netlink.request(kind, body, flags)]
+        except OSError as error:
+            raise OSError(error.errno, f"cannot {what}: {error.strerror}") from None
+
+    def _index(self, name: str) -> int:
+        return int(_LINK.unpack_from(self._request(f"find {name}", _GET_LINK, _named(name))[0])[2])
+
+    def link(self, name: str, /) -> Link | None:
+        """See `Namespace`."""
+        try:
+            return _link_in(self._request(f"find {name}", _GET_LINK, _named(name))[0])
+        except OSError as error:
+            if error.errno != errno.ENODEV:
+                raise
+            return None
+
+    def _addresses(self) -> Iterator[tuple[int, str, int]]:
+        """All addresses, each between its device's index and its prefix length."""
+        for body in self._request("list addresses", _GET_ADDRESS, bytes(_ADDRESS.size), DUMP):
+            family, length, _, _, index = _ADDRESS.unpack_from(body)
+            said = dict(attributes(body[_ADDRESS.size :]))
+            if family in (AF_INET, AF_INET6):
+                yield index, inet_ntop(family, said.get(_IFA_LOCAL) or said[_IFA_ADDRESS]), length
+
+    def addresses(self, name: str, /) -> list[str]:
+        """See `Namespace`."""
+        wanted = self._index(name)
+        return [f"{address}/{length}" for index, address, length in self._addresses() if index == wanted]
+
+    def mtu_at(self, address: str, /) -> int | None:
+        """See `Namespace`. An address on the loopback device is routed by other devices."""
+        index = next((index for index, each, _ in self._addresses() if each == address), _LOOPBACK)
+        return None if index == _LOOPBACK else _link_in(self._request("find a device", _GET_LINK, _LINK.pack(0, 0, index, 0, 0))[0]).mtu
+
+    def routes(self, name: str, /) -> list[Route]:
+        """See `Namespace`."""
+        device, found = _NUMBER.pack(self._index(name)), []
+        for body in self._request("list routes", _GET_ROUTE, bytes(_ROUTE.size), DUMP):
+            family, length = body[:2]
+            said = dict(attributes(body[_ROUTE.size :]))
+            if said.get(_RTA_OIF) == device and (gateway := said.get(_RTA_GATEWAY)):
+                found.append(Route(f"{inet_ntop(family, said.get(_RTA_DST, bytes(len(gateway))))}/{length}", inet_ntop(family, gateway)))
+        return found
+
+    def add_veth(self, name: str, peer: str, there: str, mtu: int, /) -> None:
+        """See `Namespace`. The host's end gets no IPv6 address, with which the host would talk past the switch."""
+        size = attribute(_IFLA_MTU, _NUMBER.pack(mtu))
+        with open(there, "rb") as namespace:
+            other = attribute(_VETH_INFO_PEER, _named(peer) + size + attribute(_IFLA_NET_NS_FD, _NUMBER.pack(namespace.fileno())))
+            kind = attribute(_IFLA_LINKINFO, attribute(_IFLA_INFO_KIND, b"veth") + attribute(_IFLA_INFO_DATA, other))
+            self._request(f"make the veth pair {name} and {peer}", _NEW_LINK, _named(name, _IFF_UP) + size + kind, CREATE | EXCLUSIVE)
+        if os.path.exists(f"/proc/sys/net/ipv6/conf/{name}"):
+            mode = attribute(_IFLA_AF_SPEC, attribute(AF_INET6, attribute(_IFLA_INET6_ADDR_GEN_MODE, _IN6_ADDR_GEN_MODE_NONE)))
+            self._request(f"keep IPv6 from {name}", _NEW_LINK, _named(name) + mode)
+
+    def delete(self, name: str, /) -> None:
+        """See `Namespace`."""
+        try:
+            self._request(f"delete {name}", _DELETE_LINK, _named(name))
+        except OSError as error:
+            if error.errno != errno.ENODEV:
+                raise
+
+    def set_up(self, name: str, mac: str, /) -> None:
+        """See `Namespace`. The kernel sets the address first, so the link-local address of IPv6 follows from it."""
+        address = attribute(_IFLA_ADDRESS, bytes.fromhex(mac.replace(":", ""))) if mac else b""
+        self._request(f"set {name} up", _NEW_LINK, _named(name, _IFF_UP) + address)
+
+    def add_address(self, name: str, address: str, /) -> None:
+        """See `Namespace`."""
+        family, packed, length = _packed(address)
+        body = _ADDRESS.pack(family, length, _IFA_F_NODAD, 0, self._index(name)) + attribute(_IFA_LOCAL, packed)
+        self._request(f"give {name} the address {address}", _NEW_ADDRESS, body, CREATE | EXCLUSIVE)
+
+    def add_route(self, name: str, route: Route, /) -> None:
+        """See `Namespace`."""
+        family, destination, length = _packed(route.destination)
+        body = _ROUTE.pack(family, length, 0, 0, _RT_TABLE_MAIN, _RTPROT_BOOT, 0, _RTN_UNICAST, 0) + attribute(_RTA_DST, destination)
+        body += attribute(_RTA_GATEWAY, inet_pton(family, route.gateway)) + attribute(_RTA_OIF, _NUMBER.pack(self._index(name)))
+        self._request(f"add the route to {route.destination} by {route.gateway}", _NEW_ROUTE, body, CREATE | EXCLUSIVE)
+
+
+def _named(name: str, flags: int = 0) -> bytes:
+    """The beginning of a request about a device, which sets these flags."""
+    return _LINK.pack(0, 0, 0, flags, flags) + attribute(_IFLA_IFNAME, os.fsencode(name) + b"\0")
+
+
+def _link_in(body: bytes) -> Link:
+    said = dict(attributes(body[_LINK.size :]))
+    return Link(said.get(_IFLA_ADDRESS, b"").hex(":"), _NUMBER.unpack(said[_IFLA_MTU])[0], bool(_LINK.unpack_from(body)[3] & _IFF_UP))
+
+
+def _packed(network: str) -> tuple[int, bytes, int]:
+    """Family, address and prefix length."""
+    address, _, length = network.partition("/")
+    family = AF_INET6 if ":" in address else AF_INET
+    return family, inet_pton(family, address), int(length)
+
+
+def _netlink_in(file: str) -> Netlink:
+    """A socket stays in the namespace in which it was made."""
+    import ctypes
+
+    setns = ctypes.CDLL(None, use_errno=True).setns
+    if os.path.samefile(file, OWN):
+        raise OSError(errno.EINVAL, "it is the host's network namespace")
+    with open(OWN, "rb") as own, open(file, "rb") as other:
+        if setns(other.fileno(), CLONE_NEWNET):
+            number = ctypes.get_errno()
+            raise OSError(number, "it is no network namespace" if number == errno.EINVAL else os.strerror(number))
+        try:
+            return Netlink()
+        finally:
+            setns(own.fileno(), CLONE_NEWNET)

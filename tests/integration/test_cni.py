@@ -1,0 +1,101 @@
+"""The CNI plugin as a program, with real daemons and the kernel's namespaces."""
+
+import json
+import os
+import signal
+import subprocess
+import sys
+from itertools import count
+from pathlib import Path
+
+import pytest
+
+from tests.containers.hosts import NETWORK
+from tests.integration.needs import need
+from tests.runtime.processes import Place
+from tests.waiting import PATIENCE_S
+
+pytestmark = [pytest.mark.integration, pytest.mark.slow]
+
+KILLED_AT = """
+import os, sys
+from pyovn.programs.client.container_host import ThisHost
+from tests.containers.hosts import Faulty, Killed, cni
+try:
+    print(cni(Faulty(ThisHost(os.environ), int(sys.argv[1]), "killed"), "ADD", sys.argv[2], os.environ, timeout=int(sys.argv[3])))
+except Killed:
+    os.kill(os.getpid(), 9)
+"""
+
+
+class Runtime:
+    """A host that has joined its own central node, with two containers."""
+
+    def __init__(self, folder):
+        self.place = Place(folder)
+        path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
+        self.env = {**self.place.env, "OVS_SYSCONFDIR": str(folder), "PATH": path}
+        self.a, self.b = (f"pycni{os.getpid()}{letter}" for letter in "ab")
+        self.sh(f"ip link set lo up; ip netns add {self.a}; ip netns add {self.b}; ovn-ctl start_northd; ovn-ctl join\n{NETWORK}")
+
+    def sh(self, script):
+        return subprocess.run(["sh", "-ec", script], env=self.env, stdout=subprocess.PIPE, text=True, check=True).stdout
+
+    def cni(self, command, container, namespace="", **fields):
+        namespace = namespace or f"/run/netns/{container}"
+        env = {**self.env, "CNI_COMMAND": command, "CNI_CONTAINERID": container, "CNI_IFNAME": "eth0", "CNI_NETNS": namespace}
+        config = json.dumps({"cniVersion": "1.1.0", "name": "net0", "type": "ovn-cni", "timeout": PATIENCE_S, **fields})
+        done = subprocess.run(["ovn-cni"], env=env, input=config, capture_output=True, text=True)
+        answer = json.loads(done.stdout or "{}")
+        assert (done.returncode, done.stderr) == ("code" in answer, "")
+        return answer
+
+    def remains(self):
+        devices = [name for name in self.sh("ip -br link").split() if name.startswith("cni")]
+        return (
+            devices + self.sh("ovn-nbctl --bare --columns=name find Logical_Switch_Port type!=router; ovs-vsctl list-ports br-int").split()
+        )
+
+
+@pytest.fixture
+def runtime(own_namespace, tmp_path):
+    need()
+    made = Runtime(tmp_path)
+    yield made
+    made.sh(f"ip netns del {made.a}; ip netns del {made.b}; ovn-ctl stop_controller; ovs-ctl stop; ovn-ctl stop_northd")
+
+
+def test_containers_reach_each_other_and_check_sees_what_the_kernel_has(runtime):
+    a, b = runtime.a, runtime.b
+    runtime.sh("ip link add up0 mtu 4000 type veth; ip address add 192.0.2.1/24 dev up0; ovn-ctl join --encap-ip=192.0.2.1")
+    first, _ = runtime.cni("ADD", a), runtime.cni("ADD", b)
+    for address in (*(each["address"].partition("/")[0] for each in first["ips"]), "10.5.0.1", "fd05::1"):
+        runtime.sh(f"ip netns exec {b} ping -c 1 -w {PATIENCE_S} {address}")
+    (link,) = json.loads(runtime.sh(f"ip -j -n {a} link show eth0"))
+    assert first["interfaces"][1] == {"name": "eth0", "mac": link["address"], "mtu": 3942, "sandbox": f"/run/netns/{a}"}
+    assert link["mtu"] == 3942 and "inet" not in runtime.sh(f"ip address show dev {first['interfaces'][0]['name']}")
+    assert runtime.cni("CHECK", a, prevResult=first) == runtime.cni("STATUS", a) == {}
+    runtime.sh(f"ip -n {a} -6 route del default")
+    assert runtime.cni("CHECK", a, prevResult=first)["msg"] == "eth0 lacks the route to ::/0"
+    assert runtime.cni("DEL", a) == runtime.cni("GC", a, **{"cni.dev/valid-attachments": []}) == {}
+    assert runtime.remains() == []
+    assert [runtime.cni("ADD", a, file)["code"] for file in ("/proc/self/ns/net", "/proc/self/ns/uts", "/dev/null", "/none")] == [4] * 4
+
+
+def test_an_add_that_is_killed_at_any_step_leaves_nothing_that_del_does_not_remove(runtime):
+    for step in count():
+        words = [sys.executable, "-c", KILLED_AT, str(step), runtime.a, str(PATIENCE_S)]
+        added = subprocess.run(words, env=runtime.env, capture_output=True, text=True)
+        assert runtime.cni("DEL", runtime.a) == {}
+        assert runtime.remains() == [], step
+        if added.returncode != -signal.SIGKILL:
+            break
+    assert step > 15 and "10.5.0.2/24" in added.stdout, added
+
+
+def test_a_database_that_stands_still_is_named(runtime):
+    server = int((runtime.place.folder / "ovnnb_db.pid").read_text())
+    os.kill(server, signal.SIGSTOP)
+    answer = runtime.cni("ADD", runtime.a, timeout=1)
+    os.kill(server, signal.SIGCONT)
+    assert answer["code"] == 11 and answer["msg"].endswith("ovnnb_db.sock: no answer")
