@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import shlex
 import sys
@@ -57,6 +58,8 @@ PROGRAMS = {
     "ovs-ctl": "pyovn.programs.ovs_ctl:main",
     "vtep-ctl": "pyovn.programs.vtep_ctl:main",
     "ovn-trace": "pyovn.programs.ovn_trace:main",
+    "ovn-cni": "pyovn.programs.ovn_cni:main",
+    "ovs-docker": "pyovn.programs.ovs_docker:main",
     "ovs-appctl": "pyovn.programs.ovs_appctl:main",
     "ovn-appctl": "pyovn.programs.ovn_appctl:main",
 }
@@ -66,8 +69,9 @@ COMPLETIONS = ("share/bash-completion/completions", [f"launchers/completions/{pr
 """Where bash looks for completion scripts, by the program's name."""
 
 
-SCRIPTS = {"share/ovn/scripts": "ovn-ctl", "share/openvswitch/scripts": "ovs-ctl"}
-"""Programs that installers and units call in the folders where the reference has them."""
+SHARE = {"ovn": "share/ovn", "ovs": "share/openvswitch"}
+"""Where the reference has its schemas and scripts, and where installers and units look for them."""
+LIBRARIES = [(f"{place}/scripts", [f"launchers/{project}-lib"]) for project, place in SHARE.items()]
 
 
 def record_commit(folder: str) -> None:
@@ -100,20 +104,24 @@ class BuildSources(sdist):
 
 
 class InstallManual(install_data):
-    """Generates and installs the man pages and the scripts."""
+    """Generates and installs the man pages, the schemas and the scripts."""
 
     def run(self) -> None:
-        """Write the pages and scripts, and install the pages where `man` looks."""
+        """Write the files, and install the pages where `man` looks."""
         sys.path.insert(0, str(ROOT))
         from pyovn.manual.__main__ import write
+        from pyovn.schemas import FILES, schema_of_file
 
         folder = Path(self.get_finalized_command("build").build_temp) / "manual"
         self.data_files += [(f"share/man/{file.parent.name}", [str(file)]) for file in write(folder)]
-        for place, program in SCRIPTS.items():
-            script = folder / program
-            script.write_text(f'#!/bin/sh\nexec "${{0%/*}}/../../../bin/{program}" "$@"\n')
+        for name in FILES:
+            (folder / name).write_text(json.dumps(schema_of_file(name).to_json(), indent=1) + "\n")
+            self.data_files.append((SHARE["ovn" if name.startswith("ovn-") else "ovs"], [str(folder / name)]))
+        for project, place in SHARE.items():
+            script = folder / f"{project}-ctl"
+            script.write_text(f'#!/bin/sh\nexec "${{0%/*}}/../../../bin/{script.name}" "$@"\n')
             script.chmod(0o755)
-            self.data_files.append((place, [str(script)]))
+            self.data_files.append((f"{place}/scripts", [str(script)]))
         self.data_files.append(("share/doc/pyovn", [str(file) for file in sorted((folder / "html").iterdir())]))
         super().run()
 
@@ -158,6 +166,6 @@ setup(
     ext_modules=extensions(),
     setup_requires=[COMPILER] if WANTED and "egg_info" in sys.argv else [],
     scripts=[TEMPLATE],
-    data_files=[COMPLETIONS],
+    data_files=[COMPLETIONS, *LIBRARIES],
     cmdclass={"build_py": BuildPackage, "build_scripts": BuildLaunchers, "install_data": InstallManual, "sdist": BuildSources},
 )
