@@ -11,8 +11,10 @@ from pyovn.controller.kernel.neighbor_tables import NeighborTables
 from pyovn.controller.kernel.route_tables import RouteTables
 from pyovn.daemons import ovn_controller
 from pyovn.daemons.real.program import Process, Program, run_program
+from pyovn.openflow.versions import OF15
 from pyovn.runtime.process.collector import Collector
 from pyovn.runtime.process.privileges import CAP_NET_ADMIN
+from pyovn.schemas import sb
 
 KEPT = (CAP_NET_ADMIN,)
 """With `--user`, the agent still writes the kernel's routes and neighbors."""
@@ -32,8 +34,9 @@ def setup(process: Process) -> None:
 
 
 PROGRAM = Program(
-    "ovn-controller", "the local agent of Open Virtual Network", setup, ovn_controller.OPTIONS, "[OVS-DATABASE]", 1, capabilities=KEPT
-)
+    "ovn-controller", "the local agent of Open Virtual Network", setup, ovn_controller.OPTIONS, "[OVS-DATABASE]", 1, capabilities=KEPT,
+    versions=f"OpenFlow versions {OF15:#x}:{OF15:#x}\nSB DB Schema {sb.VERSION}\n",
+)  # fmt: skip
 
 
 def main(argv: Sequence[str] | None = None) -> int:

@@ -61,7 +61,7 @@ SERVERS = {"nb_ovsdb": "nb", "sb_ovsdb": "sb", "ic_nb_ovsdb": "ic-nb", "ic_sb_ov
 GROUPS = {"ovsdb": ("nb_ovsdb", "sb_ovsdb"), "ic_ovsdb": ("ic_nb_ovsdb", "ic_sb_ovsdb")}
 ROLES = {"ovnnb": "nb", "ovnsb": "sb", "ic_nb": "ic-nb", "ic_sb": "ic-sb"}
 UNITS = {"northd": "ovn-central", "controller": "ovn-host"}
-UNIT_FOLDER = "/etc/systemd/system"
+UNIT_FOLDER, PACKAGED_UNITS = "/etc/systemd/system", "/lib/systemd/system"
 OF_THIS_CALL = {"enable": "no", "encap-ip": "", "encap-type": ""}
 """Options that are not passed on to units, with their defaults."""
 FOR_THE_SWITCH = ("db-sock", "monitor", "rotate")
@@ -114,7 +114,7 @@ class Control:
         if self.settings.is_on("enable"):
             extra = ("--", *self.settings.extra) if self.settings.extra else ()
             enable(UNITS[what], [*self._given(self.settings.given.keys() - OF_THIS_CALL.keys()), *extra])
-            return self.status(what)
+            return service.report(self.daemons(what), say)
         for daemon in self.daemons(what):
             start(daemon, self.settings, self.ovn)
         return 0
@@ -146,12 +146,18 @@ class Control:
             daemon = ovn.server(ROLES[what], self.settings)
             say(f"running/{role_of(daemon)}" if service.pid_of(daemon) else "not-running")
             return 0
-        found = [service.status(daemon) for daemon in self.daemons(what)]
-        for _, text in found:
-            say(text)
-        if what == "northd" and sys.stderr.isatty():
+        if what != "northd":
+            return service.report(self.daemons(what), say)
+        # Probes ask about the compiler alone, whose databases may be elsewhere.
+        *servers, compiler = self._all(what)
+        status = service.report([compiler], say)
+        for server in servers:
+            is_running, text = service.status(server)
+            if server.file and os.path.exists(server.file.path) and (not is_running or "\n" in text):
+                sys.stderr.write(f"{text}\n")
+        if sys.stderr.isatty():
             sys.stderr.write(self._pointer())
-        return 0 if all(running for running, _ in found) else 1
+        return status
 
     def _pointer(self) -> str:
         """A hint to run `ovn-nbctl problems`, if ovn-northd has found mistakes."""
@@ -217,7 +223,9 @@ def enable(unit: str, options: Sequence[str]) -> None:
     # Earlier releases ran a group's daemons in the group's own unit, and only a restart moves them to theirs.
     has_members = all((folder / f"{name}.service").exists() for name, member in MEMBERS.items() if member.group == unit)
     is_running_there = (folder / f"{unit}.service").exists() and not has_members
-    install_units(folder)
+    # The Debian package has the units, and those in this folder would hide its later ones.
+    if (folder / f"{unit}.service").exists() or not _is_ours(Path(PACKAGED_UNITS, f"{unit}.service")):
+        install_units(folder)
     if options:
         file = Path(options_file(unit))
         file.write_text(with_options(file.read_text() if file.exists() else "", unit, options))
@@ -228,11 +236,15 @@ def enable(unit: str, options: Sequence[str]) -> None:
     say(f"{unit} starts with the machine.")
 
 
+def _is_ours(unit: Path) -> bool:
+    return unit.exists() and "ovn-ctl install-units" in unit.read_text()
+
+
 def install_units(folder: Path) -> list[Path]:
     """Write the units for systemd; returns their files."""
     programs = os.path.dirname(commands.program("ovn-ctl"))
     found = dict(units(programs))
-    others = [name for name in found if (folder / name).exists() and "ovn-ctl install-units" not in (folder / name).read_text()]
+    others = [name for name in found if (folder / name).exists() and not _is_ours(folder / name)]
     if others:
         raise ServiceError(f"{folder / others[0]} is not from here; remove it first")
     folder.mkdir(parents=True, exist_ok=True)

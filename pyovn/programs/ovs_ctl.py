@@ -15,6 +15,7 @@ from pyovn.cli.version import OVS_VERSION, version_text
 from pyovn.programs.services import commands, service
 from pyovn.programs.services.command_line import folders, run_command, say, start
 from pyovn.programs.services.commands import ServiceError
+from pyovn.programs.services.firewall import enable_protocol
 
 NAME = "ovs-ctl"
 
@@ -31,6 +32,7 @@ Commands:
   includes   status 0 if the options leave a daemon to start: for units
   delete-transient-ports      delete ports with other_config:transient=true
   record-hostname-if-not-set  record the host's name
+  enable-protocol             let iptables accept --protocol=NAME (default: gre), perhaps only --dport=PORT or --sport=PORT
 
 Options:
   --system-id=ID             this host's name in the network (default: the last one, or else a random one)
@@ -121,10 +123,7 @@ class Control:
 
     def status(self) -> int:
         """Print whether the daemons run."""
-        found = [service.status(daemon) for daemon in (self.server, self.switch) if daemon]
-        for _, text in found:
-            say(text)
-        return 0 if all(running for running, _ in found) else 1
+        return service.report(filter(None, (self.server, self.switch)), say)
 
 
 def _os_release() -> dict[str, str]:
@@ -166,6 +165,8 @@ def command(control: Control, words: Sequence[str]) -> int:
             control.delete_transient_ports()
         case ("record-hostname-if-not-set",):
             control.record_hostname()
+        case ("enable-protocol",):
+            say(enable_protocol(*(control.settings[name] for name in ("protocol", "sport", "dport"))))
         case ("load-kmod",):
             say("No kernel module is needed.")
         case ():

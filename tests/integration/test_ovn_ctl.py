@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from pyovn.ovsdb.row import schema_of
-from pyovn.schemas import nb, sb
+from pyovn.programs import ovs_ctl
+from pyovn.schemas import nb, sb, vswitch
 from tests.runtime.processes import Place
 from tests.waiting import eventually
 
@@ -160,3 +161,57 @@ def test_a_row_that_the_southbound_database_refuses_is_named_and_holds_up_no_oth
     eventually(lambda: name in place.run("ovn-nbctl", "problems").stdout)
     eventually(lambda: "net0" in place.run("ovn-sbctl", "list", "Datapath_Binding").stdout)
     assert name in (place.folder / "ovn-northd.log").read_text()
+
+
+def test_status_northd_is_about_the_compiler_alone(place):
+    place.run("ovn-ctl", "start_northd")
+    eventually(lambda: place.run("ovn-ctl", "status_northd").stdout.count("\n") == 1)
+    healthy = place.run("ovn-ctl", "status_northd", "--db-nb-pidfile=elsewhere", "--db-nb-file=elsewhere")
+    pid = (place.folder / "ovn-northd.pid").read_text()
+    assert (healthy.returncode, healthy.stdout, healthy.stderr) == (0, f"ovn-northd is running with pid {pid}", "")
+    place.run("ovn-ctl", "stop_sb_ovsdb")
+    lonely = place.run("ovn-ctl", "status_northd")
+    assert (lonely.returncode, lonely.stderr) == (0, "ovsdb-server-sb is not running\n")
+    place.run("ovn-ctl", "stop_northd")
+    assert place.run("ovn-ctl", "status_northd").returncode == 1
+
+
+def test_probes_and_exporters_find_a_daemon_by_its_name_and_its_schema_version(place):
+    place.run("ovs-ctl", "start", "--no-ovs-vswitchd", "--system-id=h1")
+    assert place.run("ovs-vsctl", "get", "Open_vSwitch", ".", "db_version").stdout == f'"{vswitch.VERSION}"\n'
+    pid = (place.folder / "ovsdb-server.pid").read_text().strip()
+    monitor = Path(f"/proc/{pid}/stat").read_text().split()[3]
+    for finder in (["pidof"], ["pgrep", "-x"]):
+        eventually(lambda finder=finder: {pid, monitor} & set(place.program([*finder, "ovsdb-server"]).stdout.split()) == {pid})
+    assert Path(f"/proc/{pid}/cmdline").read_text().startswith(f"ovsdb-server\0{place.folder}/conf.db\0")
+    place.run("ovs-ctl", "stop")
+
+
+def test_the_agent_names_its_versions_of_openflow_and_the_schema(place):
+    assert place.run("ovn-controller", "--version").stdout.splitlines()[2:] == ["OpenFlow versions 0x6:0x6", f"SB DB Schema {sb.VERSION}"]
+
+
+IPTABLES = """#!/bin/sh
+[ "$1" = -S ] && exec /bin/echo -e '-P INPUT DROP\\n-A INPUT -p udp -m udp --dport 4789 -j REJECT'
+echo "$*" >>"${0%/*}/changes"
+"""
+
+
+@pytest.mark.parametrize(
+    ("options", "status", "changes"),
+    [
+        ("--protocol=udp --dport=6081", 0, "-I INPUT -p 17 --dport 6081 -j ACCEPT\n"),
+        ("", 0, "-I INPUT -p 47 -j ACCEPT\n"),
+        ("--protocol=udp --dport=4789", 0, ""),
+        ("--protocol=none-such", 1, ""),
+        ("--protocol=udp --sport=65536", 1, ""),
+    ],
+)
+def test_a_protocol_is_enabled_unless_it_has_a_rule(tmp_path, monkeypatch, options, status, changes):
+    monkeypatch.setenv("PATH", str(tmp_path))
+    words = [*options.split(), "enable-protocol"]
+    assert ovs_ctl.run(words, {}) == status
+    (tmp_path / "changes").touch()
+    (tmp_path / "iptables").write_text(IPTABLES)
+    (tmp_path / "iptables").chmod(0o755)
+    assert (ovs_ctl.run(words, {}), (tmp_path / "changes").read_text()) == (status, changes)

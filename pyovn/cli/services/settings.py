@@ -132,6 +132,6 @@ def ovs_defaults(ovs: Folders) -> dict[str, str]:
     )  # fmt: skip
     found |= dict.fromkeys(("full-hostname", "record-hostname", "monitor"), "yes")
     found |= {"ovsdb-server": "yes", "ovs-vswitchd": "yes", "rotate": "no", "supervised": ""}
-    found |= {"delete-bridges": "no", "delete-transient-ports": "no"}
+    found |= {"delete-bridges": "no", "delete-transient-ports": "no", "protocol": "gre", "sport": "", "dport": ""}
     found |= {"ovsdb-server-priority": "-10", "ovs-vswitchd-priority": "-10"}
     return found | {"db-file": f"{ovs.databases}/conf.db", "db-sock": f"{ovs.run}/db.sock", "db-schema": f"{SHARE}/vswitch.ovsschema"}

@@ -48,6 +48,7 @@ from pyovn.runtime.process.collector import limit_collections, trim
 from pyovn.runtime.process.notify import Watchdog, notify, watchdog_s
 from pyovn.runtime.process.pidfile import DaemonError
 from pyovn.runtime.process.privileges import CAP_NET_BIND_SERVICE, ids_of
+from pyovn.runtime.process.title import set_title
 
 MANY = 1000
 """Any number of operands or arguments."""
@@ -76,6 +77,8 @@ class Program:
     """Whether the daemon is ready when `setup` returns; otherwise `process.ready()` is called later."""
     capabilities: tuple[int, ...] = (CAP_NET_BIND_SERVICE,)
     """What it keeps with `--user`."""
+    versions: str = ""
+    """Further lines for `--version`."""
 
 
 class Process(DaemonProcess):
@@ -173,10 +176,12 @@ def run_program(program: Program, arguments: Sequence[str] | None = None, env: M
         sys.stdout.write(help_text(program, env))
         return 0
     if "version" in options:
-        sys.stdout.write(version_text(program.name))
+        sys.stdout.write(version_text(program.name) + program.versions)
         return 0
     if len(options.operands) > program.most_operands:
         return _refuse(program.name, f"at most {COUNTS[program.most_operands]} accepted; use --help for usage")
+    if arguments is None:
+        set_title(program.name, *sys.argv[1:])
     try:
         return _run(program, options, env)
     except (ProgramError, TapeError, DaemonError) as error:

@@ -9,7 +9,7 @@ import select
 import signal
 import socket
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
 from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.units import WATCHDOG_S
@@ -184,6 +184,14 @@ def status(daemon: Daemon) -> tuple[bool, str]:
     stale = f"; its pid file {daemon.pidfile} is left over" if os.path.exists(daemon.pidfile) else ""
     error = _last_error(daemon.log)
     return False, f"{daemon.name} is not running{stale}{f'; {daemon.log} ends with: {error}' if error else ''}"
+
+
+def report(daemons: Iterable[Daemon], say: Callable[[str], object]) -> int:
+    """Say how some daemons are; returns the exit status, which is 0 if all run."""
+    found = [status(daemon) for daemon in daemons]
+    for _, text in found:
+        say(text)
+    return 0 if all(is_running for is_running, _ in found) else 1
 
 
 def _troubles(daemon: Daemon) -> Iterator[str]:

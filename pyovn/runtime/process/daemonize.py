@@ -13,6 +13,7 @@ from dataclasses import dataclass
 
 from pyovn.runtime.process.pidfile import check_free, make_pidfile
 from pyovn.runtime.process.privileges import become, raise_open_files_limit
+from pyovn.runtime.process.title import set_title, title
 
 RESTARTING_SIGNALS = {signal.SIGABRT, signal.SIGALRM, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGPIPE, signal.SIGSEGV}
 RESTARTING_SIGNALS |= {signal.SIGXCPU, signal.SIGXFSZ}
@@ -98,12 +99,14 @@ def _status_of(pid: int) -> int:
 def _fork_monitored(daemon: Daemon) -> None:
     """Stay as a monitor process that restarts the program when it crashes, by a signal or an exception, and logs where it crashed."""
     trace = os.memfd_create("backtrace")
-    crashes, started = 0, -SHORTEST_LIFE_S
+    crashes, started, (name, *arguments) = 0, -SHORTEST_LIFE_S, title()
     while True:
         pid = os.fork()
         if pid == 0:
             faulthandler.enable(trace)
+            set_title(name, *arguments)
             return
+        set_title(f"{name}: monitoring pid {pid}", command="monitor")
         if daemon.startup_fd >= 0:
             os.close(daemon.startup_fd)
             daemon.startup_fd = -1

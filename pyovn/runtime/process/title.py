@@ -1,0 +1,29 @@
+"""The name and command line by which ps(1), pgrep(1) and pidof(8) know a process. Without them, every daemon would be `python`."""
+
+from __future__ import annotations
+
+import os
+import sys
+from contextlib import suppress
+
+_ARG_START = 45
+"""The place of `arg_start` and `arg_end` in /proc/PID/stat, among the fields after the name (proc(5))."""
+
+
+def title() -> list[str]:
+    """The words of this process's command line, as others see it."""
+    with suppress(OSError), open("/proc/self/cmdline", "rb") as file:
+        return os.fsdecode(file.read().rstrip(b"\0")).split("\0")
+    return sys.orig_argv
+
+
+def set_title(name: str, *arguments: str, command: str = "") -> None:
+    """Overwrite the command line, as far as it has room; Python has a copy of its own. `command` is the kernel's name, if not `name`."""
+    with suppress(OSError):
+        with open("/proc/self/comm", "wb") as file:
+            file.write(os.fsencode(command or os.path.basename(name)))
+        with open("/proc/self/stat", "rb") as file:
+            start, end = map(int, file.read().rpartition(b")")[2].split()[_ARG_START : _ARG_START + 2])
+        with open("/proc/self/mem", "r+b", buffering=0) as memory:
+            memory.seek(start)
+            memory.write(os.fsencode("\0".join((name, *arguments)))[: end - start - 1].ljust(end - start, b"\0"))
