@@ -8,7 +8,7 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from pyovn.northd.problems.contents import PROBLEMS
+from pyovn.northd.problems.contents import PROBLEMS, SHOWN
 from pyovn.ovsdb.row import Table
 from pyovn.schemas.nb import (
     ACL,
@@ -16,6 +16,7 @@ from pyovn.schemas.nb import (
     ForwardingGroup,
     LoadBalancer,
     LogicalRouter,
+    LogicalRouterPolicy,
     LogicalSwitch,
     MirrorRule,
     QoS,
@@ -85,6 +86,12 @@ def test_a_problem_names_row_and_fact(rows: Iterable[Table], row: str, fact: str
     (problem,) = engine(rows).items(PROBLEMS)
     assert problem.row == row and fact in problem.fact
     assert can_be_typed(problem.remedy)
+
+
+def test_a_policy_whose_port_is_still_to_come_is_shown_but_not_logged():
+    db = engine([LogicalRouterPolicy("p", match='inport == "later"', action="drop")])
+    assert not db.items(PROBLEMS)
+    assert [problem.fact for problem in db.items(SHOWN)] == ['match "inport == "later"" names the port "later", which does not exist']
 
 
 def test_good_rows_have_none() -> None:

@@ -26,9 +26,10 @@ def _with_rows(source: Any, check: Check, *, is_idle: bool = False) -> tuple[Any
 
 
 _MISTAKES = (*switch_ports.PARTS, *switches.PARTS, *routers.PARTS, *dhcp.PARTS, *dynamic_routing.PARTS, *matches.PARTS, *settings.PARTS)
+_UNLOGGED = (*hosts.PARTS, *shadowed.PARTS, *matches.SHOWN_PARTS)
 
 PROBLEMS = each(*(_with_rows(*part) for part in _MISTAKES))
 """The mistakes in each row; shortages of keys and addresses are reported where these are assigned."""
 
-SHOWN = each(*(_with_rows(*part) for part in (*hosts.PARTS, *shadowed.PARTS)), *(_with_rows(*part, is_idle=True) for part in idle.PARTS))
-"""What depends on the hosts, shadowed ACLs, and what does nothing yet. Only programs that show it compute it."""
+SHOWN = each(*(_with_rows(*part) for part in _UNLOGGED), *(_with_rows(*part, is_idle=True) for part in idle.PARTS))
+"""What depends on the hosts, shadowed ACLs, policies' ports, and what does nothing yet. Only programs that show it compute it."""

@@ -79,6 +79,11 @@ def read(match: str) -> _Read:
 
 def _problems(db: Engine, table: type[Table], ref: str, match: str, name: str = "") -> Iterator[Problem]:
     """The mistakes in a row's match."""
+    yield from _faults(db, table, ref, match, name)
+    yield from _missing_ports(db, table, ref, match, name)
+
+
+def _faults(db: Engine, table: type[Table], ref: str, match: str, name: str = "") -> Iterator[Problem]:
     found, kind = read(match), table.__table__
     if found.fault:
         fact = f'match "{match}" does not parse: {found.fault} It has no effect until it is corrected'
@@ -89,7 +94,11 @@ def _problems(db: Engine, table: type[Table], ref: str, match: str, name: str = 
         if sign and not _exists(db, sign, group):
             remedy = nbctl("pg-add", group) if sign == "@" else nbctl("create", "Address_Set", f"name={group}")
             yield Problem(kind, name or ref, f'match "{match}" names {sign}{group}, which does not exist; it has no effect', remedy)
-    for _, port in found.ports:
+
+
+def _missing_ports(db: Engine, table: type[Table], ref: str, match: str, name: str = "") -> Iterator[Problem]:
+    kind = table.__table__
+    for _, port in read(match).ports:
         if port and not _is_port(db, port):
             fact = f'match "{match}" names the port "{port}", which does not exist'
             yield Problem(kind, name or ref, fact, nbctl("set", kind, ref, "match=MATCH"))
@@ -129,7 +138,13 @@ def qos(db: Engine, ref: str) -> Iterator[Problem]:
 def policy(db: Engine, ref: str) -> Iterator[Problem]:
     """A routing policy's match."""
     row = db.get(LogicalRouterPolicy, ref)
-    yield from _problems(db, LogicalRouterPolicy, ref, row.match) if row else ()
+    yield from _faults(db, LogicalRouterPolicy, ref, row.match) if row else ()
+
+
+def policy_ports(db: Engine, ref: str) -> Iterator[Problem]:
+    """The ports that a routing policy names. LXD and Incus make them after the policy, so this is shown, but not logged."""
+    row = db.get(LogicalRouterPolicy, ref)
+    yield from _missing_ports(db, LogicalRouterPolicy, ref, row.match) if row else ()
 
 
 def translation(db: Engine, ref: str) -> Iterator[Problem]:
@@ -148,3 +163,4 @@ PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (ACL, acl), (QoS, qos), (NAT, translation), (LogicalRouterPolicy, policy), (MirrorRule, mirror_rule),
 )  # fmt: skip
 """Which rows are checked, and how."""
+SHOWN_PARTS = ((LogicalRouterPolicy, policy_ports),)
