@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import sys
+from collections.abc import Iterator, Sequence
+from importlib.machinery import ModuleSpec, PathFinder
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -13,6 +15,21 @@ if TYPE_CHECKING:
     from pyovn.lab.real.lab_sockets import Sockets
 
 MARKER = "ovn(topology): the network that the fixture `ovn` builds, as the text or path of a topology file"
+
+
+class _AsInstalled:
+    """Finds this package's modules before pytest does, which would compile all of a plugin's distribution again to rewrite assertions."""
+
+    @staticmethod
+    def find_spec(name: str, path: Sequence[str] | None = None, _target: object = None) -> ModuleSpec | None:
+        return PathFinder.find_spec(name, path) if name.startswith("pyovn.") else None
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
+    """Let the installed bytecode be used."""
+    sys.meta_path.insert(0, _AsInstalled)
+    early_config.add_cleanup(lambda: sys.meta_path.remove(_AsInstalled))
 
 
 def pytest_configure(config: pytest.Config) -> None:

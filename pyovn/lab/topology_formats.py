@@ -16,7 +16,9 @@ KeyLines = dict[tuple[str, ...], int]
 
 DEPTH = 3
 MAX_VALUES = 100_000
-_YAML = re.compile(r"(?:[ \t]*(?:#.*)?\n)*[ \t]*(?:---|\{|- |[\w\"'-]+[ \t]*:)")
+_YAML = re.compile(r"(?:[ \t]*(?:#.*)?\n)*[ \t]*(?:%YAML |---|\{|- |[\w\"'-]+[ \t]*:)")
+_MERGE = "tag:yaml.org,2002:merge"
+_TABLES = (("switch",), ("router",), ("vm",))
 _HEADING = re.compile(r"\s*\[([^\]]+)\]")
 _KEY = re.compile(r"""\s*([\w."'-]+)\s*=""")
 
@@ -76,17 +78,38 @@ def _value(node: Any, path: tuple[str, ...], lines: KeyLines, made: Iterator[int
     if node.id == "sequence":
         return [_value(each, (*path, ""), {}, made) for each in node.value]
     if node.id == "scalar":
-        known: dict[str, Any] = {"true": True, "yes": True, "false": False, "no": False, "": {} if len(path) < DEPTH else ""}
-        plain = int(node.value) if re.fullmatch("[0-9]{1,12}", node.value) else known.get(node.value.lower(), node.value)
-        return node.value if node.style else plain
-    table = {}
+        return node.value if node.style else _plain(node.value, path)
+    table, merged = {}, dict[str, Any]()
     for key, each in node.value:
         name, line = str(key.value) if key.id == "scalar" else "?", key.start_mark.line + 1
+        if key.tag == _MERGE:
+            merged = _merged(each, path, made) | merged
+            continue
         if name in table:
             raise TopologyFileError(f"line {line}: {name} is set in line {lines[*path, name]} already; keep one of them")
         lines[*path, name] = line
         table[name] = _value(each, (*path, name), lines, made)
-    return table
+    for name in merged.keys() - table.keys():
+        lines[*path, name] = node.start_mark.line + 1
+    return merged | table
+
+
+def _merged(node: Any, path: tuple[str, ...], made: Iterator[int]) -> dict[str, Any]:
+    """What `<<` stands for: the keys of a table, or of several, of which the first wins."""
+    tables = node.value if node.id == "sequence" else [node]
+    if any(table.id != "mapping" for table in tables):
+        raise TopologyFileError(f"line {node.start_mark.line + 1}: << needs tables; write `<<: *name` for one that has `&name`")
+    return {name: value for table in reversed(tables) for name, value in _value(table, path, {}, made).items()}
+
+
+def _plain(text: str, path: tuple[str, ...]) -> Any:
+    """A scalar without quotes. `null`, `on` and `off` can be names, so they are YAML's words only where no name can stand."""
+    known: dict[str, Any] = {"true": True, "yes": True, "false": False, "no": False, "": ""}
+    if path[-1:] == ("dhcp",) and len(path) == DEPTH:
+        known |= {"on": True, "off": False}
+    elif len(path) < DEPTH:
+        known |= {word: {} for word in ("", "~", "null") if not word or path[:1] in _TABLES}
+    return int(text) if re.fullmatch("[0-9]{1,12}", text) else known.get(text.lower(), text)
 
 
 def written(content: Mapping[str, Any], *, as_yaml: bool) -> str:

@@ -47,7 +47,7 @@ class Connection:
     """Bytes to requests, and responses to bytes. Each request has its response before the next one is taken."""
 
     def __init__(self) -> None:
-        self._h11 = h11.Connection(h11.SERVER, max_incomplete_event_size=MAX_HEAD)
+        self._h11 = _server()
         self._method = ""
         self._takes_gzip = False
 
@@ -58,6 +58,7 @@ class Connection:
 
     def take_request(self) -> Request | None:
         """The next request; None if it is not complete, or the previous one is not answered. Raises `BadRequest`."""
+        self._skip_empty_lines()
         try:
             event = self._h11.next_event()
         except h11.RemoteProtocolError as error:
@@ -71,6 +72,12 @@ class Connection:
         self._takes_gzip = "gzip" in request.headers.get("accept-encoding", "")
         self._h11.next_event()
         return request
+
+    def _skip_empty_lines(self) -> None:
+        """A server ignores them before a request (RFC 9112, section 2.2), which h11 does not."""
+        if self._h11.their_state is h11.IDLE and (waiting := self._h11.trailing_data[0]).startswith((b"\r", b"\n")):
+            self._h11 = _server()
+            self.receive(waiting.lstrip(b"\r\n"))
 
     def respond(self, response: Response, fields: Mapping[str, str]) -> bytes:
         """A whole response with these header fields; nothing if another has begun."""
@@ -100,6 +107,10 @@ class Connection:
         return self._h11.our_state is h11.MUST_CLOSE
 
 
+def _server() -> h11.Connection:
+    return h11.Connection(h11.SERVER, max_incomplete_event_size=MAX_HEAD)
+
+
 def _request(event: h11.Request) -> Request:
     headers: dict[str, str] = {}
     for name, value in ((name.decode(), value.decode("latin-1")) for name, value in event.headers):
@@ -108,11 +119,14 @@ def _request(event: h11.Request) -> Request:
         raise BadRequest(405, "this server only shows; it takes GET and HEAD")
     if headers.get("content-length", "0") != "0" or "transfer-encoding" in headers:
         raise BadRequest(400, "a request here has no body")
-    if not event.target.startswith(b"/"):
-        raise BadRequest(400, "the address must begin with /")
+    if not event.target.lower().startswith((b"/", b"http://")):
+        raise BadRequest(400, "the address must begin with / or http://")
     try:
         parts = urlsplit(event.target.decode("latin-1"))
         query = parse_qs(parts.query, keep_blank_values=True, max_num_fields=10)
     except ValueError:
         raise BadRequest(400, "the address is not understood") from None
-    return Request(event.method.decode(), parts.path, {name: values[-1] for name, values in query.items()}, headers)
+    if parts.scheme:
+        # The target's host takes the place of the field (RFC 9112, section 3.2.2).
+        headers["host"] = parts.netloc
+    return Request(event.method.decode(), parts.path or "/", {name: values[-1] for name, values in query.items()}, headers)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 
@@ -24,6 +25,15 @@ def test_two_hosts_wait_for_switches(ovn):
 def test_a_marker_gives_another_network(ovn):
     assert list(ovn.nodes) == ["node1"]
     assert ovn.vms["a"].ping("10.0.0.3")
+
+
+def test_pytest_does_not_compile_the_package_again(tmp_path):
+    # pytest does this itself for a package that is not installed as editable.
+    (tmp_path / "conftest.py").write_text("import pytest; pytest.register_assert_rewrite('pyovn.packet')")
+    test = "def test():\n    from pyovn.packet import arp\n    assert type(arp.__loader__).__name__ == 'SourceFileLoader'"
+    (tmp_path / "test_it.py").write_text(test)
+    env = {**os.environ, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    subprocess.run([sys.executable, "-m", "pytest", "-p", "pyovn.pytest_plugin"], cwd=tmp_path, env=env, check=True, timeout=PATIENCE_S)
 
 
 def test_drivers_connect_to_its_sockets(ovn, ovn_sockets, monkeypatch, request):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from pyovn.lab.topology_file import SMALL, read, simulated
-from pyovn.lab.topology_formats import TopologyFileError
+from pyovn.lab.topology_formats import TopologyFileError, parse
 
 OWN = """\
 hosts = ["left", "right"]
@@ -89,3 +89,31 @@ def test_a_mistake_gets_its_line(text):
 def test_named_addresses_are_not_given_to_others():
     a, b = simulated(read(WEB + "vm:\n  b:\n    address: 10.0.0.2\n    mac: 52:54:00:12:34:56")).vms.values()
     assert (a.address, b.address, b.mac) == ("10.0.0.3", "10.0.0.2", "52:54:00:12:34:56")
+
+
+def test_yaml_may_have_its_directive_merges_and_words():
+    text = """\
+%YAML 1.2
+---
+hosts: [on, "null"]
+switch:
+  web: &web {subnet: 10.1.0.0/24, dhcp: on}
+  db: {<<: [{dhcp: off}, *web], subnet: 10.2.0.0/24}
+router:
+  r: null
+vm:
+  a: &first {switch: web, host: on}
+  b: {<<: *first, host: null}
+"""
+    assert parse(text)[0] == {
+        "hosts": ["on", "null"],
+        "switch": {"web": {"subnet": "10.1.0.0/24", "dhcp": True}, "db": {"subnet": "10.2.0.0/24", "dhcp": False}},
+        "router": {"r": {}},
+        "vm": {"a": {"switch": "web", "host": "on"}, "b": {"switch": "web", "host": "null"}},
+    }
+
+
+@pytest.mark.parametrize(("table", "words"), [("{<<: 5}", "line 2: << needs tables"), ("&a {<<: *a}", "nested too deeply")])
+def test_a_bad_merge_is_named(table, words):
+    with pytest.raises(TopologyFileError, match=words):
+        parse(f"vm:\n  a: {table}\n")

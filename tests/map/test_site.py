@@ -118,7 +118,7 @@ def test_who_gets_something(site, fields, status):
     [
         ("POST /state HTTP/1.1\r\nHost: localhost\r\n\r\n", b"405"),
         ("GET /state HTTP/1.1\r\nHost: localhost\r\nContent-Length: 5\r\n\r\nhello", b"400"),
-        ("GET http://evil.example/ HTTP/1.1\r\nHost: localhost\r\n\r\n", b"400"),
+        ("GET ftp://localhost/ HTTP/1.1\r\nHost: localhost\r\n\r\n", b"400"),
         ("GET /\r\n\r\n", b"400"),
         ("GET / HTTP/1.1\r\nHost localhost\r\n\r\n", b"400"),
         ("GET / HTTP/1.1\r\nHost: localhost\r\nX: " + "a" * 20_000, b"431"),
@@ -129,6 +129,20 @@ def test_bad_requests_end_the_connection(site, text, status):
     said, end = Browser(site).send(text)
     assert said.split()[1] == status
     assert isinstance(end, Close)
+
+
+@pytest.mark.parametrize(
+    ("start", "statuses"),
+    [
+        ("GET http://localhost:8642/metrics", [b"200"]),
+        ("GET HTTP://localhost", [b"200"]),
+        ("GET http://evil.example/", [b"403"]),
+        ("\r\n\r\nGET /", [b"200"]),
+        ("HEAD / HTTP/1.1\r\nHost: localhost\r\n\r\n\r\nGET /other", [b"200", b"404"]),
+    ],
+)
+def test_a_target_may_be_absolute_and_follow_empty_lines(site, start, statuses):
+    assert [said.split()[1] for said in Browser(site).send(f"{start} HTTP/1.1\r\nHost: localhost\r\n\r\n")] == statuses
 
 
 def test_head_and_the_end_of_a_connection(site):
