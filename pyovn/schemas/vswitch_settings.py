@@ -188,9 +188,45 @@ class BridgeConfig(Settings, of="Bridge.other_config"):
     disable_in_band = Flag("disable-in-band", readers=())
     """Written by ovn-controller, so that Open vSwitch adds no hidden flows for reaching controllers. This switch never adds any."""
 
+    stp_system_id = Text("stp-system-id", _MAC, readers=(SWITCH,))
+    """STP: the address in the bridge's identifier; by default the bridge's own."""
+
+    stp_priority = Number("stp-priority", 0, 65535, 32768, readers=(SWITCH,))
+    """STP: the bridge with the lowest priority becomes the root."""
+
+    stp_hello_time = Number("stp-hello-time", 1, 10, 2, readers=(SWITCH,))
+    """STP, as the root: the seconds between BPDUs."""
+
+    stp_max_age = Number("stp-max-age", 6, 40, 20, readers=(SWITCH,))
+    """STP, as the root: the seconds for which a BPDU holds. At least two more than twice the hello time are taken."""
+
+    stp_forward_delay = Number("stp-forward-delay", 4, 30, 15, readers=(SWITCH,))
+    """STP, as the root: the seconds for which a port listens, and then learns. At least one more than half the maximum age are taken."""
+
+    rstp_address = Text("rstp-address", _MAC, readers=(SWITCH,))
+    """RSTP: the address in the bridge's identifier; by default the bridge's own."""
+
+    rstp_priority = Number("rstp-priority", 0, 61440, 32768, readers=(SWITCH,))
+    """RSTP: the bridge with the lowest priority becomes the root. It is rounded down to a multiple of 4096."""
+
+    rstp_ageing_time = Number("rstp-ageing-time", 10, 1_000_000, readers=(SWITCH,))
+    """RSTP: takes the place of `mac-aging-time`."""
+
+    rstp_force_protocol_version = Number("rstp-force-protocol-version", 0, 2, 2, readers=(SWITCH,))
+    """RSTP: with 0, the bridge speaks only STP."""
+
+    rstp_max_age = Number("rstp-max-age", 6, 40, 20, readers=(SWITCH,))
+    """RSTP, as the root: the number of bridges that a BPDU may pass; for bridges with STP, its lifetime in seconds."""
+
+    rstp_forward_delay = Number("rstp-forward-delay", 4, 30, 15, readers=(SWITCH,))
+    """RSTP, as the root: the forward delay on links with STP. At least one more than half the maximum age are taken."""
+
+    rstp_transmit_hold_count = Number("rstp-transmit-hold-count", 1, 10, 6, readers=(SWITCH,))
+    """RSTP: the number of BPDUs that a port may send at once; then it sends one each second."""
+
 
 class PortConfig(Settings, of="Port.other_config"):
-    """Settings of a port, mostly of bonds."""
+    """Settings of a port: VLANs, bonds and spanning trees."""
 
     priority_tags = Text("priority-tags", "`never`, `if-nonzero` or `always`", readers=(SWITCH,))
     """When frames that leave without a VLAN get a priority tag (VLAN 0); by default never."""
@@ -206,6 +242,57 @@ class PortConfig(Settings, of="Port.other_config"):
 
     all_members_active = Flag("all-members-active", readers=(SWITCH,))
     """Accept broadcasts on every member of a bond, for peers that are not configured as a bond."""
+
+    lacp_system_id = Text("lacp-system-id", _MAC, readers=(SWITCH,))
+    """LACP: the system's address; by default the bridge's own."""
+
+    lacp_system_priority = Number("lacp-system-priority", 1, 65535, readers=(SWITCH,))
+    """LACP: the system with the lower number chooses among links; by default 65534 for a bond, else 65535."""
+
+    lacp_time = Choice("lacp-time", "slow", "fast", default="slow", readers=(SWITCH,))
+    """LACP: ask the partner for an LACPDU every 30 s, or every second. A link is given up after three that are missing."""
+
+    lacp_fallback_ab = Flag("lacp-fallback-ab", readers=(SWITCH,))
+    """LACP: while no partner speaks it, work as `active-backup`. Otherwise the bond carries nothing then."""
+
+    stp_enable = Flag("stp-enable", True, readers=(SWITCH,))
+    """STP: with false, the port stays out of the tree and always forwards."""
+
+    stp_port_num = Number("stp-port-num", 1, 255, readers=(SWITCH,))
+    """STP: the number in the port's identifier; by default that in OpenFlow, if it is free and fits."""
+
+    stp_port_priority = Number("stp-port-priority", 0, 255, 128, readers=(SWITCH,))
+    """STP: of equal paths, the neighbor takes that by the port with the lowest priority."""
+
+    stp_path_cost = Number("stp-path-cost", 1, 65535, readers=(SWITCH,))
+    """STP: the cost of the link; by default it follows from the speed."""
+
+    rstp_enable = Flag("rstp-enable", True, readers=(SWITCH,))
+    """RSTP: with false, the port stays out of the tree and always forwards."""
+
+    rstp_port_num = Number("rstp-port-num", 1, 4095, readers=(SWITCH,))
+    """RSTP: the number in the port's identifier; by default that in OpenFlow, if it is free and fits."""
+
+    rstp_port_priority = Number("rstp-port-priority", 0, 240, 128, readers=(SWITCH,))
+    """RSTP: of equal paths, the neighbor takes that by the port with the lowest priority. It is rounded down to a multiple of 16."""
+
+    rstp_path_cost = Number("rstp-path-cost", 1, 200_000_000, readers=(SWITCH,))
+    """RSTP: the cost of the link; by default it follows from the speed."""
+
+    rstp_port_admin_edge = Flag("rstp-port-admin-edge", readers=(SWITCH,))
+    """RSTP: no bridge is behind the port, so it forwards at once, until it hears one."""
+
+    rstp_port_auto_edge = Flag("rstp-port-auto-edge", True, readers=(SWITCH,))
+    """RSTP: a port that hears no bridge for three seconds forwards."""
+
+    rstp_port_mcheck = Flag("rstp-port-mcheck", readers=(SWITCH,))
+    """RSTP: when this becomes true, a port that has fallen back to STP tries RSTP again."""
+
+    rstp_admin_p2p_mac = Number("rstp-admin-p2p-mac", 0, 2, 1, readers=(SWITCH,))
+    """RSTP: whether the link has only two ends, which agreements need: 0 no, 1 yes, 2 unless it is half-duplex."""
+
+    rstp_admin_port_state = Flag("rstp-admin-port-state", True, readers=(SWITCH,))
+    """RSTP: with false, the port is disabled."""
 
 
 class InterfaceOptions(Settings, of="Interface.options"):
@@ -432,10 +519,19 @@ class PortIds(Settings, of="Port.external_ids"):
 
 
 class InterfaceConfig(Settings, of="Interface.other_config"):
-    """What `ovn-controller` notes on its tunnels."""
+    """Settings of an interface for LACP, and what `ovn-controller` notes on its tunnels."""
 
     is_vtep = Flag("is-vtep", readers=(AGENT,))
     """The tunnel leads to a hardware VTEP."""
+
+    lacp_port_id = Number("lacp-port-id", 1, 65535, readers=(SWITCH,))
+    """LACP: the link's number; by default that in OpenFlow."""
+
+    lacp_port_priority = Number("lacp-port-priority", 1, 65535, 65535, readers=(SWITCH,))
+    """LACP: if the links lead to several partners, that of the link with the lowest priority is used."""
+
+    lacp_aggregation_key = Number("lacp-aggregation-key", 1, 65535, readers=(SWITCH,))
+    """LACP: only links with the same key are used together; by default the lowest OpenFlow number among the port's interfaces."""
 
 
 class IPFIXConfig(Settings, of="IPFIX.other_config"):

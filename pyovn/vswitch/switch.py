@@ -16,7 +16,7 @@ from pyovn.openflow.channel import Channel, LocalChannel, channel_pair
 from pyovn.openflow.versions import VERSION_NAMES, VERSIONS
 from pyovn.ovsdb.store import Pending, Store
 from pyovn.schemas.vswitch import OpenvSwitch
-from pyovn.vswitch.config import bridges, collectors, ct_zones, fail_open, interfaces
+from pyovn.vswitch.config import bridges, collectors, ct_zones, fail_open, interfaces, link_protocols
 from pyovn.vswitch.config.applied import AppliedConfig
 from pyovn.vswitch.config.report import recount, report
 from pyovn.vswitch.config.wanted import wanted_datapath
@@ -160,6 +160,7 @@ class Switch:
         if self.ofproto.liveness.looks_for_data(now):
             self._count(now)
         liveness.tick(self.ofproto.liveness, partial(send_own, self.ofproto, now), now)
+        link_protocols.tick(self.applied, now)
         bonds.tick(self.ofproto.bonds, self._bond_changed, partial(send_own, self.ofproto, now), now)
         if agents.serve(self.agent, now):
             self._news = self.said = True
@@ -222,11 +223,11 @@ class Switch:
         return self.leads and self.applied.settled and not self._has_report and (self._pending is None or self._pending.done)
 
     def due(self) -> float:
-        """When flows, connections, addresses, BFD sessions, controllers or counters need attention next."""
+        """When flows, connections, addresses, links' protocols, controllers or counters need attention next."""
         ofproto = self.ofproto
         if self.agent.is_behind or ofproto.changes.invalidated or self.applied.steps or (self.applied.is_outdated and self.store.synced):
             return 0.0
-        parts = (self.userspace.due(), ofproto.rounds.at, ofproto.liveness.at, ofproto.bonds.at)
+        parts = (self.userspace.due(), ofproto.rounds.at, ofproto.liveness.at, ofproto.bonds.at, link_protocols.due(self.applied))
         exports = (exporter.due() for exporter in ofproto.exporters.values())
         return min(ofproto.rules_at, self._macs_at, self._silence.at, self._counters_at, self._report_due(), *parts, *exports)
 
@@ -301,7 +302,7 @@ class Switch:
         if now >= self._counters_at:
             self._counters_at, self._has_counted, self._news = now + COUNTERS_INTERVAL_S, True, True
             self._count(now)
-            recount(applied)
+            recount(applied, now)
         if self._pending is not None and self._pending.done:
             self._is_refused, self._pending = self._pending.error is not None, None
             if self._is_refused:

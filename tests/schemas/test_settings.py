@@ -21,7 +21,7 @@ NOT_HERE = {
     "devices of DPDK and AF_XDP": (
         r"dpdk|pmd|vhost|emc|smc|n_[rt]xq|[rt]x-(steering|flow-ctrl|retries|flush)|flow-ctrl|xdp|mempool|per-port-memory|userspace-tso|rxq"
     ),
-    "what OVN has no use for": r"stp|cfm|lacp|mcast-snooping|forward-bpdu|in-band|srv6|payload_type|packet_type|exts|qinq|priority-tags",
+    "what OVN has no use for": r"cfm|mcast-snooping|forward-bpdu|in-band|srv6|payload_type|packet_type|exts|qinq|priority-tags",
     "network cards that forward by themselves": r"offload|tc-policy",
     "threads and caches of the C implementation": r"threads|max-idle|revalidat|flow-limit|lb-output-action|explicit-sampled|vlan-limit",
     "bonds that measure their traffic": r"bond-(detect|miimon|rebalance)",

@@ -12,13 +12,10 @@ from tests.vswitch.test_commands import ask
 
 TARGETS = {"targets": ("127.0.0.1:9",)}
 ASKED = {
-    "STP": [Update(db.Bridge, EVERY, {"stp_enable": True})],
-    "RSTP": [Update(db.Bridge, EVERY, {"rstp_enable": True})],
     "NetFlow": [Insert(db.NetFlow, TARGETS, "x"), Update(db.Bridge, EVERY, {"netflow": Named("x")})],
     "sFlow": [Insert(db.sFlow, TARGETS, "x"), Update(db.Bridge, EVERY, {"sflow": Named("x")})],
     "IPFIX": [Insert(db.IPFIX, TARGETS, "x"), Update(db.Bridge, EVERY, {"ipfix": Named("x")})],
     "DPDK": [Update(db.OpenvSwitch, EVERY, {"other_config": {"dpdk-init": "true"}})],
-    "LACP": [Update(db.Port, EVERY, {"lacp": "active"})],
     "CFM": [Update(db.Interface, EVERY, {"cfm_mpid": 1})],
 }
 
@@ -42,5 +39,5 @@ def test_the_sentence_goes_with_its_cause() -> None:
     assert "DPDK is not supported" in str(error(board, "p1"))
     board.set(db.Interface, "p1", type="dummy")
     assert error(board, "p1") is None
-    with pytest.raises(CommandRefused, match="LACP is not supported"):
-        ask(board, "lacp/show")
+    with pytest.raises(CommandRefused, match="CFM is not supported"):
+        ask(board, "cfm/show")

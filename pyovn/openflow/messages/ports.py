@@ -102,17 +102,18 @@ class PortDescReply(Message, frozen=True):
 
 _FEATURES10: Conversion = (lambda bits: bits & 0x7F | (bits & 0xF80) << 4, lambda bits: bits & 0x7F | bits >> 4 & 0xF80)
 """OpenFlow 1.0 lacks the four bits after 10GB-FD."""
-_CONFIG11 = only(0x65)
+_CONFIG11, _STATE11 = only(0x65), only(0x7)
 _FOUR = "current:I advertised:I supported:I peer:I"
 _ETHERNET = f"{_FOUR} current_speed_kbps:I max_speed_kbps:I"
 PORT10 = WireLayout(
     PortDesc, f"number:H hw_addr:mac name:16s config:I state:I {_FOUR}", state=only(0x301),
     current=_FEATURES10, advertised=_FEATURES10, supported=_FEATURES10, peer=_FEATURES10,
 )  # fmt: skip
-PORT11 = WireLayout(PortDesc, f"number:port 4x hw_addr:mac 2x name:16s config:I state:I {_ETHERNET}", config=_CONFIG11)
+PORT11 = WireLayout(PortDesc, f"number:port 4x hw_addr:mac 2x name:16s config:I state:I {_ETHERNET}", config=_CONFIG11, state=_STATE11)
 _PORT14 = WireLayout(
-    PortDesc, "number:port length:H 2x hw_addr:mac 2x name:16s config:I state:I", PropertyList({0: f"4x {_ETHERNET}"}), config=_CONFIG11
-)
+    PortDesc, "number:port length:H 2x hw_addr:mac 2x name:16s config:I state:I", PropertyList({0: f"4x {_ETHERNET}"}),
+    config=_CONFIG11, state=_STATE11,
+)  # fmt: skip
 _LAYOUTS = {"1.0": PORT10, "1.1-1.3": PORT11, "1.4+": _PORT14}
 
 

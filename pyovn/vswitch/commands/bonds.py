@@ -30,15 +30,15 @@ def _details(bond: Bond) -> Iterator[str]:
     config, active = bond.config, bond.active
     yield f"---- {config.name} ----"
     yield f"bond_mode: {config.mode.value}"
-    yield "bond may use recirculation: no, Recirc-ID : -1"
+    yield f"bond may use recirculation: {'yes' if bond.spreads is Mode.BALANCE_TCP else 'no'}, Recirc-ID : -1"
     yield f"bond-hash-basis: {config.basis}"
     yield "lb_output action: disabled, bond-id: -1"
     if config.mode is Mode.BALANCE_SLB:
         yield f"all members active: {'true' if config.all_active else 'false'}"
     yield f"updelay: {round(config.updelay_s * 1000)} ms"
     yield f"downdelay: {round(config.downdelay_s * 1000)} ms"
-    yield "lacp_status: off"
-    yield "lacp_fallback_ab: false"
+    yield f"lacp_status: {'negotiated' if bond.is_negotiated else 'configured' if config.has_lacp else 'off'}"
+    yield f"lacp_fallback_ab: {'true' if config.lacp_fallback_ab else 'false'}"
     missing = " (no such member)" if config.primary and config.primary not in bond.members else ""
     yield f"active-backup primary: {config.primary or '<none>'}{missing}"
     yield f"active member mac: {format_mac(active.mac if active else 0)}({active.name if active else 'none'})"

@@ -8,9 +8,7 @@ from pyovn.vswitch.commands.command import Command, CommandRefused
 from pyovn.vswitch.switch import Switch
 
 SENTENCES = {
-    "LACP is not supported": "lacp/show lacp/show-stats dpif-netdev/bond-show",
-    "STP is not supported": "stp/show stp/tcn",
-    "RSTP is not supported": "rstp/show rstp/tcn",
+    "the datapath has no bonds of its own: see bond/show": "dpif-netdev/bond-show",
     "CFM is not supported: see bfd/show": "cfm/show cfm/set-fault",
     "LLDP is not supported": "lldp/neighbor autoattach/status autoattach/show-isid autoattach/statistics",
     "DPDK is not supported, and there are no PMD threads: see dpctl/show": (

@@ -7,14 +7,18 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import TypeVar
 
+from pyovn.core.machine import NEVER
 from pyovn.openflow import ports as of
+from pyovn.schemas.vswitch_settings import PortConfig
 from pyovn.vswitch.config.wanted import WantedBridge, WantedPort
 from pyovn.vswitch.effects import Examined
+from pyovn.vswitch.lacp.aggregator import Aggregator
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.model.port import BridgePort, Kind
 from pyovn.vswitch.model.port_numbers import PortNumbers
 from pyovn.vswitch.sessions.session import Agent
+from pyovn.vswitch.spanning_tree.tree import SpanningTree
 
 log = logging.getLogger("bridge")
 
@@ -41,6 +45,24 @@ class PortState:
     found: Examined = field(default_factory=Examined)
     counted: tuple[tuple[int, ...], Mapping[str, int]] | None = None
     """The port's counters and the device's, as the database is to have them."""
+    lacp_current: bool | None = None
+
+
+@dataclass(slots=True, eq=False)
+class TreeMember:
+    """A port in a spanning tree, with its counters of BPDUs."""
+
+    port: BridgePort
+    created: float
+    changed_at: float
+    """When it took its state."""
+    number: int = 0
+    link_resets: int = 0
+    """Those that the tree knows of."""
+    tx_count: int = 0
+    rx_count: int = 0
+    error_count: int = 0
+    reported: tuple[object, ...] = ()
 
 
 @dataclass(slots=True, eq=False)
@@ -59,12 +81,19 @@ class BridgeState:
     """Whether it takes OpenFlow sessions."""
     names: dict[str, list[str]] = field(default_factory=dict)
     """The interfaces by the uuid of their row in `Port`."""
+    aggregators: dict[str, Aggregator] = field(default_factory=dict)
+    """By the name of their row in `Port`."""
+    tree: SpanningTree | None = None
+    tree_members: dict[str, TreeMember] = field(default_factory=dict)
+    has_new_links: bool = False
+    """Whether aggregators and tree must be configured again."""
 
     # Indexes by interface, which `note` keeps.
     missing: dict[str, PortState] = field(default_factory=dict)
     """Those without a port."""
     opening: dict[str, PortState] = field(default_factory=dict)
     bonded: dict[str, BridgePort] = field(default_factory=dict)
+    with_lacp: dict[str, PortState] = field(default_factory=dict)
     requested: dict[str, int] = field(default_factory=dict)
     """The numbers in `ofport_request`."""
     reserved: dict[str, int] = field(default_factory=dict)
@@ -100,6 +129,10 @@ class AppliedConfig:
     """The latest `next_cfg` that has been applied."""
     unreported: dict[str, None] = field(default_factory=dict)
     """The interfaces whose rows may differ from their state."""
+    links_at: float = NEVER
+    """When LACP or a spanning tree needs attention next."""
+    counted_at: float = 0.0
+    """The time of the counters that the database is to have."""
 
     @property
     def is_opening(self) -> bool:
@@ -124,6 +157,7 @@ def note(applied: AppliedConfig, state: BridgeState, entry: PortState) -> None:
     _put(state.missing, name, entry if is_missing else None)
     _put(state.opening, name, entry if is_missing and entry.opening else None)
     _put(state.bonded, name, port if wanted.bond else None)
+    _put(state.with_lacp, name, entry if wanted.has_lacp and name in state.ports else None)
     _put(state.requested, name, wanted.row.ofport_request if name in state.ports else None)
     _put(state.reserved, name, entry.number or wanted.row.ofport if is_missing else None)
     _put(state.macs, name, port.mac if port and port.number != of.LOCAL and not port.mac & _MULTICAST_OR_LOCAL else None)
@@ -133,6 +167,21 @@ def note(applied: AppliedConfig, state: BridgeState, entry: PortState) -> None:
     applied.unreported[name] = None
     if wanted.peer:
         applied.unreported[wanted.peer] = None
+    note_links(applied, state)
+
+
+def note_links(applied: AppliedConfig, state: BridgeState) -> None:
+    """Something has changed that may concern a bridge's aggregators or tree."""
+    if state.with_lacp or state.aggregators or state.wanted.spanning_tree or state.tree:
+        state.has_new_links, applied.links_at = True, 0.0
+
+
+def is_in_tree(state: BridgeState, entry: PortState) -> bool:
+    """Whether an interface takes part in a spanning tree. Bonds, internal ports and the outputs of mirrors do not."""
+    protocol, wanted = state.wanted.spanning_tree, entry.wanted
+    if not protocol or wanted.bond or wanted.kind is Kind.INTERNAL or any(mirror.output == wanted.name for mirror in state.wanted.mirrors):
+        return False
+    return (PortConfig.rstp_enable if protocol == "RSTP" else PortConfig.stp_enable)(wanted.owner.other_config)
 
 
 def _put(index: dict[str, V], name: str, value: V | None) -> None:

@@ -16,9 +16,9 @@ from pyovn.openflow.message import ALL_GROUPS, ALL_METERS, ALL_TABLES, FlowComma
 from pyovn.ovsdb.store import Store
 from pyovn.schemas import vswitch as db
 from pyovn.schemas.vswitch_settings import BridgeConfig, SwitchSettings
-from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState, choose_datapath_ids, note
+from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState, choose_datapath_ids, note, note_links
 from pyovn.vswitch.config.interfaces import close, configure_bonds, open_missing, renumber, update
-from pyovn.vswitch.config.report import CAPABILITIES, configuration_of
+from pyovn.vswitch.config.report import CAPABILITIES, CONFIGURATION
 from pyovn.vswitch.config.wanted import WantedBridge, WantedPort, wanted_bridges, wanted_interfaces
 from pyovn.vswitch.datapath.counters import settle
 from pyovn.vswitch.datapath.revalidator import forget_points
@@ -56,8 +56,9 @@ def take_changes(applied: AppliedConfig, store: Store) -> None:
     for table, uuid, old, new in store.take_changes():
         if isinstance(row := new or old, db.Interface):
             applied.unreported[row.name] = None
-            if old and new and configuration_of(old) == configuration_of(new):
-                continue
+        if old and new and (configuration := CONFIGURATION.get(table)) and configuration(old) == configuration(new):
+            continue
+        if isinstance(row, db.Interface):
             applied.outdated_ports.update(entry.wanted.owner.uuid for _, entry in applied.entries(row.name))
         elif table is db.Port:
             applied.outdated_ports.add(uuid)
@@ -201,6 +202,7 @@ def _configure_bridge(applied: AppliedConfig, state: BridgeState, wanted: Wanted
             configure_table(applied.ofproto, bridge, number, wanted.tables.get(number, NO_SETTINGS), now)
     state.wanted = wanted
     _log_refusals(state)
+    note_links(applied, state)
     applied.unreported[bridge.name] = None
     _configure_forwarding(applied, bridge, wanted)
     _configure_mirrors(applied, bridge, wanted.mirrors)

@@ -8,7 +8,17 @@ from itertools import product
 
 from pyovn.openflow import ports as of
 from pyovn.openflow.message import PortReason
-from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState, bridge_mac, choose_datapath_ids, made_up_mac, note
+from pyovn.vswitch.config.applied import (
+    AppliedConfig,
+    BridgeState,
+    PortState,
+    bridge_mac,
+    choose_datapath_ids,
+    is_in_tree,
+    made_up_mac,
+    note,
+    note_links,
+)
 from pyovn.vswitch.config.wanted import WantedPort
 from pyovn.vswitch.datapath.interface import Datapath, DatapathError
 from pyovn.vswitch.effects import CloseDevice, DeviceChanged, DeviceOpened, Examined, OpenDevice, SetDevice, ShapeDevice
@@ -21,6 +31,7 @@ from pyovn.vswitch.model.port import BridgePort, Kind
 from pyovn.vswitch.model.qos import Qos, Service, police
 from pyovn.vswitch.model.underlay import forget_device
 from pyovn.vswitch.sessions.notices import port_changed
+from pyovn.vswitch.spanning_tree.tree import State
 
 log = logging.getLogger("bridge")
 
@@ -124,6 +135,7 @@ def was_examined(applied: AppliedConfig, interface: str, found: Examined) -> Non
         entry.found = found
         if entry.port is not None and entry.port.modes != found.modes:
             entry.port.modes = found.modes
+            note_links(applied, state)
             port_changed(applied.agent, state.bridge, entry.port, PortReason.MODIFY)
 
 
@@ -168,6 +180,7 @@ def _join(applied: AppliedConfig, state: BridgeState, entry: PortState, now: flo
     port = BridgePort(
         number, wanted.name, wanted.kind, device.mac, wanted.peer, wanted.tunnel, wanted.vlan,
         up=device.up, admin_up=device.up, mtu=device.mtu, created=now,
+        lacp_enabled=False if wanted.has_lacp else None, stp_state=State.DISABLED if is_in_tree(state, entry) else None,
     )  # fmt: skip
     if not _add(applied, state, entry, port):
         return
@@ -190,13 +203,18 @@ def _add(applied: AppliedConfig, state: BridgeState, entry: PortState, port: Bri
     return True
 
 
-def _configure_monitor(applied: AppliedConfig, bridge: Bridge, port: BridgePort, wanted: WantedPort, now: float) -> None:
-    """When BFD changes a port's state, groups and bonds choose again, and controllers are told."""
+def port_turned(applied: AppliedConfig, bridge: Bridge, port: BridgePort) -> None:
+    """BFD, LACP or a spanning tree has changed a port's state: megaflows, groups and bonds follow, and controllers are told."""
+    for what in (ports_of(bridge), port_of(bridge, port.number), received_by(port)):
+        invalidate(applied.ofproto.changes, what)
+    applied.ofproto.bonds.at = 0.0
+    port_changed(applied.agent, bridge, port, PortReason.MODIFY)
 
+
+def _configure_monitor(applied: AppliedConfig, bridge: Bridge, port: BridgePort, wanted: WantedPort, now: float) -> None:
     def turned() -> None:
-        invalidate(applied.ofproto.changes, ports_of(bridge))
-        applied.ofproto.bonds.at = 0.0
-        port_changed(applied.agent, bridge, port, PortReason.MODIFY)
+        port_turned(applied, bridge, port)
+        note_links(applied, applied.bridges[bridge.name])
 
     liveness.configure(applied.ofproto.liveness, port, wanted.row.bfd, turned, now)
     invalidate(applied.ofproto.changes, received_by(port))

@@ -13,6 +13,7 @@ from pyovn.ovsdb.row import Ref, Table
 from pyovn.ovsdb.store import Store
 from pyovn.packet.address import format_mac
 from pyovn.schemas import vswitch as db
+from pyovn.vswitch.config import tree_status
 from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState
 from pyovn.vswitch.config.wanted import DATAPATH_TYPES, IFACE_TYPES
 from pyovn.vswitch.model.liveness import status
@@ -34,17 +35,21 @@ MAX_INTERFACES = 100
 """So many are reported in one transaction."""
 
 _OF_DEVICE = ("mac_in_use", "admin_state", "link_state", "mtu", "ifindex", "link_resets", "link_speed", "duplex")
-_REPORTED = {*_OF_DEVICE, "ofport", "error", "statistics", "status", "bfd_status"}
-configuration_of = attrgetter(*(column for column in db.Interface.__columns__ if column not in _REPORTED))
-"""The columns of an interface that the switch does not write."""
+_REPORTED = {*_OF_DEVICE, "ofport", "error", "statistics", "status", "bfd_status", "lacp_current", "rstp_status", "rstp_statistics"}
+CONFIGURATION: dict[type[Table], attrgetter[Any]] = {
+    table: attrgetter(*(column for column in table.__columns__ if column not in _REPORTED)) for table in (db.Interface, db.Port)
+}
+"""The columns of a row that are not only reports of the switch."""
 
 _COUNTERS = ("rx_bytes", "rx_dropped", "rx_packets", "tx_bytes", "tx_dropped", "tx_packets", "rx_errors")
 _counters_of = attrgetter(*_COUNTERS)
 
 
-def recount(applied: AppliedConfig) -> None:
+def recount(applied: AppliedConfig, now: float) -> None:
     """The present counters of all interfaces are to be reported."""
+    applied.counted_at = now
     for state in applied.bridges.values():
+        applied.unreported |= dict.fromkeys(state.tree_members)
         for name, entry in state.ports.items():
             if entry.port is not None and entry.counted != (counted := (_counters_of(entry.port), entry.found.counters)):
                 entry.counted, applied.unreported[name] = counted, None
@@ -58,6 +63,7 @@ def report(applied: AppliedConfig, store: Store, *, counters: bool) -> list[Oper
         del applied.unreported[name]
         for state, entry in applied.entries(name):
             operations += _differences(store, db.Interface, entry.wanted.row.uuid, _of_interface(applied, state, entry))
+            operations += _differences(store, db.Port, entry.wanted.owner.uuid, tree_status.of_port(state, name, applied.counted_at))
             ports.setdefault(entry.wanted.owner.uuid, None)
     for uuid, active in ports.items():
         operations += _differences(store, db.Port, uuid, {"bond_active_slave": None if active is None else format_mac(active.mac)})
@@ -86,7 +92,7 @@ def _differences(store: Store, table: type[Table], uuid: str, wanted: Mapping[st
 
 
 def _of_bridge(state: BridgeState) -> dict[str, Any]:
-    return {"datapath_id": f"{state.bridge.datapath_id:016x}", "datapath_version": "<built-in>"}
+    return {"datapath_id": f"{state.bridge.datapath_id:016x}", "datapath_version": "<built-in>", **tree_status.of_bridge(state)}
 
 
 def _of_interface(applied: AppliedConfig, state: BridgeState, entry: PortState) -> dict[str, Any]:
@@ -94,7 +100,7 @@ def _of_interface(applied: AppliedConfig, state: BridgeState, entry: PortState) 
         return {}
     port = entry.port
     if port is None:
-        empty = dict.fromkeys(_OF_DEVICE)
+        empty = dict.fromkeys((*_OF_DEVICE, "lacp_current"))
         return {"ofport": -1, "error": _error(state, entry, entry.error), "statistics": {}, "status": {}, "bfd_status": {}, **empty}
     own, of_device = entry.counted = entry.counted or (_counters_of(port), entry.found.counters)
     return {
@@ -110,6 +116,7 @@ def _of_interface(applied: AppliedConfig, state: BridgeState, entry: PortState) 
         "duplex": entry.found.duplex,
         "status": {**entry.found.status},
         "bfd_status": status(port.monitor),
+        "lacp_current": entry.lacp_current,
         "statistics": {**dict(zip(_COUNTERS, own)), **of_device, "rx_errors": own[-1] + of_device.get("rx_errors", 0)},
     }
 

@@ -10,8 +10,6 @@ from pyovn.schemas import vswitch as db
 from pyovn.schemas.vswitch_settings import InterfaceOptions, IPFIXConfig, SwitchSettings
 from pyovn.vswitch.config.collectors import target_of
 
-_LOOPS = "all ports forward, so the network must have no loop"
-
 
 def refused_on_bridge(store: Store, bridge: db.Bridge) -> list[str]:
     """The sentences for a bridge."""
@@ -20,8 +18,6 @@ def refused_on_bridge(store: Store, bridge: db.Bridge) -> list[str]:
     targets = [target for row in exporters for target in row.targets if target_of(target) is None]
     configs = [top.other_config for top in store.rows(db.OpenvSwitch).values()]
     return _sentences(
-        (bridge.stp_enable, "STP", _LOOPS),
-        (bridge.rstp_enable, "RSTP", _LOOPS),
         (bridge.mcast_snooping_enable, "multicast snooping by the bridge", "NORMAL floods multicast"),
         (bridge.netflow, "NetFlow", "no records are sent"),
         (bridge.sflow, "sFlow", "no samples are sent"),
@@ -34,12 +30,16 @@ def refused_on_bridge(store: Store, bridge: db.Bridge) -> list[str]:
     )
 
 
+def has_lacp(port: db.Port) -> bool:
+    """Whether a port speaks LACP."""
+    return port.lacp in ("active", "passive")
+
+
 def refused_on_interface(port: db.Port, interface: db.Interface) -> list[str]:
     """The sentences for an interface."""
-    is_bond = len(port.interfaces) > 1
+    needs_lacp = len(port.interfaces) > 1 and port.bond_mode == "balance-tcp"
     return _sentences(
-        (port.lacp in ("active", "passive"), "LACP", "the other end must not require it"),
-        (is_bond and port.bond_mode == "balance-tcp", "balance-tcp", "it needs LACP, so the bond works as active-backup"),
+        (needs_lacp and not has_lacp(port), "balance-tcp without LACP", "the bond works as active-backup"),
         (interface.cfm_mpid is not None, "CFM", "use BFD to monitor the link"),
         (interface.lldp.get("enable") == "true", "LLDP", "no announcements are sent"),
         (interface.type.startswith("dpdk"), "DPDK", "use a network device of the kernel"),

@@ -16,7 +16,7 @@ from pyovn.packet.flow import ETH_QINQ, ETH_VLAN
 from pyovn.schemas import vswitch as db
 from pyovn.schemas.vswitch import Bridge, Controller, Interface, OpenvSwitch, Port
 from pyovn.schemas.vswitch_settings import BridgeConfig, InterfaceOptions, PortConfig, SwitchSettings
-from pyovn.vswitch.config.unsupported import refused_on_bridge, refused_on_interface
+from pyovn.vswitch.config.unsupported import has_lacp, refused_on_bridge, refused_on_interface
 from pyovn.vswitch.effects import UseDatapath
 from pyovn.vswitch.model.bonds import BondConfig, Mode
 from pyovn.vswitch.model.bridge import TABLES, Mirror
@@ -62,6 +62,11 @@ class WantedPort(NamedTuple):
         """The interface's name."""
         return self.row.name
 
+    @property
+    def has_lacp(self) -> bool:
+        """Whether it speaks LACP."""
+        return has_lacp(self.owner)
+
 
 class WantedController(NamedTuple):
     """A controller's configuration."""
@@ -85,6 +90,11 @@ class WantedBridge(NamedTuple):
     refusals: tuple[str, ...] = ()
     """What it asks for in vain."""
     tables: Mapping[int, TableSettings] = MappingProxyType({})
+
+    @property
+    def spanning_tree(self) -> str:
+        """STP, RSTP, or empty."""
+        return "RSTP" if self.row.rstp_enable else "STP" if self.row.stp_enable else ""
 
     @property
     def is_controlled(self) -> bool:
@@ -132,7 +142,7 @@ def _bridge(store: Store, row: Bridge) -> WantedBridge:
         _hexadecimal(BridgeConfig.datapath_id(other)),
         mac_number(other.get("hwaddr", "")),
         tuple(_controller(controllers[uuid]) for uuid in row.controller if uuid in controllers),
-        float(_decimal(other.get(BridgeConfig.mac_aging_time, ""), 300)),
+        float((row.rstp_enable and BridgeConfig.rstp_ageing_time(other)) or _decimal(other.get(BridgeConfig.mac_aging_time, ""), 300)),
         _decimal(other.get(BridgeConfig.mac_table_size, ""), 8192),
         tuple(found for uuid in row.mirrors if uuid in mirrors and (found := _mirror(store, mirrors[uuid]))),
         tuple(refused_on_bridge(store, row)),
@@ -204,7 +214,7 @@ def _bond(port: Port) -> BondConfig | None:
     return BondConfig(
         port.name, port.uuid, Mode(port.bond_mode or "active-backup"), _decimal(other.get(PortConfig.bond_hash_basis, ""), 0),
         max(port.bond_updelay, 0) / 1000, max(port.bond_downdelay, 0) / 1000, PortConfig.bond_primary(other),
-        PortConfig.all_members_active(other), mac_number(port.bond_active_slave or ""),
+        PortConfig.all_members_active(other), mac_number(port.bond_active_slave or ""), has_lacp(port), PortConfig.lacp_fallback_ab(other),
     )  # fmt: skip
 
 

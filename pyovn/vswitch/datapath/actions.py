@@ -8,7 +8,6 @@ from typing import NamedTuple, TypeAlias
 
 from pyovn.packet.flow import Flow
 from pyovn.vswitch.datapath.recirc import RecircPoint
-from pyovn.vswitch.model.bfd_monitor import Monitor
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.frozen_state import FrozenState
 from pyovn.vswitch.model.meters import MeterState
@@ -156,10 +155,12 @@ class Controller(NamedTuple):
     userdata: int = 0
 
 
-class ToBfd(NamedTuple):
-    """Pass the packet to the BFD session of a port: an upcall with `userdata`."""
+class SlowPath(NamedTuple):
+    """Pass the packet to a protocol that the switch itself speaks on a port: an upcall with `userdata`."""
 
-    monitor: Monitor
+    port: BridgePort
+    protocol: str
+    """bfd, lacp or stp."""
     userdata: int = 0
 
 
@@ -207,7 +208,7 @@ class Sample(NamedTuple):
     userdata: int = 0
 
 
-Userspace: TypeAlias = Controller | ToBfd | Sample
+Userspace: TypeAlias = Controller | SlowPath | Sample
 DpAction: TypeAlias = SetFields | Output | TunnelOutput | Clone | Ct | CtClear | CheckPktLen | Reshape | Recirc | Meter | Userspace
 
 _CHANGES = (SetFields, Ct, CtClear, Meter, Reshape)

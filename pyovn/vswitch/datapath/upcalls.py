@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Sequence
 
 from pyovn.core.coverage import counter
@@ -22,7 +23,7 @@ from pyovn.vswitch.datapath.actions import (
     Sample,
     SetFields,
     Shape,
-    ToBfd,
+    SlowPath,
     TunnelOutput,
     Userspace,
 )
@@ -46,6 +47,9 @@ from pyovn.vswitch.xlate.translate import translate
 
 NO_PORT, NO_ID, UNKNOWN_OPTION = counter("upcall_no_port"), counter("upcall_unknown_id"), counter("upcall_unknown_tunnel_option")
 FLOW_LIMIT, SLOW_ACTIONS = counter("upcall_flow_limit_hit"), counter("upcall_slow_actions")
+
+MAX_LINK_FRAMES = 8
+"""Of more LACPDUs or BPDUs that one port receives in a turn, the latest are taken."""
 
 
 def handle_upcall(ofproto: Ofproto, packet: DpPacket, now: float) -> None:
@@ -141,7 +145,7 @@ def execute_with_help(
                 pass
             case Sample(probability) if not is_drawn(ofproto, probability):
                 pass
-            case Controller() | ToBfd() | Sample():
+            case Controller() | SlowPath() | Sample():
                 to_userspace(ofproto, action, packet.flow, [packet.frame], now)
             case Meter() | CtClear():
                 pass
@@ -171,9 +175,9 @@ _SHAPES: dict[Shape, Callable[[Packet, int], None]] = {
 
 
 def to_userspace(ofproto: Ofproto, action: Userspace, flow: Flow, frames: Sequence[bytes], now: float) -> None:
-    """Pass the frames of a packet to controllers, a BFD session, an exporter or observers."""
-    if isinstance(action, ToBfd):
-        liveness.hear(ofproto.liveness, action.monitor, frames[0], 0, now)
+    """Pass the frames of a packet to controllers, a port's protocol, an exporter or observers."""
+    if isinstance(action, SlowPath):
+        _to_protocol(ofproto, action, frames[0], now)
     elif isinstance(action, Controller):
         metadata = metadata_of(action, flow)
         ofproto.packet_ins += [Punt(action, frame, metadata) for frame in frames]
@@ -182,6 +186,13 @@ def to_userspace(ofproto: Ofproto, action: Userspace, flow: Flow, frames: Sequen
     elif (exporter := ofproto.exporters.get((action.cookie.bridge, action.cookie.collector_set_id))) is not None:
         for frame in frames:
             ofproto.effects += exporter.count(action.cookie, action.probability, frame, now)
+
+
+def _to_protocol(ofproto: Ofproto, action: SlowPath, frame: bytes, now: float) -> None:
+    if action.protocol != "bfd":
+        ofproto.link_frames.setdefault((action.port, action.protocol), deque(maxlen=MAX_LINK_FRAMES)).append(frame)
+    elif action.port.monitor is not None:
+        liveness.hear(ofproto.liveness, action.port.monitor, frame, 0, now)
 
 
 def is_drawn(ofproto: Ofproto, probability: float) -> bool:

@@ -1,7 +1,7 @@
 """Bonds: several interfaces that form one port. If a member fails, the others take over its traffic.
 
-The modes are described in ovs-vswitchd.conf.db(5), `Port.bond_mode`. The partner does not know about the bond, so after a change it gets
-packets with the VMs' source addresses to learn the new path.
+The modes are described in ovs-vswitchd.conf.db(5), `Port.bond_mode`. Without LACP the partner does not know about the bond, so after
+a change it gets packets with the VMs' source addresses to learn the new path.
 """
 
 from __future__ import annotations
@@ -51,6 +51,8 @@ class BondConfig(NamedTuple):
     """Whether balance-slb accepts broadcasts from every member."""
     last_active: int = 0
     """The address of the active member according to the database, which a new process prefers."""
+    has_lacp: bool = False
+    lacp_fallback_ab: bool = False
 
 
 @dataclass(slots=True, eq=False)
@@ -82,6 +84,13 @@ class Bond:
     """The members that an operator assigned to hash values."""
     ways: tuple[object, ...] = (None,)
     """The assignment of traffic at the last check."""
+    has_partner: bool = False
+    """Whether LACP, if the bond has it, has found a partner."""
+
+    @property
+    def is_negotiated(self) -> bool:
+        """Whether the partner treats the links as one, too."""
+        return self.config.has_lacp and self.has_partner
 
     @property
     def first(self) -> BridgePort:
@@ -90,8 +99,9 @@ class Bond:
 
     @property
     def spreads(self) -> Mode:
-        """The mode in effect: without LACP, `balance-tcp` only fails over."""
-        return Mode.BALANCE_SLB if self.config.mode is Mode.BALANCE_SLB else Mode.ACTIVE_BACKUP
+        """The mode in effect: a bond that needs LACP only fails over without it."""
+        needs_lacp = self.config.has_lacp or self.config.mode is Mode.BALANCE_TCP
+        return Mode.ACTIVE_BACKUP if needs_lacp and not self.is_negotiated else self.config.mode
 
 
 @dataclass(slots=True, eq=False)
@@ -128,7 +138,8 @@ def _gather(bond: Bond, ports: list[BridgePort]) -> None:
     before, bond.members = bond.members, {}
     for port in ports:
         old = before.get(port.name)
-        bond.members[port.name] = old if old is not None and old.port is port else Member(port, port.up, port.up)
+        is_up = port.up and not bond.config.has_lacp
+        bond.members[port.name] = old if old is not None and old.port is port else Member(port, is_up, is_up)
         if old is None and port.up and port.name == bond.config.primary:
             bond.active = port
 
@@ -141,13 +152,13 @@ def tick(bonds: Bonds, changed: Changed, send: Callable[[BridgePort, bytes, bool
     for bond in bonds.every.values():
         turned = [member.port for member in bond.members.values() if _follow(bond, member, now)]
         bond.active = _best(bond, turned)
-        ways = (bond.active, *enabled_ports(bond), *bond.moved.items())
+        ways = (bond.active, bond.spreads, bond.config.basis, bond.is_negotiated, *enabled_ports(bond), *bond.moved.items())
         if ways != bond.ways:
             before, bond.ways = bond.ways[0], ways
             if bond.active is not before:
                 log.info("bond %s: active member is now %s", bond.config.name, bond.active.name if bond.active else "none")
             changed(bond)
-            if before is not None and (bond.active is not before or bond.spreads is Mode.BALANCE_SLB):
+            if before is not None and not bond.is_negotiated and (bond.active is not before or bond.spreads is Mode.BALANCE_SLB):
                 _introduce(bond, send)
         bonds.at = min([bonds.at, *(member.turns_at for member in bond.members.values())])
 

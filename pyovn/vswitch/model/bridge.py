@@ -105,6 +105,8 @@ class Bridge:
     flood_vlans: frozenset[int] = frozenset()
     """The VLANs without MAC learning."""
     forwards_bpdus: bool = False
+    spanning_tree: str = ""
+    """STP, RSTP, or empty."""
 
 
 def table_of(bridge: Bridge, number: int) -> OpenFlowTable:

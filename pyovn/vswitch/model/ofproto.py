@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
@@ -77,6 +78,8 @@ class Ofproto:
     dp_ports: DatapathPorts = field(default_factory=DatapathPorts)
     effects: list[object] = field(default_factory=list)
     packet_ins: list[object] = field(default_factory=list)
+    link_frames: dict[tuple[BridgePort, str], deque[bytes]] = field(default_factory=dict)
+    """The frames that ports have received for LACP or a spanning tree in this turn."""
     exporters: dict[tuple[str, int], Exporter] = field(default_factory=dict)
     """By bridge and collector set."""
     observers: Observers = field(default_factory=Observers)

@@ -13,6 +13,7 @@ from pyovn.packet import slot
 from pyovn.packet.flow import ETH_VLAN
 from pyovn.vswitch.model.bfd_monitor import Monitor
 from pyovn.vswitch.model.meters import MeterState
+from pyovn.vswitch.spanning_tree.tree import State
 from pyovn.vswitch.tunnel.gre import GreConfig
 
 _DEAF = int(PortConfig.DOWN | PortConfig.NO_RECV)
@@ -173,6 +174,10 @@ class BridgePort:
     """The latest sequence number, if the tunnel uses them."""
     monitor: Monitor | None = None
     """The BFD session, if any."""
+    lacp_enabled: bool | None = None
+    """Whether LACP lets it carry traffic; None without LACP."""
+    stp_state: State | None = None
+    """None if it is in no spanning tree."""
 
     @property
     def is_deaf(self) -> bool:
@@ -180,6 +185,16 @@ class BridgePort:
         return bool(self.config & _DEAF)
 
     @property
+    def is_operational(self) -> bool:
+        """Whether its link is up, and its BFD session, if any, allows forwarding."""
+        return self.up and (self.monitor is None or self.monitor.forwarding)
+
+    @property
     def is_live(self) -> bool:
-        """Whether it and its link are up, and its BFD session, if any, allows forwarding."""
-        return self.up and not self.config & PortConfig.DOWN and (self.monitor is None or self.monitor.forwarding)
+        """Whether it is operational, and neither a controller nor LACP has taken it out of use."""
+        return self.is_operational and not self.config & PortConfig.DOWN and self.lacp_enabled is not False
+
+    @property
+    def is_blocked(self) -> bool:
+        """Whether a spanning tree keeps it from forwarding."""
+        return self.stp_state is not None and self.stp_state is not State.FORWARDING

@@ -7,13 +7,18 @@ from pyovn.openflow.message import PortConfig, PortState
 from pyovn.openflow.messages.ports import PortDesc
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.port import BridgePort
+from pyovn.vswitch.spanning_tree.tree import State
+
+_STP_STATES: dict[State | None, int] = {State.LEARNING: 1 << 8, State.FORWARDING: 2 << 8, State.BLOCKING: 3 << 8}
+"""OpenFlow 1.0's bits; later versions have only BLOCKED."""
 
 
 def describe_port(port: BridgePort) -> PortDesc:
     """The OpenFlow description of a port."""
     config = port.config | (0 if port.admin_up else PortConfig.DOWN)
     state = PortState.LIVE if port.is_live else 0 if port.up else PortState.LINK_DOWN
-    return PortDesc(port.number, port.name, port.mac, config, state, *port.modes)
+    tree = _STP_STATES.get(port.stp_state, 0) | PortState.BLOCKED * port.is_blocked
+    return PortDesc(port.number, port.name, port.mac, config, int(state) | tree, *port.modes)
 
 
 def lasted(duration_s: float) -> tuple[int, int]:

@@ -29,7 +29,7 @@ from pyovn.vswitch.datapath.actions import (
     Sample,
     SetFields,
     Shape,
-    ToBfd,
+    SlowPath,
     TunnelOutput,
 )
 from pyovn.vswitch.datapath.megaflow_cache import WIDTHS
@@ -277,5 +277,5 @@ _WRITE: dict[type[object], Callable[[Any, Words, Flow], list[str]]] = {
     Meter: lambda op, words, flow: [f"meter({words.meter(op.meter)})"],
     Controller: _tell,
     Sample: _sample,
-    ToBfd: lambda op, words, flow: ["userspace(pid=0,slow_path(bfd))"],
+    SlowPath: lambda op, words, flow: [f"userspace(pid=0,slow_path({op.protocol}))"],
 }

@@ -28,7 +28,7 @@ from pyovn.vswitch.datapath.actions import (
     Reshape,
     Sample,
     SetFields,
-    ToBfd,
+    SlowPath,
     TunnelOutput,
 )
 from pyovn.vswitch.datapath.counters import count
@@ -314,7 +314,7 @@ def _meter(dp: DatapathState, packet: Packet, action: Meter, now: float, depth: 
     return admits(action.meter, packet.length, now)
 
 
-def _userspace(dp: DatapathState, packet: Packet, action: Controller | ToBfd, now: float, depth: int) -> bool:
+def _userspace(dp: DatapathState, packet: Packet, action: Controller | SlowPath, now: float, depth: int) -> bool:
     meter = action.meter if isinstance(action, Controller) else None
     frames = [frame for frame in packet.whole_frames() if meter is None or admits(meter, len(frame), now)]
     to_userspace(dp.ofproto, action, packet.flow, frames, now)
@@ -340,6 +340,6 @@ _EXECUTE: dict[type[object], Execute] = {
     Recirc: _recirc,
     Meter: _meter,
     Controller: _userspace,
-    ToBfd: _userspace,
+    SlowPath: _userspace,
     Sample: _sample,
 }

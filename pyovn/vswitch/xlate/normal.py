@@ -41,6 +41,13 @@ def forward(xlate: Xlate) -> tuple[list[BridgePort], int]:
     return [port for port in chosen if port is not None], vlan
 
 
+def learn_source(xlate: Xlate, in_port: BridgePort) -> None:
+    """Only learn from a packet."""
+    depend(xlate, ports_of(xlate.bridge))
+    if (vlan := in_port.vlan.vlan_of(outer_tag(xlate))) is not None:
+        _hear(xlate, in_port, vlan)
+
+
 def outer_tag(xlate: Xlate) -> int:
     """The packet's outer VLAN tag without its priority; 0 if it has none."""
     consult(xlate, slot.VLAN_TCI, 0x1FFF)
@@ -61,8 +68,10 @@ def _hear(xlate: Xlate, in_port: BridgePort, vlan: int) -> bool:
 
 
 def _admits(xlate: Xlate, port: BridgePort, vlan: int, source: int) -> bool:
-    """A bond's partner may send one packet to several members, or return our own: such packets are dropped."""
+    """Without LACP, a bond's partner may send one packet to several members, or return our own: such packets are dropped."""
     bond = xlate.bridge.bonds[port]
+    if bond.is_negotiated:
+        return port.is_live
     if bond.spreads is not Mode.BALANCE_SLB:
         return bond.active is port
     if bond.active is not port and peek(xlate, slot.ETH_DST) & _MULTICAST and not bond.config.all_active:
@@ -118,7 +127,8 @@ def is_reserved(bridge: Bridge, port: BridgePort) -> bool:
 
 
 def choose_member(xlate: Xlate, port: BridgePort, vlan: int) -> BridgePort | None:
-    """The member by which a packet leaves a bond, None if all are down; other ports are returned unchanged."""
+    """The member by which a packet leaves a bond, None if all are down; other ports are returned unchanged. For `balance-tcp`,
+    the active member stands for all."""
     bond = xlate.bridge.bonds.get(port)
     if bond is None:
         return port

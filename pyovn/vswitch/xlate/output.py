@@ -6,13 +6,14 @@ from collections.abc import Iterator
 from functools import partial
 
 from pyovn.openflow import ports
+from pyovn.openflow.action import Bundle
 from pyovn.openflow.message import PortConfig
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6
-from pyovn.vswitch.datapath.actions import Output, ToBfd, TunnelOutput
-from pyovn.vswitch.model.bfd_monitor import is_control
+from pyovn.vswitch.datapath.actions import Output, Recirc, TunnelOutput
+from pyovn.vswitch.model.bonds import Mode, enabled_ports
 from pyovn.vswitch.model.bridge import Bridge, Mirror, port_of, ports_of
-from pyovn.vswitch.model.frozen_state import FROM_THE_START
+from pyovn.vswitch.model.frozen_state import FROM_THE_START, Todo
 from pyovn.vswitch.model.ofproto import PATCHES, TUNNELS
 from pyovn.vswitch.model.port import BridgePort, Kind, TunnelConfig, VlanConfig
 from pyovn.vswitch.tunnel.encap import ECN
@@ -26,14 +27,16 @@ from pyovn.vswitch.xlate.context import (
     consult,
     cross_to,
     depend,
+    freeze,
     on_a_copy,
     peek,
     remark,
     store,
-    userspace,
 )
+from pyovn.vswitch.xlate.ingress import is_discarded, to_protocol
 from pyovn.vswitch.xlate.native_tunnels import describe_way, popped
 from pyovn.vswitch.xlate.pipeline import run_apart
+from pyovn.vswitch.xlate.selection import DP_HASH
 
 _MUTE = int(PortConfig.DOWN | PortConfig.NO_FWD)
 _DSCP = 0xFC
@@ -73,6 +76,9 @@ def _leave(xlate: Xlate, port: BridgePort, max_len: int = 0) -> None:
     if port.config & _MUTE:
         caution(xlate, f"{'port is down' if port.config & PortConfig.DOWN else 'OFPPC_NO_FWD set'}, skipping output")
         return
+    if port.is_blocked:
+        caution(xlate, f"{xlate.bridge.spanning_tree} not in forwarding state, skipping output")
+        return
     mark = port.marks.get(peek(xlate, slot.SKB_PRIORITY)) if port.marks else None
     tos = _mark(xlate, mark) if mark is not None else None
     if port.kind is Kind.PATCH:
@@ -88,6 +94,23 @@ def _leave(xlate: Xlate, port: BridgePort, max_len: int = 0) -> None:
         xlate.actions.append(Output(port, max_len, peek(xlate, slot.SKB_PRIORITY)))
     if tos is not None:
         store(xlate, slot.NW_TOS, tos, _DSCP)
+    _mirror_output(xlate, port)
+
+
+def _leave_whole(xlate: Xlate, port: BridgePort, max_len: int) -> None:
+    """Like `_leave`, but a bond that balances connections chooses its member in another pass. So a few megaflows cover all of them."""
+    bond = xlate.bridge.bonds.get(port)
+    if bond is None or bond.spreads is not Mode.BALANCE_TCP or max_len or len(members := enabled_ports(bond)) < 2:
+        _leave(xlate, port, max_len)
+        return
+    _mirror_output(xlate, port)
+    choice = Bundle(DP_HASH, bond.config.basis, "hrw", tuple(member.number for member in members))
+    then = freeze(xlate, (Todo((choice,), depth=xlate.frames[-1].depth if xlate.frames else 0),), action_set=())
+    xlate.actions.append(Recirc(then, bond.config.basis & 0xFFFFFFFF))
+    remark(xlate, f"recirculating to select a member of bond {bond.config.name} by dp_hash")
+
+
+def _mirror_output(xlate: Xlate, port: BridgePort) -> None:
     for mirror in xlate.bridge.mirrors:
         if mirror.targets is None or port.name in mirror.targets:
             _mirror(xlate, mirror, port)
@@ -153,7 +176,7 @@ def _through_patch(xlate: Xlate, port: BridgePort) -> None:
         return
     xlate.patches.append((port, peer))
     depend(xlate, port_of(bridge, peer.number))
-    if to_bfd(xlate, peer):
+    if to_protocol(xlate, peer):
         return
     if xlate.events is not None:
         xlate.events.append(Branch(xlate.explain_depth, bridge.name, is_bridge=True))
@@ -161,18 +184,10 @@ def _through_patch(xlate: Xlate, port: BridgePort) -> None:
     with on_a_copy(xlate):
         tracking.clear(xlate)
         cross_to(xlate, bridge, peer.number)
-        arrive(xlate)
-        run_apart(xlate, ActionFrame(FROM_THE_START[0].actions, depth=depth, explain_depth=xlate.explain_depth + 1))
+        if not is_discarded(xlate, peer):
+            arrive(xlate)
+            run_apart(xlate, ActionFrame(FROM_THE_START[0].actions, depth=depth, explain_depth=xlate.explain_depth + 1))
     xlate.mirrored = mirrored
-
-
-def to_bfd(xlate: Xlate, port: BridgePort) -> bool:
-    """Pass a packet that a port receives to its BFD session, if it is for that."""
-    if port.monitor is None or not is_control(port.monitor.config, partial(peek, xlate)):
-        return False
-    remark(xlate, f"for the BFD session of {port.name}")
-    userspace(xlate, ToBfd(port.monitor))
-    return True
 
 
 def _through_tunnel(xlate: Xlate, port: BridgePort, config: TunnelConfig, max_len: int = 0) -> None:
@@ -237,12 +252,12 @@ def _leave_tagged(xlate: Xlate, port: BridgePort, vlan: int, source: VlanConfig,
             return
     vid = 0 if config.strips(vlan) else vlan
     if has_tag and vid and outer & 0xFFF == vid:
-        _leave(xlate, port, max_len)
+        _leave_whole(xlate, port, max_len)
         return
     priority = 0 if source.is_qinq and config.priority_tags == "never" else peek(xlate, slot.VLAN_TCI) & 0xE000
     needs_tag = vid or config.priority_tags == "always" or (priority and has_tag and config.priority_tags != "never")
     if not has_tag and not needs_tag:
-        _leave(xlate, port, max_len)
+        _leave_whole(xlate, port, max_len)
         return
     with on_a_copy(xlate):
         if not has_tag:
@@ -251,4 +266,4 @@ def _leave_tagged(xlate: Xlate, port: BridgePort, vlan: int, source: VlanConfig,
             store(xlate, slot.VLAN_TCI, priority | slot.VLAN_PRESENT | vid, 0xFFFF)
         else:
             tags.pop_vlan(xlate)
-        _leave(xlate, port, max_len)
+        _leave_whole(xlate, port, max_len)

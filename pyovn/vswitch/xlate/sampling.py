@@ -54,7 +54,7 @@ def observe(xlate: Xlate) -> None:
 
 def _ending(actions: list[dp.DpAction]) -> Fate:
     """For packets that leave by no port in this pass."""
-    if any(isinstance(action, dp.ToBfd) for action in actions) or any(True for _ in dp.continuations(actions)):
+    if any(isinstance(action, dp.SlowPath) for action in actions) or any(True for _ in dp.continuations(actions)):
         return Fate.GOES_ON
     return Fate.TO_CONTROLLER if any(isinstance(action, dp.Controller) for action in actions) else Fate.DROPPED
 

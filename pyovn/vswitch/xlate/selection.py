@@ -32,6 +32,9 @@ from pyovn.vswitch.xlate.hash_prefixes import choose
 from pyovn.vswitch.xlate.hashing import connection_hash, fields_hash, named_hash
 from pyovn.vswitch.xlate.pipeline import run_apart
 
+DP_HASH = "dp_hash"
+"""The fields of the `bundle` actions that bonds leave to their second pass; controllers cannot name them."""
+
 
 def run_group(xlate: Xlate, group_id: int, frame: ActionFrame) -> None:
     """Run the buckets that the group's type selects, each on a copy of the packet."""
@@ -116,6 +119,10 @@ def live_member(xlate: Xlate, action: Bundle) -> int:
         return ports.NONE
     if action.algorithm == "active_backup":
         return live[0]
+    if action.fields == DP_HASH:
+        chosen, mask = choose((1,) * len(live), xlate.flow[slot.DP_HASH])
+        consult(xlate, slot.DP_HASH, mask)
+        return live[chosen]
     basis = named_hash(xlate, action.fields, action.basis)
     return max(live, key=lambda number: score(basis, number))
 

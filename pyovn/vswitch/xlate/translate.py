@@ -12,7 +12,8 @@ from pyovn.vswitch.model.frozen_state import FROM_THE_START
 from pyovn.vswitch.model.ofproto import Ofproto, received_by
 from pyovn.vswitch.xlate import actions
 from pyovn.vswitch.xlate.context import Xlate, begin, depend
-from pyovn.vswitch.xlate.output import arrive, to_bfd
+from pyovn.vswitch.xlate.ingress import is_discarded, to_protocol
+from pyovn.vswitch.xlate.output import arrive
 from pyovn.vswitch.xlate.pipeline import PERFORM, run
 from pyovn.vswitch.xlate.sampling import observe
 from pyovn.vswitch.xlate.tracking import note_if_new
@@ -32,7 +33,7 @@ def translate(ofproto: Ofproto, point: RecircPoint, flow: Flow, *, explain: bool
     port = None if point.recirc_id else point.origin
     if port is not None:
         depend(xlate, received_by(port))
-    if port is None or not (port.is_deaf or to_bfd(xlate, port)):
+    if port is None or not (port.is_deaf or to_protocol(xlate, port) or is_discarded(xlate, port)):
         if point.state.todo is FROM_THE_START:
             arrive(xlate)
         if point.state.was_committed:

@@ -93,8 +93,8 @@ class Encoder:
             case dp.Sample(probability, _, userdata):
                 inside = attribute(uapi.SAMPLE_ATTR_ACTIONS, _userspace(self.kernel.sample_pid, userdata))
                 yield attribute(Action.SAMPLE, u32(uapi.SAMPLE_ATTR_PROBABILITY, int(probability * 0xFFFFFFFF)) + inside)
-            case dp.Controller() | dp.ToBfd():
-                yield _userspace(self.kernel.bfd_pid if isinstance(action, dp.ToBfd) else self.pid, action.userdata)
+            case dp.Controller() | dp.SlowPath():
+                yield _userspace(self.kernel.bfd_pid if isinstance(action, dp.SlowPath) else self.pid, action.userdata)
 
     def _set(self, action: dp.SetFields) -> Iterator[bytes]:
         flow, tag = self.flow, self.flow[slot.VLAN_TCI]

@@ -1,0 +1,76 @@
+"""The slow protocols of link aggregation: LACPDUs and markers (IEEE 802.1AX-2014, 6.4.2 and 6.5.3)."""
+
+from __future__ import annotations
+
+from struct import Struct
+from typing import NamedTuple
+
+from pyovn.packet import ethernet
+from pyovn.packet.ethernet import Ethernet
+from pyovn.packet.malformed import Malformed
+
+ADDRESS, TYPE = 0x0180_C200_0002, 0x8809
+ACTIVITY, TIMEOUT, AGGREGATION, SYNCHRONIZATION, COLLECTING, DISTRIBUTING, DEFAULTED, EXPIRED = (1 << bit for bit in range(8))
+"""The bits of a port's state. `TIMEOUT` stands for the short one."""
+
+_LACP, _MARKER, _VERSION, _LENGTH = 1, 2, 1, 110
+_ACTOR, _PARTNER, _COLLECTOR = b"\1\x14", b"\2\x14", b"\3\x10"
+_MARKER_INFORMATION, _MARKER_RESPONSE = b"\1\x10", b"\2\x10"
+_INFO = Struct("!2xH6sHHHB3x")
+
+
+class PortInfo(NamedTuple):
+    """What an LACPDU says of one end of a link."""
+
+    system_priority: int = 0
+    system: int = 0
+    key: int = 0
+    port_priority: int = 0
+    port: int = 0
+    state: int = 0
+
+
+class Lacpdu(NamedTuple):
+    """The sender's own end, and what it knows of the other."""
+
+    actor: PortInfo
+    partner: PortInfo
+
+
+class Marker(NamedTuple):
+    """A marker, or the response that repeats its requester's port, system and transaction."""
+
+    requester: bytes
+    is_response: bool = False
+
+
+def parse(frame: bytes) -> Lacpdu | Marker | None:
+    """Parse a frame of the slow protocols; None for another of them. Later versions are read like the first (6.4.12)."""
+    data = ethernet.parse(frame).payload
+    if data and data[0] not in (_LACP, _MARKER):
+        return None
+    if len(data) < _LENGTH:
+        raise Malformed("lacp", f"{len(data)} bytes are no PDU")
+    if data[0] == _LACP:
+        return Lacpdu(_parse_info(data, 2), _parse_info(data, 2 + _INFO.size))
+    if data[2:4] not in (_MARKER_INFORMATION, _MARKER_RESPONSE):
+        raise Malformed("lacp", f"a marker of type {data[2]} and length {data[3]}")
+    return Marker(data[4:16], data[2:4] == _MARKER_RESPONSE)
+
+
+def _parse_info(data: bytes, at: int) -> PortInfo:
+    priority, system, *rest = _INFO.unpack_from(data, at)
+    return PortInfo(priority, int.from_bytes(system, "big"), *rest)
+
+
+def build(pdu: Lacpdu | Marker, source: int) -> bytes:
+    """The frame of a PDU."""
+    if isinstance(pdu, Marker):
+        data = bytes((_MARKER, _VERSION)) + (_MARKER_RESPONSE if pdu.is_response else _MARKER_INFORMATION) + pdu.requester
+    else:
+        data = bytes((_LACP, _VERSION)) + _build_info(_ACTOR, pdu.actor) + _build_info(_PARTNER, pdu.partner) + _COLLECTOR
+    return ethernet.build(Ethernet(ADDRESS, source, TYPE, data.ljust(_LENGTH, b"\0")))
+
+
+def _build_info(header: bytes, info: PortInfo) -> bytes:
+    return header + _INFO.pack(info.system_priority, info.system.to_bytes(6, "big"), *info[2:])[2:]

@@ -1,0 +1,41 @@
+"""Runs the protocols that decide which links carry traffic: LACP and the spanning trees. A bridge without them has no timer here."""
+
+from __future__ import annotations
+
+from pyovn.core.machine import NEVER
+from pyovn.vswitch.config import aggregators, spanning_trees
+from pyovn.vswitch.config.applied import AppliedConfig
+from pyovn.vswitch.datapath.revalidator import revalidate
+from pyovn.vswitch.datapath.upcalls import send_own
+
+HEAR = {"lacp": aggregators.hear, "stp": spanning_trees.hear}
+
+
+def due(applied: AppliedConfig) -> float:
+    """When `tick` is needed next."""
+    return 0.0 if applied.ofproto.link_frames else applied.links_at
+
+
+def tick(applied: AppliedConfig, now: float) -> None:
+    """Follow changed ports, take received frames, and run timers. Megaflows follow the ports' states before a neighbor is told of them."""
+    if now < due(applied):
+        return
+    ofproto, applied.links_at = applied.ofproto, NEVER
+    for state in applied.bridges.values():
+        if state.has_new_links:
+            state.has_new_links = False
+            aggregators.configure(applied, state, now)
+            spanning_trees.configure(applied, state, now)
+    received, ofproto.link_frames = ofproto.link_frames, {}
+    for (port, protocol), frames in received.items():
+        if (ingress := ofproto.ingress_ports.get(port.name)) is not None and ingress.port is port:
+            for frame in frames:
+                HEAR[protocol](applied.bridges[ingress.bridge.name], port, frame, now)
+    to_send = []
+    for state in applied.bridges.values():
+        to_send += [*aggregators.tick(applied, state, now), *spanning_trees.tick(applied, state, now)]
+        machines = (*state.aggregators.values(), *([state.tree] if state.tree else ()))
+        applied.links_at = min([applied.links_at, *(machine.due() for machine in machines)])
+    revalidate(ofproto)
+    for port, frame in to_send:
+        send_own(ofproto, now, port, frame, False)

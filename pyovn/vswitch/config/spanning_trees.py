@@ -1,0 +1,185 @@
+"""STP and RSTP on bridges: from their rows to a tree, and from that to the states of ports and to the MAC table."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterator, Mapping
+
+from pyovn.openflow.message import PortConfig as OpenFlowConfig
+from pyovn.packet import bpdu
+from pyovn.packet.bpdu import Times
+from pyovn.packet.malformed import Malformed
+from pyovn.schemas.vswitch_settings import BridgeConfig, PortConfig
+from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState, TreeMember, bridge_mac, is_in_tree
+from pyovn.vswitch.config.interfaces import port_turned
+from pyovn.vswitch.config.wanted import mac_number
+from pyovn.vswitch.model import mac_learning
+from pyovn.vswitch.model.bridge import mac_of
+from pyovn.vswitch.model.changes import invalidate
+from pyovn.vswitch.model.port import BridgePort
+from pyovn.vswitch.spanning_tree.rstp import Rstp
+from pyovn.vswitch.spanning_tree.stp import Stp
+from pyovn.vswitch.spanning_tree.tree import BridgeSettings, Flush, PortSettings, State, word_for
+
+log = logging.getLogger("ofproto_dpif")
+
+MAX_PORTS = {"STP": 255, "RSTP": 4095}
+USUAL_KBPS = 10_000_000
+"""The speed of a port whose device names none."""
+STP_COSTS = ((10_000_000, 2), (1_000_000, 4), (100_000, 19), (16_000, 62), (10_000, 100), (0, 250))
+"""By kbit/s (IEEE 802.1D-1998, table 8-5)."""
+RSTP_COST_OF_1_KBPS, MAX_RSTP_COST = 20_000_000_000, 200_000_000
+"""IEEE 802.1D-2004, table 17-3."""
+
+
+def configure(applied: AppliedConfig, state: BridgeState, now: float) -> None:
+    """Start, change or end a bridge's tree."""
+    bridge, protocol = state.bridge, state.wanted.spanning_tree
+    if not protocol and state.tree is None:
+        return
+    if protocol != bridge.spanning_tree:
+        state.tree, state.tree_members = None, {}
+    entries = {name: entry for name, entry in state.ports.items() if entry.port is not None and is_in_tree(state, entry)}
+    if protocol:
+        bridge.spanning_tree = protocol
+        _configure_tree(state, entries, now)
+    for name, entry in state.ports.items():
+        if entry.port is not None and name not in state.tree_members:
+            _set_state(applied, state, entry.port, State.DISABLED if name in entries else None)
+    bridge.spanning_tree, bridge.macs.idle_s = protocol, state.wanted.mac_idle_s
+
+
+def _configure_tree(state: BridgeState, entries: Mapping[str, PortState], now: float) -> None:
+    is_rapid = state.wanted.spanning_tree == "RSTP"
+    settings = (_rstp_bridge if is_rapid else _stp_bridge)(state)
+    tree = state.tree = state.tree or (Rstp(settings, now) if is_rapid else Stp(settings, now))
+    # A port whose link has changed begins anew, also if it went down and up between two turns.
+    kept = {name: each for name, each in state.tree_members.items() if name in entries and each.port is entries[name].port}
+    steady = {name: tree.ports[name].settings for name, each in kept.items() if each.link_resets == each.port.link_resets}
+    if len(steady) < len(tree.ports):
+        tree.configure(settings, steady, now)
+    state.tree_members, ports = {}, {}
+    for name, number in _numbers(state, entries, kept).items():
+        port = entries[name].port
+        assert port is not None
+        member = state.tree_members[name] = kept.get(name) or TreeMember(port, now, now)
+        member.number, member.link_resets = number, port.link_resets
+        ports[name] = (_rstp_port if is_rapid else _stp_port)(entries[name], member)
+    tree.configure(settings, ports, now)
+
+
+def _numbers(state: BridgeState, entries: Mapping[str, PortState], kept: Mapping[str, TreeMember]) -> dict[str, int]:
+    """Each port's number in the tree: the configured one, else its present one, else that in OpenFlow, else the lowest that is free."""
+    protocol = state.wanted.spanning_tree
+    setting = PortConfig.rstp_port_num if protocol == "RSTP" else PortConfig.stp_port_num
+    wishes = [(name, setting(entry.wanted.owner.other_config)) for name, entry in entries.items()]
+    wishes += [(name, member.number) for name, member in kept.items()]
+    wishes += [(name, entry.number) for name, entry in entries.items()]
+    numbers: dict[str, int] = {}
+    free = dict.fromkeys(range(1, MAX_PORTS[protocol] + 1))
+    for name, number in wishes:
+        if name not in numbers and number in free:
+            numbers[name] = number
+            del free[number]
+    numbers.update(zip([name for name in entries if name not in numbers], free))
+    if blocked := sorted(entries.keys() - numbers.keys()):
+        log.warning("bridge %s: %s has %d ports at most; blocking %s", state.bridge.name, protocol, len(numbers), ", ".join(blocked))
+    return numbers
+
+
+def _stp_bridge(state: BridgeState) -> BridgeSettings:
+    other = state.wanted.row.other_config
+    address = mac_number(BridgeConfig.stp_system_id(other)) or bridge_mac(state)
+    times = _times(BridgeConfig.stp_max_age(other), BridgeConfig.stp_hello_time(other), BridgeConfig.stp_forward_delay(other))
+    return BridgeSettings(BridgeConfig.stp_priority(other) << 48 | address, times)
+
+
+def _rstp_bridge(state: BridgeState) -> BridgeSettings:
+    other = state.wanted.row.other_config
+    bridge_id = (BridgeConfig.rstp_priority(other) & 0xF000) << 48 | (mac_number(BridgeConfig.rstp_address(other)) or bridge_mac(state))
+    times = _times(BridgeConfig.rstp_max_age(other), Times().hello_time, BridgeConfig.rstp_forward_delay(other))
+    is_rapid = BridgeConfig.rstp_force_protocol_version(other) >= 2
+    return BridgeSettings(bridge_id, times, is_rapid, BridgeConfig.rstp_transmit_hold_count(other))
+
+
+def _times(max_age: float, hello_time: float, forward_delay: float) -> Times:
+    """Times that are too short for each other are made longer (IEEE 802.1D-2004, 17.14)."""
+    max_age = max(max_age, 2 * (hello_time + 1))
+    return Times(0, max_age, hello_time, max(forward_delay, (max_age + 3) // 2))
+
+
+def _stp_port(entry: PortState, member: TreeMember) -> PortSettings:
+    other, kbps = entry.wanted.owner.other_config, member.port.modes.current_speed_kbps or USUAL_KBPS
+    cost = PortConfig.stp_path_cost(other) or next(cost for least, cost in STP_COSTS if kbps >= least)
+    return PortSettings(PortConfig.stp_port_priority(other) << 8 | member.number, cost, member.port.is_operational)
+
+
+def _rstp_port(entry: PortState, member: TreeMember) -> PortSettings:
+    other, kbps = entry.wanted.owner.other_config, member.port.modes.current_speed_kbps or USUAL_KBPS
+    return PortSettings(
+        (PortConfig.rstp_port_priority(other) & 0xF0) << 8 | member.number,
+        PortConfig.rstp_path_cost(other) or min(RSTP_COST_OF_1_KBPS // kbps, MAX_RSTP_COST),
+        member.port.is_operational and PortConfig.rstp_admin_port_state(other),
+        PortConfig.rstp_port_admin_edge(other),
+        PortConfig.rstp_port_auto_edge(other),
+        (entry.found.duplex != "half") if (forced := PortConfig.rstp_admin_p2p_mac(other)) == 2 else bool(forced),
+        PortConfig.rstp_port_mcheck(other),
+    )
+
+
+def hear(state: BridgeState, port: BridgePort, frame: bytes, now: float) -> None:
+    """Pass a frame for the bridges' group address to the tree."""
+    member = state.tree_members.get(port.name)
+    if state.tree is None or member is None or port.config & OpenFlowConfig.NO_RECV_STP:
+        return
+    try:
+        message = bpdu.parse(frame)
+    except Malformed:
+        member.error_count += 1
+        return
+    member.rx_count += 1
+    state.tree.receive(port.name, message, now)
+
+
+def tick(applied: AppliedConfig, state: BridgeState, now: float) -> Iterator[tuple[BridgePort, bytes]]:
+    """Run the tree, and let ports and learned addresses follow; yields the frames to send."""
+    tree = state.tree
+    if tree is None:
+        return
+    tree.tick(now)
+    state.bridge.macs.idle_s = min(state.wanted.mac_idle_s, tree.ageing_time)
+    for name, member in state.tree_members.items():
+        port = tree.ports[name]
+        if member.port.stp_state is not port.state:
+            member.changed_at = now
+            _set_state(applied, state, member.port, port.state)
+        if member.reported != (seen := (port.state, tree.role(name), port.port_priority, port.settings)):
+            member.reported, applied.unreported[name] = seen, None
+    for effect in tree.take():
+        if (by := state.tree_members.get(effect.port)) is None:
+            continue
+        if isinstance(effect, Flush):
+            _flush(applied, state, by.port)
+        else:
+            by.tx_count += 1
+            yield by.port, bpdu.build(effect.bpdu, by.port.mac)
+
+
+def _set_state(applied: AppliedConfig, state: BridgeState, port: BridgePort, new: State | None) -> None:
+    if port.stp_state is new:
+        return
+    protocol = state.bridge.spanning_tree
+    old, port.stp_state = port.stp_state, new
+    words = (word_for(protocol, each or State.DISABLED) for each in (old, new))
+    log.debug("port %s: %s state changed from %s to %s", port.name, protocol, *words)
+    if new not in (None, State.LEARNING, State.FORWARDING):
+        _flush(applied, state, port)
+    applied.unreported[port.name] = None
+    port_turned(applied, state.bridge, port)
+
+
+def _flush(applied: AppliedConfig, state: BridgeState, port: BridgePort) -> None:
+    macs = state.bridge.macs
+    for key in list(macs.behind.get(port.number, ())):
+        mac_learning.forget(macs, key)
+        invalidate(applied.ofproto.changes, mac_of(state.bridge, *key))

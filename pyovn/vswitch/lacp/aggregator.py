@@ -1,0 +1,107 @@
+"""The links of one port of a bridge, and the choice among them (IEEE 802.1AX-2014, 6.4.14 and 6.7.1)."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from pyovn.core.machine import NEVER
+from pyovn.packet.lacp import ACTIVITY, AGGREGATION, COLLECTING, DISTRIBUTING, TIMEOUT, Lacpdu, Marker, PortInfo
+from pyovn.vswitch.lacp.port import AggregationPort, Receive
+
+
+class LacpConfig(NamedTuple):
+    """The settings of an aggregator."""
+
+    system: int
+    system_priority: int
+    is_active: bool = True
+    is_fast: bool = False
+    is_individual: bool = False
+    """Whether it has one link, which the partner is not to aggregate with others."""
+    fallback: bool = False
+    """Whether links may be used without LACP while no partner speaks it."""
+
+
+class LinkConfig(NamedTuple):
+    """The settings of a link, and whether it is up."""
+
+    key: int
+    port: int
+    port_priority: int = 0xFFFF
+    port_enabled: bool = True
+
+
+@dataclass(slots=True, eq=False)
+class Aggregator:
+    """A machine whose ports are the links' names. It receives frames, and its effects are PDUs with their links."""
+
+    config: LacpConfig
+    ports: dict[str, AggregationPort] = field(default_factory=dict)
+    _out: list[tuple[str, Lacpdu | Marker]] = field(default_factory=list)
+
+    def configure(self, config: LacpConfig, links: Mapping[str, LinkConfig], now: float) -> None:
+        """Take new settings; a `tick` must follow."""
+        self.config, before, self.ports = config, self.ports, {}
+        state = ACTIVITY * config.is_active | TIMEOUT * config.is_fast | AGGREGATION * (not config.is_individual)
+        for name, link in sorted(links.items()):
+            admin = PortInfo(config.system_priority, config.system, link.key, link.port_priority, link.port, state)
+            port = self.ports[name] = before.get(name) or AggregationPort(admin)
+            port.configure(admin, port_enabled=link.port_enabled, now=now)
+
+    def receive(self, port: str, data: bytes, now: float) -> None:
+        """See `Machine`; a `tick` must follow."""
+        self.ports[port].receive(data, now)
+
+    def tick(self, now: float) -> None:
+        """See `Machine`."""
+        for port in self.ports.values():
+            port.tick(now)
+        self._select()
+        self._out += ((name, pdu) for name, port in self.ports.items() for pdu in port.transmit(now))
+
+    def due(self) -> float:
+        """See `Machine`."""
+        return min((port.due() for port in self.ports.values()), default=NEVER)
+
+    def take(self) -> list[tuple[str, Lacpdu | Marker]]:
+        """See `Machine`."""
+        out, self._out = self._out, []
+        return out
+
+    @property
+    def is_negotiated(self) -> bool:
+        """Whether a partner speaks LACP on any link."""
+        return not all(port.defaulted for port in self.ports.values())
+
+    def may_enable(self, name: str) -> bool:
+        """Whether a link may carry traffic. A partner that has stopped hearing this end is still in sync, but does not collect."""
+        port = self.ports[name]
+        if self.is_negotiated:
+            return bool(port.actor.state & DISTRIBUTING and port.partner.state & COLLECTING)
+        return self.config.fallback and port.receive_state is Receive.DEFAULTED
+
+    def _select(self) -> None:
+        """Select the links that can be aggregated with the best one."""
+        heard = [port for port in self.ports.values() if not port.defaulted and not _is_looped_back(port)]
+        best = min(heard, key=_rank, default=None)
+        for port in self.ports.values():
+            port.selected = best is not None and port in heard and _lag_id(port) == _lag_id(best)
+
+
+def _is_looped_back(port: AggregationPort) -> bool:
+    """The two ends of one cable are never in the same aggregator."""
+    return (port.partner.system, port.partner.key) == (port.admin.system, port.admin.key)
+
+
+def _rank(port: AggregationPort) -> tuple[bool, tuple[int, ...]]:
+    """The priorities of the system with the lower identifier count, so that both ends choose alike."""
+    ends = ((end.system_priority, end.system, end.port_priority, end.port) for end in (port.admin, port.partner))
+    return not port.is_current, min(ends)
+
+
+def _lag_id(port: AggregationPort) -> tuple[int | None, ...]:
+    """What the links of one Link Aggregation Group have in common (6.3.6)."""
+    individual = None if port.admin.state & port.partner.state & AGGREGATION else id(port)
+    return port.admin.key, port.partner.system_priority, port.partner.system, port.partner.key, individual

@@ -1,0 +1,161 @@
+"""RSTP, from received BPDUs to the roles of ports (IEEE 802.1D-2004, 17.23 to 17.25, 17.27 and 17.28)."""
+
+from __future__ import annotations
+
+from pyovn.packet import bpdu
+from pyovn.packet.bpdu import Bpdu, PriorityVector, Times
+from pyovn.vswitch.spanning_tree.rstp_variables import MIGRATE_TIME, SETBACK_TIME, InfoIs, Migration, RstpBridge, RstpPort
+from pyovn.vswitch.spanning_tree.tree import Role
+
+_ADDRESS, _PORT_NUMBER = 0xFFFF_FFFF_FFFF, 0xFFF
+"""The parts of identifiers without their priorities."""
+
+
+def port_receive(port: RstpPort, message: Bpdu) -> None:
+    """The state RECEIVE of the Port Receive machine."""
+    port.rcvd_rstp |= message.type == bpdu.RST
+    port.rcvd_stp |= message.type != bpdu.RST
+    port.oper_edge, port.rcvd_msg, port.edge_delay_while = False, message, MIGRATE_TIME
+
+
+def port_protocol_migration(bridge: RstpBridge, port: RstpPort) -> bool:
+    """A port speaks STP to a neighbor that does."""
+    is_reset = port.mcheck or not port.settings.port_enabled
+    if port.migration is Migration.SENSING:
+        if is_reset or (bridge.settings.rstp_version and not port.send_rstp and port.rcvd_rstp):
+            port.migration, port.mcheck, port.send_rstp = Migration.CHECKING_RSTP, False, bridge.settings.rstp_version
+        elif port.send_rstp and port.rcvd_stp:
+            port.migration, port.send_rstp = Migration.SELECTING_STP, False
+        else:
+            return False
+        port.mdelay_while = MIGRATE_TIME
+    elif not port.mdelay_while or (port.migration is Migration.SELECTING_STP and is_reset):
+        port.migration, port.rcvd_rstp, port.rcvd_stp = Migration.SENSING, False, False
+    elif not port.settings.port_enabled and port.mdelay_while != MIGRATE_TIME:
+        port.mdelay_while = MIGRATE_TIME
+    else:
+        return False
+    return True
+
+
+def bridge_detection(bridge: RstpBridge, port: RstpPort) -> bool:
+    """A port whose proposals nobody answers is at the edge of the network."""
+    before = port.oper_edge
+    if not port.settings.port_enabled:
+        port.oper_edge = port.settings.admin_edge
+    elif not port.edge_delay_while and port.settings.auto_edge and port.send_rstp and port.proposing:
+        port.oper_edge = True
+    return port.oper_edge != before
+
+
+def port_information(bridge: RstpBridge, port: RstpPort) -> bool:
+    """Keeps the best priority vector of a port's link."""
+    if not port.settings.port_enabled:
+        if port.info_is is InfoIs.DISABLED:
+            return False
+        port.proposing = port.proposed = port.agree = port.agreed = port.disputed = False
+        port.info_is, port.rcvd_info_while, bridge.reselect = InfoIs.DISABLED, 0, True
+    elif port.info_is is InfoIs.DISABLED:
+        port.info_is, bridge.reselect = InfoIs.AGED, True
+    elif port.updt_info:
+        _update(port)
+    elif port.rcvd_msg is not None:
+        _receive(bridge, port, port.rcvd_msg)
+        port.rcvd_msg = None
+    elif port.info_is is InfoIs.RECEIVED and not port.rcvd_info_while:
+        port.info_is, bridge.reselect = InfoIs.AGED, True
+    else:
+        return False
+    return True
+
+
+def _update(port: RstpPort) -> None:
+    port.proposing = port.proposed = False
+    port.agreed &= port.info_is is InfoIs.MINE and port.designated_priority <= port.port_priority
+    port.synced &= port.agreed
+    port.port_priority, port.port_times = port.designated_priority, port.designated_times
+    port.updt_info, port.info_is, port.new_info = False, InfoIs.MINE, True
+
+
+def _receive(bridge: RstpBridge, port: RstpPort, message: Bpdu) -> None:
+    """rcvInfo(), and the state that its result leads to."""
+    role = message.flags & bpdu.ROLE if message.type == bpdu.RST else bpdu.DESIGNATED
+    if message.type == bpdu.TCN:
+        port.rcvd_tcn = True
+    elif role == bpdu.DESIGNATED and (message.priority <= port.port_priority or _is_same_sender(message.priority, port.port_priority)):
+        _superior_or_repeated_designated(bridge, port, message)
+    elif role == bpdu.DESIGNATED:
+        # INFERIOR_DESIGNATED: a neighbor that learns in spite of this port's BPDUs does not hear them.
+        if message.flags & bpdu.LEARNING:
+            port.disputed, port.agreed = True, False
+    elif role and message.priority >= port.port_priority:
+        # NOT_DESIGNATED
+        port.agreed = bridge.settings.rstp_version and port.settings.point_to_point and _is_agreement(port, message)
+        port.proposing &= not port.agreed
+        _set_tc_flags(port, message)
+
+
+def _is_agreement(port: RstpPort, message: Bpdu) -> bool:
+    """Stricter than the standard, because agreements can cross on the link: one that names another root answers an earlier proposal, and
+    two ports of one bridge change their roles at the same moment."""
+    ours, theirs = port.port_priority, message.priority
+    return bool(message.flags & bpdu.AGREEMENT) and theirs.root == ours.root and theirs.bridge != ours.bridge
+
+
+def _is_same_sender(one: PriorityVector, other: PriorityVector) -> bool:
+    return not (one.bridge ^ other.bridge) & _ADDRESS and not (one.port ^ other.port) & _PORT_NUMBER
+
+
+def _superior_or_repeated_designated(bridge: RstpBridge, port: RstpPort, message: Bpdu) -> None:
+    times = Times(*map(round, message.times))
+    times = times._replace(hello_time=max(times.hello_time, 1))
+    if (message.priority, times) != (port.port_priority, port.port_times):
+        port.agreed = port.proposing = False
+        port.agree &= port.info_is is InfoIs.RECEIVED and message.priority <= port.port_priority
+        port.port_priority, port.port_times, port.info_is, bridge.reselect = message.priority, times, InfoIs.RECEIVED, True
+    port.proposed |= bool(message.flags & bpdu.PROPOSAL)
+    _set_tc_flags(port, message)
+    port.rcvd_info_while = 3 * times.hello_time if times.message_age + 1 <= times.max_age else 0
+
+
+def _set_tc_flags(port: RstpPort, message: Bpdu) -> None:
+    port.rcvd_tc |= bool(message.flags & bpdu.TOPOLOGY_CHANGE)
+    port.rcvd_tc_ack |= bool(message.flags & bpdu.TOPOLOGY_CHANGE_ACK)
+
+
+def port_role_selection(bridge: RstpBridge) -> None:
+    """updtRolesTree(): chooses the root port, and from that the roles of the others."""
+    own, times = bridge.settings.bridge_id, bridge.settings.times
+    paths: list[tuple[PriorityVector, int, str | None]] = [(PriorityVector(own, 0, own), 0, None)]
+    for port in bridge.ports.values():
+        if port.info_is is InfoIs.RECEIVED and not _is_own(bridge, port):
+            cost = port.port_priority.cost + port.settings.path_cost
+            paths.append((port.port_priority._replace(cost=cost), port.settings.port_id, port.name))
+    before = bridge.root_priority
+    bridge.root_priority, _, bridge.root_port = min(paths)
+    if before[:2] < bridge.root_priority[:2]:
+        bridge.setbacks, bridge.setback_while = bridge.setbacks + 1, SETBACK_TIME
+    if bridge.root_port is not None:
+        times = bridge.ports[bridge.root_port].port_times
+        times = times._replace(message_age=times.message_age + 1)
+    bridge.root_times, bridge.reselect = times, False
+    for port in bridge.ports.values():
+        port.designated_priority = bridge.root_priority._replace(bridge=own, port=port.settings.port_id)
+        port.designated_times = times._replace(hello_time=bridge.settings.times.hello_time)
+        port.selected_role = _role(bridge, port)
+        is_same = (port.port_priority, port.port_times) == (port.designated_priority, port.designated_times)
+        port.updt_info = port.selected_role is Role.DESIGNATED and not (port.info_is is InfoIs.MINE and is_same)
+
+
+def _is_own(bridge: RstpBridge, port: RstpPort) -> bool:
+    return not (port.port_priority.bridge ^ bridge.settings.bridge_id) & _ADDRESS
+
+
+def _role(bridge: RstpBridge, port: RstpPort) -> Role:
+    if port.info_is is InfoIs.DISABLED:
+        return Role.DISABLED
+    if port.name == bridge.root_port:
+        return Role.ROOT
+    if port.info_is is not InfoIs.RECEIVED or port.designated_priority < port.port_priority:
+        return Role.DESIGNATED
+    return Role.BACKUP if _is_own(bridge, port) else Role.ALTERNATE

@@ -1,0 +1,143 @@
+"""The variables of RSTP's state machines (IEEE 802.1D-2004, 17.17 to 17.20), with the values that BEGIN gives them."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from enum import Enum, auto
+
+from pyovn.packet.bpdu import Bpdu, PriorityVector, Times
+from pyovn.vswitch.spanning_tree.tree import BridgeSettings, Flush, PortSettings, Role, Send, State
+
+MIGRATE_TIME = 3
+MAX_SETBACKS, SETBACK_TIME = 2, 4
+"""See `RstpBridge.is_counting`."""
+
+
+class InfoIs(Enum):
+    """Where a port's priority vector comes from."""
+
+    DISABLED = auto()
+    AGED = auto()
+    MINE = auto()
+    RECEIVED = auto()
+
+
+class Migration(Enum):
+    """The states of the Port Protocol Migration machine."""
+
+    CHECKING_RSTP = auto()
+    SELECTING_STP = auto()
+    SENSING = auto()
+
+
+class TopologyChange(Enum):
+    """The states in which the Topology Change machine rests."""
+
+    INACTIVE = auto()
+    LEARNING = auto()
+    ACTIVE = auto()
+
+
+TIMERS = ("edge_delay_while", "fd_while", "hello_when", "mdelay_while", "rb_while", "rcvd_info_while", "rr_while", "tc_while", "tx_count")
+"""The variables of a port that each second decrements."""
+
+
+@dataclass(slots=True, eq=False)
+class RstpPort:
+    """The variables of a port; timers count seconds."""
+
+    name: str
+    settings: PortSettings
+    send_rstp: bool
+    oper_edge: bool
+
+    edge_delay_while: float = MIGRATE_TIME
+    fd_while: float = 0
+    hello_when: float = 0
+    mdelay_while: float = MIGRATE_TIME
+    rb_while: float = 0
+    rcvd_info_while: float = 0
+    rr_while: float = 0
+    tc_while: float = 0
+    tx_count: int = 0
+
+    migration: Migration = Migration.CHECKING_RSTP
+    mcheck: bool = False
+    rcvd_rstp: bool = False
+    rcvd_stp: bool = False
+
+    rcvd_msg: Bpdu | None = None
+    info_is: InfoIs = InfoIs.DISABLED
+    port_priority: PriorityVector = field(default_factory=PriorityVector)
+    port_times: Times = field(default_factory=Times)
+    designated_priority: PriorityVector = field(default_factory=PriorityVector)
+    designated_times: Times = field(default_factory=Times)
+    updt_info: bool = False
+    new_info: bool = True
+
+    selected_role: Role = Role.DISABLED
+    role: Role = Role.DISABLED
+    learn: bool = False
+    forward: bool = False
+    proposing: bool = False
+    proposed: bool = False
+    agree: bool = False
+    agreed: bool = False
+    disputed: bool = False
+    sync: bool = False
+    synced: bool = False
+    re_root: bool = False
+
+    topology_change: TopologyChange = TopologyChange.INACTIVE
+    rcvd_tc: bool = False
+    rcvd_tcn: bool = False
+    rcvd_tc_ack: bool = False
+    tc_prop: bool = False
+    tc_ack: bool = False
+
+    @property
+    def state(self) -> State:
+        """See `TreePort`."""
+        if not self.settings.port_enabled:
+            return State.DISABLED
+        return State.FORWARDING if self.forward else State.LEARNING if self.learn else State.DISCARDING
+
+    @property
+    def hello_time(self) -> float:
+        """HelloTime."""
+        return self.designated_times.hello_time
+
+    @property
+    def fwd_delay(self) -> float:
+        """FwdDelay."""
+        return self.designated_times.forward_delay
+
+    @property
+    def forward_delay(self) -> float:
+        """The time in each state on the way to forwarding, without an agreement."""
+        return self.hello_time if self.send_rstp else self.fwd_delay
+
+
+@dataclass(eq=False)
+class RstpBridge:
+    """The variables of a bridge."""
+
+    settings: BridgeSettings
+    ports: dict[str, RstpPort] = field(default_factory=dict)
+    root_priority: PriorityVector = field(default_factory=PriorityVector)
+    root_times: Times = field(default_factory=Times)
+    root_port: str | None = None
+    reselect: bool = True
+    """That of any port. Roles are selected before another machine runs, so the standard's `selected` is always true for those."""
+    effects: list[Send | Flush] = field(default_factory=list)
+    setbacks: int = 0
+    """How often the path to the root has become worse, without a pause of `SETBACK_TIME`."""
+    setback_while: int = 0
+
+    @property
+    def is_counting(self) -> bool:
+        """Whether the news of a root that is gone may be going round a cycle, at a cost that rises each time (counting to infinity).
+
+        Agreements then cross the changes that outdate them, and by the standard's rules alone all ports of the cycle can come to forward.
+        So this is an addition: such a bridge stops its designated ports, except those at the edge, until the path has settled."""
+        return self.setbacks > MAX_SETBACKS

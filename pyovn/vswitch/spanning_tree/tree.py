@@ -1,0 +1,122 @@
+"""What STP and RSTP have in common: settings, the states and roles of ports, and the interface of their machines."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from enum import Enum, auto
+from typing import NamedTuple, Protocol
+
+from pyovn.packet.bpdu import Bpdu, PriorityVector, Times
+
+
+class State(Enum):
+    """The state of a port. RSTP's DISCARDING stands for STP's BLOCKING and LISTENING."""
+
+    DISABLED = auto()
+    BLOCKING = auto()
+    LISTENING = auto()
+    DISCARDING = auto()
+    LEARNING = auto()
+    FORWARDING = auto()
+
+
+class Role(Enum):
+    """The role of a port."""
+
+    DISABLED = auto()
+    ROOT = auto()
+    DESIGNATED = auto()
+    ALTERNATE = auto()
+    BACKUP = auto()
+
+
+def word_for(protocol: str, value: State | Role) -> str:
+    """A state or role as Open vSwitch writes it."""
+    return value.name.lower() if protocol == "STP" else value.name.title()
+
+
+class BridgeSettings(NamedTuple):
+    """The settings of a bridge; the last two are RSTP's."""
+
+    bridge_id: int
+    times: Times = Times()
+    rstp_version: bool = True
+    """False: speak only STP."""
+    tx_hold_count: int = 6
+
+
+class PortSettings(NamedTuple):
+    """The settings of a port, and whether its link is up; the last four are RSTP's."""
+
+    port_id: int
+    path_cost: int
+    port_enabled: bool = True
+    admin_edge: bool = False
+    auto_edge: bool = True
+    point_to_point: bool = True
+    mcheck: bool = False
+    """When it becomes true, the port tries RSTP again."""
+
+
+class Send(NamedTuple):
+    """An effect: send a BPDU, after the ports have taken their present states."""
+
+    port: str
+    bpdu: Bpdu
+
+
+class Flush(NamedTuple):
+    """An effect: forget the addresses that were learned on a port."""
+
+    port: str
+
+
+class TreePort(Protocol):
+    """A port of a tree."""
+
+    settings: PortSettings
+    port_priority: PriorityVector
+    """The best offer on its link."""
+
+    @property
+    def state(self) -> State:
+        """What it does with frames."""
+
+
+class SpanningTree(Protocol):
+    """A machine whose ports are the names of a bridge's ports."""
+
+    settings: BridgeSettings
+    root_priority: PriorityVector
+    """The root, this bridge's cost to it, and the next bridge and port on the way."""
+    root_times: Times
+    root_port: str | None
+
+    @property
+    def ports(self) -> Mapping[str, TreePort]:
+        """Its ports."""
+
+    @property
+    def ageing_time(self) -> float:
+        """The longest time for which an idle address may be kept."""
+
+    def role(self, port: str) -> Role:
+        """The role of a port."""
+
+    def configure(self, settings: BridgeSettings, ports: Mapping[str, PortSettings], now: float) -> None:
+        """Take new settings; ports come and go by this."""
+
+    def change_topology(self, now: float) -> None:
+        """Act as if a port had begun to forward."""
+
+    def receive(self, port: str, data: Bpdu, now: float) -> None:
+        """See `Machine`."""
+
+    def tick(self, now: float) -> None:
+        """See `Machine`."""
+
+    def due(self) -> float:
+        """See `Machine`."""
+
+    def take(self) -> list[Send | Flush]:
+        """See `Machine`."""

@@ -1,0 +1,266 @@
+"""STP and RSTP: never a loop, in the end a spanning tree, and what the database, controllers and commands say of it."""
+
+from contextlib import closing
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from pyovn.core.machine import NEVER
+from pyovn.openflow.message import PortState
+from pyovn.ovsdb.operation import EVERY, Update
+from pyovn.packet import bpdu
+from pyovn.packet.bpdu import Bpdu, PriorityVector, Times
+from pyovn.schemas import vswitch as db
+from pyovn.vswitch.commands.command import CommandRefused
+from pyovn.vswitch.sessions.descriptions import describe_port
+from pyovn.vswitch.spanning_tree.rstp import Rstp
+from pyovn.vswitch.spanning_tree.stp import Stp
+from pyovn.vswitch.spanning_tree.tree import BridgeSettings, PortSettings, Send
+from tests.vswitch.board import bridge_operations, ethernet
+from tests.vswitch.fabric import Fabric, Mixed
+from tests.vswitch.reference import reference
+from tests.vswitch.topologies import KINDS, history
+
+PROTOCOLS = ["stp", "rstp"]
+SETTLED_S = {"stp": 31, "rstp": 6}
+EVERYONE = 0xFFFFFFFFFFFF
+
+
+def frame(source, target=EVERYONE):
+    return ethernet(source, target, 0x88B5, bytes(46))
+
+
+def add_bridge(fabric, name, protocol, *ports, **other):
+    config = {"hwaddr": f"02:00:00:00:00:0{name.lower()}", **other}
+    fabric.bridge(name, *ports, **{f"{protocol}_enable": True}, other_config=config)
+
+
+def ring(protocol):
+    """The bridges A, B and C with the hosts a, b and c. A is the root, so C blocks its cable to B."""
+    fabric = Fabric()
+    fabric.join(("ab", "ba"), ("bc", "cb"), ("ca", "ac"))
+    for name, ports in (("A", "a ab ac"), ("B", "b ba bc"), ("C", "c ca cb")):
+        add_bridge(fabric, name, protocol, *ports.split())
+    return fabric
+
+
+def blocked(fabric):
+    return sorted(name for name, ingress in fabric.board.switch.ofproto.ingress_ports.items() if ingress.port.is_blocked)
+
+
+@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("kind", KINDS)
+def test_random_topologies(kind, seed):
+    history(kind, seed)
+
+
+@pytest.mark.parametrize("seed", [12, 20, 56, 536])
+def test_rstp_closes_no_loop_while_news_of_a_lost_root_goes_round(seed):
+    history("rstp", seed)
+
+
+@pytest.mark.parametrize("protocol", PROTOCOLS)
+def test_a_ring_is_cut_and_heals(protocol):
+    fabric = ring(protocol)
+    assert fabric.send("a", frame(2)) == []
+    fabric.wait(SETTLED_S[protocol] + 40)
+    assert (blocked(fabric), fabric.send("b", frame(4)), fabric.send("c", frame(6, 4))) == (["cb"], ["a", "c"], ["b"])
+    fabric.link(False, "ab", "ba")
+    # RSTP needs no timer; with STP, C's port waits until B's old offer has aged. C must forget that b was behind A.
+    fabric.wait(51 if protocol == "stp" else 0)
+    assert (blocked(fabric), fabric.send("c", frame(6, 4)).count("b")) == (["ab", "ba"], 1)
+    fabric.link(True, "ab", "ba")
+    fabric.wait(33 if protocol == "stp" else 0)
+    assert (blocked(fabric), fabric.send("b", frame(4))) == (["cb"], ["a", "c"])
+
+
+def test_a_port_listens_then_learns_then_forwards():
+    fabric = ring("stp")
+    port = fabric.board.switch.ofproto.ingress_ports["a"].port
+    seen = []
+    for _ in range(3):
+        fabric.wait(14)
+        arrived = fabric.send("a", frame(2))
+        told = describe_port(port).state
+        learned = "00:00:00:00:00:02" in fabric.ask("fdb/show", "A")
+        seen.append((fabric.row(db.Port, "a").status["stp_state"], told >> 8, bool(told & PortState.BLOCKED), learned, arrived))
+    assert seen == [("listening", 0, True, False, []), ("learning", 1, True, True, []), ("forwarding", 2, False, True, ["b", "c"])]
+    assert describe_port(fabric.board.switch.ofproto.ingress_ports["cb"].port).state >> 8 == 3
+
+
+@pytest.mark.parametrize("protocol", PROTOCOLS)
+def test_flows_cannot_use_a_blocked_port(protocol):
+    fabric = ring(protocol)
+    fabric.wait(SETTLED_S[protocol])
+    fabric.board.add(f"actions={fabric.board.numbers()['cb']}", bridge="C")
+    assert f"{protocol.upper()} not in forwarding state, skipping output" in fabric.ask("ofproto/trace", "C", "in_port=c")
+    assert fabric.send("c", frame(6)) == []
+
+
+@pytest.mark.parametrize("protocol", PROTOCOLS)
+def test_patch_ports_take_part_but_bonds_and_excused_ports_do_not(protocol):
+    fabric = Fabric()
+    for name, far in ("AB", "BA"):
+        patches = [(f"{name}{n}", "patch", {"peer": f"{far}{n}"}) for n in (1, 2)]
+        fabric.board.transact(*bridge_operations(name, [(name.lower(), "dummy", {}), *patches], **{f"{protocol}_enable": True}))
+    fabric.bond("A", "bond", "m1", "m2")
+    fabric.board.set(db.Port, "a", other_config={f"{protocol}-enable": "false"})
+    assert fabric.send("a", frame(2)) == ["m1"]
+    fabric.wait(0)
+    fabric.outside.clear()
+    fabric.wait(SETTLED_S[protocol])
+    assert (blocked(fabric), fabric.send("a", frame(2))) == (["B2"], ["b", "m1"])
+    assert not fabric.outside.get("a") and not fabric.outside["m1"]
+
+
+@pytest.mark.parametrize("protocol", PROTOCOLS)
+def test_priorities_and_costs_move_the_tree(protocol):
+    fabric = ring(protocol)
+    fabric.board.set(db.Bridge, "C", other_config={f"{protocol}-priority": "4096"})
+    fabric.wait(55)
+    assert blocked(fabric) == ["ba"]
+    fabric.board.set(db.Port, "ac", other_config={f"{protocol}-path-cost": "60000"})
+    fabric.wait(55)
+    assert blocked(fabric) == ["ac"] and "  root-port       ab\n" in fabric.ask(f"{protocol}/show", "A")
+
+
+@pytest.mark.parametrize("protocol", PROTOCOLS)
+def test_a_topology_change_on_command_empties_the_tables(protocol):
+    fabric = ring(protocol)
+    fabric.wait(80)
+    fabric.send("a", frame(2))
+    fabric.wait(20)
+    assert "00:00:00:00:00:02" in fabric.ask("fdb/show", "C")
+    assert fabric.ask(f"{protocol}/tcn", "C") == "OK"
+    fabric.wait(4)
+    assert "00:00:00:00:00:02" not in fabric.ask("fdb/show", "C")
+
+
+def test_edge_ports_forward_without_a_bridge_to_agree():
+    fabric = ring("rstp")
+    fabric.board.set(db.Port, "a", other_config={"rstp-port-admin-edge": "true"})
+    fabric.board.set(db.Port, "c", other_config={"rstp-port-auto-edge": "false"})
+    fabric.wait(0)
+    assert blocked(fabric) == ["b", "c", "cb"]
+    fabric.wait(4)
+    assert blocked(fabric) == ["c", "cb"]
+    fabric.wait(20)
+    assert blocked(fabric) == ["cb"]
+
+
+def test_rstp_cuts_a_cable_that_works_in_one_direction():
+    fabric = ring("rstp")
+    fabric.wait(5)
+    del fabric.cables["bc"]
+    fabric.wait(15)
+    for _ in range(20):
+        fabric.wait(1)
+        assert "bc" in blocked(fabric) and fabric.send("c", frame(6)).count("b") == 1
+
+
+@pytest.mark.parametrize("protocol", PROTOCOLS)
+def test_without_a_tree_nothing_of_it_is_left(protocol):
+    fabric = ring(protocol)
+    fabric.wait(1)
+    fabric.link(False, "cb", "bc")
+    del fabric.cables["cb"], fabric.cables["bc"]
+    fabric.board.transact(Update(db.Bridge, EVERY, {f"{protocol}_enable": False}))
+    assert blocked(fabric) == [] and fabric.board.switch.applied.links_at == NEVER
+    bridge, port = fabric.row(db.Bridge, "A"), fabric.row(db.Port, "ab")
+    assert not any((bridge.status, bridge.rstp_status, port.status, port.statistics, port.rstp_status, port.rstp_statistics))
+    with pytest.raises(CommandRefused, match=r"[nN]o such \w+ object"):
+        fabric.ask(f"{protocol}/show", "A")
+
+
+def test_counters_reach_the_database_without_a_new_configuration():
+    fabric = ring("stp")
+    fabric.send("a", bpdu.build(Bpdu(bpdu.CONFIGURATION), 2)[:30])
+    fabric.wait(6)
+    wanted = fabric.board.switch.applied.bridges["A"].ports["a"].wanted
+    fabric.wait(20)
+    counts = fabric.row(db.Port, "a").statistics
+    assert (counts["stp_error_count"], counts["stp_rx_count"]) == (1, 0) and 12 <= counts["stp_tx_count"] <= 14
+    assert fabric.board.switch.applied.bridges["A"].ports["a"].wanted is wanted
+
+
+def sized(bits):
+    return st.sampled_from((0, 1, 5, (1 << bits) - 1))
+
+
+BPDUS = st.builds(
+    Bpdu, st.sampled_from((bpdu.CONFIGURATION, bpdu.RST, bpdu.TCN)), st.integers(0, 255),
+    st.builds(PriorityVector, sized(64), sized(32), sized(64), sized(16)), st.builds(Times, *[sized(8)] * 4),
+)  # fmt: skip
+
+
+@pytest.mark.parametrize("kind", [Stp, Rstp])
+@given(st.lists(st.tuples(st.sampled_from("ab"), BPDUS), max_size=12))
+def test_whatever_arrives_the_machines_come_to_rest(kind, arrivals):
+    tree = kind(BridgeSettings(5), 0.0)
+    tree.configure(tree.settings, {"a": PortSettings(1, 4), "b": PortSettings(5, 4)}, 0.0)
+    for now, (port, message) in enumerate(arrivals):
+        tree.receive(port, message, now)
+        for _ in range(3):
+            tree.tick(now)
+        assert tree.due() > now
+        assert all(len(bpdu.build(effect.bpdu, 2)) == 60 for effect in tree.take() if isinstance(effect, Send))
+
+
+@pytest.fixture
+def theirs(tmp_path_factory):
+    yield from reference(tmp_path_factory.mktemp("ovs"))
+
+
+QUICK = {"stp-max-age": "6", "stp-forward-delay": "4", "rstp-max-age": "6", "rstp-forward-delay": "4"}
+
+
+def their_bridge(mixed, name, protocol, *ports):
+    other = " ".join(f"other_config:{key}={value}" for key, value in (QUICK | {"hwaddr": f"02:00:00:00:00:0{name.lower()}"}).items())
+    mixed.vsctl(f"add-br {name} -- set bridge {name} datapath_type=dummy {protocol}_enable=true {other}")
+    for number, port in enumerate(ports, 1):
+        settings = f"other_config:{protocol}-port-num={number} other_config:{protocol}-path-cost=4"
+        mixed.vsctl(f"add-port {name} {port} {settings} -- set interface {port} type=dummy")
+
+
+@pytest.mark.parametrize(("ours", "other"), [("stp", "stp"), ("rstp", "rstp"), ("rstp", "stp"), ("stp", "rstp")])
+def test_a_ring_with_open_vswitch(theirs, ours, other):
+    """A and C are ours, B is theirs. First C blocks a port, then B as the worst bridge, and then none."""
+    fabric = Fabric()
+    fabric.join(("ca", "ac"))
+    add_bridge(fabric, "A", ours, "ab", "ac", **QUICK)
+    add_bridge(fabric, "C", ours, "ca", "cb", **QUICK)
+    fabric.board.transact(Update(db.Port, EVERY, {"other_config": {f"{ours}-path-cost": "4"}}))
+    with closing(Mixed(fabric, theirs)) as mixed:
+        their_bridge(mixed, "B", other, "ba", "bc")
+        mixed.join("ab", "ba")
+        mixed.join("cb", "bc")
+
+        def is_blocked(*names):
+            states = mixed.vsctl("--format=csv --no-headings --columns=name,status,rstp_status list port").lower().splitlines()
+            there = [line[:2] for line in states if line.startswith(("ba", "bc")) and "state=forwarding" not in line]
+            return blocked(fabric) + there == list(names)
+
+        mixed.until(lambda: is_blocked("cb"), 100)
+        mixed.vsctl(f"set bridge B other_config:{other}-priority=61440")
+        mixed.until(lambda: is_blocked("bc"), 100)
+        fabric.link(False, "ab")
+        mixed.cut("ab")
+        mixed.until(lambda: is_blocked("ab"), 100)
+
+
+@pytest.mark.parametrize("protocol", PROTOCOLS)
+def test_commands_and_columns_are_those_of_open_vswitch(theirs, protocol):
+    fabric = Fabric()
+    add_bridge(fabric, "A", protocol, "a1", **QUICK)
+    fabric.board.transact(Update(db.Port, EVERY, {"other_config": {f"{protocol}-path-cost": "4"}}))
+    with closing(Mixed(fabric, theirs)) as mixed:
+        their_bridge(mixed, "A", protocol, "a1")
+        theirs.appctl("netdev-dummy/set-admin-state", "up")
+        mixed.until(lambda: "state=forwarding" in mixed.vsctl("get port a1 status rstp_status").lower() and not blocked(fabric), 100)
+        assert fabric.ask(f"{protocol}/show") == theirs.appctl(f"{protocol}/show")
+        for table, name in ((db.Bridge, "A"), (db.Port, "a1")):
+            column = "status" if protocol == "stp" else "rstp_status"
+            said = mixed.vsctl(f"--bare --columns={column} list {table.__table__} {name}").split()
+            found = [f"{key}={value}" for key, value in getattr(fabric.row(table, name), column).items()]
+            assert [each for each in found if "sec_in" not in each] == [each for each in said if "sec_in" not in each]
