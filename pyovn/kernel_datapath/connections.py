@@ -11,9 +11,9 @@ from __future__ import annotations
 
 from typing import Annotated
 
-from pyovn.ebpf.language import Array, Atomic, PerCpu, Struct, be32, i64, random32, separate, u8, u32, view
+from pyovn.ebpf.language import Array, Atomic, PerCpu, Struct, be32, i64, random32, separate, sizeof, u8, u32, view
 from pyovn.kernel_datapath.index import ENTRIES, ENTRIES_IN_USE, NUMBER, Bucket, entry_of, mix, scaled
-from pyovn.kernel_datapath.key import Label, Tuple, Words
+from pyovn.kernel_datapath.key import Label, Tuple
 from pyovn.kernel_datapath.settings import SETTINGS
 
 SECOND = 1_000_000_000
@@ -67,6 +67,10 @@ class Hand(Struct):
     slot: i64
 
 
+class _TupleWords(Struct):
+    at: Annotated[list[i64], sizeof(Tuple) // 8]
+
+
 def buckets_for(slots: int) -> int:
     """The size of the index."""
     return 2 * slots // ENTRIES_IN_USE
@@ -79,9 +83,10 @@ POLICIES = Array("ct_policy", Policy, MAX_POLICIES)
 _HAND = PerCpu("ct_hand", Hand, 1)
 
 
-def _digest(ends: Tuple) -> int:
-    at = view(ends, Words).at
-    return mix(mix(mix(mix(mix(SETTINGS[0].secret, at[0]), at[2]), at[1]), at[3]), at[4])
+def digest_of(ends: Tuple, secret: int) -> int:
+    """Chooses a tuple's bucket, and is part of its entry there."""
+    at = view(ends, _TupleWords).at
+    return mix(mix(mix(mix(mix(secret, at[0]), at[2]), at[1]), at[3]), at[4])
 
 
 def _bucket(digest: int) -> Bucket:
@@ -91,7 +96,7 @@ def _bucket(digest: int) -> Bucket:
 @separate
 def find(ends: Tuple, but_slot: int) -> int:
     """The place of a tuple, or NOWHERE."""
-    digest = _digest(ends)
+    digest = digest_of(ends, SETTINGS[0].secret)
     entries = _bucket(digest).entries
     wanted = entry_of(digest, 0)
     for position in range(ENTRIES):
@@ -109,7 +114,7 @@ def _is_at(ends: Tuple, place: int) -> bool:
 @separate
 def _replace_entry(ends: Tuple, place: int, is_wanted: int) -> bool:
     """Add or remove the entry of a tuple; False if there is no room, or no such entry."""
-    digest = _digest(ends)
+    digest = digest_of(ends, SETTINGS[0].secret)
     entries = _bucket(digest).entries
     entry = entry_of(digest, place)
     old = 0 if is_wanted else entry

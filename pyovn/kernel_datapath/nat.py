@@ -76,7 +76,8 @@ def _propose(connection: Connection, nat: Nat, search: _Search) -> None:
     reply = connection.tuples[REPLY]
     tried = search.tried
     search.tried += 1
-    size = nat.last_port - nat.port + 1 if nat.last_port and has_ports(original.protocol) else 0
+    has_range = nat.last_port != 0 and (has_ports(original.protocol) or (nat.kind == SNAT and is_icmp(original.protocol)))
+    size = nat.last_port - nat.port + 1 if has_range else 0
     own = original.sport if nat.kind == SNAT else original.dport
     scattered = search.start + tried * _STEP
     if size and (tried or nat.is_random or not nat.port <= own <= nat.last_port):
@@ -86,7 +87,7 @@ def _propose(connection: Connection, nat: Nat, search: _Search) -> None:
             reply.dst = nat.address
             reply.dst.low += _choose_address(original, nat, tried // max(size, 1))
         if size:
-            reply.dport = own
+            _set_source_port(reply, own)
             return
     else:
         if nat.addresses:
@@ -105,11 +106,19 @@ def _choose_address(original: Tuple, nat: Nat, attempt: int) -> int:
 
 def _change_source_port(original: Tuple, reply: Tuple, scattered: int) -> None:
     """Privileged ports stay privileged."""
+    port = original.sport
     if is_icmp(original.protocol):
-        reply.sport = scattered
+        _set_source_port(reply, scattered)
     elif has_ports(original.protocol):
-        port = original.sport
-        reply.dport = 1 + scattered % 511 if port < 512 else 600 + scattered % 424 if port < 1024 else 1024 + scattered % 64512
+        _set_source_port(reply, 1 + scattered % 511 if port < 512 else 600 + scattered % 424 if port < 1024 else 1024 + scattered % 64512)
+
+
+def _set_source_port(reply: Tuple, port: int) -> None:
+    """For a ping, the identifier."""
+    if is_icmp(reply.protocol):
+        reply.sport = port
+    else:
+        reply.dport = port
 
 
 def nat_bits(connection: Connection) -> int:

@@ -26,8 +26,8 @@ def program() -> Program:
 
     options = (
         Option("enable-dummy", "optional", help="devices are made up, so that no right is needed: for tests"),
-        Option("disable-system", help="do not use the host's devices; only with --enable-dummy, which implies it"),
-        Option("disable-system-route", help="do not use the host's routes; the same"),
+        Option("disable-system", help="do not use Linux's openvswitch module"),
+        Option("disable-system-route", help="do not use the host's routes; only with --enable-dummy, which implies it"),
     )
     # Finding the eBPF programs of an earlier process, by their ids, takes CAP_SYS_ADMIN.
     kept = (CAP_NET_BIND_SERVICE, CAP_NET_ADMIN, CAP_NET_RAW, CAP_SYS_ADMIN)
@@ -53,9 +53,8 @@ def _set_up(process: Process) -> None:
         offer_qos(process.commands, switch)
         return task
 
-    for name in ("disable-system", "disable-system-route"):
-        if name in process.options and "enable-dummy" not in process.options:
-            logging.getLogger("main").warning("--%s has no effect without --enable-dummy", name)
+    if "disable-system-route" in process.options and "enable-dummy" not in process.options:
+        logging.getLogger("main").warning("--disable-system-route has no effect without --enable-dummy")
     ovs_vswitchd.setup(process, attach)
 
 

@@ -72,6 +72,7 @@ class SwitchTask:
         self._around = Surroundings(process.loop, switch, self._intake, self._lose, self._renew)
         self._provider: Provider | None = None
         self._chosen = UseDatapath("")
+        self._against_module = "--disable-system" if "disable-system" in process.options else ""
         self._claim = HostClaim(process.paths.rundir)
         self._devices: dict[str, _Device] = {}
         self._ports_of: dict[str | int, str] = {}
@@ -175,7 +176,7 @@ class SwitchTask:
         is_same = wanted.provider == self._chosen.provider
         if self._dummies is not None or (wanted.provider and (not wanted.bridges or (self._devices and is_same))):
             return
-        self._chosen = wanted
+        self._chosen = wanted._replace(reason=wanted.reason or self._against_module)
         if wanted.provider:
             self._choose(self._devices)
         else:

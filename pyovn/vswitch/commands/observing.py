@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
+from functools import partial
 from typing import Any
 
 from pyovn.packet import slot
@@ -12,19 +13,19 @@ from pyovn.packet.flow import ETH_ARP, ETH_IPV4, ETH_IPV6, ICMP, ICMPV6, dissect
 from pyovn.vswitch.commands.command import Command, CommandRefused
 from pyovn.vswitch.conntrack.key import Key, key_of, quoted
 from pyovn.vswitch.datapath.actions import Fate, Observed
+from pyovn.vswitch.datapath.interface import Connections
 from pyovn.vswitch.model.changes import invalidate_all
-from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.sampling.observers import LEASE_S, MAX_OBSERVERS, Observer
 from pyovn.vswitch.switch import Switch
 
 
 def read(switch: Switch, words: list[str], now: float) -> str:
     """`observe/read NAME`: as JSON, what has happened since the last call with this name. The first call begins to watch."""
-    ofproto, observers = switch.ofproto, switch.ofproto.observers
+    ofproto, observers, connections = switch.ofproto, switch.ofproto.observers, switch.ofproto.datapath.connections
     is_first = words[0] not in observers.by_name
     if is_first and len(observers.by_name) >= MAX_OBSERVERS:
         raise CommandRefused(f"{MAX_OBSERVERS} others are observing this switch")
-    default, limits = ofproto.datapath.connections.limits(())
+    default, limits = connections.limits(())
     has_limits = bool(default) or any(each.limit for each in limits)
     if not observers.by_name or has_limits != observers.has_zone_limits:
         observers.has_zone_limits = has_limits
@@ -32,8 +33,9 @@ def read(switch: Switch, words: list[str], now: float) -> str:
     left_out = observers.left_out
     last = observers.by_name.get(words[0], Observer(now, left_out))
     observers.by_name[words[0]] = Observer(now + LEASE_S, left_out)
-    full = _full_zones(ofproto, {zone for _, observed, _ in last.waiting for zone in observed.zones}, now)
-    events = [{"time": ofproto.epoch_s + at, **event} for at, observed, frame in last.waiting if (event := _event(observed, frame, full))]
+    full = _full_zones(connections, {zone for _, observed, _ in last.waiting for zone in observed.zones})
+    found = ((at, _event(observed, frame, full, partial(connections.has, now=now))) for at, observed, frame in last.waiting)
+    events = [{"time": ofproto.epoch_s + at, **event} for at, event in found if event]
     return json.dumps({"began": is_first, "events": events, "left_out": left_out - last.left_out_before + last.overflow}) + "\n"
 
 
@@ -43,14 +45,13 @@ def stop(switch: Switch, words: list[str], now: float) -> str:
     return ""
 
 
-def _full_zones(ofproto: Ofproto, zones: Iterable[int], now: float) -> dict[int, tuple[int, set[Key]]]:
-    """Those of some zones that are at their limit, with the limit and the keys of their connections."""
-    connections, asked = ofproto.datapath.connections, sorted(zones)
-    full = [each for each in connections.limits(asked)[1] if 0 < each.limit <= each.connections] if asked else []
-    return {zone: (limit, {key for each in connections.dump(zone, now) for key in (each.original, each.reply)}) for zone, limit, _ in full}
+def _full_zones(connections: Connections, zones: Iterable[int]) -> dict[int, int]:
+    """The limits of those of some zones that have reached them."""
+    asked = sorted(zones)
+    return {zone: limit for zone, limit, count in connections.limits(asked)[1] if 0 < limit <= count} if asked else {}
 
 
-def _event(observed: Observed, frame: bytes, full: dict[int, tuple[int, set[Key]]]) -> dict[str, Any] | None:
+def _event(observed: Observed, frame: bytes, full: dict[int, int], is_tracked: Callable[[Key], bool]) -> dict[str, Any] | None:
     flow = empty_flow()
     layers = dissect(frame, flow)
     key = key_of(flow, frame, layers, 0)
@@ -67,8 +68,8 @@ def _event(observed: Observed, frame: bytes, full: dict[int, tuple[int, set[Key]
         event |= _ends(Key(0, 4, flow[slot.NW_PROTO], flow[slot.NW_SRC], flow[slot.NW_DST], flow[slot.TP_SRC], flow[slot.TP_DST]))
     event["icmp_id"] = key.sport if key is not None and key.protocol in (ICMP, ICMPV6) else 0
     for zone in observed.zones:
-        if key is not None and zone in full and key._replace(zone=zone) not in full[zone][1]:
-            return event | {"fate": "zone-full", "zone": zone, "limit": full[zone][0]}
+        if key is not None and zone in full and not is_tracked(key._replace(zone=zone)):
+            return event | {"fate": "zone-full", "zone": zone, "limit": full[zone]}
     if observed.fate is not Fate.TOO_BIG:
         return None if observed.fate is Fate.GOES_ON else event
     if (inner := quoted(flow, frame, layers, 0)) is None:

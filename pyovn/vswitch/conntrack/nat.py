@@ -19,9 +19,9 @@ _EPHEMERAL = ((512, 1, 511), (1024, 600, 1023), (65536, 1024, 65535))
 
 def candidates(key: Key, want: Nat) -> Iterator[Key]:
     """Every translated key that a new connection may get, best first. As in Linux, the source port changes with the destination if
-    nothing else makes the key unique."""
+    nothing else makes the key unique, and a range of source ports holds for the identifiers of pings."""
     zone, family, protocol, src, dst, _, dport = key
-    has_range = want.first_port and protocol in WITH_PORTS
+    has_range = want.first_port and (protocol in WITH_PORTS or (want.kind == "src" and protocol in (ICMP, ICMPV6)))
     for address in _addresses(key, want):
         if want.kind == "src":
             for sport in _ports(key, key.sport, want) if has_range else _source_ports(key):

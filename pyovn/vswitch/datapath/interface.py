@@ -86,6 +86,9 @@ class Connections(Protocol):
     def dump(self, zone: int | None, now: float) -> Iterable[Connection]:
         """The connections of a zone, or of all."""
 
+    def has(self, key: Key, now: float) -> bool:
+        """Whether a connection has this key in either direction."""
+
     def flush(self, request: CtFlush) -> None:
         """Delete the connections that match (`conntrack.selection.matches`)."""
 

@@ -12,6 +12,7 @@ from pyovn.packet import slot
 from pyovn.packet.packet import Packet
 from pyovn.vswitch.conntrack import entry
 from pyovn.vswitch.conntrack.entry import CtEntry
+from pyovn.vswitch.conntrack.key import Key
 from pyovn.vswitch.conntrack.selection import matches
 from pyovn.vswitch.datapath.actions import DpAction
 from pyovn.vswitch.datapath.interface import Connection, DpPacket, Usage, ZoneLimit
@@ -106,6 +107,10 @@ class UserspaceConnections:
     def dump(self, zone: int | None, now: float) -> Iterable[Connection]:
         """See `Connections`."""
         return [describe(each, now) for each in entry.connections(self._tracker) if zone in (None, each.key.zone) and each.expires > now]
+
+    def has(self, key: Key, now: float) -> bool:
+        """See `Connections`."""
+        return entry.find(self._tracker, key, now) is not None
 
     def flush(self, request: CtFlush) -> None:
         """See `Connections`."""

@@ -9,6 +9,7 @@ from mmap import mmap
 from pyovn.ebpf.language import Atomic, offsetof, sizeof
 from pyovn.kernel_datapath import connections, upkeep
 from pyovn.kernel_datapath.connections import BUSY, SECOND, STAGE, Policy
+from pyovn.kernel_datapath.index import NUMBER, scaled
 from pyovn.kernel_datapath.key import Label, Tuple
 from pyovn.kernel_datapath.nat import nat_bits
 from pyovn.kernel_datapath.stages import timeouts_of
@@ -34,6 +35,7 @@ class KernelConnections:
     def __init__(self, kernel: Kernel) -> None:
         maps = kernel.maps
         self._slots, self._zones = maps.array(connections.CONNECTIONS), maps.array(connections.ZONES)
+        self._index = maps.array(connections.CONNECTION_INDEX)
         self._policies, self._request = maps.array(connections.POLICIES), maps.array(upkeep.REQUEST)
         self._settings, self._upkeep, self._hand = kernel.settings, kernel.upkeep, 0
         self._policies[0] = _policy({})
@@ -49,6 +51,14 @@ class KernelConnections:
 
     def _present(self, zone: int | None, now: float) -> Iterable[tuple[int, CtEntry]]:
         return () if zone is not None and not self._zones[zone].count.value else unpack(self._slots.memory, now, zone)
+
+    def has(self, key: Key, now: float) -> bool:
+        """See `Connections`."""
+        ends = _tuple(key)
+        bucket = self._index[scaled(connections.digest_of(ends, self._settings.secret), self._index.length)]
+        places = (entry.value & NUMBER for entry in bucket.entries if entry.value)
+        found = ((self._slots[place >> 1], place & 1) for place in places)
+        return any(stored.tuples[direction] == ends and stored.state.value > now * SECOND for stored, direction in found)
 
     def flush(self, request: CtFlush) -> None:
         """See `Connections`."""

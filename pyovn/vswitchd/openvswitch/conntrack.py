@@ -24,8 +24,9 @@ _NETLINK_NETFILTER, _NESTED = 12, 0x8000
 _CT_GET, _CT_DELETE, _TIMEOUT_NEW, _TIMEOUT_DELETE = 0x101, 0x102, 0x800, 0x802
 _TUPLE_ORIG, _TUPLE_REPLY, _PROTOINFO, _HELP, _TIMEOUT, _MARK, _ID, _ZONE, _LABELS = 1, 2, 4, 5, 7, 8, 12, 18, 22
 _TUPLE_IP, _TUPLE_PROTO, _PROTO_NUM, _PROTOINFO_TCP, _TCP_STATE, _HELP_NAME = 1, 2, 1, 1, 1, 1
+_IP_V4_SRC, _IP_V6_SRC = 1, 3
 _ENDS = {ICMP: (4, 5), ICMPV6: (7, 8)}
-"""The attributes of identifier and type; those of ports are 2 and 3."""
+"""The attributes of identifier and type, which that of the code follows; those of ports are 2 and 3."""
 _TIMEOUT_NAME, _TIMEOUT_L3PROTO, _TIMEOUT_L4PROTO, _TIMEOUT_DATA = range(1, 5)
 _TCP_STATES = ("CLOSED", "SYN_SENT", "SYN_RECV", "ESTABLISHED", "FIN_WAIT_1", "CLOSE_WAIT", "LAST_ACK", "TIME_WAIT", "CLOSING", "SYN_SENT")
 _TCP_TIMEOUTS = "syn_sent syn_recv established fin_wait close_wait last_ack time_wait close syn_sent2 retransmit unack"
@@ -56,6 +57,18 @@ def _key(zone: int, data: bytes) -> Key:
     protocol = proto[_PROTO_NUM][0]
     ends = (_be(proto.get(kind, b"")) for kind in _ENDS.get(protocol, (2, 3)))
     return Key(zone, 4 if len(source) == 4 else 6, protocol, _be(source), _be(target), *ends)
+
+
+def _tuple(key: Key) -> bytes:
+    size, first = (4, _IP_V4_SRC) if key.family == 4 else (16, _IP_V6_SRC)
+    addresses = attribute(first, key.src.to_bytes(size, "big")) + attribute(first + 1, key.dst.to_bytes(size, "big"))
+    source, target = _ENDS.get(key.protocol, (2, 3))
+    proto = attribute(_PROTO_NUM, bytes((key.protocol,))) + attribute(source, key.sport.to_bytes(2, "big"))
+    if key.protocol in _ENDS:
+        proto += attribute(target, bytes((key.dport,))) + attribute(target + 1, b"\0")
+    else:
+        proto += attribute(target, key.dport.to_bytes(2, "big"))
+    return attribute(_TUPLE_IP | _NESTED, addresses) + attribute(_TUPLE_PROTO | _NESTED, proto)
 
 
 def _connection(found: Mapping[int, bytes]) -> Connection:
@@ -89,6 +102,11 @@ class KernelConnections:
     def dump(self, zone: int | None, now: float) -> Iterator[Connection]:
         """See `Connections`."""
         return map(_connection, self._entries(zone))
+
+    def has(self, key: Key, now: float) -> bool:
+        """See `Connections`."""
+        body = _head(key.family) + attribute(_TUPLE_ORIG | _NESTED, _tuple(key)) + attribute(_ZONE, key.zone.to_bytes(2, "big"))
+        return isinstance(self._netfilter.send([(_CT_GET, 0, body)]).get(0), bytes)
 
     def flush(self, request: CtFlush) -> None:
         """See `Connections`."""
