@@ -36,6 +36,7 @@ test-kernels: $(VENV)/.developing system
 
 test-kernel-%:
 	tests/kernels/run.sh $* bash tests/kernels/module.sh
+	tests/kernels/run.sh $* bash tests/kernels/ebpf.sh
 
 check: lint test
 

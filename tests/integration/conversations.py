@@ -1,6 +1,6 @@
 """Seeded random flows, and conversations through them between the ports p1 and p2 of br0. All datapaths must make the same record.
 
-As a program, it compares the providers that it is given, by the `ovs-vsctl`, `ovs-ofctl` and `ovs-appctl` of PATH.
+As a program, it compares the providers that it is given, the module last, by the `ovs-vsctl`, `ovs-ofctl` and `ovs-appctl` of PATH.
 """
 
 from __future__ import annotations
@@ -13,7 +13,11 @@ import struct
 import subprocess
 import sys
 from contextlib import ExitStack
+from difflib import unified_diff
+from itertools import islice
+from typing import NamedTuple
 
+from pyovn.kernel_datapath.nat import DNAT, SNAT
 from pyovn.packet.checksum import checksum, pseudo_header
 from pyovn.packet.flow import ICMP, ICMPV6, TCP, UDP
 
@@ -35,8 +39,26 @@ POLICIES = [word for zone in (1, 2) for word in ("--", "add-zone-tp", "system", 
 """For `ovs-vsctl`, so that nothing expires meanwhile."""
 
 
+class Passage(NamedTuple):
+    """A packet, and the frame and the VLAN tag with which it has come out; in hexadecimal."""
+
+    is_reply: bool
+    sent: str
+    frame: str
+    tag: str
+
+
+def as_in_the_module(entry):
+    """After DNAT, Linux looks whether the source has to change too, and sets `+snat` even if it has not. By ovs-fields(7) that bit says
+    that the source was translated, which is what the other datapaths do."""
+    if not isinstance(entry, Passage) or entry.is_reply:
+        return entry
+    state = int(entry.frame[22:24], 16)
+    return entry._replace(frame=f"{entry.frame[:22]}{state | SNAT * bool(state & DNAT):02x}{entry.frame[24:]}")
+
+
 def record(seeds, set_flows, appctl, count=100):
-    """Each frame that comes out, with its VLAN tag; and after `count` conversations of each seed, the connections."""
+    """Each `Passage`; and after `count` conversations of each seed, the connections."""
     with ExitStack() as stack:
         ends = [stack.enter_context(raw_socket(f"p{number}-peer")) for number in (1, 2)]
         for dice in map(random.Random, range(seeds)):
@@ -63,19 +85,22 @@ def random_flows(dice):
     show = "move:ct_state[0..7]->eth_src[0..7],move:ct_mark[0..7]->eth_src[8..15],move:ct_label[100..107]->eth_src[16..23]"
     marks = f"exec(set_field:{dice.randrange(256)}->ct_mark,load:{dice.randrange(256)}->ct_label[100..107])"
     changes = ["dec_ttl", "mod_nw_tos:32", "mod_vlan_vid:9", "mod_dl_dst:02:00:00:00:00:09", "clone(mod_vlan_vid:5,mod_nw_ttl:9)"]
-    flows = []  # Table 2 hides `+snat`, which the module alone adds to `+dnat`.
+    flows = []
     for ip, backend, outside in (("ip", "10.0.0.9", "10.9.9.9"), ("ipv6", "[fd00::9]", "[fd09::9]")):
         port = dice.choice(["", ":8080"])
         flows += [
             f"{ip},in_port=p1 actions=ct(zone=1,nat,table=1)",
-            f"table=1,priority=2,{ip},ct_state=+trk+new actions=ct(commit,zone=1,nat(dst={backend}{port}),{marks},table=2)",
+            f"table=1,priority=2,{ip},ct_state=+trk+new actions=ct(commit,zone=1,nat(dst={backend}),{marks},table=2)",
             f"table=1,priority=1,{ip} actions=resubmit(,2)",
-            f"table=2,{ip} actions={show},load:0->eth_src[6],ct(commit,zone=2,nat(src={outside}),table=3)",
+            f"table=2,{ip} actions={show},ct(commit,zone=2,nat(src={outside}),table=3)",
             f"table=3,priority=0,{ip} actions=output:p2",
             f"{ip},in_port=p2 actions=ct(zone=2,nat,table=4)",
             f"table=4,{ip} actions=ct(zone=1,nat,table=5)",
             f"table=5,{ip} actions={show},output:p1",
         ]
+        for protocol in (TCP, UDP):
+            balance = f"ct(commit,zone=1,nat(dst={backend}{port}),{marks},table=2)"
+            flows.append(f"table=1,priority=3,{ip},nw_proto={protocol},ct_state=+trk+new actions={balance}")
         for priority in range(1, 9):
             match = dice.choice([f"nw_proto={dice.choice([TCP, UDP])},tp_src={dice.randrange(16)}/{dice.randrange(16)}", "ct_state=+est"])
             flows.append(f"table=3,priority={priority},{ip},{match} actions={','.join(dice.sample(changes, 2))},output:p2")
@@ -97,7 +122,7 @@ def converse(dice, port, sockets):
         sockets[side].send(MACS + (b"\x08\x00" if family == 4 else b"\x86\xdd") + packet)
         frame, beside, _, _ = sockets[1 - side].recvmsg(2000, 64)
         arrived = frame[14:]
-        yield f"{packet.hex()} -> {frame.hex()} {beside[0][2][16:18].hex()}"
+        yield Passage(bool(side), packet.hex(), frame.hex(), beside[0][2][16:18].hex())
 
 
 def ip_packet(family, ends, protocol, payload):
@@ -144,14 +169,17 @@ def main(providers):
 
     run("ovs-vsctl", *DATAPATH_ROW)
     run("ovs-vsctl", *POLICIES)
-    records = []
+    seeds, first = int(os.environ.get("PYOVN_SEEDS", "2")), []
     for provider in providers:
         run("ovs-vsctl", "set", "open_vswitch", ".", f"other_config:datapath-provider={provider}")
         assert provider in run("ovs-appctl", "dpif/show-provider").partition("(")[0].lower()
-        records.append(list(record(int(os.environ.get("PYOVN_SEEDS", "1")), set_flows, lambda word: run("ovs-appctl", word), 60)))
-        differences = [f"{providers[0]}: {one}\n{provider}: {other}" for one, other in zip(records[0], records[-1]) if one != other]
-        assert not differences and len(records[0]) == len(records[-1]), "\n".join(differences[:8])
-    print(f"{', '.join(providers)} agree in {len(records[0])} frames and connections")
+        got = list(record(seeds, set_flows, lambda word: run("ovs-appctl", word), 40))
+        first = first or got
+        expected = list(map(as_in_the_module, first)) if provider == "module" else first
+        assert got == expected, "\n".join(islice(unified_diff([*map(str, expected)], [*map(str, got)], providers[0], provider, n=0), 40))
+    frames = sum(isinstance(each, Passage) for each in first)
+    assert frames >= 80 * seeds
+    print(f"{', '.join(providers)} agree in {frames} frames and {len(first) - frames} connections")
 
 
 if __name__ == "__main__":

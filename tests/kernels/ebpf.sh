@@ -15,6 +15,7 @@ eventually() { local end=$((SECONDS + ${PATIENCE:-60})); until "$@" >/dev/null 2
 has() { "${@:2}" | grep -E -- "$1" >/dev/null; }
 reaches() { eventually on "$1" ping -c1 -W2 "${@:2}"; }
 upcalls() { on a awk '/ovs-uplink/ { print $11 }' /proc/net/dev; }
+received() { on g awk '/eth0/ { print $3 }' /proc/net/dev; }
 use() { vsctl set open_vswitch . "other_config:datapath-provider=$1"; has "^$2" ovs-appctl dpif/show-provider; }
 
 set_up() {
@@ -57,6 +58,21 @@ case_tunnels() { # All MTUs are 1500, so the sender has to learn the tunnel's.
     vsctl del-port tun
 }
 
+case_a_geneve_device_joins_the_segments_from_a_wire() {
+    vsctl add-port br0 tun -- set interface tun type=geneve options:remote_ip=192.0.2.2 options:key=7
+    flows actions=normal
+    batch b "link add far address 02:00:00:00:00:02 mtu 1450 up type geneve id 7 remote 192.0.2.1 udpcsum" "addr add 10.0.0.2/24 dev far"
+    on b ethtool -K wire tx off >/dev/null
+    on a ethtool -K wire gro on
+    reaches g 10.0.0.2
+    before=$(received)
+    on b iperf3 -c 10.0.0.1 -n 4M --connect-timeout 20000 >/dev/null
+    # 4 MB are 3,000 segments.
+    (($(received) - before < 1500))
+    batch b "link del far"
+    vsctl del-port tun
+}
+
 case_geneve_options() { # The peer sends each datagram back as it is.
     on b "$PYTHON" -ISc 'import socket; s = socket.socket(type=socket.SOCK_DGRAM); s.bind(("", 6081))
 while True: s.sendto(s.recv(2000), ("192.0.2.1", 6081))' &
@@ -66,9 +82,11 @@ while True: s.sendto(s.recv(2000), ("192.0.2.1", 6081))' &
         'in_port=tun,icmp,tun_id=9,tun_src=192.0.2.2,tun_metadata0=5,actions=drop'
     batch g "neigh replace 10.0.0.77 lladdr 02:00:00:00:00:77 dev eth0"
     eventually has :6081 on b ss -lun
+    on g ping -c 1 -W 0.1 10.0.0.77 >/dev/null || true
+    eventually has 'n_packets=1,.*tun_metadata0=0x5' ovs-ofctl dump-flows br0
     before=$(upcalls)
-    on g ping -c 30 -i 0.05 -W 0.1 10.0.0.77 >/dev/null || true
-    eventually has 'n_packets=30,.*tun_metadata0=0x5' ovs-ofctl dump-flows br0
+    on g ping -c 30 -i 0.01 -W 0.1 10.0.0.77 >/dev/null || true
+    eventually has 'n_packets=31,.*tun_metadata0=0x5' ovs-ofctl dump-flows br0
     (($(upcalls) - before < 30))
     kill $!
     vsctl del-port tun
