@@ -57,6 +57,8 @@ COUNTERS_INTERVAL_S = 5.0
 REPORT_PAUSE_S = 0.5
 """The time between reports to the database while many ports are being configured, and after a refused one."""
 
+_PACKETS = bytes, bytearray, DpPacket, OffloadedFrame, Outgoing, Datagram, Unsent
+
 
 class Switch:
     """A host's switch."""
@@ -89,7 +91,8 @@ class Switch:
     def receive(self, port: str | None, data: Any, now: float) -> None:
         """Receive a frame, a datagram, or news of a device (see `effects`)."""
         try:
-            if self.ofproto.changes.invalidated:
+            # News of devices come by the thousand, and each would translate the floods to all ports again.
+            if self.ofproto.changes.invalidated and isinstance(data, _PACKETS):
                 revalidator.revalidate(self.ofproto)
             if isinstance(data, DpPacket):
                 handle_upcall(self.ofproto, data, now)
@@ -109,7 +112,7 @@ class Switch:
             else:
                 self._device_news(port or "", data, now)
         except Exception as error:
-            if not isinstance(data, (bytes, bytearray, DpPacket, OffloadedFrame, Outgoing, Datagram, Unsent)):
+            if not isinstance(data, _PACKETS):
                 raise
             self._lose_packet(port, error)
         if self.ofproto.packet_ins:

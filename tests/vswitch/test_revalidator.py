@@ -10,6 +10,8 @@ from pyovn.openflow import message as of
 from pyovn.openflow.action import Output
 from pyovn.ovsdb.operation import EVERY, Insert, Mutate, Mutation, Named, Update
 from pyovn.schemas import vswitch as db
+from pyovn.vswitch.datapath.revalidator import MODIFIED, REMOVED
+from pyovn.vswitch.effects import DeviceChanged
 from pyovn.vswitch.xlate.hash_prefixes import choose
 from tests.vswitch.board import make_board, udp
 
@@ -87,3 +89,14 @@ def test_pkt_mark_and_written_tunnel_fields_outlast_a_recirculation():
     board = make_board("p1", "p2")
     board.add("udp actions=set_field:5->pkt_mark,set_field:9->tun_id,ct(table=1)", "table=1,pkt_mark=5,tun_id=9 actions=2")
     assert board.send("p1", FRAME) == [("p2", FRAME)]
+
+
+def test_much_news_of_devices_translates_a_flood_once():
+    board = make_board("p1", "p2")
+    board.add("actions=normal")
+    board.send("p1", FRAME)
+    before = MODIFIED.count + REMOVED.count
+    for is_up in (False, True) * 10:
+        board.switch.receive("p2", DeviceChanged(2, 1500, 7, is_up, is_up), board.now)
+    assert board.send("p1", FRAME) == [("p2", FRAME)]
+    assert MODIFIED.count + REMOVED.count - before == 1
