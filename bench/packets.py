@@ -46,7 +46,7 @@ def measure(nets: dict[str, Network], figures: list[str], hosts: int, options: a
     """For each figure several rounds, in each of which every network has its turn."""
     measured: Measured = {}
     for figure, turn, (name, network) in itertools.product(figures, range(options.rounds), nets.items()):
-        if (figure == "restart" and not has_switch(network)) or (figure == "million" and (name, hosts) != ("ebpf", 1)):
+        if (figure == "restart" and not has_switch(network)) or (figure in ("observed", "million") and (name, hosts) != ("ebpf", 1)):
             continue
         found = attempt(figure, Way(network, *TARGETS[hosts]), options.seconds)
         told = ", ".join(f"{row} {value:.4g}" for row, value in found.items())

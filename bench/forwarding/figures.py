@@ -144,6 +144,19 @@ def short(name: str, protocol: str, target: str = "", size: int = 1) -> Callable
     return measure
 
 
+def observed(way: Way, seconds: float) -> Found:
+    """What is left of a stream and of new connections, in percent, while `pyovn observe` prints them."""
+    network, connect = way.network, short("connect", "tcp")
+    stream, connections = bulk(way, seconds, 1)[0], connect(way, seconds)["connect"]
+    network.run('on hv1 sh -c \'echo $$ >"$OVS_RUNDIR/observe.pid"; exec pyovn observe\' >"$DIR/observed" 2>&1 &')
+    try:
+        network.run(f"""eventually sh -c "ip netns exec $ID-vm4 ping -c 1 {way.address}; grep -q vm4 '$DIR/observed'" """)
+        watched = bulk(way, seconds, 1)[0], connect(way, seconds)["connect"]
+    finally:
+        network.run(f'kill {network.pid("hv1", "observe")}; wait; rm "$DIR/hv1/observe.pid"')
+    return {"observed-tcp": 100 * watched[0] / stream, "observed-connect": 100 * watched[1] / connections}
+
+
 def million(way: Way, seconds: float) -> Found:
     """With a million connections in the table: new ones beside the rate with none, the kernel's memory for each, the daemon's time."""
     network, (client, _, address) = way.network, way.ends
@@ -232,6 +245,7 @@ FIGURES: dict[str, Callable[[Way, float], Found]] = {
         for suffix, target in (("", ""), ("-balanced", VIP), ("-snat", OUTSIDE), ("-beside", VIP))
     },
     "fragments": short("fragments", "udp", size=3000),
+    "observed": observed,
     "flood": beside(["172.18.200.20"], "flood"),
     "scan": beside([f"172.18.200.{host}" for host in range(2, 255)], "scan"),
     "restart": restart,

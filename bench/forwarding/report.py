@@ -44,6 +44,8 @@ ROWS = {
     "query-beside": Row("the same to a load balancer, beside another machine's stream"),
     "fragments": Row("UDP queries of 3,000 bytes a second"),
     "failed": Row("connections and queries that failed in a measurement", comparable=False),
+    "observed-tcp": Row("left of TCP while `pyovn observe` runs, %", comparable=False),
+    "observed-connect": Row("left of new TCP connections meanwhile, %", comparable=False),
     "flood": Row("left of TCP beside 3,000 new connections a second, %", comparable=False),
     "flood-memory": Row("memory that the switch takes for them, MB", comparable=False),
     "scan": Row("left of TCP beside a scan of a network's ports, %", comparable=False),
@@ -59,13 +61,13 @@ ROWS = {
 class Target:
     """What is wanted of one of ours: so many times what another does, or a value."""
 
-    least: float | None = None
-    most: float | None = None
+    min_value: float | None = None
+    max_value: float | None = None
     beside: str | None = None
 
     def judge(self, value: float, others: dict[str, float]) -> str | None:
         """How far it is, or None if that other was not measured."""
-        sign, wanted = ("≥", self.least) if self.least is not None else ("≤", self.most)
+        sign, wanted = ("≥", self.min_value) if self.min_value is not None else ("≤", self.max_value)
         if self.beside is None:
             reached, said = value, f"wanted {sign} {wanted:g}"
         elif others.get(self.beside):
@@ -73,19 +75,20 @@ class Target:
             said = f"{reached:.2g} × {self.beside}, wanted {sign} {wanted:g}"
         else:
             return None
-        good = reached >= self.least if self.least is not None else reached <= (self.most or 0)
+        good = reached >= self.min_value if self.min_value is not None else reached <= (self.max_value or 0)
         return f"{said}: {'yes' if good else 'no'}"
 
 
-PYTHON = dict.fromkeys(("tcp", "tcp4"), Target(least=1, beside="ovs")) | {"udp": Target(least=0.5, beside="ovs")}
+PYTHON = dict.fromkeys(("tcp", "tcp4"), Target(min_value=1, beside="ovs")) | {"udp": Target(min_value=0.5, beside="ovs")}
 EBPF = {
-    **{row: Target(least=0.9, beside="kernel") for row in ROWS if row.startswith(("tcp", "udp", "connect", "query"))},
-    "fragments": Target(least=0.25, beside="kernel"),
-    "ping": Target(most=1.2, beside="kernel"),
-    "restart": Target(most=0),
-    "million": Target(least=80),
-    "million-memory": Target(most=300),
-    "million-daemon": Target(most=2),
+    **{row: Target(min_value=0.9, beside="kernel") for row in ROWS if row.startswith(("tcp", "udp", "connect", "query"))},
+    "fragments": Target(min_value=0.25, beside="kernel"),
+    "ping": Target(max_value=1.2, beside="kernel"),
+    **dict.fromkeys(("observed-tcp", "observed-connect"), Target(min_value=95)),
+    "restart": Target(max_value=0),
+    "million": Target(min_value=80),
+    "million-memory": Target(max_value=300),
+    "million-daemon": Target(max_value=2),
 }
 
 
