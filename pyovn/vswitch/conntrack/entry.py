@@ -42,7 +42,9 @@ NO_SEGMENT: Segment = 0, 0, 0
 read_segment: Callable[[bytes, int], Segment] = Struct(">4xIIxB").unpack_from
 """From the TCP header at an offset."""
 
-_NULL_BINDING = Nat("src")
+PLAIN = None, Nat(""), Nat("src")
+"""The kinds of NAT that change nothing about a new connection, unless they must. OVN's ACLs commit with the last."""
+
 _next_tcp_stage, _next_datagram_stage = cache(stages.next_tcp_stage), cache(stages.next_datagram_stage)
 
 
@@ -131,8 +133,7 @@ def begin(tracker: Conntrack, key: Key, stage: int, want: Nat | None, *, now: fl
 
 def _free_answer(tracker: Conntrack, key: Key, want: Nat | None, now: float) -> Key:
     """The key for the replies of a new connection, which no other connection has."""
-    # OVN commits with a NAT that changes nothing unless it must.
-    if want == _NULL_BINDING and find(tracker, answer := reversed_key(key), now) is None:
+    if want in PLAIN and find(tracker, answer := reversed_key(key), now) is None:
         return answer
     is_short, tries = now < tracker.short_search_until, 0
     for wire in (key,) if want is None or not want.kind else islice(nat.candidates(key, want), SHORT_SEARCH if is_short else None):

@@ -29,10 +29,10 @@ class Visits:
     found: list[tuple[CtEntry, bool, int]] = field(default_factory=list)
     """Connections, each with whether the packet was a reply, and its `version` then."""
     absent: list[Key] = field(default_factory=list)
+    made: list[CtEntry] = field(default_factory=list)
+    """The connections that the packet has begun; their keys are among the absent ones."""
     is_unique: bool = False
     """Whether they also depended on something else."""
-    is_translated: bool = False
-    """Whether one of the connections has NAT."""
 
 
 def track(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visits | None = None) -> None:
@@ -65,7 +65,6 @@ def track(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visit
         if stage != stages.REOPEN:
             _tell(packet, key, connection, how, ESTABLISHED | REPLY * is_reply if connection.replied else NEW)
             visits.found.append((connection, is_reply, connection.version))
-            visits.is_translated |= connection.translated
             return
         remove(tracker, connection)
     _track_new(tracker, packet, key, segment, how, now=now, visits=visits)
@@ -81,10 +80,10 @@ def _track_new(tracker: Conntrack, packet: Packet, key: Key, segment: Segment, h
         _describe(packet.flow, TRACKED | NEW, key, 0, 0)
     else:
         connection = begin(tracker, key, stage, how.nat, now=now)
-        connection.acknowledged[0], visits.is_unique = segment[1], True
-        visits.is_translated |= connection.translated
+        connection.acknowledged[0] = segment[1]
+        visits.made.append(connection)
         if tracker.checks_sequence and key.protocol == TCP:
-            connection.windows = window.begin(window.read(packet.frame, packet.layers))
+            connection.windows, visits.is_unique = window.begin(window.read(packet.frame, packet.layers)), True
         _tell(packet, key, connection, how, NEW)
 
 

@@ -1,23 +1,29 @@
 """The exact-match cache: for one direction of a connection, all its megaflows and passes through connection tracking as one entry.
 
 An entry is made from what happened to a packet, and applies only to the same headers. Nothing tells it of changes: each packet checks that
-the megaflows are still there, and that the connections have the same version. Connections that keep their addresses and ports share a
-`Rewriting` with all others of their chain, so that their first packets are cheap too.
+the megaflows are still there, and that the connections have the same version.
+
+A `Pattern` is an entry without the bits of the ports that its megaflows do not read. It serves the first packets of further connections
+between the same two hosts, and gives them their entries.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
+from functools import reduce
 from itertools import islice
+from operator import or_
+from struct import Struct
+from typing import NamedTuple
 
 from pyovn.kernel_datapath.stages import ACK, FIN, RST, SYN
 from pyovn.packet import offload as offloads
 from pyovn.packet import slot
-from pyovn.packet.flow import UDP
+from pyovn.packet.flow import TCP, UDP
 from pyovn.packet.offload import Offload, completed, whole_frames
-from pyovn.packet.packet import Packet
-from pyovn.vswitch.conntrack.entry import NO_SEGMENT, Conntrack, advance, read_segment
+from pyovn.vswitch.conntrack.entry import NO_SEGMENT, PLAIN, Conntrack, advance, read_segment
+from pyovn.vswitch.conntrack.repetition import Repetition, find_alike, repeat, repetition_of
 from pyovn.vswitch.conntrack.table import Visits
 from pyovn.vswitch.datapath.actions import CheckPktLen, Ct, CtClear, Output, Recirc, Reshape, SetFields, TunnelOutput, flattened
 from pyovn.vswitch.datapath.learning import learn
@@ -30,6 +36,8 @@ from pyovn.vswitch.tunnel import encap
 from pyovn.vswitch.userspace.headers import FIXED, exact_key, header_reader, read_headers
 from pyovn.vswitch.userspace.rewriting import Rewriting, apply, compare
 
+MAX_PATTERNS = 32
+"""For one direction between two hosts."""
 MAX_ENTRIES, LIFE_S = 8192, 10.0
 """A port's entries are dropped when there are so many, and all at this interval. The next packet makes an entry again."""
 
@@ -39,8 +47,8 @@ _CONTINUING, _PICKING_UP = frozenset((ACK, FIN | ACK, RST, RST | ACK)), frozense
 _SIMPLE = (SetFields, Output, TunnelOutput, Ct, CtClear, CheckPktLen, Reshape, Recirc)
 """Actions that do the same to every packet of a connection."""
 _ENDS = frozenset((slot.NW_SRC, slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST, slot.TP_SRC, slot.TP_DST))
-_BUT_ENDS = slice(-12)
-"""A key without its ports and, for IPv4, its addresses."""
+_OF_PORTS = frozenset((slot.DP_HASH, slot.CT_TP_SRC, slot.CT_TP_DST))
+_read_ports = Struct(">HH").unpack
 
 
 @dataclass(slots=True, eq=False)
@@ -66,10 +74,8 @@ class Chain:
     """None if they allow no entries, or one of them is gone."""
     longest: int
     """The maximum length to which this applies; 0: any."""
-    keeps_ends: bool
-    """Whether only NAT can change addresses and ports."""
-    rewritings: dict[bytes, Rewriting] = field(default_factory=dict)
-    """Those of packets that it has not changed, by the rest of their keys."""
+    port_masks: tuple[int, int] | None
+    """The bits that they read of source and destination port; None if they allow no patterns."""
     packets: int = 0
     bytes: int = 0
     used: float = 0.0
@@ -86,6 +92,16 @@ class Entry:
     rewriting: Rewriting
 
 
+class Pattern(NamedTuple):
+    """For the connections whose ports have these bits."""
+
+    ports: tuple[int, int]
+    masks: tuple[int, int]
+    tracking: Repetition
+    entry: Entry
+    """Without visits."""
+
+
 class ExactMatchCache:
     """The chains, and the ways to make and use entries. Each port has a dictionary of these."""
 
@@ -93,35 +109,60 @@ class ExactMatchCache:
         self.is_enabled = True
         self._ofproto = ofproto
         self._chains: dict[tuple[tuple[Megaflow, int], ...], Chain] = {}
+        self._patterns: dict[tuple[BridgePort, bytes], list[Pattern]] = {}
+        """By their keys without the ports."""
         self._uncounted: list[Chain] = []
         self._filled: list[dict[bytes, Entry]] = []
         self._clear_at = 0.0
 
-    def as_sent(self, trail: Trail, packet: Packet) -> tuple[bytes, Offload | None]:
-        """The frame of a packet that leaves, and its offloads."""
-        how = _shared_rewriting(self._chains.get(tuple(trail.passes)), trail)
-        if how is None:
-            trail.sent = packet.frame
-            return trail.sent, packet.offload
-        trail.sent = apply(how, trail.received, is_open=trail.offload is not None)
-        return trail.sent, trail.offload and _moved(how, trail.offload)
-
     def follow(self, tracker: Conntrack, source: BridgePort, entries: dict[bytes, Entry], trail: Trail) -> None:
-        """Add the entry for packets like one that has just been sent to those of its port, if they will all be treated alike."""
+        """Add an entry and a pattern for packets like one that has just been sent, as far as they will all be treated alike."""
         visits = trail.visits
-        if not self.is_enabled or (visits.is_unique and visits.is_translated):
-            return
-        chain = self._chain_of(tuple(trail.passes))
+        chain = self._chain_of(tuple(trail.passes)) if self.is_enabled and not visits.is_unique else None
         if chain is None or chain.exit is None:
             return
-        how = _shared_rewriting(chain, trail) or _new_rewriting(chain, trail)
-        if how is None or visits.is_unique or not _is_current(tracker, visits, 0.0):
+        is_current, tracking = _is_current(tracker, visits, 0.0), chain.port_masks and repetition_of(visits)
+        if not (is_current or tracking) or (how := _rewriting_of(trail)) is None:
             return
+        if is_current:
+            self._keep(entries, trail.key, Entry(source, chain, visits, how))
+        if tracking and chain.port_masks and how.protocol in (TCP, UDP):
+            (sport, dport), masks = _read_ports(trail.key[-4:]), chain.port_masks
+            self._keep_pattern(
+                trail.key, Pattern((sport & masks[0], dport & masks[1]), masks, tracking, Entry(source, chain, Visits(), how))
+            )
+
+    def _keep(self, entries: dict[bytes, Entry], key: bytes, entry: Entry) -> None:
         if not entries:
             self._filled.append(entries)
         elif len(entries) >= MAX_ENTRIES:
             entries.clear()
-        entries[trail.key] = Entry(source, chain, visits, how)
+        entries[key] = entry
+
+    def _keep_pattern(self, key: bytes, pattern: Pattern) -> None:
+        if len(self._patterns) >= MAX_ENTRIES:
+            self._patterns.clear()
+        known = self._patterns.setdefault((pattern.entry.source, key[:-4]), [])
+        known[:] = [each for each in known[1 - MAX_PATTERNS :] if each.entry.chain.exit is not None and each[:3] != pattern[:3]]
+        known.append(pattern)
+
+    def forward_by_pattern(
+        self, tracker: Conntrack, source: BridgePort, entries: dict[bytes, Entry], received: tuple[bytes, bytes, Offload | None], now: float
+    ) -> bool:
+        """The same as `forward` for a key, its frame and their offloads, by a pattern."""
+        key, frame, offload = received
+        ports = sport, dport = _read_ports(key[-4:])
+        for wanted, masks, tracking, entry in self._patterns.get((source, key[:-4]), ()):
+            if sport & masks[0] != wanted[0] or dport & masks[1] != wanted[1]:
+                continue
+            how = entry.rewriting
+            segment = read_segment(frame, how.tcp_at) if how.tcp_at else NO_SEGMENT
+            found = find_alike(tracker, tracking, ports, segment[2], now)
+            if found is not None and self.forward(tracker, entry, frame, offload, now):
+                if (visits := repeat(tracker, tracking, found, ports, segment, now=now)) is not None:
+                    self._keep(entries, key, Entry(source, entry.chain, visits, how))
+                return True
+        return False
 
     def _chain_of(self, passes: tuple[tuple[Megaflow, int], ...]) -> Chain | None:
         """None if a megaflow was not kept. Each megaflow's `handle` has its chains."""
@@ -137,7 +178,8 @@ class ExactMatchCache:
         """Forward a frame with the entry's key; False, with nothing done, if it has to pass the megaflows."""
         chain, how, visits = entry.chain, entry.rewriting, entry.visits
         way, segment = chain.exit, read_segment(frame, how.tcp_at) if how.tcp_at else NO_SEGMENT
-        if way is None or (how.tcp_at and segment[2] & _FLAGS not in (_PICKING_UP if visits.absent else _CONTINUING)):
+        allowed = _PICKING_UP if visits.absent else visits.found and _CONTINUING
+        if way is None or (how.tcp_at and allowed and segment[2] & _FLAGS not in allowed):
             return False
         if (offload is not None and offload[:2] != how.offloaded) or not _is_current(tracker, visits, now):
             return False
@@ -223,6 +265,7 @@ class ExactMatchCache:
             chain.packets = chain.bytes = 0
 
     def _clear(self) -> None:
+        self._patterns.clear()
         while self._filled:
             self._filled.pop().clear()
         while self._chains:
@@ -230,21 +273,13 @@ class ExactMatchCache:
                 megaflow.handle = None
 
 
-def _shared_rewriting(chain: Chain | None, trail: Trail) -> Rewriting | None:
-    return None if chain is None or trail.visits.is_translated else chain.rewritings.get(trail.key[_BUT_ENDS])
-
-
-def _new_rewriting(chain: Chain, trail: Trail) -> Rewriting | None:
-    """What has turned the received frame into the sent one; the chain keeps it if it can be shared."""
+def _rewriting_of(trail: Trail) -> Rewriting | None:
+    """What has turned the received frame into the sent one."""
     before, after = read_headers(trail.received), read_headers(trail.sent)
     if before is None or after is None or (before.eth_type, before.protocol) != (after.eth_type, after.protocol):
         return None
     how = compare(before, after)
-    if apply(how, trail.received, is_open=trail.offload is not None) != trail.sent:
-        return None
-    if chain.keeps_ends and not trail.visits.is_translated:
-        chain.rewritings[trail.key[_BUT_ENDS]] = how
-    return how
+    return how if apply(how, trail.received, is_open=trail.offload is not None) == trail.sent else None
 
 
 def _is_current(tracker: Conntrack, visits: Visits, now: float) -> bool:
@@ -269,7 +304,13 @@ def _analysed(passes: tuple[tuple[Megaflow, int], ...]) -> Chain:
     is_simple = all(isinstance(action, _SIMPLE) for action in actions) and not any(_needs_each_packet(each) for each, _ in passes)
     way = exits[0] if is_fixed and is_simple and len(exits) == 1 and not exits[0].max_len else None
     longest = min((action.length for action in actions if isinstance(action, CheckPktLen)), default=0)
-    return Chain(passes, way, longest, written.isdisjoint(_ENDS))
+    is_plain = all(each.nat in PLAIN and not each.force for each in actions if isinstance(each, Ct))
+    is_portable = is_plain and written.isdisjoint(_ENDS) and read.isdisjoint(_OF_PORTS)
+    return Chain(passes, way, longest, (_bits_read(passes, slot.TP_SRC), _bits_read(passes, slot.TP_DST)) if is_portable else None)
+
+
+def _bits_read(passes: tuple[tuple[Megaflow, int], ...], wanted: int) -> int:
+    return reduce(or_, (bits for megaflow, _ in passes for at, bits in megaflow.mask if at == wanted), 0)
 
 
 def _needs_each_packet(megaflow: Megaflow) -> bool:

@@ -73,6 +73,8 @@ def receive_frame(dp: DatapathState, interface: str, frame: bytes, now: float, o
     entry = ingress.entries.get(key)
     if entry is not None and dp.cache.forward(dp.conntrack, entry, frame, offload, now):
         return
+    if key and dp.cache.forward_by_pattern(dp.conntrack, port, ingress.entries, (key, frame, offload), now):
+        return
     packet = Packet(frame, 0, dp.ofproto.vlan_limit, offload)
     if offload is not None and not is_of(offload, frame, packet.flow[slot.NW_PROTO], packet.layers.l4):
         # Megaflows are about headers, so the offload work must not write anywhere but to the transport checksum.
@@ -146,6 +148,8 @@ def _receive_inner(dp: DatapathState, datagram: Datagram, arrival: Arrival, fram
         entry = ingress.entries.get(key)
         if entry is not None and dp.cache.forward(dp.conntrack, entry, frame, offload, now):
             return
+        if dp.cache.forward_by_pattern(dp.conntrack, port, ingress.entries, (key, frame, offload), now):
+            return
     if port.monitor is not None and liveness.hear(dp.ofproto.liveness, port.monitor, frame, got.key, now):
         port.rx_packets += 1
         return
@@ -215,8 +219,9 @@ def _set_fields(dp: DatapathState, packet: Packet, action: SetFields, now: float
 
 
 def _output(dp: DatapathState, packet: Packet, action: Output, now: float, depth: int) -> bool:
-    port = action.port
-    frame, offload = (packet.frame, packet.offload) if dp.trail is None else dp.cache.as_sent(dp.trail, packet)
+    port, frame, offload = action.port, packet.frame, packet.offload
+    if dp.trail is not None:
+        dp.trail.sent = frame
     if action.max_len or packet.reassembled or (offload is not None and packet.flow[slot.ETH_TYPE] in MPLS_TYPES):
         # The kernel does not segment frames with MPLS labels.
         for whole in _frames_of(packet):
@@ -240,11 +245,9 @@ def _frames_of(packet: Packet) -> list[bytes]:
 
 
 def _tunnel_output(dp: DatapathState, packet: Packet, action: TunnelOutput, now: float, depth: int) -> bool:
-    if dp.trail is None or packet.reassembled or packet.flow[slot.ETH_TYPE] in MPLS_TYPES:
-        frames = _frames_of(packet)
-    else:
-        frame, offload = dp.cache.as_sent(dp.trail, packet)
-        frames = [frame] if offload is None else whole_frames(frame, offload)
+    frames = _frames_of(packet)
+    if dp.trail is not None:
+        dp.trail.sent = packet.frame
     dp.ofproto.effects.extend(encap.datagrams(action, [each[: action.max_len] for each in frames] if action.max_len else frames, now))
     return True
 

@@ -5,6 +5,8 @@ from random import Random
 import pytest
 
 from pyovn.openflow.message import FlowStatsRequest
+from pyovn.vswitch.conntrack.repetition import repeat
+from pyovn.vswitch.userspace import exact_match
 from tests.vswitch.board import Board, icmp, make_board, parse_rule, tcp, udp
 
 PORTS = ("p1", "p2", "p3")
@@ -82,6 +84,38 @@ def test_the_cache_changes_nothing(seed):
                 board.now += 7.0
                 board.settle()
     assert counters(pair[0]) == counters(pair[1])
+
+
+@pytest.mark.parametrize("seed", range(30))
+def test_patterns_change_nothing(seed, monkeypatch):
+    """Many short connections between two hosts, in both directions, through two zones; some go wrong, and some are marked or refused."""
+    random, pair, repeated = Random(seed), make_pair(), []
+    monkeypatch.setattr(exact_match, "repeat", lambda *arguments, now: (repeated.append(1), repeat(*arguments, now=now))[1])
+    show, nat = "move:ct_state[0..7]->eth_src[0..7],move:ct_mark[0..7]->eth_src[8..15]", random.choice(("", ",nat(src)"))
+    for board in pair:
+        board.switch.userspace.conntrack.max_connections = 1000 if seed % 3 else 40
+        board.add(
+            "ip actions=ct(zone=1,table=1)",
+            f"table=1,priority=1,ip actions={show},ct(zone=2,nat,table=2)",
+            f"table=1,priority=2,ip,ct_state=+new+trk,in_port=1 actions=ct(commit,zone=1{nat}),dec_ttl,ct(zone=2,table=2)",
+            "table=2,priority=1,ip actions=move:ct_state[0..7]->eth_dst[0..7],move:ct_mark[0..7]->eth_dst[8..15],3",
+            f"table=2,priority=2,ip,ct_state=+new+trk actions=ct(commit,zone=2{nat},exec(set_field:4->ct_mark)),2",
+            "table=2,priority=3,tcp,tp_src=0/3,ct_state=+est+trk actions=ct(commit,zone=2,exec(set_field:5->ct_mark)),2",
+        )
+    for _ in range(80):
+        ends = [("p1", HOSTS[0], random.randrange(1000, 1016)), ("p2", HOSTS[1], random.choice((80, 81)))]
+        is_tcp = random.random() < 0.7
+        for turn, flags in enumerate((SYN, SYN_ACK, ACK, ACK, FIN_ACK, FIN_ACK, ACK)[: random.randrange(1, 8)]):
+            (port, src, sport), (_, dst, dport) = ends if (turn % 2 == 0) == (random.random() < 0.95) else ends[::-1]
+            sent = flags if random.random() < 0.9 else random.choice((SYN, SYN_ACK, ACK, FIN_ACK, RST, 0))
+            frame = tcp(src, dst, sport, dport, sent) if is_tcp else udp(src, dst, sport, dport)
+            assert pair[0].send(port, frame) == pair[1].send(port, frame)
+        pause = random.choice((0, 0, 0, 0, 1, 11))
+        for board in pair:
+            board.now += pause
+        ours, theirs = (board.switch.userspace.connections.dump(None, board.now) for board in pair)
+        assert sorted(ours) == sorted(theirs)
+    assert counters(pair[0]) == counters(pair[1]) and len(repeated) > 10
 
 
 def counters(board: Board) -> list[tuple[int, int, int]]:
