@@ -59,7 +59,7 @@ OVN_MODES = [
 OVN_OWN = {"ovn-manage-ovsdb", *(f"db-{name}-probe-interval-to-active" for name in ("nb", "sb", "ic-nb", "ic-sb"))}
 OVS_OWN = {
     *("system-id", "system-type", "system-version", "external-id", "full-hostname", "record-hostname"),
-    *("ovsdb-server", "ovs-vswitchd", "delete-bridges", "delete-transient-ports"),
+    *("ovsdb-server", "ovs-vswitchd", "delete-bridges", "delete-transient-ports", "protocol", "sport", "dport"),
 }
 """Options that say what the script itself does, and not how a daemon is started."""
 
