@@ -30,7 +30,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from crowd import Crowd, requests
-from host import OURS
+from host import OURS, TIMEOUT_MS
 from reference import resident_megabytes, transact
 from tenants import PORTS, VMS, Central, Host, Node, await_row, commands, port_operations, vms_of
 
@@ -164,10 +164,8 @@ class Storm:
         for name, database in servers.items():
             node.serve(name, database)
         with closing(Crowd([node.remote(name).removeprefix("unix:") for name in servers], self._asked)) as crowd:
-            crowd.start()
             spent = sorted(self._add(host, tenant, number) for number in numbers for host, tenant in zip(self._hosts, self._tenants))
-            crowd.in_step.wait()
-            yield f"{len(self._asked)} clients {title}: in step after a restart, s", crowd.in_step_at - start
+            yield f"{len(self._asked)} clients {title}: in step after a restart, s", crowd.in_step.result(TIMEOUT_MS / 1000) - start
             yield "  CPU of the servers, s", node.cpu_s(*servers)
             yield "  their memory, MB", sum(resident_megabytes(node.running[name].pid) for name in servers)
         yield "  from a new port to ovn-installed meanwhile, p50, ms", 1e3 * statistics.median(spent)

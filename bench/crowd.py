@@ -5,10 +5,12 @@ from __future__ import annotations
 import json
 import selectors
 import socket
-import threading
 import time
+from collections import deque
 from collections.abc import Iterator, Sequence
-from typing import Any
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from typing import Any, cast
 
 from reference import transact
 from tenants import vms_of
@@ -21,6 +23,12 @@ from pyovn.schemas import sb
 
 MARK = b'"in step"'
 """The id of an echo request that follows the monitor request; its reply follows the rows."""
+FLOW = b'"stage-name"'
+"""What only the rows of logical flows contain."""
+
+READ_SIZE = 256 * 1024
+BACKOFF_S = 4.0
+"""How long a client waits after it was turned away; an agent waits 1 to 8 s."""
 
 
 def requests(southbound: BlockingClient, count: int, tenants: int) -> Iterator[bytes]:
@@ -37,7 +45,8 @@ def requests(southbound: BlockingClient, count: int, tenants: int) -> Iterator[b
         where: dict[type, list[Any]] = {table: [] for table in PARTICULAR}
         for table, *condition in _conditions(vms, local, shared):
             where[table].append(condition)
-        wanted = {name: [{"where": where[table] or [False]} if table in where else {}] for name, table in tables_of(sb).items()}
+        rows = {table: {"where": conditions or [False]} for table, conditions in where.items()}
+        wanted = {name: [{"columns": table.__columns__, **rows.get(table, {})}] for name, table in tables_of(sb).items()}
         monitor = {"id": 0, "method": "monitor_cond_since", "params": [sb.SCHEMA, "m", wanted, NO_TRANSACTION]}
         yield json.dumps(monitor).encode() + b'{"method":"echo","params":[],"id":%b}' % MARK
 
@@ -58,63 +67,90 @@ def _conditions(vms: list[tuple[int, int]], local: list[Any], groups: list[Any])
         yield from ((sb.LoadBalancer, f"{kind}datapath_group", "==", group) for kind in ("", "ls_", "lr_"))
 
 
-class Crowd(threading.Thread):
+@dataclass
+class _Client:
+    """A client on its way to being in step; `tail` has its last bytes."""
+
+    path: str
+    request: bytes
+    not_before: float = 0.0
+    tail: bytes = b""
+    has_flows: bool = False
+
+
+class Crowd:
     """Connects the clients, in turn to each of some sockets, and reads for all but one: that asks for all ports, and never reads."""
 
     def __init__(self, paths: Sequence[str], asked: Sequence[bytes]) -> None:
-        super().__init__(daemon=True)
-        self.in_step = threading.Event()
-        self.in_step_at = 0.0
-        self._waiting = [(paths[number % len(paths)], request) for number, request in enumerate(asked)]
+        self._waiting = deque(_Client(paths[number % len(paths)], request) for number, request in enumerate(asked))
+        self._behind = len(asked)
         everything = {"id": 0, "method": "monitor_cond", "params": [sb.SCHEMA, "m", {"Port_Binding": [{}]}]}
-        self._stuck_request = (paths[0], json.dumps(everything).encode())
+        self._stuck_client = _Client(paths[0], json.dumps(everything).encode())
         self._stuck: socket.socket | None = None
-        self._tails: dict[socket.socket, bytes] = {}
-        """The last bytes of each client that is not in step."""
         self._selector = selectors.DefaultSelector()
         self._is_over = False
+        self._thread = ThreadPoolExecutor(1)
+        self.in_step = self._thread.submit(self._catch_up)
+        """The time at which the last client has its rows."""
+        self._thread.submit(self._follow)
 
-    def run(self) -> None:
-        """Until `close`."""
+    def _catch_up(self) -> float:
+        while self._behind and not self._is_over:
+            while self._waiting and self._waiting[0].not_before <= time.perf_counter() and (sock := _connected(self._waiting[0])):
+                self._selector.register(sock, selectors.EVENT_READ, self._waiting.popleft())
+            self._read_all()
+        return time.perf_counter()
+
+    def _follow(self) -> None:
         while not self._is_over:
-            self._stuck = self._stuck or _connected(*self._stuck_request)
-            while self._waiting and (sock := _connected(*self._waiting[-1])):
-                self._tails[sock] = b""
-                self._selector.register(sock, selectors.EVENT_READ, self._waiting.pop())
-            for key, _ in self._selector.select(0.05):
-                self._read(key.fileobj, key.data)  # type: ignore[arg-type]
-            if not (self._waiting or self._tails or self.in_step.is_set()):
-                self.in_step_at = time.perf_counter()
-                self.in_step.set()
+            self._read_all()
 
-    def _read(self, sock: socket.socket, asked: tuple[str, bytes]) -> None:
-        data = sock.recv(1 << 20)
-        if not data or (self._tails.get(sock) == b"" and b'"error":{' in data[:200]):
-            # A relay takes connections before it has the database.
+    def _read_all(self) -> None:
+        for key, _ in self._selector.select(0.05):
+            self._read(cast("socket.socket", key.fileobj), key.data)
+
+    def _read(self, sock: socket.socket, client: _Client | None) -> None:
+        try:
+            data = sock.recv(READ_SIZE)
+        except ConnectionError:
+            data = b""
+        if client is not None:
+            client.tail = client.tail[-len(FLOW) :] + data
+            client.has_flows = client.has_flows or FLOW in client.tail
+            if not data or MARK in client.tail:
+                self._conclude(sock, client, is_served=bool(data) and client.has_flows)
+        elif not data:
             self._selector.unregister(sock)
-            self._tails.pop(sock, None)
-            self._waiting.append(asked)
             sock.close()
-        elif sock in self._tails:
-            self._tails[sock] = self._tails[sock][-len(MARK) :] + data
-            if MARK in self._tails[sock]:
-                del self._tails[sock]
+
+    def _conclude(self, sock: socket.socket, client: _Client, *, is_served: bool) -> None:
+        if is_served:
+            self._behind -= 1
+            self._selector.modify(sock, selectors.EVENT_READ, None)
+            self._stuck = self._stuck or _connected(self._stuck_client)
+        else:
+            # A relay takes connections before it has the rows.
+            self._selector.unregister(sock)
+            sock.close()
+            self._waiting.append(_Client(client.path, client.request, time.perf_counter() + BACKOFF_S))
 
     def close(self) -> None:
         """Disconnect all."""
         self._is_over = True
-        self.join()
+        self._thread.shutdown()
         for sock in filter(None, (self._stuck, *(key.fileobj for key in self._selector.get_map().values()))):
-            sock.close()  # type: ignore[union-attr]
+            cast("socket.socket", sock).close()
         self._selector.close()
 
 
-def _connected(path: str, request: bytes) -> socket.socket | None:
+def _connected(client: _Client) -> socket.socket | None:
     """A connection with the request sent; None if the server takes none yet."""
     sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
-    if sock.connect_ex(path):
+    try:
+        sock.connect(client.path)
+        sock.setblocking(True)
+        sock.sendall(client.request)
+    except OSError:
         sock.close()
         return None
-    sock.setblocking(True)
-    sock.sendall(request)
     return sock

@@ -30,20 +30,21 @@ from pyovn.ovsdb.operation import Condition
 from pyovn.ovsdb.protocol.jsonrpc import encode_json
 from pyovn.ovsdb.protocol.own_rows import OMITTED
 from pyovn.ovsdb.row import Table, default_of, table_schema
-from pyovn.ovsdb.serving.clauses import EVERY_ROW, Clauses, candidates, clauses_of, meets, without
+from pyovn.ovsdb.serving.clauses import EVERY_ROW, Clauses, are_exact, candidates, clauses_of, meets, without
 
 Form = Literal["update", "update2", "update3"]
 Match = Callable[[Table], bool]
 Row2 = Callable[[Table], dict[str, Any]]
 
 EVENTS = ("initial", "insert", "delete", "modify")
+_ALL_EVENTS = frozenset(EVENTS)
 CACHED_UPDATES = 4
 
 sorted_json = msgspec.json.Encoder(order="sorted").encode
 """JSON with sorted keys, by which equal requests are recognized."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, eq=False)
 class WatchedColumn:
     """One column of a view: how to read, encode and compare it, and for which events it is sent."""
 
@@ -132,7 +133,7 @@ def _new_rows(form: Form, table: WatchedTable, event: str, rows: Sequence[Table]
 
 def _rows_of(table: WatchedTable, clauses: Clauses) -> list[Table]:
     rows = candidates(table.data, clauses)
-    return list(rows) if clauses is EVERY_ROW else [row for row in rows if meets(clauses, row)]
+    return list(rows) if clauses is EVERY_ROW or are_exact(clauses) else [row for row in rows if meets(clauses, row)]
 
 
 def view_of(database: Database, form: Form, requests: Any, syntax: Any) -> View:
@@ -198,16 +199,21 @@ def _watched(data: TableData, requests: list[Any], *, conditional: bool) -> Watc
     told: frozenset[str] = frozenset()
     for request in requests:
         events = _events(_member(request, "select", dict, where, allowed), where)
-        told |= events
+        told = told | events if told else events
         names = _member(request, "columns", list, where, allowed)
         for name in _all_columns(data) if names is None else _checked(data, names):
             if name in columns:
                 raise syntax_error(names, "column name mentioned more than once")
             columns[name] = _column(data.table, name, events)
         conditions += [condition_from_json(data.table, given) for given in _member(request, "where", list, where, allowed) or []]
-    watched = tuple(columns.values())
-    rows = {event: _row2(watched, event) for event in ("initial", "insert")}
+    watched, rows = _telling(tuple(columns.values()))
     return _with_conditions(WatchedTable(data, watched, told, None, rows), conditions)
+
+
+@lru_cache(maxsize=1024)
+def _telling(columns: tuple[WatchedColumn, ...]) -> tuple[tuple[WatchedColumn, ...], Mapping[str, Row2]]:
+    """The columns and how new rows are sent, shared by all hosts, whose requests differ only in conditions."""
+    return columns, {event: _row2(columns, event) for event in ("initial", "insert")}
 
 
 def _member(request: Any, name: str, kind: type, where: str, allowed: tuple[str, ...]) -> Any:
@@ -222,12 +228,14 @@ def _member(request: Any, name: str, kind: type, where: str, allowed: tuple[str,
 
 
 def _events(select: dict[str, Any] | None, where: str) -> frozenset[str]:
-    for name, value in (select or {}).items():
+    if select is None:
+        return _ALL_EVENTS
+    for name, value in select.items():
         if name not in EVENTS:
             raise syntax_error(select, f"Parsing {where} select failed: Member '{name}' is present but not allowed here.")
         if type(value) is not bool:
             raise syntax_error(select, f"Parsing {where} select failed: Type mismatch for member '{name}'.")
-    return frozenset(event for event in EVENTS if (select or {}).get(event, True))
+    return frozenset(event for event in EVENTS if select.get(event, True))
 
 
 def _all_columns(data: TableData) -> list[str]:

@@ -33,7 +33,8 @@ BACKLOG_LIMIT = 1024 * 1024
 """The number of buffered bytes from which a peer counts as slow."""
 
 WRITE_PARTS = 64
-ACCEPT_BATCH = 64
+ACCEPT_BATCH = 8
+"""So many connections are accepted in one turn: few, because each may ask for a copy of a database, while older sessions wait."""
 LISTEN_BACKLOG = 1024
 ACCEPT_AGAIN_S = 1.0
 """Seconds to wait after the system refused to accept a connection because of too many open files."""
