@@ -71,6 +71,7 @@ COMPLETIONS = ("share/bash-completion/completions", [f"launchers/completions/{pr
 
 SHARE = {"ovn": "share/ovn", "ovs": "share/openvswitch"}
 """Where the reference has its schemas and scripts, and where installers and units look for them."""
+SCRIPTS = ("ovn-ctl", "ovs-ctl", "ovs-monitor-ipsec")
 LIBRARIES = [(f"{place}/scripts", [f"launchers/{project}-lib"]) for project, place in SHARE.items()]
 
 
@@ -117,11 +118,11 @@ class InstallManual(install_data):
         for name in FILES:
             (folder / name).write_text(json.dumps(schema_of_file(name).to_json(), indent=1) + "\n")
             self.data_files.append((SHARE["ovn" if name.startswith("ovn-") else "ovs"], [str(folder / name)]))
-        for project, place in SHARE.items():
-            script = folder / f"{project}-ctl"
-            script.write_text(f'#!/bin/sh\nexec "${{0%/*}}/../../../bin/{script.name}" "$@"\n')
+        for program in SCRIPTS:
+            script = folder / program
+            script.write_text(f'#!/bin/sh\nexec "${{0%/*}}/../../../bin/{program}" "$@"\n')
             script.chmod(0o755)
-            self.data_files.append((f"{place}/scripts", [str(script)]))
+            self.data_files.append((f"{SHARE[program[:3]]}/scripts", [str(script)]))
         self.data_files.append(("share/doc/pyovn", [str(file) for file in sorted((folder / "html").iterdir())]))
         super().run()
 

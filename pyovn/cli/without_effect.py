@@ -69,6 +69,7 @@ TABLE = (
     NoEffect(("ovn-ctl",), tuple(f"--db-sb-relay-{name}=ARG" for name in OF_A_FILE), "a relay has no file, cluster or active server"),
     NoEffect(("ovs-ctl",), ("--ovsdb-server-wrapper=ARG", "--ovs-vswitchd-wrapper=ARG"), NO_WRAPPER),
     NoEffect(("ovs-ctl",), ("--mlockall",), NO_MLOCK),
+    NoEffect(("ovs-ctl",), ("--restart-ike-daemon",), "strongSwan is never started or restarted"),
     NoEffect(("ovs-ctl",), ("--self-confinement",), NO_CONFINEMENT),
     NoEffect(
         ("ovs-ctl",),

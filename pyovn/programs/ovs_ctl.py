@@ -32,6 +32,7 @@ Commands:
   includes   status 0 if the options leave a daemon to start: for units
   delete-transient-ports      delete ports with other_config:transient=true
   record-hostname-if-not-set  record the host's name
+  start-ovs-ipsec             start ovs-monitor-ipsec; also stop-, restart- and status-ovs-ipsec. Tunnels stay encrypted meanwhile
   enable-protocol             let iptables accept --protocol=NAME (default: gre), perhaps only --dport=PORT or --sport=PORT
 
 Options:
@@ -121,6 +122,15 @@ class Control:
             if daemon:
                 service.stop(daemon, say)
 
+    def ipsec(self, verb: str) -> int:
+        """Start, stop or watch the daemon for IPsec."""
+        daemon = ovs.ipsec_monitor(self.settings, self.place)
+        if verb in ("stop", "restart"):
+            service.stop(daemon, say, "--no-cleanup")
+        if verb in ("start", "restart"):
+            start(daemon, self.settings, self.place)
+        return service.report([daemon], say) if verb == "status" else 0
+
     def status(self) -> int:
         """Print whether the daemons run."""
         return service.report(filter(None, (self.server, self.switch)), say)
@@ -165,6 +175,8 @@ def command(control: Control, words: Sequence[str]) -> int:
             control.delete_transient_ports()
         case ("record-hostname-if-not-set",):
             control.record_hostname()
+        case ("start-ovs-ipsec" | "stop-ovs-ipsec" | "restart-ovs-ipsec" | "status-ovs-ipsec" | "includes-ovs-ipsec" as word,):
+            return control.ipsec(word.partition("-")[0])
         case ("enable-protocol",):
             say(enable_protocol(*(control.settings[name] for name in ("protocol", "sport", "dport"))))
         case ("load-kmod",):

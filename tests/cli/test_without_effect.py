@@ -43,7 +43,7 @@ def ovn_daemons(settings):
 
 
 def ovs_daemons(settings):
-    return [ovs.server(settings, PLACE), ovs.switch(settings, PLACE)]
+    return [ovs.server(settings, PLACE), ovs.switch(settings, PLACE), ovs.ipsec_monitor(settings, PLACE)]
 
 
 def modes(*options):

@@ -29,6 +29,13 @@ def server(settings: Settings, folders: Folders) -> Daemon:
     return replace(found, file=File(settings["db-file"], settings["db-schema"]), init=init)
 
 
+def ipsec_monitor(settings: Settings, folders: Folders) -> Daemon:
+    """The daemon that configures IPsec; it needs root."""
+    arguments = (f"unix:{settings['db-sock']}", f"--ike-daemon={settings['ike-daemon']}")
+    own = {"ovs-user": "", "ovs-monitor-ipsec-priority": "", "ovs-monitor-ipsec-umask": ""}
+    return _daemon("ovs-monitor-ipsec", Settings({**settings.options, **own}), folders, *arguments)
+
+
 def switch(settings: Settings, folders: Folders) -> Daemon:
     """The switch."""
     return _daemon("ovs-vswitchd", settings, folders, f"unix:{settings['db-sock']}")

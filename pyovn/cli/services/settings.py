@@ -128,10 +128,10 @@ def ovs_defaults(ovs: Folders) -> dict[str, str]:
     """The options of ovs-ctl."""
     found = dict.fromkeys(
         ("system-id", "system-type", "system-version", "external-id", "ovs-user", "ovsdb-server-options", "ovs-vswitchd-options",
-         "ovsdb-server-umask", "ovs-vswitchd-umask", "oom-score", "extra-dbs"), "",
+         "ovsdb-server-umask", "ovs-vswitchd-umask", "oom-score", "extra-dbs", "ovs-monitor-ipsec-options"), "",
     )  # fmt: skip
     found |= dict.fromkeys(("full-hostname", "record-hostname", "monitor"), "yes")
-    found |= {"ovsdb-server": "yes", "ovs-vswitchd": "yes", "rotate": "no", "supervised": ""}
+    found |= {"ovsdb-server": "yes", "ovs-vswitchd": "yes", "rotate": "no", "supervised": "", "ike-daemon": "strongswan"}
     found |= {"delete-bridges": "no", "delete-transient-ports": "no", "protocol": "gre", "sport": "", "dport": ""}
     found |= {"ovsdb-server-priority": "-10", "ovs-vswitchd-priority": "-10"}
     return found | {"db-file": f"{ovs.databases}/conf.db", "db-sock": f"{ovs.run}/db.sock", "db-schema": f"{SHARE}/vswitch.ovsschema"}

@@ -1,6 +1,6 @@
 """The systemd units of a host and a central node, with the names and the order of Debian's.
 
-Each daemon has a unit, which restarts it after any failure and when its watchdog hears nothing. Three further units group them: those are
+Each daemon has a unit, which restarts it after any failure and when its watchdog hears nothing. Further units group them: those are
 the ones to enable, start and reload, and each has a file of options.
 """
 
@@ -87,6 +87,7 @@ class Member(NamedTuple):
 
 GROUPS = {
     "openvswitch-switch": Group("Open vSwitch", "ovs-ctl", "{}", "OVS_CTL_OPTS", BEFORE_NETWORK),
+    "openvswitch-ipsec": Group("Open vSwitch IPsec", "ovs-ctl", "{}-ovs-ipsec", "OVS_CTL_OPTS", "After=network.target"),
     "ovn-central": Group("Open Virtual Network central node", "ovn-ctl", "{}_northd", "OVN_CTL_OPTS", "After=network.target"),
     "ovn-host": Group("Open Virtual Network host", "ovn-ctl", "{}_controller", "OVN_CTL_OPTS", "After=network.target"),
 }
@@ -94,6 +95,7 @@ GROUPS = {
 MEMBERS = {
     "ovsdb-server": Member("Open vSwitch database", "openvswitch-switch", "ovsdb-server"),
     "ovs-vswitchd": Member("Open vSwitch switch", "openvswitch-switch", "ovs-vswitchd", "ovsdb-server"),
+    "ovs-monitor-ipsec": Member("Open vSwitch IPsec monitor", "openvswitch-ipsec", "ovs-monitor-ipsec", "ovsdb-server strongswan"),
     "ovn-ovsdb-server-nb": Member("OVN northbound database", "ovn-central", "ovsdb-server-nb"),
     "ovn-ovsdb-server-sb": Member("OVN southbound database", "ovn-central", "ovsdb-server-sb"),
     "ovn-northd": Member("OVN compiler", "ovn-central", "ovn-northd", "ovn-ovsdb-server-nb ovn-ovsdb-server-sb"),
