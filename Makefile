@@ -11,7 +11,7 @@ KERNELS ?= 6.1 6.12
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: demo test test-long test-kernels check check-compiled compiled pure lint tidy system bench simulate clean
+.PHONY: demo test test-long test-kernels test-clients deb check check-compiled compiled pure lint tidy system bench simulate clean
 
 # The demo needs only msgspec, so the first time it plays while the package is installed.
 demo:
@@ -37,6 +37,15 @@ test-kernels: $(VENV)/.developing system
 test-kernel-%:
 	tests/kernels/run.sh $* bash tests/kernels/module.sh
 	tests/kernels/run.sh $* bash tests/kernels/ebpf.sh
+
+# Other people's software on the Debian package, each in a machine of its own: CLIENTS="package podman" chooses some.
+test-clients: $(VENV)/.developing
+	@sh tests/integration/system.sh debootstrap debhelper build-essential python3-dev python3-pip python3-venv
+	PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest $(if $(CLIENTS),$(CLIENTS:%=tests/clients/test_%.py),tests/clients)
+
+# The Debian package, in dist/. PYOVN_COMPILED=0 leaves out the compiled modules, which take some minutes.
+deb:
+	sh debian/build.sh dist
 
 check: lint test
 

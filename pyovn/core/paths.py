@@ -8,6 +8,10 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+OVS_DBDIR = "/etc/openvswitch"
+OVN_DBDIR = "/etc/ovn"
+"""Where the databases are unless the environment says otherwise. debian/rules changes these lines to Debian's folders."""
+
 
 class Paths(Value, frozen=True):
     """The directories of Open vSwitch or OVN."""
@@ -20,23 +24,23 @@ class Paths(Value, frozen=True):
 
 def ovs_paths(env: Mapping[str, str]) -> Paths:
     """Open vSwitch's directories (ovs-vswitchd(8), ENVIRONMENT)."""
-    sysconfdir = env.get("OVS_SYSCONFDIR") or "/etc"
+    sysconfdir = env.get("OVS_SYSCONFDIR")
     return Paths(
         rundir=env.get("OVS_RUNDIR") or "/var/run/openvswitch",
-        dbdir=env.get("OVS_DBDIR") or f"{sysconfdir}/openvswitch",
+        dbdir=env.get("OVS_DBDIR") or (f"{sysconfdir}/openvswitch" if sysconfdir else OVS_DBDIR),
         logdir=env.get("OVS_LOGDIR") or "/var/log/openvswitch",
-        sysconfdir=sysconfdir,
+        sysconfdir=sysconfdir or "/etc",
     )
 
 
 def ovn_paths(env: Mapping[str, str]) -> Paths:
     """OVN's directories; its programs log to Open vSwitch's."""
-    sysconfdir = env.get("OVN_SYSCONFDIR") or "/etc"
+    sysconfdir = env.get("OVN_SYSCONFDIR")
     return Paths(
         rundir=env.get("OVN_RUNDIR") or "/var/run/ovn",
-        dbdir=env.get("OVN_DBDIR") or f"{sysconfdir}/ovn",
+        dbdir=env.get("OVN_DBDIR") or (f"{sysconfdir}/ovn" if sysconfdir else OVN_DBDIR),
         logdir=env.get("OVS_LOGDIR") or env.get("OVN_LOGDIR") or "/var/log/openvswitch",
-        sysconfdir=sysconfdir,
+        sysconfdir=sysconfdir or "/etc",
     )
 
 

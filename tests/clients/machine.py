@@ -1,0 +1,144 @@
+"""A Debian 12 machine that runs systemd, in namespaces and a cgroup of its own. Its network has no way out."""
+
+import os
+import re
+import shutil
+import subprocess
+from contextlib import suppress
+from pathlib import Path
+
+from tests.clients.roots import APT, ENTER, ENV
+from tests.integration.needs import missing
+from tests.leftovers import children
+from tests.waiting import PATIENCE_S, eventually
+
+PAGE = Path(__file__).parents[2] / "docs" / "clients.md"
+NAMESPACES = ("--net", "--mount", "--pid", "--uts", "--ipc", "--cgroup")
+HARMLESS = ("setpriv", "--bounding-set=-sys_module,-sys_time,-sys_rawio")
+"""Without the capabilities for what no namespace contains."""
+WITH_THIS_PROCESS = ("--pdeathsig=KILL", "unshare", *NAMESPACES, "--kill-child")
+"""What follows `HARMLESS` for namespaces that end if the tests are killed."""
+INIT = """
+echo host1 >/etc/hostname; echo 127.0.0.1 localhost host1 >/etc/hosts; : >/etc/resolv.conf
+mount -t cgroup2 cgroup2 /sys/fs/cgroup
+exec env container=pyovn /lib/systemd/systemd
+"""
+LONGEST_S = 5 * PATIENCE_S
+
+BUSYBOX = """
+mkdir -p rootfs/bin rootfs/sbin rootfs/etc rootfs/proc rootfs/sys rootfs/dev rootfs/www
+cp /bin/busybox rootfs/bin
+for name in $(busybox --list); do [ -e rootfs/bin/$name ] || ln -s busybox rootfs/bin/$name; done
+ln -s ../bin/busybox rootfs/sbin/init
+echo hello >rootfs/www/index.html
+"""
+"""Makes the files of a container in `rootfs`."""
+
+
+def own_cgroup():
+    """This process's folder in the hierarchy of cgroup v2; None if that is not mounted."""
+    mount = re.search(r"^\S+ (\S+) cgroup2 rw", Path("/proc/mounts").read_text(), re.M)
+    own = re.search(r"^0::/(.*)", Path("/proc/self/cgroup").read_text(), re.M)
+    return mount and own and Path(mount[1], own[1])
+
+
+def unfit(folder):
+    """Why there can be no machines here with their files in `folder`, or None."""
+    if reason := missing("unshare", "nsenter", "setpriv", "debootstrap", "dh"):
+        return reason
+    if "VERSION_CODENAME=bookworm" not in Path("/etc/os-release").read_text():
+        return "needs Debian 12, to build the package for it"
+    if not own_cgroup() or not os.access(own_cgroup(), os.W_OK):
+        return "needs the right to make cgroups"
+    overlay = "mkdir l u w; mount -t overlay -o lowerdir=l,upperdir=u,workdir=w overlay l; mount -t proc proc l"
+    if subprocess.run(["unshare", *NAMESPACES, "--fork", "sh", "-ec", overlay], cwd=folder, capture_output=True).returncode:
+        return "needs the right to make namespaces, and overlayfs"
+    return None
+
+
+def blocks(heading, language="sh"):
+    """The code of a section of docs/clients.md."""
+    section = re.search(rf"^#+ {heading}\n(.*?)(?=^##|\Z)", PAGE.read_text(), re.M | re.S)
+    return re.findall(rf"^```{language}\n(.*?)^```", section[1], re.M | re.S)
+
+
+class Machine:
+    """`lower` is its root, as `roots.root` gives it; what it changes there is in `folder`."""
+
+    def __init__(self, lower, folder, package):
+        self._lower, self._folder, self._package = lower, folder, package
+        self._cgroup = own_cgroup() / f"pyovn-client-{os.getpid()}"
+        self._unshare = self._init = None
+
+    def _within(self, cgroup, *command):
+        """A command line that begins in a cgroup."""
+        return ["sh", "-ec", 'mkdir -p "$0"; echo $$ >"$0/cgroup.procs"; exec "$@"', cgroup, *HARMLESS, *command]
+
+    def boot(self):
+        """Return when systemd has started all units."""
+        command = (*WITH_THIS_PROCESS, "sh", ENTER, self._lower, self._folder, "sh", "-ec", INIT)
+        self._unshare = subprocess.Popen(self._within(self._cgroup, *command), env=ENV, stdin=subprocess.DEVNULL, start_new_session=True)
+        eventually(lambda: self._unshare.poll() is not None or list(self._cgroup.glob("init.scope")))
+        assert self._unshare.poll() is None, "systemd has not started"
+        (self._init,) = children(self._unshare.pid)
+        self.until("systemctl is-system-running | grep -E 'running|degraded'")
+
+    def reboot(self):
+        """Shut down in order, and start with an empty network and the same files."""
+        self.run("systemctl --no-block poweroff")
+        self._unshare.wait(LONGEST_S)
+        self._halt()
+        self.boot()
+
+    def _halt(self):
+        if self._unshare:
+            self._unshare.kill()
+            self._unshare.wait()
+        if self._cgroup.exists():
+            eventually(lambda: "populated 0" in (self._cgroup / "cgroup.events").read_text())
+            for folder, _, _ in os.walk(self._cgroup, topdown=False):
+                os.rmdir(folder)
+
+    def close(self):
+        """End all of its processes, and delete its files."""
+        self._halt()
+        shutil.rmtree(self._folder)
+
+    def run(self, script):
+        """Run lines of bash in /root, up to the first that fails."""
+        enter = ("nsenter", f"--target={self._init}", *NAMESPACES, "bash", "-ec", f"cd; {script}")
+        words = self._within(self._cgroup / "tests", *enter)
+        return subprocess.run(words, env=ENV, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=LONGEST_S)
+
+    def sh(self, script):
+        """The output of lines that must succeed."""
+        done = self.run(script)
+        assert done.returncode == 0, f"{script}\n{done.stdout[-3000:]}\n{done.stderr[-3000:]}\n{self._logs()}"
+        return done.stdout
+
+    def until(self, script):
+        """The output of lines that must come to succeed."""
+        with suppress(AssertionError):
+            return eventually(lambda: (done := self.run(f"{script} || {{ sleep 0.5; false; }}")).returncode == 0 and done).stdout
+        return self.sh(script)
+
+    def _logs(self):
+        return self.run("journalctl -n 40 --no-pager | cut -c -300; grep -hE '\\|(WARN|ERR|EMER)' /var/log/o*/*.log | tail -n 20").stdout
+
+    def write(self, file, text):
+        """Make a file."""
+        Path(f"/proc/{self._init}/root{file}").write_text(text)
+
+    def install(self):
+        """Install our package as README says."""
+        shutil.copy(self._package, f"/proc/{self._init}/root/root")
+        self.sh(f"{APT} ./pyovn_*.deb")
+
+    def follow(self, heading):
+        """Type the commands of a section of docs/clients.md; returns their output."""
+        return "".join(self.sh(block) for block in blocks(heading))
+
+    def join(self):
+        """Install the package, and make this a central node and a host."""
+        self.install()
+        self.follow("A host")

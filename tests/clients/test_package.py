@@ -1,0 +1,139 @@
+"""The Debian package's life under systemd: on a fresh machine, and in the place of Debian's packages."""
+
+from pathlib import Path
+
+from tests.clients.roots import APT, Layer
+
+LAYER = Layer("package", f"{APT} logrotate man-db bash-completion\n{APT} --download-only ovn-central ovn-host")
+
+DAEMONS = "ovsdb-server ovs-vswitchd ovn-controller ovn-northd ovn-ovsdb-server-nb ovn-ovsdb-server-sb"
+DEPENDANT = """
+mkdir -p dependant/DEBIAN
+cat >dependant/DEBIAN/control <<END
+Package: dependant
+Version: 1
+Architecture: all
+Maintainer: none
+Description: none
+Depends: openvswitch-common, openvswitch-switch (>= 2.17), ovn-central (>= 23.03), ovn-common, ovn-host
+END
+dpkg-deb --build dependant; dpkg --install dependant.deb; dpkg --remove dependant
+"""
+PORTS = """
+ovn-nbctl ls-add net0
+for n in 1 2; do ovn-nbctl lsp-add net0 vm$n -- lsp-set-addresses vm$n "02:00:00:00:00:0$n 10.0.0.$n"; done
+"""
+VMS = """
+for n in 1 2; do
+    ip netns add vm$n
+    ip link add vm$n up type veth peer name eth0 address 02:00:00:00:00:0$n netns vm$n
+    ip -n vm$n address add 10.0.0.$n/24 dev eth0
+    ip -n vm$n link set eth0 up
+    ip -n vm$n neighbor add 10.0.0.$((3 - n)) lladdr 02:00:00:00:00:0$((3 - n)) dev eth0
+    ovs-vsctl --may-exist add-port br-int vm$n -- set Interface vm$n external_ids:iface-id=vm$n
+done
+"""
+PING = "ip netns exec vm1 ping -c 1 -W 1 10.0.0.2"
+UPGRADE = """
+ip netns exec vm1 python3 paced_pings.py 0.01 10.0.0.2 >pings &
+until [ -s pings ]; do sleep 0.1; done
+dpkg --install pyovn_*.deb >/dev/null
+ovn-nbctl --wait=hv sync
+kill $!; wait $!; tail -n 1 pings
+"""
+ROTATION = """
+logrotate --force /etc/logrotate.conf
+for log in /var/log/ovn/*.log /var/log/openvswitch/*.log; do grep -q 'opened log file' $log; test -s $log.1; done
+"""
+SCRIPTS = """
+. /usr/share/openvswitch/scripts/ovs-lib
+daemon_status ovs-vswitchd; test -s $dbdir/conf.db; /usr/share/openvswitch/scripts/ovs-ctl status
+. /usr/share/ovn/scripts/ovn-lib
+daemon_status ovn-northd; test -s $ovn_dbdir/ovnnb_db.db; /usr/share/ovn/scripts/ovn-ctl status_northd
+test "$(ovsdb-tool needs-conversion $ovn_dbdir/ovnnb_db.db /usr/share/ovn/ovn-nb.ovsschema)" = no
+test "$(ovsdb-tool needs-conversion $dbdir/conf.db /usr/share/openvswitch/vswitch.ovsschema)" = no
+"""
+COMPLETION = """
+. /usr/share/bash-completion/completions/ovn-nbctl
+COMP_WORDS=(ovn-nbctl lsp-list n) COMP_CWORD=2 COMP_LINE='ovn-nbctl lsp-list n' COMP_POINT=20
+$(complete -p ovn-nbctl | sed 's/.*-F \\(\\S*\\).*/\\1/') ovn-nbctl n lsp-list || true
+echo ${COMPREPLY[@]}
+"""
+
+
+def processes(machine):
+    """The daemons' processes, by their units."""
+    pids = machine.sh(f"systemctl show --value --property=MainPID {DAEMONS}").split()
+    assert "0" not in pids
+    return set(pids)
+
+
+def test_it_is_installed_upgraded_rebooted_and_removed(machine):
+    machine.install()
+    assert machine.run("systemctl is-active openvswitch-switch ovn-host ovn-central").stdout.split() == ["active", "inactive", "inactive"]
+    machine.sh(
+        f"{DEPENDANT} man --where ovn-nb ovn-cni ovs-vsctl; pyovn lab --example=yaml >lab.yaml; pyovn lab lab.yaml -c 'ovn-nbctl show'"
+    )
+    machine.follow("A host")
+    machine.sh(f"test ! -e /etc/systemd/system/ovn-host.service; {SCRIPTS}{PORTS}{VMS}")
+    assert machine.sh(COMPLETION) == "net0\n"
+    machine.until(PING)
+    machine.sh(ROTATION)
+
+    before = processes(machine)
+    machine.write("/root/paced_pings.py", (Path(__file__).parents[1] / "integration/paced_pings.py").read_text())
+    assert machine.sh(UPGRADE).startswith("0 of ")
+    assert not before & processes(machine)
+
+    machine.reboot()
+    assert "ordering cycle" not in machine.sh("journalctl --boot")
+    machine.sh(VMS)
+    machine.until(PING)
+
+    machine.sh("apt-get purge -y pyovn")
+    assert machine.run("pgrep -l '^ov[ns]'; ls -d /usr/lib/pyovn").stdout == machine.sh("dpkg-divert --list pyovn") == ""
+    machine.join()
+    assert "vm1" in machine.sh("ovs-vsctl list-ports br-int")
+    machine.until(PING)
+
+
+def test_it_takes_the_place_of_debians_packages_and_leaves_their_server_to_a_cluster(machine):
+    cluster = "OVN_CTL_OPTS='--db-sb-cluster-local-addr=127.0.0.1'"
+    machine.sh(f"{APT} ovn-central ovn-host")
+    machine.until("ovn-nbctl show && ovn-sbctl show && systemctl start ovsdb-server")
+    machine.sh(f"{PORTS} ovs-vsctl --no-wait set Open_vSwitch . external_ids:ovn-encap-ip=127.0.0.9")
+    system_id = machine.sh("ovs-vsctl get Open_vSwitch . external_ids:system-id")
+
+    machine.install()
+    processes(machine)
+    assert "pyovn" in machine.sh("ovs-appctl --version; ovn-appctl -t ovn-northd version").splitlines()[-1]
+    assert machine.sh("ovs-vsctl get Open_vSwitch . external_ids:system-id external_ids:ovn-encap-ip") == f'{system_id}"127.0.0.9"\n'
+    machine.sh("ls /var/lib/ovn/ovnnb_db.db.backup*; logrotate --debug /etc/logrotate.conf")
+
+    machine.sh("dpkg --purge openvswitch-switch ovn-common ovn-host ovn-central")
+    machine.write("/etc/default/ovn-central", cluster)
+    machine.reboot()
+    assert "Role: leader" in machine.until("ovs-appctl -t /run/ovn/ovnsb_db.ctl cluster/status OVN_Southbound | grep 'Role: leader'")
+    assert machine.sh("ovs-vsctl get Open_vSwitch . external_ids:system-id") == system_id
+    machine.sh(f"ovn-ctl --enable join; {VMS}")
+    machine.until(PING)
+
+    machine.sh("apt-get remove -y pyovn")
+    assert "pyovn" not in machine.sh("ovs-appctl --version")
+
+
+def test_it_finds_the_databases_and_units_of_an_installation_by_pip(machine):
+    machine.install()
+    machine.sh(f"""
+        systemctl stop openvswitch-switch
+        cp -a /usr/lib/pyovn /opt; sed -i s,/usr/lib/pyovn,/opt/pyovn, /opt/pyovn/bin/ovsdb-* /opt/pyovn/bin/ovn-northd
+        sed -i 's,"/var/lib/,"/etc/,' /opt/pyovn/lib/*/site-packages/pyovn/core/paths.py
+        apt-get purge -y pyovn
+        PATH=/opt/pyovn/bin:$PATH
+        ovn-ctl --enable start_northd
+        {PORTS}
+        test -f /etc/ovn/ovnnb_db.db
+    """)
+    machine.install()
+    machine.sh("rm -r /opt/pyovn; systemctl restart ovn-central")
+    assert "vm2" in machine.until("ovn-nbctl lsp-list net0")
