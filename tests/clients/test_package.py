@@ -34,6 +34,7 @@ for n in 1 2; do
 done
 """
 PING = "ip netns exec vm1 ping -c 1 -W 1 10.0.0.2"
+LEADS = "ovs-appctl -t /run/ovn/ovnsb_db.ctl cluster/status OVN_Southbound | grep 'Role: leader'"
 UPGRADE = """
 ip netns exec vm1 python3 paced_pings.py 0.01 10.0.0.2 >pings &
 until [ -s pings ]; do sleep 0.1; done
@@ -62,7 +63,7 @@ echo ${COMPREPLY[@]}
 
 
 def processes(machine):
-    """The daemons' processes, by their units."""
+    """The main processes of the units, which must all run."""
     pids = machine.sh(f"systemctl show --value --property=MainPID {DAEMONS}").split()
     assert "0" not in pids
     return set(pids)
@@ -79,6 +80,7 @@ def test_it_is_installed_upgraded_rebooted_and_removed(machine):
     assert machine.sh(COMPLETION) == "net0\n"
     machine.until(PING)
     machine.sh(ROTATION)
+    machine.sh("systemctl start openvswitch-ipsec; ovs-ctl status-ovs-ipsec")
 
     before = processes(machine)
     machine.write("/root/paced_pings.py", (Path(__file__).parents[1] / "integration/paced_pings.py").read_text())
@@ -101,11 +103,15 @@ def test_it_takes_the_place_of_debians_packages_and_leaves_their_server_to_a_clu
     cluster = "OVN_CTL_OPTS='--db-sb-cluster-local-addr=127.0.0.1'"
     machine.sh(f"{APT} ovn-central ovn-host")
     machine.until("ovn-nbctl show && ovn-sbctl show && systemctl start ovsdb-server")
+    machine.write("/etc/default/ovn-central", cluster)
+    machine.sh("systemctl restart ovn-ovsdb-server-sb")
+    machine.until(LEADS)
     machine.sh(f"{PORTS} ovs-vsctl --no-wait set Open_vSwitch . external_ids:ovn-encap-ip=127.0.0.9")
     system_id = machine.sh("ovs-vsctl get Open_vSwitch . external_ids:system-id")
 
     machine.install()
     processes(machine)
+    machine.until(f"{LEADS} && ovn-nbctl --timeout=5 --wait=sb sync")
     assert "pyovn" in machine.sh("ovs-appctl --version; ovn-appctl -t ovn-northd version").splitlines()[-1]
     assert machine.sh("ovs-vsctl get Open_vSwitch . external_ids:system-id external_ids:ovn-encap-ip") == f'{system_id}"127.0.0.9"\n'
     machine.sh("ls /var/lib/ovn/ovnnb_db.db.backup*; logrotate --debug /etc/logrotate.conf")
@@ -113,7 +119,7 @@ def test_it_takes_the_place_of_debians_packages_and_leaves_their_server_to_a_clu
     machine.sh("dpkg --purge openvswitch-switch ovn-common ovn-host ovn-central")
     machine.write("/etc/default/ovn-central", cluster)
     machine.reboot()
-    assert "Role: leader" in machine.until("ovs-appctl -t /run/ovn/ovnsb_db.ctl cluster/status OVN_Southbound | grep 'Role: leader'")
+    machine.until(LEADS)
     assert machine.sh("ovs-vsctl get Open_vSwitch . external_ids:system-id") == system_id
     machine.sh(f"ovn-ctl --enable join; {VMS}")
     machine.until(PING)

@@ -8,6 +8,7 @@ from itertools import count
 import pytest
 
 from pyovn.containers import plugin
+from pyovn.containers.request import Attachment
 from pyovn.lab import load
 from tests.containers.hosts import NETWORK, Faulty, Killed, LabHost, cni
 
@@ -51,6 +52,11 @@ def test_the_first_packets_pass_in_both_families_and_del_leaves_nothing(host):
     host.sh("ip netns del b")
     assert [cni(host, "DEL", name, {"CNI_NETNS": ""}) for name in "abab"] == [{}] * 4
     assert remains(host) == []
+
+
+def test_the_names_stay_by_which_del_finds_what_an_earlier_release_has_added():
+    attachment = Attachment("net0", "0123456789abcdef", "eth0")
+    assert (attachment.device, attachment.port("h1")) == ("cni60c6ab1cbf45", "0123456789ab-ec1e770d492f")
 
 
 def test_a_container_cannot_take_another_address(host):

@@ -5,6 +5,7 @@ import os
 import signal
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from itertools import count
 from pathlib import Path
 
@@ -41,9 +42,9 @@ class Runtime:
     def sh(self, script):
         return subprocess.run(["sh", "-ec", script], env=self.env, stdout=subprocess.PIPE, text=True, check=True).stdout
 
-    def cni(self, command, container, namespace="", **fields):
+    def cni(self, command, container, namespace="", interface="eth0", **fields):
         namespace = namespace or f"/run/netns/{container}"
-        env = {**self.env, "CNI_COMMAND": command, "CNI_CONTAINERID": container, "CNI_IFNAME": "eth0", "CNI_NETNS": namespace}
+        env = {**self.env, "CNI_COMMAND": command, "CNI_CONTAINERID": container, "CNI_IFNAME": interface, "CNI_NETNS": namespace}
         config = json.dumps({"cniVersion": "1.1.0", "name": "net0", "type": "ovn-cni", "timeout": PATIENCE_S, **fields})
         done = subprocess.run(["ovn-cni"], env=env, input=config, capture_output=True, text=True)
         answer = json.loads(done.stdout or "{}")
@@ -77,6 +78,9 @@ def test_containers_reach_each_other_and_check_sees_what_the_kernel_has(runtime)
     assert runtime.cni("CHECK", a, prevResult=first) == runtime.cni("STATUS", a) == {}
     runtime.sh(f"ip -n {a} -6 route del default")
     assert runtime.cni("CHECK", a, prevResult=first)["msg"] == "eth0 lacks the route to ::/0"
+    with ThreadPoolExecutor(6) as pool:
+        together = list(pool.map(lambda number: runtime.cni("ADD", a, interface=f"net{number}"), range(6)))
+    assert {each["ips"][0]["address"] for each in together} == {f"10.5.0.{number}/24" for number in range(4, 10)}
     assert runtime.cni("DEL", a) == runtime.cni("GC", a, **{"cni.dev/valid-attachments": []}) == {}
     assert runtime.remains() == []
     assert [runtime.cni("ADD", a, file)["code"] for file in ("/proc/self/ns/net", "/proc/self/ns/uts", "/dev/null", "/none")] == [4] * 4
