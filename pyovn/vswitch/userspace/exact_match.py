@@ -11,9 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
-from functools import reduce
 from itertools import islice
-from operator import or_
 from struct import Struct
 from typing import NamedTuple
 
@@ -47,7 +45,6 @@ _CONTINUING, _PICKING_UP = frozenset((ACK, FIN | ACK, RST, RST | ACK)), frozense
 _SIMPLE = (SetFields, Output, TunnelOutput, Ct, CtClear, CheckPktLen, Reshape, Recirc)
 """Actions that do the same to every packet of a connection."""
 _ENDS = frozenset((slot.NW_SRC, slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST, slot.TP_SRC, slot.TP_DST))
-_OF_PORTS = frozenset((slot.DP_HASH, slot.CT_TP_SRC, slot.CT_TP_DST))
 _read_ports = Struct(">HH").unpack
 
 
@@ -74,8 +71,8 @@ class Chain:
     """None if they allow no entries, or one of them is gone."""
     longest: int
     """The maximum length to which this applies; 0: any."""
-    port_masks: tuple[int, int] | None
-    """The bits that they read of source and destination port; None if they allow no patterns."""
+    allows_patterns: bool
+    """Whether they keep addresses and ports, and hash none."""
     packets: int = 0
     bytes: int = 0
     used: float = 0.0
@@ -121,13 +118,13 @@ class ExactMatchCache:
         chain = self._chain_of(tuple(trail.passes)) if self.is_enabled and not visits.is_unique else None
         if chain is None or chain.exit is None:
             return
-        is_current, tracking = _is_current(tracker, visits, 0.0), chain.port_masks and repetition_of(visits)
+        is_current, tracking = _is_current(tracker, visits, 0.0), repetition_of(visits) if chain.allows_patterns else None
         if not (is_current or tracking) or (how := _rewriting_of(trail)) is None:
             return
         if is_current:
             self._keep(entries, trail.key, Entry(source, chain, visits, how))
-        if tracking and chain.port_masks and how.protocol in (TCP, UDP):
-            (sport, dport), masks = _read_ports(trail.key[-4:]), chain.port_masks
+        if tracking and how.protocol in (TCP, UDP):
+            (sport, dport), masks = _read_ports(trail.key[-4:]), _port_masks(trail)
             self._keep_pattern(
                 trail.key, Pattern((sport & masks[0], dport & masks[1]), masks, tracking, Entry(source, chain, Visits(), how))
             )
@@ -305,12 +302,18 @@ def _analysed(passes: tuple[tuple[Megaflow, int], ...]) -> Chain:
     way = exits[0] if is_fixed and is_simple and len(exits) == 1 and not exits[0].max_len else None
     longest = min((action.length for action in actions if isinstance(action, CheckPktLen)), default=0)
     is_plain = all(each.nat in PLAIN and not each.force for each in actions if isinstance(each, Ct))
-    is_portable = is_plain and written.isdisjoint(_ENDS) and read.isdisjoint(_OF_PORTS)
-    return Chain(passes, way, longest, (_bits_read(passes, slot.TP_SRC), _bits_read(passes, slot.TP_DST)) if is_portable else None)
+    return Chain(passes, way, longest, is_plain and written.isdisjoint(_ENDS) and slot.DP_HASH not in read)
 
 
-def _bits_read(passes: tuple[tuple[Megaflow, int], ...], wanted: int) -> int:
-    return reduce(or_, (bits for megaflow, _ in passes for at, bits in megaflow.mask if at == wanted), 0)
+def _port_masks(trail: Trail) -> tuple[int, int]:
+    """The bits of a packet's ports that its megaflows have read, also as those of its connections."""
+    read = dict.fromkeys((slot.TP_SRC, slot.TP_DST, slot.CT_TP_SRC, slot.CT_TP_DST), 0)
+    for at, bits in (term for megaflow, _ in trail.passes for term in megaflow.mask if term[0] in read):
+        read[at] |= bits
+    source, target, first_source, first_target = read.values()
+    if any(is_reply for _, is_reply, _ in trail.visits.found):
+        first_source = first_target = first_source | first_target
+    return source | first_source, target | first_target
 
 
 def _needs_each_packet(megaflow: Megaflow) -> bool:

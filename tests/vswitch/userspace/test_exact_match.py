@@ -100,6 +100,8 @@ def test_patterns_change_nothing(seed, monkeypatch):
             f"table=1,priority=2,ip,ct_state=+new+trk,in_port=1 actions=ct(commit,zone=1{nat}),dec_ttl,ct(zone=2,table=2)",
             "table=2,priority=1,ip actions=move:ct_state[0..7]->eth_dst[0..7],move:ct_mark[0..7]->eth_dst[8..15],3",
             f"table=2,priority=2,ip,ct_state=+new+trk actions=ct(commit,zone=2{nat},exec(set_field:4->ct_mark)),2",
+            "table=2,priority=4,udp,ct_state=+est+trk,ct_nw_proto=17,ct_tp_dst=81 actions=1",
+            "table=2,priority=5,tcp,ct_state=+new+trk,ct_nw_proto=6,ct_tp_src=2/2,ct_tp_dst=81 actions=3",
             "table=2,priority=3,tcp,tp_src=0/3,ct_state=+est+trk actions=ct(commit,zone=2,exec(set_field:5->ct_mark)),2",
         )
     for _ in range(80):
