@@ -3,7 +3,7 @@
     python bench/cloud.py [--of MAKER] [--only PART,...] [--hosts N] [--clients N] [--keep DIR] [TENANTS]
 
 Each tenant has a router, a switch, 20 ports with port security, and a port group with two ACLs. Each host has an agent, a switch with dummy
-devices, and one VM of five tenants. The compiler's start is always measured; the other parts are:
+devices, and one VM of five tenants. The compiler is always measured; the other parts are:
 
     writing   the northbound is written by `ovn-nbctl`; without this part our programs do that once, in `--keep` for the next time too
     central   the compiler's start again, for ours as `ovn-central`, which is one process with both servers
@@ -32,7 +32,7 @@ from tempfile import TemporaryDirectory
 from crowd import Crowd, requests
 from host import OURS, TIMEOUT_MS
 from reference import resident_megabytes, transact
-from tenants import PORTS, VMS, Central, Host, Node, await_row, commands, port_operations, vms_of
+from tenants import PORTS, VMS, Central, Host, Node, await_row, balancer_operations, commands, port_operations, vms_of
 
 import pyovn
 from pyovn.schemas import nb, sb
@@ -40,6 +40,7 @@ from pyovn.schemas import nb, sb
 PARTS = ("writing", "central", "hosts", "clients", "relays")
 TENANTS_A_CALL = 50
 MORE_PORTS = 40
+BALANCERS = 7
 REST_S = 0.05
 
 Figures = Iterator[tuple[str, float]]
@@ -92,6 +93,17 @@ def compiled(central: Central) -> Figures:
     rest(lambda: central.cpu_s(*central.running))
     yield "ovn-northd's memory, MB", resident_megabytes(central.running["northd"].pid)
     yield "the southbound server's memory, MB", resident_megabytes(central.running["sb"].pid)
+
+
+def balanced(central: Central, tenants: int) -> Figures:
+    """Give the switches of some of the last tenants a load balancer."""
+    spent = []
+    for tenant in range(tenants)[-BALANCERS:]:
+        start = time.perf_counter()
+        central.say(balancer_operations(tenant))
+        spent.append(time.perf_counter() - start)
+        rest(lambda: central.cpu_s(*central.running))
+    yield "a switch's first load balancer until --wait=sb, median, ms", 1e3 * statistics.median(spent)
 
 
 def in_one_process(path: Path, northbound: Path) -> tuple[float, float]:
@@ -219,6 +231,7 @@ def measured(programs: Path, asked: argparse.Namespace) -> Figures:
             spent, held = in_one_process(Path(work, "one"), prepare(asked.keep, asked.tenants)) if programs == OURS else apart
             yield "from an empty southbound, ours by ovn-central, s", spent
             yield "  memory of the compiler with both databases, MB", held
+        yield from balanced(central, asked.tenants)
         if asked.only.isdisjoint(PARTS[2:]) or not asked.hosts:
             return
         hosts = [nodes.enter_context(closing(Host(Path(work, f"host{number}"), programs))) for number in range(asked.hosts)]

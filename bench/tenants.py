@@ -63,6 +63,16 @@ def port_operations(tenant: int, number: int) -> list[dict[str, Any]]:
     ]
 
 
+def balancer_operations(tenant: int) -> list[dict[str, Any]]:
+    """The first load balancer of a tenant's switch."""
+    vips = ["map", [[f"172.30.{tenant >> 8}.{tenant & 255}:80", f"{addresses(tenant, 0).split()[1]}:8080"]]]
+    attach = [["load_balancer", "insert", ["named-uuid", "b"]]]
+    return [
+        {"op": "insert", "table": "Load_Balancer", "row": {"name": f"b{tenant}", "vips": vips}, "uuid-name": "b"},
+        {"op": "mutate", "table": "Logical_Switch", "where": [["name", "==", f"s{tenant}"]], "mutations": attach},
+    ]
+
+
 def await_row(client: BlockingClient, database: str, table: str, where: list[Any]) -> None:
     """Return once there is such a row."""
     wait = {"op": "wait", "table": table, "where": where, "columns": ["_uuid"], "until": "!=", "rows": [], "timeout": TIMEOUT_MS}
@@ -131,6 +141,13 @@ class Central(Node):
     def nbctl(self, *words: str) -> None:
         """Run `ovn-nbctl`."""
         self.run("ovn-nbctl", "-vconsole:err", f"--db={self.remote('nb')}", *words)
+
+    def say(self, operations: list[dict[str, Any]]) -> None:
+        """Change the northbound, and wait until the southbound has it."""
+        top = {"table": "NB_Global", "where": []}
+        count, read = top | {"op": "mutate", "mutations": [["nb_cfg", "+=", 1]]}, top | {"op": "select", "columns": ["nb_cfg"]}
+        cfg = transact(self.nb, nb.SCHEMA, [*operations, count, read])[-1]["rows"][0]["nb_cfg"]
+        await_row(self.nb, nb.SCHEMA, "NB_Global", [["sb_cfg", ">=", cfg]])
 
     def compile(self, southbound: str = "") -> None:
         """Start the compiler, and wait until the southbound has everything."""
