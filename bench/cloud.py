@@ -195,18 +195,14 @@ def clustered(central: Central, hosts: Sequence[Host], cluster: Node, front: Nod
     central.stop("northd")
     central.stop("sb")
     raft = [f"unix:{cluster.path}/{number}.raft" for number in range(3)]
-    cluster.run("ovsdb-tool", "create-cluster", cluster.path / "sb0.db", central.path / "sb.db", raft[0])
+    # A member that is busy with all rows must not be voted out.
+    cluster.run("ovsdb-tool", "--election-timer=16000", "create-cluster", cluster.path / "sb0.db", central.path / "sb.db", raft[0])
     for number in (1, 2):
         cluster.run("ovsdb-tool", "join-cluster", cluster.path / f"sb{number}.db", sb.SCHEMA, raft[number], raft[0])
     members = [f"sb{number}" for number in range(3)]
     for name in members:
         cluster.serve(name)
         cluster.run("ovsdb-client", "-vconsole:off", "wait", cluster.remote(name), sb.SCHEMA, "connected")
-        if name == members[0]:
-            # A member that is busy with all rows must not be voted out.
-            for timer_ms in (2000, 4000, 8000, 16000):
-                words = ("cluster/change-election-timer", sb.SCHEMA, str(timer_ms))
-                cluster.run("ovs-appctl", "-t", cluster.path / f"{name}.ctl", *words)
     remotes = ",".join(map(cluster.remote, members))
     relays = {f"relay{number}": f"relay:{sb.SCHEMA}:{remotes}" for number in range(2)}
     for name, database in relays.items():

@@ -37,7 +37,7 @@ def requests(southbound: BlockingClient, count: int, tenants: int) -> Iterator[b
     operations = [{"op": "select", "table": table, "where": [], "columns": columns} for table, columns in selects]
     datapaths, groups = (result["rows"] for result in transact(southbound, sb.SCHEMA, operations))
     by_name = {dict(row["external_ids"][1])["name"]: row for row in datapaths}
-    members = {row["_uuid"][1]: {ref[1] for ref in row["datapaths"][1]} for row in groups}
+    members = {row["_uuid"][1]: _members(row["datapaths"]) for row in groups}
     for number in range(count):
         vms = vms_of(number + 10, tenants)
         local = [by_name[f"{kind}{tenant}"] for tenant, _ in vms for kind in "sr"]
@@ -49,6 +49,10 @@ def requests(southbound: BlockingClient, count: int, tenants: int) -> Iterator[b
         wanted = {name: [{"columns": table.__columns__, **rows.get(table, {})}] for name, table in tables_of(sb).items()}
         monitor = {"id": 0, "method": "monitor_cond_since", "params": [sb.SCHEMA, "m", wanted, NO_TRANSACTION]}
         yield json.dumps(monitor).encode() + b'{"method":"echo","params":[],"id":%b}' % MARK
+
+
+def _members(references: list[Any]) -> set[str]:
+    return {ref[1] for ref in references[1]} if references[0] == "set" else {references[1]}
 
 
 def _conditions(vms: list[tuple[int, int]], local: list[Any], groups: list[Any]) -> Iterator[tuple[Any, ...]]:

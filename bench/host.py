@@ -19,9 +19,11 @@ import signal
 import statistics
 import subprocess
 import sys
+import threading
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from itertools import count
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
@@ -34,6 +36,7 @@ from startup import found, reached
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, Operation
 from pyovn.ovsdb.protocol.wire import operation_to_json
 from pyovn.ovsdb.row import schema_of
+from pyovn.programs.client.blocking import BlockingClient, ConnectError
 from pyovn.schemas import nb, sb, vswitch
 
 OURS = Path(sys.executable).parent
@@ -105,8 +108,8 @@ class Network:
     def describe(self, operations: Sequence[Operation]) -> None:
         """Change the northbound, and wish to know when hosts have it."""
         self.cfg += 1
-        count = Mutate(nb.NBGlobal, [], [Mutation("nb_cfg", "+=", 1)])
-        transact(self.nb, "OVN_Northbound", [operation_to_json(operation) for operation in (*operations, count)])
+        step = Mutate(nb.NBGlobal, [], [Mutation("nb_cfg", "+=", 1)])
+        transact(self.nb, "OVN_Northbound", [operation_to_json(operation) for operation in (*operations, step)])
 
     def follow(self, column: str = "hv_cfg") -> None:
         """Wait until they have."""
@@ -179,9 +182,21 @@ def start_host(host: Folder, shape: Shape, remote: str, switch: Path | None) -> 
     transact(client, "Open_vSwitch", [operation_to_json(operation) for operation in host_rows(shape, remote)])
     if switch is None:
         host.start("switch", sys.executable, Path(__file__).with_name("peer.py"), host.path / "br-int.mgmt")
+        threading.Thread(target=number_interfaces, args=(client, shape.pods + 1), daemon=True).start()
         return
     programs = ("--enable-dummy=system", "--disable-system", f"--unixctl={host.path}/switch.ctl", "-vconsole:off", "--no-chdir")
     host.start("switch", found(switch, "ovs-vswitchd"), *programs, f"unix:{host.path}/db.sock")
+
+
+def number_interfaces(client: BlockingClient, first: int) -> None:
+    """Give new interfaces OpenFlow ports, as a switch does, until the database ends: agents wait for those of their tunnels."""
+    new = {"table": "Interface", "where": [["ofport", "==", ["set", []]]], "columns": ["_uuid"]}
+    ofports = count(first)
+    with suppress(ConnectError):
+        while True:
+            found = transact(client, vswitch.SCHEMA, [new | {"op": "wait", "until": "!=", "rows": []}, new | {"op": "select"}])[1]["rows"]
+            updates = [{"where": [["_uuid", "==", row["_uuid"]]], "row": {"ofport": next(ofports)}} for row in found]
+            transact(client, vswitch.SCHEMA, [{"op": "update", "table": "Interface", **update} for update in updates])
 
 
 def cpu_s(pid: int) -> float:
