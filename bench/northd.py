@@ -1,6 +1,6 @@
 """The compiler's figures on a cluster, beside the reference's in the same run where `PYOVN_REFERENCE` names it.
 
-    python bench/northd.py [--daemons] [--only WORD] [NODES [PODS [SERVICES [POLICIES]]]]
+    python bench/northd.py [--daemons] [--only WORD] [--rounds N] [NODES [PODS [SERVICES [POLICIES]]]]
 
 Databases and compiler are in this process; with `--daemons` they are three, like the reference's. Each line says how long it takes from a
 northbound change until the southbound has it, in wall and CPU time: the median and the maximum for each kind of change, or for the kinds
@@ -31,8 +31,6 @@ from pyovn.ovsdb.operation import Operation
 from pyovn.ovsdb.row import schema_of, tables_of
 from pyovn.runtime.process.collector import Collector
 from pyovn.schemas import nb, sb
-
-REPEAT = 15
 
 Say = Callable[[list[Operation]], float]
 """Makes a change; returns the seconds until the southbound database has it."""
@@ -85,9 +83,9 @@ class Ours:
         print(f"ours: {flows} flows from empty in {wall:.2f} s ({cpu:.2f} s of CPU); {held} MB with both databases")
 
 
-def measured(say: Say, shape: Shape, name: str) -> str:
+def measured(say: Say, shape: Shape, name: str, rounds: int) -> str:
     """Median and worst, in milliseconds, of a kind of change."""
-    return shown([say(CHANGES[name](shape, number)) for number in range(REPEAT + 1)])
+    return shown([say(CHANGES[name](shape, number)) for number in range(rounds + 1)])
 
 
 def shown(spent: list[float]) -> str:
@@ -100,32 +98,33 @@ def options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--daemons", action="store_true")
     parser.add_argument("--only", default="", metavar="WORD")
+    parser.add_argument("--rounds", type=int, default=15)
     parser.add_argument("shape", type=int, nargs="*")
     return parser.parse_args()
 
 
-def in_process(shape: Shape, names: list[str]) -> dict[str, list[str]]:
+def in_process(shape: Shape, names: list[str], rounds: int) -> dict[str, list[str]]:
     """The columns of our compiler in this process."""
     ours = Ours()
     ours.report(shape)
-    spent = [(measured(ours.say, shape, name), shown(ours.cpu[-REPEAT - 1 :])) for name in names]
+    spent = [(measured(ours.say, shape, name, rounds), shown(ours.cpu[-rounds - 1 :])) for name in names]
     return {"ours": [wall for wall, _ in spent], "of the CPU": [cpu for _, cpu in spent]}
 
 
-def with_daemons(maker: str, programs: Path, shape: Shape, names: list[str]) -> dict[str, list[str]]:
+def with_daemons(maker: str, programs: Path, shape: Shape, names: list[str], rounds: int) -> dict[str, list[str]]:
     """The column of a maker's daemons."""
     with central(programs) as node:
         report_daemons(maker, node, shape)
-        return {maker: [measured(node.say, shape, name) for name in names]}
+        return {maker: [measured(node.say, shape, name, rounds) for name in names]}
 
 
 def main() -> None:
     """Build, change, print."""
     asked = options()
     shape, names = Shape(*asked.shape), [name for name in CHANGES if asked.only in name]
-    columns = with_daemons("ours", OURS, shape, names) if asked.daemons else in_process(shape, names)
+    columns = with_daemons("ours", OURS, shape, names, asked.rounds) if asked.daemons else in_process(shape, names, asked.rounds)
     if "PYOVN_REFERENCE" in os.environ:
-        columns |= with_daemons("reference", Path(os.environ["PYOVN_REFERENCE"]), shape, names)
+        columns |= with_daemons("reference", Path(os.environ["PYOVN_REFERENCE"]), shape, names, asked.rounds)
     print(f"{'milliseconds, median and worst':30}", *(f"{title:>17}" for title in columns))
     for name, *figures in zip(names, *columns.values()):
         print(f"{name:30}", *figures)

@@ -16,7 +16,7 @@ from typing import Any
 
 from startup import found, reached
 
-from pyovn.ovsdb.operation import Mutate, Mutation, Operation
+from pyovn.ovsdb.operation import Operation, Update
 from pyovn.ovsdb.protocol.wire import operation_to_json
 from pyovn.ovsdb.row import schema_of
 from pyovn.programs.client.blocking import BlockingClient
@@ -57,7 +57,7 @@ class Central:
     def describe(self, operations: Sequence[Operation]) -> None:
         """Change the northbound."""
         self.cfg += 1
-        count = Mutate(nb.NBGlobal, [], [Mutation("nb_cfg", "+=", 1)])
+        count = Update(nb.NBGlobal, [], {"nb_cfg": self.cfg})
         transact(self.nb, "OVN_Northbound", [operation_to_json(operation) for operation in (*operations, count)])
 
     def say(self, operations: Sequence[Operation]) -> float:
