@@ -452,7 +452,8 @@ class Engine:
             _, live = heappop(self._restless)
             live.stirred, before = False, self.looks
             units -= live.multiply(units * PAIRS_A_UNIT) // PAIRS_A_UNIT
-            pending, live.pending = live.pending[:units], live.pending[units:]
+            pending = live.pending[:units]
+            del live.pending[:units]
             self._drain(live, pending)
             units -= self.looks - before
             if live.pending or live.news:
