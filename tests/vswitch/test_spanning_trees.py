@@ -55,7 +55,7 @@ def test_random_topologies(kind, seed):
     history(kind, seed)
 
 
-@pytest.mark.parametrize("seed", [12, 20, 56, 536])
+@pytest.mark.parametrize("seed", [12, 20, 56, 536, 653])
 def test_rstp_closes_no_loop_while_news_of_a_lost_root_goes_round(seed):
     history("rstp", seed)
 
@@ -70,6 +70,7 @@ def test_a_ring_is_cut_and_heals(protocol):
     # RSTP needs no timer; with STP, C's port waits until B's old offer has aged. C must forget that b was behind A.
     fabric.wait(51 if protocol == "stp" else 0)
     assert (blocked(fabric), fabric.send("c", frame(6, 4)).count("b")) == (["ab", "ba"], 1)
+    fabric.wait(5)
     fabric.link(True, "ab", "ba")
     fabric.wait(33 if protocol == "stp" else 0)
     assert (blocked(fabric), fabric.send("b", frame(4))) == (["cb"], ["a", "c"])

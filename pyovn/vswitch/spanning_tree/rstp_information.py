@@ -96,10 +96,9 @@ def _receive(bridge: RstpBridge, port: RstpPort, message: Bpdu) -> None:
 
 
 def _is_agreement(port: RstpPort, message: Bpdu) -> bool:
-    """Stricter than the standard, because agreements can cross on the link: one that names another root answers an earlier proposal, and
-    two ports of one bridge change their roles at the same moment."""
-    ours, theirs = port.port_priority, message.priority
-    return bool(message.flags & bpdu.AGREEMENT) and theirs.root == ours.root and theirs.bridge != ours.bridge
+    """Stricter than the standard: an agreement that names another root answers an earlier proposal, and one that may have crossed this
+    port's own would let both ends forward. The next proposal gets another."""
+    return bool(message.flags & bpdu.AGREEMENT) and message.priority.root == port.port_priority.root and not port.agree_while
 
 
 def _is_same_sender(one: PriorityVector, other: PriorityVector) -> bool:

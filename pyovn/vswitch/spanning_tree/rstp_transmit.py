@@ -81,6 +81,8 @@ def port_transmit(bridge: RstpBridge, port: RstpPort) -> None:
         bridge.effects.append(Send(port.name, message))
         port.new_info, port.tc_ack, port.hello_when = False, False, port.hello_time
         port.tx_count += 1
+        if message.flags & bpdu.AGREEMENT and port.role is not Role.DESIGNATED:
+            port.agree_while = port.hello_time
 
 
 def _message(port: RstpPort) -> Bpdu | None:

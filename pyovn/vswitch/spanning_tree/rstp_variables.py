@@ -38,7 +38,10 @@ class TopologyChange(Enum):
     ACTIVE = auto()
 
 
-TIMERS = ("edge_delay_while", "fd_while", "hello_when", "mdelay_while", "rb_while", "rcvd_info_while", "rr_while", "tc_while", "tx_count")
+TIMERS = (
+    "agree_while", "edge_delay_while", "fd_while", "hello_when", "mdelay_while", "rb_while", "rcvd_info_while", "rr_while", "tc_while",
+    "tx_count",
+)  # fmt: skip
 """The variables of a port that each second decrements."""
 
 
@@ -60,6 +63,8 @@ class RstpPort:
     rr_while: float = 0
     tc_while: float = 0
     tx_count: int = 0
+    agree_while: float = 0
+    """An addition: runs after the port has sent an agreement."""
 
     migration: Migration = Migration.CHECKING_RSTP
     mcheck: bool = False
