@@ -11,7 +11,7 @@ KERNELS ?= 6.1 6.12
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: demo test test-long test-kernels test-clients deb check check-compiled compiled pure lint tidy system bench simulate clean
+.PHONY: demo test test-long test-kernels test-uplinks test-clients deb check check-compiled compiled pure lint tidy system bench simulate clean
 
 # The demo needs only msgspec, so the first time it plays while the package is installed.
 demo:
@@ -33,6 +33,12 @@ test-long: $(VENV)/.developing system
 test-kernels: $(VENV)/.developing system
 	@sh tests/integration/system.sh iperf3 conntrack qemu-system-x86 cpio kmod xz-utils
 	@$(MAKE) -s -k -j $(WORKERS) -O $(KERNELS:%=test-kernel-%)
+
+# LACP and STP against Linux's own, and IPsec with strongSwan. Its daemon is only unpacked, because its package would start a service.
+test-uplinks: $(VENV)/.developing system
+	@sh tests/integration/system.sh qemu-system-x86 cpio kmod xz-utils nftables strongswan-swanctl strongswan-libcharon libstrongswan-standard-plugins
+	@mkdir -p $(VENV)/strongswan && cd $(VENV)/strongswan && apt-get -qq download strongswan-charon && dpkg -x *.deb . && rm *.deb || true
+	tests/kernels/run.sh $(firstword $(KERNELS)) bash tests/kernels/uplinks.sh
 
 test-kernel-%:
 	tests/kernels/run.sh $* bash tests/kernels/module.sh

@@ -28,7 +28,7 @@ class NoEffect(NamedTuple):
 COMPILERS = ("ovn-northd", "ovn-central")
 SERVERS = ("ovsdb-server", "ovn-central")
 AGENT, SWITCH = ("ovn-controller",), ("ovs-vswitchd",)
-DAEMONS = (*COMPILERS, *AGENT, *SWITCH, "ovn-ic", "ovn-controller-vtep", "ovsdb-server")
+DAEMONS = (*COMPILERS, *AGENT, *SWITCH, "ovn-ic", "ovn-controller-vtep", "ovsdb-server", "ovs-monitor-ipsec")
 CTL = ("ovn-nbctl", "ovn-sbctl", "ovn-ic-nbctl", "ovn-ic-sbctl", "ovs-vsctl", "vtep-ctl")
 APPCTL = ("ovs-appctl", "ovn-appctl")
 
@@ -55,6 +55,7 @@ TABLE = (
     NoEffect(SWITCH, ("revalidator/pause", "revalidator/resume"), "the revalidator is no thread: a change reaches its megaflows at once"),
     NoEffect(SWITCH, ("bridge/dump-flows --offload-stats", "dpctl/dump-flows pmd=ARG"), "there is no hardware offload, and no PMD thread"),
     NoEffect(SWITCH, ("dpctl/ipf-get-status --more",), "waiting fragments are counted, but not listed"),
+    NoEffect(("ovs-monitor-ipsec",), ("--no-restart-ike-daemon",), "strongSwan is a service of its own, and is never restarted"),
     NoEffect(("ovsdb-server",), ("--disable-file-column-diff",), "files always have differences, which Open vSwitch reads since 2.15"),
     NoEffect(("ovsdb-server",), ("--disable-file-no-data-conversion",), "it concerns the files of clusters only"),
     NoEffect(SERVERS, ("ovsdb-server/memory-trim-on-compaction on|off",), "free memory is always returned to the system after bulk work"),

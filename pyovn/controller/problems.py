@@ -114,7 +114,7 @@ def _of_encryption(db: Engine, ref: str) -> Iterator[Problem]:
     clear = "traffic to other hosts goes in clear, though NB_Global has ipsec=true"
     missing = [key for key in IDENTITY if not row.other_config.get(key)]
     if missing:
-        fact = f"{clear}: Open_vSwitch.other_config has no {', '.join(missing)}"
+        fact = f"tunnels cannot be encrypted, though NB_Global has ipsec=true: Open_vSwitch.other_config has no {', '.join(missing)}"
         remedy = "ovs-vsctl set Open_vSwitch . " + " ".join(f"other_config:{key}=FILE" for key in missing)
         yield Problem("encaps", logging.ERROR, fact, remedy)
     if monitor is not None and not monitor.is_running:

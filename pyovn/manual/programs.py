@@ -27,6 +27,7 @@ from pyovn.programs import (
     ovs_appctl,
     ovs_ctl,
     ovs_dpctl,
+    ovs_monitor_ipsec,
     ovs_pki,
     ovs_tcpdump,
     ovs_vswitchd,
@@ -62,6 +63,10 @@ DAEMONS: Mapping[Program, str] = {
         It follows its database, ovs-vswitchd.conf.db(5), and forwards packets as OpenFlow rules say. Established connections are carried by
         the kernel, by eBPF programs that it loads itself, where it may; `ovs-appctl dpif/show-provider` tells. They go on while it is
         restarted; `ovs-appctl exit --cleanup` removes them, and the ports that it made.
+    """,
+    ovs_monitor_ipsec.PROGRAM: """
+        It runs on every host whose tunnels have `options:psk`, `remote_cert` or `remote_name`, and loads a connection for each into
+        strongSwan. `ovs-appctl -t ovs-monitor-ipsec tunnels/show` has their state. `exit` removes them, `exit --no-cleanup` does not.
     """,
     ovsdb_server.PROGRAM: """
         It serves databases, by default `conf.db`, to any number of clients, by the protocol of RFC 7047. `ovsdb-tool create` makes a file.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import subprocess
 import time
@@ -69,11 +70,11 @@ class PkiError(Exception):
     """What is wrong, in words."""
 
 
-def openssl(*words: str) -> str:
-    """Run openssl; returns its output."""
+def openssl(*words: str, text: str = "") -> str:
+    """Run openssl with `text` as its input; returns its output."""
     if shutil.which("openssl") is None:
         raise PkiError("openssl is missing (Debian: apt install openssl)")
-    done = subprocess.run(["openssl", *words], capture_output=True, text=True, check=False)
+    done = subprocess.run(["openssl", *words], input=text, capture_output=True, text=True, check=False)
     if done.returncode:
         lines = done.stderr.strip().splitlines()
         reason = next((line for line in lines if "error" in line.lower()), "failed")
@@ -192,6 +193,13 @@ def self_sign(name: str, *, force: bool) -> None:
 def verify(name: str, pki: Path, kind: str) -> str:
     """Check that a certificate comes from an authority."""
     return openssl("verify", "-CAfile", str(authority_of(pki, kind) / "cacert.pem"), f"{name}-cert.pem")
+
+
+def name_in(certificate: str) -> str:
+    """The host that a certificate is for: of its DNS names, the common name or else the first; empty if it has none."""
+    said = openssl("x509", "-noout", "-subject", "-nameopt", "sep_multiline", "-ext", "subjectAltName", text=certificate)
+    names: list[str] = re.findall(r"DNS:([^,\n]+)", said)
+    return next((name for name in names if f" CN={name}\n" in said), "".join(names[:1]))
 
 
 def fingerprint(file: str) -> str:

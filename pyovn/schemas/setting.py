@@ -23,6 +23,7 @@ from pyovn.core.number import MAX_DIGITS
 T = TypeVar("T")
 
 COMPILER, AGENT, ZONES, SWITCH, CLIENT = "ovn-northd", "ovn-controller", "ovn-ic", "ovs-vswitchd", "ovn-nbctl"
+IPSEC = "ovs-monitor-ipsec"
 """Programs that read settings."""
 
 _INTEGER = re.compile(r"[+-]?\d+", re.ASCII)

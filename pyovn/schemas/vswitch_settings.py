@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.schemas.setting import AGENT, SWITCH, Choice, Flag, Number, Settings, Text
+from pyovn.schemas.setting import AGENT, IPSEC, SWITCH, Choice, Flag, Number, Settings, Text
 
 _UINT32 = 4294967295
 _MAC, _IP, _LIST = "a MAC address", "an IP address", "names, separated by commas"
@@ -153,6 +153,18 @@ class SwitchSettings(Settings, of="Open_vSwitch.other_config"):
 
     bundle_idle_timeout = Number("bundle-idle-timeout", 1, _UINT32, 10, readers=(SWITCH,))
     """Seconds after which an OpenFlow bundle without new messages is discarded."""
+
+    certificate = Text("certificate", "a file", readers=(IPSEC,))
+    """IPsec: this host's certificate, which has the host's name as a DNS name."""
+
+    private_key = Text("private_key", "a file", readers=(IPSEC,))
+    """IPsec: the private key of `certificate`."""
+
+    ca_cert = Text("ca_cert", "a file", readers=(IPSEC,))
+    """IPsec: the certificate of the authority that signs the other hosts' certificates."""
+
+    ipsec_skb_mark = Text("ipsec_skb_mark", "VALUE/MASK", readers=(IPSEC,))
+    """IPsec: tunnel packets with this mark are dropped unless they are encrypted."""
 
     dpdk_init = Text("dpdk-init", "`true`, `false` or `try`", readers=(SWITCH,))
     """Refused: there are no DPDK devices."""
@@ -346,13 +358,13 @@ class InterfaceOptions(Settings, of="Interface.options"):
     erspan_hwid = Text("erspan_hwid", "a hexadecimal number", readers=(SWITCH,))
     """ERSPAN version 2: the hardware id, which identifies the switch."""
 
-    psk = Text("psk", readers=(SWITCH,))
+    psk = Text("psk", readers=(SWITCH, IPSEC))
     """IPsec: the pre-shared key."""
 
-    remote_cert = Text("remote_cert", "a file", readers=(SWITCH,))
+    remote_cert = Text("remote_cert", "a file", readers=(SWITCH, IPSEC))
     """IPsec: the other end's certificate."""
 
-    remote_name = Text("remote_name", readers=(SWITCH,))
+    remote_name = Text("remote_name", readers=(SWITCH, IPSEC))
     """IPsec: the common name in the remote endpoint's certificate."""
 
     packet_type = Choice("packet_type", "legacy_l2", "legacy_l3", "ptap", readers=(SWITCH,))
@@ -361,11 +373,11 @@ class InterfaceOptions(Settings, of="Interface.options"):
     exts = Text("exts", _LIST, readers=(SWITCH,))
     """Extensions of VXLAN. None is supported."""
 
-    ipsec_encapsulation = Text("ipsec_encapsulation", readers=())
-    """Written by ovn-controller for ovs-monitor-ipsec: libreswan sends ESP in UDP."""
+    ipsec_encapsulation = Text("ipsec_encapsulation", readers=(IPSEC,))
+    """IPsec: with `yes`, ESP is sent in UDP."""
 
-    ipsec_forceencaps = Text("ipsec_forceencaps", readers=())
-    """Written by ovn-controller for ovs-monitor-ipsec: strongSwan sends ESP in UDP."""
+    ipsec_forceencaps = Text("ipsec_forceencaps", readers=(IPSEC,))
+    """The same as `ipsec_encapsulation`."""
 
 
 class InterfaceIds(Settings, of="Interface.external_ids"):

@@ -118,7 +118,9 @@ def test_traffic_that_nobody_encrypts_is_told_loudly():
     made.run()
     (private,) = rows(made, sb.ChassisPrivate)
     clear = "traffic to other hosts goes in clear, though NB_Global has ipsec=true"
-    assert private.external_ids[KEY] == f"{clear}: Open_vSwitch.other_config has no certificate, private_key, ca_cert"
+    assert private.external_ids[KEY] == (
+        "tunnels cannot be encrypted, though NB_Global has ipsec=true: Open_vSwitch.other_config has no certificate, private_key, ca_cert"
+    )
     (row,) = made.ovs.rows(vswitch.OpenvSwitch).values()
     identity = dict.fromkeys(("certificate", "private_key", "ca_cert"), "/etc/keys/x.pem")
     made.configure(Mutate(vswitch.OpenvSwitch, by_uuid(row.uuid), [Mutation("other_config", "insert", identity)]))

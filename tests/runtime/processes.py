@@ -42,6 +42,7 @@ MAINS = {
     "ovn-northd": "pyovn.programs.ovn_northd:main",
     "ovn-central": "pyovn.programs.ovn_central:main",
     "ovn-controller": "pyovn.programs.ovn_controller:main",
+    "ovs-monitor-ipsec": "pyovn.programs.ovs_monitor_ipsec:main",
     "ovn-controller-vtep": "pyovn.programs.ovn_controller_vtep:main",
     "ovn-ic": "pyovn.programs.ovn_ic:main",
     "ovn-ic-nbctl": "pyovn.programs.ovn_ic_nbctl:main",
