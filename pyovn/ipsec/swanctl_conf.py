@@ -33,7 +33,8 @@ def configuration(tunnels: Iterable[Tunnel], skb_mark: str = "") -> Configuratio
     """The configuration for these tunnels; tunnel packets with `skb_mark` never leave in clear."""
     made, connections, secrets = Configuration(), dict[str, "str | Section"](), dict[str, "str | Section"]()
     for tunnel in (tunnel for tunnel in tunnels if tunnel.remote_ip):
-        name = made.connections[tunnel.row.name] = PREFIX + _digest(repr(tunnel[1:-1]))
+        # The name appears in logs. With the uuid in it, nobody can check guesses at a pre-shared key against it.
+        name = made.connections[tunnel.row.name] = PREFIX + _digest(repr((tunnel.row.uuid, *tunnel[1:-1])))
         if tunnel.credentials is None:
             connections[name] = _blocked(name, tunnel)
             continue

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import sys
 from collections.abc import Callable, Container, Mapping, Sequence
@@ -12,9 +13,12 @@ from pyovn.cli.services import ovn
 from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, ovn_defaults
 from pyovn.cli.services.units import MEMBERS, options_file, units, with_options
-from pyovn.programs.services import commands, service
+from pyovn.programs.services import commands, invite, service
 from pyovn.programs.services.command_line import folders, own_folders, run_command, say, start
 from pyovn.programs.services.commands import ServiceError
+from pyovn.programs.services.invitation import parse_token
+from pyovn.programs.services.join import Membership, redeem
+from pyovn.runtime.io.folders import make_folders
 
 NAME = "ovn-ctl"
 
@@ -30,6 +34,8 @@ Commands: start_X, stop_X, restart_X and status_X, where X is
   ic, ic_ovsdb        the same for interconnection; ic_nb_ovsdb, ic_sb_ovsdb
 run_X starts one server in the foreground, for containers. includes_X has status 0 if the options leave a daemon to start.
   join [REMOTE]       make this machine a host: start the switch and the agent, with the southbound database at REMOTE
+  invite HOST         on the central node: print a token for one host, and take hosts by TLS in their RBAC role
+  join TOKEN          join as that host, with a key of its own and a certificate for it; - reads the token from the input
   status_ovnnb        whether a server is active or a backup; also status_ovnsb, status_ic_nb, status_ic_sb
   promote_ovnnb       make a backup active; demote_ovnnb: the other way round; also ..._ovnsb, ..._ic_nb, ..._ic_sb
   install-units [DIR] write units for systemd (default: /etc/systemd/system)
@@ -48,6 +54,9 @@ Options:
   --ovn-northd-nb-db=REMOTES          where the compiler finds its databases; also --ovn-northd-sb-db
   --ovn-controller-ssl-key=FILE       also -ssl-cert, -ssl-ca-cert; for the others --ovn-northd-..., --ovn-nb-db-...
   --encap-ip=IP, --encap-type=TYPE    join: this host's address for tunnels, and their type (default: geneve)
+  --valid-for=SECONDS                 invite: when the token expires (default: 3600)
+  --invite-port=PORT                  invite: where hosts redeem tokens (default: 6649), at --db-sb-addr or by the default route
+  --invite-remote=REMOTES             invite: the servers that the host is to follow (default: this one)
   --rotate[=SIZE[,FILES]]             begin a new log at this size, and keep so many old ones (default: 10M,5)
   --no-monitor                        do not start a daemon again that has crashed
   --ovn-user=USER[:GROUP]             run the daemons as this user, who is given their folders and files
@@ -62,7 +71,7 @@ GROUPS = {"ovsdb": ("nb_ovsdb", "sb_ovsdb"), "ic_ovsdb": ("ic_nb_ovsdb", "ic_sb_
 ROLES = {"ovnnb": "nb", "ovnsb": "sb", "ic_nb": "ic-nb", "ic_sb": "ic-sb"}
 UNITS = {"northd": "ovn-central", "controller": "ovn-host"}
 UNIT_FOLDER, PACKAGED_UNITS = "/etc/systemd/system", "/lib/systemd/system"
-OF_THIS_CALL = {"enable": "no", "encap-ip": "", "encap-type": ""}
+OF_THIS_CALL = {"enable": "no", "encap-ip": "", "encap-type": "", **invite.OPTIONS}
 """Options that are not passed on to units, with their defaults."""
 FOR_THE_SWITCH = ("db-sock", "monitor", "rotate")
 """Options that `join` passes on to ovs-ctl."""
@@ -188,26 +197,48 @@ class Control:
 
     def join(self) -> int:
         """Make this machine a host, or change its settings."""
+        remote, tls_files = "".join(self.settings.words[1:2]), tuple[str, ...]()
+        if remote and ":" not in remote:
+            remote, tls_files = self._redeem(sys.stdin.readline().strip() if remote == "-" else remote)
         if self.settings.is_on("enable"):
             enable("openvswitch-switch", self._given(FOR_THE_SWITCH))
         commands.run("ovs-ctl", "start", *self._given(FOR_THE_SWITCH))
-        database = ("ovs-vsctl", f"--db=unix:{self.settings['db-sock']}", "--no-wait")
-
-        def before(key: str) -> str:
-            return commands.run(*database, "--if-exists", "get", "Open_vSwitch", ".", f"external_ids:{key}").strip().strip('"')
-
-        remote = "".join(self.settings.words[1:2]) or before("ovn-remote") or self.settings["ovn-northd-sb-db"]
+        if tls_files:
+            self._vsctl("set-ssl", *tls_files)
+        before = self._external_id
+        remote = remote or before("ovn-remote") or self.settings["ovn-northd-sb-db"]
         kept = before("ovn-encap-ip") if remote == before("ovn-remote") else ""
         address = self.settings["encap-ip"] or kept or service.own_address(remote)
         kind = self.settings["encap-type"] or before("ovn-encap-type") or "geneve"
         ids = {"ovn-remote": remote, "ovn-encap-type": kind, "ovn-encap-ip": address}
-        commands.run(*database, "set", "Open_vSwitch", ".", *(f'external_ids:{key}="{value}"' for key, value in ids.items()))
+        self._vsctl("set", "Open_vSwitch", ".", *(f'external_ids:{key}="{value}"' for key, value in ids.items()))
         say(f"This host follows {remote}, and tunnels come to {address}.")
         self.start("controller")
         bridge = before("ovn-bridge") or "br-int"
-        commands.run(*database, f"--timeout={PATIENCE_S}", "wait-until", "bridge", bridge)
+        self._vsctl(f"--timeout={PATIENCE_S}", "wait-until", "bridge", bridge)
         say(f"VMs can be added to {bridge}.")
         return 0
+
+    def _redeem(self, text: str) -> Membership:
+        """Get a certificate, and take its name for the chassis, as RBAC demands."""
+        token, name = parse_token(text), ""
+        if self.settings.is_on("enable"):
+            need_systemd()
+        with contextlib.suppress(ServiceError):
+            name = self._external_id("ovn-remote") and self._external_id("system-id")
+        if name not in ("", token.host):
+            raise ServiceError(f"the token is for {token.host}, but this host is the chassis {name}: invite it by that name")
+        membership = redeem(token, Path(self.ovn.settings).absolute())
+        service.hand_over(self.settings["ovn-user"], membership.tls_files[0])
+        make_folders(self.ovs.settings)
+        Path(self.ovs.settings, "system-id.conf").write_text(f"{token.host}\n")
+        return membership
+
+    def _vsctl(self, *words: str) -> str:
+        return commands.run("ovs-vsctl", f"--db=unix:{self.settings['db-sock']}", "--no-wait", *words)
+
+    def _external_id(self, key: str) -> str:
+        return self._vsctl("--if-exists", "get", "Open_vSwitch", ".", f"external_ids:{key}").strip().strip('"')
 
 
 def role_of(server: Daemon) -> str:
@@ -215,10 +246,15 @@ def role_of(server: Daemon) -> str:
     return "backup" if "state: backup" in service.ask(server, "ovsdb-server/sync-status").splitlines() else "active"
 
 
-def enable(unit: str, options: Sequence[str]) -> None:
-    """Let systemd start a unit, now and at boot. Without options, those that the unit has are kept."""
+def need_systemd() -> None:
+    """Refuse `--enable` where it cannot work."""
     if not os.path.isdir("/run/systemd/system"):
         raise ServiceError("--enable needs systemd, which does not run here")
+
+
+def enable(unit: str, options: Sequence[str]) -> None:
+    """Let systemd start a unit, now and at boot. Without options, those that the unit has are kept."""
+    need_systemd()
     folder = Path(UNIT_FOLDER)
     # Earlier releases ran a group's daemons in the group's own unit, and only a restart moves them to theirs.
     has_members = all((folder / f"{name}.service").exists() for name, member in MEMBERS.items() if member.group == unit)
@@ -273,6 +309,9 @@ def command(control: Control, words: Sequence[str]) -> int:
         raise ServiceError("--enable is for start_northd, start_controller and join")
     if words[0] == "join":
         return control.join()
+    if words[0] == "invite":
+        say(invite.invite(control.settings, control.ovn))
+        return 0
     if words[0] == "install-units":
         for file in install_units(Path(words[1] if len(words) > 1 else UNIT_FOLDER)):
             say(f"Wrote {file}.")

@@ -13,7 +13,7 @@ from pyovn.runtime.pki import PkiError
 
 NAME = "ovs-pki"
 DIRECTORY = "/var/lib/openvswitch/pki"
-MIN_BITS = 2048
+MIN_BITS = pki.BITS
 
 HELP = f"""\
 ovs-pki: makes keys and certificates for TLS between hosts, databases and controllers

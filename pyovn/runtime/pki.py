@@ -9,10 +9,12 @@ import subprocess
 import time
 import uuid
 from pathlib import Path
-from tempfile import TemporaryDirectory
+from tempfile import NamedTemporaryFile, TemporaryDirectory
 
 AUTHORITIES = {"controller": "controllerca", "switch": "switchca"}
 DAYS = "3650"
+BITS = 2048
+UNIT = "Open vSwitch certifier"
 
 MAX_NAME = 64
 """The length of a common name (RFC 5280, appendix A.1)."""
@@ -149,7 +151,7 @@ def request(name: str, bits: int, *, force: bool, is_unique: bool) -> None:
     common = subject if is_unique or len(with_id) > MAX_NAME else with_id
     _new_key(key, bits)
     with TemporaryDirectory() as folder:
-        configuration = _configuration(folder, "Open vSwitch certifier", common, subject)
+        configuration = _configuration(folder, UNIT, common, subject)
         openssl("req", "-new", "-config", configuration, "-reqexts", "request", "-key", str(key), "-out", str(wanted))
 
 
@@ -177,6 +179,24 @@ def sign(name: str, pki: Path, kind: str, *, force: bool) -> None:
             "-set_serial", f"0x{uuid.uuid4().hex}", "-sha512", "-days", DAYS, "-extfile", configuration, "-extensions", "member",
             "-out", str(certificate),
         )  # fmt: skip
+
+
+def certify(wanted: str, host: str, pki: Path) -> str:
+    """A switch's certificate for the text of a request, which must be for this name and no other. Its extensions are not taken."""
+    if openssl("req", "-noout", "-subject", "-nameopt", "RFC2253", text=wanted).strip() != f"subject=CN={host},OU={UNIT},O=Open vSwitch":
+        raise PkiError(f"the request is not for {host}")
+    with TemporaryDirectory() as folder:
+        Path(folder, f"{host}-req.pem").write_text(wanted)
+        sign(f"{folder}/{host}", pki, "switch", force=False)
+        return Path(folder, f"{host}-cert.pem").read_text()
+
+
+def write(file: Path, text: str, *, is_private: bool) -> None:
+    """Replace a file at once. Only its owner can read a private one, also while it is written."""
+    with NamedTemporaryFile("w", encoding="utf-8", dir=file.parent, prefix=".", delete=False) as new:
+        new.write(text)
+        os.fchmod(new.fileno(), 0o600 if is_private else 0o644)
+    os.replace(new.name, file)
 
 
 def self_sign(name: str, *, force: bool) -> None:

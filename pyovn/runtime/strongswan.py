@@ -9,6 +9,8 @@ import subprocess
 from collections.abc import Mapping
 from pathlib import Path
 
+from pyovn.runtime import pki
+
 FOLDERS = ("conf.d", "private", "x509", "x509ca")
 
 
@@ -25,16 +27,12 @@ class StrongSwan:
         self._prefix, self._timeout_s = prefix, timeout_s
 
     def write(self, files: Mapping[str, str]) -> None:
-        """Replace our files; only their owner can read them, also while they are written."""
+        """Replace our files, which only their owner can read."""
         try:
             for name, text in files.items():
                 path = self._folder / name
                 path.parent.mkdir(parents=True, exist_ok=True)
-                new = self._folder / f"{self._prefix}new"
-                new.unlink(missing_ok=True)
-                with open(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w", encoding="utf-8") as file:
-                    file.write(text)
-                new.replace(path)
+                pki.write(path, text, is_private=True)
             for path in [path for folder in FOLDERS for path in (self._folder / folder).glob(f"{self._prefix}*")]:
                 if str(path.relative_to(self._folder)) not in files:
                     path.unlink()

@@ -5,6 +5,8 @@ from pathlib import Path
 
 import pytest
 
+from pyovn.ovsdb.row import schema_of
+from pyovn.schemas import nb
 from tests.integration.needs import need
 from tests.integration.network import network
 from tests.waiting import PATIENCE_S
@@ -39,5 +41,6 @@ def test_the_page(tmp_path):
     assert "Status: standby" in printed["A standby compiler"]
     assert re.findall("running/.*", printed["A backup server"]) == ["running/backup", "running/active"]
     assert {"vm1", "vm2"} <= set(printed["Relays"].split())
+    assert printed["A cluster"].split()[-1] == schema_of(nb).version
     assert {"vm1", "vm2", "vm3"} <= set(printed["A cluster"].split())
     assert all(f"at tcp:{MACHINES[name]}:6643)" in printed["A cluster"] for name in ("central1", "central2", "central3"))

@@ -90,7 +90,9 @@ monitor() { # HOST: charon, with a /run of its own for its pid file, and our mon
     local root=$work/$1
     mkdir -p "$root"/{etc/swanctl,var/run}
     echo 'include conf.d/*.conf' >"$root/etc/swanctl/swanctl.conf"
-    printf '%s\n' "charon {" "plugins { vici { socket = unix://$root/var/run/charon.vici" "} }" "filelog { stderr { flush_line = yes" "} } }" >"$root/strongswan.conf"
+    printf '%s\n' "charon {" "load = random nonce x509 constraints pubkey pkcs1 pem openssl pkcs8 hmac kdf gcm kernel-netlink socket-default vici" \
+        "plugins { kernel-netlink { xfrm_acq_expires = 3" "} vici { socket = unix://$root/var/run/charon.vici" "} }" \
+        "filelog { stderr { flush_line = yes" "} } }" >"$root/strongswan.conf"
     STRONGSWAN_CONF=$root/strongswan.conf on "$1" unshare -m sh -c 'mount -t tmpfs run /run && exec "$0"' "$charon" >"$root/charon.log" 2>&1 &
     on "$1" "$PYTHON" -m pyovn.programs.ovs_monitor_ipsec --root-prefix="$root" --pidfile --detach --log-file -vconsole:off
 }
@@ -160,5 +162,5 @@ run set_up
 [ $# -gt 0 ] || set -- $(sed -n 's/^case_\([a-z_]*\)() {.*/\1/p' "$0")
 for name; do run "case_$name"; done
 if grep -E -A12 'Traceback|left out|kernel refuses' "$work"/*/*.log; then failed=1; fi
-[ $failed = 0 ] || { tail -n 25 "$work"/*/*.log; appctl lacp/show; appctl stp/show; }
+[ $failed = 0 ] || { tail -n 20 "$work"/*/*.log; appctl lacp/show; appctl stp/show; }
 exit $failed

@@ -203,8 +203,11 @@ def test_open_vswitch_is_a_partner(theirs, far):
         def ends(shown, who):
             return [line.removeprefix(f"  {who}") for line in shown.splitlines() if line.startswith(f"  {who}")]
 
-        mixed.until(lambda: is_enabled(1, 2) and ends(fabric.ask("lacp/show"), "actor") == ends(theirs.appctl("lacp/show"), "partner"), 60)
-        assert ends(fabric.ask("lacp/show"), "partner") == ends(theirs.appctl("lacp/show"), "actor")
+        def know_each_other():
+            near, there = fabric.ask("lacp/show"), theirs.appctl("lacp/show")
+            return (ends(near, "actor"), ends(near, "partner")) == (ends(there, "partner"), ends(there, "actor"))
+
+        mixed.until(lambda: is_enabled(1, 2) and know_each_other(), 60)
         for port in range(1, 21):
             fabric.board.switch.receive("x", udp("10.0.0.1", "10.0.0.2", port, 53), fabric.board.now)
         mixed.until(lambda: "tx pkts=20," in theirs.run("ovs-ofctl", "dump-ports", "B", "y"), 60)

@@ -13,6 +13,7 @@ from pyovn.core.paths import ovn_paths, ovs_paths
 from pyovn.programs.services import service
 from pyovn.programs.services.commands import ServiceError
 from pyovn.runtime.io.folders import make_folders
+from pyovn.runtime.pki import PkiError
 
 
 def folders(env: Mapping[str, str]) -> tuple[Folders, Folders]:
@@ -62,6 +63,6 @@ def run_command(
         sys.stderr.write(f'{name}: unknown option "{word}" (use --help for help)\n')
     try:
         return carry_out(settings)
-    except (ServiceError, OSError) as error:
+    except (ServiceError, PkiError, OSError) as error:
         sys.stderr.write(f"{name}: {error}\n")
         return 1
