@@ -25,6 +25,8 @@ from pyovn.vswitch.xlate.translate import translate
 
 MAX_TRANSLATIONS = 32
 """After a change, so many of the busiest megaflows are translated again, and their packets never miss. The others are removed."""
+MAX_RULES = 250
+"""A megaflow that has hit more flows is removed, too: it floods to many ports, and its translation would hold up each change."""
 ROUND_S, MEGAFLOWS_PER_S = 1.0, 5000
 """The time between rounds, and how it grows where there are many megaflows."""
 MAX_DELETIONS = 2000
@@ -75,7 +77,7 @@ def revalidate(ofproto: Ofproto) -> None:
     invalidated = ofproto.changes.invalidated
     if not invalidated:
         return
-    worth = (old for old, must_go in invalidated.items() if not must_go and not old.point.is_packet_out)
+    worth = (old for old, must_go in invalidated.items() if not (must_go or old.point.is_packet_out or len(old.rules) > MAX_RULES))
     again = ((old, translate(ofproto, old.point, old.key)[0]) for old in nlargest(MAX_TRANSLATIONS, worth, key=_traffic))
     kept = [(old, new) for old, new in again if new.mask == old.mask]
     for old, new in kept:
