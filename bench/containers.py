@@ -3,7 +3,8 @@
     python bench/containers.py [CONTAINERS [FOLDER]]
 
 FOLDER has `bridge` and `host-local` (default: /usr/lib/cni). It needs root, and runs in namespaces of its own. The time is that of the
-plugin's process for ADD, and then of a first ping to another container, with its ARP; a ping that is lost is counted.
+plugin's process for ADD, and then of a first ping to another container, with its ARP; a ping that is lost is counted. The containers before
+these are added without a pause, so that each ADD meets what the earlier ones still cause.
 """
 
 from __future__ import annotations
@@ -46,7 +47,7 @@ def call(plugin: Path, config: dict[str, object], command: str, container: str) 
 def measure(plugin: Path, config: dict[str, object], containers: int) -> None:
     names = [f"{config['name']}{number}" for number in range(containers + RUNS)]
     sh("; ".join(f"ip netns add {name}" for name in names))
-    answers = [call(plugin, config, "ADD", name)[1] for name in names[:containers]]
+    in_a_row, answers = zip(*(call(plugin, config, "ADD", name) for name in names[:containers]))
     peer = json.loads(answers[0])["ips"][0]["address"].partition("/")[0]
     added, passed, deleted = [], [], []
     for name in names[containers:]:
@@ -56,7 +57,7 @@ def measure(plugin: Path, config: dict[str, object], containers: int) -> None:
         deleted.append(call(plugin, config, "DEL", name)[0])
         # The next ADD is not to wait for what this DEL has caused.
         time.sleep(0.1)
-    figures = {"ADD": added, "until the first reply": passed, "DEL": deleted}
+    figures = {"ADD": added, "until the first reply": passed, "DEL": deleted, "the last ADDs in a row": in_a_row[-RUNS:]}
     shown = (f"{what} {statistics.median(times):.0f} ms (at most {max(times):.0f})" for what, times in figures.items() if times)
     print(f"{plugin.name}, medians of {RUNS} beside {containers}: {', '.join(shown)}; {RUNS - len(passed)} first pings lost", flush=True)
 

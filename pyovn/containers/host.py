@@ -58,6 +58,9 @@ if TYPE_CHECKING:
         def delete(self, name: str, /) -> None:
             """Delete a device, if it exists, and its peer."""
 
+        def silence(self, name: str, /) -> None:
+            """Keep a device from soliciting routers and from detecting duplicate addresses, if the kernel can be told so."""
+
         def set_up(self, name: str, mac: str, /) -> None:
             """Give a device an Ethernet address, unless that is empty, and set it up."""
 

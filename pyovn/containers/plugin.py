@@ -90,6 +90,8 @@ class Plugin:
         bridge.add_port(self._local, attachment, chassis)
         lease = northbound.await_lease(self._northbound, port, switch, wishes, request.timeout_s)
         northbound.secure_port(self._northbound, port, lease)
+        # It gets its addresses and routes here, and what it solicits would be flooded to all other containers.
+        container.silence(name)
         container.set_up(name, lease.mac)
         for address in lease.addresses:
             container.add_address(name, str(address))
@@ -99,9 +101,8 @@ class Plugin:
         if peer is None:
             raise CniError(errors.IO_FAILURE, f"the container's {name} is gone")
         outer = {"name": attachment.device, "mac": peer.mac, "mtu": mtu}
-        return result_of(
-            request, [outer, {"name": name, "mac": lease.mac, "mtu": mtu, "sandbox": request.namespace}], switch, lease, routes
-        )
+        inner = {"name": name, "mac": lease.mac, "mtu": mtu, "sandbox": request.namespace}
+        return result_of(request, [outer, inner], switch, lease, routes)
 
     def delete(self) -> None:
         """Remove what there is of an attachment. The namespace is not needed: a veth pair goes with either end."""

@@ -38,7 +38,7 @@ SYSTEM = Layer(
 
 def root(*layers: Layer) -> str:
     """The folders of a root with these layers, as overlayfs takes them."""
-    lower = str(_cached("bookworm", lambda folder: _run("debootstrap", "--variant=minbase", "bookworm", folder / "upper")))
+    lower = str(_cached("bookworm", _bootstrap))
     recipe = hashlib.sha256()
     for layer in (SYSTEM, *layers):
         recipe.update(repr(layer).encode())
@@ -58,6 +58,11 @@ def _cached(name: str, make: Callable[[Path], None]) -> Path:
         finally:
             shutil.rmtree(folder)
     return CACHE / name
+
+
+def _bootstrap(folder: Path) -> None:
+    """What debootstrap mounts goes with it, however it ends."""
+    _run("unshare", "--mount", "debootstrap", "--variant=minbase", "bookworm", folder / "upper")
 
 
 def _make(layer: Layer, lower: str, folder: Path) -> None:

@@ -62,6 +62,9 @@ class LabNamespace:
         if self.link(name):
             self.ip(f"link del {name}")
 
+    def silence(self, name):
+        """The lab's kernel cannot be told so."""
+
     def set_up(self, name, mac):
         self.ip(f"link set {name} {f'address {mac}' if mac else ''} up")
 

@@ -75,6 +75,7 @@ def test_containers_reach_each_other_and_check_sees_what_the_kernel_has(runtime)
     (link,) = json.loads(runtime.sh(f"ip -j -n {a} link show eth0"))
     assert first["interfaces"][1] == {"name": "eth0", "mac": link["address"], "mtu": 3942, "sandbox": f"/run/netns/{a}"}
     assert link["mtu"] == 3942 and "inet" not in runtime.sh(f"ip address show dev {first['interfaces'][0]['name']}")
+    assert runtime.sh(f"ip netns exec {a} sysctl -n net.ipv6.conf.eth0.accept_ra net.ipv6.conf.eth0.accept_dad") == "0\n0\n"
     assert runtime.cni("CHECK", a, prevResult=first) == runtime.cni("STATUS", a) == {}
     runtime.sh(f"ip -n {a} -6 route del default")
     assert runtime.cni("CHECK", a, prevResult=first)["msg"] == "eth0 lacks the route to ::/0"

@@ -6,6 +6,7 @@ import errno
 import os
 import struct
 from _socket import AF_INET, AF_INET6, inet_ntop, inet_pton
+from contextlib import contextmanager, suppress
 
 from pyovn.containers.host import Link, Route
 from pyovn.runtime.linux.netlink import CREATE, DUMP, EXCLUSIVE, Netlink, attribute, attributes
@@ -32,11 +33,10 @@ class LinuxNamespace:
     """A socket in this process's network namespace, or in that of a file."""
 
     def __init__(self, file: str = "") -> None:
-        self._netlink = _netlink_in(file) if file else Netlink()
-
-    def close(self) -> None:
-        """Close the socket, which keeps the namespace alive."""
-        self._netlink.close()
+        self._file = file
+        # A socket stays in the namespace in which it was made.
+        with _within(file):
+            self._netlink = Netlink()
 
     def _request(self, what: str, kind: int, body: bytes, flags: int = 0) -> list[bytes]:
         try:
@@ -103,6 +103,13 @@ class LinuxNamespace:
             if error.errno != errno.ENODEV:
                 raise
 
+    def silence(self, name: str, /) -> None:
+        """See `Namespace`. /proc/sys can be read-only, and IPv6 absent."""
+        with _within(self._file), suppress(OSError):
+            for setting in ("accept_ra", "accept_dad"):
+                with open(f"/proc/sys/net/ipv6/conf/{name}/{setting}", "wb") as file:
+                    file.write(b"0")
+
     def set_up(self, name: str, mac: str, /) -> None:
         """See `Namespace`. The kernel sets the address first, so the link-local address of IPv6 follows from it."""
         address = attribute(_IFLA_ADDRESS, bytes.fromhex(mac.replace(":", ""))) if mac else b""
@@ -139,8 +146,12 @@ def _packed(network: str) -> tuple[int, bytes, int]:
     return family, inet_pton(family, address), int(length)
 
 
-def _netlink_in(file: str) -> Netlink:
-    """A socket stays in the namespace in which it was made."""
+@contextmanager
+def _within(file: str) -> Iterator[None]:
+    """This thread is in the network namespace of a file, if one is named."""
+    if not file:
+        yield
+        return
     import ctypes
 
     setns = ctypes.CDLL(None, use_errno=True).setns
@@ -151,6 +162,6 @@ def _netlink_in(file: str) -> Netlink:
             number = ctypes.get_errno()
             raise OSError(number, "it is no network namespace" if number == errno.EINVAL else os.strerror(number))
         try:
-            return Netlink()
+            yield
         finally:
             setns(own.fileno(), CLONE_NEWNET)
