@@ -7,59 +7,74 @@ answer, whatever the ports are.
 from __future__ import annotations
 
 from functools import cache
-from typing import NamedTuple
+from typing import NamedTuple, TypeAlias
 
 from pyovn.kernel_datapath import stages
 from pyovn.kernel_datapath.stages import ACK, FIN, RST, SYN, Stage
 from pyovn.packet.flow import TCP
 from pyovn.vswitch.conntrack.entry import Conntrack, CtEntry, Segment, advance, begin
-from pyovn.vswitch.conntrack.key import Key, make_key
+from pyovn.vswitch.conntrack.key import make_key
 from pyovn.vswitch.conntrack.table import Visits
+
+_FLAGS = FIN | SYN | RST | ACK
+
+Hosts: TypeAlias = tuple[int, ...]
+"""A `Key` without its ports."""
+
+
+class Found(NamedTuple):
+    """A connection as the packet has left it."""
+
+    hosts: Hosts
+    is_reply: bool
+    replied: bool
+    mark: int
+    label: int
+
+
+class Made(NamedTuple):
+    """A connection that the packet has begun."""
+
+    hosts: Hosts
+    mark: int
+    label: int
 
 
 class Repetition(NamedTuple):
-    """The keys are without their ports."""
+    """`Visits`, for any ports."""
 
-    found: tuple[tuple[tuple[int, ...], bool, bool, int, int], ...]
-    """Each key with whether it was that of replies, whether the connection had had one, and its mark and label."""
-    absent: tuple[tuple[int, ...], ...]
-    made: tuple[tuple[tuple[int, ...], int, int], ...]
-    """Each key with the mark and label of its commit."""
+    found: tuple[Found, ...]
+    absent: tuple[Hosts, ...]
+    made: tuple[Made, ...]
 
 
 def repetition_of(visits: Visits) -> Repetition | None:
     """For the visits of a TCP or UDP packet that are not unique; None if they cannot be repeated."""
-    for connection, _, version in visits.found:
-        if connection.translated or connection.version != version or connection in visits.made:
+    found = []
+    for each, is_reply, version in visits.found:
+        if each.translated or each.version != version or each in visits.made:
             return None
-    if any(connection.translated for connection in visits.made):
+        found.append(Found((each.answer if is_reply else each.key)[:5], is_reply, each.replied, each.mark, each.label))
+    if any(each.translated for each in visits.made):
         return None
-    found = (
-        ((each.answer if is_reply else each.key)[:5], is_reply, each.replied, each.mark, each.label) for each, is_reply, _ in visits.found
-    )
-    made = ((each.key[:5], each.mark, each.label) for each in visits.made)
+    made = (Made(each.key[:5], each.mark, each.label) for each in visits.made)
     return Repetition(tuple(found), tuple({key[:5] for key in visits.absent}), tuple(made))
 
 
 def find_alike(tracker: Conntrack, how: Repetition, ports: tuple[int, ...], flags: int, now: float) -> list[CtEntry] | None:
     """The connections of a packet, for `repeat`; None if it might get another answer. Nothing changes."""
     by_key, connections = tracker.by_key, []
-    for start, is_reply, is_replied, mark, label in how.found:
-        connection = by_key.get(key := make_key(start + ports))
-        if connection is None or connection.translated or connection.windows or connection.expires <= now:
+    for hosts, is_reply, replied, mark, label in how.found:
+        each = by_key.get(key := make_key(hosts + ports))
+        if each is None or each.translated or each.windows or each.expires <= now:
             return None
-        if (key != connection.key, connection.replied or is_reply, connection.mark, connection.label) != (
-            is_reply,
-            is_replied,
-            mark,
-            label,
-        ):
+        if (key != each.key, each.replied or is_reply, each.mark, each.label) != (is_reply, replied, mark, label):
             return None
-        if start[2] == TCP and not _continues(connection.stage, flags & _FLAGS, is_reply):
+        if key.protocol == TCP and not _continues(each.stage, flags & _FLAGS, is_reply):
             return None
-        connections.append(connection)
-    for start in how.absent:
-        if start + ports in by_key or _first_stage(start[2], flags & _FLAGS) == stages.INVALID:
+        connections.append(each)
+    for hosts in how.absent:
+        if (key := make_key(hosts + ports)) in by_key or _first_stage(key.protocol, flags & _FLAGS) == stages.INVALID:
             return None
     return connections if not how.made or _has_room(tracker, how, ports) else None
 
@@ -78,17 +93,14 @@ def repeat(
 ) -> Visits | None:
     """Update and commit the packet's connections. Returns its visits, if the next packets can rely on them."""
     found, is_steady = [], not how.made
-    for connection, (_, is_reply, _, _, _) in zip(connections, how.found):
-        is_steady &= advance(tracker, connection, is_reply, segment, now) != Stage.TCP_SYN_SENT
-        found.append((connection, is_reply, connection.version))
-    for start, mark, label in how.made:
-        connection = begin(tracker, make_key(start + ports), _first_stage(start[2], segment[2] & _FLAGS), None, now=now)
+    for connection, before in zip(connections, how.found):
+        is_steady &= advance(tracker, connection, before.is_reply, segment, now) != Stage.TCP_SYN_SENT
+        found.append((connection, before.is_reply, connection.version))
+    for hosts, mark, label in how.made:
+        key = make_key(hosts + ports)
+        connection = begin(tracker, key, _first_stage(key.protocol, segment[2] & _FLAGS), None, now=now)
         connection.mark, connection.label, connection.acknowledged[0] = mark, label, segment[1]
-    absent: list[Key] = [make_key(start + ports) for start in how.absent] if is_steady and how.absent else []
-    return Visits(found, absent) if is_steady else None
-
-
-_FLAGS = FIN | SYN | RST | ACK
+    return Visits(found, [make_key(hosts + ports) for hosts in how.absent]) if is_steady else None
 
 
 @cache

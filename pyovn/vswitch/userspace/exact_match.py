@@ -125,9 +125,8 @@ class ExactMatchCache:
             self._keep(entries, trail.key, Entry(source, chain, visits, how))
         if tracking and how.protocol in (TCP, UDP):
             (sport, dport), masks = _read_ports(trail.key[-4:]), _port_masks(trail)
-            self._keep_pattern(
-                trail.key, Pattern((sport & masks[0], dport & masks[1]), masks, tracking, Entry(source, chain, Visits(), how))
-            )
+            entry = Entry(source, chain, Visits(), how)
+            self._keep_pattern(trail.key, Pattern((sport & masks[0], dport & masks[1]), masks, tracking, entry))
 
     def _keep(self, entries: dict[bytes, Entry], key: bytes, entry: Entry) -> None:
         if not entries:
@@ -175,6 +174,7 @@ class ExactMatchCache:
         """Forward a frame with the entry's key; False, with nothing done, if it has to pass the megaflows."""
         chain, how, visits = entry.chain, entry.rewriting, entry.visits
         way, segment = chain.exit, read_segment(frame, how.tcp_at) if how.tcp_at else NO_SEGMENT
+        # Without connection tracking, any segment will do.
         allowed = _PICKING_UP if visits.absent else visits.found and _CONTINUING
         if way is None or (how.tcp_at and allowed and segment[2] & _FLAGS not in allowed):
             return False
