@@ -93,7 +93,8 @@ monitor() { # HOST: charon, with a /run of its own for its pid file, and our mon
     printf '%s\n' "charon {" "load = random nonce x509 constraints pubkey pkcs1 pem openssl pkcs8 hmac kdf gcm kernel-netlink socket-default vici" \
         "plugins { kernel-netlink { xfrm_acq_expires = 3" "} vici { socket = unix://$root/var/run/charon.vici" "} }" \
         "filelog { stderr { flush_line = yes" "} } }" >"$root/strongswan.conf"
-    STRONGSWAN_CONF=$root/strongswan.conf on "$1" unshare -m sh -c 'mount -t tmpfs run /run && exec "$0"' "$charon" >"$root/charon.log" 2>&1 &
+    local -x STRONGSWAN_CONF=$root/strongswan.conf
+    on "$1" unshare -m sh -c 'mount -t tmpfs run /run && exec "$0"' "$charon" >"$root/charon.log" 2>&1 &
     on "$1" "$PYTHON" -m pyovn.programs.ovs_monitor_ipsec --root-prefix="$root" --pidfile --detach --log-file -vconsole:off
 }
 ask() { on "$1" ovs-appctl -t ovs-monitor-ipsec "${@:2}"; }
