@@ -155,7 +155,8 @@ def _transact(server: ServerState, session: Session, request: Request) -> Any:
     position = served.history.end
     result = run_transaction(server, session, Parked(request.id, served.name, request.params[1:], server.now(), NEVER))
     if result is not None:
-        for watch in session.watches.values() if own_tables else ():
+        # If nothing was committed, the position is that of somebody else's commit.
+        for watch in session.watches.values() if own_tables and served.history.end > position else ():
             if watch.database == served.name:
                 watch.omitted[position] = own_tables
         server.flush(session)
