@@ -26,8 +26,8 @@ if TYPE_CHECKING:
 
 NAME = "pyovn undo"
 LAST = "last"
-SHORTEST_NAME = 4
-LONGEST_SUMMARY = 110
+MIN_NAME = 4
+MAX_SUMMARY = 110
 LISTED = 20
 NAMED = ("Logical_Switch", "Logical_Router", "Load_Balancer")
 """The tables whose rows commands find by name, but in which names need not be unique."""
@@ -92,8 +92,8 @@ def _is_of_northd(commit: PastCommit) -> bool:
 
 def summary(commit: PastCommit) -> str:
     """A commit in one line: name, local time, and the command that made it or else its rows."""
-    text = printable(commit.comment.replace("\n", "; ")) or ", ".join(map(change_title, commit.changes[:LONGEST_SUMMARY]))
-    shortened = text if len(text) <= LONGEST_SUMMARY else f"{text[:LONGEST_SUMMARY]}…"
+    text = printable(commit.comment.replace("\n", "; ")) or ", ".join(map(change_title, commit.changes[:MAX_SUMMARY]))
+    shortened = text if len(text) <= MAX_SUMMARY else f"{text[:MAX_SUMMARY]}…"
     return f"{commit.name}  {datetime.fromtimestamp(commit.date_ms / 1000, UTC).astimezone():%Y-%m-%d %H:%M:%S}  {shortened}"
 
 
@@ -102,7 +102,7 @@ def named(commits: Sequence[PastCommit], words: Sequence[str]) -> list[PastCommi
     chosen = set[int]()
     for word in words:
         name = word.removesuffix("..")
-        fitting = [at for at, commit in enumerate(commits) if len(name) >= SHORTEST_NAME and commit.name.startswith(name)]
+        fitting = [at for at, commit in enumerate(commits) if len(name) >= MIN_NAME and commit.name.startswith(name)]
         fitting = [len(commits) - 1] if name == LAST and commits else fitting
         if len(fitting) != 1:
             fact = "fits several commits" if fitting else "is no commit since the file was last compacted"

@@ -28,7 +28,7 @@ METRIC, LOCAL_METRIC = 1000, 100
 """The metrics of announced routes, and of those to ports on this host: routers outside prefer the lower one."""
 RESERVED = frozenset((0, 252, 253, 254, 255, 0xFFFFFFFF))
 """Tables that the host itself uses (rt_tables, linux/rtnetlink.h)."""
-LONGEST_NAME = 15
+MAX_NAME = 15
 
 
 class Route(NamedTuple):
@@ -165,7 +165,7 @@ def _part(db: Engine, datapath: str) -> Iterator[tuple[int, Table]]:
     """A router's part of a table. Two routers may share a table, but only one of them may announce routes there."""
     speakers, number = SPEAKERS(db, datapath), table_number(db, datapath)
     vrf = next((speaker.vrf for speaker in speakers if speaker.vrf), "") or f"ovnvrf{number}"
-    keeps = any(speaker.keeps_vrf for speaker in speakers) and len(vrf) <= LONGEST_NAME
+    keeps = any(speaker.keeps_vrf for speaker in speakers) and len(vrf) <= MAX_NAME
     if speakers and number not in RESERVED:
         yield number, Table(number, vrf if keeps else "", tuple(ANNOUNCED(db, datapath)))
 

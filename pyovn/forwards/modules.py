@@ -69,6 +69,8 @@ MOVED = {
     "pyovn.openflow.subfield_wire": "pyovn.openflow.wire.subfield",
     "pyovn.ovsdb.agenda": "pyovn.forwards.agenda",
     "pyovn.ovsdb.followed": "pyovn.ovsdb.serving.relay",
+    "pyovn.packet.coalesce": "pyovn.packet.gro",
+    "pyovn.packet.untold_offload": "pyovn.packet.infer_offload",
     "pyovn.runtime.lab.lab_sockets": "pyovn.lab.real.lab_sockets",
 }
 """Modules that have moved whole. The earlier name stands for the same module object."""

@@ -42,7 +42,7 @@ WITH_VALUE = ("--interface", "--filter", "--mirror-to", "--dump-cmd", "--db-sock
 FLAGS = ("--span", "--help", "--version")
 SHORT = {"-i": "--interface", "-h": "--help", "-V": "--version"}
 
-LONGEST_NAME = 15
+MAX_NAME = 15
 LARGEST_MTU = 65521
 PATIENCE_S = 20
 MARK = f"external_ids:{PortIds.ovs_tcpdump}"
@@ -73,7 +73,7 @@ class PortMirror:
     def __init__(self, options: dict[str, str]) -> None:
         self._options = options
         self._port = port = options["--interface"]
-        usual = f"mi{port}" if len(f"mi{port}".encode()) <= LONGEST_NAME else f"ovsmi{crc32(port.encode()):08x}"
+        usual = f"mi{port}" if len(f"mi{port}".encode()) <= MAX_NAME else f"ovsmi{crc32(port.encode()):08x}"
         self.device = options.get("--mirror-to", usual)
         self._name = f"m_{port}"
         self._bridge = port if port in self._vsctl("list-br").splitlines() else self._vsctl("port-to-br", port)

@@ -24,7 +24,7 @@ from pyovn.runtime.linux.netdev import NetdevError, disable_lro, name_field, own
 from pyovn.vswitch.effects import OffloadedFrame, Transmit, make_offloaded_frame
 from pyovn.vswitchd.shaping import priority_of
 
-LONGEST_FRAME = 65536 + 64 + HEADER_SIZE
+MAX_FRAME = 65536 + 64 + HEADER_SIZE
 BATCH = 64
 FEW = 8
 """Fewer frames are sent faster one by one."""
@@ -94,7 +94,7 @@ class Tap:
         """The same frames, each behind its virtio-net header."""
         frames: list[bytes] = []
         try:
-            while len(frames) < BATCH and (data := self._file.read(LONGEST_FRAME)):
+            while len(frames) < BATCH and (data := self._file.read(MAX_FRAME)):
                 frames.append(data)
         except OSError as error:
             if not frames:

@@ -23,7 +23,7 @@ echo host1 >/etc/hostname; echo 127.0.0.1 localhost host1 >/etc/hosts; : >/etc/r
 mount -t cgroup2 cgroup2 /sys/fs/cgroup
 exec env container=pyovn /lib/systemd/systemd
 """
-LONGEST_S = 5 * PATIENCE_S
+MAX_S = 5 * PATIENCE_S
 
 BUSYBOX = """
 mkdir -p rootfs/bin rootfs/sbin rootfs/etc rootfs/proc rootfs/sys rootfs/dev rootfs/www
@@ -86,7 +86,7 @@ class Machine:
     def reboot(self):
         """Shut down in order, and start with an empty network and the same files."""
         self.run("systemctl --no-block poweroff")
-        self._unshare.wait(LONGEST_S)
+        self._unshare.wait(MAX_S)
         self._halt()
         self.boot()
 
@@ -108,7 +108,7 @@ class Machine:
         """Run lines of bash in /root, up to the first that fails."""
         enter = ("nsenter", f"--target={self._init}", *NAMESPACES, "bash", "-ec", f"cd; {script}")
         words = self._within(self._cgroup / "tests", *enter)
-        return subprocess.run(words, env=ENV, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=LONGEST_S)
+        return subprocess.run(words, env=ENV, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=MAX_S)
 
     def sh(self, script):
         """The output of lines that must succeed."""

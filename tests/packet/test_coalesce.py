@@ -8,7 +8,7 @@ from struct import pack
 import pytest
 
 from pyovn.packet.checksum import pseudo_header
-from pyovn.packet.coalesce import coalesce
+from pyovn.packet.gro import coalesce
 from pyovn.packet.offload import TCP_V4, TCP_V6, Offload, whole_frames
 from tests.vswitch.board import ipv4, ipv6
 

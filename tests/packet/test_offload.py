@@ -12,9 +12,9 @@ from pyovn.packet import ipv4, sctp, slot, tcp, udp
 from pyovn.packet import ipv6 as ip6
 from pyovn.packet.checksum import checksum, pseudo_header
 from pyovn.packet.flow import parse_flow
+from pyovn.packet.infer_offload import SAFE_MTU, left_open
 from pyovn.packet.offload import TCP_V4, TCP_V6, UDP_SEGMENTS, WHOLE, Offload, is_of, longest, read, whole_frames, write_header
 from pyovn.packet.packet import Packet
-from pyovn.packet.untold_offload import SAFE_MTU, left_open
 from tests.packet.frames import ethernet
 
 A, B = 0x0A000001, 0x0A000002

@@ -30,7 +30,7 @@ TLS = frozenset(
 )  # fmt: skip
 
 
-LONGEST_TIMEOUT_S = 2**31 - 1
+MAX_TIMEOUT_S = 2**31 - 1
 
 
 class Call:
@@ -222,7 +222,7 @@ FLAGS: dict[str, tuple[str, object]] = {
 
 def set_timeout(options: Options, text: str) -> None:
     """--timeout."""
-    if not (text.isascii() and text.isdigit() and 0 < int(text) <= LONGEST_TIMEOUT_S):
+    if not (text.isascii() and text.isdigit() and 0 < int(text) <= MAX_TIMEOUT_S):
         raise CommandError(f"value {text} on -t or --timeout is invalid")
     options.timeout_s = int(text)
 
@@ -243,7 +243,7 @@ def set_wait(options: Options, text: str) -> None:
 def limit_by_environment(options: Options, env: Mapping[str, str]) -> None:
     """Without --timeout, OVS_CTL_TIMEOUT is the time limit."""
     text = env.get("OVS_CTL_TIMEOUT", "")
-    if not options.timeout_s and text.isdigit() and int(text) <= LONGEST_TIMEOUT_S:
+    if not options.timeout_s and text.isdigit() and int(text) <= MAX_TIMEOUT_S:
         options.timeout_s = int(text)
 
 

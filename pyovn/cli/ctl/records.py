@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from pyovn.cli.ctl.rows import Key, Row, Rows
     from pyovn.cli.ctl.schema import Column, Schema, Table
 
-SHORTEST_UUID = 4
+MIN_UUID = 4
 """The minimum number of digits of an abbreviated uuid."""
 
 
@@ -146,7 +146,7 @@ def by_key(db: Rows, table: Table, key: Key, name: str) -> list[Row]:
 
 def by_beginning_of_uuid(db: Rows, table: Table, name: str) -> Row | None:
     """The only row whose uuid has this prefix."""
-    if len(name) < SHORTEST_UUID or not all(c in HEX or (c == "-" and i in (8, 13, 18, 23)) for i, c in enumerate(name)):
+    if len(name) < MIN_UUID or not all(c in HEX or (c == "-" and i in (8, 13, 18, 23)) for i, c in enumerate(name)):
         return None
     found = [row for row in db.all(table.name) if row.uuid.startswith(name.lower())]
     if len(found) > 1:

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from pyovn.cli.ofctl.call import OfctlCall
     from pyovn.cli.ofctl.client import OpenFlowClient
 
-_LONGEST_ECHO = MAX_SIZE - HEAD.size
+_MAX_ECHO = MAX_SIZE - HEAD.size
 
 
 def show(call: OfctlCall) -> None:
@@ -72,7 +72,7 @@ def _echo(client: OpenFlowClient, payload: bytes) -> bytes:
 
 
 def _payload(text: str) -> bytes:
-    require(text.isdecimal() and int(text) <= _LONGEST_ECHO, f"payload must be between 0 and {_LONGEST_ECHO} bytes")
+    require(text.isdecimal() and int(text) <= _MAX_ECHO, f"payload must be between 0 and {_MAX_ECHO} bytes")
     return bytes(at & 0xFF for at in range(int(text)))
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyovn.cli.client import CommandError, ServerError, Target, TimedOut, Unreachable
-from pyovn.cli.ctl.grammar import LONGEST_TIMEOUT_S, TLS
+from pyovn.cli.ctl.grammar import MAX_TIMEOUT_S, TLS
 from pyovn.cli.ctl.program import takes
 from pyovn.cli.getopt import SHORT, getopt
 from pyovn.cli.packages import reach_packages
@@ -97,7 +97,7 @@ class QuestionRun:
     def seconds(self, option: str) -> int:
         """The value of an option that is a time; 0 without one."""
         seconds = whole_number(self.options.get(option) or "0", -1)
-        if not 0 <= seconds <= LONGEST_TIMEOUT_S:
+        if not 0 <= seconds <= MAX_TIMEOUT_S:
             raise CommandError(f"{self.options[option]}: the time is a number of seconds")
         return seconds
 

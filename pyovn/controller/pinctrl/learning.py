@@ -53,7 +53,7 @@ class Moved(NamedTuple):
 Thing = Neighbor | Station | Moved
 """A learned entry."""
 
-BACKOFF_MS, LONGEST_BACKOFF_MS = 1000, 10_000
+BACKOFF_MS, MAX_BACKOFF_MS = 1000, 10_000
 """A virtual port can be claimed again only after a delay, which grows with each claim."""
 
 
@@ -171,7 +171,7 @@ def _virtual_row(db: Engine, learned: Moved, wall_ms: int) -> Iterator[Operation
         yield Update(sb.PortBinding, by_uuid(row.uuid), {"chassis": ours, "virtual_parent": parent.logical_port})
         options: dict[str, str] = {PortOptions.vport_last_claim: str(wall_ms), PortOptions.vport_backoff: str(BACKOFF_MS)}
     else:
-        longer = min(backoff + BACKOFF_MS, LONGEST_BACKOFF_MS)
+        longer = min(backoff + BACKOFF_MS, MAX_BACKOFF_MS)
         log.info("Postponing virtual lport %s claim by %d ms", row.logical_port, longer)
         options = {PortOptions.vport_backoff: str(longer)}
     # The other keys are the compiler's.

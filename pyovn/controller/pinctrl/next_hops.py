@@ -22,7 +22,7 @@ from pyovn.query import Engine, each
 from pyovn.schemas import sb
 from pyovn.schemas.vswitch_settings import HostIds
 
-FIRST_S, LONGEST_S = 1.0, 16
+FIRST_S, MAX_S = 1.0, 16
 TIMES = 5
 DOUBLINGS = 40
 
@@ -65,9 +65,9 @@ class NextHopResolver:
         """The requests that are due."""
         for question, times in self._timers.ripe(now):
             yield leave(ask(question.mac, question.source, question.target), question.datapath, question.port)
-            longest_s = whole_number(setting(self._db, HostIds.arp_nd_max_timeout_sec) or "", LONGEST_S)
+            longest_s = whole_number(setting(self._db, HostIds.arp_nd_max_timeout_sec) or "", MAX_S)
             if longest_s or times < TIMES:
-                self._timers.put_off(question, now + min(FIRST_S * 2 ** min(times - 1, DOUBLINGS), longest_s or LONGEST_S))
+                self._timers.put_off(question, now + min(FIRST_S * 2 ** min(times - 1, DOUBLINGS), longest_s or MAX_S))
 
     def due(self) -> float:
         """When the next one is due."""

@@ -26,7 +26,7 @@ from pyovn.controller.pinctrl.dhcp6 import (
 
 ELAPSED, PREFIXES, PREFIX = 8, 25, 26
 """Options: elapsed time, IA_PD and IA prefix."""
-FIRST_S, LONGEST_S = 1.0, 30.0
+FIRST_S, MAX_S = 1.0, 30.0
 """The first interval between retransmissions, which doubles each time."""
 MAX_REQUESTS = 10
 FOR_EVER = 0xFFFFFFFF
@@ -87,7 +87,7 @@ class PrefixClient:
             return None
         self.began = self.began if self.tries else now
         self.tries += 1
-        self.due = now + min(FIRST_S * 2 ** min(self.tries - 1, 9), LONGEST_S)
+        self.due = now + min(FIRST_S * 2 ** min(self.tries - 1, 9), MAX_S)
         self.transaction = crc32(f"{self.mac} {self.number} {now} {self.tries}".encode()).to_bytes(4, "big")[1:]
         said = format_option(CLIENT_ID, LINK_LAYER_DUID + self.mac.to_bytes(6, "big"))
         said += format_option(SERVER_ID, self.server) if self.server else b""

@@ -26,7 +26,7 @@ SERVER_PORT, CLIENT_PORT = 547, 546
 SERVERS = IPv6Address("ff02::1:2")
 """The group of all servers and relays."""
 OPTION_REQUEST, ELAPSED, NAME_SERVERS = 6, 8, 23
-FIRST_S, LONGEST_S = 1.0, 120.0
+FIRST_S, MAX_S = 1.0, 120.0
 FOR_EVER = 0xFFFFFFFF
 NAMES = {SOLICIT: "Solicit", REQUEST: "Request", ADVERTISE: "Advertise", REPLY: "Reply"}
 
@@ -67,7 +67,7 @@ class Dhcp6Client:
             return []
         kind = SOLICIT if self.state is State.SELECTING else REQUEST
         self.log.append(f"XMT: {NAMES[kind]} on {{device}}, interval {self._interval * 1000:.0f}ms.")
-        self._due, self._interval = now + self._interval, min(self._interval * 2, LONGEST_S)
+        self._due, self._interval = now + self._interval, min(self._interval * 2, MAX_S)
         return [self._message(kind, now)]
 
     def receive(self, data: bytes, source: IPv6Address, now: float) -> list[bytes]:

@@ -71,16 +71,16 @@ def _host(setting: Setting) -> bytes:
     return _text(setting) if isinstance(setting.values[0], str) else _integers(4)(setting)
 
 
-LONGEST_LABEL = 63
+MAX_LABEL = 63
 POINTERS = 0xC000
 """From this value on, 16 bits in a name are a pointer to the rest of it (RFC 1035 4.1.4)."""
-LONGEST_OPTION = 255
+MAX_OPTION = 255
 
 
 def _label(text: str) -> bytes:
     label = text.encode()
-    if len(label) > LONGEST_LABEL:
-        raise LogicalError(f'"{text}" is too long for a part of a domain name; {LONGEST_LABEL} bytes are the most')
+    if len(label) > MAX_LABEL:
+        raise LogicalError(f'"{text}" is too long for a part of a domain name; {MAX_LABEL} bytes are the most')
     return bytes([len(label)]) + label
 
 
@@ -110,8 +110,8 @@ def _domains(setting: Setting) -> bytes:
 
 def encode_option(code: int, value: bytes) -> bytes:
     """A DHCPv4 option; one that is too long is split into several with the same code (RFC 3396 5)."""
-    starts = range(0, len(value) or 1, LONGEST_OPTION)
-    return b"".join(bytes([code, len(part)]) + part for part in (value[at : at + LONGEST_OPTION] for at in starts))
+    starts = range(0, len(value) or 1, MAX_OPTION)
+    return b"".join(bytes([code, len(part)]) + part for part in (value[at : at + MAX_OPTION] for at in starts))
 
 
 _V4_KINDS: Mapping[str, Callable[[Setting], bytes]] = {

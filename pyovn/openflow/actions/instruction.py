@@ -25,7 +25,7 @@ INSTRUCTION_ORDER: dict[type, int] = {Meter: 0, ClearActions: 2, WriteActions: 3
 """The order of execution; the actions to apply come at position 1."""
 
 
-_MAX_KEPT, _LONGEST_KEPT = 1 << 14, 512
+_MAX_KEPT, _MAX_KEPT_BYTES = 1 << 14, 512
 _decoded: dict[tuple[bytes, int], Actions | None] = {}
 """Instructions that have come twice; None after the first time, because most of those never come again."""
 _kept: dict[tuple[int, int], tuple[Actions, bytes]] = {}
@@ -93,7 +93,7 @@ def decode_instructions(data: bytes, version: int) -> Actions:
         if len(_decoded) >= _MAX_KEPT:
             _decoded.clear()
         actions = _decode(data, version)
-        if len(data) <= _LONGEST_KEPT:
+        if len(data) <= _MAX_KEPT_BYTES:
             _decoded[data, version] = actions if (data, version) in _decoded else None
     return actions
 

@@ -18,7 +18,7 @@ from pyovn.core.number import whole_number
 MIN_BACKOFF_S = 1.0
 MAX_BACKOFF_S = 8.0
 PROBE_INTERVAL_S = 5.0
-SHORTEST_PROBE_S = 1.0
+MIN_PROBE_S = 1.0
 LATE_S = 1.0
 """A process that comes to a probe's deadline later than this has stood still itself, and may not have read the answer: it probes again."""
 
@@ -73,7 +73,7 @@ class Reconnect:
         this machine are not probed, because a silent peer there is only busy."""
         interval_ms = whole_number(setting, -1)
         if interval_ms >= 0:
-            self.probe_interval_s = max(interval_ms / 1000, SHORTEST_PROBE_S) if interval_ms else 0.0
+            self.probe_interval_s = max(interval_ms / 1000, MIN_PROBE_S) if interval_ms else 0.0
         else:
             self.probe_interval_s = 0.0 if all(remote.startswith("unix:") for remote in self.remotes) else PROBE_INTERVAL_S
 

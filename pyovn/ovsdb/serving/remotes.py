@@ -10,7 +10,7 @@ from pyovn.ovsdb.data.schema import Column
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.engine.tabledata import TableData, elements
 from pyovn.ovsdb.operation import Update, by_uuid
-from pyovn.ovsdb.protocol.reconnect import MIN_BACKOFF_S, SHORTEST_PROBE_S
+from pyovn.ovsdb.protocol.reconnect import MIN_BACKOFF_S, MIN_PROBE_S
 
 
 class RemoteSpecError(Exception):
@@ -31,7 +31,7 @@ class RemoteOptions:
         """The inactivity probe's interval: at least a second, or 0 for none."""
         if self.probe_interval_ms is None:
             return default
-        return max(self.probe_interval_ms / 1000, SHORTEST_PROBE_S) if self.probe_interval_ms else 0.0
+        return max(self.probe_interval_ms / 1000, MIN_PROBE_S) if self.probe_interval_ms else 0.0
 
     def max_backoff_s(self, default: float) -> float:
         """The longest pause between attempts to connect: at least a second."""

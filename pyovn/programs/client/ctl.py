@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from pyovn.cli.ctl.program import Program
 
 
-LONGEST_COMPLETION_S = 3
+MAX_COMPLETION_S = 3
 MAX_FILE_BYTES = 4 << 20
 """Of a file of expectations: some 100,000 lines."""
 
@@ -92,7 +92,7 @@ def complete(program: Program, words: list[str]) -> int:
     from pyovn.cli.ctl.complete import run
     from pyovn.programs.client.blocking import end_after
 
-    end_after(LONGEST_COMPLETION_S)
+    end_after(MAX_COMPLETION_S)
     return run(program, words, os.environ, out=sys.stdout, connect=connect)
 
 

@@ -20,7 +20,7 @@ from pyovn.runtime.io.replay import Player, Recorder
 
 WAKEUPS, ZERO_TIMEOUTS = counter("poll_wakeup"), counter("poll_zero_timeout")
 
-LONGEST_WAIT_S = 3600.0
+MAX_WAIT_S = 3600.0
 FATAL_SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGALRM)
 
 
@@ -170,7 +170,7 @@ class Loop:
 
     def _time_to_wait(self, end: float) -> float:
         due = min((task.due() for task in self._tasks), default=NEVER)
-        return min(max(0.0, min(due, end) - self.clock()), LONGEST_WAIT_S)
+        return min(max(0.0, min(due, end) - self.clock()), MAX_WAIT_S)
 
 
 class Drive:

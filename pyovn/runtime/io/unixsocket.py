@@ -7,7 +7,7 @@ import os
 import socket
 from collections.abc import Callable
 
-LONGEST_NAME = 107
+MAX_NAME = 107
 
 
 def connect_unix(sock: socket.socket, file: str) -> None:
@@ -25,7 +25,7 @@ def bind_unix(sock: socket.socket, file: str) -> None:
 
 def _through_folder(file: str, call: Callable[[str], None]) -> None:
     """Call with a short path, through the open directory."""
-    if len(os.fsencode(file)) <= LONGEST_NAME:
+    if len(os.fsencode(file)) <= MAX_NAME:
         call(file)
         return
     folder = os.open(os.path.dirname(file) or ".", os.O_PATH | os.O_DIRECTORY)

@@ -24,7 +24,7 @@ SOL_NETLINK, _GET_STRICT_CHK = 270, 12
 _HEADER, _ATTRIBUTE = struct.Struct("=IHHII"), struct.Struct("=HH")
 _NESTED = 0x3FFF
 """A mask for an attribute's type without its flags."""
-_LONGEST_REPLY = 1 << 18
+_MAX_REPLY = 1 << 18
 
 
 class Reply(namedtuple("Reply", "kind body")):
@@ -92,7 +92,7 @@ class Netlink:
         self._sock.send(b"".join(message(kind, flags, self._number, body) for kind, flags, body in messages))
         replies: list[Reply] = []
         while True:
-            for number, reply in messages_in(self._sock.recv(_LONGEST_REPLY)):
+            for number, reply in messages_in(self._sock.recv(_MAX_REPLY)):
                 if number != self._number:
                     continue
                 if reply.kind in (ERROR, DONE) and (error := error_in(reply.body)):

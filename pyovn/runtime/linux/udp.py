@@ -18,7 +18,7 @@ from typing import NamedTuple, TypeAlias
 from pyovn.runtime.linux.netdev import socket_drops
 
 BATCH = 16
-LONGEST_DATAGRAM = 65535
+MAX_DATAGRAM = 65535
 BUFFER_SIZE = 4 * 1024 * 1024
 MAX_QUEUES = 100
 SENDERS = 32
@@ -102,7 +102,7 @@ class UdpPort:
         receive = self._sock.recvmsg
         try:
             for _ in range(BATCH):
-                payload, beside, _, address = receive(LONGEST_DATAGRAM, 256)
+                payload, beside, _, address = receive(MAX_DATAGRAM, 256)
                 destination, tos, ttl, size, device = _heard(tuple(beside))
                 datagrams.append(Datagram(payload, address[0], address[1], destination, tos, ttl, size * (size < len(payload)), device))
                 if not self._poll.poll(0):

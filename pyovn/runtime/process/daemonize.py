@@ -19,7 +19,7 @@ RESTARTING_SIGNALS = {signal.SIGABRT, signal.SIGALRM, signal.SIGBUS, signal.SIGF
 RESTARTING_SIGNALS |= {signal.SIGXCPU, signal.SIGXFSZ}
 CRASHED = os.EX_SOFTWARE
 """The exit status of a daemon that an exception has ended after its start."""
-SHORTEST_LIFE_S = 10.0
+MIN_LIFE_S = 10.0
 """Minimum seconds between restarts of a program that crashes, after the first."""
 
 log = logging.getLogger("daemon_unix(monitor)")
@@ -99,7 +99,7 @@ def _status_of(pid: int) -> int:
 def _fork_monitored(daemon: Daemon) -> None:
     """Stay as a monitor process that restarts the program when it crashes, by a signal or an exception, and logs where it crashed."""
     trace = os.memfd_create("backtrace")
-    crashes, started, (name, *arguments) = 0, -SHORTEST_LIFE_S, title()
+    crashes, started, (name, *arguments) = 0, -MIN_LIFE_S, title()
     while True:
         pid = os.fork()
         if pid == 0:
@@ -121,7 +121,7 @@ def _fork_monitored(daemon: Daemon) -> None:
         _tell_trace(trace, number)
         log.error("%d crashes: %s, restarting", crashes, died)
         # A program that always crashes must not use up the machine.
-        time.sleep(max(0.0, started + SHORTEST_LIFE_S - time.monotonic()))
+        time.sleep(max(0.0, started + MIN_LIFE_S - time.monotonic()))
         started = time.monotonic()
 
 

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 
 from pyovn.core.number import whole_number
 
-LONGEST_INTERVAL_S = 10.0
+MAX_INTERVAL_S = 10.0
 
 
 def notify(env: Mapping[str, str], state: str) -> None:
@@ -31,7 +31,7 @@ class Watchdog:
 
     def __init__(self, env: Mapping[str, str]) -> None:
         self._env = env
-        self._interval_s = min(watchdog_s(env) / 3, LONGEST_INTERVAL_S)
+        self._interval_s = min(watchdog_s(env) / 3, MAX_INTERVAL_S)
         self._at = 0.0
 
     def turn(self, now: float) -> bool:

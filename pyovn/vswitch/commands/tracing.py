@@ -33,7 +33,7 @@ from pyovn.vswitch.tunnel.arrivals import accepts
 from pyovn.vswitch.tunnel.encap import Decapsulated, write_options
 from pyovn.vswitch.xlate.translate import translate
 
-SHORTEST_FRAME, LONGEST_PAYLOAD = 14, 64000
+MIN_FRAME, MAX_PAYLOAD = 14, 64000
 
 
 @dataclass(slots=True)
@@ -87,7 +87,7 @@ def _read(arguments: list[str]) -> Question:
             _read_option(asked, word, words)
         elif len(asked.where) == 2 or (asked.where and re.search("[(=]", asked.where[0])):
             asked.frame = _bytes(word)
-            if len(asked.frame) < SHORTEST_FRAME:
+            if len(asked.frame) < MIN_FRAME:
                 raise ValueError("Packet data too short for Ethernet")
         else:
             asked.where.append(word)
@@ -106,11 +106,11 @@ def _read_option(asked: Question, word: str, rest: Iterator[str]) -> None:
         case "ct-next":
             asked.ct_states.append(parse_ct_state(value or next(rest, "")))
         case "l7":
-            asked.payload = _bytes(value or next(rest, ""))[:LONGEST_PAYLOAD]
+            asked.payload = _bytes(value or next(rest, ""))[:MAX_PAYLOAD]
         case "l7-len":
             length = whole_number(value or next(rest, ""), -1)
-            if not 0 <= length <= LONGEST_PAYLOAD:
-                raise ValueError(f"{word}: the length must be a number up to {LONGEST_PAYLOAD}")
+            if not 0 <= length <= MAX_PAYLOAD:
+                raise ValueError(f"{word}: the length must be a number up to {MAX_PAYLOAD}")
             asked.payload = bytes(number & 0xFF for number in range(length))
         case _ if name != "consistent":
             raise ValueError(f"{word}: unknown option")

@@ -16,7 +16,7 @@ from pyovn.vswitch.model.underlay import Address, Route, Underlay, add_route, ad
 from pyovn.vswitch.switch import Switch
 from pyovn.vswitch.tunnel.encap import FIRST_SOURCE, SOURCES
 
-LONGEST_AGING_S = 3600
+MAX_AGING_S = 3600
 
 
 def _underlay(switch: Switch) -> Underlay:
@@ -131,7 +131,7 @@ def age_neighbors(switch: Switch, words: list[str], now: float) -> str:
     underlay = _underlay(switch)
     if not words:
         return str(int(underlay.aging_s))
-    if not words[0].isdecimal() or not 0 < int(words[0]) <= LONGEST_AGING_S:
+    if not words[0].isdecimal() or not 0 < int(words[0]) <= MAX_AGING_S:
         raise CommandRefused("bad aging value")
     underlay.aging_s = int(words[0])
     for key, neighbor in underlay.neighbors.items():

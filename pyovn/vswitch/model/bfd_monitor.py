@@ -17,7 +17,7 @@ from pyovn.schemas.vswitch_settings import BFDConfig
 
 DESTINATION_MAC = 0x0023_2000_0001
 SOURCE_IP, DESTINATION_IP = int(IPv4Address("169.254.1.1")), int(IPv4Address("169.254.1.0"))
-LONGEST_MULTIPLIER = 255
+MAX_MULTIPLIER = 255
 
 
 class Config(NamedTuple):
@@ -51,7 +51,7 @@ def read_config(bfd_column: Mapping[str, str]) -> Config | None:
     multiplier = _number(bfd_column.get("mult", ""), 3)
     return Config(
         milliseconds(BFDConfig.min_tx, 100), min_rx, decay if decay >= min_rx else 0,
-        multiplier if 0 < multiplier <= LONGEST_MULTIPLIER else 3,
+        multiplier if 0 < multiplier <= MAX_MULTIPLIER else 3,
         BFDConfig.cpath_down(bfd_column), BFDConfig.forwarding_if_rx(bfd_column), BFDConfig.check_tnl_key(bfd_column),
         _mac(bfd_column, BFDConfig.bfd_local_src_mac, 0), _mac(bfd_column, BFDConfig.bfd_local_dst_mac, DESTINATION_MAC),
         _mac(bfd_column, BFDConfig.bfd_remote_dst_mac, 0),

@@ -28,7 +28,7 @@ INTERNETWORK_CONTROL, HOPS = 0xC0, 255
 FIRST_SOURCE_PORT, SOURCE_PORTS = 49152, 16384
 CONTROL_AT_LEAST = 100
 """If data counts as a sign of life, the number of receive intervals that may pass without a control packet."""
-SHORTEST_SILENCE_S = 2.0
+MIN_SILENCE_S = 2.0
 """The shortest time without data that slows a session down, or ends its data's effect on forwarding."""
 
 LOOK_INTERVAL_S = 0.1
@@ -158,10 +158,10 @@ def _look_for_data(port: BridgePort, monitor: Monitor, now: float) -> None:
     came, monitor.seen = data > monitor.seen, data
     monitor.looked_at = now
     if came:
-        monitor.data_until = now + max(session.detection_s, config.multiplier * config.min_rx_us / 1e6, SHORTEST_SILENCE_S)
+        monitor.data_until = now + max(session.detection_s, config.multiplier * config.min_rx_us / 1e6, MIN_SILENCE_S)
     if came or session.state != bfd.UP:
         monitor.busy_at = now
-    monitor.idle = now - monitor.busy_at >= max(config.decay_min_rx_us / 1e6, SHORTEST_SILENCE_S)
+    monitor.idle = now - monitor.busy_at >= max(config.decay_min_rx_us / 1e6, MIN_SILENCE_S)
     session.offer(_terms(monitor), now)
     monitor.note(now)
 

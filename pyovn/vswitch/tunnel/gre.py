@@ -16,7 +16,7 @@ TRANSPARENT_ETHERNET = 0x6558
 ERSPAN = {1: 0x88BE, 2: 0x22EB}
 """The GRE protocol types of ERSPAN versions (types II and III)."""
 _SUMMED, _KEYED, _NUMBERED = 0x8000, 0x2000, 0x1000
-LONGEST_SESSION = 0x3FF
+MAX_SESSION = 0x3FF
 """The largest ERSPAN session id (ten bits)."""
 
 
@@ -72,7 +72,7 @@ def _option(options: Mapping[str, str], key: str, base: int, allowed: range, def
 def encode(config: GreConfig, key: int, frame: bytes, number: int, now: float) -> bytes | None:
     """The payload of an IP packet, the tunnel's `number`th; None if the session id is too large for ERSPAN."""
     if config.version:
-        if key > LONGEST_SESSION:
+        if key > MAX_SESSION:
             return None
         return _head(_NUMBERED, ERSPAN[config.version]) + number.to_bytes(4, "big") + _span(config, key, now) + frame
     flags = _SUMMED * config.summed | _KEYED * config.keyed | _NUMBERED * config.numbered
@@ -112,4 +112,4 @@ def decode(payload: bytes) -> Carried:
     if ERSPAN.get(version) != protocol:
         raise Malformed("GRE", f"protocol 0x{protocol:04x} carries no frame")
     end = at + (8 if version == 1 else 12)
-    return Carried(int.from_bytes(payload[at + 2 : at + 4], "big") & LONGEST_SESSION, payload[end:], version)
+    return Carried(int.from_bytes(payload[at + 2 : at + 4], "big") & MAX_SESSION, payload[end:], version)

@@ -6,11 +6,11 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from pyovn.packet import slot
-from pyovn.packet.coalesce import coalesce
 from pyovn.packet.fragmentation import fragment
+from pyovn.packet.gro import coalesce
+from pyovn.packet.infer_offload import is_one_packet, left_open
 from pyovn.packet.offload import Offload, is_cut_fine, is_of, whole_frames
 from pyovn.packet.packet import MPLS_TYPES, Packet
-from pyovn.packet.untold_offload import is_one_packet, left_open
 from pyovn.vswitch.conntrack import fragments
 from pyovn.vswitch.conntrack import table as conntrack
 from pyovn.vswitch.conntrack.entry import CommitError
@@ -51,7 +51,7 @@ from pyovn.vswitch.userspace.state import DatapathState, PortCache
 MAX_RECIRC_DEPTH = 32
 """Maximum number of recirculations of a packet before it is dropped."""
 
-SHORTEST_FRAME = 14
+MIN_FRAME = 14
 
 
 def receive_frame(dp: DatapathState, interface: str, frame: bytes, now: float, offload: Offload | None = None) -> None:
@@ -63,7 +63,7 @@ def receive_frame(dp: DatapathState, interface: str, frame: bytes, now: float, o
     if port.is_deaf:
         port.rx_dropped += 1
         return
-    if len(frame) < SHORTEST_FRAME or (offload is not None and offload.kind and is_cut_fine(frame, offload)):
+    if len(frame) < MIN_FRAME or (offload is not None and offload.kind and is_cut_fine(frame, offload)):
         port.rx_errors += 1
         return
     if port.policers and not all(admits(policer, len(frame), now) for policer in port.policers):
@@ -139,7 +139,7 @@ def _receive_inner(dp: DatapathState, datagram: Datagram, arrival: Arrival, fram
     """What a tunnel's datagrams contained."""
     port, got = arrival.port, arrival.got
     ingress = dp.ports[port.name]
-    if len(frame) < SHORTEST_FRAME:
+    if len(frame) < MIN_FRAME:
         port.rx_errors += 1
         return
     key = exact_key(frame) if arrival.is_steady else b""

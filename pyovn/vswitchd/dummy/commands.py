@@ -10,7 +10,7 @@ from pyovn.vswitch.model.underlay import add_address
 from pyovn.vswitch.text.flow_keys import parse_flow_key
 from pyovn.vswitchd.dummy.devices import Dummies, DummyDevice
 
-SHORTEST_FRAME, SHORTEST_LENGTH = 14, 64
+MIN_FRAME, MIN_LENGTH = 14, 64
 
 
 def offer_dummies(commands: Commands, dummies: Dummies) -> None:
@@ -74,7 +74,7 @@ def _frames(words: list[str]) -> list[bytes]:
         if rest[:1] == ["--len"]:
             length = int(rest[1]) if len(rest) > 1 and rest[1].isdecimal() else 0
             rest = rest[2:]
-            if length < SHORTEST_LENGTH:
+            if length < MIN_LENGTH:
                 raise CommandError("too small packet len")
         frames.append(_from_digits(word) or _from_key(word, length))
     return frames
@@ -85,7 +85,7 @@ def _from_digits(word: str) -> bytes | None:
         frame = bytes.fromhex(word)
     except ValueError:
         return None
-    return frame if len(frame) >= SHORTEST_FRAME else None
+    return frame if len(frame) >= MIN_FRAME else None
 
 
 def _from_key(word: str, length: int) -> bytes:

@@ -19,7 +19,7 @@ from pyovn.runtime.io.loop import wall_s
 
 log = logging.getLogger("netdev_dummy")
 
-SHORTEST_FRAME = 14
+MIN_FRAME = 14
 SOON_S = 0.1
 """Seconds until a failed connection is retried, doubled each time."""
 
@@ -73,7 +73,7 @@ class FrameStream:
         buffer = self._buffer
         while len(buffer) >= 2:
             size = int.from_bytes(buffer[:2], "big")
-            if size < SHORTEST_FRAME:
+            if size < MIN_FRAME:
                 self._lose(now)
                 self._effects.append(Close(f"a frame of {size} bytes"))
             elif len(buffer) < 2 + size:

@@ -15,8 +15,8 @@ from contextlib import suppress
 from pyovn.core.coverage import counter
 from pyovn.kernel_datapath.encap import Peer
 from pyovn.kernel_datapath.settings import TUNNEL_DEVICE, Role
+from pyovn.packet.infer_offload import left_open
 from pyovn.packet.packet import Packet
-from pyovn.packet.untold_offload import left_open
 from pyovn.runtime.linux import netdev
 from pyovn.runtime.linux.netdev import NetdevError
 from pyovn.runtime.linux.udp import UdpError, open_udp

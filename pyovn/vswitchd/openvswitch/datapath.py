@@ -28,7 +28,7 @@ from pyovn.vswitchd.openvswitch.vports import Port, UpcallSocket
 from pyovn.vswitchd.provider import Surroundings
 
 _VPORT_STATS = struct.Struct("=8Q")
-_SHORTEST_FRAME = 14
+_MIN_FRAME = 14
 UNSENT = counter("datapath_execute_refused")
 
 
@@ -212,7 +212,7 @@ class ModuleDatapath:
         except Unsupported:
             return False
         key, mark, rest = packet.handle or Received(keys.metadata_key(packet.flow), packet.flow[slot.PKT_MARK], b"")
-        if encoded and len(packet.frame) >= _SHORTEST_FRAME:
+        if encoded and len(packet.frame) >= _MIN_FRAME:
             if mark != packet.flow[slot.PKT_MARK]:
                 encoded = attribute(Action.SET, u32(Key.SKB_MARK, packet.flow[slot.PKT_MARK])) + encoded
             self._packets[len(self.table.waiting)] = packet, actions, now
