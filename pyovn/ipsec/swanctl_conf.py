@@ -38,7 +38,7 @@ def configuration(tunnels: Iterable[Tunnel], skb_mark: str = "") -> Configuratio
         if tunnel.credentials is None:
             connections[name] = _blocked(name, tunnel)
             continue
-        connections[name] = _encrypted(name, tunnel) | _authentication(tunnel.credentials, made.files)
+        connections[name] = _encrypted(name, tunnel) | _authentication(tunnel.credentials, tunnel.remote_ip, made.files)
         if tunnel.credentials.psk:
             secrets[f"ike-{name}"] = {"id": tunnel.remote_ip, "secret": f"0x{tunnel.credentials.psk.encode().hex()}"}
     if is_mark(skb_mark):
@@ -92,7 +92,7 @@ def _dropped(children: Mapping[str, Section]) -> Section:
     return {"remote_addrs": "127.0.0.1", "children": {name: child | drop for name, child in children.items()}}
 
 
-def _authentication(credentials: Credentials, files: dict[str, str]) -> Section:
+def _authentication(credentials: Credentials, remote_ip: str, files: dict[str, str]) -> Section:
     def copy(folder: str, pem: Pem | None) -> str:
         """strongSwan is often confined to its own folders."""
         assert pem is not None
@@ -101,7 +101,7 @@ def _authentication(credentials: Credentials, files: dict[str, str]) -> Section:
         return name
 
     if credentials.certificate is None:
-        return {"local": {"auth": "psk"}, "remote": {"auth": "psk"}}
+        return {"local": {"auth": "psk"}, "remote": {"auth": "psk", "id": remote_ip}}
     copy("private", credentials.private_key)
     local: Section = {"auth": "pubkey", "id": f"@{credentials.certificate.name}", "certs": copy("x509", credentials.certificate)}
     remote: Section = {"auth": "pubkey", "id": f"@{credentials.remote_name}"}

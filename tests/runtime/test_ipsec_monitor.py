@@ -92,3 +92,7 @@ def test_files_are_private_and_only_our_own_are_removed(tmp_path):
 def test_libreswan_is_refused(capsys):
     assert main(["--ike-daemon=libreswan", "--unixctl=none"]) == 1
     assert "--ike-daemon=libreswan is not supported: use strongswan" in capsys.readouterr().err
+
+
+def test_a_pre_shared_key_is_found_by_the_peers_address():
+    assert written(tunnel(psk="x")).count("id = 192.0.2.2\n") == 2
