@@ -14,6 +14,7 @@ vsctl() { on "$1" ovs-vsctl --timeout=120 "${@:2}"; }
 appctl() { on a ovs-appctl "$@"; }
 eventually() { local end=$((SECONDS + 60)); until "$@" >/dev/null 2>&1; do ((SECONDS < end)) || { echo "never: $*"; return 1; }; sleep 0.5; done; }
 has() { "${@:2}" | grep -E -- "$1" >/dev/null; }
+lacks() { ! has "$@"; }
 reaches() { eventually on "$1" ping -c1 -W2 "${@:2}"; }
 use() { vsctl a set open_vswitch . "other_config:datapath-provider=$1"; appctl dpif/show-provider | grep -qi "^[^(]*$1"; }
 received() { on "$1" awk -v name="$2:" '$1 == name { print $3 }' /proc/net/dev; }
@@ -148,7 +149,7 @@ for line in ("init", "req+sign a", "req+sign b", "req other", "self-sign other")
     on a ip xfrm policy | grep -A2 'dport 4789' | grep -q 'action block'
     ask a exit
     ask b exit
-    eventually test -z "$(on a ip xfrm policy | grep 6081)"
+    eventually lacks 6081 on a ip xfrm policy
     reaches g 10.0.0.2
 }
 
