@@ -37,7 +37,7 @@ def test_containers_get_addresses_names_a_way_out_a_forward_and_an_acl(machine):
     assert machine.until("lxc exec c2 -- wget -q -O - http://c1.lxd/") == "hello\n"
     machine.until("lxc exec c2 -- ping -c 1 -W 1 192.0.2.1")
     machine.until("lxc exec c2 -- ping -c 1 -W 1 $(lxc list c1 --format=csv --columns=6 | cut -d ' ' -f 1)")
-    machine.sh("lxc network forward create ovn0 198.51.100.2 target_address=10.1.0.2; ip route add 198.51.100.0/24 via 192.0.2.100")
+    machine.sh("lxc network forward create ovn0 198.51.100.2 target_address=10.1.0.2; ip route replace 198.51.100.0/24 via 192.0.2.100")
     assert machine.until("busybox wget -q -O - http://198.51.100.2/") == "hello\n"
     machine.sh(f"{ACL} ovn-nbctl --wait=hv sync")
     assert machine.until("lxc exec c2 -- wget -q -O - http://10.1.0.2/") == "hello\n"
