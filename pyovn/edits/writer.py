@@ -14,7 +14,8 @@ from pyovn.ovsdb.operation import Delete, Insert, Mutate, Operation, Update
 from pyovn.ovsdb.store import Pending, Store
 
 RETRY_S, RETRY_MAX_S = 1.0, 8.0
-UNREACHABLE = ("not connected", "disconnected")
+NOT_SENT = "not connected"
+UNREACHABLE = (NOT_SENT, "disconnected")
 """Errors that are not caused by the transaction."""
 
 U = TypeVar("U")
@@ -67,6 +68,8 @@ class Writer(Generic[U]):
         self._reached = False
         """Whether the server was connected at the last check."""
         self._is_lost = False
+        self._awaits_server = False
+        """Whether the wait ends as soon as the server is back. It does not after a transaction that may have ended the connection."""
 
     @property
     def answered(self) -> bool:
@@ -101,8 +104,11 @@ class Writer(Generic[U]):
                 self._accept()
             elif error.tag in UNREACHABLE:
                 self._wait(now)
+                self._awaits_server = error.tag == NOT_SENT and not self.store.connected
             else:
                 self._divide(str(error), now)
+        if self._awaits_server and self.store.connected:
+            self._again_at, self._awaits_server = 0.0, False
         while self._parts:
             if wanted := list(filter(self._units.is_wanted, self._parts.pop())):
                 self._transact(wanted)

@@ -26,6 +26,7 @@ FOUND = {
     "a VM without a port keeps an address that is given again": (168, [["port a2", ""], ["dynamic a0", "on"], ["subnet a0", "1"]]),
     "a port is created again while its interface is reported": (209, draw(Random(209))),
     "a problem expires while the compiler restarts": (276, draw(Random(276))),
+    "zones are stored as soon as the host's database is back": (324, draw(Random(324))),
 }
 """What seeds have found."""
 
