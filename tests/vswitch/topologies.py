@@ -113,9 +113,12 @@ def history(kind, seed):
 
 
 if __name__ == "__main__":
+    status = 0
     for each_seed in range(*map(int, sys.argv[1].split(":"))):
         for each_kind in KINDS:
             try:
                 history(each_kind, each_seed)
             except AssertionError as error:
                 sys.stdout.write(f"{each_kind} {each_seed}: {error}\n")
+                status = 1
+    sys.exit(status)

@@ -8,7 +8,9 @@ NO_PROCESSES = "the lab's hosts have no disks, users or processes"
 REASONS = {
     "a simulated host cannot be rebooted, and need not be": "reboot shutdown poweroff halt init",
     "nobody can type into an editor here; write the file with `cat > FILE`": "vi vim nvim nano emacs visudo crontab",
-    "the lab has no containers; its guests are network namespaces": "docker podman kubectl kind minikube helm crictl lxc incus ctr nerdctl",
+    "the lab has no containers; its guests are network namespaces": (
+        "docker podman kubectl kind minikube helm crictl lxc incus ctr nerdctl ovn-cni ovs-docker"
+    ),
     "the lab has no hypervisor; its guests are network namespaces": "virsh virt-install qemu-img qemu-system-x86_64 kvm vagrant multipass",
     "the lab has no OpenStack": "openstack neutron nova glance keystone cinder devstack",
     "the lab downloads and builds nothing; the programs of OVN and Open vSwitch are there": (
@@ -19,6 +21,7 @@ REASONS = {
     "packets are shown by `tcpdump` here": "tshark wireshark scapy",
     "connections are shown by `ovs-dpctl dump-conntrack` here": "conntrack",
     "it needs openssl; in the lab, `ssl:` connects without certificates": "ovs-pki openssl",
+    "it needs strongSwan; the lab's tunnels are not encrypted": "ovs-monitor-ipsec",
     "the lab's files have no links; use `cp`": "ln",
     NO_PROCESSES: ("mount umount fdisk lsblk df du useradd usermod groupadd passwd chpasswd ps top htop free lscpu lspci dmesg journalctl"),
 }
