@@ -33,12 +33,13 @@ class Wires(ExitStack):
             with inside(f"{veths.name}-{name}"):
                 self.devices[name] = self.enter_context(closing(open_packet("eth0")))
 
-    def send(self, name, *frames):
+    def send(self, name, *frames, source=""):
         """Broadcast these two letters each, in a frame of the network `7:ab`, or an untagged one."""
+        mac = b"\2" + (source or name).encode()[:5].ljust(5)
         for text in frames:
             vlan, _, letters = text.rpartition(":")
             tag = b"\x81\0" + int(vlan).to_bytes(2, "big") if vlan else b""
-            self.devices[name].write(b"\xff" * 6 + b"\2" + name.encode()[:5].ljust(5) + tag + b"\x88\xb5" + letters.encode() + bytes(44))
+            self.devices[name].write(b"\xff" * 6 + mac + tag + b"\x88\xb5" + letters.encode() + bytes(44))
 
     def heard(self, name, last=LAST):
         """What came there, written in the same way, until and without the `last` letters."""
@@ -78,12 +79,14 @@ SENT = {
 def test_tagged_networks_stay_apart(veths):
     for number, (name, columns) in enumerate(PORTS.items(), 1):
         veths.guest("a", name, f"10.0.0.{number}", *columns)
-    for sender, (frames, expected) in SENT.items():
+    for turn, (sender, (frames, expected)) in enumerate(SENT.items()):
         with Wires(veths, *PORTS) as wires:
             # Frames keep their order only within a port, so another port sends the end after the sender's have all arrived.
-            wires.send(sender, *frames, SENT_ALL)
+            # A frame that has a megaflow overtakes upcalls, so the ends come from new addresses, which have none.
+            wires.send(sender, *frames)
+            wires.send(sender, SENT_ALL, source=f"all{turn}")
             heard = {"every": wires.heard("every", SENT_ALL)} if sender != "every" else {}
-            wires.send("every", f"7:{LAST}", f"8:{LAST}")
+            wires.send("every", f"7:{LAST}", f"8:{LAST}", source=f"end{turn}")
             assert heard | {name: wires.heard(name) for name in expected if name != "every"} == expected
 
 
