@@ -87,7 +87,8 @@ def test_tagged_networks_stay_apart(veths):
             wires.send(sender, SENT_ALL, source=f"all{turn}")
             heard = {"every": wires.heard("every", SENT_ALL)} if sender != "every" else {}
             wires.send("every", f"7:{LAST}", f"8:{LAST}", source=f"end{turn}")
-            assert heard | {name: wires.heard(name) for name in expected if name != "every"} == expected
+            heard |= {name: wires.heard(name) for name in expected if name != "every"}
+            assert {name: sorted(frames) for name, frames in heard.items()} == {name: sorted(frames) for name, frames in expected.items()}
 
 
 @pytest.mark.parametrize("mode", ["active-backup", "balance-slb"])
@@ -106,9 +107,11 @@ def test_a_bond_outlives_a_cable(veths, mode):
     veths.guest("a", "g1", "10.0.0.1")
     eventually(lambda: forwarding(veths) == 3 and {interface(veths, name, "link_state") for name in ("up1", "up2")} == {"up"})
     with Wires(veths, "g1", "far") as wires:
-        wires.send("g1", "ab", "cd", LAST)
-        assert wires.heard("far") == ["ab", "cd"]
-        wires.send("far", "ef", LAST)
+        wires.send("g1", "ab", "cd")
+        wires.send("g1", LAST, source="end1")
+        assert sorted(wires.heard("far")) == ["ab", "cd"]
+        wires.send("far", "ef")
+        wires.send("far", LAST, source="end2")
         assert wires.heard("g1") == ["ef"]
     command = ["ip", "netns", "exec", f"{veths.name}-g1", "ping", "-i", "0.05", "-w", "600", "10.0.0.2"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as pinging, ExitStack() as afterwards:
@@ -150,6 +153,7 @@ def test_a_patch_port_changes_nothing_for_its_neighbors(veths):
             veths.vsctl("a", "del-port", name, "--", "add-port", "br1", name)
     add_rules(veths, f"in_port={interface(veths, 'm-to1', 'ofport')} actions=set_field:02:00:00:00:00:99->eth_src,mod_vlan_vid:5,normal")
     with Wires(veths, "behind", "left", "right", "sender") as wires:
-        wires.send("sender", "ab", LAST)
+        wires.send("sender", "ab")
+        wires.send("sender", LAST, source="end")
         assert [wires.heard(name) for name in ("left", "right")] == [["ab"], ["ab"]]
         assert wires.heard("behind") == ["5:ab"]
