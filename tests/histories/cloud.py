@@ -24,8 +24,6 @@ PATIENCE_S = 60
 QUIET_S = 4
 PROBES = 24
 """How many of the model's probes are sent after healing, besides those that are wrong most often: of addresses that are translated."""
-OF_HOSTS = (sb.MACBinding, sb.ChassisPrivate)
-"""Hosts write these at times of their own: for gratuitous ARP, and when a problem has not been seen for a while."""
 SERVER = f"databases {CENTRAL}"
 
 
@@ -164,13 +162,16 @@ class History:
         """History has left no trace: a new compiler writes nothing, and a new agent on a new switch makes the same flows."""
         host = self.random.choice(HOSTS)
         node, commits = self.net.nodes[host], self.rules.commits
+        # Hosts report a contested port for some time after the contest, and the compiler repeats that.
+        reports = self.site.central.sb.tables["Chassis_Private"].rows
+        self.net.world.run_until(lambda: not any("at once" in str(row.external_ids) for row in reports.values()), self.net.now + PATIENCE_S)
         self._arrives("hv", "hosts follow")
         before = Tables(node)
         commits.clear()
         self.site.daemons[f"ovn-northd {STANDBY}"].stop()
         self.net.must(CENTRAL, "ovn-ctl restart_northd")
         self.net.wait(0.5)
-        written = [change for where, change in commits if where == CENTRAL and change.table not in OF_HOSTS]
+        written = [change for where, change in commits if where == CENTRAL and change.table is not sb.MACBinding]
         self.require("a new compiler changes no row", not written, written[:2])
         self.net.must(host, "ovn-ctl restart_controller")
         self.net.wait(0.5)
