@@ -256,7 +256,7 @@ def test_sizes_imports_and_words(folder: str) -> None:
 
 
 def test_the_files_that_docs_and_packages_name_exist() -> None:
-    texts = {path: path.read_text() for path in (ROOT / "README.md", *(ROOT / "docs").glob("*.md"))}
+    texts = {path: path.read_text() for path in (ROOT / "README.md", *(ROOT / "docs").rglob("*.md"))}
     texts |= {path: ast.get_docstring(parsed(path)) or "" for path in SOURCES if path.stem == "__init__"}
     files = "".join(f"/{name_of(path)}\n" for path in (*EVERYTHING, ROOT / "setup.py"))
     named = ((path, name) for path, text in texts.items() for name in re.findall(r"(?:`|^    )([\w/]+\.py)\b", text, re.MULTILINE))

@@ -12,7 +12,7 @@ from tests.integration.needs import missing
 from tests.leftovers import children
 from tests.waiting import PATIENCE_S, eventually
 
-PAGE = Path(__file__).parents[2] / "docs" / "clients.md"
+PAGE = Path(__file__).parents[2] / "docs/guides/clients.md"
 NAMESPACES = ("--net", "--mount", "--pid", "--uts", "--ipc", "--cgroup")
 HARMLESS = ("setpriv", "--bounding-set=-sys_module,-sys_time,-sys_rawio")
 """Without the capabilities for what no namespace contains."""
@@ -57,7 +57,7 @@ def unfit(folder):
 
 
 def blocks(heading, language="sh"):
-    """The code of a section of docs/clients.md."""
+    """The code of a section of docs/guides/clients.md."""
     section = re.search(rf"^#+ {heading}\n(.*?)(?=^##|\Z)", PAGE.read_text(), re.M | re.S)
     return re.findall(rf"^```{language}\n(.*?)^```", section[1], re.M | re.S)
 
@@ -135,7 +135,7 @@ class Machine:
         self.sh(f"{APT} ./pyovn_*.deb")
 
     def follow(self, heading):
-        """Type the commands of a section of docs/clients.md; returns their output."""
+        """Type the commands of a section of docs/guides/clients.md; returns their output."""
         return "".join(self.sh(block) for block in blocks(heading))
 
     def join(self):

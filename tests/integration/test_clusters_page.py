@@ -1,4 +1,4 @@
-"""docs/clusters.md works as it is written, on machines in network namespaces."""
+"""docs/guides/clusters.md works as it is written, on machines in network namespaces."""
 
 import json
 import re
@@ -14,7 +14,7 @@ from tests.waiting import PATIENCE_S
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
-PAGE = Path(__file__).parents[2] / "docs" / "clusters.md"
+PAGE = Path(__file__).parents[2] / "docs/guides/clusters.md"
 MACHINES = {"central1": "192.0.2.1", "central2": "192.0.2.2", "central3": "192.0.2.3", "relay": "192.0.2.4"}
 SLOW_ELECTIONS = "start_ovsdb --db-nb-election-timer=4000 --db-sb-election-timer=4000"
 """With the usual timer of a second, a leader that waits for a processor would be replaced, perhaps within a write."""

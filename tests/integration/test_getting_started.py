@@ -15,7 +15,7 @@ from tests.waiting import PATIENCE_S
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
-PAGE = Path(__file__).parents[2] / "docs" / "getting-started.md"
+PAGE = Path(__file__).parents[2] / "docs/tutorials/getting-started.md"
 FIRST, SECOND = "host1", "host2"
 
 SERVER = """
@@ -91,7 +91,7 @@ def test_a_load_balancer_carries_tcp_between_the_hosts_also_after_restarts_and_w
 
 def test_on_the_module_also_with_open_vswitch_on_the_second_host(hosts):
     if subprocess.run("modprobe -qa openvswitch geneve", shell=True, capture_output=True).returncode:
-        pytest.skip("needs the openvswitch module: see docs/datapath.md")
+        pytest.skip("needs the openvswitch module: see docs/reference/datapath.md")
     needs.need(needs.OPEN_VSWITCH)
     follow(hosts, PAGE.read_text().partition("## With TLS")[0])
     for host in (FIRST, SECOND):

@@ -57,7 +57,7 @@ def options(member):
 
 @pytest.fixture
 def cluster():
-    """Three central nodes as docs/clusters.md starts them, with a compiler on the last, and a machine with nothing running."""
+    """Three central nodes as docs/guides/clusters.md starts them, with a compiler on the last, and a machine with nothing running."""
     need("unshare", "nsenter", "/usr/sbin/ovsdb-server")
     with closing(RealNetwork(uses_own=True)) as made:
         machines = MEMBERS | {FIRST: "192.0.2.4"}

@@ -158,7 +158,7 @@ for line in ("init", "req+sign a", "req+sign b", "req other", "self-sign other")
     reaches g 10.0.0.2
 }
 
-case_ovn_ipsec() { # As docs/ipsec.md says, on invited hosts c and d with a machine each; c is the central node, too.
+case_ovn_ipsec() { # As docs/guides/ipsec.md says, on invited hosts c and d with a machine each; c is the central node, too.
     has_strongswan || return 0
     for name in c d c1 d1; do
         mkdir "$work/$name"

@@ -1,4 +1,4 @@
-"""The examples of docs/lab.md and docs/testing.md, run as a reader would."""
+"""The examples of docs/reference/lab.md and docs/guides/testing.md, run as a reader would."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ from pyovn.lab.prompt import COMMANDS, Prompt
 from pyovn.lab.topology_file import SMALL, read
 from pyovn.programs.subcommands.lab import main
 
-PAGE = Path(__file__).resolve().parents[2] / "docs" / "testing.md"
-LAB = PAGE.with_name("lab.md").read_text()
+PAGE = Path(__file__).resolve().parents[2] / "docs/guides/testing.md"
+LAB = (PAGE.parents[1] / "reference/lab.md").read_text()
 
 
 def test_the_example_runs(tmp_path):

@@ -1,4 +1,4 @@
-"""The examples of docs/why.md print what the page says."""
+"""The examples of docs/reference/why.md print what the page says."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pathlib import Path
 from tests.why.small_network import type_in
 from tests.why.test_groups import ONLY_VM1
 
-PAGE = (Path(__file__).parents[2] / "docs" / "why.md").read_text()
+PAGE = (Path(__file__).parents[2] / "docs/reference/why.md").read_text()
 
 
 def test_examples(net):

@@ -28,7 +28,7 @@ What next?
   pyovn lab                       a prompt on a small network: `vm1 ping db2`, `node1 ovn-nbctl show`, `help`
   pyovn demo --verbose            these tutorials with every command and its output
   pyovn lab PAGE.md               a page from the web, played on the hosts that it speaks of
-  docs/getting-started.md         real hosts
+  docs/tutorials/getting-started.md         real hosts
 """
 HEADING = re.compile(r"#{1,2} (.+)")
 WIDTH = 60
