@@ -2,7 +2,9 @@
 PYTHON ?= $(shell for p in python3.14 python3.13 python3.12 python3.11 python3; do command -v $$p >/dev/null && $$p -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && echo $$p && break; done)
 VENV := .venv
 BIN := $(VENV)/bin
-SYSTEM_PACKAGES := openvswitch-switch openvswitch-common ovn-common iproute2 iputils-ping isc-dhcp-client tcpdump curl ethtool tshark
+# These conflict with pyovn's package and would start daemons, so they are only unpacked, into $(VENV)/debian.
+PEERS := openvswitch-switch openvswitch-common ovn-common
+SYSTEM_PACKAGES := openssl procps uuid-runtime iproute2 iputils-ping isc-dhcp-client tcpdump curl ethtool tshark
 BROWSER := chromium
 TESTS ?= tests
 COMPILED_TESTS := tests/ovsdb tests/query tests/northd tests/runtime
@@ -37,7 +39,7 @@ test-kernels: $(VENV)/.developing system
 # LACP and STP against Linux's own, and IPsec with strongSwan. Its daemon is only unpacked, because its package would start a service.
 test-uplinks: $(VENV)/.developing system
 	@sh tests/integration/system.sh qemu-system-x86 cpio kmod xz-utils nftables strongswan-swanctl strongswan-libcharon libstrongswan-standard-plugins
-	@mkdir -p $(VENV)/strongswan && cd $(VENV)/strongswan && apt-get -qq download strongswan-charon && dpkg -x *.deb . && rm *.deb || true
+	@sh tests/integration/system.sh --unpack strongswan-charon
 	tests/kernels/run.sh $(firstword $(KERNELS)) bash tests/kernels/uplinks.sh
 
 test-kernel-%:
@@ -83,8 +85,9 @@ bench: $(VENV)/.developing
 simulate: $(VENV)/.developing
 	$(BIN)/python -m tests.histories.cloud $(or $(SEEDS),0:100)
 
-# Installs the system packages for the integration tests; without them, these tests are skipped with the reason.
-system:
+# Provides the system packages for the integration tests; without them, these tests are skipped with the reason.
+system: | $(VENV)/bin/python
+	@sh tests/integration/system.sh --unpack $(PEERS)
 	@sh tests/integration/system.sh $(SYSTEM_PACKAGES)
 	@sh tests/integration/system.sh $(BROWSER)
 

@@ -3,7 +3,7 @@
     python bench/module.py [KERNEL]
 
 Without KERNEL, it only measures the daemon's part of a miss. With 6.1 or 6.12, both switches then run in turn under that kernel of
-Debian's in QEMU, whose clock counts instructions. `PYOVN_REFERENCE` names another Open vSwitch than the system's.
+Debian's in QEMU, whose clock counts instructions. `PYOVN_REFERENCE` names another Open vSwitch than Debian's, which `make system` unpacks.
 """
 
 from __future__ import annotations
@@ -84,7 +84,7 @@ def misses(net: Network) -> list[float]:
 
 def in_guest(net: Network, kernel: str) -> int:
     """Run guest/traffic.py on the network's tables."""
-    reference = os.environ.get("PYOVN_REFERENCE", "/usr")
+    reference = os.environ.get("PYOVN_REFERENCE") or f"{ROOT}/.venv/debian/usr"
     with tempfile.TemporaryDirectory() as folder:
         ofctl = "ovs-ofctl -O OpenFlow15 --no-names"
         Path(folder, "flows").write_text(net.must("node1", f"{ofctl} --no-stats dump-flows br-int"))

@@ -5,7 +5,7 @@
 Two VMs on two logical switches, a router between them, stateful ACLs on both; on one host, then on two with a tunnel on a
 wire of 1,500 bytes. It needs a C compiler. Everything is in network namespaces that end with this program.
 `--only` takes names of figures, of what is compared, and `one-host` or `two-hosts`: `--only python tcp one-host` gives one figure.
-`PYOVN_REFERENCE` names another Open vSwitch than the system's.
+`PYOVN_REFERENCE` names another Open vSwitch than Debian's, which `make system` unpacks.
 """
 
 from __future__ import annotations

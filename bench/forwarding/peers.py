@@ -14,7 +14,7 @@ from startup import found
 
 from tests.integration.network import Network, network
 
-REFERENCE = Path(os.environ.get("PYOVN_REFERENCE", "/usr"))
+REFERENCE = Path(os.environ.get("PYOVN_REFERENCE") or Path(__file__).resolve().parents[2] / ".venv/debian/usr")
 BENCH = Path(__file__).parent
 
 

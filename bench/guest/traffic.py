@@ -23,6 +23,7 @@ _setns = ctypes.CDLL(None).setns
 def sh(script: str) -> str:
     """What a script prints, with the reference's tools."""
     places = {f"OVS_{name}DIR": "/run" for name in ("RUN", "LOG", "DB")}
+    places["OVS_PKGDATADIR"] = f"{REFERENCE}/share/openvswitch"
     env = {"PATH": f"{REFERENCE}/bin:{REFERENCE}/sbin:/usr/bin:/usr/sbin", "OVS_RESOLV_CONF": "/dev/null", **places}
     return subprocess.run(["sh", "-ec", script], env=env, check=True, text=True, stdout=subprocess.PIPE).stdout
 

@@ -11,8 +11,10 @@ from pathlib import Path
 import pytest
 
 PROGRAMS = ("ip", "ping", "dhclient", "ethtool")
-OPEN_VSWITCH = "/usr/sbin/ovs-vswitchd"
-"""Where Debian's package puts its switch; the programs of this project come first in PATH, so the name alone will not do."""
+DEBIAN = Path(__file__).resolve().parents[2] / ".venv/debian/usr"
+"""Where `make system` unpacks Debian's Open vSwitch and OVN. In /usr, the same names may be pyovn's own programs."""
+OPEN_VSWITCH = f"{DEBIAN}/sbin/ovs-vswitchd"
+OVSDB_SERVER = f"{DEBIAN}/sbin/ovsdb-server"
 
 SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 

@@ -14,14 +14,14 @@ import pytest
 
 from pyovn.ovsdb.row import schema_of
 from pyovn.schemas import nb, sb
+from tests.integration.needs import DEBIAN, OVSDB_SERVER
 from tests.runtime.processes import Place
 from tests.waiting import PATIENCE_S, eventually
 
 pytestmark = pytest.mark.integration
 
-NBCTL = "/usr/bin/ovn-nbctl"
-CLIENT = "/usr/bin/ovsdb-client"
-SERVER = "/usr/sbin/ovsdb-server"
+NBCTL = f"{DEBIAN}/bin/ovn-nbctl"
+CLIENT = f"{DEBIAN}/bin/ovsdb-client"
 
 
 def need(program: str, package: str) -> None:
@@ -42,14 +42,14 @@ def central(tmp_path: Path) -> Iterator[Place]:
 @pytest.fixture
 def theirs(tmp_path: Path) -> Iterator[Place]:
     """Debian's server of both databases, where our programs look for it."""
-    need(SERVER, "openvswitch-switch")
+    need(OVSDB_SERVER, "openvswitch-switch")
     place = Place(tmp_path)
     for name, module in (("nb", nb), ("sb", sb)):
         (tmp_path / f"{name}.ovsschema").write_text(json.dumps(schema_of(module).to_json()))
         assert place.run("ovsdb-tool", "create", f"{name}.db", f"{name}.ovsschema").returncode == 0
     remotes = [f"--remote=punix:{tmp_path}/ovn{name}_db.sock" for name in ("nb", "sb")]
     # Not detached, or its pipes would stay open.
-    server = subprocess.Popen([SERVER, *remotes, f"--unixctl={tmp_path}/ctl", "-vconsole:off", "nb.db", "sb.db"], cwd=tmp_path)
+    server = subprocess.Popen([OVSDB_SERVER, *remotes, f"--unixctl={tmp_path}/ctl", "-vconsole:off", "nb.db", "sb.db"], cwd=tmp_path)
     eventually(lambda: place.run("ovn-sbctl", "show").returncode == 0 or server.poll() is not None)
     yield place
     place.end()

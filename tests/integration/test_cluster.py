@@ -20,14 +20,14 @@ from pyovn.ovsdb.store import Pending
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network
 from pyovn.schemas import nb
+from tests.integration.needs import DEBIAN, OVSDB_SERVER
 from tests.runtime.processes import Place, command
 from tests.waiting import PATIENCE_S
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 SCRIPT = Path(__file__).with_name("cluster.sh")
-SERVER = "/usr/sbin/ovsdb-server"
-TOOL = "/usr/bin/ovsdb-tool"
+TOOL = f"{DEBIAN}/bin/ovsdb-tool"
 NUMBERS = (1, 2, 3)
 OURS = ("ovsdb-client", "ovn-northd", "ovn-nbctl", "ovn-sbctl")
 
@@ -35,8 +35,8 @@ OURS = ("ovsdb-client", "ovn-northd", "ovn-nbctl", "ovn-sbctl")
 @pytest.fixture
 def place(tmp_path: Path) -> Iterator[Place]:
     """A folder for the cluster, with our programs in `bin`."""
-    if not (os.access(SERVER, os.X_OK) and os.access(TOOL, os.X_OK)):
-        pytest.skip(f"needs Open vSwitch's {SERVER} and {TOOL} (Debian: openvswitch-switch)")
+    if not (os.access(OVSDB_SERVER, os.X_OK) and os.access(TOOL, os.X_OK)):
+        pytest.skip(f"needs Open vSwitch's {OVSDB_SERVER} and {TOOL} (Debian: openvswitch-switch)")
     made = Place(tmp_path)
     programs = tmp_path / "bin"
     programs.mkdir()
@@ -65,7 +65,7 @@ def end(pid_file: Path, how: signal.Signals = signal.SIGKILL) -> None:
 
 def make_cluster(place: Place) -> str:
     """Start the servers and the compiler; what that prints."""
-    env = {**place.env, "PATH": f"{place.folder}/bin:{os.environ['PATH']}", "REAL_SERVER": SERVER, "REAL_TOOL": TOOL}
+    env = {**place.env, "PATH": f"{place.folder}/bin:{os.environ['PATH']}", "REAL_SERVER": OVSDB_SERVER, "REAL_TOOL": TOOL}
     done = subprocess.run(["sh", "-e", SCRIPT], env=env, cwd=place.folder, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
     assert done.returncode == 0, done.stderr
     return done.stdout

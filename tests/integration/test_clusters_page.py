@@ -8,7 +8,7 @@ import pytest
 
 from pyovn.ovsdb.row import schema_of
 from pyovn.schemas import nb
-from tests.integration.needs import need
+from tests.integration.needs import OVSDB_SERVER, need
 from tests.integration.network import network
 from tests.waiting import PATIENCE_S
 
@@ -42,8 +42,9 @@ def downgrade(folder):
 
 
 def test_the_page(tmp_path):
-    need("/usr/sbin/ovsdb-server")
+    need(OVSDB_SERVER)
     text = PAGE.read_text().replace("start_ovsdb", SLOW_ELECTIONS, 1).replace("### Upgrading", f"{downgrade(tmp_path)}### Upgrading")
+    text = re.sub(r"--db-nb-cluster-local-addr=", rf"--cluster-server={OVSDB_SERVER} \g<0>", text)
     assert text.count("```sh") == text.count("```sh\n# on ")
     with network(tmp_path) as net:
         net.run("underlay", *(f"node {name} {address}" for name, address in MACHINES.items()))

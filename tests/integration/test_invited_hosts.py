@@ -6,7 +6,7 @@ from contextlib import closing
 import pytest
 
 from pyovn.lab.real.real_network import RealNetwork
-from tests.integration.needs import need
+from tests.integration.needs import OVSDB_SERVER, need
 from tests.integration.test_clusters_page import SLOW_ELECTIONS
 from tests.integration.test_getting_started import FIRST, SECOND, run
 from tests.integration.test_getting_started import hosts as hosts
@@ -52,13 +52,13 @@ def remotes(method, port):
 def options(member):
     each = [f"cluster-local-addr={MEMBERS[member]}", "create-insecure-remote=yes"]
     each += [] if member == "central1" else ["cluster-remote-addr=192.0.2.1"]
-    return " ".join(f"--db-{database}-{option}" for database in ("nb", "sb") for option in each)
+    return f"--cluster-server={OVSDB_SERVER} " + " ".join(f"--db-{database}-{option}" for database in ("nb", "sb") for option in each)
 
 
 @pytest.fixture
 def cluster():
     """Three central nodes as docs/guides/clusters.md starts them, with a compiler on the last, and a machine with nothing running."""
-    need("unshare", "nsenter", "/usr/sbin/ovsdb-server")
+    need("unshare", "nsenter", OVSDB_SERVER)
     with closing(RealNetwork(uses_own=True)) as made:
         machines = MEMBERS | {FIRST: "192.0.2.4"}
         for name in machines:

@@ -10,6 +10,7 @@ from pyovn.ovsdb.row import schema_of
 from pyovn.programs import ovn_ctl, ovs_ctl
 from pyovn.programs.services import service
 from pyovn.schemas import nb, sb, vswitch
+from tests.integration.needs import OVSDB_SERVER
 from tests.runtime.processes import Place
 from tests.waiting import PATIENCE_S, eventually
 
@@ -124,9 +125,9 @@ def test_a_daemon_gets_its_umask_and_oom_score(place):
 
 def member(name):
     """The options for a member of a cluster on unix sockets."""
-    if not Path("/usr/sbin/ovsdb-server").exists():
-        pytest.skip("needs Open vSwitch's /usr/sbin/ovsdb-server (Debian: openvswitch-switch)")
-    return [f"--db-{name}-cluster-local-proto=unix", f"--db-{name}-cluster-local-addr=raft"]
+    if not Path(OVSDB_SERVER).exists():
+        pytest.skip(f"needs Open vSwitch's {OVSDB_SERVER}")
+    return [f"--cluster-server={OVSDB_SERVER}", f"--db-{name}-cluster-local-proto=unix", f"--db-{name}-cluster-local-addr=raft"]
 
 
 def test_a_cluster_begins_with_the_rows_of_a_standalone_file_and_the_current_schema(place):

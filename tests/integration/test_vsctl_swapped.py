@@ -13,9 +13,10 @@ from pathlib import Path
 import pytest
 
 from pyovn.schemas.__main__ import write
+from tests.integration.needs import DEBIAN
 
 OURS = Path(sys.executable).parent
-THEIRS = Path("/usr/sbin"), Path("/usr/bin")
+THEIRS = DEBIAN / "sbin", DEBIAN / "bin"
 """Where Debian puts the server and ovs-vsctl."""
 
 COMMANDS = (

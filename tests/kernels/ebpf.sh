@@ -2,7 +2,7 @@
 # Our eBPF datapath on a kernel that also has the openvswitch module, Geneve devices and VLANs, driven by Debian's tools. The peer is Linux
 # itself. Arguments select cases. It needs a network namespace and a /run of its own: see run.sh.
 set -u
-export PATH=/usr/sbin:/usr/bin:/sbin:/bin
+. tests/integration/debian.sh
 work=$(mktemp -d)
 export OVS_RESOLV_CONF=/dev/null OVS_RUNDIR=$work OVS_LOGDIR=$work OVS_DBDIR=$work
 modprobe -qa openvswitch geneve vxlan nf_conntrack_netlink nfnetlink_cttimeout 8021q veth cls_bpf sch_ingress nf_tables 2>/dev/null

@@ -2,7 +2,7 @@
 # Our switch on Linux's openvswitch module, driven by Debian's tools, with Debian's switch as the peer. Arguments select cases.
 # It needs a network namespace and a /run of its own: see run.sh.
 set -u
-export PATH=/usr/sbin:/usr/bin:/sbin:/bin
+. tests/integration/debian.sh
 work=$(mktemp -d)
 export OVS_RESOLV_CONF=/dev/null
 modprobe -qa openvswitch geneve vxlan ip_gre nf_conntrack_netlink nfnetlink_cttimeout 8021q veth sctp esp4 xfrm_user echainiv authenc cls_fw act_gact sch_ingress 2>/dev/null

@@ -10,7 +10,7 @@ export PYTHON=$PWD/.venv/bin/python
 kernel=$1
 shift
 skip() { echo "$* is skipped: $reason"; exit 0; }
-[ -x /usr/sbin/ovs-vswitchd ] || reason="it needs Debian's openvswitch-switch" skip "$@"
+[ -x .venv/debian/usr/sbin/ovs-vswitchd ] || reason="it needs Debian's openvswitch-switch, which 'make system' unpacks" skip "$@"
 if [ "$(id -u)" = 0 ] && modprobe -q openvswitch 2>/dev/null; then
     exec unshare --net --mount --pid --fork --mount-proc bash -c 'mount -t tmpfs run /run && exec "$@"' - "$@"
 fi

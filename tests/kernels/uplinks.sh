@@ -2,8 +2,9 @@
 # Our LACP and STP against Linux's bonding and bridge, in each datapath; our ovs-monitor-ipsec with strongSwan, alone and under OVN.
 # Arguments select cases. It needs a network namespace and a /run of its own: see run.sh.
 set -u
-export PATH=/usr/sbin:/usr/bin:/sbin:/bin OVS_RESOLV_CONF=/dev/null
-work=$(mktemp -d) programs=$PWD/.venv/bin charon=$PWD/.venv/strongswan/usr/lib/ipsec/charon
+. tests/integration/debian.sh
+export OVS_RESOLV_CONF=/dev/null
+work=$(mktemp -d) programs=$PWD/.venv/bin charon=$DEBIAN/usr/lib/ipsec/charon
 modprobe -qa openvswitch geneve veth bridge cls_bpf sch_ingress nf_tables nf_conntrack_netlink 2>/dev/null
 modprobe -qa xfrm_user esp4 gcm seqiv ghash_generic ctr aes_generic drbg jitterentropy_rng 2>/dev/null
 modprobe -q bonding max_bonds=0

@@ -8,10 +8,11 @@ from pathlib import Path
 
 import pytest
 
+from tests.integration.needs import DEBIAN
 from tests.waiting import PATIENCE_S
 
 IS_REFERENCE = bool(os.environ.get("PYOVN_REFERENCE"))
-FOLDER = Path(os.environ.get("PYOVN_REFERENCE") or "/usr")
+FOLDER = Path(os.environ.get("PYOVN_REFERENCE") or DEBIAN)
 
 
 def program(name: str) -> str:
