@@ -14,6 +14,7 @@ from pyovn.containers.errors import IN_USE, INVALID_CONFIG, TRY_AGAIN_LATER, Cni
 from pyovn.containers.request import Attachment, Wishes
 from pyovn.core.value import Value
 from pyovn.ovsdb.data.plain import elements, plain
+from pyovn.packet.address_list import split_words
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -102,7 +103,9 @@ def is_in(text: str, subnet: IPv4Network | IPv6Network) -> bool:
 def taken(database: Database, switch: Switch) -> set[str]:
     """The Ethernet and IP addresses on a switch."""
     found = database.transact(*(select(PORTS, "addresses dynamic_addresses", ["_uuid", "==", ["uuid", port]]) for port in switch.ports))
-    words = (word for rows in found for row in rows for value in row.values() for text in elements(value) for word in text.lower().split())
+    words = (
+        word for rows in found for row in rows for value in row.values() for text in elements(value) for word in split_words(text.lower())
+    )
     return {*switch.routers, *(str(each.ip) if (each := _interface(word)) else word for word in words)}
 
 
@@ -158,7 +161,9 @@ def secure_port(database: Database, port: str, lease: Lease) -> None:
 
 def addresses_of(database: Database, port: str) -> set[str]:
     """The Ethernet and IP addresses of a port; none if there is no such port."""
-    return {word for row in database.rows(PORTS, "addresses", named(port)) for text in elements(row["addresses"]) for word in text.split()}
+    return {
+        word for row in database.rows(PORTS, "addresses", named(port)) for text in elements(row["addresses"]) for word in split_words(text)
+    }
 
 
 def delete_port(database: Database, port: str) -> None:

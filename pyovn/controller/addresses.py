@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from ipaddress import ip_address
 
-from pyovn.packet.address import parse_mac
+from pyovn.packet.address_list import parse_address_list
 
 
 def ip_number(text: str) -> tuple[int, int] | None:
@@ -19,4 +19,5 @@ def ip_number(text: str) -> tuple[int, int] | None:
 
 def first_mac(addresses: Sequence[str]) -> int | None:
     """The Ethernet address at the beginning of `MAC [IP…]`."""
-    return parse_mac(addresses[0].split()[0]) if addresses and addresses[0].strip() else None
+    parsed = parse_address_list(addresses[0]) if addresses else None
+    return None if parsed is None else parsed.mac

@@ -6,7 +6,8 @@ from functools import lru_cache
 from ipaddress import IPv4Address, IPv6Address, ip_interface
 from typing import NamedTuple
 
-from pyovn.packet.address import format_ipv6, link_local, parse_mac
+from pyovn.packet.address import format_ipv6, link_local
+from pyovn.packet.address_list import parse_address_list
 
 LINK_LOCAL = {4: (0xA9FE << 16, 16), 6: (0xFE80 << 112, 10)}
 """The link-local prefix, by IP version."""
@@ -75,12 +76,10 @@ class Home(NamedTuple):
 
 def parse_home(text: str) -> Home | None:
     """`MAC [IP[/LENGTH]…]`; None unless it begins with a MAC address. A port without an IPv6 address has its link-local one."""
-    mac, *words = text.split() or [""]
-    if (number := parse_mac(mac)) is None:
+    if (parsed := parse_address_list(text)) is None:
         return None
-    found = [prefix for word in words if (prefix := parse_prefix(word)) is not None]
-    first = {prefix.version: prefix.address for prefix in reversed(found)}
-    return Home(first.get(4, ""), first.get(6, "") or format_ipv6(link_local(number)))
+    first = {ip.version: Prefix(ip.version, ip.number, ip.length).address for ip in reversed(parsed.ips)}
+    return Home(first.get(4, ""), first.get(6, "") or format_ipv6(link_local(parsed.mac)))
 
 
 def parse_vip(text: str) -> Prefix | None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from enum import Enum
-from ipaddress import IPv4Interface, IPv6Interface, ip_interface
+from ipaddress import IPv4Interface, IPv6Interface
 from typing import NamedTuple, TypeAlias
 
 from pyovn.core.number import whole_number
@@ -13,6 +13,7 @@ from pyovn.core.value import Value
 from pyovn.openflow.match import ETH_ARP, ETH_IPV4, ETH_IPV6, Asked, Match
 from pyovn.packet import slot
 from pyovn.packet.address import link_local, parse_mac
+from pyovn.packet.address_list import parse_address_list, split_words
 from pyovn.packet.flow import Flow
 
 Span: TypeAlias = tuple[int, int]
@@ -65,6 +66,11 @@ class Entry(Value, frozen=True):
     routers6: tuple[Span, ...] = ()
 
     @property
+    def ips(self) -> tuple[Interface, ...]:
+        """The addresses of both families."""
+        return (*self.ip4, *self.ip6)
+
+    @property
     def is_virtual(self) -> bool:
         """Whether the port may act as a VRRP router."""
         return bool(self.routers4 or self.routers6)
@@ -77,33 +83,38 @@ class Entry(Value, frozen=True):
 
 def parse_entry(text: str) -> Entry | None:
     """Parse `[VRRPv3] MAC [IP[/PREFIX]…]`, where VRRPv3 adds the MACs of virtual routers; None if it is invalid."""
-    words = text.split()
+    words = split_words(text)
     virtual = words[:1] == [VRRP]
-    words = words[1:] if virtual else words
-    mac = parse_mac(words[0]) if words else None
-    if mac is None:
-        return None
     routers: list[Span] = []
-    addresses: list[Interface] = []
-    for word in words[1:]:
-        router = _router(word) if virtual else None
-        address = _interface(word)
-        if router is None and address is None:
-            return None
-        routers += [router] if router else []
-        addresses += [address] if address else []
-    if virtual and not routers:
-        routers = list(ANY_ROUTER)
-    families = (tuple(span for span in routers if span[0] & first[1] == first[0]) for first in ANY_ROUTER)
-    ip4 = tuple(address for address in addresses if isinstance(address, IPv4Interface))
-    return Entry(mac, ip4, tuple(address for address in addresses if isinstance(address, IPv6Interface)), *families)
-
-
-def _interface(text: str) -> Interface | None:
-    try:
-        return ip_interface(text)
-    except ValueError:
+    if virtual:
+        routers = list(filter(None, map(_router, words[2:]))) or list(ANY_ROUTER)
+        words = [*words[1:2], *(word for word in words[2:] if _router(word) is None)]
+    parsed = parse_address_list(" ".join(words))
+    if parsed is None or parsed.rest:
         return None
+    families = (tuple(span for span in routers if span[0] & first[1] == first[0]) for first in ANY_ROUTER)
+    ip4 = tuple(IPv4Interface((ip.number, ip.length)) for ip in parsed.ips if ip.version == 4)
+    ip6 = tuple(IPv6Interface((ip.number, ip.length)) for ip in parsed.ips if ip.version == 6)
+    return Entry(parsed.mac, ip4, ip6, *families)
+
+
+def entries_in_effect(security: Iterable[str]) -> list[Entry]:
+    """The valid entries. As in OVN, one bad word makes its whole entry invalid, and a port without valid entries is not restricted."""
+    return [entry for entry in map(parse_entry, security) if entry]
+
+
+def allows_source(entry: Entry, mac: int, version: int, number: int) -> bool:
+    """Whether an entry lets its port send IP packets from a MAC and an IP address."""
+    addresses, routers = (entry.ip4, entry.routers4) if version == 4 else (entry.ip6, entry.routers6)
+    if not entry.ip4 and not entry.ip6:
+        return any(_is_in(mac, span) for span in entry.macs)
+    macs = [span for span in _macs_of(entry, routers) if _is_in(mac, span)]
+    sources = [*map(_span, addresses), *map(_link_locals, macs if version == 6 and addresses else ())]
+    return bool(macs) and any(_is_in(number, source) for source in sources)
+
+
+def _is_in(number: int, span: Asked) -> bool:
+    return number == span if isinstance(span, int) else number & span[1] == span[0]
 
 
 def _router(text: str) -> Span | None:
@@ -138,7 +149,7 @@ def _broadcasts(address: IPv4Interface) -> tuple[Asked, ...]:
 
 def conditions(security: Iterable[str]) -> Iterator[Condition]:
     """All conditions for a port; none if it has no valid entries."""
-    entries = [entry for entry in map(parse_entry, security) if entry]
+    entries = entries_in_effect(security)
     if not entries:
         return
     yield Condition(Table.SEND, 80, {}, Outcome.FAIL)
@@ -237,7 +248,7 @@ def _may(security: Sequence[str], table: Table, flow: Flow, mac_slot: int) -> bo
     if flow[slot.ETH_TYPE]:
         return _decides(tuple(conditions(security)), table, flow)
     # An Ethernet type of 0 means that the microflow left it out: then only the MAC address is checked.
-    entries = [entry for entry in map(parse_entry, security) if entry]
+    entries = entries_in_effect(security)
     return not entries or any(flow[mac_slot] & mask == mac for entry in entries for mac, mask in entry.macs)
 
 

@@ -11,6 +11,7 @@ from ipaddress import IPv4Interface, IPv6Address, ip_address, ip_interface
 from typing import NamedTuple
 
 from pyovn.packet import address as numbers
+from pyovn.packet.address_list import parse_address_list
 
 _PLAIN_MAC = re.compile(r"(?:[0-9a-f]{2}:){5}[0-9a-f]{2}")
 """A MAC address in the form that `parse_mac` returns."""
@@ -114,18 +115,11 @@ def _by_family(networks: list[Network]) -> tuple[tuple[Network, ...], tuple[Netw
 
 @lru_cache(maxsize=4096)
 def parse_addresses(text: str) -> Addresses | None:
-    """`MAC [IP…]`, separated by blanks or commas; None unless it begins with a MAC address. Parsing stops at the first bad IP address."""
-    words = text.replace(",", " ").split()
-    mac = parse_mac(words[0]) if words else None
-    if mac is None:
+    """`MAC [IP…]` up to the first bad IP address, as texts; None unless it begins with a MAC address."""
+    parsed = parse_address_list(text)
+    if parsed is None:
         return None
-    good: list[Network] = []
-    for word in words[1:]:
-        network = parse_network(word)
-        if network is None:
-            break
-        good.append(network)
-    return Addresses(mac, *_by_family(good))
+    return Addresses(numbers.format_mac(parsed.mac), *parse_networks(tuple([f"{ip}/{ip.length}" for ip in parsed.ips])))
 
 
 def any_of(networks: tuple[Network, ...]) -> str:

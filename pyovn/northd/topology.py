@@ -9,9 +9,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
+from pyovn.logical.port_security import VRRP
 from pyovn.northd.addresses import Addresses, Network, link_local, parse_addresses, parse_network, parse_networks
 from pyovn.northd.allotted import DynamicAddresses, LeftOut
 from pyovn.northd.flow import quoted
+from pyovn.packet.address_list import parse_address_list
 from pyovn.query import Engine, index, projection, query, some
 from pyovn.schemas.nb import LogicalRouter, LogicalRouterPort, LogicalSwitch, LogicalSwitchPort
 from pyovn.schemas.nb_settings import RouterOptions, RouterPortOptions, SwitchConfig, SwitchPortOptions
@@ -45,7 +47,8 @@ class SwitchPort(NamedTuple):
     """Its addresses, parsed: dynamic ones as assigned, `router` as those of the peer."""
     unknown: bool
     """It has the address `unknown`: packets to unknown MAC addresses go there, too."""
-    security: tuple[Addresses, ...]
+    is_secured: bool
+    """Whether an entry of `port_security` begins with a MAC address, even if a later word makes it invalid."""
     peer: str | None
     """The router port it connects to, by uuid."""
     parent: str | None
@@ -161,10 +164,10 @@ def switch_port(db: Engine, ref: str) -> SwitchPort | None:
         return None
     peer = _router_end(db, SwitchPortOptions.router_port(row.options)) if row.type == "router" else None
     addresses = tuple(found for text in row.addresses if (found := _lives(db, row, peer, text)) is not None)
-    security = tuple(found for text in row.port_security if (found := parse_addresses(text)) is not None)
+    is_secured = any(parse_address_list(text.removeprefix(VRRP)) for text in row.port_security)
     return SwitchPort(
         uuid=row.uuid, name=row.name, switch=holder, type=row.type, options=row.options, enabled=row.enabled is not False,
-        addresses=addresses, unknown="unknown" in row.addresses or row.type == "switch", security=security, peer=peer,
+        addresses=addresses, unknown="unknown" in row.addresses or row.type == "switch", is_secured=is_secured, peer=peer,
         parent=row.parent_name or None, tag=row.tag, dhcpv4=row.dhcpv4_options, dhcpv6=row.dhcpv6_options,
         ha_chassis_group=row.ha_chassis_group, mirrors=row.mirror_rules, health_checks=row.health_checks,
     )  # fmt: skip

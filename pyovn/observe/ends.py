@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from functools import cache
-from ipaddress import ip_interface
 
 from pyovn.observe.event import End
+from pyovn.packet.address import format_mac
+from pyovn.packet.address_list import parse_address_lists
 from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import DatapathIds, PortOptions
@@ -83,8 +84,6 @@ class Directory:
 
 
 def _addresses_of(port: sb.PortBinding) -> Iterator[str]:
-    for word in (word for entry in port.mac for word in entry.split()):
-        try:
-            yield str(ip_interface(word).ip)
-        except ValueError:
-            yield word.lower()
+    for parsed in parse_address_lists(port.mac):
+        yield format_mac(parsed.mac)
+        yield from map(str, parsed.ips)

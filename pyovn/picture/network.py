@@ -9,6 +9,7 @@ from ipaddress import ip_interface
 
 from pyovn.northd.flow import Problem
 from pyovn.ovsdb.store import Store
+from pyovn.packet.address_list import split_words
 from pyovn.picture.links import JOINTS, NETWORK, links
 from pyovn.picture.picture import Element, Picture, ShownPort, State
 from pyovn.picture.rules import Rules
@@ -108,7 +109,7 @@ def _switches(store: Store, hosts: _Hosts, faults: Faults, rules: Rules) -> Iter
 def _port(row: nb.LogicalSwitchPort, switch: str, hosts: _Hosts, faults: Faults) -> ShownPort:
     host = hosts.of(row.name)
     texts = [row.dynamic_addresses or ""] if any("dynamic" in text for text in row.addresses) else row.addresses
-    addresses = tuple(word for text in texts for word in text.split()[1:])
+    addresses = tuple(word for text in texts for word in split_words(text)[1:])
     is_up = bool(host) or row.type not in BOUND or (not hosts.is_known and row.up is not False)
     state: State = "disabled" if row.enabled is False else "up" if is_up else "down"
     return ShownPort(row.name, title(row), switch, addresses, host, state, tuple(faults.get(row.uuid, ())))

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from functools import lru_cache
 
-from pyovn.core.number import whole_number
 from pyovn.core.value import Value
-from pyovn.packet.address import format_ipv4, format_ipv6, parse_ipv4, parse_ipv6, parse_mac
+from pyovn.logical.port_security import entries_in_effect
+from pyovn.packet.address import format_ipv4, format_ipv6
+from pyovn.packet.address_list import IpAddress, parse_address_lists, parse_ip
 
 SOMEBODY = 0x0A0000000001
 """The MAC address of a machine of which the network knows none."""
@@ -35,26 +36,31 @@ def text_of(ip: int, *, ipv6: bool) -> str:
 
 def parse_address(text: str, mac: int = SOMEBODY) -> PortAddress | None:
     """`IP` or `IP/LENGTH`; None for anything else."""
-    word, slash, digits = text.partition("/")
-    ip, bits = (parse_ipv6(word), 128) if ":" in word else (parse_ipv4(word), 32)
-    length = whole_number(digits, bits + 1) if slash else bits
-    return None if ip is None or length > bits else PortAddress(ip, bits == 128, (1 << bits) - (1 << bits - length), mac)
+    ip = parse_ip(text)
+    return None if ip is None else _port_address(ip, mac)
+
+
+def _port_address(ip: IpAddress, mac: int) -> PortAddress:
+    return PortAddress(ip.number, ip.version == 6, ip.mask, mac)
 
 
 @lru_cache(maxsize=1 << 14)
 def addresses_in(entries: tuple[str, ...]) -> tuple[PortAddress, ...]:
-    """The IP addresses in a port's `addresses` or `port_security`: `MAC IP…`."""
-    found: list[PortAddress | None] = []
-    for first, *words in filter(None, map(str.split, entries)):
-        mac = parse_mac(first)
-        found += [] if mac is None else [parse_address(word, mac) for word in words]
-    return tuple(filter(None, found))
+    """The IP addresses in a port's `addresses`."""
+    return tuple(_port_address(ip, parsed.mac) for parsed in parse_address_lists(entries) for ip in parsed.ips)
+
+
+@lru_cache(maxsize=1 << 14)
+def allowed_by(security: tuple[str, ...]) -> tuple[PortAddress, ...]:
+    """The IP addresses that a port's `port_security` lists for the port's own MAC addresses, without those of invalid entries."""
+    entries = [entry for entry in entries_in_effect(security) if not entry.is_virtual]
+    return tuple(PortAddress(int(ip), ip.version == 6, int(ip.netmask), entry.mac) for entry in entries for ip in entry.ips)
 
 
 @lru_cache(maxsize=1 << 14)
 def mac_in(entries: tuple[str, ...]) -> int:
     """The first MAC address in a port's `addresses`."""
-    return next(filter(None, (parse_mac(entry.partition(" ")[0]) for entry in entries)), SOMEBODY)
+    return next((parsed.mac for parsed in parse_address_lists(entries) if parsed.mac), SOMEBODY)
 
 
 _PRIVATE = ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16", "fc00::/6")

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 
 from pyovn.core.value import Value
+from pyovn.logical.port_security import entries_in_effect
 from pyovn.packet.address import link_local
-from pyovn.reach.addresses import PortAddress, addresses_in
+from pyovn.reach.addresses import PortAddress, allowed_by
 from pyovn.reach.memory import remembered
 from pyovn.reach.network import ANY_HOST, MACHINES, ReadNetwork
 from pyovn.reach.origins import Tabulated
@@ -64,8 +65,7 @@ def on_segments(network: ReadNetwork, party: Party) -> dict[LogicalPort, int]:
 
 def _is_entitled(member: PartyMember) -> bool:
     security = member.port.security if member.port else ()
-    listed = addresses_in(security)
+    listed = allowed_by(security)
     own = member.address
     is_listed = own in listed or (own.ip == link_local(own.mac) and any(each.ipv6 and each.mac == own.mac for each in listed))
-    # One word that is no address makes a whole entry invalid.
-    return not security or (is_listed and len(listed) == sum(len(entry.split()) - 1 for entry in security))
+    return is_listed or not entries_in_effect(security)

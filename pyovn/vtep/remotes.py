@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.edits.values import Edit, New, Remove, differing, new
-from pyovn.packet.ethernet import mac_from_text
+from pyovn.packet.address import format_mac
+from pyovn.packet.address_list import parse_address_lists
 from pyovn.query import Engine, index, query
 from pyovn.schemas import sb, vtep
 from pyovn.schemas.sb_settings import PortOptions
@@ -41,14 +42,6 @@ def _network(db: Engine, row: sb.PortBinding) -> str | None:
     return peer.datapath if peer else None
 
 
-def _is_mac(text: str) -> bool:
-    """Addresses can also be words, such as `unknown`."""
-    try:
-        return mac_from_text(text) >= 0
-    except ValueError:
-        return False
-
-
 def hosted(db: Engine, ref: str) -> Iterator[tuple[Place, tuple[str, str]]]:
     """The addresses of a port that is bound to a host: for each place, the port's name and the host's address."""
     row = db.get(sb.PortBinding, ref)
@@ -57,9 +50,8 @@ def hosted(db: Engine, ref: str) -> Iterator[tuple[Place, tuple[str, str]]]:
     address, network = vxlan_address(db, row.chassis), _network(db, row)
     if address and network:
         yield (network, UNKNOWN), (row.logical_port, address)
-        for mac in {text.split()[0].lower() for text in row.mac if text.split()}:
-            if _is_mac(mac):
-                yield (network, mac), (row.logical_port, address)
+        for mac in {format_mac(parsed.mac) for parsed in parse_address_lists(row.mac)}:
+            yield (network, mac), (row.logical_port, address)
 
 
 HOSTED = index((sb.PortBinding, hosted))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.reach.addresses import NO_UNICAST, SOMEBODY, PortAddress, addresses_in, is_within, mac_in, parse_address, text_of
+from pyovn.reach.addresses import NO_UNICAST, SOMEBODY, PortAddress, addresses_in, allowed_by, is_within, mac_in, parse_address, text_of
 from pyovn.reach.links import distances
 from pyovn.reach.memory import remembered
 from pyovn.reach.network import MACHINES, PAIRED, ReadNetwork, is_dynamic
@@ -80,7 +80,7 @@ def end_of(network: ReadNetwork, port: LogicalPort) -> End:
         # The router itself, not a machine behind its port.
         own = port if network.datapath(port.datapath).is_router else network.peer(port) or port
         return End(port.name, port.name, None, ips_of(own))
-    name, addresses = port.friendly or port.name, ips_of(port) or tuple(map(str, addresses_in(port.security)))
+    name, addresses = port.friendly or port.name, ips_of(port) or tuple(map(str, allowed_by(port.security)))
     row = network.southbound.one("Port_Binding", "logical_port", port.name) if port.kind == "virtual" else None
     holder = network.port(only(row["virtual_parent"]) or "") if row else None
     return End(port.name, name, holder or port, addresses or (free_address(network, port),), not addresses)

@@ -6,11 +6,12 @@ from collections.abc import Iterator
 from itertools import product
 from typing import NamedTuple
 
+from pyovn.logical.port_security import entries_in_effect
 from pyovn.packet import slot
 from pyovn.packet.address import link_local
 from pyovn.packet.flow import ICMP
 from pyovn.reach import headers
-from pyovn.reach.addresses import SOMEBODY, PortAddress, addresses_in, mac_in, parse_address
+from pyovn.reach.addresses import SOMEBODY, PortAddress, addresses_in, allowed_by, mac_in, parse_address
 from pyovn.reach.forging import MAX_STEPS, Attack, Forger, Watch
 from pyovn.reach.headers import ANY_ADDRESS, ANY_MAC, IP_DST, MULTICAST, UNICAST
 from pyovn.reach.memory import remembered
@@ -145,16 +146,16 @@ def _machine(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms)
         elif not terms.well_behaved or is_named:
             yield Forger(PartyMember(port, own), span_of(end, ipv6=ipv6) if is_named else anywhere, ANY_MAC, anywhere)
         else:
-            usable = {each.ip: each for each in (*addresses_in(port.security), *addresses_in(port.addresses)) if each.ipv6 == ipv6}
+            usable = {each.ip: each for each in (*allowed_by(port.security), *addresses_in(port.addresses)) if each.ipv6 == ipv6}
             usable = usable if usable or not end.family(ipv6=ipv6) else {own.ip: own}
             yield from (Forger(PartyMember(port, each), None, UNICAST, anywhere - MULTICAST[ipv6]) for each in usable.values())
 
 
 def _secured(port: LogicalPort, *, ipv6: bool) -> list[PortAddress] | None:
     """All sources with which port security lets packets to a router; None unless it names each of them."""
-    listed = addresses_in(port.security)
+    listed = allowed_by(port.security)
     is_exact = all(each.ip & ~each.mask or each.mask & 1 for each in listed)
-    is_plain = [len(addresses_in((entry,))) == len(entry.split()) - 1 > 0 for entry in port.security]
+    is_plain = [entry.ips and not entry.is_virtual for entry in entries_in_effect(port.security)]
     if port.kind or not listed or not is_exact or not all(is_plain):
         return None
     found = [each for each in listed if each.ipv6 == ipv6]

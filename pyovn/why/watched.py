@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from pyovn.packet.address import link_local, parse_mac
-from pyovn.reach.addresses import SOMEBODY, PortAddress, addresses_in, mac_in, parse_address
+from pyovn.reach.addresses import SOMEBODY, PortAddress, addresses_in, allowed_by, mac_in, parse_address
 from pyovn.reach.forging import Watch
 from pyovn.reach.headers import ANY_ADDRESS, MULTICAST
 from pyovn.reach.memory import remembered
@@ -71,7 +71,7 @@ def ports_of(network: ReadNetwork, end: End) -> list[LogicalPort]:
 
 def addresses_of(network: ReadNetwork, port: LogicalPort, *, ipv6: bool) -> RangeSet:
     """All addresses that the databases give the machine at a port; any, if they give it none."""
-    listed = [*addresses_in(port.addresses), *addresses_in(port.security)]
+    listed = [*addresses_in(port.addresses), *allowed_by(port.security)]
     if not listed:
         return ANY_ADDRESS[ipv6]
     # With host bits, an entry of port_security means only this host.

@@ -6,6 +6,7 @@ from functools import lru_cache
 from ipaddress import IPv4Address, IPv4Interface, IPv4Network, IPv6Address, IPv6Interface, IPv6Network, ip_address, ip_interface
 
 from pyovn.packet.address import parse_mac
+from pyovn.packet.address_list import parse_address_list
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -56,11 +57,8 @@ def prefix_text(network: IPv4Network | IPv6Network) -> str:
 @lru_cache(65536)
 def static_addresses(text: str) -> frozenset[str]:
     """The IP addresses of an `addresses` element that begins with an Ethernet address. Each new port is compared with all of its switch."""
-    words = text.split()
-    if not words or not is_mac(words[0]):
-        return frozenset()
-    found = (parse_address(word) if "/" not in word else (interface := parse_interface(word)) and interface.ip for word in words[1:])
-    return frozenset(str(address) for address in found if address is not None)
+    parsed = parse_address_list(text)
+    return frozenset(str((IPv4Address if ip.version == 4 else IPv6Address)(ip.number)) for ip in (parsed.ips if parsed else ()))
 
 
 def is_version_4(text: str) -> bool:

@@ -107,10 +107,9 @@ def lsp_get_tag(nb: Rows, port: str) -> str:
 
 def check_address(address: str) -> None:
     """Raise if this is not a valid element of `addresses`."""
-    from pyovn.cli.nbctl.addresses import is_mac
+    from pyovn.packet.address_list import parse_address_list
 
-    words = address.split()
-    if address in ("unknown", "router") or (words and (words[0] == "dynamic" or is_mac(words[0]))):
+    if address in ("unknown", "router") or address.split()[:1] == ["dynamic"] or parse_address_list(address):
         return
     raise CommandError(
         f"{address}: Invalid address format. See ovn-nb(5). Hint: An Ethernet address must be listed before an IP address, "

@@ -17,6 +17,7 @@ from pyovn.controller.binding.ports import is_main
 from pyovn.controller.evpn.switches import SWITCHES, config_of, switch_of
 from pyovn.controller.host.settings import listed
 from pyovn.packet.address import format_mac, parse_mac
+from pyovn.packet.address_list import parse_address_lists
 from pyovn.query import Engine, each, index, query
 from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import SwitchConfig
@@ -105,10 +106,8 @@ def _macs(db: Engine, vni: int) -> Iterator[tuple[tuple[int, Family], Address]]:
     for ref in db.find(sb.PortBinding, "datapath", switch) if switch else ():
         holder = advertised_port(db, ref)
         row = db.get(sb.PortBinding, holder) if holder else None
-        for text in row.mac if row else ():
-            mac = parse_mac(text.split(" ")[0])
-            if mac is not None:
-                yield (vni, Family.FDB), Address(format_mac(mac))
+        for parsed in parse_address_lists(row.mac if row else ()):
+            yield (vni, Family.FDB), Address(format_mac(parsed.mac))
 
 
 def _ips(db: Engine, ref: str) -> Iterator[tuple[tuple[int, Family], Address]]:

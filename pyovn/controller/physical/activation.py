@@ -18,10 +18,10 @@ from pyovn.controller.physical.ports import VIF, Plug, PortKeys, enter, plug_of,
 from pyovn.controller.rule import Rule
 from pyovn.controller.tables import OUTPORT, OFTable
 from pyovn.logical.actions.userdata import Opcode
-from pyovn.logical.port_security import Entry, parse_entry
 from pyovn.openflow.action import Controller
 from pyovn.openflow.match import Asked, Match
 from pyovn.packet.address import link_local
+from pyovn.packet.address_list import AddressList, parse_address_lists
 from pyovn.query import Engine, query, some
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import PortOptions
@@ -77,17 +77,16 @@ def _signs(row: sb.PortBinding) -> Iterator[dict[str, Asked]]:
     asked = strategies(row)
     if "rarp" in asked:
         yield {"eth_type": RARP}
-    for entry in filter(None, map(parse_entry, row.mac)):
+    for entry in parse_address_lists(row.mac):
         if "garp" in asked:
-            for address in entry.ip4:
-                ip = int(address.ip)
+            for ip in (address.number for address in entry.ips if address.version == 4):
                 yield {"eth_type": ARP, "eth_src": entry.mac, "arp_sha": entry.mac, "arp_spa": ip, "arp_tpa": ip}
-        if "na" in asked and entry.ip6:
+        if "na" in asked and entry.first(6):
             yield from _advertisements(entry)
 
 
-def _advertisements(entry: Entry) -> Iterator[dict[str, Asked]]:
-    for ip in dict.fromkeys((link_local(entry.mac), *(int(address.ip) for address in entry.ip6))):
+def _advertisements(entry: AddressList) -> Iterator[dict[str, Asked]]:
+    for ip in dict.fromkeys((link_local(entry.mac), *(address.number for address in entry.ips if address.version == 6))):
         yield {
             "eth_type": IPV6, "nw_proto": ICMPV6, "icmpv6_type": NEIGHBOR_ADVERTISEMENT, "icmpv6_code": 0,
             "ipv6_src": ip, "nd_target": ip, "nd_tll": entry.mac,

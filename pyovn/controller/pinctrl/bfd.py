@@ -5,7 +5,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from ipaddress import ip_interface
 from typing import NamedTuple
 
 from pyovn.controller.addresses import first_mac, ip_number
@@ -18,6 +17,7 @@ from pyovn.core.machine import NEVER
 from pyovn.openflow.message import PacketOut
 from pyovn.ovsdb.operation import Operation, Update, by_uuid
 from pyovn.packet import bfd, udp
+from pyovn.packet.address_list import parse_address_lists
 from pyovn.packet.bfd_session import STATES, Session, Terms
 from pyovn.packet.malformed import Malformed
 from pyovn.packet.udp import Udp
@@ -68,14 +68,7 @@ def _has(db: Engine, port: sb.PortBinding) -> bool:
 
 def _source(port: sb.PortBinding, version: int) -> int | None:
     """The port's first address of an IP version."""
-    for text in " ".join(port.mac[:1]).split()[1:]:
-        try:
-            address = ip_interface(text).ip
-        except ValueError:
-            continue
-        if address.version == version:
-            return int(address)
-    return None
+    return next((ip.number for parsed in parse_address_lists(port.mac[:1]) for ip in parsed.ips if ip.version == version), None)
 
 
 WATCHED = each((sb.BFD, _watched))

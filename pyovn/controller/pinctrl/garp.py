@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from ipaddress import AddressValueError, IPv4Address
+from ipaddress import IPv4Address
 from typing import NamedTuple
 
 from pyovn.controller.binding.local_datapaths import datapath_key, is_local, peer_of, port_ref
@@ -22,7 +22,8 @@ from pyovn.controller.pinctrl.request import enter
 from pyovn.controller.pinctrl.timers import Timers
 from pyovn.core.number import whole_number
 from pyovn.openflow.message import PacketOut
-from pyovn.packet.address import format_mac, parse_mac
+from pyovn.packet.address import format_mac
+from pyovn.packet.address_list import parse_address_list
 from pyovn.query import Engine, each
 from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import RouterOptions, SwitchPortOptions
@@ -107,17 +108,8 @@ def _translated(db: Engine, row: sb.PortBinding) -> Iterator[Addresses]:
 
 def parse_addresses(text: str) -> Addresses | None:
     """The MAC address and the IPv4 addresses in `MAC [IP…]`; None without a MAC address."""
-    words = text.split()
-    mac = parse_mac(words[0]) if words else None
-    return None if mac is None else (mac, tuple(_ipv4(words[1:])))
-
-
-def _ipv4(words: list[str]) -> Iterator[int]:
-    for word in words:
-        try:
-            yield int(IPv4Address(word))
-        except AddressValueError:
-            continue
+    parsed = parse_address_list(text)
+    return None if parsed is None else (parsed.mac, tuple(ip.number for ip in parsed.ips if ip.version == 4))
 
 
 def announcement(of: Garp) -> PacketOut:

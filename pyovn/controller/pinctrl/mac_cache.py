@@ -21,7 +21,7 @@ from pyovn.core.number import whole_number
 from pyovn.openflow.message import FlowStats, FlowStatsRequest, Message, PacketOut
 from pyovn.openflow.ports import CONTROLLER
 from pyovn.ovsdb.operation import Operation, Update, by_uuid
-from pyovn.packet.address import parse_mac
+from pyovn.packet.address_list import parse_address_lists
 from pyovn.query import Engine, each, index
 from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import RouterOptions, SwitchConfig
@@ -138,11 +138,8 @@ def question(db: Engine, row: sb.MACBinding) -> Iterator[PacketOut]:
 def own_address(port: sb.PortBinding, neighbor: tuple[int, int]) -> tuple[int, tuple[int, int]] | None:
     """A router port's MAC address, and its address in the neighbor's network."""
     version, number = neighbor
-    words = port.mac[0].split() if port.mac else [""]
-    mac = parse_mac(words[0])
-    for word in words[1:] if mac is not None else ():
-        text, _, length = word.partition("/")
-        own, host_bits = ip_number(text), (32 if version == 4 else 128) - whole_number(length)
-        if mac is not None and own is not None and own[0] == version and host_bits >= 0 and own[1] >> host_bits == number >> host_bits:
-            return mac, own
+    for parsed in parse_address_lists(port.mac[:1]):
+        for own in parsed.ips:
+            if own.version == version and not (own.number ^ number) & own.mask:
+                return parsed.mac, (version, own.number)
     return None

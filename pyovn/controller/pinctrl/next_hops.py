@@ -17,7 +17,7 @@ from pyovn.controller.pinctrl.request import leave
 from pyovn.controller.pinctrl.timers import Timers
 from pyovn.core.number import whole_number
 from pyovn.openflow.message import PacketOut
-from pyovn.packet.address import parse_mac
+from pyovn.packet.address_list import parse_address_list
 from pyovn.query import Engine, each
 from pyovn.schemas import sb
 from pyovn.schemas.vswitch_settings import HostIds
@@ -42,12 +42,9 @@ def _asked(db: Engine, ref: str) -> Iterator[NeighborRequest]:
     port = db.get(sb.PortBinding, row.port) if row else None
     if row is None or port is None or port.type != "l3gateway" or not is_here(db, port.uuid) or not port.mac:
         return
-    key, target, (mac, *networks) = datapath_key(db, port.datapath), ip_number(row.nexthop), port.mac[0].split() or [""]
-    own = [found for found in (ip_number(network.partition("/")[0]) for network in networks) if found]
-    source = next((address for address in own if target and address[0] == target[0]), None)
-    number = parse_mac(mac)
-    if key is not None and number is not None and target and source:
-        yield NeighborRequest(key, port.tunnel_key, number, source, target)
+    key, target, own = datapath_key(db, port.datapath), ip_number(row.nexthop), parse_address_list(port.mac[0])
+    if key is not None and own and target and (source := own.first(target[0])):
+        yield NeighborRequest(key, port.tunnel_key, own.mac, (source.version, source.number), target)
 
 
 ASKED = each((sb.ECMPNexthop, _asked))

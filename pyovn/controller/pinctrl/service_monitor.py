@@ -22,6 +22,7 @@ from pyovn.openflow.message import PacketOut
 from pyovn.ovsdb.operation import Operation, Update, by_uuid
 from pyovn.packet import icmp4, icmp6, tcp, udp
 from pyovn.packet.address import parse_mac
+from pyovn.packet.address_list import parse_address_lists
 from pyovn.packet.checksum import pseudo_header
 from pyovn.packet.malformed import Malformed
 from pyovn.query import Engine, each
@@ -90,12 +91,9 @@ def _entry(db: Engine, row: sb.ServiceMonitor) -> int | None:
 
 def _mac_of(port: sb.PortBinding, ip: tuple[int, int]) -> int | None:
     """The MAC address for an IP address of the port, or the port's MAC address if its IP addresses are unknown."""
-    for text in port.mac:
-        first, *words = text.split() or [""]
-        # Of `MAC dynamic`, the southbound database has only these words.
-        ips = [word for word in words if word != "dynamic"]
-        if not ips or ip in map(ip_number, ips):
-            return parse_mac(first)
+    for parsed in parse_address_lists(port.mac):
+        if not parsed.ips or ip in ((own.version, own.number) for own in parsed.ips):
+            return parsed.mac
     return None
 
 

@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from typing import Any
 
+from pyovn.logical.port_security import allows_source, entries_in_effect, parse_entry
 from pyovn.northd import topology
-from pyovn.northd.addresses import Addresses, Network, parse_addresses
+from pyovn.northd.addresses import number_of
 from pyovn.northd.flow import Problem, nbctl
 from pyovn.northd.southbound.ports import TYPES
 from pyovn.northd.switch.arp_proxy import parse_proxy
-from pyovn.northd.switch.dhcp import is_within
 from pyovn.northd.switch.virtual import parents, virtual_ip
+from pyovn.packet.address_list import parse_address_list
 from pyovn.query import Engine, index, some
 from pyovn.schemas.nb import (
     ForwardingGroup,
@@ -35,8 +36,9 @@ def switch_port(db: Engine, ref: str) -> Iterator[Problem]:
             yield Problem(PORT, row.name, f'addresses "{text}" is not "MAC [IP...]"; what follows the last good address is ignored',
                           nbctl("lsp-set-addresses", row.name, "MAC IP"))  # fmt: skip
     for text in row.port_security:
-        if not _is_whole(text):
-            yield Problem(PORT, row.name, f'port_security "{text}" is not "MAC [IP...]"; what follows the last good address is ignored',
+        if parse_entry(text) is None:
+            effect = "the entry is ignored" + ("" if entries_in_effect(row.port_security) else ", so port security is off")
+            yield Problem(PORT, row.name, f'port_security "{text}" is not "MAC [IP...]"; {effect}',
                           nbctl("lsp-set-port-security", row.name, "MAC IP"))  # fmt: skip
     holders = db.referrers(LogicalSwitch, "ports", ref)
     if len(holders) > 1:
@@ -49,8 +51,8 @@ def switch_port(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def _is_whole(text: str) -> bool:
-    found = parse_addresses(text.removeprefix("!"))
-    return found is not None and len(found.ipv4) + len(found.ipv6) == len(text.replace(",", " ").split()) - 1
+    parsed = parse_address_list(text.removeprefix("!"))
+    return parsed is not None and not parsed.rest
 
 
 def _ends(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
@@ -85,18 +87,17 @@ def _kind(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
 def _forbidden_address(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
     """A port's own address that its port security does not allow."""
     port = topology.switch_port(db, row.uuid)
-    for lives in port.addresses if port and port.is_vif and row.port_security else ():
+    entries = entries_in_effect(row.port_security)
+    # A VRRP router sends from the virtual routers' MAC addresses, not from its own.
+    if port is None or not port.is_vif or not entries or any(entry.is_virtual for entry in entries):
+        return
+    for lives in port.addresses:
+        mac = int(lives.mac.replace(":", ""), 16)
         for network in (*lives.ipv4, *lives.ipv6):
-            if port and not _is_allowed(network, [rule for rule in port.security if rule.mac == lives.mac]):
+            if not any(allows_source(entry, mac, 6 if network.is_ipv6 else 4, number_of(network.address)) for entry in entries):
                 own = f"{lives.mac} {network.address}"
                 fact = f"port_security does not allow {own}, which is the port's own; what is sent from there is dropped"
                 yield Problem(PORT, port.name, fact, nbctl("lsp-set-port-security", port.name, own))
-
-
-def _is_allowed(network: Network, rules: Sequence[Addresses]) -> bool:
-    """Whether one of the rules, which are for the sender's MAC, allows its IP address."""
-    listed = [other for rule in rules for other in (rule.ipv6 if network.is_ipv6 else rule.ipv4)]
-    return bool(rules) and (not listed or any(network == other or is_within(network, other) for other in listed))
 
 
 def forwarding_group(db: Engine, ref: str) -> Iterator[Problem]:

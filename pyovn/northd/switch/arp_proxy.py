@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import lru_cache
 
-from pyovn.northd.addresses import Addresses, parse_addresses, parse_mac
+from pyovn.northd.addresses import Addresses, parse_addresses
 from pyovn.northd.copp import controller_meter
 from pyovn.northd.flow import Flow
 from pyovn.northd.pipeline import Stage
@@ -22,9 +22,8 @@ NO_MAC = "00:00:00:00:00:00"
 @lru_cache(maxsize=4096)
 def parse_proxy(text: str) -> Addresses | None:
     """`[MAC] IP[/LEN]…`; None if it cannot be parsed. A missing MAC address is all zeros."""
-    words = text.split()
-    if words and parse_mac(words[0]):
-        return parse_addresses(text)
+    if (with_mac := parse_addresses(text)) is not None:
+        return with_mac
     found = parse_addresses(f"{NO_MAC} {text}")
     return found if found and (found.ipv4 or found.ipv6) else None
 

@@ -30,7 +30,7 @@ def unknown_destinations(db: Engine, switch: Switch) -> Iterator[Flow]:
 
 def learning(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     """Learns MAC addresses on ports with `unknown`, unless port security is set."""
-    if _learns(port) and port.unknown and not port.security:
+    if _learns(port) and port.unknown and not port.is_secured:
         localnet = "flags.localnet = 1; " if port.is_localnet else ""
         lookup = f"{localnet}{FDB_KNOWN} = lookup_fdb(inport, eth.src); {NEXT}"
         # Packets from a remote port passed the ingress pipeline in their own availability zone, so they are learned in the egress pipeline.

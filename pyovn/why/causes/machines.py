@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.packet.address import format_mac, parse_mac
+from pyovn.packet.address_list import parse_address_lists, split_words
 from pyovn.reach.addresses import SOMEBODY, addresses_in, mac_in, parse_address
 from pyovn.reach.rows import only
 from pyovn.schemas.nb_settings import SwitchPortOptions
@@ -40,7 +41,7 @@ def disabled(question: Question, port: LogicalPort, row: Columns) -> Iterator[Ca
 def nameless(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
     """No addresses: neither its switch nor routers know where it is."""
     told = ", ".join(as_list(row["addresses"]))
-    if port.kind or "unknown" in port.addresses or any(parse_mac(each.partition(" ")[0]) for each in port.addresses):
+    if port.kind or "unknown" in port.addresses or parse_address_lists(port.addresses):
         return
     if "dynamic" in told:
         switch = question.network.datapath(port.datapath)
@@ -75,7 +76,7 @@ def mislabeled(question: Question, port: LogicalPort, row: Columns) -> Iterator[
     for ids in (each["external_ids"] for each in question.interfaces if InterfaceIds.iface_id(each["external_ids"]) == port.name):
         mac = parse_mac(ids.get("attached-mac", ""))
         if mac and macs and mac not in macs and "unknown" not in port.addresses:
-            told, *ips = port.addresses[0].split(" ")
+            told, *ips = split_words(port.addresses[0]) or [""]
             remedy = nbctl("lsp-set-addresses", port.name, " ".join([format_mac(mac), *ips]), *port.addresses[1:])
             yield Cause(f"{port.name} has the MAC address {told}, but its VM has {format_mac(mac)}", _of(row, "addresses"), (remedy,))
 
@@ -148,7 +149,7 @@ def doubled(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cau
     for other in (each for each in question.network.ports(port.datapath) if each.kind == port.kind == "" and each is not port):
         decided = Row("Logical_Switch_Port", other.name, "addresses")
         for address in (each for each in addresses_in(other.addresses) if (each.ip, each.ipv6) in own):
-            remedy = nbctl("lsp-set-addresses", other.name, other.addresses[0].partition(" ")[0])
+            remedy = nbctl("lsp-set-addresses", other.name, format_mac(mac_in(other.addresses)))
             yield Cause(f"{port.name} and {other.name} both have the address {address}", decided, (remedy,))
         if mac_in(other.addresses) == mac != SOMEBODY:
             remedy = nbctl("lsp-set-addresses", other.name, " ".join(["MAC", *ips_of(other)]))

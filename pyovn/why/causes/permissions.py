@@ -10,7 +10,7 @@ from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac
 from pyovn.packet.flow import ETH_ARP, ETH_IPV6, ICMP, ICMPV6, Flow
-from pyovn.reach.addresses import addresses_in, parse_address, text_of
+from pyovn.reach.addresses import allowed_by, parse_address, text_of
 from pyovn.reach.matches import is_unreadable
 from pyovn.reach.network import MACHINES
 from pyovn.reach.rows import only
@@ -204,7 +204,7 @@ def unclaimable(question: Question, leg: Leg) -> Iterator[Cause]:
     port, address, last = question.goal.port, parse_address(leg.seen_destination), leg.tables[-1] if leg.tables else None
     if port is None or address is None or leg.seen_destination in ips_of(port) or (last and last.stage in REFUSING):
         return
-    listed = addresses_in(port.security)
+    listed = allowed_by(port.security)
     if listed and not any(each.covers(address) for each in listed) and leg.seen_destination in question.goal.addresses:
         fact = f"port_security of {port.name} does not let it answer for {address}, only for {' or '.join(port.security)}"
         remedy = nbctl("lsp-set-port-security", port.name, *port.security, f"{format_mac(listed[0].mac)} {address}")

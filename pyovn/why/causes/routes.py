@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pyovn.core.value import replace
 from pyovn.northd.pipeline import Stage
+from pyovn.packet.address_list import split_words
 from pyovn.reach.addresses import is_within
 from pyovn.reach.network import PHYSICAL
 from pyovn.reach.rows import only
@@ -63,7 +64,9 @@ def _fault(question: Question, router: Datapath, route: Columns) -> tuple[str, s
     port = only(route["output_port"])
     if port and port not in [each.name for each in ports]:
         return f"its output_port {port} is none of the router's", "output_port"
-    if not port and not any(is_within(route["nexthop"], word) for each in ports for told in each.addresses for word in told.split()[1:]):
+    if not port and not any(
+        is_within(route["nexthop"], word) for each in ports for told in each.addresses for word in split_words(told)[1:]
+    ):
         return "no port of the router is on the network of the next hop", "nexthop"
     session = question.northbound.row("BFD", only(route["bfd"]) or "") if only(route["bfd"]) else None
     if session is not None and only(session["status"]) != "up":

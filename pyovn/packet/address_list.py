@@ -1,0 +1,86 @@
+"""The one parser of `MAC [IP[/LENGTH]…]`: a port's `addresses` and `port_security`, and the southbound `mac` and `nat_addresses`.
+
+Words are separated by blanks or commas. Parsing stops at the first word that is no IP address, and the caller decides what the rest means.
+"""
+
+from __future__ import annotations
+
+from functools import lru_cache
+
+from pyovn.core.number import whole_number
+from pyovn.core.value import Value
+from pyovn.packet.address import format_ipv4, format_ipv6, parse_ipv4, parse_ipv6, parse_mac
+
+
+class IpAddress(Value, frozen=True):
+    """An IP address with the prefix length of its network."""
+
+    version: int
+    number: int
+    length: int
+
+    def __str__(self) -> str:
+        return format_ipv4(self.number) if self.version == 4 else format_ipv6(self.number)
+
+    @property
+    def bits(self) -> int:
+        """The width of the address."""
+        return 32 if self.version == 4 else 128
+
+    @property
+    def mask(self) -> int:
+        """The network mask."""
+        return (1 << self.bits) - (1 << self.bits - self.length)
+
+
+class AddressList(Value, frozen=True):
+    """A MAC address and the IP addresses after it."""
+
+    mac: int
+    ips: tuple[IpAddress, ...] = ()
+    rest: tuple[str, ...] = ()
+    """The words from the first one that is no IP address."""
+
+    def first(self, version: int) -> IpAddress | None:
+        """The first address of an IP version."""
+        return next((ip for ip in self.ips if ip.version == version), None)
+
+
+def split_words(text: str) -> list[str]:
+    """The words of an address list."""
+    return text.replace(",", " ").split()
+
+
+def parse_ip(word: str) -> IpAddress | None:
+    """`IP`, `IP/LENGTH` or `IP/MASK` with a contiguous mask; None for anything else."""
+    address, slash, suffix = word.partition("/")
+    version, bits, parse = (6, 128, parse_ipv6) if ":" in address else (4, 32, parse_ipv4)
+    number = parse(address)
+    if number is None:
+        return None
+    if not slash:
+        return IpAddress(version, number, bits)
+    mask = parse(suffix)
+    ip = IpAddress(version, number, whole_number(suffix, bits + 1) if mask is None else mask.bit_count())
+    return ip if ip.length <= bits and mask in (None, ip.mask) else None
+
+
+@lru_cache(maxsize=4096)
+def parse_address_list(text: str) -> AddressList | None:
+    """Parse `MAC [IP[/LENGTH]…]`; None unless it begins with a MAC address. As in OVN, only the last two digits of a longer octet count."""
+    words = split_words(text)
+    mac = parse_mac(words[0], long_groups=True) if words else None
+    if mac is None:
+        return None
+    ips: list[IpAddress] = []
+    for word in words[1:]:
+        ip = parse_ip(word)
+        if ip is None:
+            break
+        ips.append(ip)
+    return AddressList(mac, tuple(ips), tuple(words[1 + len(ips) :]))
+
+
+def parse_address_lists(texts: tuple[str, ...]) -> list[AddressList]:
+    """The elements of a column that begin with a MAC address; words such as `unknown` and `router` are left out."""
+    return [parsed for parsed in map(parse_address_list, texts) if parsed is not None]

@@ -1,0 +1,32 @@
+"""The grammar of `MAC IP…`."""
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from pyovn.packet.address_list import parse_address_list
+
+
+@pytest.mark.parametrize(
+    ("text", "ips", "rest"),
+    [
+        ("0:0:0:0:0:1", [], ()),
+        (" 00:00:00:00:00:01,10.0.0.1 , FD00:0::1/64", ["10.0.0.1/32", "fd00::1/64"], ()),
+        ("0:0:0:0:0:001 10.0.0.9/255.255.255.0 fd00::/ffff:: 0.0.0.0/0", ["10.0.0.9/24", "fd00::/16", "0.0.0.0/0"], ()),
+        ("0:0:0:0:0:1 10.0.0.1 10.0.0.300 10.0.0.2", ["10.0.0.1/32"], ("10.0.0.300", "10.0.0.2")),
+        *((f"0:0:0:0:0:1 {word}", [], (word,)) for word in ("dynamic", "10.0.0.1/33", "10.0.0.1/", "10.0.0.1/0.0.0.255", "fe80::1%eth0")),
+    ],
+)
+def test_addresses_and_rest(text, ips, rest):
+    parsed = parse_address_list(text)
+    assert (parsed.mac, [f"{ip}/{ip.length}" for ip in parsed.ips], parsed.rest) == (1, ips, rest)
+
+
+@pytest.mark.parametrize("text", ["", ",", "unknown", "10.0.0.1 0:0:0:0:0:1", "0:0:0:0:1"])
+def test_first_word_must_be_a_mac_address(text):
+    assert parse_address_list(text) is None
+
+
+@given(st.text("0123456789abcdef:./, ²-"))
+def test_any_text_after_a_mac_address_is_parsed(text):
+    assert parse_address_list(f"0:0:0:0:0:1 {text}").mac == 1
