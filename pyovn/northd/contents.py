@@ -136,7 +136,6 @@ SWITCH_PORT: tuple[Callable[[Engine, SwitchPort], Iterator[Flow]], ...] = (
     dhcp.dhcpv4,
     dhcp.dhcpv6,
     dhcp_relay.from_clients,
-    external.admission,
     vtep.admission,
     external.only_its_chassis,
     l2_lookup.unicast,

@@ -98,3 +98,26 @@ def test_a_running_machine_stays_though_another_port_is_given_its_address(name, 
         assert answers(net, "node2", "10.0.0.1") == 3
         assert answers(net, "node1", "10.0.0.254") == 3
         assert "3 received" in net.sh("out", "ping -c 3 -W 1 10.0.0.1").out
+
+
+def test_vm_behind_a_patch_port_is_bound():
+    """os-vif's `per_port_bridge` gives each VM a bridge of its own, and the iface-id to the patch port in br-int."""
+    net = provider_network()
+    net.must("node1", "ovs-vsctl del-port br-int vm1 -- add-br pbr -- add-port pbr vm1 -- set Interface vm1 type=internal")
+    net.must("node1", "ip link set vm1 netns vm1 address 02:00:00:00:00:01")
+    net.must("node1", "ip netns exec vm1 sh -c 'ip addr add 10.0.0.1/24 dev vm1; ip link set vm1 up'")
+    inner = "add-port br-int ibp -- set Interface ibp type=patch options:peer=pbp external_ids:iface-id=p1"
+    net.must("node1", f"ovs-vsctl add-port pbr pbp -- set Interface pbp type=patch options:peer=ibp -- {inner}")
+    settle(net)
+    assert net.must("node1", "ovn-nbctl lsp-get-up p1") == "up\n"
+    assert answers(net, "node1", "10.0.0.2") == answers(net, "node2", "10.0.0.1") == 3
+
+
+def test_unicast_arp_request_for_the_router_is_not_flooded_to_vms():
+    net = provider_network()
+    flooded = listen(net, "node2", "vm2", question)
+    replies = listen(net, "node1", "vm1", lambda frame: frame[12:14] + frame[20:22] == b"\x08\x06\0\2")
+    request = "020000000101 020000000001 0806 0001 0800 0604 0001 020000000001 0a000001 000000000000 0a0000fe"
+    net.nodes["node1"].inject("vm1", bytes.fromhex(request))
+    net.world.run(1)
+    assert len(replies) == 1 and not flooded

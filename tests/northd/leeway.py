@@ -4,17 +4,27 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
-from itertools import chain
+from itertools import chain, product
 from typing import Any, TypeVar
 
 from pyovn.northd.contents import COLLECTIONS
+from pyovn.northd.flow import quoted
 from pyovn.northd.router.networks import EVERY_ROUTER, ports_towards
 from pyovn.northd.settings import flag
-from pyovn.northd.topology import router_port
+from pyovn.northd.topology import SwitchPort, ports_of_type, router_port, switch_port
 from pyovn.query import Engine
-from pyovn.schemas.nb import ACL, NAT, LogicalRouter, LogicalRouterPolicy, LogicalRouterPort, LogicalRouterStaticRoute, LogicalSwitch
+from pyovn.schemas.nb import (
+    ACL,
+    NAT,
+    LogicalRouter,
+    LogicalRouterPolicy,
+    LogicalRouterPort,
+    LogicalRouterStaticRoute,
+    LogicalSwitch,
+    LogicalSwitchPort,
+)
 
 Words = tuple[str, int, str, str]
 """A flow's stage, priority, match, actions."""
@@ -148,10 +158,21 @@ def used_key(theirs: Row, ours: Row, past: Past) -> bool:
     return ours["datapath"] in past.losers
 
 
-def released(row: Row, past: Past) -> Row:
-    """A flow of ours as the reference's release 26.03.2 has it, where that is wrong (it is mended in later ones)."""
+def released(row: Row, past: Past) -> Row | None:
+    """A flow of ours as the reference's release 26.03.2 has it, where that is wrong (it is mended in later ones); None if it lacks it."""
     stage, (match, actions) = dict(row["external_ids"]).get("stage-name"), (row["match"], row["actions"])
-    if stage in ("ls_in_acl_eval", "ls_out_acl_eval") and row["priority"] == 1:
+    if stage == "lr_in_lookup_neighbor" and "nd.tll == 0" in match:
+        # An advertisement without a link-layer address does not refresh its MAC binding.
+        return None
+    if stage == "ls_in_l2_lkup" and (match.startswith("flags[1] == 0 && eth.") or match == "eth.mcast && (arp.op == 1 || nd_ns)"):
+        # Requests for a router's address are flooded to all ports, even unicast ones, which exceeds the limit of resubmits.
+        if row["priority"] == 90:
+            return None
+        match = re.sub(r"(?<=== 0 && )(eth\.dst == ff:ff:ff:ff:ff:ff|eth\.mcast) && ", "", match)
+        actions = actions.replace("_MC_unknown", "_MC_flood_l2")
+    elif stage in EXTERNAL_STAGES and (resident := re.search(r'is_chassis_resident\((".*?")\)', match)):
+        return _with_external_inport(row, json.loads(resident[1]), past)
+    elif stage in ("ls_in_acl_eval", "ls_out_acl_eval") and row["priority"] == 1:
         # A connection that an ACL has ended is allowed in the first tier, before the others are asked.
         match = re.sub(r" && reg8\[30\.\.31\] == \d$", "", match)
     elif stage == "lr_in_ip_input" and row["priority"] == 31 and match.split('"')[1] in past.gateways():
@@ -163,22 +184,69 @@ def released(row: Row, past: Past) -> Row:
     return {**row, "match": match, "actions": actions}
 
 
+EXTERNAL_STAGES = ("ls_in_external_port", "ls_in_dhcp_options", "ls_in_dhcp_response")
+
+
+def _external_ports(past: Past) -> Iterator[tuple[SwitchPort, Sequence[str]]]:
+    """The external ports, each with the localnet ports of its switch."""
+    for port in (switch_port(past.db, row.uuid) for row in past.rows(LogicalSwitchPort) if row.type == "external"):
+        if port is not None:
+            yield port, ports_of_type(past.db, port.switch, "localnet")
+
+
+def _with_external_inport(row: Row, name: str, past: Past) -> Row:
+    """The release matches on an external port where we match on each localnet port: see `_inport_rewrites`."""
+    for port, localnets in _external_ports(past):
+        if port.name == name:
+            tagged = localnets[0] if ["stage-name", "ls_in_external_port"] in row["external_ids"] else name
+            match = f"inport == {port.json} && eth.src{row['match'].partition(' && eth.src')[2]}"
+            return {**row, "match": match, "tags": [["in_out_port", tagged]]}
+    return row
+
+
+def _inport_rewrites(past: Past) -> Iterator[Row]:
+    """The release gives an external port's packets that port as `inport`, which breaks their TCP and loops their IGMP reports."""
+    switches = {row.uuid: row.name for row in past.rows(LogicalSwitch)}
+    for port, localnets in _external_ports(past):
+        for localnet, own in product(localnets, port.addresses):
+            yield {
+                "match": f"inport == {quoted(localnet)} && eth.src == {own.mac}",
+                "actions": f"flags.localnet = 1; inport = {port.json}; next;",
+                "logical_datapath": f"Datapath_Binding:{switches[port.switch]}", "logical_dp_group": [],
+                "external_ids": [["stage-name", "ls_in_check_port_sec"]], "pipeline": "ingress", "table_id": 0, "priority": 75,
+                "controller_meter": [], "flow_desc": [], "tags": [],
+            }  # fmt: skip
+
+
+MENDED = re.compile(
+    r'Logical_Flow .*(Time exceeded|DHCP_RELAY_REQ|"ip && ct\.est && ct_mark\.blocked == 1|nd\.tll == 0|"flags\[1\] == 0 && '
+    r'|"eth\.mcast && \(arp|inport = \\"|(dhcp_options|dhcp_response|external_port).*is_chassis_resident)'
+)
+"""Finds the flows that `released` may change, and those that they may coincide with."""
+
+
 def as_released(lines: Iterable[str], past: Past) -> Iterator[str]:
     """Our normal rows, with the faults of the reference's release."""
-    others, flows = [], dict[str, set[str]]()
+    others, mended, flows = [], list(_inport_rewrites(past)), dict[str, set[str]]()
+    vacated = set()
     for line in lines:
-        if not re.match(r"Logical_Flow .*(Time exceeded|DHCP_RELAY_REQ|\"ip && ct\.est && ct_mark\.blocked == 1)", line):
+        if not MENDED.match(line):
             others.append(line)
-            continue
-        flow = released(json.loads(line.partition(" ")[2]), past)
+        elif flow := released(ours := json.loads(line.partition(" ")[2]), past):
+            mended.append(flow)
+        elif ours["logical_dp_group"]:
+            vacated.add(ours["logical_dp_group"])
+    for flow in mended:
         where = flow.pop("logical_datapath") or flow.pop("logical_dp_group").removeprefix("group:")
-        flows.setdefault(json.dumps({**flow, "logical_dp_group": []}), set()).update(where.split(","))
+        flows.setdefault(json.dumps({**flow, "logical_dp_group": []}, sort_keys=True), set()).update(where.split(","))
     for text, places in flows.items():
         # Flows that differ in what is mended alone are one there, for all their datapaths.
         several = f"group:{','.join(sorted(places))}" if len(places) > 1 else []
         flow = {**json.loads(text), "logical_datapath": [] if several else min(places), "logical_dp_group": several}
         others.append(f"Logical_Flow {json.dumps(flow, sort_keys=True)}")
-    yield from others
+    unused = [group.removeprefix("group:").split(",") for group in vacated if not any(json.dumps(group) in line for line in others)]
+    left_out = {f"Logical_DP_Group {json.dumps({'datapaths': datapaths})}" for datapaths in unused}
+    yield from (line for line in others if line not in left_out)
 
 
 SOURCES = frozenset(("eth_src", "ip4_src", "ip6_src"))

@@ -129,8 +129,7 @@ def on_switch(db: Engine, beside: Beside) -> Iterator[Flow]:
     chassis."""
     address, side = beside.address, beside.side
     if address and not is_vip(db, beside.router, address):
-        asks = f"nd_ns && nd.target == {address}" if ":" in address else f"arp.op == 1 && arp.tpa == {address}"
-        yield from request_flows(side, asks)
+        yield from request_flows(side, address)
     if beside.mac:
         match = f"eth.dst == {beside.mac} && {resident(beside.place)}"
         yield Flow(LOOKUP, 50, match, f"outport = {side.json}; {OUTPUT}", hint=side.uuid)

@@ -18,6 +18,7 @@ LEARN = Stage.LR_IN_LEARN_NEIGHBOR
 
 KNOWS_ARP = f"{NEIGHBOR_KNOWN} = lookup_arp(inport, arp.spa, arp.sha); "
 KNOWS_NA = f"{NEIGHBOR_KNOWN} = lookup_nd(inport, nd.target, nd.tll); "
+KNOWS_NA_SENDER = f"{NEIGHBOR_KNOWN} = lookup_nd(inport, nd.target, eth.src); "
 KNOWS_NS = f"{NEIGHBOR_KNOWN} = lookup_nd(inport, ip6.src, nd.sll); "
 WANTED = f"{LEARN_WANTED} = 1; "
 
@@ -31,12 +32,16 @@ def lookup(db: Engine, traits: Routing) -> Iterator[Flow]:
     # The sender of an ARP reply is learned.
     yield Flow(LOOKUP, 100, "arp.op == 2", f"{KNOWS_ARP}{wanted}{told}{NEXT}")
     yield Flow(LOOKUP, 100, "nd_na", f"{KNOWS_NA}{wanted}{told}{NEXT}")
+    # The reply to a unicast solicitation may lack the target's link-layer address (RFC 4861 7.2.4).
+    yield Flow(LOOKUP, 105, "nd_na && nd.tll == 0", f"{KNOWS_NA_SENDER}{wanted}{told}{NEXT}")
     asks = "" if always else f"{LEARN_WANTED} = lookup_nd_ip(inport, ip6.src); "
     yield Flow(LOOKUP, 100, "nd_ns", f"{KNOWS_NS}{asks}{NEXT}")
     if not always:
         # An unsolicited advertisement only updates a known neighbor.
-        match = "nd_na && ip6.src == fe80::/10 && ip6.dst == ff00::/8"
-        yield Flow(LOOKUP, 110, match, f"{KNOWS_NA}{LEARN_WANTED} = lookup_nd_ip(inport, nd.target); {told}{NEXT}")
+        unsolicited = "ip6.src == fe80::/10 && ip6.dst == ff00::/8"
+        update = f"{LEARN_WANTED} = lookup_nd_ip(inport, nd.target); {told}{NEXT}"
+        yield Flow(LOOKUP, 110, f"nd_na && {unsolicited}", f"{KNOWS_NA}{update}")
+        yield Flow(LOOKUP, 115, f"nd_na && nd.tll == 0 && {unsolicited}", f"{KNOWS_NA_SENDER}{update}")
 
 
 def port_lookup(db: Engine, port: RouterPort) -> Iterator[Flow]:

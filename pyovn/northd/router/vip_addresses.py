@@ -75,8 +75,7 @@ def on_switches(db: Engine, ref: str) -> Iterator[tuple[str, Flow]]:
     if found is None or found.has(LoadBalancerOptions.template) or found.options.get(LoadBalancerOptions.neighbor_responder) == "none":
         return
     for address in dict.fromkeys(vip.seen.address for vip in found.vips):
-        asks = f"nd_ns && nd.target == {address}" if ":" in address else f"arp.op == 1 && arp.tpa == {address}"
         for port in _ports_towards(db, ref, address):
             side = peer_port_of(db, port.uuid)
             if side is not None:
-                yield from ((side.switch, flow) for flow in request_flows(side, asks))
+                yield from ((side.switch, flow) for flow in request_flows(side, address))

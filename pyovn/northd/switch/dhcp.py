@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from pyovn.northd.addresses import Network, link_local, parse_addresses, parse_network
 from pyovn.northd.copp import controller_meter
 from pyovn.northd.dhcp_relay import relaying_port
-from pyovn.northd.flow import NEXT, Flow
+from pyovn.northd.flow import NEXT, Flow, quoted
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import ACL_ALLOW, DHCP_RESULT
 from pyovn.northd.settings import flag
@@ -45,24 +45,25 @@ def dhcpv4(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     for lives in port.addresses:
         offered = next((network for network in lives.ipv4 if is_within(network, subnet)), None)
         if offered is not None:
-            yield from _dhcpv4_flows(port, Lease(row.uuid, lives.mac, offered.address, subnet.mask, meter), options)
+            for inport in _inports(db, port):
+                yield from _dhcpv4_flows(port, inport, Lease(row.uuid, lives.mac, offered.address, subnet.mask, meter), options)
 
 
-def _dhcpv4_flows(port: SwitchPort, lease: Lease, options: dict[str, str]) -> Iterator[Flow]:
+def _dhcpv4_flows(port: SwitchPort, inport: str, lease: Lease, options: dict[str, str]) -> Iterator[Flow]:
     server, mac = options["server_id"], options["server_mac"]
     carried = {name: value for name, value in sorted(options.items()) if name != "server_mac"}
     carried.setdefault("netmask", lease.mask)
     if SwitchPortOptions.hostname in port.options:
         carried["hostname"] = port.options[SwitchPortOptions.hostname]
     arguments = ", ".join(f"{name} = {value}" for name, value in sorted(carried.items()))
-    client = f"inport == {port.json} && eth.src == {lease.mac}"
+    client = f"inport == {quoted(inport)} && eth.src == {lease.mac}"
     # A client without an address sends from 0.0.0.0; one that renews may send to the server directly.
     asks = f"(ip4.src == {{{lease.address}, 0.0.0.0}} && ip4.dst == {{{server}, 255.255.255.255}}) && udp.src == 68 && udp.dst == 67"
     offer = f"{DHCP_RESULT} = put_dhcp_opts(offerip = {lease.address}, {arguments}); {NEXT}"
-    yield Flow(OPTIONS, 100, f"{client} && {asks}{_by_whom(port)}", offer, hint=lease.options, meter=lease.meter, port=port.name)
+    yield Flow(OPTIONS, 100, f"{client} && {asks}{_by_whom(port)}", offer, hint=lease.options, meter=lease.meter, port=inport)
     answered = f"{client} && ip4 && udp.src == 68 && udp.dst == 67 && {DHCP_RESULT}{_by_whom(port)}"
     reply = f"eth.dst = eth.src; eth.src = {mac}; ip4.src = {server}; udp.src = 67; udp.dst = 68; {SEND_BACK}"
-    yield Flow(RESPONSE, 100, answered, reply, hint=lease.options, port=port.name)
+    yield Flow(RESPONSE, 100, answered, reply, hint=lease.options, port=inport)
     if port.type == "external":
         return
     # The reply bypasses `to-lport` ACLs.
@@ -81,20 +82,21 @@ def dhcpv6(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     for lives in port.addresses:
         offered = next((network for network in lives.ipv6 if is_within(network, subnet)), None)
         if offered is not None:
-            yield from _dhcpv6_flows(port, Lease(row.uuid, lives.mac, offered.address, "", meter), row.options, server.mac)
+            for inport in _inports(db, port):
+                yield from _dhcpv6_flows(port, inport, Lease(row.uuid, lives.mac, offered.address, "", meter), row.options, server.mac)
 
 
-def _dhcpv6_flows(port: SwitchPort, lease: Lease, options: dict[str, str], mac: str) -> Iterator[Flow]:
+def _dhcpv6_flows(port: SwitchPort, inport: str, lease: Lease, options: dict[str, str], mac: str) -> Iterator[Flow]:
     stateless = flag(options, "dhcpv6_stateless")
     carried = [f"{name} = {value}" for name, value in sorted(options.items()) if name != "dhcpv6_stateless"]
     # A client with SLAAC asks only for the other options.
     arguments = ", ".join(carried if stateless else [f"ia_addr = {lease.address}", *carried])
-    client = f"inport == {port.json} && eth.src == {lease.mac} && {V6_SERVERS}"
+    client = f"inport == {quoted(inport)} && eth.src == {lease.mac} && {V6_SERVERS}"
     offer = f"{DHCP_RESULT} = put_dhcpv6_opts({arguments}); {NEXT}"
-    yield Flow(OPTIONS, 100, client + _by_whom(port), offer, hint=lease.options, meter=lease.meter, port=port.name)
+    yield Flow(OPTIONS, 100, client + _by_whom(port), offer, hint=lease.options, meter=lease.meter, port=inport)
     server = link_local(mac)
     reply = f"eth.dst = eth.src; eth.src = {mac}; ip6.dst = ip6.src; ip6.src = {server}; udp.src = 547; udp.dst = 546; {SEND_BACK}"
-    yield Flow(RESPONSE, 100, f"{client} && {DHCP_RESULT}{_by_whom(port)}", reply, hint=lease.options, port=port.name)
+    yield Flow(RESPONSE, 100, f"{client} && {DHCP_RESULT}{_by_whom(port)}", reply, hint=lease.options, port=inport)
     if port.type == "external":
         return
     granted = f"outport == {port.json} && eth.src == {mac} && ip6.src == {server} && udp && udp.src == 547 && udp.dst == 546"
@@ -107,6 +109,11 @@ def _is_served(db: Engine, port: SwitchPort) -> bool:
         is_placed = bool(port.ha_chassis_group and ports_of_type(db, port.switch, "localnet"))
         return is_placed and relaying_port(db, port.switch) is None
     return port.enabled and not port.is_router and relaying_port(db, port.switch) is None
+
+
+def _inports(db: Engine, port: SwitchPort) -> Sequence[str]:
+    """The ports by which a port's requests enter the switch."""
+    return ports_of_type(db, port.switch, "localnet") if port.type == "external" else (port.name,)
 
 
 def _by_whom(port: SwitchPort) -> str:

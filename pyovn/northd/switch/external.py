@@ -1,8 +1,12 @@
-"""External ports: hosts on a physical network, reached through a localnet port; one chassis serves each."""
+"""External ports: hosts on a physical network, reached through a localnet port; one chassis serves each.
+
+Their packets keep the localnet port as `inport`, so that they bypass conntrack and are never flooded back to the physical network.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import product
 
 from pyovn.northd.addresses import Addresses
 from pyovn.northd.flow import DROP, Flow, quoted
@@ -13,27 +17,14 @@ from pyovn.query import Engine
 STAGE = Stage.LS_IN_EXTERNAL_PORT
 
 
-def admission(db: Engine, port: SwitchPort) -> Iterator[Flow]:
-    """Frames from the physical network with an external port's MAC address belong to that port."""
-    if port.type != "external":
-        return
-    for localnet in ports_of_type(db, port.switch, "localnet"):
-        for lives in port.addresses:
-            match = f"inport == {quoted(localnet)} && eth.src == {lives.mac}"
-            yield Flow(Stage.LS_IN_CHECK_PORT_SEC, 75, match, f"flags.localnet = 1; inport = {port.json}; next;")
-
-
 def only_its_chassis(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     """Every chassis sees the host's frames, but only the port's chassis passes them on to a router."""
-    wires = ports_of_type(db, port.switch, "localnet")
-    if port.type != "external" or not wires:
+    if port.type != "external":
         return
     sides = (switch_port(db, ref) for ref in sides_towards_routers(db, port.switch))
     routers = [router for side in sides if side for router in side.addresses]
-    for lives in port.addresses:
-        sender = f"inport == {port.json} && eth.src == {lives.mac}"
-        for router in routers:
-            yield from _barred_from(router, port, sender, wires[0])
+    for localnet, own, router in product(ports_of_type(db, port.switch, "localnet"), port.addresses, routers):
+        yield from _barred_from(router, port, f"inport == {quoted(localnet)} && eth.src == {own.mac}", localnet)
 
 
 def _barred_from(router: Addresses, port: SwitchPort, sender: str, localnet: str) -> Iterator[Flow]:

@@ -9,7 +9,7 @@ from pyovn.northd.registers import FROM_NETWORK_FUNCTION
 from pyovn.northd.router.gateway import arp_responder_chassis, resident
 from pyovn.northd.router.nat import EXTERNAL_MACS
 from pyovn.northd.router.peer_ports import facing
-from pyovn.northd.switch.arp_forwarding import FLOOD_L2, LOOKUP, request_flows
+from pyovn.northd.switch.arp_forwarding import FLOOD_L2, FLOOD_UNKNOWN, LOOKUP, request_flows
 from pyovn.northd.switch.arp_proxy import router_macs
 from pyovn.northd.switch.traits import Switching
 from pyovn.northd.topology import SwitchPort, other_half, router_port, unknown_ports
@@ -24,8 +24,8 @@ def multicast(db: Engine, traits: Switching) -> Iterator[Flow]:
     # The redirection to a network function has already set `outport`.
     yield Flow(LOOKUP, 100, f"{FROM_NETWORK_FUNCTION} == 1", OUTPUT)
     if not traits.floods_requests:
-        # Routers get no copy; requests for a router's address match the flows of `router_addresses` instead.
-        yield Flow(LOOKUP, 72, "eth.mcast && (arp.op == 1 || nd_ns)", FLOOD_L2)
+        # Only ports with unknown addresses get a copy. Requests for a router's address match the flows of `router_addresses` instead.
+        yield Flow(LOOKUP, 72, "eth.mcast && (arp.op == 1 || nd_ns)", FLOOD_UNKNOWN)
     # Routers need neighbor advertisements, router solicitations and advertisements, and ARP,
     yield Flow(LOOKUP, 72, "eth.mcast && (nd_na || nd_rs || nd_ra)", FLOOD)
     yield Flow(LOOKUP, 71, "eth.mcast && arp", FLOOD)
@@ -72,10 +72,8 @@ def router_addresses(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     if peer is None or not peer.enabled:
         return
     side = facing(db, port, peer.uuid)
-    for network in peer.ipv4:
-        yield from request_flows(side, f"arp.op == 1 && arp.tpa == {network.address}")
-    for network in peer.ipv6:
-        yield from request_flows(side, f"nd_ns && nd.target == {network.address}")
+    for network in (*peer.ipv4, *peer.ipv6):
+        yield from request_flows(side, network.address)
     if side.is_shared:
         # A router's own ARP and ND broadcasts are flooded to VMs only, not to other routers.
         asks = "eth.dst == ff:ff:ff:ff:ff:ff && (arp.op == 1 || rarp.op == 3 || nd_ns)"

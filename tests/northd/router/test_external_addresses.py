@@ -68,14 +68,15 @@ def test_a_mac_of_its_own_is_taken_in_where_the_machine_is() -> None:
 
 
 def test_switches_bring_the_question_to_the_router() -> None:
-    expected = f'80 flags[1] == 0 && {ASKS} -> clone {{outport = "sw-out"; output; }}; outport = "_MC_flood_l2"; output;'
+    match = f"flags[1] == 0 && eth.dst == ff:ff:ff:ff:ff:ff && {ASKS}"
+    expected = f'80 {match} -> clone {{outport = "sw-out"; output; }}; outport = "_MC_unknown"; output;'
     check_among(at_a_gateway_port(floating()), Stage.LS_IN_L2_LKUP, expected)
 
 
 def test_a_ports_own_address_stays_the_ports() -> None:
     rows = at_a_gateway_port(snat(external_ip="172.16.0.1"))
     found = [flow for flow in flows(rows) if "arp.tpa == 172.16.0.1" in flow.match and flow.stage is Stage.LS_IN_L2_LKUP]
-    assert len(found) == 1
+    assert sorted(flow.priority for flow in found) == [80, 90]
     # Replies to it may be for somebody inside: they are not dropped before they are translated back.
     dropped = [shown(flow) for flow in flows(rows) if flow.match == "ip4.dst == {172.16.0.1}"]
     assert dropped == ["2 ip4.dst == {172.16.0.1} -> drop;"]

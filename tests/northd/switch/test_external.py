@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyovn.northd.pipeline import Stage
-from tests.northd.compiled import check, check_among, port, router, router_port, switch, towards
+from tests.northd.compiled import check, port, router, router_port, switch, towards
 
 MAC = "00:00:00:00:00:01"
 ROUTER_MAC = "00:00:00:00:ff:01"
@@ -13,12 +13,8 @@ ROWS = [
 ]
 
 
-def test_its_frames_come_in_by_the_wire() -> None:
-    check_among(ROWS, Stage.LS_IN_CHECK_PORT_SEC, f'75 inport == "wire" && eth.src == {MAC} -> flags.localnet = 1; inport = "afar"; next;')
-
-
 def test_only_its_chassis_lets_it_reach_the_router() -> None:
-    sender = f'inport == "afar" && eth.src == {MAC}'
+    sender = f'inport == "wire" && eth.src == {MAC}'
     elsewhere = '!is_chassis_resident("afar")'
     lla = "fe80::200:ff:fe00:ff01"
     check(
