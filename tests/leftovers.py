@@ -1,5 +1,6 @@
 """Finds and removes what tests have left on the machine: processes and network namespaces."""
 
+import ctypes
 import os
 import re
 import select
@@ -8,10 +9,12 @@ import subprocess
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
+from pyovn.runtime.process.descriptors import pidfd_open
 from tests.waiting import PATIENCE_S
 
 GONE = (FileNotFoundError, ProcessLookupError)
 """What reading /proc raises for a process that has just ended."""
+SYS_PIDFD_SEND_SIGNAL = 424
 
 
 def descendants(pid):
@@ -46,14 +49,14 @@ class Processes(ExitStack):
         self.held = []
         for pid in pids:
             with suppress(ProcessLookupError):
-                self.held.append(os.pidfd_open(pid))
+                self.held.append(pidfd_open(pid))
                 self.callback(os.close, self.held[-1])
 
     def send(self, number):
         """Send a signal to each."""
         for process in self.held:
-            with suppress(ProcessLookupError):
-                signal.pidfd_send_signal(process, number)
+            # Not every build of Python has signal.pidfd_send_signal. The call fails only for a process that has ended.
+            ctypes.CDLL(None).syscall(*map(ctypes.c_long, (SYS_PIDFD_SEND_SIGNAL, process, number, 0, 0)))
 
     def end_by_themselves(self):
         """Wait for all to end; whether they did."""

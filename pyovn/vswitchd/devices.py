@@ -21,6 +21,7 @@ from pyovn.packet.offload import HEADER_SIZE, Offload
 from pyovn.runtime.linux.batch import NUMBER, shared, shared_sender
 from pyovn.runtime.linux.device_users import TYPE_AND_VLAN_ID
 from pyovn.runtime.linux.netdev import NetdevError, disable_lro, name_field, owner_of, refusal, socket_drops, tx_dropped
+from pyovn.runtime.linux.socket_buffers import set_buffer_size
 from pyovn.vswitch.effects import OffloadedFrame, Transmit, make_offloaded_frame
 from pyovn.vswitchd.shaping import priority_of
 
@@ -42,7 +43,6 @@ _TUNSETIFF, _TUNSETPERSIST, _TUNSETOFFLOAD = 0x400454CA, 0x400454CB, 0x400454D0
 _IFF_TAP, _IFF_NO_PI, _IFF_VNET_HDR = 0x0002, 0x1000, 0x4000
 _CHECKSUMS, _TCP_SEGMENTS, _UDP_SEGMENTS = 0x01, 0x02 | 0x04 | 0x08, 0x20 | 0x40
 
-_SNDBUFFORCE, _RCVBUFFORCE = 32, 33
 _SOL_PACKET = 263
 _PACKET_ADD_MEMBERSHIP, _PACKET_AUXDATA, _PACKET_VNET_HDR, _PACKET_IGNORE_OUTGOING = 1, 8, 15, 23
 _PACKET_MR_PROMISC = 1
@@ -178,7 +178,7 @@ class PacketPort:
                 self._queues.pop(next(iter(self._queues))).close()
             sock = self._queues[priority] = _bound_socket(self.name, 0)
             sock.setsockopt(socket.SOL_SOCKET, socket.SO_PRIORITY, priority)
-            sock.setsockopt(socket.SOL_SOCKET, _SNDBUFFORCE, QUEUE_SIZE)
+            set_buffer_size(sock, socket.SO_SNDBUF, QUEUE_SIZE)
         return sock
 
     def close(self) -> None:
@@ -276,7 +276,7 @@ def _bound_socket(name: str, protocol: int) -> socket.socket:
         for option in (_PACKET_AUXDATA, _PACKET_VNET_HDR, _PACKET_IGNORE_OUTGOING):
             sock.setsockopt(_SOL_PACKET, option, 1)
         if protocol:
-            sock.setsockopt(socket.SOL_SOCKET, _RCVBUFFORCE, ARRIVALS_SIZE)
+            set_buffer_size(sock, socket.SO_RCVBUF, ARRIVALS_SIZE)
         sock.bind((name, protocol))
     except OSError:
         sock.close()

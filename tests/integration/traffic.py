@@ -16,6 +16,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, Generic, TypeVar
 
+from pyovn.runtime.process.descriptors import memfd_create
 from tests.waiting import PATIENCE_S
 
 T = TypeVar("T")
@@ -141,7 +142,7 @@ def ready(ends: Sequence[socket.socket], event: int, going: Going) -> Iterator[s
 
 def pour(ends: Sequence[socket.socket], going: Going) -> None:
     """Send without end by all of them, from memory that nobody copies."""
-    memory = os.memfd_create("pour")
+    memory = memfd_create("pour")
     os.ftruncate(memory, PIECE)
     for end in ready(ends, selectors.EVENT_WRITE, going):
         with contextlib.suppress(BlockingIOError):

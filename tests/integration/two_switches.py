@@ -11,6 +11,7 @@ from contextlib import contextmanager, suppress
 
 import pytest
 
+from pyovn.runtime.process.descriptors import pidfd_open
 from tests.integration import traffic
 from tests.integration.test_system_ports import Veths
 from tests.waiting import PATIENCE_S, eventually
@@ -38,7 +39,7 @@ def need_fast_path(veths: Veths) -> None:
 def ending(veths: Veths, host: str, daemon: str) -> Iterator[int]:
     """The process of a daemon that the block ends; afterwards it is gone."""
     pid = int((veths.folder / host / f"{daemon}.pid").read_text())
-    with open(os.pidfd_open(pid)) as process:
+    with open(pidfd_open(pid)) as process:
         yield pid
         assert select.select([process], [], [], PATIENCE_S)[0]
 

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from pyovn.cli.version import version_text
+from pyovn.runtime.process.descriptors import pidfd_open
 from tests.runtime.processes import Place
 from tests.waiting import PATIENCE_S, eventually
 
@@ -44,7 +45,7 @@ def test_a_second_one_is_refused_by_the_pid_file(place: Place) -> None:
 def test_an_end_leaves_nothing_behind(place: Place, how: str) -> None:
     place.start("ovsdb-server", "--no-dbs", "--remote=punix:db.sock")
     pid = int((place.folder / "ovsdb-server.pid").read_text())
-    watched = os.pidfd_open(pid)
+    watched = pidfd_open(pid)
     if how == "exit":
         place.appctl("exit")
     else:
@@ -63,7 +64,7 @@ def wait_for_end(pidfd: int) -> None:
 def test_with_a_monitor_a_killed_daemon_comes_back(place: Place) -> None:
     place.start("ovsdb-server", "--no-dbs", "--monitor", "--remote=punix:db.sock")
     pid = int((place.folder / "ovsdb-server.pid").read_text())
-    watched = os.pidfd_open(pid)
+    watched = pidfd_open(pid)
     os.kill(pid, signal.SIGSEGV)
     wait_for_end(watched)
     eventually(lambda: place.run("ovsdb-client", "wait", f"unix:{place.folder}/db.sock", "_Server", "added").returncode == 0)

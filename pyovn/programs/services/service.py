@@ -19,6 +19,7 @@ from pyovn.programs.client.blocking import CallError, ConnectError, connect
 from pyovn.programs.services.commands import ServiceError, program, run
 from pyovn.programs.services.database_files import prepare_file, upgrade_cluster
 from pyovn.runtime.io.folders import make_folders
+from pyovn.runtime.process.descriptors import pidfd_open
 from pyovn.runtime.process.notify import notify
 from pyovn.runtime.process.pidfile import DaemonError, read_pidfile
 from pyovn.runtime.process.privileges import ids_of, raise_open_files_limit
@@ -170,7 +171,7 @@ def stop(daemon: Daemon, say: Callable[[str], object], *words: str) -> None:
 def _ends(pid: int, patience_s: float) -> bool:
     """Wait for a process to end. It need not be reaped: in a container, nobody may do that."""
     try:
-        process = os.pidfd_open(pid)
+        process = pidfd_open(pid)
     except ProcessLookupError:
         return True
     try:

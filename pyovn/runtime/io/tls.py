@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from pyovn.core.tls_settings import Identity, TlsSettings
+from pyovn.runtime.process.descriptors import memfd_create
 
 log = logging.getLogger("stream_ssl")
 
@@ -180,7 +181,7 @@ def _chain(settings: TlsSettings) -> Iterator[str]:
         yield settings.certificate
         return
     text = Path(settings.certificate).read_bytes() + b"\n" + Path(settings.peer_ca_cert).read_bytes()
-    descriptor = os.memfd_create("certificates")
+    descriptor = memfd_create("certificates")
     try:
         os.write(descriptor, text)
         yield f"/proc/self/fd/{descriptor}"

@@ -9,9 +9,10 @@ from collections.abc import Iterator, Sequence
 from typing import TypeAlias
 
 from pyovn.runtime.linux.netlink import DONE, DUMP, ERROR, REQUEST, SOL_NETLINK, attribute, attributes, error_in, message, messages_in
+from pyovn.runtime.linux.socket_buffers import set_buffer_size
 
 NETLINK_GENERIC = 16
-_CAP_ACK, _SO_RCVBUFFORCE, _SO_SNDBUFFORCE = 10, 33, 32
+_CAP_ACK = 10
 _CTRL, _CTRL_GETFAMILY, _CTRL_FAMILY_ID, _CTRL_FAMILY_NAME = 16, 3, 1, 2
 BUFFER, BATCH = 1 << 21, 1 << 15
 """The size of socket buffers, and the bytes of requests whose replies fit into them."""
@@ -23,11 +24,8 @@ Request: TypeAlias = tuple[int, int, bytes]
 def open_socket(protocol: int = NETLINK_GENERIC) -> socket.socket:
     """A bound socket with large buffers, as far as this process may have them."""
     sock = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, protocol)
-    for forced, plain in ((_SO_RCVBUFFORCE, socket.SO_RCVBUF), (_SO_SNDBUFFORCE, socket.SO_SNDBUF)):
-        try:
-            sock.setsockopt(socket.SOL_SOCKET, forced, BUFFER)
-        except PermissionError:
-            sock.setsockopt(socket.SOL_SOCKET, plain, BUFFER)
+    for option in (socket.SO_RCVBUF, socket.SO_SNDBUF):
+        set_buffer_size(sock, option, BUFFER)
     sock.setsockopt(SOL_NETLINK, _CAP_ACK, 1)
     sock.bind((0, 0))
     return sock

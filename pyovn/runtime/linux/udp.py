@@ -16,6 +16,7 @@ from ipaddress import ip_address
 from typing import NamedTuple, TypeAlias
 
 from pyovn.runtime.linux.netdev import socket_drops
+from pyovn.runtime.linux.socket_buffers import set_buffer_size
 
 BATCH = 16
 MAX_DATAGRAM = 65535
@@ -29,7 +30,6 @@ _IP_TOS, _IP_TTL, _IP_PKTINFO, _IP_MTU_DISCOVER, _IP_RECVTTL, _IP_RECVTOS, _IP_M
 _IPV6_MTU_DISCOVER, _IPV6_MTU, _IPV6_V6ONLY, _IPV6_RECVPKTINFO, _IPV6_PKTINFO = 23, 24, 26, 49, 50
 _IPV6_RECVHOPLIMIT, _IPV6_HOPLIMIT, _IPV6_RECVTCLASS, _IPV6_TCLASS = 51, 52, 66, 67
 _MAY_FRAGMENT, _MAY_NOT = 0, 2
-_SO_RCVBUFFORCE = 33
 _NO_CHECK6_RX, _SEGMENT, _GRO = 102, 103, 104
 
 Ancillary: TypeAlias = tuple[tuple[int, int, bytes], ...]
@@ -208,10 +208,7 @@ def bound_socket(kind: int, protocol: int, port: int, version: int) -> socket.so
             sock.setsockopt(_IPV6, _IPV6_V6ONLY, 1)
         for level, option in _HEARS[version]:
             sock.setsockopt(level, option, 1)
-        sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, BUFFER_SIZE)
-        with suppress(PermissionError):
-            # Beyond net.core.rmem_max.
-            sock.setsockopt(socket.SOL_SOCKET, _SO_RCVBUFFORCE, BUFFER_SIZE)
+        set_buffer_size(sock, socket.SO_RCVBUF, BUFFER_SIZE)
         sock.bind(("", port))
     except OSError as error:
         sock.close()

@@ -11,6 +11,7 @@ import signal
 import time
 from dataclasses import dataclass
 
+from pyovn.runtime.process.descriptors import memfd_create
 from pyovn.runtime.process.pidfile import check_free, make_pidfile
 from pyovn.runtime.process.privileges import become, raise_open_files_limit
 from pyovn.runtime.process.title import set_title, title
@@ -98,7 +99,7 @@ def _status_of(pid: int) -> int:
 
 def _fork_monitored(daemon: Daemon) -> None:
     """Stay as a monitor process that restarts the program when it crashes, by a signal or an exception, and logs where it crashed."""
-    trace = os.memfd_create("backtrace")
+    trace = memfd_create("backtrace")
     crashes, started, (name, *arguments) = 0, -MIN_LIFE_S, title()
     while True:
         pid = os.fork()

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import os
 
+from pyovn.runtime.process.descriptors import memfd_create
+
 
 class Memory:
     """Created before the process forks; gone when the last of them has ended."""
 
     def __init__(self) -> None:
-        self._descriptor = os.memfd_create("memory")
+        self._descriptor = memfd_create("memory")
 
     def read(self) -> str:
         """The text written last, or ""."""

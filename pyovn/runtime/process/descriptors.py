@@ -1,0 +1,31 @@
+"""memfd_create(2) and pidfd_open(2). Portable builds of Python, such as conda-forge's and uv's, lack both in `os`."""
+
+from __future__ import annotations
+
+import ctypes
+import os
+
+_MFD_CLOEXEC = 1
+_SYS_PIDFD_OPEN = 434
+"""The same on all architectures of Debian but MIPS. The C library has a wrapper only since glibc 2.36."""
+
+
+def memfd_create(name: str) -> int:
+    """The descriptor of a new anonymous file in memory."""
+    if hasattr(os, "memfd_create"):
+        return os.memfd_create(name)
+    return _checked(ctypes.CDLL(None, use_errno=True).memfd_create(name.encode(), _MFD_CLOEXEC))
+
+
+def pidfd_open(pid: int) -> int:
+    """A descriptor that becomes readable when a process ends; `ProcessLookupError` if there is no such process."""
+    if hasattr(os, "pidfd_open"):
+        return os.pidfd_open(pid)
+    return _checked(ctypes.CDLL(None, use_errno=True).syscall(*map(ctypes.c_long, (_SYS_PIDFD_OPEN, pid, 0))))
+
+
+def _checked(result: int) -> int:
+    if result < 0:
+        number = ctypes.get_errno()
+        raise OSError(number, os.strerror(number))
+    return result

@@ -1,0 +1,23 @@
+"""The daemons on the newest Python from conda-forge, a portable build that lacks some functions of `os`."""
+
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from tests.integration.needs import need
+from tests.integration.test_environments import run_network
+
+ROOT = Path(__file__).parents[2]
+
+
+@pytest.mark.skipif(not shutil.which("micromamba"), reason="needs micromamba, for Python from conda-forge")
+def test_network_runs_on_the_newest_python(tmp_path):
+    need("unshare")
+    prefix, source = tmp_path / "conda", tmp_path / "source"
+    subprocess.run(["micromamba", "create", "-qy", "-p", prefix, "-c", "conda-forge", "python", "pip"], check=True)
+    # pip builds in the source directory.
+    shutil.copytree(ROOT, source, ignore=shutil.ignore_patterns(".*", "__pycache__", "*.so", "*.egg-info", "build", "dist", "tests"))
+    subprocess.run([prefix / "bin/python", "-m", "pip", "install", "-q", source], check=True)
+    run_network(programs=prefix / "bin")
