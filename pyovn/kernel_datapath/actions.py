@@ -56,6 +56,8 @@ class Kind(IntEnum):
     PUSH_VLAN = auto()
     """The tag's 32 bits."""
     POP_VLAN = auto()
+    PROTOCOL = auto()
+    """The userdata of an urgent upcall."""
 
 
 class Change(Struct):
@@ -134,9 +136,9 @@ def _rare_step(skb: Skb, packet: Packet, action: Action, index: int) -> int:
         if not admits(METERS[action.number], packet.length):
             count(Reason.DROP_METER)
             packet.current.action = ACTIONS[action.next].next if action.other else 0
-    elif kind == Kind.USERSPACE:
+    elif kind in (Kind.USERSPACE, Kind.PROTOCOL):
         if random32() >= action.other:
-            _upcall(skb, packet, Reason.UPCALL_USERSPACE, index)
+            _upcall(skb, packet, Reason.UPCALL_USERSPACE if kind == Kind.USERSPACE else Reason.UPCALL_PROTOCOL, index)
     elif kind == Kind.PUSH_VLAN:
         return _push_vlan(key.headers, action.number)
     elif kind == Kind.POP_VLAN:

@@ -12,6 +12,8 @@ class Reason(IntEnum):
 
     UPCALL_MISS = 0
     UPCALL_USERSPACE = auto()
+    UPCALL_PROTOCOL = auto()
+    """For BFD, LACP or a spanning tree."""
     UPCALL_FRAGMENT = auto()
     """A datagram is complete, but the frame of its last fragment cannot become its head."""
     UPCALL_REFRAGMENT = auto()

@@ -14,7 +14,7 @@ from pyovn.kernel_datapath.index import ENTRIES, ENTRIES_IN_USE, NUMBER, Bucket,
 from pyovn.kernel_datapath.key import WORDS, Packet, Words
 from pyovn.kernel_datapath.settings import SETTINGS
 
-MAX_FLOWS, MAX_MASKS, MAX_LISTED_MASKS = 1 << 16, 1 << 12, 255
+MAX_MASKS, MAX_LISTED_MASKS = 1 << 12, 255
 DELETED = 1
 """In the index, an entry that matches nothing. The first 0 ends a bucket."""
 SHARDS = 4
@@ -61,9 +61,10 @@ class Statistics(Struct):
 
 MASKS = Array("masks", Mask, MAX_MASKS)
 MASK_LISTS = Array("mask_lists", MaskList, 1 << 13)
-FLOW_INDEX = Array("flow_index", Bucket, MAX_FLOWS // ENTRIES_IN_USE)
-FLOWS = Array("flows", Flow, MAX_FLOWS)
-STATISTICS = Array("statistics", Statistics, SHARDS * MAX_FLOWS)
+FLOWS = Array("flows", Flow, 1 << 16)
+FLOW_INDEX = Array("flow_index", Bucket, FLOWS.length // ENTRIES_IN_USE)
+STATISTICS = Array("statistics", Statistics, SHARDS * FLOWS.length)
+"""The daemon chooses the lengths of these three; see `Settings`."""
 
 
 def list_of(first_word: int) -> int:
@@ -87,13 +88,14 @@ def look_up(packet: Packet) -> bool:
 def _probe(packet: Packet, mask_number: int) -> bool:
     key = view(packet.current.key, Words)
     mask = MASKS[mask_number]
-    digest = SETTINGS[0].secret ^ mask_number
+    settings = SETTINGS[0]
+    digest = settings.secret ^ mask_number
     for position in range(WORDS):
         if position >= mask.count:
             break
         part = mask.words[position]
         digest = mix(digest, key.at[part.word] & part.bits)
-    entries = FLOW_INDEX[scaled(digest, FLOW_INDEX.length)].entries
+    entries = FLOW_INDEX[scaled(digest, settings.flow_buckets)].entries
     wanted = entry_of(digest, 0)
     for position in range(ENTRIES):
         entry = entries[position].value
@@ -118,7 +120,7 @@ def _take(packet: Packet, mask: Mask, mask_number: int, number: int) -> bool:
         if key.at[part.word] & part.bits != flow.values[position]:
             return False
     packet.current.action = flow.first_action
-    statistics = STATISTICS[(cpu() & SHARDS - 1) * MAX_FLOWS + number]
+    statistics = STATISTICS[(cpu() & SHARDS - 1) * SETTINGS[0].flow_slots + number]
     statistics.used = packet.now
     statistics.octets.add(packet.length)
     statistics.packets.add(1)

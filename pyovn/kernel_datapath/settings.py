@@ -36,6 +36,9 @@ class Settings(Struct):
     default_zone_limit: i64
     short_search_until: i64
     """See `nat`."""
+    flow_slots: i64
+    flow_buckets: i64
+    """The lengths of the flow table and of its index."""
 
 
 class Tally(Struct):
@@ -50,15 +53,21 @@ class Tally(Struct):
         return self.told - before
 
 
+class Backlog(Struct):
+    """Upcalls that wait for the daemon."""
+
+    sent: Atomic
+    served: i64
+    """How many of these the daemon has dealt with."""
+
+
 class Port(Struct):
     """A port, by its number."""
 
     ifindex: i64
     """0 without a device; BY_DAEMON for one that only the daemon can write to."""
     mtu: i64
-    upcalls: Atomic
-    served: i64
-    """How many of these the daemon has dealt with."""
+    backlog: Backlog
     lost: Tally
     too_long: Tally
     too_long_octets: Tally

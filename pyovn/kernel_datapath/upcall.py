@@ -1,7 +1,8 @@
 """The way to the daemon and back: a TAP device, the *uplink*.
 
 A frame on it has an outer tag whose 16 bits are the number of a *ticket* in shared memory, which has all else that is known about the
-packet. Each port has a budget of tickets, so that a flood from one leaves the others their share.
+packet. Each port has a budget of waiting upcalls, which its destinations share. So a flood leaves other ports their share, and also the
+other guests behind its own port. BFD, LACP and the spanning trees have a budget and tickets of their own.
 """
 
 from __future__ import annotations
@@ -9,15 +10,17 @@ from __future__ import annotations
 from pyovn.ebpf.language import Array, Atomic, Struct, i64, separate, swap16, u32
 from pyovn.kernel_datapath.counters import Reason, count
 from pyovn.kernel_datapath.fragments import DATAGRAMS
-from pyovn.kernel_datapath.key import Branch, Packet
-from pyovn.kernel_datapath.settings import PORTS, SETTINGS, Port
+from pyovn.kernel_datapath.index import mix, scaled
+from pyovn.kernel_datapath.key import Branch, Key, Packet
+from pyovn.kernel_datapath.settings import PORTS, SETTINGS, Backlog
 from pyovn.kernel_datapath.skb import Skb
 from pyovn.packet.flow import ETH_QINQ
 
-MAX_TICKETS, BUDGET = 4096, 256
+MAX_TICKETS, URGENT_TICKETS, BUDGET = 4096, 1024, 256
+"""The urgent tickets come behind the others. `BUDGET` is the most that one destination may have waiting."""
 NO_TICKET = -1
 _LOAN_COST = 8
-"""So that a port has at most a quarter of the slots of `fragments` lent."""
+"""So that a destination has at most a quarter of the slots of `fragments` lent."""
 _TRIES = 32
 
 
@@ -31,48 +34,82 @@ class Ticket(Struct):
     datagram: u32
     rest: u32
     """On the way up, so many last bytes of the packet are in that slot, which is lent to the daemon."""
+    destination: i64
+    """On the way up, its place in `DESTINATIONS`."""
     branch: Branch
     """On the way up, its action is the one that has sent it. On the way down, it is the first one, or 0 for a look-up."""
 
 
-UPCALLS = Array("upcalls", Ticket, MAX_TICKETS)
+UPCALLS = Array("upcalls", Ticket, MAX_TICKETS + URGENT_TICKETS)
 EXECUTIONS = Array("executions", Ticket, 1024)
-_NEXT = Array("next_upcall", Atomic, 1)
+DESTINATIONS = Array("backlogs", Backlog, 1 << 14)
+"""By a digest of port and destination."""
+URGENT = Array("urgent", Backlog, 1)
+"""Takes the place of the port's backlog for `Reason.UPCALL_PROTOCOL`."""
+_NEXT = Array("next_upcall", Atomic, 2)
+
+
+def has_room(of_port: int, of_destination: int) -> bool:
+    """Whether another upcall may wait. A destination may have as many as its port has left, so n busy ones leave 1 / (n + 1) free."""
+    return of_destination < 2 * BUDGET - of_port
 
 
 @separate
 def send_up(skb: Skb, packet: Packet, reason: int, action: int) -> None:
     """Send a copy of a frame that agrees with its key."""
     port = PORTS[packet.current.key.in_port]
-    if port.upcalls.value - port.served >= BUDGET:
+    is_urgent = reason == Reason.UPCALL_PROTOCOL
+    backlog = URGENT[0] if is_urgent else port.backlog
+    destination = _destination_of(packet.current.key)
+    if not has_room(_waiting(backlog), _waiting(DESTINATIONS[destination])):
         port.lost.total.add(1)
         count(Reason.LOST_OVER_BUDGET)
         return
-    number = _take_ticket(packet.now)
+    number = _take_ticket(packet.now, is_urgent)
     if number != NO_TICKET:
         ticket = UPCALLS[number]
         ticket.reason = reason
         ticket.datagram = packet.datagram
         ticket.rest = packet.layers.rest
+        ticket.destination = destination
         ticket.branch = packet.current
         ticket.branch.action = action
-        _charge(port, ticket, 1)
+        _charge(backlog, ticket, 1)
         if _send(skb, packet, number):
             count(reason)
             return
-        _charge(port, ticket, -1)
+        _charge(backlog, ticket, -1)
         ticket.taken.value = 0
     port.lost.total.add(1)
     count(Reason.LOST_QUEUE_FULL)
 
 
+def _waiting(backlog: Backlog) -> int:
+    return backlog.sent.value - backlog.served
+
+
+@separate
+def _destination_of(key: Key) -> int:
+    """In a tunnel, the sending host and OVN's logical ports. Otherwise the addresses, as in `packet.destination`."""
+    mac = key.headers.eth_dst.parts
+    digest = mix(SETTINGS[0].secret ^ key.in_port, mac[0] << 32 | mac[1] << 16 | mac[2])
+    address = key.headers.ends.dst
+    if key.tunnel.family:
+        options = key.tunnel.options.words
+        digest = mix(mix(digest, key.tunnel.vni << 32 | options[1]), mix(key.tunnel.src.high, key.tunnel.src.low))
+    elif not swap16(mac[0]) >> 8 & 1:
+        digest = mix(mix(digest, address.high), address.middle << 32 | address.low)
+    return scaled(digest, DESTINATIONS.length)
+
+
 def cost_of(rest: int) -> int:
-    """What a ticket takes of its port's budget."""
+    """What a ticket takes of the budgets."""
     return _LOAN_COST if rest else 1
 
 
-def _charge(port: Port, ticket: Ticket, times: int) -> None:
-    port.upcalls.add(times * cost_of(ticket.rest))
+def _charge(backlog: Backlog, ticket: Ticket, times: int) -> None:
+    backlog.sent.add(times * cost_of(ticket.rest))
+    DESTINATIONS[ticket.destination].sent.add(times * cost_of(ticket.rest))
     if ticket.rest:
         DATAGRAMS[ticket.datagram].users.add(times)
 
@@ -89,10 +126,12 @@ def _send(skb: Skb, packet: Packet, number: int) -> bool:
 
 
 @separate
-def _take_ticket(now: int) -> int:
-    following = _NEXT[0]
+def _take_ticket(now: int, is_urgent: int) -> int:
+    following = _NEXT[is_urgent]
+    first = MAX_TICKETS if is_urgent else 0
+    last = (URGENT_TICKETS if is_urgent else MAX_TICKETS) - 1
     for _ in range(_TRIES):
-        number = following.fetch_add(1) & MAX_TICKETS - 1
+        number = first + (following.fetch_add(1) & last)
         if UPCALLS[number].taken.change(0, now):
             return number
     return NO_TICKET

@@ -90,11 +90,11 @@ class Tap:
         """See `Device`."""
         return [parse_arrival(data[:HEADER_SIZE], data[HEADER_SIZE:]) for data in self.read_raw()]
 
-    def read_raw(self) -> list[bytes]:
+    def read_raw(self, limit: int = BATCH) -> list[bytes]:
         """The same frames, each behind its virtio-net header."""
         frames: list[bytes] = []
         try:
-            while len(frames) < BATCH and (data := self._file.read(MAX_FRAME)):
+            while len(frames) < limit and (data := self._file.read(MAX_FRAME)):
                 frames.append(data)
         except OSError as error:
             if not frames:

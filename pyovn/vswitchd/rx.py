@@ -1,23 +1,26 @@
-"""Reads packets from devices, tunnels and the kernel's datapaths, and passes them to the switch.
+"""The scheduler of the slow path: reads packets from devices, tunnels and the kernel's datapaths, and passes them to the switch.
 
-Ports share the daemon by fair queueing: of those with waiting packets, the one that has had the least time is served next. So a scan or
-a flood gets all the time that nobody else wants, and no more than any other port that does.
+1. BFD, LACP and the spanning trees have a queue of their own, with which each round begins.
+2. While OpenFlow sessions, the configuration or the revalidator have work, packets get half of the time.
+3. Ports share the packets' time by fair queueing: of those with waiting packets, the one that has had the least time is served next. So a
+   scan or a flood gets all the time that nobody else wants, and no more than any other port that does.
+4. The upcalls of one port take turns by destination, which separates the guests behind an uplink or a tunnel.
 """
 
 from __future__ import annotations
 
 import select
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Hashable, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from operator import attrgetter
 from typing import Any, Protocol, TypeAlias
 
+from pyovn.core.fair_queue import RoundRobin
 from pyovn.core.machine import NEVER
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.linux.netdev import NetdevError
-from pyovn.vswitch.datapath.interface import DpPacket
 from pyovn.vswitch.effects import Datagram, OffloadedFrame
 from pyovn.vswitch.model.ofproto import count_lost
 from pyovn.vswitch.switch import Switch
@@ -25,24 +28,26 @@ from pyovn.vswitch.switch import Switch
 STAY_S = 0.01
 """Under continuous traffic, the loop's other tasks run only at this interval, because a turn costs as much as several packets."""
 SLICE_S, BULK_SLICE_S = 0.001, 0.004
-"""How long upcalls from a shared descriptor, and how long a source is served at a time. Bursts of bulk TCP are cheaper in one piece."""
+"""How long upcalls, and how long the frames of a source are served at a time. Bursts of bulk TCP are cheaper in one piece."""
 
 MANY = 8
 """This many frames in one read may be a burst of one connection."""
 COUNT_S = 1.0
 """The interval for counting what the kernel has dropped."""
+URGENT = -1
+"""In place of a port's number: the queue of BFD, LACP and the spanning trees."""
 
 Serve: TypeAlias = Callable[[Any, float], None]
 """Takes a packet in the switch's place, with the time."""
 
 
 class Source(Protocol):
-    """A device or a tunnel socket."""
+    """A device or a socket."""
 
     def fileno(self) -> int:
         """The descriptor to watch."""
 
-    def read(self) -> Sequence[bytes | OffloadedFrame | Datagram | DpPacket]:
+    def read(self) -> Sequence[bytes | OffloadedFrame | Datagram]:
         """Some received packets; `NetdevError` if the device has disappeared."""
 
     def dropped(self) -> int:
@@ -51,19 +56,20 @@ class Source(Protocol):
 
 @dataclass(slots=True, eq=False)
 class Queue:
-    """The packets of a source that wait for their turn."""
+    """The packets of a source, or the upcalls of a port, that wait for their turn."""
 
     name: str | None
-    """The port; None for a tunnel socket, which all tunnels share."""
+    """The port; None for a socket that ports share."""
     serve: Serve | None
     slice_s: float
     lose: Callable[[str], None] | None = None
     """Called with the reason if the device has disappeared."""
     dropped: int = 0
     """What the source said last."""
-    packets: deque[Any] = field(default_factory=deque)
+    packets: deque[Any] | RoundRobin[Any] = field(default_factory=deque)
     served_s: float = 0.0
     """The time that it has had."""
+    is_urgent: bool = False
 
 
 _SERVED = attrgetter("served_s")
@@ -77,19 +83,33 @@ class Intake:
         self._epoll = select.epoll()
         self._readers: dict[int, Callable[[], None]] = {}
         self._queues: dict[Source, Queue] = {}
-        self._shared: dict[int, Queue] = {}
-        """The queues of `put`."""
+        self._upcalls: dict[int, tuple[Queue, RoundRobin[Any]]] = {}
+        """The queues of `put`, with their packets."""
         self._waiting: set[Queue] = set()
         self._min_served_s = 0.0
         """The least `served_s` of the last round. A queue that was empty goes on from there: it saves up no time."""
+        self._credit_s = STAY_S
+        """How much longer packets may be served before the switch's other work has a turn; negative if they have had more than half."""
+        self._is_contested = False
+        """Whether the switch had other work when the last turn ended."""
+        self._is_readable = False
         self._heard: set[Source] = set()
         """The sources that were read since their drops were counted."""
         self._left_at = self._count_at = 0.0
-        loop.watch_read(self._epoll.fileno(), self._read)
+        loop.watch_read(self._epoll.fileno(), self._note_readable)
 
-    def add(self, source: Source, name: str | None = None, lose: Callable[[str], None] | None = None, serve: Serve | None = None) -> None:
-        """Read the device of a port, or a tunnel socket."""
-        queue = self._queues[source] = Queue(name, serve, BULK_SLICE_S, lose, source.dropped())
+    def add(
+        self,
+        source: Source,
+        name: str | None = None,
+        lose: Callable[[str], None] | None = None,
+        serve: Serve | None = None,
+        *,
+        is_urgent: bool = False,
+    ) -> None:
+        """Read the device of a port, or a socket."""
+        queue = Queue(name, serve, SLICE_S if is_urgent else BULK_SLICE_S, lose, source.dropped(), is_urgent=is_urgent)
+        self._queues[source] = queue
         self.watch(source.fileno(), partial(self._read_source, source, queue))
 
     def remove(self, source: Source) -> None:
@@ -101,17 +121,24 @@ class Intake:
         self._heard.discard(source)
         self.forget(source.fileno())
 
-    def put(self, port: int, packet: Any, serve: Serve) -> None:
-        """Queue a packet from a descriptor that ports share. The kernel has to limit how many of each port wait."""
-        if port not in self._shared:
-            self._shared[port] = Queue(None, serve, SLICE_S)
-        self._shared[port].packets.append(packet)
-        self._waiting.add(self._shared[port])
+    def put(self, port: int, destination: Hashable, upcall: Any, serve: Serve) -> None:
+        """Queue an upcall of a datapath's port, or of `URGENT`. The provider has to limit how many wait."""
+        if port not in self._upcalls:
+            packets: RoundRobin[Any] = RoundRobin()
+            self._upcalls[port] = Queue(None, serve, SLICE_S, packets=packets, is_urgent=port == URGENT), packets
+        queue, packets = self._upcalls[port]
+        packets.append(destination, upcall)
+        self._waiting.add(queue)
 
-    def drop_waiting(self) -> None:
-        """Forget the packets of `put`."""
-        while self._shared:
-            queue = self._shared.popitem()[1]
+    def backlog(self, port: int, destination: Hashable) -> tuple[int, int]:
+        """The number of waiting upcalls of a port, and of those with one destination."""
+        found = self._upcalls.get(port)
+        return (0, 0) if found is None else (len(found[1]), found[1].count(destination))
+
+    def drop_waiting(self, port: int | None = None) -> None:
+        """Forget the upcalls of a port, or of all."""
+        for number in list(self._upcalls) if port is None else self._upcalls.keys() & {port}:
+            queue = self._upcalls.pop(number)[0]
             queue.packets.clear()
             self._waiting.discard(queue)
 
@@ -134,9 +161,10 @@ class Intake:
         return 0.0 if self._waiting else self._count_at if self._heard else NEVER
 
     def turn(self, now: float) -> None:
-        """Serve waiting packets, and count those that the kernel has dropped."""
-        if self._waiting:
-            self._read()
+        """Serve packets, and count those that the kernel has dropped."""
+        if self._waiting or self._is_readable:
+            self._is_readable = False
+            self._take_turn()
         if self._heard and now >= self._count_at:
             self._count_at = now + COUNT_S
             for source in self._heard:
@@ -145,31 +173,43 @@ class Intake:
                 count_lost(self._switch.ofproto, queue.name, max(0, queue.dropped - before))
             self._heard.clear()
 
-    def _read(self) -> None:
-        """Read and serve packets, for up to `STAY_S`: as long as some wait, or if traffic is continuous and the loop has no other work."""
-        switch, now = self._switch, self._loop.now()
-        packet_ins, end, looked_at = switch.packet_ins, now + STAY_S, now
+    def _note_readable(self) -> None:
+        self._is_readable = True
+
+    def _take_turn(self) -> None:
+        """While the switch has other work, packets get as much time as that has had since their last turn."""
+        began = self._loop.now()
+        was_contested, self._is_contested = self._is_contested, self._switch.due() <= began
+        earned_s = began - self._left_at + (self._credit_s if was_contested else 0.0)
+        self._credit_s = min(earned_s, STAY_S) if self._is_contested else STAY_S
+        self._serve_until(began, began + self._credit_s)
+        self._credit_s = max(self._credit_s - (self._left_at - began), -STAY_S)
+
+    def _serve_until(self, now: float, end: float) -> None:
+        """Read and serve packets as long as some wait, or if traffic is continuous and the loop has no other work."""
+        switch = self._switch
+        packet_ins, looked_at = switch.packet_ins, now
         stays = now < self._left_at + SLICE_S and not self._loop.is_busy
-        events = self._epoll.poll(0, 64)
+        events, self._left_at = self._epoll.poll(0), now
         while events or self._waiting:
             for descriptor, _ in events:
                 if (read := self._readers.get(descriptor)) is not None:
                     read()
-            now = self._left_at = self._serve_round()
+            now = self._left_at = self._serve_round(only_urgent=now >= end)
             if now >= end or not (stays or self._waiting) or switch.packet_ins != packet_ins:
                 return
             if now >= looked_at + SLICE_S:
                 looked_at = now
                 if self._loop.has_other_events(self._epoll.fileno()):
                     return
-            events = self._epoll.poll(0 if self._waiting else SLICE_S, 64)
+            events = self._epoll.poll(0 if self._waiting else SLICE_S)
 
     def _read_source(self, source: Source, queue: Queue) -> None:
         """Further packets of a queue that is not empty wait in the kernel."""
         if queue.packets:
             return
         try:
-            queue.packets += source.read()
+            queue.packets = deque(source.read())
         except NetdevError as error:
             if queue.lose is not None:
                 queue.lose(str(error))
@@ -177,23 +217,28 @@ class Intake:
         self._heard.add(source)
         self._waiting.add(queue)
 
-    def _serve_round(self) -> float:
-        """Serve, for about one slice, the queues that are less than a slice ahead of the last one; returns the time."""
+    def _serve_round(self, *, only_urgent: bool) -> float:
+        """Serve the urgent queues, and for about one slice those that are less than a slice ahead of the last one; returns the time."""
         now = self._loop.now()
-        end, queues = now + BULK_SLICE_S, sorted(self._waiting, key=_SERVED)
-        if queues and queues[0].served_s > self._min_served_s:
-            self._min_served_s = queues[0].served_s
+        queues = sorted(self._waiting, key=_SERVED)
+        end = now + BULK_SLICE_S
+        for queue in [queue for queue in queues if queue.is_urgent]:
+            queues.remove(queue)
+            if now < end:
+                now = self._serve(queue, now)
+        if only_urgent or not queues:
+            return now
+        end, self._min_served_s = now + BULK_SLICE_S, max(self._min_served_s, queues[0].served_s)
         for queue in queues:
             if now >= end or queue.served_s >= self._min_served_s + queue.slice_s:
                 break
-            began, now = now, self._serve(queue, now)
-            queue.served_s = max(queue.served_s, self._min_served_s) + now - began
+            now = self._serve(queue, now)
         return now
 
     def _serve(self, queue: Queue, now: float) -> float:
         """Forward a queue's packets, until its slice is over; returns the time."""
         switch, name, packets, clock, end = self._switch, queue.name, queue.packets, self._loop.now, now + queue.slice_s
-        if name is not None and queue.serve is None and len(packets) >= MANY and not isinstance(packets[0], DpPacket):
+        if name is not None and queue.serve is None and isinstance(packets, deque) and len(packets) >= MANY:
             for _ in range(switch.receive_alike(name, packets, now)):
                 packets.popleft()
         serve = queue.serve or partial(switch.receive, name)
@@ -204,4 +249,6 @@ class Intake:
         self._carry_out()
         if not packets:
             self._waiting.discard(queue)
-        return clock()
+        ended = clock()
+        queue.served_s = max(queue.served_s, self._min_served_s) + ended - now
+        return ended

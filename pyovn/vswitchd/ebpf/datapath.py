@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import secrets
 import time
 from collections.abc import Iterable, Iterator, Sequence
@@ -30,8 +31,10 @@ from pyovn.vswitchd.ebpf.ports import Ports
 from pyovn.vswitchd.ebpf.tables import REST_S, Actions, ActionTable, FlowTable, FullError, KernelFlow
 from pyovn.vswitchd.ebpf.tunnels import Tunnels
 
+log = logging.getLogger("bridge")
+
 TABLE_FULL, STALE, REFUSED = counter("ebpf_flow_table_full"), counter("ebpf_drop_stale_upcall"), counter("ebpf_drop_execute_refused")
-_DUMPED_AT_ONCE = 200
+_DUMPED_AT_ONCE, _COUNTED_AT_ONCE = 200, 2000
 _TAG = keys.field("headers.inner_tag.tci")
 _FROM_THE_KERNEL = keys.IN_PORT.bits | keys.RECIRC_ID.bits | keys.field("tunnel").bits
 
@@ -93,8 +96,8 @@ class EbpfDatapath:
             self._tunnels.remove(port)
 
     def count_ports(self) -> None:
-        """See `Datapath`. Ports count the packets of the megaflows that name them."""
-        for megaflow, installed in self._installed.items():
+        """See `Datapath`. Ports count the packets of the megaflows that name them; of very many, as of the last `dump`."""
+        for megaflow, installed in self._installed.items() if len(self._installed) <= _COUNTED_AT_ONCE else ():
             self._collect(megaflow, installed)
 
     def count_too_long(self, ports: Iterable[BridgePort]) -> None:
@@ -119,7 +122,7 @@ class EbpfDatapath:
             installed.flows[key & mask] = self._flows.put(key, mask, actions.first), actions
             actions.users += 1
         except FullError:
-            TABLE_FULL.count += 1
+            _count_full_table()
         except UnsupportedError:
             pass
 
@@ -191,7 +194,7 @@ class EbpfDatapath:
         except UnsupportedError:
             return False
         except FullError:
-            TABLE_FULL.count += 1
+            _count_full_table()
             return True
         key, mru = packet.handle or (0, 0)
         _count_sent(actions, 1, len(frame))
@@ -220,7 +223,7 @@ class EbpfDatapath:
             self._tunnels.send(subject, frames, now)
             return
         for packet in (self._parse(frame, key) for frame in frames):
-            if upcall.reason in (Reason.UPCALL_MISS, Reason.UPCALL_USERSPACE):
+            if upcall.reason in (Reason.UPCALL_MISS, Reason.UPCALL_USERSPACE, Reason.UPCALL_PROTOCOL):
                 frame, tunnel = packet.frame, keys.read_metadata(key, packet.flow)
                 ids = keys.RECIRC_ID.of(key), step.number if step else 0
                 yield DpPacket(frame, packet.flow, port, *ids, tunnel, _Handle(key, upcall.mru))
@@ -245,6 +248,12 @@ class EbpfDatapath:
         """Free what is not needed any more, and let packets find their masks sooner."""
         self._actions.tidy()
         self._flows.sort_masks()
+
+
+def _count_full_table() -> None:
+    if not TABLE_FULL.count:
+        log.warning("a table of the eBPF datapath is full, so more packets miss; a higher other_config:flow-limit enlarges it")
+    TABLE_FULL.count += 1
 
 
 def _actions_of(megaflow: Megaflow) -> tuple[DpAction, ...]:

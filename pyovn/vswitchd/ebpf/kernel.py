@@ -13,13 +13,16 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
 from itertools import compress, count
 from struct import Struct
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from pyovn.ebpf.compiler import compile_program
-from pyovn.ebpf.language import offsetof
+from pyovn.ebpf.language import Map, offsetof
 from pyovn.kernel_datapath import programs, upcall, upkeep
+from pyovn.kernel_datapath.actions import ACTIONS
 from pyovn.kernel_datapath.connections import CONNECTION_INDEX, CONNECTIONS, buckets_for
 from pyovn.kernel_datapath.counters import Reason
+from pyovn.kernel_datapath.flow_table import FLOW_INDEX, FLOWS, SHARDS, STATISTICS
+from pyovn.kernel_datapath.index import ENTRIES_IN_USE
 from pyovn.kernel_datapath.settings import DEVICES, IP_UNDERLAY, MAX_PORTS, PORTS, SETTINGS, UNDERLAY, UPLINK, Device, Port, Role
 from pyovn.kernel_datapath.skb import SHOT, Skb
 from pyovn.packet import offload as offloads
@@ -32,17 +35,19 @@ from pyovn.vswitchd.ebpf import keys
 from pyovn.vswitchd.ebpf.fragments import KernelFragments
 
 UPLINK_NAME = "ovs-uplink"
-LAYOUT = 5
+LAYOUT = 6
 """Part of the names of programs and maps. It changes with the layout or the meaning of any map. A change of `Connection` also needs a
 conversion in `leftovers`."""
 RELEASE = [int(each) for each in re.findall(r"\d+", platform.release())[:2]]
 """Linux's."""
 _TAG, _TAG_TYPE = Struct(">HH"), 0x88A8
-_TICKET = Struct(f"=qqIIII{keys.SIZE}s")
+_TICKET = Struct(f"=qqIIqII{keys.SIZE}s")
 """A `Ticket` up to the end of its key."""
 _KEPT_TICKETS = 512
 """Tickets stay taken for so many further ones, because the kernel may send a long frame up as several with one ticket."""
 _LOST_AFTER_NS = 10_000_000_000
+_READ_AT_ONCE = 512
+"""The uplink is first in, first out, so it is emptied into the scheduler's queues. The budgets bound what it holds."""
 
 
 class Upcall(NamedTuple):
@@ -56,16 +61,17 @@ class Upcall(NamedTuple):
     mru: int
     key: int
     port: int
+    destination: int
     sent_ns: int
     cost: int
-    """What it has taken of its port's budget. Of several frames with one ticket, the first has taken all."""
+    """What it has taken of the budgets. Of several frames with one ticket, the first has taken all."""
 
 
 class Kernel:
     """`OSError` or `NetdevError` if the kernel does not take the programs."""
 
-    def __init__(self, connection_slots: int) -> None:
-        """A table of connections that is there already stays, unless it is smaller."""
+    def __init__(self, connection_slots: int, flow_slots: int) -> None:
+        """The maps that are there already stay, unless their table of connections or of flows is smaller."""
         if platform.machine() not in ("x86_64", "aarch64"):
             raise NetdevError(f"the order of memory accesses on {platform.machine()} is not provided for")
         if "PREEMPT_RT" in platform.version() and RELEASE >= [6, 12]:
@@ -74,12 +80,13 @@ class Kernel:
         with ExitStack() as opened:
             self.uplink = open_tap(UPLINK_NAME)
             opened.callback(lambda: self.uplink.close())
-            self.maps = opened.enter_context(closing(self._inherit(connection_slots)))
+            self.maps = opened.enter_context(closing(self._inherit(connection_slots, flow_slots)))
             self.program, self.upkeep = (self._load(each, opened) for each in (programs.receive, upkeep.upkeep))
             self.settings, self.ports, self.devices = self.maps.array(SETTINGS)[0], self.maps.array(PORTS), self.maps.hash(DEVICES)
             self._upcalls, self._executions = self.maps.array(upcall.UPCALLS), self.maps.array(upcall.EXECUTIONS)
             self.fragments = KernelFragments(self.maps)
-            self.slots = self.maps.array(CONNECTIONS).length
+            self._destinations, self._urgent = self.maps.array(upcall.DESTINATIONS), self.maps.array(upcall.URGENT)[0]
+            self.slots, self.flow_slots = self.maps.array(CONNECTIONS).length, self.maps.array(FLOWS).length
             self._configure()
             self._use_uplink()
             self._opened = opened.pop_all()
@@ -93,17 +100,21 @@ class Kernel:
         self.names = {0: "", **{number: name for name, number in self.numbers.items()}}
         self._last_number = max(self.names)
         self.reclaim_tickets(0)
-        for number in self.names:
-            self.ports[number].served = self.ports[number].upcalls.value
+        for backlog in (self._urgent, *(self.ports[number].backlog for number in self.names)):
+            backlog.served = backlog.sent.value
+        self._destinations.words[1::2] = self._destinations.words[::2]
 
-    def _inherit(self, slots: int) -> Maps:
+    def _inherit(self, slots: int, flow_slots: int) -> Maps:
         prefix, found = f"{ingress_programs.FAMILY}{LAYOUT}", ingress_programs.maps_at(netdev.must_read_link(UPLINK_NAME).ifindex)
-        table = found.get(prefix + CONNECTIONS.name)
-        self.has_new_table = table is None or table.entries < slots
+        lengths: dict[Map[Any], int] = {CONNECTIONS: slots, FLOWS: flow_slots}
+        existing = {each: found[name].entries if (name := prefix + each.name) in found else 0 for each in lengths}
+        lengths = {each: max(length, existing[each]) for each, length in lengths.items()}
+        self.has_new_table, slots, flow_slots = lengths != existing, lengths[CONNECTIONS], lengths[FLOWS]
         for name in list(found):
             if not name.startswith(prefix) or self.has_new_table:
                 os.close(found.pop(name).descriptor)
-        return Maps(prefix, found, {CONNECTIONS: slots, CONNECTION_INDEX: buckets_for(slots)})
+        lengths |= {CONNECTION_INDEX: buckets_for(slots), FLOW_INDEX: flow_slots // ENTRIES_IN_USE, STATISTICS: SHARDS * flow_slots}
+        return Maps(prefix, found, lengths | {ACTIONS: max(ACTIONS.length, flow_slots)})
 
     def _load(self, main: Callable[[Skb], int], opened: ExitStack) -> int:
         program = self.maps.load(compile_program(main, SHOT))
@@ -115,11 +126,12 @@ class Kernel:
         settings.secret = settings.secret or secrets.randbits(63)
         settings.vlan_limit = settings.vlan_limit or 1
         settings.connection_buckets, settings.usable_slots = buckets_for(self.slots), self.slots
+        settings.flow_buckets, settings.flow_slots = self.flow_slots // ENTRIES_IN_USE, self.flow_slots
         settings.can_change_family = RELEASE >= [6, 3]
 
     def _use_uplink(self) -> None:
         netdev.silence(UPLINK_NAME)
-        netdev.set_queue_length(UPLINK_NAME, upcall.MAX_TICKETS)
+        netdev.set_queue_length(UPLINK_NAME, upcall.UPCALLS.length)
         netdev.set_up(UPLINK_NAME)
         self.settings.uplink = netdev.must_read_link(UPLINK_NAME).ifindex
         self.attach(self.settings.uplink, Role(UPLINK))
@@ -172,12 +184,13 @@ class Kernel:
 
     def read(self) -> Iterator[Upcall]:
         """Some upcalls; `NetdevError` if the uplink is gone."""
-        for data in self.uplink.read_raw():
+        for data in self.uplink.read_raw(_READ_AT_ONCE):
             tag_type, number = _TAG.unpack_from(data, HEADER_SIZE + 12)
             # The kernel sends packets of its own on a TAP device.
-            if tag_type != _TAG_TYPE or number >= upcall.MAX_TICKETS:
+            if tag_type != _TAG_TYPE or number >= self._upcalls.length:
                 continue
-            sent_ns, reason, datagram, rest, action, mru, stored = _TICKET.unpack_from(self._upcalls.memory, number * self._upcalls.stride)
+            ticket = _TICKET.unpack_from(self._upcalls.memory, number * self._upcalls.stride)
+            sent_ns, reason, datagram, rest, destination, action, mru, stored = ticket
             if not sent_ns:
                 continue
             key = int.from_bytes(stored)
@@ -186,7 +199,12 @@ class Kernel:
             cost = upcall.cost_of(rest) if self._is_first(number) else 0
             if rest:
                 frame = (cost and self.fragments.whole(frame, datagram, rest, sent_ns)) or b""
-            yield Upcall(frame, unfinished, Reason(reason), action, mru, key, keys.IN_PORT.of(key), sent_ns, cost)
+            yield Upcall(frame, unfinished, Reason(reason), action, mru, key, keys.IN_PORT.of(key), destination, sent_ns, cost)
+
+    def refund(self, reason: int, port: int, destination: int, cost: int) -> None:
+        """An upcall waits no longer."""
+        for backlog in (self._urgent if reason == Reason.UPCALL_PROTOCOL else self.ports[port].backlog, self._destinations[destination]):
+            backlog.served = min(backlog.served + cost, backlog.sent.value)
 
     def _is_first(self, ticket: int) -> bool:
         if ticket in self._is_read:
@@ -205,8 +223,8 @@ class Kernel:
             if 0 < sent_ns <= until and number not in self._is_read:
                 ticket = self._upcalls[number]
                 ports.append(ticket.branch.key.in_port)
-                port = self.ports[ports[-1]]
-                port.served, ticket.taken.value = min(port.served + upcall.cost_of(ticket.rest), port.upcalls.value), 0
+                self.refund(ticket.reason, ports[-1], ticket.destination, upcall.cost_of(ticket.rest))
+                ticket.taken.value = 0
         return ports
 
     def execute(
@@ -214,7 +232,7 @@ class Kernel:
     ) -> bool:
         """Let a frame with the metadata of a key go on at an action, or without one find its flow. False if the kernel refuses it."""
         number = next(self._sent) % self._executions.length
-        self._executions[number] = _TICKET.pack(0, is_single, 0, 0, action, mru, key.to_bytes(keys.SIZE))
+        self._executions[number] = _TICKET.pack(0, is_single, 0, 0, 0, action, mru, key.to_bytes(keys.SIZE))
         tagged = frame[:12] + _TAG.pack(_TAG_TYPE, number) + frame[12:]
         return self.uplink.write(tagged, offload and offload._replace(start=offload.start + _TAG.size))
 

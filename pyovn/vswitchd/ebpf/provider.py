@@ -21,6 +21,7 @@ from pyovn.vswitchd.ebpf.leftovers import Leftovers
 from pyovn.vswitchd.ebpf.ports import Ports
 from pyovn.vswitchd.ebpf.tunnels import Tunnels
 from pyovn.vswitchd.provider import Surroundings
+from pyovn.vswitchd.rx import URGENT
 from pyovn.vswitchd.takeover import Takeover
 
 log = logging.getLogger("bridge")
@@ -29,6 +30,8 @@ TURN_S, PATH_MTU_S = 1.0, 10.0
 _MEMORY = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
 DEFAULT_SLOTS, MAX_SLOTS = 1 << max(16, (_MEMORY >> 16).bit_length() - 1), min(_MEMORY >> 10, 1 << 24)
 """One connection for about 64 KB of the host's memory, and at most one for each KB. Each takes 192 bytes."""
+MIN_FLOW_SLOTS, MAX_FLOW_SLOTS = 1 << 16, min(_MEMORY >> 13, 1 << 22)
+"""Each takes about 550 bytes, with its counters and one action."""
 
 
 class EbpfProvider:
@@ -39,7 +42,7 @@ class EbpfProvider:
         self._leftovers, self._renew = leftovers, around.renew
         tracker = self._tracker = around.switch.userspace.conntrack
         self._chosen_max = tracker.chosen_max
-        kernel = self._kernel = Kernel(min(max(DEFAULT_SLOTS, tracker.chosen_max or 0), MAX_SLOTS))
+        kernel = self._kernel = Kernel(min(max(DEFAULT_SLOTS, tracker.chosen_max or 0), MAX_SLOTS), self._flow_slots())
         self._ports, self._tunnels = Ports(kernel, around), Tunnels(kernel, around)
         self.datapath = EbpfDatapath(kernel, self._ports, self._tunnels)
         slots = leftovers.take_connections(is_wanted=kernel.has_new_table)
@@ -54,10 +57,16 @@ class EbpfProvider:
         self._takeover = Takeover(self._switch.ofproto, self._loop.now())
         self._intake.watch(kernel.uplink.fileno(), self._read)
 
+    def _flow_slots(self) -> int:
+        """A quarter more than `flow-limit`, because the slot of a deleted flow rests for some seconds."""
+        return max(MIN_FLOW_SLOTS, min(self._switch.ofproto.rounds.flow_limit * 5 // 4, MAX_FLOW_SLOTS))
+
     def _read(self) -> None:
         try:
             for upcall in self._kernel.read():
-                self._intake.put(upcall.port, upcall, self._serve)
+                self._intake.put(
+                    URGENT if upcall.reason is Reason.UPCALL_PROTOCOL else upcall.port, upcall.destination, upcall, self._serve
+                )
         except NetdevError:
             log.warning("%s was deleted, and is made again", UPLINK_NAME)
             self._intake.forget(self._kernel.uplink.fileno())
@@ -66,10 +75,10 @@ class EbpfProvider:
             self._intake.watch(self._kernel.uplink.fileno(), self._read)
 
     def _serve(self, upcall: Upcall, now: float) -> None:
-        self._kernel.ports[upcall.port].served += upcall.cost
+        self._kernel.refund(upcall.reason, upcall.port, upcall.destination, upcall.cost)
         with LeftOut(lambda: "a packet from the kernel"):
             for packet in self.datapath.take(upcall, now):
-                self._switch.receive(None, packet, now)
+                self._switch.receive(packet.port or None, packet, now)
 
     def open_device(self, name: str, kind: str) -> str:
         """See `Provider`."""
@@ -99,7 +108,8 @@ class EbpfProvider:
     def turn(self, now: float) -> None:
         """See `Provider`."""
         tracker, settings = self._tracker, self._kernel.settings
-        if tracker.chosen_max != self._chosen_max and min(tracker.max_connections, MAX_SLOTS) > self._kernel.slots:
+        lacks_slots = tracker.chosen_max != self._chosen_max and min(tracker.max_connections, MAX_SLOTS) > self._kernel.slots
+        if lacks_slots or self._flow_slots() > self._kernel.flow_slots:
             self._renew()
             return
         settings.vlan_limit, settings.usable_slots = self._switch.ofproto.vlan_limit, min(tracker.max_connections, self._kernel.slots)

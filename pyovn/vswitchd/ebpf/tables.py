@@ -10,12 +10,12 @@ import time
 from collections import Counter, deque
 from collections.abc import Iterator
 from dataclasses import dataclass
-from itertools import takewhile
+from itertools import compress, count, takewhile
 from struct import Struct, pack
 
 from pyovn.kernel_datapath import flow_table
 from pyovn.kernel_datapath.actions import ACTIONS, Kind
-from pyovn.kernel_datapath.flow_table import DELETED, MAX_FLOWS, MAX_LISTED_MASKS, SHARDS, list_of
+from pyovn.kernel_datapath.flow_table import DELETED, MAX_LISTED_MASKS, SHARDS, list_of
 from pyovn.kernel_datapath.index import ENTRIES, NUMBER, entry_of, mix, scaled
 from pyovn.kernel_datapath.meter import METERS, Band, Meter
 from pyovn.openflow.message import MeterFlag
@@ -75,7 +75,7 @@ class ActionTable:
 
     def __init__(self, maps: Maps) -> None:
         self.array, self._meters = maps.array(ACTIONS), maps.array(METERS)
-        self._numbers, self._meter_numbers = Numbers(ACTIONS.length), Numbers(METERS.length)
+        self._numbers, self._meter_numbers = Numbers(self.array.length), Numbers(METERS.length)
         self.steps: dict[int, Step] = {}
         """By slot, until that is used again."""
         self._known: dict[Steps, Actions] = {}
@@ -192,7 +192,7 @@ class FlowTable:
         self._masks, self._lists = maps.array(flow_table.MASKS), maps.array(flow_table.MASK_LISTS)
         self._index, self._statistics = maps.array(flow_table.FLOW_INDEX).words, maps.array(flow_table.STATISTICS)
         self.array = maps.array(flow_table.FLOWS)
-        self._numbers, self._mask_numbers = Numbers(MAX_FLOWS), Numbers(flow_table.MAX_MASKS)
+        self._numbers, self._mask_numbers = Numbers(self.array.length), Numbers(flow_table.MAX_MASKS)
         self._by_bits: dict[int, tuple[int, list[tuple[int, int]]]] = {}
         """Each mask's number and words."""
         self._listed: Counter[tuple[int, int]] = Counter()
@@ -203,11 +203,18 @@ class FlowTable:
     def put(self, key: int, mask: int, first_action: int) -> KernelFlow:
         """Add a flow; `FullError` if there is no room."""
         mask_number, parts = self._by_bits.get(mask) or self._new_mask(mask)
-        words, digest = words_of(key & mask), self._secret ^ mask_number
+        try:
+            return self._put(key & mask, mask_number, parts, first_action)
+        except FullError:
+            self._free_if_unused(mask_number)
+            raise
+
+    def _put(self, key: int, mask_number: int, parts: list[tuple[int, int]], first_action: int) -> KernelFlow:
+        words, digest = words_of(key), self._secret ^ mask_number
         values = [words[word] for word, _ in parts]
         for value in values:
             digest = mix(digest, value)
-        start, listed = scaled(digest, flow_table.FLOW_INDEX.length) * ENTRIES, (list_of(words[0]), mask_number)
+        start, listed = scaled(digest, len(self._index) // ENTRIES) * ENTRIES, (list_of(words[0]), mask_number)
         entry_at = next((at for at in range(start, start + ENTRIES) if self._index[at] in (0, DELETED)), None)
         masks = self._lists[listed[0]]
         if entry_at is None or (listed not in self._listed and masks.count >= MAX_LISTED_MASKS):
@@ -255,6 +262,9 @@ class FlowTable:
             masks = self._lists[list_number]
             masks.masks[masks.masks[: masks.count].index(mask_number)] = masks.masks[masks.count - 1]
             masks.count -= 1
+        self._free_if_unused(mask_number)
+
+    def _free_if_unused(self, mask_number: int) -> None:
         if not self._mask_users[mask_number]:
             del self._mask_users[mask_number]
             self._by_bits = {bits: each for bits, each in self._by_bits.items() if each[0] != mask_number}
@@ -262,7 +272,7 @@ class FlowTable:
 
     def take_usage(self, flow: KernelFlow) -> tuple[int, int, float]:
         """The packets and bytes since the last call, and the time of the last packet."""
-        places = ((shard * MAX_FLOWS + flow.number) * _STATISTICS.size for shard in range(SHARDS))
+        places = ((shard * self.array.length + flow.number) * _STATISTICS.size for shard in range(SHARDS))
         packets, octets, used = zip(*(_STATISTICS.unpack_from(self._statistics.memory, at) for at in places))
         before, flow.packets, flow.octets = (flow.packets, flow.octets), sum(packets), sum(octets)
         if flow.packets != before[0] and flow.listed in self._listed:
@@ -283,8 +293,8 @@ class FlowTable:
     def inherit(self) -> Iterator[KernelFlow]:
         """The flows of a previous process. It may have ended in the middle of a change, so the lists of masks are made anew."""
         lists: dict[int, list[int]] = {}
-        for entry_at, entry in enumerate(self._index):
-            if entry not in (0, DELETED):
+        for entry_at in compress(count(), self._index):
+            if (entry := self._index[entry_at]) != DELETED:
                 stored = self.array[entry & NUMBER]
                 flow = KernelFlow(entry & NUMBER, entry_at, (list_of(stored.values[0]), stored.mask))
                 if flow.listed not in self._listed:

@@ -5,9 +5,12 @@ from __future__ import annotations
 import struct
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import NamedTuple
 
 from pyovn.core.coverage import counter
+from pyovn.core.failure import LeftOut
+from pyovn.kernel_datapath.upcall import has_room
 from pyovn.packet import slot
 from pyovn.packet.flow import parse_flow
 from pyovn.runtime.linux.netlink import attribute
@@ -16,6 +19,7 @@ from pyovn.vswitch.datapath.interface import DatapathError, DpPacket, Usage
 from pyovn.vswitch.datapath.megaflow import Megaflow
 from pyovn.vswitch.datapath.upcalls import execute_slowly
 from pyovn.vswitch.model.dp_ports import datapath_name
+from pyovn.vswitch.model.ofproto import count_lost
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitchd.openvswitch import keys, vports
 from pyovn.vswitchd.openvswitch.actions import Encoder, Kernel, Unsupported
@@ -24,11 +28,14 @@ from pyovn.vswitchd.openvswitch.families import Families, number_in, parsed, u32
 from pyovn.vswitchd.openvswitch.flows import FlowTable, KernelFlow
 from pyovn.vswitchd.openvswitch.meters import Meters
 from pyovn.vswitchd.openvswitch.uapi import Action, Key, PacketAttr, Vport
-from pyovn.vswitchd.openvswitch.vports import Port, UpcallSocket
+from pyovn.vswitchd.openvswitch.upcalls import UpcallSocket, classify
+from pyovn.vswitchd.openvswitch.vports import Port
 from pyovn.vswitchd.provider import Surroundings
+from pyovn.vswitchd.rx import URGENT
 
 _VPORT_STATS = struct.Struct("=8Q")
 _MIN_FRAME = 14
+SHARED_SOCKETS = 16
 UNSENT = counter("datapath_execute_refused")
 
 
@@ -48,6 +55,7 @@ class ModuleDatapath:
 
     def __init__(self, families: Families, around: Surroundings, hash_algorithm: int) -> None:
         self._families, self._intake, self._ofproto = families, around.intake, around.switch.ofproto
+        self._receive = around.switch.receive
         self.table, self.meters, self.connections = FlowTable(families), Meters(families), KernelConnections(families)
         self.meters.taken |= self.table.inherited_meters
         self.first_id = self.table.generation << 24
@@ -55,20 +63,24 @@ class ModuleDatapath:
         self._names: dict[int, str] = {}
         self._packets: dict[int, tuple[DpPacket, Sequence[DpAction], float]] = {}
         """Those that wait, by their place among the requests."""
-        self._own, self._bfd, self._samples = (UpcallSocket(self._upcall) for _ in range(3))
+        self._own, self._bfd, self._samples = (UpcallSocket() for _ in range(3))
         """For packets that the switch has made; for BFD, which no flood may delay; for samples, which must delay nothing."""
+        self._shared = [UpcallSocket() for _ in range(SHARED_SOCKETS)]
+        """For the controller's packets after a recirculation, whose flows do not match on the port."""
         self.spare_pid = self._own.pid
         self._kernel = Kernel(
             self._port_number, self.meters.id_of, self.connections.timeout_policy, hash_algorithm, self._bfd.pid, self._samples.pid
         )
-        for source in (self._own, self._bfd, self._samples):
-            self._intake.add(source)
+        for source in (self._own, *self._shared):
+            self._intake.add(source, serve=self._enqueue)
+        self._intake.add(self._bfd, serve=partial(self._enqueue, is_urgent=True), is_urgent=True)
+        self._intake.add(self._samples, serve=self._serve)
 
     # Ports
 
     def attach(self, name: str, *, is_internal: bool, is_shared: bool = False) -> Port:
         """Make a device a vport, or take that over; raises `OSError`."""
-        upcalls = UpcallSocket(self._upcall)
+        upcalls = UpcallSocket()
         try:
             number = vports.attach(self._families, name, upcalls.pid, is_internal=is_internal)
         except OSError:
@@ -76,7 +88,7 @@ class ModuleDatapath:
             raise
         port = self.ports[name] = Port(name, number, is_internal, upcalls)
         self._names[number] = name
-        self._intake.add(upcalls, None if is_shared else name)
+        self._intake.add(upcalls, None if is_shared else name, serve=self._enqueue)
         return port
 
     def release(self, name: str, *, delete: bool) -> None:
@@ -84,6 +96,7 @@ class ModuleDatapath:
         if (port := self.ports.pop(name, None)) is None:
             return
         self._intake.remove(port.upcalls)
+        self._intake.drop_waiting(port.number)
         port.upcalls.close()
         del self._names[port.number]
         if delete:
@@ -129,7 +142,20 @@ class ModuleDatapath:
                 _count(None if point.recirc_id else point.origin, usage.megaflow.actions, usage.packets, usage.bytes)
             yield usage
 
-    # Flows
+    # Upcalls
+
+    def _enqueue(self, message: bytes, now: float, *, is_urgent: bool = False) -> None:
+        number, destination = classify(message)
+        queue, key = (URGENT, (number, destination)) if is_urgent else (number, destination)
+        if has_room(*self._intake.backlog(queue, key)):
+            self._intake.put(queue, key, message, self._serve)
+        else:
+            count_lost(self._ofproto, self._names.get(number), 1)
+
+    def _serve(self, message: bytes, now: float) -> None:
+        with LeftOut(lambda: "a packet from the kernel"):
+            packet = self._upcall(message)
+            self._receive(packet.port or None, packet, now)
 
     def _upcall(self, message: bytes) -> DpPacket:
         found = parsed(message)
@@ -142,6 +168,8 @@ class ModuleDatapath:
         rest = b"".join(attribute(kind, found[kind]) for kind in (PacketAttr.MRU, PacketAttr.HASH) if kind in found)
         return DpPacket(frame, flow, self._names.get(in_port, ""), recirc_id, userdata, tunnel, Received(key, flow[slot.PKT_MARK], rest))
 
+    # Flows
+
     def _encoder(self, packet: DpPacket) -> Encoder:
         upcalls = self.ports[packet.port].upcalls if packet.port in self.ports else self._own
         return Encoder(self._kernel, packet.flow.copy(), upcalls.pid)
@@ -150,8 +178,8 @@ class ModuleDatapath:
         """The mask and actions of a flow; None if the kernel cannot have it."""
         encoder, key = self._encoder(packet), packet.handle.key
         if megaflow.point.recirc_id and any(isinstance(action, Controller) for action in flattened(megaflow.actions)):
-            # The packets of all ports share this flow, and the port of the first one may go.
-            encoder.pid = self._own.pid
+            # The packets of all ports share this flow, and the port of the first one may go. The state tells most guests apart.
+            encoder.pid = self._shared[hash(megaflow.point.state.head) % SHARED_SOCKETS].pid
         try:
             actions = encoder.encode((*map(Meter, megaflow.policers), *megaflow.actions))
         except Unsupported:
@@ -234,9 +262,10 @@ class ModuleDatapath:
         """Close the sockets."""
         for name in list(self.ports):
             self.release(name, delete=False)
-        for source in (self._own, self._bfd, self._samples):
+        for source in (self._own, self._bfd, self._samples, *self._shared):
             self._intake.remove(source)
             source.close()
+        self._intake.drop_waiting()
         self.connections.close()
 
 

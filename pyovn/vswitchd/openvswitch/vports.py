@@ -4,55 +4,21 @@ from __future__ import annotations
 
 import errno
 import os
-import socket
-from collections.abc import Callable
 from contextlib import closing, suppress
 from dataclasses import dataclass
 
 from pyovn.runtime.linux import links, netdev
-from pyovn.runtime.linux.genetlink import open_socket
-from pyovn.runtime.linux.netlink import CREATE, ECHO, EXCLUSIVE, SOL_NETLINK, Netlink, attribute
-from pyovn.vswitch.datapath.interface import DpPacket
+from pyovn.runtime.linux.netlink import CREATE, ECHO, EXCLUSIVE, Netlink, attribute
 from pyovn.vswitch.model.port import Kind
 from pyovn.vswitchd.openvswitch import uapi
 from pyovn.vswitchd.openvswitch.families import Families, datapath_of, number_in, parsed, u32
 from pyovn.vswitchd.openvswitch.uapi import Cmd, Vport
+from pyovn.vswitchd.openvswitch.upcalls import UpcallSocket
 
-MAX_READ = 32
-_NO_ENOBUFS, _NLMSG_HEADER = 5, 16
 _TUNNEL_MTU = 65000
 _GENEVE_PORT, _GENEVE_COLLECT_METADATA, _GENEVE_UDP_ZERO_CSUM6_RX = 5, 6, 10
 _VXLAN_LEARNING, _VXLAN_PORT, _VXLAN_UDP_ZERO_CSUM6_RX, _VXLAN_COLLECT_METADATA = 7, 15, 20, 25
 _GRE_COLLECT_METADATA = 18
-
-
-class UpcallSocket:
-    """A `Source` of upcalls."""
-
-    def __init__(self, parse: Callable[[bytes], DpPacket]) -> None:
-        self._parse, self._sock = parse, open_socket()
-        self._sock.setsockopt(SOL_NETLINK, _NO_ENOBUFS, 1)
-        self.pid: int = self._sock.getsockname()[0]
-
-    def fileno(self) -> int:
-        """See `Source`."""
-        return self._sock.fileno()
-
-    def read(self) -> list[DpPacket]:
-        """See `Source`."""
-        messages = []
-        with suppress(BlockingIOError):
-            for _ in range(MAX_READ):
-                messages.append(self._sock.recv(1 << 17, socket.MSG_DONTWAIT))
-        return [self._parse(message[_NLMSG_HEADER:]) for message in messages]
-
-    def dropped(self) -> int:
-        """See `Source`."""
-        return netdev.socket_drops(self._sock)
-
-    def close(self) -> None:
-        """Close it."""
-        self._sock.close()
 
 
 @dataclass(slots=True, eq=False)

@@ -1,0 +1,97 @@
+"""A queue whose senders take turns, so that a flood from one neither delays nor displaces the items of the others."""
+
+from __future__ import annotations
+
+from collections import OrderedDict, deque
+from collections.abc import Hashable, Iterator
+from typing import Generic, TypeVar
+
+Item = TypeVar("Item")
+
+
+class RoundRobin(Generic[Item]):
+    """One first-in, first-out queue for each key. The keys take turns."""
+
+    __slots__ = ("_length", "_queues")
+
+    def __init__(self) -> None:
+        self._queues: OrderedDict[Hashable, deque[Item]] = OrderedDict()
+        self._length = 0
+
+    def __len__(self) -> int:
+        return self._length
+
+    def __iter__(self) -> Iterator[Item]:
+        return (item for queue in self._queues.values() for item in queue)
+
+    def count(self, key: Hashable) -> int:
+        """The number of items with a key."""
+        return len(self._queues.get(key, ()))
+
+    def append(self, key: Hashable, item: Item) -> None:
+        """Add an item behind the others with its key."""
+        if key not in self._queues:
+            self._queues[key] = deque()
+        self._queues[key].append(item)
+        self._length += 1
+
+    def popleft(self) -> Item:
+        """Remove the oldest item of the key whose turn it is."""
+        key = next(iter(self._queues))
+        self._queues.move_to_end(key)
+        return self._remove(key)
+
+    def pop_longest(self) -> Item:
+        """Remove the oldest item of the key that has the most."""
+        return self._remove(max(self._queues, key=self.count))
+
+    def _remove(self, key: Hashable) -> Item:
+        queue = self._queues[key]
+        if len(queue) == 1:
+            del self._queues[key]
+        self._length -= 1
+        return queue.popleft()
+
+    def clear(self) -> None:
+        """Remove all items."""
+        self._queues.clear()
+        self._length = 0
+
+
+class FairQueue(Generic[Item]):
+    """At most `limit` items. Ports take turns, and so do the destinations of each port. A port gains nothing by many destinations."""
+
+    def __init__(self, limit: int) -> None:
+        self._limit, self._length = limit, 0
+        self._ports: OrderedDict[Hashable, RoundRobin[Item]] = OrderedDict()
+
+    def __len__(self) -> int:
+        return self._length
+
+    def append(self, port: Hashable, destination: Hashable, item: Item) -> Item | None:
+        """Add an item. If the queue is full, returns the item that makes room: one of the busiest destination of the busiest port."""
+        if port not in self._ports:
+            self._ports[port] = RoundRobin()
+        self._ports[port].append(destination, item)
+        if self._length < self._limit:
+            self._length += 1
+            return None
+        busiest = max(self._ports, key=lambda each: len(self._ports[each]))
+        dropped = self._ports[busiest].pop_longest()
+        if not self._ports[busiest]:
+            del self._ports[busiest]
+        return dropped
+
+    def popleft(self) -> Item:
+        """Remove the item whose turn it is."""
+        port, queue = self._ports.popitem(last=False)
+        item = queue.popleft()
+        if queue:
+            self._ports[port] = queue
+        self._length -= 1
+        return item
+
+    def clear(self) -> None:
+        """Remove all items."""
+        self._ports.clear()
+        self._length = 0
