@@ -167,7 +167,7 @@ class Controller:
 
     def due(self) -> float:
         """When the next timer expires."""
-        if self._is_computing:
+        if self._is_computing or self.desk.is_behind:
             return self._now
         desk = self.desk.due() if self.switch.connected else NEVER
         others = (self.progress, self._claims, self.sb, self.ovs)

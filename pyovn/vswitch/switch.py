@@ -117,7 +117,7 @@ class Switch:
             self._lose_packet(port, error)
         if self.ofproto.packet_ins:
             self.packet_ins += len(self.ofproto.packet_ins)
-            tell_packet_ins(self.agent)
+            tell_packet_ins(self.agent, port)
 
     def receive_alike(self, port: str, frames: Sequence[bytes | OffloadedFrame], now: float) -> int:
         """Receive the first of several frames as far as that is faster together; returns their number."""

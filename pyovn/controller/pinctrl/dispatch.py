@@ -7,7 +7,7 @@ Answers contain only the packet's own bytes and constants.
 from __future__ import annotations
 
 import logging
-from collections import Counter, deque
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Protocol
@@ -15,6 +15,7 @@ from typing import Protocol
 from pyovn.controller.pinctrl import acl_log, dhcp4, dhcp6, dhcp_relay, dns
 from pyovn.controller.pinctrl.activation import Activations
 from pyovn.controller.pinctrl.advertiser import Advertiser
+from pyovn.controller.pinctrl.backlog import Backlog
 from pyovn.controller.pinctrl.bfd import Sessions
 from pyovn.controller.pinctrl.buffers import Buffers, hold, hop_of, next_expiry, release
 from pyovn.controller.pinctrl.events import Events
@@ -26,7 +27,17 @@ from pyovn.controller.pinctrl.mcast_snooping import Snooper
 from pyovn.controller.pinctrl.neighbors import advertisement, arp_request, solicitation
 from pyovn.controller.pinctrl.next_hops import NextHopResolver
 from pyovn.controller.pinctrl.prefix_delegation import Delegations
-from pyovn.controller.pinctrl.request import METADATA, Request, answered, describe, nested_actions, parse_request, read_answer, send_as
+from pyovn.controller.pinctrl.request import (
+    METADATA,
+    Request,
+    answered,
+    describe,
+    nested_actions,
+    opcode_of,
+    parse_request,
+    read_answer,
+    send_as,
+)
 from pyovn.controller.pinctrl.reset import refusal, sctp_abort, tcp_reset
 from pyovn.controller.pinctrl.router_advertisement import advertise, is_for_other_gateway
 from pyovn.controller.pinctrl.service_monitor import Prober
@@ -44,8 +55,8 @@ log = logging.getLogger("pinctrl")
 
 PACKET_INS = counter("pinctrl_total_pin_pkts")
 
-MAX_EARLY = 1000
-"""How many packets wait for the first copy of the southbound database."""
+PACKETS_A_TURN = 32
+"""So many packet-ins are served before further ones are read, and get their turn among those that wait."""
 
 
 @dataclass(slots=True)
@@ -96,17 +107,22 @@ class Dispatcher:
         self._written: dict[Thing, None] = {}
         """What the latest operations are about."""
         self._out: list[Message] = []
-        self._early: deque[PacketIn] = deque(maxlen=MAX_EARLY)
+        self._backlog = Backlog(db)
 
     def take_all(self, packets: Iterable[PacketIn], now: float, *, has_rows: bool) -> None:
-        """Serve packets. Until the southbound rows have arrived, those that need them wait."""
-        while has_rows and self._early:
-            self.take(self._early.popleft(), now)
+        """Queue packets, and serve a turn's share. Until the southbound rows have arrived, those that need them wait."""
+        if has_rows:
+            self._backlog.release_early(now)
         for packet in packets:
-            if has_rows or (request := parse_request(packet)) is None or request.opcode in WITHOUT_ROWS:
-                self.take(packet, now)
-            else:
-                self._early.append(packet)
+            opcode = opcode_of(packet)
+            self._backlog.add(packet, now, is_urgent=opcode is Opcode.BFD_MSG, is_early=not (has_rows or opcode in WITHOUT_ROWS))
+        for packet in self._backlog.take(PACKETS_A_TURN):
+            self.take(packet, now)
+
+    @property
+    def is_behind(self) -> bool:
+        """Whether `take_all` has more packets to serve."""
+        return bool(self._backlog)
 
     def take(self, packet: PacketIn, now: float) -> None:
         """Serve one packet."""

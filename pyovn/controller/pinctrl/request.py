@@ -23,6 +23,7 @@ REGISTERS = tuple(FIELDS[f"reg{n}"] for n in range(16))
 INPORT, OUTPORT = FIELDS["reg14"], FIELDS["reg15"]
 HEADER = 8
 """The length of the header in userdata: 32 bits of opcode, 32 of padding."""
+_OPCODES = {int(opcode): opcode for opcode in Opcode}
 
 
 class Request(NamedTuple):
@@ -38,15 +39,16 @@ class Request(NamedTuple):
         return self.packet.metadata.get(field)[0]
 
 
-def parse_request(packet: PacketIn) -> Request | None:
-    """Parse a packet-in; None without userdata or for an unknown opcode."""
+def opcode_of(packet: PacketIn) -> Opcode | None:
+    """The service that a packet-in asks for; None without userdata or for an unknown opcode."""
     userdata = packet.userdata or b""
-    if len(userdata) < HEADER:
-        return None
-    number = int.from_bytes(userdata[:4], "big")
-    if number not in Opcode.__members__.values():
-        return None
-    return Request(Opcode(number), packet.data, userdata[HEADER:], packet)
+    return _OPCODES.get(int.from_bytes(userdata[:4], "big")) if len(userdata) >= HEADER else None
+
+
+def parse_request(packet: PacketIn) -> Request | None:
+    """Parse a packet-in; None if it has no known opcode."""
+    opcode = opcode_of(packet)
+    return None if opcode is None else Request(opcode, packet.data, (packet.userdata or b"")[HEADER:], packet)
 
 
 def nested_actions(request: Request) -> Actions | None:

@@ -11,7 +11,7 @@ from pyovn.openflow import message as of
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import Message
 from pyovn.vswitch.sessions import bundles, monitors, option_table, packets, settings, statistics, tables
-from pyovn.vswitch.sessions.notices import flows_changed, follow_listeners
+from pyovn.vswitch.sessions.notices import flows_changed, follow_listeners, release_packet_ins
 from pyovn.vswitch.sessions.session import Agent, Call, Handlers, Session
 from pyovn.vswitch.tables.transaction import Steps, finish
 
@@ -61,8 +61,10 @@ def _attend(agent: Agent, session: Session, now: float) -> bool:
         session.log_flow_mods(now)
     if session.monitors:
         busy |= monitors.pace(session)
-    if session.waiting or session.resumed:
+    has_messages = bool(session.waiting or session.resumed)
+    if has_messages:
         _take_turn(agent, session)
+    if (session.packet_ins and release_packet_ins(agent, session)) or has_messages:
         return True
     return (bool(session.bundles) and bundles.expire_bundles(session, now - agent.bundle_idle_s)) or busy
 

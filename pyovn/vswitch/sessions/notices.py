@@ -4,13 +4,16 @@ from __future__ import annotations
 
 from itertools import repeat
 
+from pyovn.core.coverage import counter
 from pyovn.core.value import replace
 from pyovn.openflow import message as of
 from pyovn.openflow.versions import OF10, OF11, OF13, OF14
+from pyovn.packet.destination import destination_of
 from pyovn.vswitch.datapath.actions import EXPLICIT_MISS, IMPLICIT_MISS
 from pyovn.vswitch.datapath.revalidator import refresh
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.changes import invalidate_all
+from pyovn.vswitch.model.ofproto import count_lost
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.model.rule import FlowChange, Rule
 from pyovn.vswitch.sessions import monitors
@@ -21,8 +24,12 @@ from pyovn.vswitch.tables.lifetimes import delete_learned
 from pyovn.vswitch.tables.transaction import Steps, Transaction
 from pyovn.vswitch.xlate.packet_ins import Punt, packet_in
 
-MAX_WAITING = 100
-"""The number of waiting messages for a controller beyond which it gets no more packet-ins (as in Open vSwitch)."""
+MAX_WAITING = 16
+"""While so many messages of a controller wait, its packet-ins wait too. Each answer has to pass all these messages."""
+MAX_RELEASED = 8
+"""So many waiting packet-ins are sent in one turn."""
+
+OVERFLOW = counter("packet_in_overflow")
 
 
 def _hears(session: Session, masks: tuple[int, int], reason: int) -> bool:
@@ -52,16 +59,37 @@ def follow_listeners(agent: Agent) -> None:
             invalidate_all(agent.ofproto.changes)
 
 
-def tell_packet_ins(agent: Agent) -> None:
-    """Send packet-ins to the sessions that they are for."""
+def tell_packet_ins(agent: Agent, port: str | None = None) -> None:
+    """Send the packet-ins that a port's packet has caused to the sessions that they are for. Those for a controller that is behind wait
+    in a fair queue, whose overflow counts as dropped by the port that has the most."""
     punts, agent.ofproto.packet_ins = agent.ofproto.packet_ins, []
     for punt in punts:
         assert isinstance(punt, Punt)
         for session in agent.sessions_of(punt.tell.bridge):
             reason = _reason_for(session, punt.tell.reason)
-            is_behind = len(session.resumed if agent.request else session.waiting) >= MAX_WAITING or session.is_slow()
-            if reason is not None and session.controller_id == punt.tell.controller_id and not is_behind:
+            if reason is None or session.controller_id != punt.tell.controller_id:
+                continue
+            if not session.packet_ins and _has_room(agent, session):
                 session.tell(packet_in(punt, reason))
+            elif dropped := session.packet_ins.append(port, (punt.tell.state.head, destination_of(punt.frame)), (port, punt, reason)):
+                OVERFLOW.count += 1
+                count_lost(agent.ofproto, dropped[0], 1)
+
+
+def release_packet_ins(agent: Agent, session: Session) -> bool:
+    """Send some of the packet-ins that wait for a session, if it has caught up; returns whether it has."""
+    if not session.channel.connected:
+        session.packet_ins.clear()
+    if not _has_room(agent, session):
+        return False
+    for _ in range(min(len(session.packet_ins), MAX_RELEASED)):
+        _, punt, reason = session.packet_ins.popleft()
+        session.tell(packet_in(punt, reason))
+    return True
+
+
+def _has_room(agent: Agent, session: Session) -> bool:
+    return len(session.resumed if agent.request else session.waiting) < MAX_WAITING and not session.is_slow()
 
 
 def port_changed(agent: Agent, bridge: Bridge, port: BridgePort, reason: of.PortReason) -> None:

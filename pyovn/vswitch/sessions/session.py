@@ -8,6 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, TypeAlias
 
+from pyovn.core.fair_queue import FairQueue
 from pyovn.openflow import message as of
 from pyovn.openflow.channel import Channel
 from pyovn.openflow.error import Fault, OpenFlowError
@@ -16,6 +17,9 @@ from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.sessions.flow_mod_log import FlowModLog
 from pyovn.vswitch.tables.transaction import Steps
+from pyovn.vswitch.xlate.packet_ins import Punt
+
+MAX_PACKET_INS = 256
 
 
 @dataclass(slots=True, eq=False)
@@ -55,6 +59,8 @@ class Session:
     """Received messages that have not been processed yet."""
     resumed: deque[tuple[int, Message]] = field(default_factory=deque)
     """Paused packets that have come back during a long request. Like packets from ports, they do not wait for it."""
+    packet_ins: FairQueue[tuple[str | None, Punt, int]] = field(default_factory=lambda: FairQueue(MAX_PACKET_INS))
+    """Those that wait while the peer is behind, each with its port and reason."""
     is_slow: Callable[[], bool] = bool
     """Whether the peer reads slower than the switch sends."""
     peer: str = "local"
@@ -92,7 +98,8 @@ class Agent:
     @property
     def is_behind(self) -> bool:
         """Whether messages are waiting to be processed."""
-        return bool(self.request or self.ended) or any(session.waiting or session.resumed for session in self.sessions)
+        has_work = (each.waiting or each.resumed or (each.packet_ins and not each.is_slow()) for each in self.sessions)
+        return bool(self.request or self.ended) or any(has_work)
 
     def next_queue(self, session: Session) -> deque[tuple[int, Message]] | None:
         """The queue whose first message may be processed now."""

@@ -28,7 +28,7 @@ def begin(session: Session) -> None:
     session.role, session.controller_id, session.held = of.Role.EQUAL, 0, None
     session.miss_send_len = 0 if session.service else DEFAULT_MISS_SEND_LEN
     session.async_config = DEFAULT_ASYNC
-    for pending in (session.bundles, session.waiting, session.resumed, session.monitors, session.table_features):
+    for pending in (session.bundles, session.waiting, session.resumed, session.packet_ins, session.monitors, session.table_features):
         pending.clear()
 
 

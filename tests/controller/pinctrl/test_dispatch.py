@@ -126,6 +126,8 @@ def test_before_the_first_rows_dhcp_is_served_and_the_latest_other_packets_wait(
     desk.take_all([*[packet(Opcode.PUT_ARP, udp4())] * 1001, packet(Opcode.PUT_DHCP_OPTS, dhcp(1), OFFER, b"later")], 0.0, has_rows=False)
     assert desk.counters.served == {"PUT_DHCP_OPTS": 1}
     desk.take_all([], 1.0, has_rows=True)
+    while desk.is_behind:
+        desk.take_all([], 1.0, has_rows=True)
     assert desk.counters.served == {"PUT_DHCP_OPTS": 1, "PUT_ARP": 1000}
 
 
@@ -138,3 +140,15 @@ def test_the_physical_network_does_not_take_a_mac_address_from_a_vm(old: str, ne
     desk = Dispatcher(db)
     desk.take(packet(Opcode.PUT_FDB, udp4(), metadata=Match.of({"metadata": 3, "reg14": 6})), 0.0)
     assert [operation.row for operation in desk.operations(7)] == [{"port_key": 6, "timestamp": 7}] * moves
+
+
+def test_a_flood_of_packet_ins_neither_delays_nor_displaces_other_guests(caplog) -> None:
+    desk = Dispatcher(network())
+    flood = [packet(Opcode.PUT_DHCP_OPTS, dhcp(1), OFFER, b"flood")] * 3000
+    quiet = packet(Opcode.PUT_DHCP_OPTS, dhcp(1), OFFER, b"quiet", Match.of({"metadata": 3, "reg14": 7}))
+    desk.take_all([*flood, quiet, *flood, packet(Opcode.BFD_MSG, udp4())], 0.0, has_rows=True)
+    assert [message.packet.continuation for message in desk.messages()][:3] == [b"flood", b"quiet", b"flood"]
+    assert desk.counters.dropped["BFD_MSG"] == 1
+    assert desk.is_behind
+    (warning,) = caplog.messages
+    assert warning.endswith("from logical port r-ls")
