@@ -8,11 +8,11 @@ from contextlib import suppress
 from pathlib import Path
 
 from tests.clients.roots import APT, ENTER, ENV
+from tests.docs import pages
 from tests.integration.needs import missing
 from tests.leftovers import children
 from tests.waiting import PATIENCE_S, eventually
 
-PAGE = Path(__file__).parents[2] / "docs/guides/clients.md"
 NAMESPACES = ("--net", "--mount", "--pid", "--uts", "--ipc", "--cgroup")
 HARMLESS = ("setpriv", "--bounding-set=-sys_module,-sys_time,-sys_rawio")
 """Without the capabilities for what no namespace contains."""
@@ -58,8 +58,7 @@ def unfit(folder):
 
 def blocks(heading, language="sh"):
     """The code of a section of docs/guides/clients.md."""
-    section = re.search(rf"^#+ {heading}\n(.*?)(?=^##|\Z)", PAGE.read_text(), re.M | re.S)
-    return re.findall(rf"^```{language}\n(.*?)^```", section[1], re.M | re.S)
+    return pages.blocks("docs/guides/clients.md", heading, language=language)
 
 
 class Machine:
@@ -125,13 +124,17 @@ class Machine:
     def _logs(self):
         return self.run("journalctl -n 40 --no-pager | cut -c -300; grep -hE '\\|(WARN|ERR|EMER)' /var/log/o*/*.log | tail -n 20").stdout
 
+    def path(self, file):
+        """The name that one of the machine's files has outside it."""
+        return Path(f"/proc/{self._init}/root{file}")
+
     def write(self, file, text):
         """Make a file."""
-        Path(f"/proc/{self._init}/root{file}").write_text(text)
+        self.path(file).write_text(text)
 
     def install(self):
         """Install our package as README says."""
-        shutil.copy(self._package, f"/proc/{self._init}/root/root")
+        shutil.copy(self._package, self.path("/root"))
         self.sh(f"{APT} ./pyovn_*.deb")
 
     def follow(self, heading):

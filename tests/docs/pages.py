@@ -12,3 +12,28 @@ FENCED = re.compile(r"^(?P<fence>```+)(?P<language>\w*)\n(?P<code>.*?)^(?P=fence
 def prose(path):
     """The text of a page without its code blocks."""
     return FENCED.sub("", path.read_text())
+
+
+def sections(page):
+    """The heading, language and code of each block of a page, which is named by its path in the checkout."""
+    heading = ""
+    for found in re.finditer(rf"{FENCED.pattern}|^#+ (?P<heading>[^\n]*)", (ROOT / page).read_text(), re.M | re.S):
+        if found["heading"]:
+            heading = found["heading"]
+        else:
+            yield heading, found["language"], found["code"]
+
+
+def blocks(page, *headings, language="sh"):
+    """The code directly under these headings, in their order; without headings, all code of the page."""
+    found = [(heading, code) for heading, kind, code in sections(page) if kind == language]
+    assert found and set(headings) <= {heading for heading, _ in found}, f"{page} has no such block"
+    return [code for wanted in headings or [None] for heading, code in found if wanted in (heading, None)]
+
+
+def console(page, *headings):
+    """The commands of a page's `console` blocks, each with the lines that it prints."""
+    text = "".join(blocks(page, *headings, language="console"))
+    for example in re.split(r"^# ", text, flags=re.M)[1:]:
+        command, _, shown = re.sub(r"(?<=&&)\n +", " ", example).partition("\n")
+        yield command, tuple(shown.splitlines())

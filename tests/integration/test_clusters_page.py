@@ -49,8 +49,7 @@ def test_the_page(tmp_path):
     with network(tmp_path) as net:
         net.run("underlay", *(f"node {name} {address}" for name, address in MACHINES.items()))
         printed = {section.partition("\n")[0]: follow(net, section) for section in text.split("\n## ")}
-    assert "(vm1)" in printed["Backup and restore"]
-    assert "Status: standby" in printed["A standby compiler"]
+    assert "Status: standby" in printed["A standby ovn-northd"]
     assert re.findall("running/.*", printed["A backup server"]) == ["running/backup", "running/active"]
     assert {"vm1", "vm2"} <= set(printed["Relays"].split())
     assert "Converting the cluster's OVN_Northbound" in printed["A cluster"]

@@ -1,21 +1,18 @@
-"""The first page that a new user follows works as it is written, on two hosts with default MTUs, and its network does its job."""
+"""The tutorial works as it is written, on two hosts with default MTUs, and its network carries traffic."""
 
-import re
 import shlex
 import subprocess
 import sys
-from contextlib import closing
-from pathlib import Path
 
 import pytest
 
-from pyovn.lab.real.real_network import RealNetwork
+from tests.docs.pages import blocks
 from tests.integration import needs
+from tests.integration.readers import follow, follow_tutorial, machines, run
 from tests.waiting import PATIENCE_S
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
-PAGE = Path(__file__).parents[2] / "docs/tutorials/getting-started.md"
 FIRST, SECOND = "host1", "host2"
 
 SERVER = """
@@ -42,25 +39,8 @@ with socket.create_connection(("10.0.1.100", 80), {PATIENCE_S}) as peer, peer.ma
 @pytest.fixture
 def hosts():
     """Two machines with nothing running, on one Ethernet."""
-    needs.need("unshare", "nsenter")
-    with closing(RealNetwork(uses_own=True)) as made:
-        for host in (FIRST, SECOND):
-            made.machine(host)
-        made.lan("lan", (FIRST, "eth0"), (SECOND, "eth0"))
-        for number, host in enumerate((FIRST, SECOND), 1):
-            made.must(host, f"ip address add 192.0.2.{number}/24 dev eth0")
+    with machines(FIRST, SECOND) as made:
         yield made
-
-
-def run(hosts, host, script):
-    """Run lines of shell, each of which must succeed; /run/ovn is a host's own."""
-    return hosts.must(host, shlex.join(["timeout", str(2 * PATIENCE_S), "sh", "-ec", script.replace("/etc/ovn", "/run/ovn")]))
-
-
-def follow(hosts, text):
-    """Type the commands of a part of the page."""
-    for block in re.findall(r"^```sh\n(.*?)^```", text, re.M | re.S):
-        run(hosts, SECOND if block.startswith("# On the second machine") else FIRST, block)
 
 
 def in_vm(hosts, host, vm, code):
@@ -68,8 +48,7 @@ def in_vm(hosts, host, vm, code):
 
 
 def test_a_load_balancer_carries_tcp_between_the_hosts_also_after_restarts_and_with_tls(hosts):
-    plain, tls = PAGE.read_text().split("## With TLS")
-    follow(hosts, plain)
+    follow_tutorial(hosts)
     in_vm(hosts, SECOND, "vm3", SERVER)
     assert in_vm(hosts, FIRST, "vm1", CLIENT).strip() == "intact"
 
@@ -80,12 +59,11 @@ def test_a_load_balancer_carries_tcp_between_the_hosts_also_after_restarts_and_w
     run(hosts, FIRST, "ip -n vm1 route flush cache; ovn-nbctl --wait=hv sync")
     assert in_vm(hosts, FIRST, "vm1", CLIENT).strip() == "intact"
 
-    follow(hosts, tls)
-    run(hosts, FIRST, "cd /etc/ovn; ovs-pki --dir=/etc/ovn/pki req+sign host2 switch")
-    files = [f"/etc/ovn/{name}.pem" for name in ("host2-privkey", "host2-cert", "pki/controllerca/cacert")]
-    for file in files:
-        run(hosts, SECOND, f"mkdir -p {Path(file).parent}; printf %s {shlex.quote(run(hosts, FIRST, f'cat {file}'))} >{file}")
-    run(hosts, SECOND, f"ovs-vsctl set-ssl {' '.join(files)}; ovn-ctl join ssl:192.0.2.1:6642")
+    on_central, on_host = blocks("docs/guides/tls.md", "With your own certificates")
+    follow(hosts, [on_central])
+    for file in (f"/etc/ovn/{name}.pem" for name in ("host2-privkey", "host2-cert", "central-cacert")):
+        run(hosts, SECOND, f"printf %s {shlex.quote(run(hosts, FIRST, f'cat {file}'))} >{file}")
+    follow(hosts, [on_host])
     run(hosts, FIRST, f"ovn-nbctl --wait=hv sync; ip netns exec vm1 ping -c 1 -w {PATIENCE_S} 10.0.0.3")
 
 
@@ -93,7 +71,7 @@ def test_on_the_module_also_with_open_vswitch_on_the_second_host(hosts):
     if subprocess.run("modprobe -qa openvswitch geneve", shell=True, capture_output=True).returncode:
         pytest.skip("needs the openvswitch module: see docs/reference/datapath.md")
     needs.need(needs.OPEN_VSWITCH)
-    follow(hosts, PAGE.read_text().partition("## With TLS")[0])
+    follow_tutorial(hosts)
     for host in (FIRST, SECOND):
         assert "Linux's openvswitch module" in run(hosts, host, "ovs-appctl dpif/show-provider")
     in_vm(hosts, SECOND, "vm3", SERVER)

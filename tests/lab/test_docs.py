@@ -1,4 +1,4 @@
-"""The examples of docs/reference/lab.md and docs/guides/testing.md, run as a reader would."""
+"""The examples of the lab's tutorial, its reference and docs/guides/testing.md, run as a reader would."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from pyovn.lab.page.prompts import ELSEWHERE
 from pyovn.lab.prompt import COMMANDS, Prompt
 from pyovn.lab.topology_file import SMALL, read
 from pyovn.programs.subcommands.lab import main
+from tests.docs.pages import blocks
 
 PAGE = Path(__file__).resolve().parents[2] / "docs/guides/testing.md"
 LAB = (PAGE.parents[1] / "reference/lab.md").read_text()
@@ -21,11 +22,17 @@ LAB = (PAGE.parents[1] / "reference/lab.md").read_text()
 
 def test_the_example_runs(tmp_path):
     files = dict(re.findall(r"^```python\n# (\w+\.py)\n(.*?)^```", PAGE.read_text(), re.MULTILINE | re.DOTALL))
-    assert set(files) == {"tenants.py", "test_tenants.py", "test_network.py"}
+    assert set(files) == {"tenants.py", "test_tenants.py", "test_network.py", "own_hosts.py"}
     for name, text in files.items():
         (tmp_path / name).write_text(text)
     done = subprocess.run([sys.executable, "-m", "pytest", "-q"], cwd=tmp_path, capture_output=True, text=True, timeout=300)
     assert (done.returncode, "4 passed" in done.stdout) == (0, True), done.stdout
+
+
+def test_the_network_with_hosts_built_by_hand(capsys):
+    (code,) = blocks("docs/guides/testing.md", "Building hosts and physical networks yourself", language="python")
+    exec(code, {})
+    assert "3 packets transmitted, 3 received, 0% packet loss" in capsys.readouterr().out
 
 
 def block(begin, fence="```"):
@@ -34,7 +41,8 @@ def block(begin, fence="```"):
 
 def test_the_session_at_the_prompt():
     prompt = Prompt(load(SMALL), read(SMALL))
-    for line, *expected in map(str.splitlines, block("\nlab> ").split("lab> ")):
+    session = "".join(blocks("docs/tutorials/lab.md", language=""))
+    for line, *expected in map(str.splitlines, session.split("lab> ")[1:]):
         outcome = prompt.run(line)
         assert matches(tuple(expected), outcome.out + outcome.err), outcome
 
@@ -51,6 +59,6 @@ def test_the_page_for_the_lab(tmp_path, capsys):
 
 
 def test_the_tables_name_what_there_is():
-    table = LAB.partition("| kind | programs |")[2].partition("\n\n")[0]
+    table = LAB.partition("| Kind | Programs |")[2].partition("\n\n")[0]
     assert set(re.findall(r"`(\w[\w-]*)`", table)) - (known_programs() - ELSEWHERE) == set()
     assert all(f"`{name}" in LAB for name in COMMANDS)

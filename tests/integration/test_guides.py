@@ -1,0 +1,51 @@
+"""The guides that continue the tutorial work as they are written, one after another on the same network."""
+
+import pytest
+
+from tests.docs.pages import blocks
+from tests.integration import needs
+from tests.integration.readers import follow, follow_tutorial, machines, run
+from tests.waiting import PATIENCE_S, eventually
+
+pytestmark = [pytest.mark.integration, pytest.mark.slow]
+
+REPLACE = "docs/guides/replace-host.md"
+FLOATING_IP = f"ping -c 1 -w {PATIENCE_S} 203.0.113.20"
+
+
+def is_open(hosts, source):
+    """Whether `outside` gets a connection to the southbound database from this address."""
+    code = f"import socket; socket.create_connection(('192.0.2.1', 6642), 2, ('{source}', 0))"
+    return hosts.sh("outside", f'python3 -c "{code}"').status == 0
+
+
+def hostnames(hosts):
+    return sorted(run(hosts, "host1", "ovn-sbctl --bare --columns=hostname list Chassis").split())
+
+
+def test_provider_network_firewall_tls_and_replacing_a_host():
+    needs.need("nft")
+    with machines("host1", "host2", "host3", "outside") as hosts:
+        hosts.lan("provider", ("host1", "eth1"), ("outside", "eth1"))
+        run(hosts, "outside", "ip address add 203.0.113.1/24 dev eth1; ip address add 198.51.100.9/32 dev eth0")
+        run(hosts, "host1", "ip route add 198.51.100.9 dev eth0")
+        follow_tutorial(hosts)
+        follow(hosts, blocks("docs/guides/provider-network.md"))
+
+        eventually(lambda: is_open(hosts, "198.51.100.9"))
+        follow(hosts, blocks("docs/guides/firewall.md"))
+        assert not is_open(hosts, "198.51.100.9")
+        eventually(lambda: is_open(hosts, "192.0.2.4"))
+
+        follow(hosts, blocks("docs/guides/tls.md", "Close the unencrypted port", "Invite a host"))
+        assert run(hosts, "host1", "ovn-nbctl --wait=hv sync; ovn-sbctl --bare --columns=target list Connection").startswith("pssl:")
+        run(hosts, "outside", FLOATING_IP)
+
+        follow(hosts, blocks(REPLACE, "Remove a running host"))
+        eventually(lambda: hostnames(hosts) == ["host1"])
+        run(hosts, "host2", "ovn-ctl join")
+        eventually(lambda: hostnames(hosts) == ["host1", "host2"])
+        run(hosts, "host2", "ovn-appctl -t ovn-controller exit --restart; ip link set eth0 down")
+        follow(hosts, blocks(REPLACE, "Remove a failed host", "Join the new host"))
+        assert hostnames(hosts) == ["host1", "host3"]
+        run(hosts, "outside", FLOATING_IP)
