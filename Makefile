@@ -4,7 +4,7 @@ VENV := .venv
 BIN := $(VENV)/bin
 # These conflict with pyovn's package and would start daemons, so they are only unpacked, into $(VENV)/debian.
 PEERS := openvswitch-switch openvswitch-common ovn-common
-SYSTEM_PACKAGES := openssl procps uuid-runtime iproute2 iputils-ping isc-dhcp-client tcpdump curl ethtool tshark
+SYSTEM_PACKAGES := openssl procps uuid-runtime iproute2 iputils-ping isc-dhcp-client tcpdump curl ethtool nftables tshark
 BROWSER := chromium
 TESTS ?= tests
 COMPILED_TESTS := tests/ovsdb tests/query tests/northd tests/runtime
