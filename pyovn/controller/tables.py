@@ -25,6 +25,8 @@ class LogicalFlag(IntFlag):
     FROM_CONTROLLER = 1 << 19
     SNOOPED = 1 << 22
     LOOKED_UP_AGAIN = 1 << 24
+    PHYSICAL_NETWORK_ONLY = 1 << 27
+    """Not in the reference: a broadcast of ovn-controller leaves only by the localnet port."""
 
 
 FLAGS = "reg10"

@@ -109,6 +109,8 @@ def _text(desired: Desired, place: RuleKey) -> str:
 
 LONG_PACKETS = re.compile(r"^cookie=\w+, (?=table=4[23], priority=100,)")
 COPIES = re.compile(r"(?:set_field:[^,]+->tun_dst,output:\d+,){2,}")
+PHYSICAL_NETWORK_ONLY = "table=44, priority=160,reg10=0x8000000/0x8000000,"
+"""The flow for surplus announcements, which the reference lacks."""
 TO_GROUP = re.compile(r"table=44, priority=100,.*reg15=0x8\w{3},")
 
 
@@ -123,7 +125,7 @@ def leeway(recording: dict[str, Any], flows: Iterable[str]) -> set[str]:
     rows = {int(uuid[:8], 16) for table in recording["sb"].values() for uuid in table}
     ways, found, sinks = _tunnels(recording["ovs"]), set(), _sinks(recording)
     for flow in flows:
-        if any(sink in flow for sink in sinks):
+        if PHYSICAL_NETWORK_ONLY in flow or any(sink in flow for sink in sinks):
             continue
         text = LONG_PACKETS.sub("", flow)
         if recording.get("neighbors"):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from pyovn.controller.pinctrl.garp import FLOOD_BURST, FLOODS_A_SECOND
 from pyovn.controller.pinctrl.neighbors import advertisement
 from pyovn.lab.lan import physical_mac
 from pyovn.packet.ethernet import TYPE_ARP
@@ -121,3 +122,15 @@ def test_unicast_arp_request_for_the_router_is_not_flooded_to_vms():
     net.nodes["node1"].inject("vm1", bytes.fromhex(request))
     net.world.run(1)
     assert len(replies) == 1 and not flooded
+
+
+def test_announcements_beyond_the_rate_reach_only_the_physical_network():
+    net, ports = provider_network(), range(40)
+    for port in ports:
+        net.must("node1", f"ovs-vsctl add-port br-int v{port} -- set interface v{port} type=internal external_ids:iface-id=v{port}")
+    outside, beside = (listen(net, "node1", device, lambda frame: frame[6:11] == b"\x02\x01\0\0\0") for device in ("ens9", "v0"))
+    adds = (f"-- lsp-add up v{n} -- lsp-set-addresses v{n} '02:01:00:00:00:{n:02x} 192.0.2.{100 + n}'" for n in ports)
+    net.must("node1", f"ovn-nbctl --wait=hv {' '.join(adds)}")
+    net.world.run(20)
+    assert len(outside) == 5 * len(ports)
+    assert FLOOD_BURST - 1 <= len(beside) <= FLOOD_BURST + 15 * FLOODS_A_SECOND

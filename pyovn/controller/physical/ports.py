@@ -12,6 +12,7 @@ from pyovn.controller.binding.ports import is_here, parent_name
 from pyovn.controller.facts import zone_number
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.interfaces import PATCHES, TUNNELS_TO, VTEP, interface_of, ofport
+from pyovn.controller.lflow.names import FIRST_GROUP
 from pyovn.controller.network import is_enabled
 from pyovn.controller.physical.drops import drop
 from pyovn.controller.physical.remote_ports import RemoteBinding, copies, encap_number, remote_bindings
@@ -218,6 +219,10 @@ def _plugged(db: Engine, ref: str, spot: PortKeys, plug: Plug) -> Iterator[Rule]
         for flag, mask in ((LogicalFlag.LOCALPORT, LogicalFlag.LOCALPORT), (kept, kept | LogicalFlag.NOT_LOCAL_ONLY)):
             leaks = spot.match(OUTPORT, **{FLAGS: (int(flag), int(mask))})
             yield Rule(OFTable.CHECK_LOOPBACK, 160, leaks, drop(db, OFTable.CHECK_LOOPBACK), spot.cookie)
+    if row.type == LOCALNET and ref == localnet_of(db, row.datapath):
+        only = int(LogicalFlag.PHYSICAL_NETWORK_ONLY)
+        floods = Match.of({FLAGS: (only, only), OUTPORT: (FIRST_GROUP, FIRST_GROUP)}).with_fields({"metadata": spot.datapath})
+        yield Rule(OFTable.REMOTE_OUTPUT, 160, floods, (put(OUTPORT, spot.port), resubmit(OFTable.LOCAL_OUTPUT)), spot.cookie)
 
 
 def _arrivals(db: Engine, row: sb.PortBinding, spot: PortKeys, plug: Plug) -> Iterator[Rule]:

@@ -2,6 +2,9 @@
 location.
 
 Sent at once, then after 1, 2, 4 and 8 seconds; with `garp-max-timeout-sec`, repeated for ever with at most that interval.
+
+An announcement is a broadcast, which costs the switch a copy for each local port. If all these ports announce themselves at once, as after
+a reboot, the work would be quadratic. So announcements beyond a rate go only to the physical network.
 """
 
 from __future__ import annotations
@@ -20,6 +23,7 @@ from pyovn.controller.pinctrl.frame import ARP, ethernet
 from pyovn.controller.pinctrl.learning import Neighbor
 from pyovn.controller.pinctrl.request import enter
 from pyovn.controller.pinctrl.timers import Timers
+from pyovn.controller.tables import LogicalFlag
 from pyovn.core.number import whole_number
 from pyovn.openflow.message import PacketOut
 from pyovn.packet.address import format_mac
@@ -31,6 +35,8 @@ from pyovn.schemas.vswitch_settings import HostIds
 
 FIRST_S, LAST_S = 1.0, 16.0
 """The first interval, which doubles each time, and the one at which announcements stop."""
+FLOODS_A_SECOND, FLOOD_BURST = 2.0, 16.0
+"""The rate of announcements that also reach the ports of this host."""
 DOUBLINGS = 40
 """The maximum number of doublings."""
 RARP = 0x8035
@@ -112,7 +118,7 @@ def parse_addresses(text: str) -> Addresses | None:
     return None if parsed is None else (parsed.mac, tuple(ip.number for ip in parsed.ips if ip.version == 4))
 
 
-def announcement(of: Garp) -> PacketOut:
+def announcement(of: Garp, *, floods: bool = True) -> PacketOut:
     """The packet: gratuitous ARP, or RARP without an IP address."""
     mac = of.mac.to_bytes(6, "big")
     fixed = b"\0\x01\x08\0\x06\x04"
@@ -121,7 +127,7 @@ def announcement(of: Garp) -> PacketOut:
     else:
         ip = of.ip.to_bytes(4, "big")
         frame = ethernet(BROADCAST, mac, ARP, fixed + REQUEST.to_bytes(2, "big") + mac + ip + bytes(6) + ip)
-    return enter(frame, of.datapath, of.port)
+    return enter(frame, of.datapath, of.port, 0 if floods else int(LogicalFlag.PHYSICAL_NETWORK_ONLY))
 
 
 class GarpSender:
@@ -132,15 +138,22 @@ class GarpSender:
         self._timers = Timers(db, ANNOUNCED)
         self._told: tuple[Neighbor, ...] = ()
         self._again: tuple[Neighbor, ...] = ()
+        self._floods, self._counted_at = FLOOD_BURST, 0.0
+        """A token bucket."""
 
     def tick(self, now: float) -> Iterator[PacketOut]:
         """The announcements that are due."""
         for of, times in self._timers.ripe(now):
-            yield announcement(of)
+            yield announcement(of, floods=self._may_flood(now))
             limit, for_ever = longest_wait(self._db)
             wait_s = FIRST_S * 2 ** min(times - 1, DOUBLINGS)
             if for_ever or wait_s < limit:
                 self._timers.put_off(of, now + min(wait_s, limit))
+
+    def _may_flood(self, now: float) -> bool:
+        tokens, self._counted_at = min(self._floods + (now - self._counted_at) * FLOODS_A_SECOND, FLOOD_BURST), now
+        self._floods = tokens - 1 if tokens >= 1 else tokens
+        return tokens >= 1
 
     def learned(self) -> tuple[Neighbor, ...]:
         """What routers learn from new announcements."""
