@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
@@ -24,6 +25,8 @@ class Later:
     problem: str = ""
     is_abandoned: bool = False
     """Its client has gone."""
+    parts: deque[str] = field(default_factory=deque)
+    """In place of `text`: output that may be too long to be sent in one turn."""
 
     def finish(self, problem: str = "") -> None:
         """The command has ended, successfully unless there is a problem."""

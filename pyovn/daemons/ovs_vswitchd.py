@@ -3,17 +3,21 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable
+from collections import deque
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from functools import partial
+from itertools import islice
 
 from pyovn.core.failure import tell_left_out
 from pyovn.core.loop import Task
 from pyovn.core.machine import NEVER
-from pyovn.core.management import CommandError
+from pyovn.core.management import CommandError, Later
 from pyovn.daemons.process import DaemonProcess
 from pyovn.schemas import vswitch
 from pyovn.vswitch.commands.command import Command, CommandRefused
 from pyovn.vswitch.commands.contents import COMMANDS
+from pyovn.vswitch.datapath.interface import DatapathError
 from pyovn.vswitch.switch import Switch
 
 LOCK = "ovs_vswitchd"
@@ -21,6 +25,9 @@ LOCK = "ovs_vswitchd"
 
 PATIENCE_S = 30.0
 """How long `--detach` waits for the bridges. The reference waits without a limit if the database is not reachable."""
+
+PARTS_A_TURN = 3
+"""Of the output of a long command."""
 
 log = logging.getLogger("bridge")
 
@@ -34,8 +41,9 @@ def setup(process: DaemonProcess, attach: Callable[[Switch], Task]) -> Switch:
     switch.ofproto.epoch_s = process.world.now_ms() / 1000 - process.loop.now()
     process.loop.add(attach(switch))
     process.loop.add(Starting(process, switch))
+    process.loop.add(answers := Answers(process, switch))
     for command in COMMANDS:
-        run = partial(_answer, process, switch, command)
+        run = partial(answers.begin, command)
         process.commands.register(command.name, run, usage=command.usage, min_args=command.min_args, max_args=command.max_args)
     return switch
 
@@ -67,13 +75,55 @@ class Starting:
         return self._ends
 
 
-def _answer(process: DaemonProcess, switch: Switch, command: Command, words: list[str]) -> str:
-    try:
-        return command.answer(switch, words, process.loop.now())
-    except CommandRefused as error:
-        # The same commands as in ovs-dpctl, with a prefix.
-        speaker = f"{process.name}: " if command.name.startswith("dpctl/") else ""
-        raise CommandError(f"{speaker}{error}") from None
-    except Exception as error:
-        tell_left_out(f"the command {command.name}", error)
-        raise CommandError(f"{command.name} failed by a bug of the switch; its log has the details") from None
+class Answers:
+    """A task that runs management commands, and the rest of long ones in turns."""
+
+    def __init__(self, process: DaemonProcess, switch: Switch) -> None:
+        self._process, self._switch = process, switch
+        self._running: deque[tuple[Command, Iterator[str], Later]] = deque()
+
+    def begin(self, command: Command, words: list[str]) -> str | Later:
+        """The output of a command, or of one that needs more than a turn, its promise."""
+        with self._errors_of(command):
+            output = command.answer(self._switch, words, self._process.loop.now())
+            if isinstance(output, str):
+                return output
+            parts = list(islice(output, PARTS_A_TURN))
+        if len(parts) < PARTS_A_TURN:
+            return "".join(parts)
+        self._running.append((command, output, later := Later(parts=deque(parts))))
+        return later
+
+    def turn(self, now: float) -> bool:
+        """See `Task`. A command whose client has gone is still completed, because it may be a flush."""
+        if not self._running:
+            return False
+        command, output, later = self._running.popleft()
+        try:
+            with self._errors_of(command):
+                parts = list(islice(output, PARTS_A_TURN))
+        except CommandError as error:
+            later.finish(str(error))
+            return True
+        later.parts += () if later.is_abandoned else filter(None, parts)
+        if len(parts) < PARTS_A_TURN:
+            later.finish()
+        else:
+            self._running.append((command, output, later))
+        return True
+
+    def due(self) -> float:
+        """See `Task`."""
+        return 0.0 if self._running else NEVER
+
+    @contextmanager
+    def _errors_of(self, command: Command) -> Iterator[None]:
+        try:
+            yield
+        except (CommandRefused, DatapathError) as error:
+            # The same commands as in ovs-dpctl, with a prefix.
+            speaker = f"{self._process.name}: " if command.name.startswith("dpctl/") else ""
+            raise CommandError(f"{speaker}{error}") from None
+        except Exception as error:
+            tell_left_out(f"the command {command.name}", error)
+            raise CommandError(f"{command.name} failed by a bug of the switch; its log has the details") from None

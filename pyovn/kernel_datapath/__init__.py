@@ -11,8 +11,9 @@ memory. Only programs write connections, and they take no locks for them.
     conntrack    the action `ct`                     nat                  its translations
     connections  their table, over an `index`        stages, tuples       their states and time-outs, also for the Python datapath
     fragments    their reassembly for `ct`, and the way back
+    choice       the bucket of a select group, by the fields that the group names
     encap        tunnels by the program              tunnel_devices       tunnels by the kernel's devices
-    upcall       to the daemon and back              upkeep               the program by which the daemon ends connections
+    upcall       to the daemon and back              upkeep               the program by which the daemon finds and ends connections
     settings     ports and devices                   counters             reasons for upcalls and drops
 
 Begin with `programs.receive`, then `actions.step`. The daemon's half is `pyovn.vswitchd.ebpf`, whose `LAYOUT` has to change with any map.

@@ -6,7 +6,7 @@ from enum import IntEnum, auto
 from typing import Annotated
 
 from pyovn.ebpf.language import Array, Struct, clear, i64, random32, separate, sizeof, u32, view
-from pyovn.kernel_datapath import encap, fragments, tunnel_devices
+from pyovn.kernel_datapath import choice, encap, fragments, tunnel_devices
 from pyovn.kernel_datapath.connections import NOWHERE
 from pyovn.kernel_datapath.conntrack import Ct, track
 from pyovn.kernel_datapath.counters import AGAIN, GO_ON, REDIRECT, REDIRECT_NEIGHBOR, STOP, Reason, count, drop
@@ -58,6 +58,10 @@ class Kind(IntEnum):
     POP_VLAN = auto()
     PROTOCOL = auto()
     """The userdata of an urgent upcall."""
+    HASH_FIELDS = auto()
+    """How many fields there are; see `choice`."""
+    DRAW = auto()
+    """How many buckets there are."""
 
 
 class Change(Struct):
@@ -82,7 +86,7 @@ class Action(Struct):
     other: u32
     number: u32
     arguments: Changes
-    """Or a `Ct`, or an `Encap`."""
+    """Or a `Ct`, an `Encap`, or those of `choice`."""
 
 
 ACTIONS = Array("actions", Action, MAX_ACTIONS)
@@ -123,6 +127,10 @@ def _rare_step(skb: Skb, packet: Packet, action: Action, index: int) -> int:
         clear(key.ct)
     elif kind == Kind.HASH:
         key.dp_hash = max(hash_of(key, action.number), 1)
+    elif kind == Kind.HASH_FIELDS:
+        choice.hash_fields(choice.SCRATCH[0], key, view(action.arguments, choice.Fields), action.number)
+    elif kind == Kind.DRAW:
+        choice.draw(choice.SCRATCH[0], key, view(action.arguments, choice.Buckets), action.number)
     elif kind == Kind.CLONE:
         if packet.forks >= MAX_FORKS:
             return drop(Reason.DROP_TOO_MANY_COPIES)

@@ -1,15 +1,27 @@
-"""The program that the daemon runs to end connections, and to take over those of another table."""
+"""The program that the daemon runs to find and end connections, and to take over those of another table."""
 
 from __future__ import annotations
 
-from pyovn.ebpf.language import Array, Struct, coarse_ns, i64, separate
+from typing import Annotated
+
+from pyovn.ebpf.language import Array, Struct, coarse_ns, i64, separate, sizeof, u32, view
 from pyovn.kernel_datapath import connections
-from pyovn.kernel_datapath.connections import BUSY, CLAIMED, CONNECTIONS, FREE, ORIGINAL, REPLY, ZONES
+from pyovn.kernel_datapath.connections import BUSY, CLAIMED, CONNECTIONS, FREE, ORIGINAL, REPLY, ZONES, Connection
 from pyovn.kernel_datapath.skb import Skb
 
 _ROW = 64
 SLOTS_AT_ONCE = _ROW * _ROW
-ALL_ZONES = -1
+WORDS = sizeof(Connection) // 8
+FIND, END, ADOPT = range(3)
+"""To list the slots of connections; to end them too; to enter slots in the index, after the daemon has written them."""
+
+
+class Term(Struct):
+    """A condition on one word of a slot."""
+
+    word: i64
+    bits: i64
+    value: i64
 
 
 class Request(Struct):
@@ -17,20 +29,33 @@ class Request(Struct):
 
     first: i64
     last: i64
-    adopts: i64
-    """Whether to enter them in the index, after the daemon has written them."""
-    zone: i64
+    task: i64
+    since: i64
     until: i64
-    """Otherwise the connections of this zone end that expire until this time."""
+    """It is for the connections that expire between these times, and meet all terms."""
+    count: i64
+    terms: Annotated[list[Term], WORDS]
 
 
-REQUEST = Array("upkeep", Request, 1)
+class Found(Struct):
+    """The slots that the last request has found or ended."""
+
+    count: i64
+    slots: Annotated[list[u32], SLOTS_AT_ONCE]
+
+
+class _Words(Struct):
+    at: Annotated[list[i64], WORDS]
+
+
+REQUEST, FOUND = Array("upkeep", Request, 1), Array("found", Found, 1)
 
 
 def upkeep(skb: Skb) -> int:
     """Finding room for a new connection does not depend on it."""
     request = REQUEST[0]
     now = coarse_ns()
+    FOUND[0].count = 0
     for row in range(_ROW):
         _row(request, request.first + row * _ROW, now)
     return 0
@@ -42,21 +67,36 @@ def _row(request: Request, first: int, now: int) -> None:
         if first + column > request.last:
             break
         connection = CONNECTIONS[first + column]
-        if request.adopts:
+        if request.task == ADOPT:
             _adopt(first + column, now)
         elif connection.exists and connection.state.value <= request.until:
-            _end(request, first + column, now)
+            _visit(request, first + column, now)
 
 
 @separate
-def _end(request: Request, slot: int, now: int) -> None:
+def _visit(request: Request, slot: int, now: int) -> None:
     connection = CONNECTIONS[slot]
     # A packet may renew the connection meanwhile.
     for _ in range(4):
         state = connection.state.acquire()
-        is_meant = request.zone == ALL_ZONES or request.zone == connection.tuples[ORIGINAL].zone
-        if state > request.until or not connection.exists or not is_meant or connections.end(slot, state, now):
+        if state < request.since or state > request.until or not connection.exists or not _meets_terms(request, connection):
             break
+        if request.task == FIND or connections.end(slot, state, now):
+            found = FOUND[0]
+            found.slots[found.count] = slot
+            found.count += 1
+            break
+
+
+@separate
+def _meets_terms(request: Request, connection: Connection) -> bool:
+    for position in range(WORDS):
+        if position >= request.count:
+            break
+        term = request.terms[position]
+        if view(connection, _Words).at[term.word] & term.bits != term.value:
+            return False
+    return True
 
 
 @separate

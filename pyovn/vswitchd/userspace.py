@@ -38,7 +38,7 @@ class UserspaceProvider:
         self._leftovers = leftovers
         leftovers.remove_tunnel_devices()
         tracker, now = self.datapath.conntrack, self._loop.now()
-        for _, connection in unpack(leftovers.take_connections(), now):
+        for connection in unpack(leftovers.take_connections(), now):
             if connection.key not in tracker.by_key and connection.answer not in tracker.by_key:
                 entry.add(tracker, connection, now)
 

@@ -12,6 +12,9 @@ from contextlib import ExitStack, closing, contextmanager
 
 import pytest
 
+from pyovn.ebpf.language import offsetof, sizeof
+from pyovn.kernel_datapath.connections import Connection, Zone
+from pyovn.kernel_datapath.settings import Settings
 from pyovn.runtime.linux import bpf
 from pyovn.runtime.linux.internal import near_end
 from pyovn.vswitchd.devices import open_tap
@@ -130,6 +133,7 @@ def test_connections_and_limits_outlast_each_change_of_the_datapath(pair):
         (lambda: pair.vsctl("a", *setting, "other_config:fast-path=true", "other_config:datapath-provider=shortcuts"), "eBPF ("),
         (lambda: ask(pair, "dpctl/ct-enable-tcp-seq-chk"), "TCP sequence numbers are checked"),
         (lambda: ask(pair, "dpctl/ct-disable-tcp-seq-chk"), "eBPF ("),
+        (lambda: pair.vsctl("a", *setting, "other_config:flow-limit=210000"), "eBPF ("),
         (lambda: ask(pair, "dpctl/ct-set-maxconns", str(DEFAULT_SLOTS + 1000)), "eBPF ("),
     ]
     with exchange_by_nat(pair) as (near, far):
@@ -143,20 +147,32 @@ def test_connections_and_limits_outlast_each_change_of_the_datapath(pair):
     assert int(ask(pair, "dpctl/ct-get-maxconns")) == DEFAULT_SLOTS + 1000
 
 
-def test_a_daemon_with_another_layout_of_maps_takes_the_connections_over(pair):
+def test_the_maps_that_outlast_a_change_of_layout_are_as_in_layout_5():
+    """Any other change of these needs a conversion in `leftovers`."""
+    offsets = [(name, offsetof(Connection, name)) for name, _ in Connection._fields_]
+    expected = {"state": 0, "tuples": 8, "label": 88, "mark": 104, "began_s": 108, "acknowledged": 112, "exists": 120, "is_replied": 121}
+    assert (offsets[:9], sizeof(Connection)) == ([*expected.items(), ("nat", 122)], 128)
+    assert (offsetof(Zone, "limit"), sizeof(Zone), offsetof(Settings, "default_zone_limit")) == (8, 16, 96)
+
+
+def test_a_daemon_with_another_layout_of_maps_takes_the_connections_and_limits_over(pair):
+    stop_switch(pair, "a")
+    start_with(pair, f"import {kernel.__name__} as module; module.LAYOUT = 5")
     add_flows(pair, NAT)
+    ask(pair, "dpctl/ct-set-limits", "default=99", "zone=3,limit=77")
     with exchange_by_nat(pair) as (near, far):
         before = ask(pair, "dpctl/dump-conntrack")
         stop_switch(pair, "a")
-        start_with(pair, f"import {kernel.__name__} as module; module.LAYOUT = 9")
+        pair.start_switch("a")
         add_flows(pair, NAT)
         assert traffic.answered(near, far, PATIENCE_S)
         assert ask(pair, "dpctl/dump-conntrack") == before != ""
+    assert ask(pair, "dpctl/ct-get-limits") == "default limit=99\nzone=3,limit=77,count=1\n"
     with traffic.inside(f"{pair.name}-a"):
         for device in ("g1", kernel.UPLINK_NAME):
             (number,) = bpf.attached(socket.if_nametoindex(device))
             with open(bpf.open_program(number)) as program:
-                assert bpf.name_of(program.fileno()) == "ov_9receive"
+                assert bpf.name_of(program.fileno()) == f"ov_{kernel.LAYOUT}receive"
 
 
 def test_an_update_from_the_first_release_keeps_devices_and_connections(pair):

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import threading
+from collections import deque
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
 
 from pyovn.core.machine import Close, Opened
-from pyovn.core.management import CommandError, Commands
+from pyovn.core.management import CommandError, Commands, Later
 from pyovn.daemons.real.unixctl import ControlServer, serve_commands, socket_file
+from pyovn.ovsdb.protocol.jsonrpc import Framer, messages
 from pyovn.programs.client.blocking import BlockingClient, CallError, connect
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network
@@ -88,3 +90,21 @@ def test_replies_in_json_when_asked_for() -> None:
 @pytest.mark.parametrize(("option", "file"), [("none", ""), ("/x/y", "/x/y"), ("y", "/run/y")])
 def test_where_the_socket_is(option: str, file: str) -> None:
     assert socket_file("/run", "prog", option) == file
+
+
+@pytest.mark.parametrize("in_json", [False, True])
+def test_a_long_reply_is_sent_in_turns_before_the_next_one(in_json: bool) -> None:
+    made, parts = commands(), [f'line "{number}" é\n' for number in range(100)]
+    made.register("long", lambda words: Later(done=True, parts=deque(parts)))
+    server, turns = ControlServer(made), []
+    server.receive(1, Opened("peer"), 0.0)
+    server.receive(1, b'{"id":0,"method":"set-options","params":["--format","%s"]}' % (b"json" if in_json else b"text"), 0.0)
+    server.take()
+    for request in (b'{"id":"","method":"long","params":[]}', b'{"id":2,"method":"greet","params":["you"]}'):
+        server.receive(1, request, 0.0)
+        turns.append(server.take())
+    while not server.due():
+        turns.append(server.take())
+    replies = [message.result for message in messages(Framer(), b"".join(data for turn in turns for _, data in turn))]
+    assert len(turns) > 2
+    assert [each["reply"] if in_json else each for each in replies] == ["".join(parts), "hello you"]

@@ -18,7 +18,7 @@ def ask(board: Board, name: str, *words: str) -> list[str]:
     """The lines that a management command prints."""
     command = ANSWERS[name]
     assert command.min_args <= len(words) <= command.max_args
-    return command.answer(board.switch, list(words), board.now).splitlines()
+    return "".join(command.answer(board.switch, list(words), board.now)).splitlines()
 
 
 @pytest.fixture

@@ -5,7 +5,8 @@ from __future__ import annotations
 import json
 import logging
 import os
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from itertools import chain, islice
 
 from pyovn.core.coverage import counter
 from pyovn.core.machine import NEVER, Close, Closed, Opened
@@ -20,6 +21,9 @@ log = logging.getLogger("unixctl")
 
 RECEIVED, REPLIED = counter("unixctl_received"), counter("unixctl_replied")
 
+PARTS_A_TURN = 32
+"""So many parts of a long reply are encoded in one turn."""
+
 
 class ControlServer:
     """A machine that serves commands on any number of connections."""
@@ -29,6 +33,8 @@ class ControlServer:
         self._framers: dict[int, Framer] = {}
         self._in_json: set[int] = set()
         self._awaited: list[tuple[int, object, Later]] = []
+        self._long_replies: dict[int, Iterator[bytes]] = {}
+        """By connection: the rest of a long reply, and the replies behind it."""
         self._effects: list[tuple[int, bytes | Close]] = []
 
     def receive(self, port: int, data: object, now: float) -> None:
@@ -40,6 +46,7 @@ class ControlServer:
         elif isinstance(data, Closed):
             self._framers.pop(port, None)
             self._in_json.discard(port)
+            self._long_replies.pop(port, None)
             for asker, _, later in self._awaited:
                 later.is_abandoned |= asker == port
 
@@ -48,14 +55,21 @@ class ControlServer:
 
     def due(self) -> float:
         """See `Machine`."""
-        return NEVER
+        return 0.0 if self._long_replies else NEVER
 
     def take(self) -> list[tuple[int, bytes | Close]]:
         """See `Machine`."""
         for port, ident, later in [each for each in self._awaited if each[2].done]:
             self._awaited.remove((port, ident, later))
-            if port in self._framers:
+            if port in self._framers and later.parts and not later.problem:
+                self._long_replies[port] = chain(self._long_replies.get(port, ()), self._in_parts(port, ident, later))
+            elif port in self._framers:
                 self._reply(port, ident, later.text, later.problem)
+        for port, rest in list(self._long_replies.items()):
+            parts = list(islice(rest, PARTS_A_TURN))
+            self._effects.append((port, b"".join(parts)))
+            if len(parts) < PARTS_A_TURN:
+                del self._long_replies[port]
         effects, self._effects = self._effects, []
         return effects
 
@@ -89,11 +103,25 @@ class ControlServer:
             self._reply(port, message.id, said, "")
 
     def _reply(self, port: int, ident: object, text: str, problem: str) -> None:
+        data = self._encode(port, ident, text, problem)
+        if port in self._long_replies:
+            self._long_replies[port] = chain(self._long_replies[port], (data,))
+        else:
+            self._effects.append((port, data))
+
+    def _encode(self, port: int, ident: object, text: str, problem: str) -> bytes:
         REPLIED.count += 1
         in_json = text.value if isinstance(text, Structured) else {"reply-format": "plain", "reply": text}
         result = in_json if port in self._in_json else str(text)
-        reply = Reply(ident, None, _line(problem)) if problem else Reply(ident, result, None)
-        self._effects.append((port, encode(reply)))
+        return encode(Reply(ident, None, _line(problem)) if problem else Reply(ident, result, None))
+
+    def _in_parts(self, port: int, ident: object, later: Later) -> Iterator[bytes]:
+        """An empty reply, with the parts between the quotes of its text, which is the last empty string."""
+        head, _, tail = self._encode(port, ident, "", "").rpartition(b'""')
+        yield head + b'"'
+        while later.parts:
+            yield json.dumps(later.parts.popleft())[1:-1].encode()
+        yield b'"' + tail
 
     def _run(self, port: int, method: str, arguments: list[str]) -> str | Later:
         if method != "set-options":

@@ -72,4 +72,4 @@ def _call(daemon: LabDaemon[Any], name: str, arguments: list[str]) -> str:
         return reply
     if not world.run_until(lambda: reply.done, world.now + PATIENCE_S) or reply.problem:
         raise CommandError(reply.problem or "no answer came in time")
-    return reply.text
+    return reply.text + "".join(reply.parts)

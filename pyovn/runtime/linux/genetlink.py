@@ -6,6 +6,7 @@ import errno
 import socket
 import struct
 from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor, wait
 from typing import TypeAlias
 
 from pyovn.runtime.linux.netlink import DONE, DUMP, ERROR, REQUEST, SOL_NETLINK, attribute, attributes, error_in, message, messages_in
@@ -16,6 +17,7 @@ _CAP_ACK = 10
 _CTRL, _CTRL_GETFAMILY, _CTRL_FAMILY_ID, _CTRL_FAMILY_NAME = 16, 3, 1, 2
 BUFFER, BATCH = 1 << 21, 1 << 15
 """The size of socket buffers, and the bytes of requests whose replies fit into them."""
+PATIENCE_S = 0.002
 
 Request: TypeAlias = tuple[int, int, bytes]
 """Family, flags and body."""
@@ -85,9 +87,27 @@ class Channel:
                 if is_last:
                     return
 
+    def dump_in_background(self, family: int, body: bytes, needle: bytes = b"") -> Iterator[list[bytes]]:
+        """The replies to a dump that contain `needle`, in batches; an empty one if none has come within `PATIENCE_S`. A thread makes the
+        system calls: with a filter, the kernel may walk a whole table in one of them."""
+        with open_socket(self._protocol) as sock, ThreadPoolExecutor(1) as thread:
+            request, is_last = message(family, REQUEST | DUMP, 0, body), False
+            while not is_last:
+                received, request = thread.submit(_exchange, sock, request), b""
+                while not wait((received,), PATIENCE_S).done:
+                    yield []
+                replies, is_last = _parts(received.result())
+                yield [reply for reply in replies if needle in reply]
+
     def close(self) -> None:
         """Close the socket."""
         self._sock.close()
+
+
+def _exchange(sock: socket.socket, request: bytes) -> bytes:
+    if request:
+        sock.send(request)
+    return sock.recv(1 << 16)
 
 
 def _parts(data: bytes) -> tuple[list[bytes], bool]:

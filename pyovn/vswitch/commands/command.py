@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import NamedTuple, TypeAlias
 
 from pyovn.core.management import Structured
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.switch import Switch
 
-Answer: TypeAlias = Callable[[Switch, list[str], float], str]
-"""Takes the switch, the arguments and the time; returns the output or raises `CommandRefused`."""
+Answer: TypeAlias = Callable[[Switch, list[str], float], str | Iterator[str]]
+"""Takes the switch, the arguments and the time; returns the output or raises `CommandRefused`. A long command returns its output in parts,
+each after at most a few milliseconds of work; the daemon does other work between them."""
 
 
 class CommandRefused(ValueError):
@@ -39,7 +40,7 @@ def with_json(answer: Answer, as_json: Callable[[Switch, list[str], float], obje
     """An answer that has a structure for `ovs-appctl --format json`."""
 
     def both(switch: Switch, words: list[str], now: float) -> str:
-        text = Structured(answer(switch, words, now))
+        text = Structured("".join(answer(switch, words, now)))
         text.value = as_json(switch, words, now)
         return text
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from pyovn.openflow.text.flush_text import parse_flush
 from pyovn.packet.address import format_ipv4, format_ipv6
@@ -29,17 +29,28 @@ def _without_datapath(switch: Switch, words: Sequence[str]) -> list[str]:
     return [word for word in words if word not in known and not word.startswith("-")]
 
 
-def dump_connections(switch: Switch, words: list[str], now: float) -> str:
+def dump_connections(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`dpctl/dump-conntrack [-m] [-s] [DATAPATH] [zone=N]`."""
     zone = _zone(_without_datapath(switch, words))
     more, counted = "-m" in words or "--more" in words, "-s" in words or "--statistics" in words
-    wanted = list(switch.ofproto.datapath.connections.dump(zone, now))
-    return "".join(f"{_connection(each, more=more, counted=counted)}\n" for each in wanted)
+    return ("".join(f"{_connection(each, more=more, counted=counted)}\n" for each in some) for some in _slices(switch, zone, now))
+
+
+def _slices(switch: Switch, zone: int | None, now: float) -> Iterator[list[Connection]]:
+    """The connections between the pauses of a dump."""
+    some: list[Connection] = []
+    for found in switch.ofproto.datapath.connections.dump(zone, now):
+        if found is None:
+            yield some
+            some = []
+        else:
+            some.append(found)
+    yield some
 
 
 def _zone(words: Sequence[str]) -> int | None:
     for word in words:
-        if not word.startswith("zone=") or not word[5:].isdecimal():
+        if not word.startswith("zone=") or not _is_zone(word[5:]):
             raise CommandRefused(f"datapath not found {INVALID}")
         return int(word[5:])
     return None
@@ -67,29 +78,30 @@ def _tuple(key: Key) -> str:
     return f"{ends},sport={key.sport},dport={key.dport}"
 
 
-def flush_connections(switch: Switch, words: list[str], now: float) -> str:
+def flush_connections(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`dpctl/flush-conntrack [DATAPATH] [zone=N] [mark=X[/M]] [labels=X[/M]] [TUPLE [TUPLE]]`: deletes connections that match every
     argument."""
     try:
         wanted = parse_flush(_without_datapath(switch, words))
     except ValueError as error:
         raise CommandRefused(f"{error} {INVALID}") from None
-    switch.ofproto.datapath.connections.flush(wanted)
-    return ""
+    return ("" for _ in switch.ofproto.datapath.connections.flush(wanted))
 
 
-def show_statistics(switch: Switch, words: list[str], now: float) -> str:
+def show_statistics(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`dpctl/ct-stats-show [-m] [DATAPATH] [zone=N]`."""
     zone = _zone(_without_datapath(switch, words))
-    found = list(switch.ofproto.datapath.connections.dump(zone, now))
-    lines = ["Connections Stats:", f"    Total: {len(found)}"]
-    counts = Counter(_PROTOCOLS.get(each.original.protocol, "other").upper() for each in found)
-    phases = Counter(each.tcp_states[0] for each in found if each.tcp_states)
+    counts, phases = Counter[str](), Counter[str]()
+    for some in _slices(switch, zone, now):
+        counts.update(_PROTOCOLS.get(each.original.protocol, "other").upper() for each in some)
+        phases.update(each.tcp_states[0] for each in some if each.tcp_states)
+        yield ""
+    lines = ["Connections Stats:", f"    Total: {counts.total()}"]
     for name in ("TCP", "UDP", "SCTP", "ICMP", "ICMPV6", "OTHER"):
         lines += [f"  {name}: {counts[name]}"] if counts[name] else []
         if name == "TCP" and phases and "-m" in words:
             lines += ["    Conn per TCP states:", *(f"\t  [{phase}]={phases[phase]}" for phase in _TCP_STATES if phases[phase])]
-    return "\n".join(lines) + "\n"
+    yield "\n".join(lines) + "\n"
 
 
 # Limits.
@@ -115,9 +127,13 @@ def set_max_connections(switch: Switch, words: list[str], now: float) -> str:
     return "setting maxconns successful\n"
 
 
-def count_connections(switch: Switch, words: list[str], now: float) -> str:
+def count_connections(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`dpctl/ct-get-nconns [DATAPATH]`."""
-    return f"{sum(1 for _ in switch.ofproto.datapath.connections.dump(None, now))}\n"
+    total = 0
+    for count in switch.ofproto.datapath.connections.count(now):
+        total += count
+        yield ""
+    yield f"{total}\n"
 
 
 def show_interval(switch: Switch, words: list[str], now: float) -> str:

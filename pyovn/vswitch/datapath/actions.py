@@ -119,12 +119,22 @@ class Reshape(NamedTuple):
     eth_type: int = 0
 
 
+class Choice(NamedTuple):
+    """The choice among buckets of equal weight that `xlate.selection` would make by the hash of whole slots."""
+
+    seed: int
+    slots: tuple[int, ...]
+    bucket_ids: tuple[int, ...]
+
+
 class Recirc(NamedTuple):
     """Let a copy of the packet enter the tables again."""
 
     then: RecircPoint
     hash_basis: int | None = None
     """If there is one, the copy gets a `dp_hash` that is the same for all packets of its connection."""
+    choice: Choice | None = None
+    """If there is one, the copy's `dp_hash` is one more than the chosen bucket's id. Only for a datapath that `chooses_buckets`."""
 
 
 class Meter(NamedTuple):

@@ -99,16 +99,19 @@ class ZoneLimit(NamedTuple):
 
 
 class Connections(Protocol):
-    """A datapath's connection tracking."""
+    """A datapath's connection tracking. Walks over the table are generators, which pause after at most a few milliseconds of work."""
 
-    def dump(self, zone: int | None, now: float) -> Iterable[Connection]:
-        """The connections of a zone, or of all."""
+    def dump(self, zone: int | None, now: float) -> Iterator[Connection | None]:
+        """The connections of a zone, or of all. The caller may pause at each None."""
+
+    def count(self, now: float) -> Iterator[int]:
+        """Numbers whose sum is the number of connections. The caller may pause at each."""
 
     def has(self, key: Key, now: float) -> bool:
         """Whether a connection has this key in either direction."""
 
-    def flush(self, request: CtFlush) -> None:
-        """Delete the connections that match (`conntrack.selection.matches`)."""
+    def flush(self, request: CtFlush) -> Iterator[None]:
+        """Delete the connections that match (`conntrack.selection.matches`). The caller may pause at each None."""
 
     def limits(self, zones: Sequence[int]) -> tuple[int, list[ZoneLimit]]:
         """The default limit, and the limits of these zones; without zones, of those that have their own."""
@@ -130,6 +133,10 @@ class Datapath(Protocol):
     @property
     def follows_tracker(self) -> bool:
         """Whether the settings of the Python datapath's `Conntrack` hold for it: the table's size, sweeps, checks and fragments."""
+
+    @property
+    def chooses_buckets(self) -> bool:
+        """Whether it has `Recirc.choice`."""
 
     @property
     def first_id(self) -> int:

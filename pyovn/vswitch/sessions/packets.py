@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import repeat
+
 from pyovn.core.coverage import counter
 from pyovn.openflow import message as of
 from pyovn.openflow.error import Fault, OpenFlowError
@@ -11,10 +13,13 @@ from pyovn.vswitch.model.frozen_state import by_packet_out, fresh_state
 from pyovn.vswitch.sessions.notices import tell_packet_ins
 from pyovn.vswitch.sessions.session import Call, Handlers
 from pyovn.vswitch.tables.flow_mods import checked_uses
-from pyovn.vswitch.tables.transaction import Transaction
+from pyovn.vswitch.tables.transaction import Steps, Transaction
 from pyovn.vswitch.xlate.packet_ins import resumed, state_with
 
 PACKET_OUTS = counter("ofproto_packet_out")
+
+STEPS_OF_A_SLICE = 150
+"""A slice of a conntrack flush takes about as long as so many flow changes."""
 
 
 def check_packet(transaction: Transaction, message: of.PacketOut) -> None:
@@ -46,12 +51,13 @@ def _resume(call: Call, message: of.Resume) -> None:
     packet_out(call.ofproto, *found, call.now)
 
 
-def _flush_zone(call: Call, message: of.CtFlushZone) -> None:
-    call.ofproto.datapath.connections.flush(of.CtFlush(zone=message.zone))
+def _flush_zone(call: Call, message: of.CtFlushZone) -> Steps:
+    return _flush(call, of.CtFlush(zone=message.zone))
 
 
-def _flush(call: Call, message: of.CtFlush) -> None:
-    call.ofproto.datapath.connections.flush(message)
+def _flush(call: Call, message: of.CtFlush) -> Steps:
+    for _ in call.ofproto.datapath.connections.flush(message):
+        yield from repeat(None, STEPS_OF_A_SLICE)
 
 
 HANDLERS: Handlers = {of.PacketOut: _packet_out, of.Resume: _resume, of.CtFlushZone: _flush_zone, of.CtFlush: _flush}

@@ -240,6 +240,7 @@ def _translation(nat: Nat) -> str:
 
 def _recirc(op: Recirc, words: Words, flow: Flow) -> list[str]:
     hashed = [] if op.hash_basis is None else [f"hash(sym_l4({op.hash_basis}))"]
+    hashed += [] if op.choice is None else [f"hash(fields({op.choice.seed}),buckets({len(op.choice.bucket_ids)}))"]
     return [*hashed, f"recirc({op.then.recirc_id:#x})"]
 
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import compress
+from itertools import chain, compress
+from typing import TypeVar
 
 from pyovn.kernel_datapath.stages import Stage, timeouts_of
 from pyovn.openflow.message import CtFlush
@@ -29,6 +30,9 @@ _TCP_STATES: dict[int, str] = {
     Stage.TCP_CLOSE: "CLOSING",
 }  # fmt: skip
 _ASSURED = {*_TCP_STATES, Stage.UDP_MULTIPLE, Stage.SCTP_ESTABLISHED} - {Stage.TCP_SYN_SENT, Stage.TCP_SYN_RECV}
+AT_ONCE = 256
+"""So many connections are read or deleted between two pauses."""
+_Item = TypeVar("_Item")
 
 
 @dataclass(eq=False)
@@ -37,6 +41,7 @@ class UserspaceDatapath(DatapathState):
 
     description: str = "Python"
     follows_tracker: bool = True
+    chooses_buckets: bool = False
     first_id: int = 0
     udp_ports: Counter[int] = field(default_factory=Counter)
     """The number of tunnels by their UDP port."""
@@ -106,17 +111,33 @@ class UserspaceConnections:
     def __init__(self, datapath: DatapathState) -> None:
         self._tracker = datapath.conntrack
 
-    def dump(self, zone: int | None, now: float) -> Iterable[Connection]:
+    def dump(self, zone: int | None, now: float) -> Iterator[Connection | None]:
+        """See `Connections`. The oldest come first."""
+        by_key = self._tracker.by_key if zone is None or self._tracker.zones.get(zone) else {}
+        for keys, entries in zip(_slices(list(by_key)), _slices(list(by_key.values()))):
+            once = (each for key, each in zip(keys, entries) if key is each.key)
+            yield from (describe(each, now) for each in once if zone in (None, each.key.zone) and each.expires > now)
+            yield None
+
+    def count(self, now: float) -> Iterator[int]:
         """See `Connections`."""
-        return [describe(each, now) for each in entry.connections(self._tracker) if zone in (None, each.key.zone) and each.expires > now]
+        return (sum(each.expires > now for each in some) for some in _slices(self._entries(None), 16 * AT_ONCE))
+
+    def _entries(self, zone: int | None) -> list[CtEntry]:
+        zones = self._tracker.zones
+        return list(chain.from_iterable(zones.values()) if zone is None else zones.get(zone, ()))
 
     def has(self, key: Key, now: float) -> bool:
         """See `Connections`."""
         return entry.find(self._tracker, key, now) is not None
 
-    def flush(self, request: CtFlush) -> None:
+    def flush(self, request: CtFlush) -> Iterator[None]:
         """See `Connections`."""
-        entry.flush(self._tracker, lambda each: matches(request, each.key, each.answer, each.mark, each.label), request.zone)
+        for some in _slices(self._entries(request.zone)):
+            for each in some:
+                if self._tracker.by_key.get(each.key) is each and matches(request, each.key, each.answer, each.mark, each.label):
+                    entry.remove(self._tracker, each)
+            yield
 
     def limits(self, zones: Sequence[int]) -> tuple[int, list[ZoneLimit]]:
         """See `Connections`."""
@@ -135,6 +156,10 @@ class UserspaceConnections:
     def set_timeouts(self, policies: Mapping[int, Mapping[str, int]]) -> None:
         """See `Connections`."""
         self._tracker.policies = {zone: timeouts_of(policy) for zone, policy in policies.items()}
+
+
+def _slices(items: list[_Item], size: int = AT_ONCE) -> Iterator[list[_Item]]:
+    return (items[at : at + size] for at in range(0, len(items), size))
 
 
 def describe(connection: CtEntry, now: float) -> Connection:

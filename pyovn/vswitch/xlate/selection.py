@@ -4,11 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from pyovn.kernel_datapath.choice import MAX_FIELDS
+from pyovn.kernel_datapath.conntrack import NEW
 from pyovn.openflow import ports
 from pyovn.openflow.action import Bundle, Group
+from pyovn.openflow.fields import FIELDS
 from pyovn.openflow.message import ANY_GROUP, Bucket, GroupMod, GroupType, PacketInReason
 from pyovn.packet import slot
-from pyovn.vswitch.datapath.actions import Recirc
+from pyovn.packet.flow import ETH_IPV4, ETH_IPV6
+from pyovn.vswitch.datapath.actions import Choice, Recirc
 from pyovn.vswitch.model.action_set import in_order
 from pyovn.vswitch.model.bridge import group_of, ports_of
 from pyovn.vswitch.model.frozen_state import Todo
@@ -26,14 +30,20 @@ from pyovn.vswitch.xlate.context import (
     exceed,
     freeze,
     on_a_copy,
+    peek,
     remark,
 )
 from pyovn.vswitch.xlate.hash_prefixes import choose
 from pyovn.vswitch.xlate.hashing import connection_hash, fields_hash, named_hash
 from pyovn.vswitch.xlate.pipeline import run_apart
+from pyovn.vswitch.xlate.prerequisites import has_header
 
 DP_HASH = "dp_hash"
 """The fields of the `bundle` actions that bonds leave to their second pass; controllers cannot name them."""
+MAX_DRAWS = 256
+"""The datapath computes a digest for each bucket, so the daemon chooses in larger groups."""
+_DATAPATH_NAMES = "eth_src eth_dst ip_src ip_dst ipv6_src ipv6_dst nw_proto tcp_src tcp_dst udp_src udp_dst sctp_src sctp_dst"
+_DATAPATH_FIELDS = frozenset(FIELDS[name].name for name in _DATAPATH_NAMES.split())
 
 
 def run_group(xlate: Xlate, group_id: int, frame: ActionFrame) -> None:
@@ -47,11 +57,12 @@ def run_group(xlate: Xlate, group_id: int, frame: ActionFrame) -> None:
     if frame.depth >= MAX_DEPTH or xlate.resubmits > MAX_RESUBMITS:
         exceed(xlate, Excess.DEPTH if frame.depth >= MAX_DEPTH else Excess.RESUBMITS)
         return
-    if _needs_hash(xlate, group.config):
+    choice = _datapath_choice(xlate, group.config)
+    if choice is not None or _needs_hash(xlate, group.config):
         # Only the group is left to the next pass; the actions behind it go on here.
         todo = Todo((Group(group_id),), frame.table, frame.cookie, frame.depth, frame.reason)
         then = freeze(xlate, (todo,), action_set=(), hashed=True)
-        xlate.actions.append(Recirc(then, group.config.selection_param + frame.depth & 0xFFFFFFFF))
+        xlate.actions.append(Recirc(then, None if choice else group.config.selection_param + frame.depth & 0xFFFFFFFF, choice))
         remark(xlate, "recirculating to select a bucket by dp_hash")
         return
     xlate.tallies.append(group.tally)
@@ -73,6 +84,25 @@ def _by_dp_hash(group: GroupMod) -> bool:
 
 def _needs_hash(xlate: Xlate, group: GroupMod) -> bool:
     return _by_dp_hash(group) and len(group.buckets) > 1 and not xlate.hashed
+
+
+def _datapath_choice(xlate: Xlate, group: GroupMod) -> Choice | None:
+    """Let the datapath hash a group's fields for the first packet of a connection, which would otherwise miss. For a long stream, a
+    megaflow of its own is cheaper. A trace shows the choice itself."""
+    if not (group.type is GroupType.SELECT and group.selection_fields and xlate.ofproto.datapath.chooses_buckets):
+        return None
+    if xlate.hashed or xlate.events is not None or len(group.buckets) > MAX_DRAWS or len(group.selection_fields) > MAX_FIELDS:
+        return None
+    consult(xlate, slot.CT_STATE, NEW)
+    if not xlate.flow[slot.CT_STATE] & NEW or xlate.flow[slot.ETH_TYPE] not in (ETH_IPV4, ETH_IPV6) or peek(xlate, slot.NW_FRAG):
+        return None
+    fields = [(field, bits) for field, bits in group.selection_fields if has_header(xlate, field.need)]
+    if not all(field.name in _DATAPATH_FIELDS and bits == field.full for field, bits in fields):
+        return None
+    live = [bucket for bucket in group.buckets if bucket.weight > 0 and _is_live(xlate, bucket, set())]
+    if len(live) < 2 or any(bucket.weight != live[0].weight for bucket in live):
+        return None
+    return Choice(group.selection_param, tuple(field.slot for field, _ in fields), tuple(bucket.bucket_id or 0 for bucket in live))
 
 
 def _chosen(xlate: Xlate, group: GroupMod) -> Sequence[Bucket]:
@@ -100,13 +130,15 @@ def _is_live(xlate: Xlate, bucket: Bucket, seen: set[int]) -> bool:
 
 def _selected(xlate: Xlate, group: GroupMod, live: list[Bucket]) -> Sequence[Bucket]:
     weighted = [bucket for bucket in live if bucket.weight > 0]
-    xlate.hashed &= not _by_dp_hash(group)
+    was_hashed, xlate.hashed = xlate.hashed, False
     if len(weighted) < 2:
         return weighted
     if _by_dp_hash(group):
         chosen, mask = choose(tuple(bucket.weight for bucket in weighted), xlate.flow[slot.DP_HASH])
         consult(xlate, slot.DP_HASH, mask)
         return [weighted[chosen]]
+    if was_hashed and (drawn := [bucket for bucket in weighted if bucket.bucket_id == peek(xlate, slot.DP_HASH) - 1]):
+        return drawn
     seed = group.selection_param
     basis = fields_hash(xlate, group.selection_fields, seed) if group.selection_fields else connection_hash(xlate, seed)
     return [max(weighted, key=lambda bucket: score(basis, bucket.bucket_id or 0, bucket.weight))]

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from array import array
 from collections.abc import Mapping, Sequence
 from struct import Struct
 from typing import NamedTuple, TypeAlias
+from zlib import crc32
 
-from pyovn.kernel_datapath import conntrack, nat
+from pyovn.kernel_datapath import choice, conntrack, nat
 from pyovn.kernel_datapath.actions import CHANGES, Kind
 from pyovn.kernel_datapath.encap import Encap, Header
 from pyovn.kernel_datapath.key import Address, Label, Tuple
@@ -82,8 +84,8 @@ def _encode(action: DpAction, rest: Steps, eth_type: int, ports: Mapping[str, in
             return _before(Kind.CT, after, arguments=bytes(_ct(action)))
         case dp.CtClear():
             return rest and _before(Kind.CT_CLEAR, rest)
-        case dp.Recirc(point, basis):
-            step = _before(Kind.RECIRC, (), point.recirc_id)
+        case dp.Recirc(point, basis, chosen):
+            step = (*(() if chosen is None else _choice(chosen, eth_type)), *_before(Kind.RECIRC, (), point.recirc_id))
             return _on_copy(step if basis is None else _before(Kind.HASH, step, basis), rest)
         case dp.CheckPktLen(length, longer, other):
             ways = [_before(Kind.RECIRC, (), each.recirc_id) for each in (other, longer)]
@@ -117,6 +119,18 @@ def _set(slots: Sequence[tuple[int, int, int]], rest: Steps, eth_type: int) -> S
         some = changes[at : at + CHANGES]
         rest = _before(Kind.SET, rest, len(some), arguments=b"".join(some))
     return rest
+
+
+def _choice(wanted: dp.Choice, eth_type: int) -> Steps:
+    fields, hashed = keys.fields_for(eth_type), choice.Fields(crc32(f"({wanted.seed}, [".encode()))
+    for place, at in zip(hashed.at, wanted.slots):
+        place.size = fields[at].ones.bit_length() // 8
+        place.offset = keys.SIZE - fields[at].shift // 8 - place.size
+    steps = _before(Kind.HASH_FIELDS, (), len(wanted.slots), arguments=bytes(hashed))
+    for at in range(0, len(wanted.bucket_ids), choice.BUCKETS_A_STEP):
+        some = wanted.bucket_ids[at : at + choice.BUCKETS_A_STEP]
+        steps += _before(Kind.DRAW, (), len(some), arguments=array("I", some).tobytes())
+    return steps
 
 
 def address(number: int) -> Address:

@@ -1,9 +1,10 @@
-"""The daemon's view of the kernel's connections. It reads their memory, and runs programs to add and end them."""
+"""The daemon's view of the kernel's connections. It reads their memory, and runs a program to find, add and end them."""
 
 from __future__ import annotations
 
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import compress, count
 from mmap import mmap
 
 from pyovn.ebpf.language import Atomic, offsetof, sizeof
@@ -13,20 +14,23 @@ from pyovn.kernel_datapath.index import NUMBER, scaled
 from pyovn.kernel_datapath.key import Label, Tuple
 from pyovn.kernel_datapath.nat import nat_bits
 from pyovn.kernel_datapath.stages import timeouts_of
-from pyovn.kernel_datapath.upkeep import ALL_ZONES, SLOTS_AT_ONCE, Request
+from pyovn.kernel_datapath.upkeep import ADOPT, END, FIND, SLOTS_AT_ONCE, Request, Term
 from pyovn.openflow.message import CtFlush
+from pyovn.packet.flow import ICMP, ICMPV6
 from pyovn.runtime.linux import bpf
-from pyovn.runtime.linux.bpf_loader import fence
+from pyovn.runtime.linux.bpf_loader import SharedArray, fence
 from pyovn.vswitch.conntrack.entry import CtEntry
 from pyovn.vswitch.conntrack.key import Key
 from pyovn.vswitch.conntrack.selection import matches
-from pyovn.vswitch.datapath.interface import Connection, ZoneLimit
+from pyovn.vswitch.datapath.interface import Connection, DatapathError, ZoneLimit
 from pyovn.vswitch.userspace.provider import describe
 from pyovn.vswitchd.ebpf.actions import address
 from pyovn.vswitchd.ebpf.kernel import Kernel
 
 SLOT_SIZE = sizeof(connections.Connection)
 _EXISTS_AT = offsetof(connections.Connection, "exists")
+_RUNS_AT_ONCE, _DECODED_AT_ONCE = 8, 100
+"""Between two pauses: runs of the program that find little, and connections that become objects."""
 
 
 class KernelConnections:
@@ -37,20 +41,35 @@ class KernelConnections:
         self._slots, self._zones = maps.array(connections.CONNECTIONS), maps.array(connections.ZONES)
         self._index = maps.array(connections.CONNECTION_INDEX)
         self._policies, self._request = maps.array(connections.POLICIES), maps.array(upkeep.REQUEST)
-        self._settings, self._upkeep, self._hand = kernel.settings, kernel.upkeep, 0
+        self._kernel, self._settings, self._found, self._hand = kernel, kernel.settings, maps.array(upkeep.FOUND)[0], 0
         self._policies[0] = _policy({})
 
     def adopt(self, slots: bytes) -> None:
         """Fill a new table, which no packet has reached yet, with the slots of another."""
         self._slots.memory[: len(slots)] = slots
-        self._run(range(len(slots) // SLOT_SIZE), Request(adopts=True))
+        for first in range(0, len(slots) // SLOT_SIZE, SLOTS_AT_ONCE):
+            self._run(Request(first, len(slots) // SLOT_SIZE - 1, ADOPT))
 
-    def dump(self, zone: int | None, now: float) -> list[Connection]:
+    def dump(self, zone: int | None, now: float) -> Iterator[Connection | None]:
         """See `Connections`."""
-        return [describe(connection, now) for _, connection in self._present(zone, now)]
+        return (found and describe(found[1], now) for found in self._find(CtFlush(zone=zone), now))
 
-    def _present(self, zone: int | None, now: float) -> Iterable[tuple[int, CtEntry]]:
-        return () if zone is not None and not self._zones[zone].count.value else unpack(self._slots.memory, now, zone)
+    def count(self, now: float) -> Iterator[int]:
+        """See `Connections`."""
+        return map(len, self._walk(_request(FIND, CtFlush(), now), range(self._slots.length)))
+
+    def _find(self, wanted: CtFlush, now: float) -> Iterator[tuple[int, CtEntry] | None]:
+        """The matching connections with their slots, and pauses. A slot may have changed since the program found it."""
+        for slots in self._walk(_request(FIND, wanted, now), self._slots_for(wanted.zone)):
+            for position, slot in enumerate(slots, 1):
+                if (each := _entry(self._slots.memory, slot, now)) and matches(wanted, each.key, each.answer, each.mark, each.label):
+                    yield slot, each
+                if not position % _DECODED_AT_ONCE:
+                    yield None
+            yield None
+
+    def _slots_for(self, zone: int | None) -> range:
+        return range(self._slots.length if zone is None or self._zones[zone].count.value else 0)
 
     def has(self, key: Key, now: float) -> bool:
         """See `Connections`."""
@@ -60,36 +79,49 @@ class KernelConnections:
         found = ((self._slots[place >> 1], place & 1) for place in places)
         return any(stored.tuples[direction] == ends and stored.state.value > now * SECOND for stored, direction in found)
 
-    def flush(self, request: CtFlush) -> None:
+    def flush(self, request: CtFlush) -> Iterator[None]:
         """See `Connections`."""
-        if request != CtFlush(zone=request.zone):
-            for slot, each in self._present(request.zone, time.monotonic()):
-                if matches(request, each.key, each.answer, each.mark, each.label):
-                    self._run(range(slot, slot + 1), Request(zone=each.key.zone, until=BUSY - 1))
-        elif request.zone is None or self._zones[request.zone].count.value:
-            self._run(range(self._slots.length), Request(zone=ALL_ZONES if request.zone is None else request.zone, until=BUSY - 1))
+        ending = _request(END, request)
+        if _is_exact(request):
+            yield from (None for _ in self._walk(ending, self._slots_for(request.zone)))
+            return
+        for found in self._find(request, time.monotonic()):
+            if found is None:
+                yield
+            else:
+                ending.first = ending.last = found[0]
+                self._run(ending)
 
-    def sweep(self, share: float) -> None:
-        """End the expired connections in the next part of the table, so that the zones' counts stay true."""
+    def sweep(self, share: float) -> Iterator[object]:
+        """End the expired connections in the next part of the table, so that the zones' counts stay true. The caller may pause."""
         first, length = self._hand, self._slots.length
         self._hand = min(first + 1 + int(share * length), length) % length
-        self._run(range(first, self._hand or length), Request(zone=ALL_ZONES, until=time.monotonic_ns()))
+        return self._walk(Request(task=END, until=time.monotonic_ns()), range(first, self._hand or length))
 
-    def _run(self, slots: range, request: Request) -> None:
-        for request.first in slots[::SLOTS_AT_ONCE]:
-            request.last = slots[-1]
-            self._request[0] = request
-            bpf.test_run(self._upkeep, bytes(64))
+    def _walk(self, request: Request, slots: range) -> Iterator[list[int]]:
+        """The slots that the program finds or ends, for each slice of its work."""
+        found: list[int] = []
+        request.last = slots.stop - 1
+        for runs, request.first in enumerate(slots[::SLOTS_AT_ONCE], 1):
+            found += self._run(request)
+            if len(found) >= SLOTS_AT_ONCE // 4 or not runs % _RUNS_AT_ONCE:
+                yield found
+                found = []
+        if found:
+            yield found
+
+    def _run(self, request: Request) -> list[int]:
+        if self._kernel.upkeep < 0:
+            raise DatapathError("the datapath has been replaced meanwhile")
+        self._request[0] = request
+        bpf.test_run(self._kernel.upkeep, bytes(64))
+        return self._found.slots[: self._found.count]
 
     def limits(self, zones: Sequence[int]) -> tuple[int, list[ZoneLimit]]:
         """See `Connections`."""
         default = self._settings.default_zone_limit
-        asked = {zone: self._zones[zone] for zone in zones or self._zones_with("limit")}
+        asked = {zone: self._zones[zone] for zone in zones or zones_with(self._zones, "limit")}
         return default, [ZoneLimit(zone, each.limit - 1 if each.limit else default, each.count.value) for zone, each in asked.items()]
-
-    def _zones_with(self, name: str) -> list[int]:
-        column = memoryview(self._zones.memory).cast("I")[offsetof(connections.Zone, name) // 4 :: self._zones.stride // 4]
-        return [zone for zone, number in enumerate(column) if number]
 
     def set_limit(self, zone: int | None, limit: int | None) -> None:
         """See `Connections`."""
@@ -106,9 +138,14 @@ class KernelConnections:
             if number < self._policies.length:
                 self._policies[number] = policy
         fence()
-        for zone in {*of_zones, *self._zones_with("policy")}:
+        for zone in {*of_zones, *zones_with(self._zones, "policy")}:
             number = of_zones.get(zone, 0)
             self._zones[zone].policy = number if number < self._policies.length else 0
+
+
+def zones_with(zones: SharedArray[connections.Zone], name: str) -> list[int]:
+    """The zones in which a field is not 0."""
+    return list(compress(count(), memoryview(zones.memory).cast("I")[offsetof(connections.Zone, name) // 4 :: zones.stride // 4]))
 
 
 def _policy(timeouts: Mapping[str, int]) -> Policy:
@@ -118,15 +155,45 @@ def _policy(timeouts: Mapping[str, int]) -> Policy:
     return policy
 
 
-def unpack(slots: bytes | mmap, now: float, zone: int | None = None) -> Iterator[tuple[int, CtEntry]]:
-    """The live connections of a table, or of one of its zones, with their slots."""
-    exists, slot = slots[_EXISTS_AT::SLOT_SIZE], -1
-    while (slot := exists.find(1, slot + 1)) >= 0:
-        stored = connections.Connection.from_buffer_copy(slots, slot * SLOT_SIZE)
-        state = stored.state.value
-        if now * SECOND < state < BUSY and zone in (None, stored.tuples[0].zone):
-            rest = bool(stored.is_replied), stored.mark, int.from_bytes(bytes(stored.label)), list(stored.acknowledged)
-            yield slot, CtEntry(_key(stored.tuples[0]), _key(stored.tuples[1]), state & STAGE, stored.began_s, state / SECOND, *rest)
+def _request(task: int, wanted: CtFlush, since: float = 0.0) -> Request:
+    """Its terms are met by all connections that match, and with `_is_exact` by no others."""
+    value, mask = connections.Connection(), connections.Connection()
+    for direction, ends in enumerate((wanted.original, wanted.reply)):
+        fields = {"src": ends.src, "dst": ends.dst, "sport": ends.src_port or None, "dport": ends.dst_port or None}
+        fields |= {"zone": wanted.zone, "family": wanted.family or None, "protocol": wanted.protocol or None} if not direction else {}
+        for name, number in fields.items():
+            for stored, bits in ((value, number), (mask, (1 << 128) - 1)) if number is not None else ():
+                setattr(stored.tuples[direction], name, address(bits) if name in ("src", "dst") else bits)
+    value.mark, mask.mark = wanted.mark or (0, 0)
+    value.label, mask.label = (Label.from_buffer_copy(each.to_bytes(16)) for each in wanted.labels or (0, 0))
+    words = enumerate(zip(*(memoryview(bytes(each)).cast("q") for each in (mask, value))))
+    terms = [Term(word, bits, number & bits) for word, (bits, number) in words if bits]
+    request = Request(task=task, since=int(since * SECOND), until=BUSY - 1, count=len(terms))
+    request.terms[: len(terms)] = terms
+    return request
+
+
+def _is_exact(wanted: CtFlush) -> bool:
+    """Whether the request has no condition that depends on the connection being ICMP, whose fields are stored as ports."""
+    both = wanted.original, wanted.reply
+    if any(field is not None for ends in both for field in (ends.icmp_id, ends.icmp_type, ends.icmp_code)):
+        return False
+    ports = {port for ends in both for port in (ends.src_port, ends.dst_port)} - {None}
+    return not ports or (0 not in ports and wanted.protocol not in (0, ICMP, ICMPV6))
+
+
+def unpack(slots: bytes, now: float) -> Iterator[CtEntry]:
+    """The live connections in a copy of a table."""
+    return filter(None, (_entry(slots, slot, now) for slot in compress(count(), slots[_EXISTS_AT::SLOT_SIZE])))
+
+
+def _entry(slots: bytes | mmap, slot: int, now: float) -> CtEntry | None:
+    stored = connections.Connection.from_buffer_copy(slots, slot * SLOT_SIZE)
+    state = stored.state.value
+    if not (stored.exists and now * SECOND < state < BUSY):
+        return None
+    rest = bool(stored.is_replied), stored.mark, int.from_bytes(bytes(stored.label)), list(stored.acknowledged)
+    return CtEntry(_key(stored.tuples[0]), _key(stored.tuples[1]), state & STAGE, stored.began_s, state / SECOND, *rest)
 
 
 def pack(entries: Iterable[CtEntry]) -> bytes:

@@ -58,7 +58,7 @@ class _Installed:
 class EbpfDatapath:
     """See `Datapath`."""
 
-    follows_tracker = True
+    follows_tracker = chooses_buckets = True
     first_id = 0
     """A previous process's flows are told apart by their generation."""
 

@@ -243,3 +243,4 @@ class Kernel:
                 self.detach(device.ifindex)
             self.uplink.persist(False)
         self._opened.close()
+        self.upkeep = -1

@@ -1,6 +1,6 @@
 """What an eBPF datapath has left in the kernel: that of the last process, of an earlier release, or of this process before a change.
 
-Its program at the uplink leads to its maps. Whatever their layout, its connections are taken over.
+Its program at the uplink leads to its maps. Whatever their layout, its connections are taken over, and their limits.
 """
 
 from __future__ import annotations
@@ -12,13 +12,14 @@ from contextlib import closing, suppress
 from itertools import starmap
 
 from pyovn.ebpf.language import sizeof
-from pyovn.kernel_datapath.connections import CONNECTIONS, Connection
+from pyovn.kernel_datapath.connections import CONNECTIONS, ZONES, Connection, Zone
+from pyovn.kernel_datapath.settings import SETTINGS, Settings
 from pyovn.runtime.linux import bpf, ingress_programs, netdev
 from pyovn.runtime.linux.bpf_loader import SharedArray
 from pyovn.runtime.linux.netdev import NetdevError
 from pyovn.vswitch.conntrack import record
 from pyovn.vswitchd.devices import open_tap
-from pyovn.vswitchd.ebpf.connections import pack
+from pyovn.vswitchd.ebpf.connections import pack, zones_with
 from pyovn.vswitchd.ebpf.kernel import UPLINK_NAME
 from pyovn.vswitchd.openvswitch.vports import delete_device
 
@@ -34,6 +35,8 @@ class Leftovers:
         self._uplinks = [name for name in UPLINKS if _is_abandoned(name)]
         self._now = now
         self._tables: dict[str, bpf.Map] = {}
+        self.limits: dict[int | None, int] = {}
+        """Of conntrack zones, and for None the default."""
         for name in self._uplinks:
             with suppress(OSError, NetdevError):
                 self._keep_tables(ingress_programs.maps_at(netdev.must_read_link(name).ifindex))
@@ -44,7 +47,18 @@ class Leftovers:
             if is_table or (name.endswith(CONNECTIONS.name) and found.value_size == sizeof(Connection)):
                 self._tables[name] = found
             else:
+                self._note_limits(name, found)
                 os.close(found.descriptor)
+
+    def _note_limits(self, name: str, found: bpf.Map) -> None:
+        """Since layout 5, `Zone` is the same and `Settings` has only grown at its end."""
+        layout, declared = re.findall(rf"^(?:{ingress_programs.FAMILY}(\d+))?(.*)", name)[0]
+        if int(layout or 0) >= 5 and declared == ZONES.name:
+            zones = SharedArray(found, Zone)
+            self.limits |= {zone: zones[zone].limit - 1 for zone in zones_with(zones, "limit")}
+        elif int(layout or 0) >= 5 and declared == SETTINGS.name:
+            ((_, settings),) = found.items()
+            self.limits[None] = Settings.from_buffer_copy(settings.ljust(sizeof(Settings), b"\0")).default_zone_limit
 
     @property
     def are_there(self) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import os
+from collections.abc import Iterator
 
 from pyovn.core.coverage import counter
 from pyovn.core.failure import LeftOut
@@ -50,10 +51,13 @@ class EbpfProvider:
             self.datapath.connections.adopt((pack(entry.connections(tracker)) + slots)[: kernel.slots * SLOT_SIZE])
         entry.flush(tracker, lambda connection: True)
         _copy_limits(around.switch.userspace.connections, self.datapath.connections)
+        for zone, limit in leftovers.limits.items() if kernel.has_new_table else ():
+            self.datapath.connections.set_limit(zone, limit)
         tracker.default_max = kernel.slots
         self._counters = kernel.maps.array(COUNTERS)
         self._counted = {reason: self._counters[reason].value for reason in Reason}
         self._turn_at = self._paths_at = self._loop.now()
+        self._sweep: Iterator[object] | None = None
         self._takeover = Takeover(self._switch.ofproto, self._loop.now())
         self._intake.watch(kernel.uplink.fileno(), self._read)
 
@@ -120,9 +124,11 @@ class EbpfProvider:
         if now >= self._turn_at:
             self._turn_at = now + TURN_S
             self.datapath.tidy()
-            self.datapath.connections.sweep(TURN_S / tracker.sweep_s)
+            self._sweep = self._sweep or self.datapath.connections.sweep(TURN_S / tracker.sweep_s)
             self._count()
             self._repair(now)
+        if self._sweep is not None and next(self._sweep, None) is None:
+            self._sweep = None
 
     def _repair(self, now: float) -> None:
         if (state := netdev.read_link(UPLINK_NAME)) is not None and not state.up:
@@ -154,7 +160,7 @@ class EbpfProvider:
 
     def due(self) -> float:
         """See `Provider`."""
-        return self._turn_at
+        return self._turn_at if self._sweep is None else 0.0
 
     def close(self, *, is_final: bool) -> None:
         """See `Provider`."""

@@ -6,17 +6,18 @@ import logging
 import socket
 import struct
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import starmap
 
 from pyovn.openflow.message import CtFlush
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ICMP, ICMPV6, TCP, UDP, Flow
-from pyovn.runtime.linux.genetlink import Channel
+from pyovn.runtime.linux.genetlink import Channel, Request
 from pyovn.runtime.linux.netlink import CREATE, REPLACE, attribute, attributes
 from pyovn.vswitch.conntrack.key import Key
 from pyovn.vswitch.conntrack.selection import matches
 from pyovn.vswitch.datapath.interface import Connection, Status, ZoneLimit
 from pyovn.vswitchd.openvswitch import uapi
-from pyovn.vswitchd.openvswitch.families import Families, parsed
+from pyovn.vswitchd.openvswitch.families import Families, parsed, u32
 
 log = logging.getLogger("dpif_netlink")
 
@@ -25,6 +26,9 @@ _CT_GET, _CT_DELETE, _TIMEOUT_NEW, _TIMEOUT_DELETE = 0x101, 0x102, 0x800, 0x802
 _TUPLE_ORIG, _TUPLE_REPLY, _STATUS, _PROTOINFO, _HELP, _TIMEOUT, _MARK, _ID, _ZONE, _LABELS = 1, 2, 3, 4, 5, 7, 8, 12, 18, 22
 _TUPLE_IP, _TUPLE_PROTO, _PROTO_NUM, _PROTOINFO_TCP, _TCP_STATE, _HELP_NAME = 1, 2, 1, 1, 1, 1
 _IP_V4_SRC, _IP_V6_SRC = 1, 3
+_CT_STATISTICS, _STATISTICS_ENTRIES, _MARK_MASK, _FILTER = 0x105, 1, 21, 25
+_IP_FLAGS, _PROTO_FLAGS = {1: 1 << 0, 2: 1 << 1}, {1: 1 << 3, 2: 1 << 4, 3: 1 << 5}
+"""The flags of `_FILTER`, by the attribute that is to be compared."""
 _ENDS = {ICMP: (4, 5), ICMPV6: (7, 8)}
 """The attributes of identifier and type, which that of the code follows; those of ports are 2 and 3."""
 _TIMEOUT_NAME, _TIMEOUT_L3PROTO, _TIMEOUT_L4PROTO, _TIMEOUT_DATA = range(1, 5)
@@ -85,6 +89,39 @@ def _connection(found: Mapping[int, bytes]) -> Connection:
     )
 
 
+def _filter(wanted: CtFlush) -> bytes:
+    """The attributes by which the kernel leaves out entries that cannot match (Linux 5.8; earlier ones ignore them). It is asked to
+    compare IPv4 addresses, protocols, ports and marks."""
+    tuples, flags = b"", b""
+    for kind, ends in ((_TUPLE_ORIG, wanted.original), (_TUPLE_REPLY, wanted.reply)):
+        addresses = {_IP_V4_SRC: ends.src, _IP_V4_SRC + 1: ends.dst} if wanted.family == 4 else {}
+        ports = {2: ends.src_port, 3: ends.dst_port} if wanted.protocol in (TCP, UDP) else {}
+        ip = {at: each.to_bytes(4, "big") for at, each in addresses.items() if each is not None}
+        proto = {_PROTO_NUM: bytes((wanted.protocol,))} if wanted.protocol else {}
+        proto |= {at: each.to_bytes(2, "big") for at, each in ports.items() if each is not None}
+        if ip or proto:
+            tuples += _nest(kind, {part | _NESTED: _joined(found) for part, found in ((_TUPLE_IP, ip), (_TUPLE_PROTO, proto)) if found})
+            flags += u32(kind, sum(_IP_FLAGS[at] for at in ip) + sum(_PROTO_FLAGS[at] for at in proto))
+    mark = {} if wanted.mark is None else {_MARK: wanted.mark[0] & wanted.mark[1], _MARK_MASK: wanted.mark[1]}
+    return (
+        tuples + (flags and attribute(_FILTER | _NESTED, flags)) + _joined({kind: each.to_bytes(4, "big") for kind, each in mark.items()})
+    )
+
+
+def _joined(values: Mapping[int, bytes]) -> bytes:
+    return b"".join(starmap(attribute, values.items()))
+
+
+def _nest(kind: int, values: Mapping[int, bytes]) -> bytes:
+    return attribute(kind | _NESTED, _joined(values))
+
+
+def _deletion(found: Mapping[int, bytes]) -> Request:
+    family = 4 if _IP_V4_SRC in dict(attributes(dict(attributes(found[_TUPLE_ORIG]))[_TUPLE_IP])) else 6
+    rest = _joined({kind: found[kind] for kind in (_ZONE, _ID) if kind in found})
+    return _CT_DELETE, 0, _head(family) + attribute(_TUPLE_ORIG | _NESTED, found[_TUPLE_ORIG]) + rest
+
+
 class KernelConnections:
     """See `Connections`. Zone 0 is shared with the host."""
 
@@ -93,31 +130,36 @@ class KernelConnections:
         self._policies: dict[tuple[int, int, int], bytes] = {}
         """The names of timeout policies by zone, family and protocol."""
 
-    def _entries(self, zone: int | None) -> Iterator[dict[int, bytes]]:
-        """Kernels before 6.8 ignore the zone of a dump, and would flush all zones for one."""
-        asked = attribute(_ZONE, zone.to_bytes(2, "big")) if zone else b""
-        for reply in self._netfilter.dump(_CT_GET, _head(0) + asked):
-            if asked in reply and zone in (None, _be((found := dict(attributes(reply[4:]))).get(_ZONE, b""))):
-                yield found
+    def _entries(self, wanted: CtFlush) -> Iterator[list[dict[int, bytes]]]:
+        """Batches of a zone's entries, among them all that match. Kernels before 6.8 ignore the zone of a dump, and would flush all zones
+        for one."""
+        zone = attribute(_ZONE, wanted.zone.to_bytes(2, "big")) if wanted.zone else b""
+        for family in (wanted.family,) if wanted.family or not wanted.protocol else (4, 6):
+            for replies in self._netfilter.dump_in_background(_CT_GET, _head(family) + zone + _filter(wanted), zone):
+                entries = (dict(attributes(reply[4:])) for reply in replies)
+                yield [found for found in entries if wanted.zone in (None, _be(found.get(_ZONE, b"")))]
 
-    def dump(self, zone: int | None, now: float) -> Iterator[Connection]:
+    def dump(self, zone: int | None, now: float) -> Iterator[Connection | None]:
         """See `Connections`."""
-        return map(_connection, self._entries(zone))
+        for entries in self._entries(CtFlush(zone=zone)):
+            yield from map(_connection, entries)
+            yield None
+
+    def count(self, now: float) -> Iterator[int]:
+        """See `Connections`. The kernel's counter includes expired connections until it collects them."""
+        yield _be(dict(attributes(self._netfilter.request(_CT_STATISTICS, 0, _head(0))[4:]))[_STATISTICS_ENTRIES])
 
     def has(self, key: Key, now: float) -> bool:
         """See `Connections`."""
         body = _head(key.family) + attribute(_TUPLE_ORIG | _NESTED, _tuple(key)) + attribute(_ZONE, key.zone.to_bytes(2, "big"))
         return isinstance(self._netfilter.send([(_CT_GET, 0, body)]).get(0), bytes)
 
-    def flush(self, request: CtFlush) -> None:
+    def flush(self, request: CtFlush) -> Iterator[None]:
         """See `Connections`."""
-        requests = []
-        for found in self._entries(request.zone):
-            if matches(request, *(connection := _connection(found))[:4]):
-                rest = b"".join(attribute(kind, found[kind]) for kind in (_ZONE, _ID) if kind in found)
-                body = _head(connection.original.family) + attribute(_TUPLE_ORIG | _NESTED, found[_TUPLE_ORIG]) + rest
-                requests.append((_CT_DELETE, 0, body))
-        self._netfilter.send(requests)
+        takes_all = request == CtFlush(zone=request.zone)
+        for entries in self._entries(request):
+            self._netfilter.send([_deletion(found) for found in entries if takes_all or matches(request, *_connection(found)[:4])])
+            yield
 
     def _limit(self, command: int, zones: Sequence[int], limit: int = 0) -> bytes:
         listed = attribute(uapi.CT_LIMIT_ATTR_ZONE_LIMIT, b"".join(_LIMIT.pack(zone, limit, 0) for zone in zones)) if zones else b""

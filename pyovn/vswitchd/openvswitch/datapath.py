@@ -51,7 +51,7 @@ class ModuleDatapath:
     """See `Datapath`."""
 
     description = "Linux's openvswitch module"
-    follows_tracker = False
+    follows_tracker = chooses_buckets = False
 
     def __init__(self, families: Families, around: Surroundings, hash_algorithm: int) -> None:
         self._families, self._intake, self._ofproto = families, around.intake, around.switch.ofproto

@@ -24,7 +24,7 @@ def make(*rules):
 
 
 def command(board, name, *words):
-    next(each for each in COMMANDS if each.name == name).answer(board.switch, list(words), board.now)
+    "".join(next(each for each in COMMANDS if each.name == name).answer(board.switch, list(words), board.now))
 
 
 def sources(board, frames):

@@ -115,7 +115,7 @@ def test_patterns_change_nothing(seed, monkeypatch):
         pause = random.choice((0, 0, 0, 0, 1, 11))
         for board in pair:
             board.now += pause
-        ours, theirs = (board.switch.userspace.connections.dump(None, board.now) for board in pair)
+        ours, theirs = (list(filter(None, board.switch.userspace.connections.dump(None, board.now))) for board in pair)
         assert sorted(ours) == sorted(theirs)
     assert counters(pair[0]) == counters(pair[1]) and len(repeated) > 10
 

@@ -1,0 +1,71 @@
+"""The eBPF datapath keeps room for other guests and for BFD during a flood, and spares the daemon the connections of a load balancer."""
+
+from __future__ import annotations
+
+import re
+from contextlib import closing
+
+import pytest
+
+from pyovn.kernel_datapath.upcall import BUDGET
+from pyovn.vswitchd.devices import open_packet
+from tests.integration.test_ebpf_datapath import counter, hosts, set_flows  # noqa: F401
+from tests.integration.test_lost_packets import stalled
+from tests.integration.test_system_ports import veths as veths
+from tests.integration.traffic import inside
+from tests.integration.two_switches import appctl, silent_port
+from tests.vswitch.board import ipv6, udp
+from tests.waiting import eventually
+
+pytestmark = [pytest.mark.integration, pytest.mark.slow]
+
+
+@pytest.fixture
+def wire(hosts):  # noqa: F811
+    """The far end of port p1."""
+    silent_port(hosts, "p1")
+    with inside(f"{hosts.name}-a"), closing(open_packet("p1-peer", is_deaf=True)) as end:
+        yield end
+
+
+def packets_of(hosts, match):  # noqa: F811
+    return sum(map(int, re.findall(r"n_packets=(\d+)", hosts.program("ovs_ofctl", "dump-flows", "br0", match, host="a"))))
+
+
+def test_a_flooded_guest_leaves_room_for_its_neighbor_and_for_bfd(hosts, wire):  # noqa: F811
+    hosts.vsctl("a", "set", "interface", "p1", "bfd:enable=true")
+    set_flows(hosts, "a", [f"udp,nw_dst=10.0.0.{guest} actions=drop" for guest in (2, 3)])
+    bfd = udp("169.254.1.0", "10.0.0.2", 49152, 3784)
+    eventually(lambda: wire.write(bfd) and counter(hosts, "ebpf_upcall_protocol"))
+    eventually(lambda: "slow_path(bfd)" in appctl(hosts, "a", "dpctl/dump-flows"))
+    with stalled(hosts):
+        for port in range(3 * BUDGET):
+            wire.write(udp("10.0.0.1", "10.0.0.2", port, 9))
+        for port in range(20):
+            wire.write(udp("10.0.0.1", "10.0.0.3", port, 9))
+            wire.write(udp("169.254.1.0", "169.254.1.1", 49152, 3784))
+    eventually(lambda: packets_of(hosts, "udp,nw_dst=10.0.0.3") == 20)
+    eventually(lambda: counter(hosts, "ebpf_lost_over_budget") == 3 * BUDGET - packets_of(hosts, "udp,nw_dst=10.0.0.2") > BUDGET)
+    assert counter(hosts, "ebpf_upcall_protocol") > 20
+
+
+def test_the_kernel_hashes_selection_fields_like_the_daemon(hosts, wire):  # noqa: F811
+    buckets = "".join(f",bucket=bucket_id:{each},actions=ct(commit,zone=1,exec(set_field:{each}->ct_mark))" for each in range(1, 28))
+    group = f"group_id=1,type=select,selection_method=hash,fields(ip_src,ip_dst,ipv6_src,ipv6_dst,nw_proto,udp_src,udp_dst){buckets}"
+    hosts.program("ovs_ofctl", "-O", "OpenFlow15", "add-group", "br0", group, host="a")
+    set_flows(hosts, "a", [f"{kind} actions=ct(zone=1,table=1)" for kind in ("udp", "udp6")] + ["table=1,ip actions=group:1"])
+    hosts.program("ovs_ofctl", "-O", "OpenFlow15", "add-flow", "br0", "table=1,ipv6 actions=group:1", host="a")
+    frames = [udp(f"10.0.{number}.1", "10.0.0.2", 1000 + number, 9) for number in range(50)]
+    frames += [ipv6(f"fd00:{number}::1", "fd00::2", 17, bytes((4, number, 0, 9, 0, 8, 0, 1))) for number in range(50)]
+
+    def choices():
+        appctl(hosts, "a", "dpctl/flush-conntrack")
+        assert all(map(wire.write, frames))
+        eventually(lambda: appctl(hosts, "a", "dpctl/ct-get-nconns") == "100\n")
+        return sorted(appctl(hosts, "a", "dpctl/dump-conntrack").splitlines())
+
+    in_kernel = choices()
+    assert len(appctl(hosts, "a", "dpctl/dump-flows").splitlines()) <= 2 * (2 + 27)
+    hosts.vsctl("a", "set", "open_vswitch", ".", "other_config:datapath-provider=python")
+    assert choices() == in_kernel
+    assert len({line.rpartition("mark=")[2] for line in in_kernel}) > 20
