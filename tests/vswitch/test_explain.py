@@ -22,7 +22,7 @@ ANSWERS = {command.name: command.answer for command in COMMANDS}
 
 def ask(board: Board, name: str, *words: str) -> str:
     """What a management command prints."""
-    return ANSWERS[name](board.switch, list(words), board.now)
+    return "".join(ANSWERS[name](board.switch, list(words), board.now))
 
 
 @pytest.fixture
