@@ -67,7 +67,7 @@ def _port_option(port: str, pair: str) -> str:
     return f"ovn-nbctl set Logical_Switch_Port {quote(port)} options:{quote(pair)}"
 
 
-def _of_tunnels(db: Engine, _: str) -> Iterator[Problem]:
+def tunnel_problems(db: Engine, _: str = "") -> Iterator[Problem]:
     """Problems with this host's tunnel settings."""
     ips, types = listed(setting(db, HostIds.ovn_encap_ip)), listed(setting(db, HostIds.ovn_encap_type))
     if not ips or not types:
@@ -237,7 +237,7 @@ def _of_table(db: Engine, number: int) -> Iterator[Problem]:
 PROBLEMS = each(
     (vswitch.OpenvSwitch, _of_version),
     (SETTINGS, _of_setting),
-    (vswitch.OpenvSwitch, _of_tunnels),
+    (vswitch.OpenvSwitch, tunnel_problems),
     (vswitch.OpenvSwitch, _of_encryption),
     (vswitch.OpenvSwitch, _of_mappings),
     (vswitch.OpenvSwitch, _of_evpn),

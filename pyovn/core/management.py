@@ -10,6 +10,9 @@ MANY = 1000
 
 LEFT_OUT, REMOTE_ERRORS = "debug/left-out", "ovsdb-server/remote-errors"
 """The commands by which `ovn-ctl status_…` learns what keeps a daemon from its work."""
+CHASSIS_STATUS, CHASSIS_READY, CHASSIS_FAILED = "chassis-status", "ready", "failed: "
+"""The command by which ovn-controller tells whether its host is a usable chassis, its answer if so, and how a lasting failure begins."""
+CHASSIS_UNREGISTERED = f"{CHASSIS_FAILED}not registered: "
 
 
 class CommandError(Exception):

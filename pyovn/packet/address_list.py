@@ -65,6 +65,12 @@ def parse_ip(word: str) -> IpAddress | None:
     return ip if ip.length <= bits and mask in (None, ip.mask) else None
 
 
+def is_loopback(word: str) -> bool:
+    """Whether a word is a loopback address of either IP version."""
+    ip = parse_ip(word)
+    return ip is not None and (ip.number >> 24 == 127 if ip.version == 4 else ip.number == 1)
+
+
 @lru_cache(maxsize=4096)
 def parse_address_list(text: str) -> AddressList | None:
     """Parse `MAC [IP[/LENGTH]…]`; None unless it begins with a MAC address. As in OVN, only the last two digits of a longer octet count."""

@@ -9,15 +9,17 @@ from collections.abc import Callable, Container, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from pyovn.cli.services import ovn
+from pyovn.cli.services import ovn, ovs
 from pyovn.cli.services.daemon import Daemon
-from pyovn.cli.services.settings import Folders, Settings, ovn_defaults
-from pyovn.cli.services.units import MEMBERS, options_file, units, with_options
-from pyovn.programs.services import commands, invite, service
-from pyovn.programs.services.command_line import folders, own_folders, run_command, say, start
+from pyovn.cli.services.settings import Folders, Settings, ovn_defaults, ovs_defaults
+from pyovn.core.number import whole_number
+from pyovn.programs.services import commands, invite, service, systemd
+from pyovn.programs.services.command_line import folders, own_folders, run_command, say, start, stop
 from pyovn.programs.services.commands import ServiceError
+from pyovn.programs.services.database_files import check_backup, replace_file
 from pyovn.programs.services.invitation import parse_token
 from pyovn.programs.services.join import Membership, redeem
+from pyovn.programs.services.tunnel_endpoint import LOOPBACK, check_options, choose_endpoint
 from pyovn.runtime.io.folders import make_folders
 
 NAME = "ovn-ctl"
@@ -33,7 +35,9 @@ Commands: start_X, stop_X, restart_X and status_X, where X is
   sb_relay_ovsdb      a relay of the southbound database
   ic, ic_ovsdb        the same for interconnection; ic_nb_ovsdb, ic_sb_ovsdb
 run_X starts one server in the foreground, for containers. includes_X has status 0 if the options leave a daemon to start.
-  join [REMOTE]       make this machine a host: start the switch and the agent, with the southbound database at REMOTE
+  restore_X FILE      restart one server with a copy of a backup as its file; the old file is kept
+  join [REMOTE]       make this machine a host: start the switch and the agent, with the southbound database at REMOTE,
+                      and wait until the host is registered there
   invite HOST         on the central node: print a token for one host, and take hosts by TLS in their RBAC role
   join TOKEN          join as that host, with a key of its own and a certificate for it; - reads the token from the input
   status_ovnnb        whether a server is active or a backup; also status_ovnsb, status_ic_nb, status_ic_sb
@@ -54,6 +58,7 @@ Options:
   --ovn-northd-nb-db=REMOTES          where the compiler finds its databases; also --ovn-northd-sb-db
   --ovn-controller-ssl-key=FILE       also -ssl-cert, -ssl-ca-cert; for the others --ovn-northd-..., --ovn-nb-db-...
   --encap-ip=IP, --encap-type=TYPE    join: this host's address for tunnels, and their type (default: geneve)
+  --timeout=SECONDS                   join: how long to wait for the registration (default: 30); 0 does not wait
   --valid-for=SECONDS                 invite: when the token expires (default: 3600)
   --invite-port=PORT                  invite: where hosts redeem tokens (default: 6649), at --db-sb-addr or by the default route
   --invite-remote=REMOTES             invite: the servers that the host is to follow (default: this one)
@@ -63,15 +68,11 @@ Options:
   --supervised=DAEMON                 for units: only this daemon, and systemd in the place of its monitor
 """
 
-PATIENCE_S = 20
-"""How long the agent may take to make its bridge."""
-
 SERVERS = {"nb_ovsdb": "nb", "sb_ovsdb": "sb", "ic_nb_ovsdb": "ic-nb", "ic_sb_ovsdb": "ic-sb", "sb_relay_ovsdb": "sb-relay"}
 GROUPS = {"ovsdb": ("nb_ovsdb", "sb_ovsdb"), "ic_ovsdb": ("ic_nb_ovsdb", "ic_sb_ovsdb")}
 ROLES = {"ovnnb": "nb", "ovnsb": "sb", "ic_nb": "ic-nb", "ic_sb": "ic-sb"}
 UNITS = {"northd": "ovn-central", "controller": "ovn-host"}
-UNIT_FOLDER, PACKAGED_UNITS = "/etc/systemd/system", "/lib/systemd/system"
-OF_THIS_CALL = {"enable": "no", "encap-ip": "", "encap-type": "", **invite.OPTIONS}
+OF_THIS_CALL = {"enable": "no", "encap-ip": "", "encap-type": "", "timeout": "30", **invite.OPTIONS}
 """Options that are not passed on to units, with their defaults."""
 FOR_THE_SWITCH = ("db-sock", "monitor", "rotate")
 """Options that `join` passes on to ovs-ctl."""
@@ -122,9 +123,12 @@ class Control:
         """Start daemons."""
         if self.settings.is_on("enable"):
             extra = ("--", *self.settings.extra) if self.settings.extra else ()
-            enable(UNITS[what], [*self._given(self.settings.given.keys() - OF_THIS_CALL.keys()), *extra])
+            systemd.enable(UNITS[what], [*self._given(self.settings.given.keys() - OF_THIS_CALL.keys()), *extra], self.daemons(what))
             service.await_connections(self.daemons(what))
             return service.report(self.daemons(what), say)
+        if self.settings["supervised"]:
+            # A daemon that was started outside its unit has a monitor of its own, and does not report to systemd's watchdog.
+            self._stop_for_restart(what)
         for daemon in self.daemons(what):
             start(daemon, self.settings, self.ovn)
         return 0
@@ -132,13 +136,32 @@ class Control:
     def stop(self, what: str, *words: str) -> int:
         """Stop daemons."""
         for daemon in reversed(self.daemons(what)):
-            service.stop(daemon, say, *words)
+            stop(daemon, self.settings, *words)
         return 0
 
-    def restart(self, what: str) -> int:
-        """Stop daemons and start them again. The agent leaves the host's part of the network in place."""
+    def _stop_for_restart(self, what: str) -> None:
+        """The agent leaves the host's part of the network in place."""
         self.stop(what, *(["--restart"] if what == "controller" else []))
+
+    def restart(self, what: str) -> int:
+        """Stop daemons and start them again."""
+        systemd.check_restart(self.daemons(what), self.settings)
+        self._stop_for_restart(what)
         return self.start(what)
+
+    def restore(self, what: str) -> int:
+        """Restart a server with a backup in the place of its file. Unlike with `ovsdb-client restore`, the rows keep their uuids."""
+        server = ovn.server(SERVERS[what], self.settings) if what in SERVERS else None
+        if server is None or server.file is None or len(self.settings.words) != 2:
+            raise ServiceError("usage: restore_nb_ovsdb FILE; also restore_sb_ovsdb, restore_ic_nb_ovsdb and restore_ic_sb_ovsdb")
+        check_backup(server.file, self.settings.words[1])
+        systemd.check_restart([server], self.settings)
+        self.stop(what)
+        try:
+            replace_file(server.file, self.settings.words[1], say)
+        finally:
+            self.start(what)
+        return 0
 
     def run(self, what: str) -> int:
         """Become a server."""
@@ -199,32 +222,42 @@ class Control:
     def join(self) -> int:
         """Make this machine a host, or change its settings."""
         remote, tls_files = "".join(self.settings.words[1:2]), tuple[str, ...]()
-        if remote and ":" not in remote:
+        is_token = bool(remote) and ":" not in remote
+        check_options("" if is_token else remote, self.settings["encap-ip"], self.settings["encap-type"])
+        if (timeout_s := whole_number(self.settings["timeout"], -1)) not in range(86400):
+            raise ServiceError("--timeout must be a number of seconds, less than a day")
+        if is_token:
             remote, tls_files = self._redeem(sys.stdin.readline().strip() if remote == "-" else remote)
         if self.settings.is_on("enable"):
-            enable("openvswitch-switch", self._given(FOR_THE_SWITCH))
+            defaults = Settings(ovs_defaults(self.ovs))
+            daemons = ovs.server(defaults, self.ovs), ovs.switch(defaults, self.ovs)
+            systemd.enable("openvswitch-switch", self._given(FOR_THE_SWITCH), daemons)
         commands.run("ovs-ctl", "start", *self._given(FOR_THE_SWITCH))
         if tls_files:
             self._vsctl("set-ssl", *tls_files)
         before = self._external_id
         remote = remote or before("ovn-remote") or self.settings["ovn-northd-sb-db"]
         kept = before("ovn-encap-ip") if remote == before("ovn-remote") else ""
-        address = self.settings["encap-ip"] or kept or service.own_address(remote)
+        address = self.settings["encap-ip"] or (kept if kept != LOOPBACK else "") or choose_endpoint(remote)
         kind = self.settings["encap-type"] or before("ovn-encap-type") or "geneve"
         ids = {"ovn-remote": remote, "ovn-encap-type": kind, "ovn-encap-ip": address}
         self._vsctl("set", "Open_vSwitch", ".", *(f'external_ids:{key}="{value}"' for key, value in ids.items()))
         say(f"This host follows {remote}, and tunnels come to {address}.")
+        if address == LOOPBACK and not self.settings["encap-ip"]:
+            say("This host has no default route. Before other hosts join, name its address: ovn-ctl join --encap-ip=IP")
         self.start("controller")
-        bridge = before("ovn-bridge") or "br-int"
-        self._vsctl(f"--timeout={PATIENCE_S}", "wait-until", "bridge", bridge)
-        say(f"VMs can be added to {bridge}.")
+        if timeout_s:
+            bridge = before("ovn-bridge") or "br-int"
+            service.await_chassis(ovn.controller(self.settings, self.ovn), timeout_s)
+            self._vsctl(f"--timeout={timeout_s}", "wait-until", "bridge", bridge)
+            say(f"VMs can be added to {bridge}.")
         return 0
 
     def _redeem(self, text: str) -> Membership:
         """Get a certificate, and take its name for the chassis, as RBAC demands."""
         token, name = parse_token(text), ""
         if self.settings.is_on("enable"):
-            need_systemd()
+            systemd.need_systemd()
         with contextlib.suppress(ServiceError):
             name = self._external_id("ovn-remote") and self._external_id("system-id")
         if name not in ("", token.host):
@@ -247,49 +280,6 @@ def role_of(server: Daemon) -> str:
     return "backup" if "state: backup" in service.ask(server, "ovsdb-server/sync-status").splitlines() else "active"
 
 
-def need_systemd() -> None:
-    """Refuse `--enable` where it cannot work."""
-    if not os.path.isdir("/run/systemd/system"):
-        raise ServiceError("--enable needs systemd, which does not run here")
-
-
-def enable(unit: str, options: Sequence[str]) -> None:
-    """Let systemd start a unit, now and at boot. Without options, those that the unit has are kept."""
-    need_systemd()
-    folder = Path(UNIT_FOLDER)
-    # Earlier releases ran a group's daemons in the group's own unit, and only a restart moves them to theirs.
-    has_members = all((folder / f"{name}.service").exists() for name, member in MEMBERS.items() if member.group == unit)
-    is_running_there = (folder / f"{unit}.service").exists() and not has_members
-    # The Debian package has the units, and those in this folder would hide its later ones.
-    if (folder / f"{unit}.service").exists() or not _is_ours(Path(PACKAGED_UNITS, f"{unit}.service")):
-        install_units(folder)
-    if options:
-        file = Path(options_file(unit))
-        file.write_text(with_options(file.read_text() if file.exists() else "", unit, options))
-        say(f"Wrote {file}.")
-    commands.run("systemctl", "daemon-reload")
-    commands.run("systemctl", "enable", unit)
-    commands.run("systemctl", "restart" if is_running_there else "reload-or-restart" if options else "start", unit)
-    say(f"{unit} starts with the machine.")
-
-
-def _is_ours(unit: Path) -> bool:
-    return unit.exists() and "ovn-ctl install-units" in unit.read_text()
-
-
-def install_units(folder: Path) -> list[Path]:
-    """Write the units for systemd; returns their files."""
-    programs = os.path.dirname(commands.program("ovn-ctl"))
-    found = dict(units(programs))
-    others = [name for name in found if (folder / name).exists() and not _is_ours(folder / name)]
-    if others:
-        raise ServiceError(f"{folder / others[0]} is not from here; remove it first")
-    folder.mkdir(parents=True, exist_ok=True)
-    for name, text in found.items():
-        (folder / name).write_text(text)
-    return [folder / name for name in found]
-
-
 def main() -> int:
     """Run the command line of this process."""
     return run(sys.argv[1:], os.environ)
@@ -297,9 +287,9 @@ def main() -> int:
 
 def run(arguments: Sequence[str], env: Mapping[str, str]) -> int:
     """Run a command line; returns the exit status."""
-    ovn_, ovs = folders(env)
-    defaults = ovn_defaults(ovn_, ovs) | OF_THIS_CALL
-    return run_command(NAME, HELP, arguments, defaults, lambda settings: command(Control(settings, ovn_, ovs), settings.words))
+    ovn_, ovs_ = folders(env)
+    defaults = ovn_defaults(ovn_, ovs_) | OF_THIS_CALL
+    return run_command(NAME, HELP, arguments, defaults, lambda settings: command(Control(settings, ovn_, ovs_), settings.words))
 
 
 def command(control: Control, words: Sequence[str]) -> int:
@@ -314,14 +304,14 @@ def command(control: Control, words: Sequence[str]) -> int:
         say(invite.invite(control.settings, control.ovn))
         return 0
     if words[0] == "install-units":
-        for file in install_units(Path(words[1] if len(words) > 1 else UNIT_FOLDER)):
+        for file in systemd.install_units(Path(words[1] if len(words) > 1 else systemd.UNIT_FOLDER)):
             say(f"Wrote {file}.")
         say("Next: systemctl daemon-reload; systemctl enable --now ovn-central on a central node, ovn-host on a host.")
         return 0
     verb, _, what = words[0].partition("_")
     verbs: dict[str, Callable[[str], int]] = {
         "start": control.start, "stop": control.stop, "restart": control.restart, "run": control.run, "status": control.status,
-        "promote": control.promote, "demote": control.demote, "includes": control.includes,
+        "promote": control.promote, "demote": control.demote, "includes": control.includes, "restore": control.restore,
     }  # fmt: skip
     if verb not in verbs or (verb in ("promote", "demote") and what not in ROLES):
         raise ServiceError(f'unknown command "{words[0]}" (use --help for help)')

@@ -12,8 +12,8 @@ from pathlib import Path
 from pyovn.cli.services import ovs
 from pyovn.cli.services.settings import Folders, Settings, ovs_defaults
 from pyovn.cli.version import OVS_VERSION, version_text
-from pyovn.programs.services import commands, service
-from pyovn.programs.services.command_line import folders, run_command, say, start
+from pyovn.programs.services import commands, service, systemd
+from pyovn.programs.services.command_line import folders, run_command, say, start, stop
 from pyovn.programs.services.commands import ServiceError
 from pyovn.programs.services.firewall import enable_protocol
 
@@ -120,13 +120,15 @@ class Control:
         """Stop the switch and the database."""
         for daemon in (self.switch, self.server):
             if daemon:
-                service.stop(daemon, say)
+                stop(daemon, self.settings)
 
     def ipsec(self, verb: str) -> int:
         """Start, stop or watch the daemon for IPsec."""
         daemon = ovs.ipsec_monitor(self.settings, self.place)
+        if verb == "restart":
+            systemd.check_restart([daemon], self.settings)
         if verb in ("stop", "restart"):
-            service.stop(daemon, say, "--no-cleanup")
+            stop(daemon, self.settings, "--no-cleanup")
         if verb in ("start", "restart"):
             start(daemon, self.settings, self.place)
         return service.report([daemon], say) if verb == "status" else 0
@@ -157,6 +159,11 @@ def run(arguments: Sequence[str], env: Mapping[str, str]) -> int:
 
 def command(control: Control, words: Sequence[str]) -> int:
     """Carry out a command."""
+    if control.settings["supervised"] and tuple(words) in (("start",), ("start-ovs-ipsec",)):
+        # A daemon that was started outside its unit has a monitor of its own, and does not report to systemd's watchdog.
+        words = (f"re{words[0]}",)
+    if tuple(words) == ("restart",):
+        systemd.check_restart(filter(None, (control.server, control.switch)), control.settings)
     match words:
         case ("start",):
             control.start()

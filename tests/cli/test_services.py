@@ -6,7 +6,7 @@ import pytest
 
 from pyovn.cli.services import ovn, ovs
 from pyovn.cli.services.settings import Folders, ovn_defaults, ovs_defaults, parse
-from pyovn.cli.services.units import MEMBERS, units, with_options
+from pyovn.cli.services.units import MEMBERS, options_in, units, with_options
 
 PLACE = Folders("/run/x", "/var/x", "/log/x", "/etc/x")
 
@@ -74,3 +74,16 @@ def test_each_daemon_has_a_unit_that_restarts_it():
 def test_options_of_a_unit_replace_earlier_ones_and_keep_their_spaces():
     text = with_options("# mine\nOVN_CTL_OPTS=--old\n", "ovn-central", ["--rotate=yes", "--ovn-nb-log=-va -vb"])
     assert text == '# mine\nOVN_CTL_OPTS="--rotate=yes \\"--ovn-nb-log=-va -vb\\""\n'
+
+
+@pytest.mark.parametrize(
+    ("text", "options"),
+    [
+        (with_options("", "ovn-central", ["--rotate=yes", "--ovn-nb-log=-va -vb"]), ["--rotate=yes", "--ovn-nb-log=-va -vb"]),
+        ("OVN_CTL_OPTS=--old\n OVN_CTL_OPTS='--a=1 \\\n  --b'\n#OVN_CTL_OPTS=--c\n", ["--a=1", "--b"]),
+        ("OVN_CTL_OPTS='--a\n", []),
+        ("", []),
+    ],
+)
+def test_options_of_a_unit_are_read(text, options):
+    assert options_in(text, "ovn-central") == options

@@ -1,11 +1,13 @@
 """The Debian package's life under systemd: on a fresh machine, and in the place of Debian's packages."""
 
+import re
 from pathlib import Path
 
 from tests.clients.roots import APT, Layer
 
 LAYER = Layer("package", f"{APT} logrotate man-db bash-completion\n{APT} --download-only ovn-central ovn-host")
 
+CLUSTERS = Path(__file__).parents[2] / "docs/guides/clusters.md"
 DAEMONS = "ovsdb-server ovs-vswitchd ovn-controller ovn-northd ovn-ovsdb-server-nb ovn-ovsdb-server-sb"
 DEPENDANT = """
 mkdir -p dependant/DEBIAN
@@ -67,6 +69,37 @@ def processes(machine):
     pids = machine.sh(f"systemctl show --value --property=MainPID {DAEMONS}").split()
     assert "0" not in pids
     return set(pids)
+
+
+def assert_supervised_by_systemd_alone(machine):
+    """Each daemon is its unit's main process, reports to the watchdog, and has no monitor."""
+    assert processes(machine) == set(machine.sh("cat /run/ovn/*.pid /run/openvswitch/*.pid").split())
+    machine.sh("for pid in $(cat /run/ovn/*.pid /run/openvswitch/*.pid); do grep -q 'system.slice/ov' /proc/$pid/cgroup; done")
+    before = machine.sh(f"systemctl show --value --property=WatchdogTimestampMonotonic {DAEMONS}").split()
+    for unit, stamp in zip(DAEMONS.split(), before, strict=True):
+        machine.until(f"test $(systemctl show --value --property=WatchdogTimestampMonotonic {unit}) -gt {stamp}")
+    assert machine.run("pgrep -x monitor").stdout == ""
+
+
+def test_each_daemon_has_one_supervisor_and_a_backup_is_restored(machine):
+    machine.install()
+    machine.sh(f"systemctl stop openvswitch-switch; ovn-ctl start_northd --db-nb-create-insecure-remote=yes; ovn-ctl join; {PORTS}{VMS}")
+    assert "now runs without --remote=ptcp:6641" in machine.sh("ovn-ctl --enable start_northd 2>&1; ovn-ctl --enable join")
+    assert_supervised_by_systemd_alone(machine)
+
+    before, chassis = processes(machine), machine.sh("ovn-sbctl --columns=_uuid list Chassis")
+    refused = machine.run("ovn-ctl restart_northd --db-sb-create-insecure-remote=yes")
+    assert refused.returncode == 1 and "/etc/default/ovn-central" in refused.stderr and processes(machine) == before
+    machine.sh("ovn-ctl restart_sb_ovsdb; ovn-ctl stop_northd; ovn-ctl start_northd; ovn-ctl restart_controller; ovs-ctl restart")
+    assert not before & processes(machine) and machine.sh("ovn-sbctl --columns=_uuid list Chassis") == chassis
+
+    machine.sh("ovn-ctl --enable start_northd --db-nb-create-insecure-remote=yes")
+    listed = machine.sh("ovn-nbctl lsp-list net0; ovsdb-client backup unix:/run/ovn/ovnnb_db.sock >nb.backup; ovn-nbctl ls-del net0")
+    (restore,) = (block for block in re.findall(r"^```sh\n(.*?)^```", CLUSTERS.read_text(), re.M | re.S) if "restore_nb_ovsdb" in block)
+    machine.sh(restore)
+    assert machine.sh("ovn-nbctl lsp-list net0") == listed
+    machine.until(PING)
+    assert_supervised_by_systemd_alone(machine)
 
 
 def test_it_is_installed_upgraded_rebooted_and_removed(machine):
@@ -143,3 +176,36 @@ def test_it_finds_the_databases_and_units_of_an_installation_by_pip(machine):
     machine.install()
     machine.sh("rm -r /opt/pyovn; systemctl restart ovn-central")
     assert "vm2" in machine.until("ovn-nbctl lsp-list net0")
+
+
+OLD_UNIT = """\
+# Written by ovn-ctl install-units, which may write it again. Options are in /etc/default/{unit}.
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=/usr/local/bin/{start}
+[Install]
+WantedBy=multi-user.target
+"""
+"""As in 26.3.0, whose units ran all daemons of a group."""
+
+
+def test_it_restarts_the_daemons_of_an_installation_by_pip(machine):
+    machine.install()
+    machine.sh("""
+        cp -a /usr/lib/pyovn /opt; apt-get purge -y pyovn; rm /var/lib/openvswitch/conf.db
+        sed -i s,/usr/lib/pyovn,/opt/pyovn, /opt/pyovn/bin/ov*; ln -s /opt/pyovn/bin/ov* /usr/local/bin
+        sed -i 's,"/var/lib/,"/etc/,' /opt/pyovn/lib/*/site-packages/pyovn/core/paths.py
+    """)
+    starts = {"openvswitch-switch": "ovs-ctl start", "ovn-central": "ovn-ctl start_northd", "ovn-host": "ovn-ctl start_controller"}
+    for unit, start in starts.items():
+        machine.write(f"/etc/systemd/system/{unit}.service", OLD_UNIT.format(unit=unit, start=start))
+        machine.sh(f"systemctl enable --now {unit}")
+    machine.sh(f"ovn-ctl join; ovn-ctl start_ic_nb_ovsdb; {PORTS}{VMS}")
+    machine.until(PING)
+    warnings = [line for line in machine.sh(f"{APT} ./pyovn_*.deb 2>&1").splitlines() if line.startswith("pyovn: ")]
+    assert len(warnings) == 2 and "ovn_ic_nb_db" in warnings[0] and "pip uninstall pyovn" in warnings[1]
+    machine.sh("ovn-ctl stop_ic_nb_ovsdb; rm -r /opt/pyovn /usr/local/bin/ov*")
+    assert machine.run("grep -l /opt/pyovn /proc/[0-9]*/maps").stdout == ""
+    assert_supervised_by_systemd_alone(machine)
+    machine.until(PING)

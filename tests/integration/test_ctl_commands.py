@@ -72,6 +72,7 @@ def test_a_host(place):
     assert re.findall(r"Starting (\S+)\.", place.must("ovs-ctl", "restart", DUMMY, "--system-id=h1")) == ["ovsdb-server", "ovs-vswitchd"]
     assert place.must("ovs-ctl", "status").count("is running with pid") == 2
     assert vsctl("get", "open", ".", "db_version") == f'"{schema_of(vswitch).version}"'
+    place.ovn("start_sb_ovsdb")
     assert place.ovn("join").endswith("VMs can be added to br-int.\n")
     place.must("ovn-appctl", "-t", "ovn-controller", "exit", "--restart")
     vsctl("add-port", "br-int", "p", "other_config:transient=true", "--", "remove", "open", ".", "external_ids", "hostname")

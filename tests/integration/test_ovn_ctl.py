@@ -8,7 +8,7 @@ import pytest
 
 from pyovn.ovsdb.row import schema_of
 from pyovn.programs import ovn_ctl, ovs_ctl
-from pyovn.programs.services import service
+from pyovn.programs.services import service, systemd
 from pyovn.schemas import nb, sb, vswitch
 from tests.integration.needs import OVSDB_SERVER
 from tests.runtime.processes import Place
@@ -87,7 +87,7 @@ def test_enable_reports_after_the_daemons_have_connected(place, monkeypatch, cap
             started.append(place.run("ovn-ctl", "start_ovsdb"))
         return answer
 
-    monkeypatch.setattr(ovn_ctl, "enable", lambda unit, options: place.run("ovn-ctl", "start_northd", *options))
+    monkeypatch.setattr(systemd, "enable", lambda unit, options, daemons: place.run("ovn-ctl", "start_northd", *options))
     monkeypatch.setattr(service, "ask", ask_and_start)
     monkeypatch.setattr(service, "CONNECT_S", PATIENCE_S)
     status = ovn_ctl.run(["--enable", "--ovn-manage-ovsdb=no", "start_northd"], place.env)
@@ -243,3 +243,21 @@ def test_a_protocol_is_enabled_unless_it_has_a_rule(tmp_path, monkeypatch, optio
     (tmp_path / "iptables").write_text(IPTABLES)
     (tmp_path / "iptables").chmod(0o755)
     assert (ovs_ctl.run(words, {}), (tmp_path / "changes").read_text()) == (status, changes)
+
+
+def test_restore_keeps_uuids_and_refuses_bad_backups(place):
+    place.run("ovn-ctl", "start_ovsdb")
+    place.run("ovn-nbctl", "ls-add", "kept")
+    listed = place.run("ovn-nbctl", "ls-list").stdout
+    backups = {name: place.run("ovsdb-client", "backup", f"unix:ovn{name}_db.sock").stdout for name in ("nb", "sb")}
+    for name, text in {**backups, "cut": backups["nb"][:-9], "damaged": backups["nb"].replace("kept", "kelp"), "empty": ""}.items():
+        (place.folder / name).write_text(text)
+    place.run("ovn-nbctl", "ls-del", "kept")
+    pid = (place.folder / "ovnnb_db.pid").read_text()
+    for name in ("sb", "cut", "damaged", "empty", "missing"):
+        refused = place.run("ovn-ctl", "restore_nb_ovsdb", name)
+        assert (refused.returncode, refused.stdout, refused.stderr.count("\n")) == (1, "", 1), refused
+    assert (place.folder / "ovnnb_db.pid").read_text() == pid
+    assert place.run("ovn-ctl", "restore_nb_ovsdb", "nb").returncode == 0
+    assert "(kept)" in listed and place.run("ovn-nbctl", "ls-list").stdout == listed
+    assert (place.folder / "ovnnb_db.db.replaced").exists()

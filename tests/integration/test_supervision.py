@@ -75,6 +75,21 @@ def test_a_unit_runs_one_daemon_whose_process_and_life_it_is_told(manager, unit,
     assert not list(manager.place.folder.glob("*.pid"))
 
 
+@pytest.mark.parametrize(
+    ("unit", "pidfile", "by_hand"),
+    [("ovsdb-server", "ovsdb-server", "ovs-ctl --no-ovs-vswitchd start"), ("ovn-ovsdb-server-sb", "ovnsb_db", "ovn-ctl start_sb_ovsdb")],
+)
+def test_a_unit_restarts_a_daemon_that_was_started_by_hand(manager, unit, pidfile, by_hand):
+    program, *words = by_hand.split()
+    env = {name: value for name, value in manager.env.items() if name != "NOTIFY_SOCKET"}
+    subprocess.run([PROGRAMS / program, *words], env=env, check=True, timeout=PATIENCE_S)
+    before = manager.pid(pidfile)
+    assert manager.run(unit, "ExecStart") == 0
+    assert manager.hear("MAINPID") == f"MAINPID={manager.pid(pidfile)}" != f"MAINPID={before}"
+    assert manager.hear("WATCHDOG") == "WATCHDOG=1"
+    assert manager.run(unit, "ExecStop") == 0
+
+
 def test_the_units_of_databases_are_skipped_where_the_compiler_runs_alone(manager):
     assert manager.run("ovn-ovsdb-server-nb", "ExecCondition", "--ovn-manage-ovsdb=no") == 1
     assert manager.run("ovn-northd", "ExecCondition", "--ovn-manage-ovsdb=no") == 0

@@ -63,3 +63,9 @@ def test_what_a_cloud_system_leaves_and_what_works_is_not(commands):
 def test_without_hosts_none_are_missed():
     made = Databases("ovn-nbctl ls-add web -- lsp-add web vm1 -- set Logical_Switch_Port vm1 options:requested-chassis=hv1")
     assert shown([*made.nb.take_changes(), *made.sb.take_changes()]) == []
+
+
+def test_loopback_and_shared_tunnel_endpoints_are_reported():
+    assert "127.0.0.1 is a loopback address" in found("ovn-sbctl chassis-add hv3 geneve 127.0.0.1")["Chassis hv3"][0]
+    shared = found("ovn-sbctl chassis-add hv3 vxlan 192.0.2.2")
+    assert shared["Chassis hv3"][0] == "tunnel endpoint 192.0.2.2 is also that of chassis hv2" and "Chassis hv2" in shared

@@ -538,6 +538,15 @@ MISTAKES = (
         "ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-type=geneve  # on node2",
     ),
     Mistake(
+        "tunnel endpoint at a loopback address",
+        "node2# ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=127.0.0.1",
+        "node1 cannot reach the tunnel endpoint of node2, which is the loopback address 127.0.0.1",
+        "ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=ADDRESS  # on node2",
+        works="",
+        undo="node2# ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=192.168.0.2",
+        is_in_flows=False,
+    ),
+    Mistake(
         "hosts in other transport zones",
         "node2# ovs-vsctl set Open_vSwitch . external_ids:ovn-transport-zones=b\nnode1# ovs-vsctl set Open_vSwitch . "
         "external_ids:ovn-transport-zones=a",

@@ -151,7 +151,8 @@ class Rows:
         self.open_switch: OpenSwitch | None = None
         self.connect: Connect | None = None
         self.ask_compiler: Callable[[str], str | None] | None = None
-        """Environment, TLS options and access to switches, databases and ovn-northd, for commands that contact more than their database."""
+        self.ask_controller: Callable[[str], str | None] | None = None
+        """Environment, TLS options and access to switches, databases and daemons, for commands that contact more than their database."""
         self.hints: list[Callable[[], str]] = []
         """Hints that are printed after the output on a terminal; they are not computed for scripts."""
         self.symbols: dict[str, str] = {}

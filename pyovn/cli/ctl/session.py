@@ -43,8 +43,8 @@ class Session:
     """The program, environment and streams of one run."""
 
     __slots__ = (
-        "argv", "ask_compiler", "calls", "client", "connect", "env", "err", "open_switch", "options", "program", "read_file", "schema",
-        "status", "warned",
+        "argv", "ask_compiler", "ask_controller", "calls", "client", "connect", "env", "err", "open_switch", "options", "program",
+        "read_file", "schema", "status", "warned",
     )  # fmt: skip
 
     def __init__(self, program: Program, argv: list[str], env: Mapping[str, str], err: Writer) -> None:
@@ -55,6 +55,7 @@ class Session:
         self.open_switch: OpenSwitch | None = None
         self.read_file: Callable[[str], str] = no_file
         self.ask_compiler: Callable[[str], str | None] | None = None
+        self.ask_controller: Callable[[str], str | None] | None = None
         self.connect: Connect
         self.status = 0
         self.warned = 1
@@ -76,10 +77,12 @@ def run(
     open_switch: OpenSwitch | None = None,
     read_file: Callable[[str], str] = no_file,
     ask_compiler: Callable[[str], str | None] | None = None,
+    ask_controller: Callable[[str], str | None] | None = None,
 ) -> int:
     """Run the program; returns the exit status."""
     session = Session(program, argv, env, err)
-    session.open_switch, session.read_file, session.ask_compiler = open_switch, read_file, ask_compiler
+    session.open_switch, session.read_file = open_switch, read_file
+    session.ask_compiler, session.ask_controller = ask_compiler, ask_controller
     try:
         return answer(session, out, connect)
     except CommandError as error:
@@ -177,7 +180,8 @@ def transact(session: Session) -> tuple[Rows, str, int | None]:
     while True:
         db = Rows(session.client, session.schema, session.program.keys)
         db.env, db.tls = session.env, session.options.tls
-        db.open_switch, db.connect, db.ask_compiler = session.open_switch, session.connect, session.ask_compiler
+        db.open_switch, db.connect = session.open_switch, session.connect
+        db.ask_compiler, db.ask_controller = session.ask_compiler, session.ask_controller
         try:
             printed = run_commands(session, db)
             check_symbols(db)

@@ -47,7 +47,16 @@ def problems(nb: Rows) -> str:
     compiler.tick(0.0)
     lines = [f"Chassis {fact}\n" for fact in told.splitlines()] if not there else []
     refused = (f"{printable(line)}\n" for line in left_out.splitlines())
-    return "".join((*refused, *map(told_of, compiler.problems), *lines, *map(told_of, more)))
+    return "".join((*refused, *map(told_of, compiler.problems), *lines, *map(told_of, more), _of_this_host(nb)))
+
+
+def _of_this_host(nb: Rows) -> str:
+    """Why this machine's ovn-controller cannot register. With a tunnel endpoint that is taken, it has no southbound row to say so in."""
+    from pyovn.core.management import CHASSIS_FAILED, CHASSIS_STATUS, CHASSIS_UNREGISTERED
+    from pyovn.core.printable import printable
+
+    status = (nb.ask_controller and nb.ask_controller(CHASSIS_STATUS)) or ""
+    return f"This host is {printable(status.removeprefix(CHASSIS_FAILED).strip())}\n" if status.startswith(CHASSIS_UNREGISTERED) else ""
 
 
 def told_of(problem: Problem) -> str:

@@ -7,7 +7,7 @@ the ones to enable, start and reload, and each has a file of options.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from shlex import quote
+from shlex import quote, split
 from typing import NamedTuple
 
 WATCHDOG_S = 180
@@ -138,6 +138,17 @@ def with_options(text: str, unit: str, options: Sequence[str]) -> str:
     value = _quoted(" ".join(word if quote(word) == word else _quoted(word) for word in options))
     kept = (line for line in text.splitlines() if not line.lstrip().startswith(f"{variable}="))
     return "\n".join((*kept, f"{variable}={value}", ""))
+
+
+def options_in(text: str, unit: str) -> list[str]:
+    """The options in the text of a unit's options file; none if its quotes do not match."""
+    prefix = f"{GROUPS[unit].variable}="
+    lines = [line.strip() for line in text.replace("\\\n", "").splitlines()]
+    values = [line.removeprefix(prefix) for line in lines if line.startswith(prefix)]
+    try:
+        return split(" ".join(split(values[-1]))) if values else []
+    except ValueError:
+        return []
 
 
 def _quoted(text: str) -> str:

@@ -11,7 +11,8 @@ from shlex import quote
 from typing import Any
 
 from pyovn.northd.flow import Problem, nbctl
-from pyovn.query import Engine, index, some
+from pyovn.packet.address_list import is_loopback
+from pyovn.query import Engine, index, query, some
 from pyovn.schemas import sb
 from pyovn.schemas.nb import GatewayChassis, HAChassis, HAChassisGroup, LogicalRouter, LogicalRouterPort, LogicalSwitchPort
 from pyovn.schemas.nb_settings import RouterOptions, SwitchPortOptions
@@ -136,12 +137,43 @@ def reported(db: Engine, ref: str) -> Iterator[Problem]:
             yield Problem("Chassis", row.name, fact, next(remedies, ""), row.chassis or "")
 
 
+def _by_reach(db: Engine, ref: str) -> Iterator[tuple[bool, str]]:
+    row = db.get(sb.Encap, ref)
+    if row is not None:
+        yield is_loopback(row.ip), row.chassis_name
+
+
+_BY_LOOPBACK = index((sb.Encap, _by_reach))
+"""The names of chassis, by whether they have a tunnel endpoint at a loopback address."""
+
+
+@query
+def _routed_chassis(db: Engine) -> tuple[str, ...]:
+    """Two of the chassis with another address than a loopback one. Without any, all are on one machine, as in a test."""
+    return tuple(sorted(set(_BY_LOOPBACK(db, False)))[:2])
+
+
+def endpoints(db: Engine, ref: str) -> Iterator[Problem]:
+    """A tunnel endpoint that other hosts cannot reach, or that another chassis has with another tunnel type."""
+    row = db.get(sb.Chassis, ref)
+    if row is None:
+        return
+    remedy = "ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=ADDRESS"
+    for ip in sorted({encap.ip for each in row.encaps if (encap := db.get(sb.Encap, each))}):
+        sharing = {encap.chassis_name for each in db.find(sb.Encap, "ip", ip) if (encap := db.get(sb.Encap, each))} - {row.name}
+        if sharing:
+            yield Problem("Chassis", row.name, f"tunnel endpoint {ip} is also that of chassis {min(sharing)}", remedy, ref)
+        elif is_loopback(ip) and set(_routed_chassis(db)) - {row.name}:
+            yield Problem("Chassis", row.name, f"tunnel endpoint {ip} is a loopback address, which other hosts cannot reach", remedy, ref)
+
+
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (some(LogicalRouterPort, lambda row: bool(row.gateway_chassis)), gateway),
     (some(LogicalRouter, lambda row: RouterOptions.chassis in row.options), gateway_router),
     (HAChassisGroup, group),
     (some(LogicalSwitchPort, lambda row: SwitchPortOptions.requested_chassis in row.options), requested),
     (some(LogicalSwitchPort, lambda row: row.type in ("localnet", "l2gateway")), physical),
+    (sb.Chassis, endpoints),
     (sb.ChassisPrivate, reported),
 )
 """Which rows are looked at, and how."""

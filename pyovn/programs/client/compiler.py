@@ -1,4 +1,4 @@
-"""Asks this machine's ovn-northd, which has both databases and their compilation in memory."""
+"""Asks this machine's ovn-northd, which has both databases and their compilation in memory, or another of its OVN daemons."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ COMPILERS = ("ovn-northd", "ovn-central")
 PATIENCE_S = 2.0
 
 
-def ask(command: str, request: str, *, is_long: bool = False) -> str | None:
-    """The reply to a management command; None if there is no such compiler, or it is busy or is the C implementation. Once it has shown
+def ask(command: str, *arguments: str, is_long: bool = False, daemons: tuple[str, ...] = COMPILERS) -> str | None:
+    """The reply to a management command; None if there is no such daemon, or it is busy or is the C implementation. Once it has shown
     that it answers, a command that `is_long` may take any time."""
     folder = os.environ.get("OVN_RUNDIR") or "/var/run/ovn"
-    for name in COMPILERS:
+    for name in daemons:
         try:
             with open(f"{folder}/{name}.pid", "rb") as pidfile:
                 client = blocking.connect(f"unix:{folder}/{name}.{int(pidfile.readline(32))}.ctl")
@@ -22,7 +22,7 @@ def ask(command: str, request: str, *, is_long: bool = False) -> str | None:
             continue
         try:
             if not is_long or command in str(client.call("list-commands", [], PATIENCE_S)):
-                return str(client.call(command, [request], None if is_long else PATIENCE_S))
+                return str(client.call(command, list(arguments), None if is_long else PATIENCE_S))
         except (blocking.CallError, blocking.ConnectError, TimeoutError):
             continue
         finally:

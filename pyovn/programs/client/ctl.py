@@ -72,6 +72,13 @@ def ask_for_preview(request: str) -> str | None:
     return compiler.ask("pyovn/preview", request, is_long=True)
 
 
+def ask_controller(command: str) -> str | None:
+    """The reply of this machine's ovn-controller to a management command; None if there is none."""
+    from pyovn.programs.client import compiler
+
+    return compiler.ask(command, daemons=("ovn-controller",))
+
+
 def read_file(name: str) -> str:
     """The text of a small file, or for `-` of the standard input. Raises `CommandError`."""
     try:
@@ -102,7 +109,7 @@ def run_as_process(program: Program) -> NoReturn:
             end(status)
     status = run(
         program, words, env, out=sys.stdout, err=sys.stderr, connect=connect, open_switch=open_switch, read_file=read_file,
-        ask_compiler=ask_for_preview,
+        ask_compiler=ask_for_preview, ask_controller=ask_controller,
     )  # fmt: skip
     end(status)
 

@@ -10,7 +10,7 @@ from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, parse
 from pyovn.cli.version import version_text
 from pyovn.core.paths import ovn_paths, ovs_paths
-from pyovn.programs.services import service
+from pyovn.programs.services import service, systemd
 from pyovn.programs.services.commands import ServiceError
 from pyovn.runtime.io.folders import make_folders
 from pyovn.runtime.pki import PkiError
@@ -33,7 +33,18 @@ def say(text: str) -> None:
 def start(daemon: Daemon, settings: Settings, place: Folders) -> None:
     """Start a daemon, whose user gets the folders in which it writes."""
     own_folders(daemon, place)
-    (service.start_supervised if settings["supervised"] else service.start)(daemon, say)
+    if settings["supervised"]:
+        service.start_supervised(daemon, say)
+    elif not systemd.start_unit(daemon, settings):
+        service.start(daemon, say)
+
+
+def stop(daemon: Daemon, settings: Settings, *words: str) -> None:
+    """Stop a daemon by its exit command with these words, and its unit if it runs in one."""
+    unit = systemd.supervising_unit(daemon, settings)
+    service.stop(daemon, say, *words)
+    if unit:
+        systemd.stop_unit(unit)
 
 
 def own_folders(daemon: Daemon, place: Folders) -> None:

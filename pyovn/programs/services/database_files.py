@@ -7,9 +7,11 @@ import os
 import shutil
 import subprocess
 from collections.abc import Callable
+from hashlib import sha1
 from itertools import chain, count
 
 from pyovn.cli.services.daemon import File
+from pyovn.core.number import whole_number
 from pyovn.programs.services.commands import ServiceError, program, run
 from pyovn.runtime.io.folders import make_folders
 
@@ -25,12 +27,41 @@ def prepare_file(file: File, say: Callable[[str], object]) -> None:
         run("ovsdb-tool", *(file.cluster or ("create", file.path, file.schema)))
     elif not file.cluster:
         _convert(file, say)
-    elif _is_standalone(file.path):
+    elif _is(file.path, "standalone"):
         _make_clustered(file, say)
 
 
-def _is_standalone(path: str) -> bool:
-    return subprocess.run([program("ovsdb-tool"), "db-is-standalone", path], capture_output=True, check=False).returncode == 0
+def check_backup(file: File, backup: str) -> None:
+    """Refuse a backup that is damaged or of another database, or that would replace the file of a cluster's member."""
+    if file.cluster or (os.path.exists(file.path) and _is(file.path, "clustered")):
+        raise ServiceError(f"{file.path} belongs to a cluster; `ovsdb-client restore` restores those")
+    wanted, name = run("ovsdb-tool", "schema-name", file.schema).strip(), run("ovsdb-tool", "db-name", backup).strip()
+    if name != wanted or not _is(backup, "standalone"):
+        raise ServiceError(f"{backup} is no standalone backup of {wanted}")
+    # A server would drop a record that is cut off, which in a backup holds all rows.
+    with open(backup, "rb") as stream:
+        for header in iter(stream.readline, b""):
+            words = header.split()
+            data = stream.read(whole_number(words[2].decode(errors="replace"))) if len(words) == 4 else b""
+            if words[3:] != [sha1(data, usedforsecurity=False).hexdigest().encode()]:
+                raise ServiceError(f"{backup} is cut off or damaged")
+
+
+def replace_file(file: File, backup: str, say: Callable[[str], object]) -> None:
+    """Put a copy of a backup in the place of a database's file. The old file is kept beside it."""
+    path = os.path.realpath(file.path)
+    make_folders(os.path.dirname(path))
+    copy = shutil.copyfile(backup, _unused(f"{path}.restoring"))
+    if os.path.exists(path):
+        old = _unused(f"{path}.replaced")
+        say(f"Replacing {path}; {old} keeps the old file.")
+        shutil.copymode(path, copy)
+        os.link(path, old)
+    os.replace(copy, path)
+
+
+def _is(path: str, kind: str) -> bool:
+    return subprocess.run([program("ovsdb-tool"), f"db-is-{kind}", path], capture_output=True, check=False).returncode == 0
 
 
 def _convert(file: File, say: Callable[[str], object]) -> None:

@@ -8,6 +8,7 @@ import socket
 import ssl
 import sys
 import time
+from contextlib import suppress
 from ipaddress import ip_address
 from pathlib import Path
 
@@ -17,14 +18,13 @@ from pyovn.programs.services import commands, invitation_server, service
 from pyovn.programs.services.commands import ServiceError
 from pyovn.programs.services.invitation import HOST_NAME, PORT, TIMEOUT_S, Token, fingerprint_of, format_token
 from pyovn.programs.services.invitation_server import Invitation, Invitations
+from pyovn.programs.services.tunnel_endpoint import ANY_OTHER_HOSTS, source_address
 from pyovn.runtime import pki
 from pyovn.runtime.io.folders import make_folders
 
 OPTIONS = {"valid-for": "3600", "invite-port": str(PORT), "invite-remote": ""}
 """With their defaults."""
 ROLE = "ovn-controller"
-ANY_OTHER_HOST = "tcp:198.51.100.1:9"
-"""The route to it is the default route."""
 
 
 def invite(settings: Settings, folders: Folders) -> str:
@@ -63,11 +63,10 @@ def _number(settings: Settings, option: str, maximum: int) -> int:
 
 def _address(settings: Settings) -> str:
     """The address at which hosts reach this node."""
-    try:
-        address = ip_address(settings["db-sb-addr"].strip("[]"))
-        return service.own_address(ANY_OTHER_HOST) if address.is_unspecified else str(address)
-    except (ValueError, ServiceError):
-        raise ServiceError("name the address at which hosts reach this node by --db-sb-addr=IP") from None
+    with suppress(ValueError, ServiceError):
+        given = ip_address(settings["db-sb-addr"].strip("[]"))
+        return source_address(ANY_OTHER_HOSTS[0]) if given.is_unspecified else str(given)
+    raise ServiceError("name the address at which hosts reach this node by --db-sb-addr=IP")
 
 
 class Southbound:

@@ -7,13 +7,12 @@ import os
 import re
 import select
 import signal
-import socket
 import time
 from collections.abc import Callable, Container, Iterable, Iterator
 
 from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.units import WATCHDOG_S
-from pyovn.core.management import LEFT_OUT, REMOTE_ERRORS
+from pyovn.core.management import CHASSIS_FAILED, CHASSIS_READY, CHASSIS_STATUS, LEFT_OUT, REMOTE_ERRORS
 from pyovn.core.paths import lock_file_of
 from pyovn.programs.client.blocking import CallError, ConnectError, connect
 from pyovn.programs.services.commands import ServiceError, program, run
@@ -208,6 +207,8 @@ def _troubles(daemon: Daemon) -> Iterator[str]:
             yield from (f"{line}; it keeps trying" for line in ask(daemon, REMOTE_ERRORS).splitlines())
         if LEFT_OUT in known:
             yield from ask(daemon, LEFT_OUT).splitlines()
+        if CHASSIS_STATUS in known and (chassis := ask(daemon, CHASSIS_STATUS).strip()).startswith(CHASSIS_FAILED):
+            yield f"this host is unusable: {chassis.removeprefix(CHASSIS_FAILED)}"
         for database in _unreached(daemon, known):
             yield f"it has no connection to the {database} database, and keeps trying; {daemon.log} tells more"
     except ServiceError as error:
@@ -229,6 +230,18 @@ def await_connections(daemons: Iterable[Daemon]) -> None:
                 time.sleep(STEP_S)
 
 
+def await_chassis(controller: Daemon, timeout_s: float) -> None:
+    """Wait until ovn-controller has made this host a usable chassis; `ServiceError` says why it has not."""
+    ends = time.monotonic() + timeout_s
+    # OVN's own ovn-controller cannot tell.
+    if CHASSIS_STATUS not in ask(controller, "list-commands", patience_s=timeout_s).split():
+        return
+    while (answer := ask(controller, CHASSIS_STATUS, patience_s=timeout_s).strip()) != CHASSIS_READY:
+        if answer.startswith(CHASSIS_FAILED) or time.monotonic() >= ends:
+            raise ServiceError(f"this host is unusable: {answer.partition(': ')[2]}; {controller.name} keeps trying")
+        time.sleep(STEP_S)
+
+
 def _last_error(log: str) -> str:
     """The error among the last lines of a log."""
     try:
@@ -248,19 +261,3 @@ def ask(daemon: Daemon, *words: str, patience_s: float = EXIT_S) -> str:
             return str(client.call(words[0], list(words[1:]), patience_s))
     except (ConnectError, CallError, TimeoutError) as error:
         raise ServiceError(f"{daemon.name}: {error}") from None
-
-
-def own_address(remote: str) -> str:
-    """This host's source address for a remote such as `tcp:IP:PORT`; `127.0.0.1` if that is on this machine."""
-    kind, _, rest = remote.partition(",")[0].partition(":")
-    host = rest.rpartition(":")[0].strip("[]")
-    if kind not in ("tcp", "ssl") or not host:
-        return "127.0.0.1"
-    family = socket.AF_INET6 if ":" in host else socket.AF_INET
-    with socket.socket(family, socket.SOCK_DGRAM) as probe:
-        try:
-            # Connecting a UDP socket sends nothing.
-            probe.connect((host, 9))
-        except OSError as error:
-            raise ServiceError(f"{host}: {error.strerror}") from None
-        return str(probe.getsockname()[0])

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import pairwise
 
+from pyovn.packet.address_list import is_loopback
 from pyovn.reach.hosts import is_mapped, is_unheard, share_zone
 from pyovn.reach.network import ANY_HOST, MAPPINGS, bridge_mappings
 from pyovn.reach.values import HOST, OUTPORT
@@ -157,9 +158,13 @@ def _tunnel(question: Question, near: int, far: int) -> Iterator[Cause]:
         told = " and ".join(f"{name} is in {'/'.join(zone) or 'none'}" for name, zone in zip(names, zones))
         fact = f"no tunnel between {names[0]} and {names[1]}: they have no transport zone in common ({told})"
         yield Cause(fact, Row("Chassis", names[1], "transport_zones"), (_setting(names[1], "ovn-transport-zones", ",".join(zones[0])),))
+    endpoints = [sorted({each["ip"] for each in network.encapsulations(row)}) for row in (first, second)]
+    for name, other, ips, other_ips in zip(names, names[::-1], endpoints, endpoints[::-1]):
+        if ips and all(map(is_loopback, ips)) and not any(map(is_loopback, other_ips)):
+            fact = f"{other} cannot reach the tunnel endpoint of {name}, which is the loopback address {ips[0]}"
+            yield Cause(fact, Row("Chassis", name, "encaps"), (_setting(name, "ovn-encap-ip", "ADDRESS"),))
     own = filter(None, (own_tunnel(question, near, far), own_tunnel(question, far, near)))
     if is_unheard(network, first, second) or any(row["bfd_status"].get("state") == "down" for row in own):
-        addresses = [some_of(sorted({each["ip"] for each in network.encapsulations(row)})) for row in (first, second)]
-        ends = " and ".join(f"{name} ({own})" for name, own in zip(names, addresses))
+        ends = " and ".join(f"{name} ({own})" for name, own in zip(names, map(some_of, endpoints)))
         fact = f"BFD is down on the tunnel between {ends}: a host is away, its address is wrong, or a firewall drops {'/'.join(kinds[0])}"
         yield Cause(fact, Row("Chassis", names[1], "encaps"), (on_host("ovs-appctl bfd/show", names[0]),))

@@ -1,0 +1,45 @@
+"""Whether this host is a usable chassis: the answer of `chassis-status`, for which `ovn-ctl join` waits."""
+
+from __future__ import annotations
+
+from pyovn.controller.controller import Controller
+from pyovn.controller.host.chassis import chassis_operations, chassis_ref
+from pyovn.controller.host.encaps import is_neighbor
+from pyovn.controller.host.settings import bridge_name, chassis_name, encap_ips, setting
+from pyovn.controller.network import foreign_version
+from pyovn.controller.problems import tunnel_problems
+from pyovn.core.management import CHASSIS_FAILED, CHASSIS_READY, CHASSIS_UNREGISTERED
+from pyovn.packet.address_list import is_loopback
+from pyovn.query import Engine
+from pyovn.schemas import sb
+from pyovn.schemas.vswitch_settings import HostIds
+
+
+def chassis_status(machine: Controller, *, is_connected: bool) -> str:
+    """`ready`; or `waiting: REASON` for a state that may pass by itself, and `failed: REASON` for one that needs the operator."""
+    db = machine.db
+    if not is_connected:
+        return f"waiting: no connection to the southbound database at {setting(db, HostIds.ovn_remote) or '(ovn-remote is not set)'}"
+    if machine.is_catching_up or not machine.interest.is_complete:
+        return "waiting: the southbound database is being read"
+    if failure := _failure(db):
+        return f"{CHASSIS_FAILED if chassis_ref(db) else CHASSIS_UNREGISTERED}{failure}"
+    if chassis_ref(db) is None or chassis_operations(db):
+        return f"waiting: {next(iter(machine.sb.left_out), 'the chassis is not in the southbound database')}"
+    return CHASSIS_READY if machine.switch.connected else f"waiting: no OpenFlow connection to {bridge_name(db)}"
+
+
+def _failure(db: Engine) -> str:
+    """The setting that keeps this host from registering, or other hosts from reaching it; empty if there is none."""
+    if not chassis_name(db):
+        return "external_ids:system-id is not set"
+    if (version := foreign_version(db)) is not None:
+        return f"ovn-match-northd-version is set, and ovn-northd has version {version}"
+    for problem in tunnel_problems(db):
+        return problem.text
+    peers = (db.get(sb.Chassis, ref) for ref in db.every(sb.Chassis) if is_neighbor(db, ref))
+    for loopback in filter(is_loopback, encap_ips(db)):
+        for encap in (db.get(sb.Encap, ref) for peer in peers if peer for ref in peer.encaps):
+            if encap and not is_loopback(encap.ip):
+                return f"chassis {encap.chassis_name} cannot reach the tunnel endpoint {loopback}"
+    return ""

@@ -1,0 +1,157 @@
+"""Keeps a daemon under one supervisor: where systemd runs pyovn's units, ovn-ctl and ovs-ctl start and stop daemons through them."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Iterable, Mapping, Sequence
+from pathlib import Path
+
+from pyovn.cli.services.daemon import Daemon
+from pyovn.cli.services.settings import Settings, parse
+from pyovn.cli.services.units import MEMBERS, options_file, options_in, units, with_options
+from pyovn.core.paths import ovn_paths, ovs_paths
+from pyovn.programs.services import commands, service
+from pyovn.programs.services.commands import ServiceError
+
+UNIT_FOLDER, PACKAGED_UNITS = "/etc/systemd/system", "/lib/systemd/system"
+NOT_FOR_DAEMONS = frozenset((
+    "ovn-manage-ovsdb", "ovsdb-server", "ovs-vswitchd", "monitor", "enable", "encap-ip", "encap-type", "timeout", "system-id",
+    "system-type", "system-version", "external-id", "record-hostname", "full-hostname", "delete-bridges", "delete-transient-ports",
+))  # fmt: skip
+"""Options that choose daemons, or that the command itself carries out. A unit need not have them."""
+
+
+def is_running() -> bool:
+    """Whether systemd is this machine's service manager (sd_booted(3))."""
+    return os.path.isdir("/run/systemd/system")
+
+
+def need_systemd() -> None:
+    """Refuse `--enable` where it cannot work."""
+    if not is_running():
+        raise ServiceError("--enable needs systemd, which does not run here")
+
+
+def _systemctl(*words: str) -> str:
+    return commands.run("systemctl", *words)
+
+
+def _show(unit: str, name: str) -> str:
+    """A property of a unit; empty if systemd does not answer, as in a container that shares the host's /run."""
+    try:
+        return _systemctl("show", "--value", f"--property={name}", unit).strip()
+    except ServiceError:
+        return ""
+
+
+def _is_ours(unit: Path) -> bool:
+    return unit.is_file() and "ovn-ctl install-units" in unit.read_text()
+
+
+def _unit_for(daemon: Daemon, settings: Settings) -> str:
+    """pyovn's unit for a daemon. Empty without one, for an instance in another run directory, and for a unit's own commands."""
+    unit = next((name for name, member in MEMBERS.items() if member.daemon == daemon.name), "")
+    if not unit or settings["supervised"] or not is_running():
+        return ""
+    rundirs = {os.path.realpath(paths({}).rundir) for paths in (ovn_paths, ovs_paths)}
+    is_standard = os.path.realpath(os.path.dirname(daemon.pidfile)) in rundirs
+    return unit if is_standard and _is_ours(Path(_show(unit, "FragmentPath"))) else ""
+
+
+def supervising_unit(daemon: Daemon, settings: Settings) -> str:
+    """The unit whose main process a running daemon is; empty if there is none."""
+    unit, pid = _unit_for(daemon, settings), service.pid_of(daemon)
+    return unit if unit and pid and _show(unit, "MainPID") == str(pid) else ""
+
+
+def _lacking_options(unit: str, settings: Settings) -> list[str]:
+    """The options of the command line that would change the daemon, and that its unit does not have."""
+    group = MEMBERS[unit].group
+    file = Path(options_file(group))
+    own = parse(options_in(file.read_text() if file.exists() else "", group), settings.options)
+    differing = (name for name in settings.given if name not in NOT_FOR_DAEMONS and settings[name] not in own.given.get(name, ())[-1:])
+    return [*(f"--{name}={settings[name]}" for name in differing), *(word for word in settings.extra if word not in own.extra)]
+
+
+def check_restart(daemons: Iterable[Daemon], settings: Settings) -> None:
+    """Refuse a restart with options that a daemon's unit would not pass on."""
+    for daemon in daemons:
+        if (unit := supervising_unit(daemon, settings)) and (lacking := _lacking_options(unit, settings)):
+            file = options_file(MEMBERS[unit].group)
+            raise ServiceError(f"systemd runs {daemon.name} with the options in {file}; add {' '.join(lacking)} there, and restart again")
+
+
+def start_unit(daemon: Daemon, settings: Settings) -> bool:
+    """Start a stopped daemon in its unit, if its group is active and has the command's options. Returns whether the daemon runs there."""
+    unit = "" if service.pid_of(daemon) else _unit_for(daemon, settings)
+    if not unit or _show(MEMBERS[unit].group, "ActiveState") != "active":
+        return False
+    if lacking := _lacking_options(unit, settings):
+        sys.stderr.write(f"{daemon.name} starts outside systemd, because {options_file(MEMBERS[unit].group)} lacks {' '.join(lacking)}.\n")
+        # A unit that has failed would otherwise start the daemon again.
+        stop_unit(unit)
+        return False
+    print(f"Starting {daemon.name}.", flush=True)
+    try:
+        # The units that this one wants would take over daemons that the command does not name.
+        _systemctl("start", "--job-mode=ignore-requirements", unit)
+    except ServiceError:
+        raise ServiceError(f"{service.status(daemon)[1]}; see `journalctl -u {unit}`") from None
+    # The unit's options can leave the daemon out.
+    return bool(service.pid_of(daemon))
+
+
+def stop_unit(unit: str) -> None:
+    """Stop a unit, and wait until its own stop command has ended, which would also stop a successor of its daemon."""
+    _systemctl("stop", unit)
+
+
+def enable(group: str, options: Sequence[str], daemons: Sequence[Daemon]) -> None:
+    """Let systemd start a group's daemons, now and at boot; those that run elsewhere are restarted in their units.
+    Without options, those that the group has are kept."""
+    need_systemd()
+    folder = Path(UNIT_FOLDER)
+    # The Debian package has the units, and those in this folder would hide its later ones.
+    if (folder / f"{group}.service").exists() or not _is_ours(Path(PACKAGED_UNITS, f"{group}.service")):
+        install_units(folder)
+    file = Path(options_file(group))
+    if options:
+        file.write_text(with_options(file.read_text() if file.exists() else "", group, options))
+        print(f"Wrote {file}.", flush=True)
+    before = {daemon.name: _arguments(daemon) for daemon in daemons}
+    _systemctl("daemon-reload")
+    _systemctl("enable", group)
+    if options and _show(group, "ActiveState") == "active":
+        _systemctl("reload", group)
+    # Also for an active group, this starts the units of its daemons that are inactive.
+    _systemctl("start", group)
+    print(f"{group} starts with the machine.", flush=True)
+    _warn_of_lost_options(daemons, before, file)
+
+
+def _arguments(daemon: Daemon) -> set[str]:
+    """The options with values that a running daemon was started with."""
+    try:
+        return {word for word in Path(f"/proc/{service.pid_of(daemon)}/cmdline").read_text().replace("\0", " ").split() if "=" in word}
+    except OSError:
+        return set()
+
+
+def _warn_of_lost_options(daemons: Iterable[Daemon], before: Mapping[str, set[str]], file: Path) -> None:
+    for daemon in daemons:
+        if (now := _arguments(daemon)) and (lost := before[daemon.name] - now):
+            sys.stderr.write(f"Warning: {daemon.name} now runs without {' '.join(sorted(lost))}; its options are in {file}.\n")
+
+
+def install_units(folder: Path) -> list[Path]:
+    """Write the units for systemd; returns their files."""
+    programs = os.path.dirname(commands.program("ovn-ctl"))
+    found = dict(units(programs))
+    others = [name for name in found if (folder / name).exists() and not _is_ours(folder / name)]
+    if others:
+        raise ServiceError(f"{folder / others[0]} is not from here; remove it first")
+    folder.mkdir(parents=True, exist_ok=True)
+    for name, text in found.items():
+        (folder / name).write_text(text)
+    return [folder / name for name in found]

@@ -1,0 +1,63 @@
+"""`ovn-ctl join`: checks its remote and tunnel options, and chooses the host's tunnel endpoint."""
+
+from __future__ import annotations
+
+import socket
+
+from pyovn.packet.address_list import is_loopback, parse_ip
+from pyovn.programs.services.commands import ServiceError
+
+LOOPBACK = "127.0.0.1"
+ANY_OTHER_HOSTS = ("198.51.100.1", "2001:db8::1")
+"""The routes to them are the default routes."""
+
+
+def check_options(remotes: str, addresses: str, types: str) -> None:
+    """Refuse values with which the host could not join. Each is a list separated by commas, and may be empty."""
+    for remote in _listed(remotes):
+        kind, _, target = remote.partition(":")
+        if kind not in ("tcp", "ssl", "unix", "cid") or not target:
+            raise ServiceError(f"{remote} is not a remote such as tcp:IP:PORT, ssl:IP:PORT or unix:FILE")
+    for address in _listed(addresses):
+        if "/" in address or parse_ip(address) is None:
+            raise ServiceError(f"--encap-ip: {address} is not an IP address")
+    for kind in _listed(types):
+        if kind not in ("geneve", "vxlan"):
+            raise ServiceError(f"--encap-type: {kind} is neither geneve nor vxlan")
+
+
+def _listed(text: str) -> list[str]:
+    return text.replace(",", " ").split()
+
+
+def source_address(host: str) -> str:
+    """This host's source address for packets to another."""
+    try:
+        with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET, socket.SOCK_DGRAM) as probe:
+            # Connecting a UDP socket sends nothing.
+            probe.connect((host, 9))
+            return str(probe.getsockname()[0])
+    except OSError as error:
+        raise ServiceError(f"{host}: {error.strerror}") from None
+
+
+def default_address() -> str:
+    """This host's source address on its default route; empty without one."""
+    for host in ANY_OTHER_HOSTS:
+        try:
+            address = source_address(host)
+        except ServiceError:
+            continue
+        if not address.startswith("fe80:"):
+            return address
+    return ""
+
+
+def choose_endpoint(remotes: str) -> str:
+    """The address by which this host reaches the southbound database. If that is on this machine, the address of the default route,
+    and only without one the loopback address."""
+    for kind, _, target in (remote.partition(":") for remote in _listed(remotes)):
+        host = target[1:].partition("]")[0] if target.startswith("[") else target.partition(":")[0]
+        if kind in ("tcp", "ssl") and not is_loopback(address := source_address(host)):
+            return address
+    return default_address() or LOOPBACK

@@ -1,0 +1,45 @@
+"""`ovn-ctl join` succeeds only when the host is a chassis that other hosts can reach."""
+
+import pytest
+
+from tests.integration.test_getting_started import FIRST, SECOND, run
+from tests.integration.test_getting_started import hosts as hosts
+from tests.runtime.processes import Place
+
+pytestmark = [pytest.mark.integration, pytest.mark.slow]
+
+REMOTE = "tcp:192.0.2.1:6642"
+ENDPOINTS = "ovn-sbctl --bare --columns=ip list Encap"
+
+
+def refusal(hosts, host, words):
+    output = run(hosts, host, f"! ovn-ctl join {words} 2>&1")
+    assert "VMs can be added" not in output
+    return output.splitlines()[-1]
+
+
+def test_join_fails_until_the_host_is_usable(hosts):
+    assert f"no connection to the southbound database at {REMOTE}" in refusal(hosts, SECOND, f"{REMOTE} --timeout=5")
+    run(hosts, SECOND, f"ovn-ctl join {REMOTE} --timeout=0; ovn-ctl stop_controller")
+
+    run(hosts, FIRST, "ovn-ctl start_northd --db-sb-create-insecure-remote=yes --db-nb-create-insecure-remote=yes")
+    assert "no default route" in run(hosts, FIRST, "ovn-ctl join")
+    run(hosts, FIRST, "ovn-sbctl chassis-add old geneve 192.0.2.2")
+    taken = "not registered: 'old' already has encap ip '192.0.2.2'"
+    assert taken in refusal(hosts, SECOND, REMOTE)
+    assert taken in run(hosts, SECOND, "ovn-ctl status_controller")
+    assert taken in run(hosts, SECOND, "ovn-nbctl --db=tcp:192.0.2.1:6641 problems")
+    run(hosts, FIRST, "ovn-sbctl chassis-del old")
+    run(hosts, SECOND, "until ovn-appctl -t ovn-controller chassis-status | grep -qx ready; do sleep 0.1; done; ovn-ctl join")
+
+    assert "127.0.0.1 is a loopback address" in run(hosts, FIRST, "ovn-nbctl problems")
+    assert "cannot reach the tunnel endpoint 127.0.0.1" in refusal(hosts, FIRST, "")
+    run(hosts, FIRST, "ip route add default via 192.0.2.254; ovn-ctl join")
+    assert sorted(run(hosts, FIRST, ENDPOINTS).split()) == ["192.0.2.1", "192.0.2.2"]
+    assert run(hosts, FIRST, "ovn-nbctl problems") == ""
+
+
+@pytest.mark.parametrize("word", ["192.0.2.1:6642", "ptcp:6642", "--encap-ip=eth0", "--encap-type=gre", "--timeout=soon"])
+def test_bad_argument_starts_nothing(tmp_path, word):
+    done = Place(tmp_path).run("ovn-ctl", "join", word)
+    assert (done.returncode, done.stderr.count("\n")) == (1, 1) and not list(tmp_path.iterdir())
