@@ -7,7 +7,7 @@ from tests.clients.roots import APT, Layer
 
 LAYER = Layer("package", f"{APT} logrotate man-db bash-completion\n{APT} --download-only ovn-central ovn-host")
 
-CLUSTERS = Path(__file__).parents[2] / "docs/guides/clusters.md"
+BACKUP = Path(__file__).parents[2] / "docs/guides/backup.md"
 DAEMONS = "ovsdb-server ovs-vswitchd ovn-controller ovn-northd ovn-ovsdb-server-nb ovn-ovsdb-server-sb"
 DEPENDANT = """
 mkdir -p dependant/DEBIAN
@@ -95,7 +95,7 @@ def test_each_daemon_has_one_supervisor_and_a_backup_is_restored(machine):
 
     machine.sh("ovn-ctl --enable start_northd --db-nb-create-insecure-remote=yes")
     listed = machine.sh("ovn-nbctl lsp-list net0; ovsdb-client backup unix:/run/ovn/ovnnb_db.sock >nb.backup; ovn-nbctl ls-del net0")
-    (restore,) = (block for block in re.findall(r"^```sh\n(.*?)^```", CLUSTERS.read_text(), re.M | re.S) if "restore_nb_ovsdb" in block)
+    (restore,) = (block for block in re.findall(r"^```sh\n(.*?)^```", BACKUP.read_text(), re.M | re.S) if "restore_nb_ovsdb" in block)
     machine.sh(restore)
     assert machine.sh("ovn-nbctl lsp-list net0") == listed
     machine.until(PING)
