@@ -1,0 +1,311 @@
+"""A quiet VM's DHCP, DNS, ARP and new connections while another guest overloads the slow path of its host. As root.
+
+    sudo .venv/bin/python bench/overload.py [--only NAME ...] [--seconds S] [--rate PACKETS]
+
+Two hosts with real daemons and BFD between them, a router with a gateway on the first, security groups, and a machine outside. All is in
+network namespaces that end with this program. For each overload it prints the share of the quiet VM's requests that were answered within
+100 ms, the changes of BFD's state, and the time that `ovn-nbctl --wait=hv sync` takes meanwhile. The conntrack table is made large
+enough for the flood.
+`PYOVN_REFERENCE` names the programs of OVN and Open vSwitch, which then run too, with their userspace datapath.
+"""
+
+from __future__ import annotations
+
+import argparse
+import itertools
+import os
+import re
+import signal
+import socket
+import struct
+import sys
+import time
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
+
+from forwarding.peers import put_first
+from startup import found
+
+from pyovn.controller.pinctrl.dhcp4 import COOKIE
+from pyovn.controller.pinctrl.frame import ARP, IPV4, UDP, ethernet, ipv4
+from pyovn.runtime.linux.socket_filter import IF_EQUAL, LOAD_HALF, RETURN, attach_filter
+from tests.integration.needs import SYSTEM_PATH, missing
+from tests.integration.network import Network, network
+from tests.integration.traffic import Going, inside, listening, working
+
+DEADLINE_S, INTERVAL_S, WARM_UP_S = 0.1, 0.025, 1.0
+BROADCAST, ROUTER, GATEWAY, OUTSIDE = b"\xff" * 6, *map(bytes.fromhex, ("020000000101", "020000000102", "020000000201"))
+QUIET, NOISY, NEIGHBOR, REMOTE, BRIDGE = range(11, 16)
+"""The last bytes of the VMs' addresses. The last VM has no port security, and its addresses are learned."""
+NET, PUBLIC, SERVERS = 0x0A000000, 0xC0000200, 0x64400000
+REJECTED, LOGGED, CLOSED = 9, 514, 81
+
+SETUP = r"""
+underlay
+central 198.18.0.1
+host hv1 198.18.0.11
+host hv2 198.18.0.12
+on hv1 ovs-appctl dpctl/ct-set-maxconns 1000000
+nb() { on central ovn-nbctl --timeout=120 "$@" >/dev/null; }
+ip netns add "$ID-out"
+for n in 1 2; do ip link add eth1 netns "$ID-hv$n" up type veth peer name "wire$n" netns "$ID-out"; done
+for n in 1 2; do on hv$n ovs-vsctl add-br br-ex ${DATAPATH:+-- set Bridge br-ex datapath_type=$DATAPATH} -- add-port br-ex eth1; done
+for n in 1 2; do on hv$n ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=provider:br-ex; done
+ip -n "$ID-out" link set wire1 name eth0 address 02:00:00:00:02:01 up
+ip -n "$ID-out" link set lo up
+ip -n "$ID-out" addr add 192.0.2.1/24 dev eth0
+ip -n "$ID-out" route add local 100.64.0.0/16 dev lo
+no_offloads out eth0
+nb ls-add net -- ls-add public -- lr-add r -- lsp-add-localnet-port public wire provider
+nb lrp-add r r-net 02:00:00:00:01:01 10.0.0.1/24 -- lsp-add-router-port net net-r r-net
+nb lrp-add r r-public 02:00:00:00:01:02 192.0.2.10/24 -- lsp-add-router-port public public-r r-public
+nb lrp-set-gateway-chassis r-public hv1 20 -- lrp-set-gateway-chassis r-public hv2 10 -- lr-route-add r 0.0.0.0/0 192.0.2.1
+nb lr-nat-add r snat 192.0.2.10 10.0.0.0/24 -- lr-nat-add r dnat_and_snat 192.0.2.12 10.0.0.12
+address() { printf '02:00:00:00:00:%02x 10.0.0.%d' "$1" "$1"; }
+for n in 11 12 13 14; do nb lsp-add net vm$n -- lsp-set-addresses vm$n "$(address $n)" -- lsp-set-port-security vm$n "$(address $n)"; done
+nb lsp-add net vm15 -- lsp-set-addresses vm15 unknown
+for n in 11 12 13 14 15; do vm hv$((1 + (n == 14))) vm$n vm$n $(address $n) 10.0.0.1; done
+lease='options:server_id=10.0.0.1 options:lease_time=600 options:router=10.0.0.1 options:server_mac="02:00:00:00:01:01"'
+uses=$(for n in 11 12; do echo -- set Logical_Switch_Port vm$n dhcpv4_options=@o; done)
+nb -- --id=@o create DHCP_Options cidr=10.0.0.0/24 $lease $uses
+nb -- --id=@d create DNS records:db=10.0.0.13 -- set Logical_Switch net dns_records=@d
+nb pg-add sg vm11 vm12 vm13 vm14
+nb acl-add sg from-lport 1002 'inport == @sg && ip4' allow-related -- acl-add sg to-lport 1001 'outport == @sg && ip' drop
+nb acl-add sg to-lport 1002 'outport == @sg && tcp.dst == 80' allow-related
+nb acl-add sg to-lport 1003 'outport == @sg && udp.dst == 9' reject
+nb --log acl-add sg to-lport 1003 'outport == @sg && udp.dst == 514' drop
+settle vm11 vm12 vm13 vm14 vm15
+bfd() { for name in hv1 hv2; do on $name ovs-vsctl --bare --columns=bfd_status find Interface type=geneve; done; }
+is_up() { [ "$(bfd | grep -c ' state=up')" = 2 ]; }
+eventually is_up
+reaches vm11 192.0.2.1
+"""
+
+
+def mac(vm: int) -> bytes:
+    """A VM's Ethernet address."""
+    return bytes((2, 0, 0, 0, 0, vm))
+
+
+def udp(macs: tuple[bytes, bytes], source: int, target: int, ports: tuple[int, int], data: bytes = bytes(18)) -> bytes:
+    """A frame; all pairs are source and destination."""
+    return ethernet(macs[1], macs[0], IPV4, ipv4(source, target, UDP, struct.pack(">4H", *ports, 8 + len(data), 0) + data))
+
+
+def dhcp_request(vm: int, number: int) -> bytes:
+    """A DHCPDISCOVER."""
+    message = struct.pack(">4BI20x6s202x", 1, 1, 6, 0, number, mac(vm)) + COOKIE + bytes((53, 1, 1, 255))
+    return udp((mac(vm), BROADCAST), 0, 0xFFFFFFFF, (68, 67), message)
+
+
+def dns_query(number: int) -> bytes:
+    """The question for the address of `db`."""
+    return struct.pack(">6H", number & 0xFFFF, 0x100, 1, 0, 0, 0) + b"\2db\0\0\1\0\1"
+
+
+def arp_request(vm: int, target: int) -> bytes:
+    """A broadcast."""
+    return ethernet(BROADCAST, mac(vm), ARP, struct.pack(">HHBBH6sI6xI", 1, IPV4, 6, 4, 1, mac(vm), NET + vm, target))
+
+
+def stranger(number: int) -> int:
+    """Scattered addresses in 100.65.0.0 to 100.127.255.255."""
+    return SERVERS + 0x10000 + number * 2654435761 % 0x3F0000
+
+
+def to_vm(sender: int, port: int, number: int) -> bytes:
+    """A datagram to the quiet VM's neighbor."""
+    return udp((mac(sender), mac(NEIGHBOR)), NET + sender, NET + NEIGHBOR, (1024 + number % 1000, port))
+
+
+def scan(number: int) -> bytes:
+    """Every tenth address is on the provider network, where the router has to resolve it."""
+    target = stranger(number) if number % 10 else PUBLIC + 20 + number // 10 % 200
+    return udp((mac(NOISY), ROUTER), NET + NOISY, target, (40000, CLOSED))
+
+
+def dhcp_or_dns(number: int) -> bytes:
+    """Both in turn."""
+    query = udp((mac(NOISY), ROUTER), NET + NOISY, NET + 1, (1024 + number % 1000, 53), dns_query(number))
+    return query if number % 2 else dhcp_request(NOISY, number)
+
+
+def new_mac(number: int) -> bytes:
+    """A datagram from another Ethernet address each time."""
+    return udp((b"\x02\x01" + number.to_bytes(4), mac(NEIGHBOR)), NET + BRIDGE, NET + NEIGHBOR, (40000, CLOSED))
+
+
+OVERLOADS: dict[str, tuple[str, Callable[[int], bytes] | None]] = {
+    "none": ("", None),
+    "scan": (f"vm{NOISY}", scan),
+    "sources": ("out", lambda number: udp((OUTSIDE, GATEWAY), stranger(number), PUBLIC + NOISY, (40000, CLOSED))),
+    "reject": (f"vm{NOISY}", partial(to_vm, NOISY, REJECTED)),
+    "reject-tunnel": (f"vm{REMOTE}", partial(to_vm, REMOTE, REJECTED)),
+    "log": (f"vm{NOISY}", partial(to_vm, NOISY, LOGGED)),
+    "dhcp-dns": (f"vm{NOISY}", dhcp_or_dns),
+    "macs": (f"vm{BRIDGE}", new_mac),
+    "broadcasts": (f"vm{NOISY}", lambda number: arp_request(NOISY, stranger(number))),
+}
+"""The machine that sends, and its frames by their number."""
+
+
+def wire(net: Network, machine: str, eth_type: int = 0) -> socket.socket:
+    """A socket for a machine's frames, which receives those of one type."""
+    with inside(net.namespace(machine)):
+        made = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0)
+        made.bind(("eth0" if machine == "out" else machine, eth_type))
+    return made
+
+
+def flood(sender: socket.socket, frames: list[bytes], rate: int, going: Going) -> float:
+    """Send the frames again and again; returns the rate that was reached."""
+    began, sent = time.monotonic(), 0
+    while going():
+        for _ in range(min(int((time.monotonic() - began) * rate) - sent, 100)):
+            with suppress(OSError):
+                sender.send(frames[sent % len(frames)])
+            sent += 1
+        time.sleep(max(0.0, began + (sent + rate / 1000) / rate - time.monotonic()))
+    return sent / (time.monotonic() - began)
+
+
+def receive_until(sock: socket.socket, is_answer: Callable[[bytes], bool]) -> None:
+    """`TimeoutError` after the deadline."""
+    end = time.monotonic() + DEADLINE_S
+    while True:
+        sock.settimeout(max(end - time.monotonic(), 1e-6))
+        if is_answer(sock.recv(2000)):
+            return
+        if time.monotonic() > end:
+            raise TimeoutError
+
+
+def ask_dhcp(net: Network, number: int) -> None:
+    """Wait for an offer."""
+    with wire(net, f"vm{QUIET}", IPV4) as sock:
+        sock.send(dhcp_request(QUIET, number))
+        receive_until(sock, lambda frame: frame[34:38] == b"\0\x43\0\x44" and frame[46:50] == number.to_bytes(4))
+
+
+def ask_dns(net: Network, number: int) -> None:
+    """Wait for an address."""
+    with socket.socket(type=socket.SOCK_DGRAM) as sock:
+        sock.sendto(dns_query(number), ("10.0.0.1", 53))
+        receive_until(sock, lambda answer: answer.endswith((NET + NEIGHBOR).to_bytes(4)))
+
+
+def ask_arp(net: Network, number: int) -> None:
+    """Wait for the Ethernet address of the router or of another VM."""
+    target = NET + (1, NOISY, NEIGHBOR, REMOTE)[number % 4]
+    with wire(net, f"vm{QUIET}", ARP) as sock:
+        # Other guests' broadcasts would fill the socket: a classic BPF program takes only replies.
+        attach_filter(sock, [(LOAD_HALF, 0, 0, 20), (IF_EQUAL, 0, 1, 2), (RETURN, 0, 0, 0xFFFF), (RETURN, 0, 0, 0)])
+        sock.send(arp_request(QUIET, target))
+        receive_until(sock, lambda frame: frame[20:22] == b"\0\2" and frame[28:32] == target.to_bytes(4))
+
+
+def connect(net: Network, number: int) -> None:
+    """Open a connection to a new address outside, or through the tunnel."""
+    target = SERVERS + 1 + number * 257 % 0xFFFE if number % 2 else NET + REMOTE
+    socket.create_connection((socket.inet_ntoa(target.to_bytes(4)), 80), DEADLINE_S).close()
+
+
+PROBES = {"DHCP": ask_dhcp, "DNS": ask_dns, "ARP": ask_arp, "TCP": connect}
+
+
+def probe(net: Network, ask: Callable[[Network, int], None], going: Going) -> list[bool]:
+    """For each request, whether it was answered in time."""
+    results = []
+    with inside(net.namespace(f"vm{QUIET}")):
+        for number in itertools.takewhile(lambda _: going(), itertools.count(os.getpid() << 8)):
+            began = time.monotonic()
+            try:
+                ask(net, number)
+                results.append(time.monotonic() - began <= DEADLINE_S)
+            except OSError:
+                results.append(False)
+            time.sleep(max(0.0, began + INTERVAL_S - time.monotonic()))
+    return results
+
+
+def accept(listener: socket.socket, going: Going) -> None:
+    """Close each connection."""
+    listener.settimeout(0.1)
+    while going():
+        with suppress(OSError):
+            listener.accept()[0].close()
+
+
+def flaps(net: Network) -> int:
+    """How often the state of BFD has changed, on both hosts."""
+    return sum(map(int, re.findall(r"flap_count=(\d+)", net.run("bfd"))))
+
+
+def measure(net: Network, name: str, options: argparse.Namespace) -> list[str]:
+    """The cells of an overload's row."""
+    machine, frame_of = OVERLOADS[name]
+    frames = [] if frame_of is None else [frame_of(number) for number in range(int(options.rate * (options.seconds + 2 * WARM_UP_S)))]
+    before = flaps(net)
+    with working(lambda going: flood(wire(net, machine), frames, options.rate, going) if frames else 0.0) as (sender,):
+        time.sleep(WARM_UP_S)
+        with working(*(partial(probe, net, ask) for ask in PROBES.values())) as probes:
+            began = time.monotonic()
+            has_synced = not net.run(f"nb --wait=hv --timeout={max(1, int(options.seconds))} sync || echo late")
+            sync_s = time.monotonic() - began
+            time.sleep(max(0.0, options.seconds - sync_s))
+            answered = [each.stop() for each in probes]
+        rate = sender.stop()
+    shares = (f"{100 * sum(each) / len(each):.1f} %" for each in answered)
+    row = [name, f"{rate:,.0f}", *shares, str(flaps(net) - before), f"{sync_s:.2f} s" if has_synced else "late"]
+    net.run("nb --wait=hv sync", "eventually is_up", "on hv1 ovs-appctl dpctl/flush-conntrack", f"reaches vm{QUIET} 192.0.2.1")
+    return row
+
+
+def implementations() -> dict[str, dict[str, str]]:
+    """The settings of `hosts.sh`, by name."""
+    made = {"ebpf": {"SWITCH_CONFIG": "datapath-provider=ebpf"}, "python": {"SWITCH_CONFIG": "datapath-provider=python"}}
+    if root := os.environ.get("PYOVN_REFERENCE"):
+        programs = "ovs-vswitchd", "ovs-vsctl", "ovsdb-server", "ovn-controller", "ovn-northd", "ovn-nbctl"
+        folders = dict.fromkeys(str(found(Path(root), name).parent) for name in programs)
+        made["reference"] = {"PATH": ":".join((*folders, SYSTEM_PATH)), "DATAPATH": "netdev"}
+    return made
+
+
+def rows(settings: dict[str, str], overloads: list[str], options: argparse.Namespace) -> Iterator[list[str]]:
+    """The table of one implementation."""
+    with TemporaryDirectory(prefix="overload") as folder, network(Path(folder), DEVICES="veth", **settings) as net:
+        net.run(*SETUP.strip().splitlines())
+        put_first(net)
+        listeners = [listening(net.namespace(machine), "", 80) for machine in ("out", f"vm{REMOTE}")]
+        with working(*(partial(accept, listener) for listener in listeners)):
+            yield ["overload", "packets/s", *PROBES, "BFD flaps", "sync"]
+            yield from (measure(net, name, options) for name in overloads)
+
+
+def main() -> None:
+    """Set up the networks one after the other, measure, print."""
+    available = implementations()
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    names = [*OVERLOADS, *available]
+    parser.add_argument("--only", nargs="+", default=[], choices=names, metavar="NAME", help=", ".join(names) + "; python only if named")
+    parser.add_argument("--seconds", type=float, default=10.0, help="how long each overload is measured (default: 10)")
+    parser.add_argument("--rate", type=int, default=20_000, help="its packets a second (default: 20000)")
+    options = parser.parse_args()
+    if reason := missing("ping", "ethtool"):
+        sys.exit(f"overload: {reason}")
+    signal.signal(signal.SIGTERM, lambda number, frame: sys.exit(128 + number))
+    put_first()
+    overloads = [name for name in OVERLOADS if name in options.only] or list(OVERLOADS)
+    for name in [name for name in available if name in options.only] or [name for name in available if name != "python"]:
+        print(f"\n{name}")
+        for first, *others in rows(available[name], overloads, options):
+            print(f"{first:14}" + "".join(f"{cell:>11}" for cell in others), flush=True)
+
+
+if __name__ == "__main__":
+    main()
