@@ -5,11 +5,13 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable
 
+from pyovn.core.machine import NEVER
 from pyovn.core.remote import OPENFLOW_PORT, RemoteError, is_passive, with_port
 from pyovn.core.transport import ByteStream, StreamListener
 from pyovn.daemons.link import Link, listen_on
 from pyovn.daemons.real.program import Process
 from pyovn.openflow.connection import READ_SIZE, Connection, SnoopConnection
+from pyovn.runtime.io.stream import Stream
 from pyovn.vswitch.effects import Connect
 from pyovn.vswitch.sessions.session import Session
 from pyovn.vswitch.switch import Switch
@@ -18,6 +20,15 @@ log = logging.getLogger("bridge")
 
 SNOOP = "snoop"
 """The suffix of the socket on which `ovs-ofctl snoop` listens to a bridge, and its name among the targets."""
+WINDOW = 8192
+"""While a controller has not read so many bytes, packet-ins wait in the switch, where guests take turns. In a socket they would not."""
+POLL_S = 0.002
+"""The interval of checks whether it has read them."""
+
+
+def _follow_link(session: Session, link: Link) -> None:
+    session.is_slow, link.read_size = link.is_slow, READ_SIZE
+    session.is_congested = lambda: isinstance(link.stream, Stream) and link.stream.unread() >= WINDOW
 
 
 class Sessions:
@@ -38,6 +49,10 @@ class Sessions:
         for listener in self._listeners.values():
             listener.close()
 
+    def due(self) -> float:
+        """When the switch has to look again whether controllers take the packet-ins that wait."""
+        return self._process.loop.now() + POLL_S if any(session.packet_ins for session in self._switch.agent.sessions) else NEVER
+
     def offer(self, bridge: str) -> None:
         self._listen(bridge, "", f"punix:{self._process.paths.rundir}/{bridge}.mgmt")
         self._listen(bridge, SNOOP, f"punix:{self._process.paths.rundir}/{bridge}.{SNOOP}")
@@ -55,7 +70,7 @@ class Sessions:
         connection = Connection.accepted(self._switch.versions(bridge))
         link = Link(self._process.network, connection)
         session = self._switch.attach(bridge, connection.channel)
-        session.is_slow, link.read_size = link.is_slow, READ_SIZE
+        _follow_link(session, link)
         connection.tap = lambda data: self._copy(bridge, data, of_controller=False)
 
         def end() -> None:
@@ -110,7 +125,7 @@ class Sessions:
         connection.tap = lambda data: self._copy(wanted.bridge, data, of_controller=True)
         link = self._process.link(connection)
         session = self._switch.attach(wanted.bridge, connection.channel, service=False, target=wanted.target)
-        session.is_slow, link.read_size = link.is_slow, READ_SIZE
+        _follow_link(session, link)
         self._sessions[wanted.bridge, wanted.target] = (link, session)
 
     def disconnect(self, bridge: str, target: str) -> None:

@@ -22,6 +22,7 @@ from pyovn.runtime.linux.batch import NUMBER, shared, shared_sender
 from pyovn.runtime.linux.device_users import TYPE_AND_VLAN_ID
 from pyovn.runtime.linux.netdev import NetdevError, disable_lro, name_field, owner_of, refusal, socket_drops, tx_dropped
 from pyovn.runtime.linux.socket_buffers import set_buffer_size
+from pyovn.runtime.linux.socket_filter import Program, attach_filter
 from pyovn.vswitch.effects import OffloadedFrame, Transmit, make_offloaded_frame
 from pyovn.vswitchd.shaping import priority_of
 
@@ -158,6 +159,18 @@ class PacketPort:
     def write(self, frame: bytes, offload: Offload | None = None, priority: int = 0) -> bool:
         """See `Device`."""
         return _write((self._queue(priority) if priority else self._sock).fileno(), frame, offload)
+
+    def split(self, mine: Program, others: Program) -> PacketPort:
+        """Another socket for the device, which gets the frames that `others` accepts; raises `OSError`."""
+        sock = _bound_socket(self.name, 0)
+        try:
+            attach_filter(sock, others)
+            sock.bind((self.name, ETH_P_ALL))
+            attach_filter(self._sock, mine)
+        except OSError:
+            sock.close()
+            raise
+        return PacketPort(self.name, sock)
 
     def write_many(self, frames: Sequence[Transmit]) -> int:
         """Send short frames by the default queue with one system call; returns how many were sent, from the first on."""

@@ -34,6 +34,8 @@ MANY = 8
 """This many frames in one read may be a burst of one connection."""
 COUNT_S = 1.0
 """The interval for counting what the kernel has dropped."""
+HOLD_S = 0.25
+"""How long an upcall still counts against its budget if the switch had to drop a packet for it. The kernel drops the next ones cheaper."""
 URGENT = -1
 """In place of a port's number: the queue of BFD, LACP and the spanning trees."""
 
@@ -93,6 +95,7 @@ class Intake:
         self._is_contested = False
         """Whether the switch had other work when the last turn ended."""
         self._is_readable = False
+        self._held: deque[tuple[float, Callable[[], None]]] = deque()
         self._heard: set[Source] = set()
         """The sources that were read since their drops were counted."""
         self._left_at = self._count_at = 0.0
@@ -135,8 +138,14 @@ class Intake:
         found = self._upcalls.get(port)
         return (0, 0) if found is None else (len(found[1]), found[1].count(destination))
 
+    def hold(self, release: Callable[[], None]) -> None:
+        """Call `release` after `HOLD_S`."""
+        self._held.append((self._loop.now() + HOLD_S, release))
+
     def drop_waiting(self, port: int | None = None) -> None:
-        """Forget the upcalls of a port, or of all."""
+        """Forget the upcalls of a port, or of all, and then also those that are held."""
+        if port is None:
+            self._held.clear()
         for number in list(self._upcalls) if port is None else self._upcalls.keys() & {port}:
             queue = self._upcalls.pop(number)[0]
             queue.packets.clear()
@@ -158,10 +167,14 @@ class Intake:
 
     def due(self) -> float:
         """When `turn` is needed next: at once, while packets wait."""
-        return 0.0 if self._waiting else self._count_at if self._heard else NEVER
+        if self._waiting:
+            return 0.0
+        return min(self._count_at if self._heard else NEVER, self._held[0][0] if self._held else NEVER)
 
     def turn(self, now: float) -> None:
         """Serve packets, and count those that the kernel has dropped."""
+        while self._held and self._held[0][0] <= now:
+            self._held.popleft()[1]()
         if self._waiting or self._is_readable:
             self._is_readable = False
             self._take_turn()

@@ -119,7 +119,7 @@ class SwitchTask:
             return 0.0
         if not self.switch.may_lead:
             return self._now() + RETRY_S
-        return min(self.switch.due(), self._intake.due(), NEVER if self._provider is None else self._provider.due())
+        return min(self.switch.due(), self._intake.due(), self._sessions.due(), NEVER if self._provider is None else self._provider.due())
 
     def close(self) -> None:
         """Close everything. Created devices stay for the next process, with their addresses, unless the exit is final."""

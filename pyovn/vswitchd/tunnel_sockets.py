@@ -16,6 +16,7 @@ from pyovn.vswitch.effects import Datagram, Udp, Unsent
 from pyovn.vswitch.tunnel.arrivals import PREFIX_SIZE
 from pyovn.vswitch.tunnel.encap import MAX_BYTES, MAX_SEGMENTS
 from pyovn.vswitchd.shaping import priority_of
+from pyovn.vswitchd.steering import BY_GUEST, GUEST_QUEUES
 
 
 class Receiver(NamedTuple):
@@ -24,6 +25,8 @@ class Receiver(NamedTuple):
     port: UdpPort
     number: int
     version: int
+    is_urgent: bool = False
+    """Whether it gets the packets of BFD."""
 
     def fileno(self) -> int:
         """The descriptor to watch."""
@@ -31,7 +34,7 @@ class Receiver(NamedTuple):
 
     def read(self) -> list[Datagram]:
         """Some received datagrams."""
-        port, number, version = self
+        port, number, version, _ = self
         return [
             Datagram(_number(source), _number(destination), version, number, payload, tos, ttl, size, device)
             for payload, source, _, destination, tos, ttl, size, device in port.read()
@@ -48,7 +51,7 @@ class TunnelSockets:
     def __init__(self, *, joins_datagrams: bool = True) -> None:
         """`joins_datagrams` enables GRO for received datagrams."""
         self._ports: dict[tuple[int, int], UdpPort] = {}
-        self._deaf: set[int] = set()
+        self._receivers: dict[int, list[Receiver]] = {}
         self._joins = joins_datagrams
 
     def open(self, number: int, *, receives: bool = True) -> list[Receiver]:
@@ -60,12 +63,16 @@ class TunnelSockets:
             if str(error) == os.strerror(errno.EADDRINUSE):
                 opened[4].close()
                 raise
-        for version, port in opened.items():
-            port.join_datagrams(self._joins)
-            self._ports[number, version] = port
-        if not receives:
-            self._deaf.add(number)
-        return [Receiver(port, number, version) for version, port in opened.items() if receives]
+        self._ports |= {(number, version): port for version, port in opened.items()}
+        receivers = self._receivers[number] = []
+        for version, port in opened.items() if receives else ():
+            ports = [port]
+            with suppress(UdpError):
+                ports += port.split(GUEST_QUEUES, BY_GUEST) if number else ()
+            receivers += (Receiver(each, number, version, at == GUEST_QUEUES) for at, each in enumerate(ports))
+        for receiver in receivers:
+            receiver.port.join_datagrams(self._joins)
+        return receivers
 
     def send(self, datagrams: Sequence[Udp]) -> list[Unsent]:
         """Send datagrams in order; returns those that the kernel refused."""
@@ -85,13 +92,12 @@ class TunnelSockets:
 
     def close_port(self, number: int, forget: Callable[[Receiver], None]) -> None:
         """Close a port; `forget` gets its receivers first."""
+        for receiver in self._receivers.pop(number, ()):
+            forget(receiver)
+            receiver.port.close()
         for version in (4, 6):
-            port = self._ports.pop((number, version), None)
-            if port is not None:
-                if number not in self._deaf:
-                    forget(Receiver(port, number, version))
+            if (port := self._ports.pop((number, version), None)) is not None:
                 port.close()
-        self._deaf.discard(number)
 
     def close(self, forget: Callable[[Receiver], None]) -> None:
         """Close all ports."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections import defaultdict
+from contextlib import suppress
 from functools import partial
 
 from pyovn.core.machine import NEVER
@@ -17,12 +18,15 @@ from pyovn.vswitchd.ebpf.connections import unpack
 from pyovn.vswitchd.ebpf.leftovers import Leftovers
 from pyovn.vswitchd.host_devices import HostDevices
 from pyovn.vswitchd.provider import Surroundings
+from pyovn.vswitchd.steering import link_protocols
 from pyovn.vswitchd.tunnel_sockets import TunnelSockets
 
 log = logging.getLogger("bridge")
 
 RETRY_S = 1.0
 """The interval of attempts to open a tunnels' port that is taken."""
+CHECK_S = 1.0
+"""The interval of checks which ports run a link protocol; the protocol's own timers cause the turns."""
 
 
 class UserspaceProvider:
@@ -34,7 +38,9 @@ class UserspaceProvider:
         self._devices, self._tunnels = HostDevices(around.loop, self._shield), TunnelSockets()
         self._taken: set[int] = set()
         """The tunnels' ports that could not be opened."""
-        self._retry_at = NEVER
+        self._urgent: dict[str, PacketPort] = {}
+        """By port: the socket for its BFD, LACP and spanning tree."""
+        self._retry_at, self._check_at = NEVER, 0.0
         self._leftovers = leftovers
         leftovers.remove_tunnel_devices()
         tracker, now = self.datapath.conntrack, self._loop.now()
@@ -55,13 +61,16 @@ class UserspaceProvider:
         """Give the host the frames of its VLAN devices, and no others."""
         io, link = self._devices.open[name]
         if isinstance(io, PacketPort):
-            io.ignored_tags = self._devices.users.tags(link.ifindex)
+            io.ignored_tags = self._urgent.get(name, io).ignored_tags = self._devices.users.tags(link.ifindex)
             self._devices.barrier.close_at(io.name, io.ignored_tags)
 
     def close_device(self, name: str, *, delete: bool) -> None:
         """See `Provider`."""
         if name in self._devices.open:
             self._intake.remove(self._devices.open[name].io)
+        if (urgent := self._urgent.pop(name, None)) is not None:
+            self._intake.remove(urgent)
+            urgent.close()
         self._devices.remove(name, delete=delete)
 
     def link(self, name: str) -> LinkState | None:
@@ -94,7 +103,7 @@ class UserspaceProvider:
     def _listen(self, port: int) -> None:
         try:
             for receiver in self._tunnels.open(port):
-                self._intake.add(receiver)
+                self._intake.add(receiver, is_urgent=receiver.is_urgent)
             self._taken.discard(port)
         except UdpError as error:
             if port not in self._taken:
@@ -111,8 +120,20 @@ class UserspaceProvider:
         """See `Provider`."""
         if now >= self._retry_at:
             self._retry_at = NEVER
-            for port in list(self._taken):
-                self._listen(port)
+            for number in list(self._taken):
+                self._listen(number)
+        if now >= self._check_at:
+            self._check_at = now + CHECK_S
+            for name, (_, port) in self._switch.ofproto.by_device.items():
+                if port.monitor is not None or port.lacp_enabled is not None or port.stp_state is not None:
+                    self._add_urgent_socket(name)
+
+    def _add_urgent_socket(self, name: str) -> None:
+        if name not in self._urgent and name in self._devices.open and isinstance(io := self._devices.open[name].io, PacketPort):
+            with suppress(OSError):
+                urgent = self._urgent[name] = io.split(link_protocols(are_wanted=False), link_protocols(are_wanted=True))
+                urgent.ignored_tags = io.ignored_tags
+                self._intake.add(urgent, name, is_urgent=True)
 
     def due(self) -> float:
         """See `Provider`."""

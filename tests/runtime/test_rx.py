@@ -9,7 +9,7 @@ import pytest
 
 from pyovn.runtime.io.loop import Loop
 from pyovn.vswitchd.devices import BATCH
-from pyovn.vswitchd.rx import URGENT, Intake
+from pyovn.vswitchd.rx import HOLD_S, URGENT, Intake
 from tests.vswitch.board import make_board, parse_rule, tcp
 
 FRAME_S = {"scanner": 0.002, "stream": 0.00001, "other": 0.0001}
@@ -138,3 +138,12 @@ def test_link_protocols_do_not_wait_for_the_share_of_sessions(host):
     host.put(URGENT, "bfd", 1)
     host.intake.turn(host.board.now)
     assert host.served == ["bfd"]
+
+
+def test_a_held_budget_is_released_later(host):
+    released = []
+    host.intake.hold(lambda: released.append(True))
+    host.intake.turn(HOLD_S / 2)
+    assert (released, host.intake.due()) == ([], HOLD_S)
+    host.intake.turn(HOLD_S)
+    assert released == [True]

@@ -22,22 +22,29 @@ def board():
 @pytest.mark.parametrize("port", ["p1", "p2"], ids=["behind the same port", "on another port"])
 def test_a_flood_neither_delays_nor_displaces_another_guests_packet_in(board, port):
     (session,) = board.switch.agent.sessions
-    session.is_slow = lambda: True
-    for _ in range(1000):
+    session.is_congested = lambda: True
+    for _ in range(2000):
         board.send("p1", FLOOD)
     board.send(port, QUIET)
     assert board.ask() == []
-    session.is_slow = bool
+    session.is_congested = bool
     frames = [message.data for message in board.ask()]
     assert (len(frames), frames.index(QUIET)) == (MAX_PACKET_INS, 1)
     ports = board.switch.ofproto.ingress_ports
-    assert (ports["p1"].port.rx_dropped, ports["p2"].port.rx_dropped) == (1001 - MAX_PACKET_INS, 0)
+    assert (ports["p1"].port.rx_dropped, ports["p2"].port.rx_dropped) == (2001 - MAX_PACKET_INS, 0)
 
 
 def test_packet_ins_wait_for_a_backlog_of_requests(board):
     for _ in range(100):
         board.channel().send(of.PacketOut(FLOOD, ()))
     board.switch.tick(board.now)
+    board.send("p2", QUIET)
+    assert not board.channel().take()
+    assert [message.data for message in board.ask()] == [QUIET]
+
+
+def test_a_few_waiting_packet_ins_come_before_the_reply_to_a_barrier(board):
+    board.switch.agent.sessions[0].is_congested = lambda: True
     board.send("p2", QUIET)
     assert not board.channel().take()
     assert [message.data for message in board.ask()] == [QUIET]

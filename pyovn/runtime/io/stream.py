@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import fcntl
 import logging
 import os
 import socket
 import ssl
+import termios
+from array import array
 from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import replace
@@ -120,6 +123,13 @@ class Stream:
         if slow is not was_slow and self._recorder is not None:
             self._recorder.write("slow", self._number, self._recorder.now)
         return slow
+
+    def unread(self) -> int:
+        """About how many bytes the peer has not read yet. Only for a Unix socket does that include those in the kernel."""
+        in_kernel = array("i", [0])
+        if self._sock is not None and self._sock.family == socket.AF_UNIX:
+            fcntl.ioctl(self._sock, termios.TIOCOUTQ, in_kernel)
+        return self.backlog + in_kernel[0]
 
     def want_reading(self, wanted: bool) -> None:
         """Stop or resume reading; while stopped, data stays with the peer."""

@@ -9,15 +9,13 @@ from __future__ import annotations
 import errno
 import socket
 import struct
-from array import array
 from collections.abc import Iterator
 from contextlib import suppress
 
-_SO_ATTACH_FILTER = 26
+from pyovn.runtime.linux.socket_filter import RETURN, attach_filter
+
 _RECEIVE_ERRORS = {socket.AF_INET: (socket.IPPROTO_IP, 11), socket.AF_INET6: (socket.IPPROTO_IPV6, 25)}
 """IP_RECVERR and IPV6_RECVERR."""
-_ACCEPT_NOTHING = struct.pack("=HBBI", 0x06, 0, 0, 0)
-"""A socket filter of one instruction: return 0."""
 _ERRNO = struct.Struct("=I")
 """The beginning of struct sock_extended_err."""
 MAX_ERRORS = 64
@@ -60,8 +58,7 @@ def _too_long_for(sock: socket.socket) -> Iterator[bytes]:
 
 def _error_socket(family: socket.AddressFamily) -> socket.socket:
     sock = socket.socket(family, socket.SOCK_RAW | socket.SOCK_NONBLOCK, socket.IPPROTO_UDP)
-    program = array("B", _ACCEPT_NOTHING)
-    sock.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, struct.pack("HP", 1, program.buffer_info()[0]))
+    attach_filter(sock, [(RETURN, 0, 0, 0)])
     # Datagrams may have arrived before the filter.
     with suppress(BlockingIOError):
         while sock.recv(1):

@@ -17,6 +17,7 @@ from typing import NamedTuple, TypeAlias
 
 from pyovn.runtime.linux.netdev import socket_drops
 from pyovn.runtime.linux.socket_buffers import set_buffer_size
+from pyovn.runtime.linux.socket_filter import REUSEPORT_SELECTOR, Program, attach_filter
 
 BATCH = 16
 MAX_DATAGRAM = 65535
@@ -111,6 +112,20 @@ class UdpPort:
             pass
         return datagrams
 
+    def split(self, count: int, selector: Program) -> list[UdpPort]:
+        """Further sockets for this port; `UdpError` if that fails. `selector` returns the number of the socket for each payload, where
+        this one is 0. The port was bound exclusively, so no other program has it."""
+        others: list[UdpPort] = []
+        try:
+            self._sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+            others += (open_udp(self.port, version=self._version, is_shared=True) for _ in range(count))
+            attach_filter(self._sock, selector, REUSEPORT_SELECTOR)
+        except (OSError, UdpError) as error:
+            for other in others:
+                other.close()
+            raise UdpError(str(error)) from None
+        return others
+
     def dropped(self) -> int:
         """How many datagrams the kernel has dropped so far instead of queueing them for `read`."""
         return socket_drops(self._sock)
@@ -176,18 +191,18 @@ def path(version: int, to: tuple[str, int], source: str) -> tuple[int, str]:
 
 
 _FAMILIES = {4: socket.AF_INET, 6: socket.AF_INET6}
-_FRAGMENTS = {4: (_IP, _IP_MTU_DISCOVER), 6: (_IPV6, _IPV6_MTU_DISCOVER)}
+_FRAGMENTS: dict[int, tuple[int, int]] = {4: (_IP, _IP_MTU_DISCOVER), 6: (_IPV6, _IPV6_MTU_DISCOVER)}
 _PATH_MTU = {4: (_IP, _IP_MTU), 6: (_IPV6, _IPV6_MTU)}
-_SERVICE = {4: (_IP, _IP_TOS), 6: (_IPV6, _IPV6_TCLASS)}
+_SERVICE: dict[int, tuple[int, int]] = {4: (_IP, _IP_TOS), 6: (_IPV6, _IPV6_TCLASS)}
 
 
 _CANNOT_CUT = (errno.EINVAL, errno.EIO, errno.EMSGSIZE, errno.EOPNOTSUPP)
 """The kernel's errors if it, the device or the path does not support segmentation."""
 
 
-def open_udp(port: int, *, version: int = 4) -> UdpPort:
+def open_udp(port: int, *, version: int = 4, is_shared: bool = False) -> UdpPort:
     """Open `port` on all addresses of IP `version`; `UdpError` if it is in use."""
-    sock = bound_socket(socket.SOCK_DGRAM, 0, port, version)
+    sock = bound_socket(socket.SOCK_DGRAM, 0, port, version, is_shared=is_shared)
     if version == 6:
         # Tunnel datagrams need no checksum (RFC 6935, RFC 7348), but Linux drops them on IPv6 by default.
         sock.setsockopt(_UDP, _NO_CHECK6_RX, 1)
@@ -196,7 +211,7 @@ def open_udp(port: int, *, version: int = 4) -> UdpPort:
     return opened
 
 
-def bound_socket(kind: int, protocol: int, port: int, version: int) -> socket.socket:
+def bound_socket(kind: int, protocol: int, port: int, version: int, *, is_shared: bool = False) -> socket.socket:
     """A socket that reports each packet's destination address and header fields; `UdpError` if it cannot be opened."""
     try:
         sock = socket.socket(_FAMILIES[version], kind | socket.SOCK_NONBLOCK, protocol)
@@ -209,6 +224,8 @@ def bound_socket(kind: int, protocol: int, port: int, version: int) -> socket.so
         for level, option in _HEARS[version]:
             sock.setsockopt(level, option, 1)
         set_buffer_size(sock, socket.SO_RCVBUF, BUFFER_SIZE)
+        if is_shared:
+            sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
         sock.bind(("", port))
     except OSError as error:
         sock.close()

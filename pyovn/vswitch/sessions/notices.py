@@ -26,8 +26,8 @@ from pyovn.vswitch.xlate.packet_ins import Punt, packet_in
 
 MAX_WAITING = 16
 """While so many messages of a controller wait, its packet-ins wait too. Each answer has to pass all these messages."""
-MAX_RELEASED = 8
-"""So many waiting packet-ins are sent in one turn."""
+MAX_RELEASED, MAX_FLUSHED = 8, 200
+"""So many waiting packet-ins are sent in one turn, and before the reply to a barrier."""
 
 OVERFLOW = counter("packet_in_overflow")
 
@@ -82,14 +82,24 @@ def release_packet_ins(agent: Agent, session: Session) -> bool:
         session.packet_ins.clear()
     if not _has_room(agent, session):
         return False
-    for _ in range(min(len(session.packet_ins), MAX_RELEASED)):
-        _, punt, reason = session.packet_ins.popleft()
-        session.tell(packet_in(punt, reason))
+    _release(session, MAX_RELEASED)
     return True
 
 
+def flush_packet_ins(session: Session) -> None:
+    """Before the reply to a barrier, send the packet-ins that wait, unless they are a flood."""
+    if len(session.packet_ins) <= MAX_FLUSHED:
+        _release(session, MAX_FLUSHED)
+
+
+def _release(session: Session, count: int) -> None:
+    for _ in range(min(len(session.packet_ins), count)):
+        _, punt, reason = session.packet_ins.popleft()
+        session.tell(packet_in(punt, reason))
+
+
 def _has_room(agent: Agent, session: Session) -> bool:
-    return len(session.resumed if agent.request else session.waiting) < MAX_WAITING and not session.is_slow()
+    return len(session.resumed if agent.request else session.waiting) < MAX_WAITING and not session.is_congested()
 
 
 def port_changed(agent: Agent, bridge: Bridge, port: BridgePort, reason: of.PortReason) -> None:

@@ -19,7 +19,7 @@ from pyovn.vswitch.sessions.flow_mod_log import FlowModLog
 from pyovn.vswitch.tables.transaction import Steps
 from pyovn.vswitch.xlate.packet_ins import Punt
 
-MAX_PACKET_INS = 256
+MAX_PACKET_INS = 1024
 
 
 @dataclass(slots=True, eq=False)
@@ -63,6 +63,8 @@ class Session:
     """Those that wait while the peer is behind, each with its port and reason."""
     is_slow: Callable[[], bool] = bool
     """Whether the peer reads slower than the switch sends."""
+    is_congested: Callable[[], bool] = bool
+    """Whether it has not yet read the last few messages."""
     peer: str = "local"
     flow_mods: FlowModLog = field(default_factory=FlowModLog)
 
@@ -98,7 +100,7 @@ class Agent:
     @property
     def is_behind(self) -> bool:
         """Whether messages are waiting to be processed."""
-        has_work = (each.waiting or each.resumed or (each.packet_ins and not each.is_slow()) for each in self.sessions)
+        has_work = (each.waiting or each.resumed or (each.packet_ins and not each.is_congested()) for each in self.sessions)
         return bool(self.request or self.ended) or any(has_work)
 
     def next_queue(self, session: Session) -> deque[tuple[int, Message]] | None:

@@ -10,6 +10,7 @@ from pyovn.openflow.messages.switch import INVALID_TTL_TO_CONTROLLER
 from pyovn.vswitch.model.bridge import FragmentMode
 from pyovn.vswitch.model.changes import invalidate_all
 from pyovn.vswitch.sessions.descriptions import asked_ports, describe_port
+from pyovn.vswitch.sessions.notices import flush_packet_ins
 from pyovn.vswitch.sessions.session import Call, Handlers, Session
 
 VERSION = "3.7.0"
@@ -30,6 +31,11 @@ def begin(session: Session) -> None:
     session.async_config = DEFAULT_ASYNC
     for pending in (session.bundles, session.waiting, session.resumed, session.packet_ins, session.monitors, session.table_features):
         pending.clear()
+
+
+def _barrier(call: Call, message: object) -> Message:
+    flush_packet_ins(call.session)
+    return of.BarrierReply()
 
 
 def _features(call: Call, message: object) -> Message:
@@ -90,7 +96,7 @@ def _noted(call: Call, message: object) -> None:
 HANDLERS: Handlers = {
     **dict.fromkeys((of.Hello, of.EchoReply, of.Error, of.SetPacketInFormat, of.SetFlowFormat, of.FlowModTableId, of.FlowAge), _noted),
     of.EchoRequest: lambda call, message: of.EchoReply(message.data),
-    of.BarrierRequest: lambda call, message: of.BarrierReply(),
+    of.BarrierRequest: _barrier,
     of.DescRequest: lambda call, message: of.DescReply("pyovn", "Open vSwitch", VERSION, "None", "None"),
     of.FeaturesRequest: _features,
     of.GetConfigRequest: _get_config,

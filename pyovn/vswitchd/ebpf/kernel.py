@@ -202,7 +202,7 @@ class Kernel:
             yield Upcall(frame, unfinished, Reason(reason), action, mru, key, keys.IN_PORT.of(key), destination, sent_ns, cost)
 
     def refund(self, reason: int, port: int, destination: int, cost: int) -> None:
-        """An upcall waits no longer."""
+        """Give an upcall's cost back to its budgets; a negative one is charged."""
         for backlog in (self._urgent if reason == Reason.UPCALL_PROTOCOL else self.ports[port].backlog, self._destinations[destination]):
             backlog.served = min(backlog.served + cost, backlog.sent.value)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import os
 from collections.abc import Iterator
+from functools import partial
 
 from pyovn.core.coverage import counter
 from pyovn.core.failure import LeftOut
@@ -79,10 +80,14 @@ class EbpfProvider:
             self._intake.watch(self._kernel.uplink.fileno(), self._read)
 
     def _serve(self, upcall: Upcall, now: float) -> None:
+        lost = self._switch.ofproto.lost
         self._kernel.refund(upcall.reason, upcall.port, upcall.destination, upcall.cost)
         with LeftOut(lambda: "a packet from the kernel"):
             for packet in self.datapath.take(upcall, now):
                 self._switch.receive(packet.port or None, packet, now)
+        if self._switch.ofproto.lost != lost:
+            self._kernel.refund(upcall.reason, upcall.port, upcall.destination, -1)
+            self._intake.hold(partial(self._kernel.refund, upcall.reason, upcall.port, upcall.destination, 1))
 
     def open_device(self, name: str, kind: str) -> str:
         """See `Provider`."""

@@ -74,7 +74,7 @@ class Tunnels:
         has_device = bool(udp_port) and self._make_device(name, kind, udp_port)
         if udp_port not in self._names:
             for receiver in self._sockets.open(udp_port, receives=not has_device):
-                self._intake.add(receiver, serve=self._serve)
+                self._intake.add(receiver, serve=self._serve, is_urgent=receiver.is_urgent)
         if not has_device:
             self._kernel.add_port(name)
         self._names.setdefault(udp_port, {})[kind] = name

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import struct
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
@@ -67,6 +67,8 @@ class ModuleDatapath:
         """For packets that the switch has made; for BFD, which no flood may delay; for samples, which must delay nothing."""
         self._shared = [UpcallSocket() for _ in range(SHARED_SOCKETS)]
         """For the controller's packets after a recirculation, whose flows do not match on the port."""
+        self._held: dict[Hashable, int] = {}
+        """The upcalls of `Intake.hold`, by port, and by port and destination."""
         self.spare_pid = self._own.pid
         self._kernel = Kernel(
             self._port_number, self.meters.id_of, self.connections.timeout_policy, hash_algorithm, self._bfd.pid, self._samples.pid
@@ -147,15 +149,26 @@ class ModuleDatapath:
     def _enqueue(self, message: bytes, now: float, *, is_urgent: bool = False) -> None:
         number, destination = classify(message)
         queue, key = (URGENT, (number, destination)) if is_urgent else (number, destination)
-        if has_room(*self._intake.backlog(queue, key)):
+        of_port, of_destination = self._intake.backlog(queue, key)
+        if has_room(of_port + self._held.get(queue, 0), of_destination + self._held.get((queue, key), 0)):
             self._intake.put(queue, key, message, self._serve)
         else:
             count_lost(self._ofproto, self._names.get(number), 1)
 
     def _serve(self, message: bytes, now: float) -> None:
+        lost = self._ofproto.lost
         with LeftOut(lambda: "a packet from the kernel"):
             packet = self._upcall(message)
             self._receive(packet.port or None, packet, now)
+        if self._ofproto.lost != lost:
+            sender = classify(message)
+            self._hold(sender, 1)
+            self._intake.hold(partial(self._hold, sender, -1))
+
+    def _hold(self, sender: tuple[int, Hashable], count: int) -> None:
+        for key in (sender[0], sender):
+            if total := self._held.pop(key, 0) + count:
+                self._held[key] = total
 
     def _upcall(self, message: bytes) -> DpPacket:
         found = parsed(message)

@@ -1,0 +1,26 @@
+"""Classic BPF programs on sockets (socket(7)), which need no privileges."""
+
+from __future__ import annotations
+
+import ctypes
+import socket
+import struct
+from collections.abc import Sequence
+from typing import TypeAlias
+
+FILTER, REUSEPORT_SELECTOR = 26, 51
+"""SO_ATTACH_FILTER and SO_ATTACH_REUSEPORT_CBPF."""
+LOAD_WORD, LOAD_HALF, LOAD_BYTE, INDEXED = 0x20, 0x28, 0x30, 0x20
+"""Adding INDEXED to a load adds the index register to its offset. A load beyond the packet returns 0."""
+SET_INDEX, INDEX_FROM_IP_HEADER, TO_INDEX = 0x01, 0xB1, 0x07
+MULTIPLY, AND, SHIFT_RIGHT, ADD_INDEX = 0x24, 0x54, 0x74, 0x0C
+IF_EQUAL, RETURN, RETURN_RESULT = 0x15, 0x06, 0x16
+
+Program: TypeAlias = Sequence[tuple[int, int, int, int]]
+"""Each instruction is its code, the jumps if true and if false, and a constant."""
+
+
+def attach_filter(sock: socket.socket, program: Program, option: int = FILTER) -> None:
+    """Raises `OSError`."""
+    code = ctypes.create_string_buffer(b"".join(struct.pack("=HBBI", *instruction) for instruction in program))
+    sock.setsockopt(socket.SOL_SOCKET, option, struct.pack("@HP", len(program), ctypes.addressof(code)))
