@@ -10,7 +10,9 @@ from pathlib import Path
 
 import pytest
 
+from pyovn.ovsdb.data.schema_json import schema_from_json
 from pyovn.ovsdb.row import schema_of, tables_for
+from pyovn.ovsdb.serving.relay import check_replicable
 from pyovn.ovsdb.storage.database_file import create_file
 from pyovn.runtime.io.storage import disk_world
 from pyovn.schemas import nb
@@ -67,6 +69,32 @@ def test_a_backup_without_a_copy_is_passed_over(places):
     assert "has not been copied" in backup.run("ovsdb-client", "backup", "unix:sock").stderr
     assert '"name":"a"' in backup.run("ovsdb-client", "backup", f"unix:sock,unix:{source.folder}/sock").stdout
     assert "is not connected" in backup.run("ovsdb-client", "dump", "unix:sock,unix:./sock").stderr
+
+
+def test_backups_of_each_other_wait_until_one_is_promoted(places):
+    """Otherwise the empty one could erase the other's rows."""
+    full, empty = places
+    transact(full, INSERT)
+    full.appctl("ovsdb-server/set-active-ovsdb-server", f"unix:{empty.folder}/sock")
+    full.appctl("ovsdb-server/connect-active-ovsdb-server")
+    assert (
+        empty.start("ovsdb-server", "--log-file=log", "--remote=punix:sock", f"--sync-from=unix:{full.folder}/sock", "nb.db").returncode
+        == 0
+    )
+    eventually(lambda: "a backup server that has no copy of its active server yet" in (empty.folder / "log").read_text())
+    assert all("connecting" in place.appctl("ovsdb-server/sync-status") for place in places)
+    full.appctl("ovsdb-server/disconnect-active-ovsdb-server")
+    eventually(lambda: "replicating" in empty.appctl("ovsdb-server/sync-status"))
+    assert rows(full) == rows(empty) == ["a"]
+
+
+def test_backup_logs_a_schema_that_differs_under_the_same_version(caplog):
+    fewer = schema_of(nb).to_json()
+    del fewer["tables"]["Sampling_App"]
+    with caplog.at_level("INFO", "replication"):
+        check_replicable(NB, schema_of(nb), schema_of(nb))
+        check_replicable(NB, schema_of(nb), schema_from_json(fewer))
+    assert [message.split(",")[0] for message in caplog.messages] == ["Schema version mismatch", f"{NB} can be replicated"]
 
 
 def test_a_relay_shows_what_its_source_has_and_passes_changes_on(places: list[Place]) -> None:

@@ -173,7 +173,7 @@ case_ovn_ipsec() { # As docs/guides/ipsec.md says, on invited hosts c and d with
     local number=0
     for host in c d; do
         number=$((number + 1))
-        ours $host ovn-ctl join --no-monitor "$(ours c ovn-ctl invite --db-sb-addr=192.0.2.1 $host 2>/dev/null)" >/dev/null
+        ours $host ovn-ctl join --timeout=120 --no-monitor "$(ours c ovn-ctl invite --db-sb-addr=192.0.2.1 $host 2>/dev/null)" >/dev/null
         batch $host "link add vm up type veth peer name eth0 address 02:00:00:00:00:0$number netns ${host}1"
         batch ${host}1 "link set eth0 up mtu 1350" "addr add 10.0.0.$number/24 dev eth0"
         vsctl $host add-port br-int vm -- set interface vm external_ids:iface-id=$host

@@ -41,10 +41,12 @@ log, connection_log = logging.getLogger("ovsdb_idl"), logging.getLogger("reconne
 
 TXN_SUCCESS, TXN_ERROR, TXN_TRY_AGAIN = counter("txn_success"), counter("txn_error"), counter("txn_try_again")
 
-SERVER_COLUMNS = ["name", "leader", "connected", "index"]
+SERVER_COLUMNS = ["name", "model", "leader", "connected", "index"]
 
 SERVER_MONITOR = ["monid", "_Server"]
 """The id of the monitor on `_Server`. Any id works; this one is familiar to readers of JSON-RPC logs."""
+NOT_CONNECTED = {"standalone": "a backup server that has no copy of its active server yet", "relay": "a relay without its source"}
+"""By service model, what it means that a server which is no member of a cluster is not `connected`."""
 
 METHODS = ("monitor_cond_since", "monitor_cond", "monitor")
 FORM = {"monitor_cond_since": "update3", "monitor_cond": "update2", "monitor": "update"}
@@ -291,7 +293,7 @@ class Replica:
     def _problem_of(self, server: Mapping[str, Any]) -> str:
         """Why a cluster's server is not suitable: not the leader, cut off, or with older data than this copy."""
         if not server.get("connected"):
-            return "cut off from its cluster"
+            return NOT_CONNECTED.get(server.get("model", ""), "cut off from its cluster")
         if self.leader_only and not server.get("leader"):
             return "not the cluster's leader"
         index = server.get("index")

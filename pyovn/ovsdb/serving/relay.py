@@ -13,7 +13,7 @@ import msgspec
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.copy import Interest, Updates
 from pyovn.ovsdb.data.batch import UNUSUAL
-from pyovn.ovsdb.data.schema import DatabaseSchema
+from pyovn.ovsdb.data.schema import DatabaseSchema, canonical
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.engine.history import NO_TRANSACTION
 from pyovn.ovsdb.engine.insertions import checking_reader
@@ -130,12 +130,13 @@ def _differs(old: Table | None, new: Table | None) -> bool:
 
 def check_replicable(database: str, ours: DatabaseSchema, theirs: DatabaseSchema) -> None:
     """Raise unless this schema has every table and column of the other server's, with the same types."""
-    if ours.version != theirs.version:
+    is_different = canonical(ours) != canonical(theirs)
+    if is_different:
         log.info("Schema version mismatch, checking if %s can still be replicated or not.", database)
     for table, said in theirs.tables.items():
         known = {} if table not in ours.tables else ours.tables[table].columns
         if not known or any(name not in known or known[name].type != column.type for name, column in said.columns.items()):
             log.warning("%s cannot be replicated", database)
             raise OvsdbError("ovsdb error", f"table {table} of the active server does not fit")
-    if ours.version != theirs.version:
+    if is_different:
         log.info("%s can be replicated", database)
