@@ -54,3 +54,6 @@ class Identity:
     def version(self) -> int:
         """A number that grows when existing connections use an old certificate or CA."""
         return 0
+
+    def withdraw_deleted(self, now: float) -> None:
+        """Stop using a key or certificate whose file has been missing for some seconds, as seen by repeated calls."""

@@ -79,6 +79,7 @@ class Agent:
         """Apply the TLS settings. If the certificate changes or is deleted, reconnect to the southbound database."""
         tls = self._process.network.tls
         tls.settings = identity(self.machine.db, self._given, tls.settings)
+        tls.withdraw_deleted(now)
         self._look_again_at = now + LOOK_AGAIN_S if tls.settings.files else NEVER
         if self._tls_version != tls.version:
             if self._tls_version and any(remote.startswith("ssl:") for remote in self._southbound.reconnect.remotes):

@@ -141,6 +141,26 @@ def test_files_that_change_are_read_again(loop: Loop, tmp_path: Path, identity: 
     assert server.version == version
 
 
+def test_a_deleted_key_is_withdrawn_unless_it_is_renewed_soon(tmp_path: Path, identity: TlsSettings) -> None:
+    key = Path(shutil.copy(identity.private_key, tmp_path / "key"))
+    client = Tls(replace(identity, private_key=str(key)))
+    client.withdraw_deleted(0.0)
+    for start in (10.0, 20.0):
+        key.unlink()
+        client.withdraw_deleted(start)
+        client.withdraw_deleted(start + 1)
+        assert client.client() is not None
+        shutil.copy(identity.private_key, key)
+        client.withdraw_deleted(start + 2)
+    version = client.version
+    key.unlink()
+    client.withdraw_deleted(30.0)
+    client.withdraw_deleted(40.0)
+    assert client.client() is None and client.version > version
+    shutil.copy(identity.private_key, key)
+    assert client.client() is not None
+
+
 def test_the_first_server_met_is_trusted_from_then_on(loop: Loop, tmp_path: Path, identity: TlsSettings, stranger: TlsSettings) -> None:
     learned = tmp_path / "learned.pem"
     client = Tls(replace(identity, ca_cert="", bootstrap_ca_cert=str(learned)))

@@ -358,6 +358,7 @@ class Switch:
             self._say(MeterMod(MeterCommand.DELETE, ALL_METERS))
             clear = FlowMod(command=FlowCommand.DELETE, table=ALL_TABLES), GroupMod(GroupCommand.DELETE, ALL_GROUPS)
             return self._commit(clear, wanted, lambda change: True)
+        log.debug("sending the differences instead of clearing all flows")
         log.info("the switch lacks %d of %d flows, and has %d others", len(found.missing), len(self.desired.rules), len(found.surplus))
         self._survey, self._limiting = None, set(found.meters)
         # Deletions come first: the switch may report a wanted match in another form.

@@ -22,6 +22,8 @@ log = logging.getLogger("stream_ssl")
 VERSIONS = {"TLSv1.2": ssl.TLSVersion.TLSv1_2, "TLSv1.3": ssl.TLSVersion.TLSv1_3}
 DER = 2
 """The binary encoding of certificates (ssl's private ENCODING_DER)."""
+RENEWAL_S = 5.0
+"""How long a renewal may take between deleting a key or certificate and writing the new one."""
 
 Range = tuple[ssl.TLSVersion, ssl.TLSVersion]
 EVERY_VERSION: Range = (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.MAXIMUM_SUPPORTED)
@@ -35,6 +37,18 @@ class Tls(Identity):
         self._contexts: tuple[ssl.SSLContext | None, ssl.SSLContext | None] = (None, None)
         self._made_of: object = None
         self._version = 0
+        self._missing_since: float | None = None
+
+    def withdraw_deleted(self, now: float) -> None:
+        """See `Identity`."""
+        self._current()
+        if all(map(os.path.exists, filter(None, (self.settings.private_key, self.settings.certificate)))):
+            self._missing_since = None
+        elif self._missing_since is None:
+            self._missing_since = now
+        elif now - self._missing_since >= RENEWAL_S and any(self._contexts):
+            self._contexts = None, None
+            self._version += 1
 
     @property
     def version(self) -> int:
