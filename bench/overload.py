@@ -6,6 +6,7 @@ Two hosts with real daemons and BFD between them, a router with a gateway on the
 network namespaces that end with this program. For each overload it prints the share of the quiet VM's requests that were answered within
 100 ms, the changes of BFD's state, and the time that `ovn-nbctl --wait=hv sync` takes meanwhile. The conntrack table is made large
 enough for the flood.
+`--only conntrack` prints the longest iteration of the switch's loop, in CPU time, while it counts, lists and flushes 1,000,000 connections.
 `PYOVN_REFERENCE` names the programs of OVN and Open vSwitch, which then run too, with their userspace datapath.
 """
 
@@ -30,6 +31,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from forwarding.peers import put_first
 from startup import found
+from turns import longest_in
 
 from pyovn.controller.pinctrl.dhcp4 import COOKIE
 from pyovn.controller.pinctrl.frame import ARP, IPV4, UDP, ethernet, ipv4
@@ -38,6 +40,7 @@ from tests.integration.needs import SYSTEM_PATH, missing
 from tests.integration.network import Network, network
 from tests.integration.traffic import Going, inside, listening, working
 
+CONNECTIONS = 1_000_000
 DEADLINE_S, INTERVAL_S, WARM_UP_S = 0.1, 0.025, 1.0
 BROADCAST, ROUTER, GATEWAY, OUTSIDE = b"\xff" * 6, *map(bytes.fromhex, ("020000000101", "020000000102", "020000000201"))
 QUIET, NOISY, NEIGHBOR, REMOTE, BRIDGE = range(11, 16)
@@ -50,7 +53,7 @@ underlay
 central 198.18.0.1
 host hv1 198.18.0.11
 host hv2 198.18.0.12
-on hv1 ovs-appctl dpctl/ct-set-maxconns 1000000
+on hv1 ovs-appctl dpctl/ct-set-maxconns 1500000
 nb() { on central ovn-nbctl --timeout=120 "$@" >/dev/null; }
 ip netns add "$ID-out"
 for n in 1 2; do ip link add eth1 netns "$ID-hv$n" up type veth peer name "wire$n" netns "$ID-out"; done
@@ -266,10 +269,41 @@ def measure(net: Network, name: str, options: argparse.Namespace) -> list[str]:
     return row
 
 
+WALKS = {
+    "count": "ovs-appctl dpctl/ct-get-nconns",
+    "statistics": "ovs-appctl dpctl/ct-stats-show",
+    "list": "ovs-appctl dpctl/dump-conntrack",
+    "flush backend": "ovs-ofctl ct-flush br-int ct_nw_dst=10.0.0.77,ct_nw_proto=6,ct_tp_dst=80",
+    "flush all": "ovs-appctl dpctl/flush-conntrack",
+}
+WATCHED = """#!/bin/sh
+head -c 8 /dev/zero >"$OVS_RUNDIR/turn"
+exec {python} {turns} --watched "$OVS_RUNDIR/turn" ovs-vswitchd "$@"
+"""
+
+
+def walks(net: Network) -> Iterator[list[str]]:
+    """The rows for a full conntrack table."""
+    net.run("on hv1 ovs-vsctl -- --id=@d create Datapath datapath_version=0 -- set Open_vSwitch . datapaths:system=@d")
+    net.run("on hv1 ovs-vsctl add-zone-tp system zone=999 udp_first=900")
+    net.run(f"on hv1 ovs-ofctl add-flow br-int 'priority=999,udp,in_port=vm{NOISY},actions=ct(commit,zone=999)'")
+    frame, longest = to_vm(NOISY, CLOSED, 0), longest_in(net.folder / "run/hv1/turn")
+    with wire(net, f"vm{NOISY}") as sender:
+        for number in range(CONNECTIONS):
+            sender.send(frame[:34] + (0x10001 + number).to_bytes(4) + frame[38:])
+            if not number:
+                time.sleep(0.5)
+    yield ["conntrack", "entries", "seconds", "longest"]
+    for name, command in WALKS.items():
+        count, longest[0], began = int(net.run(f"on hv1 {WALKS['count']}")), 0.0, time.monotonic()
+        net.run(f"on hv1 {command} >/dev/null")
+        yield [name, f"{count:,}", f"{time.monotonic() - began:.2f}", f"{1000 * longest[0]:.0f} ms"]
+
+
 def implementations() -> dict[str, dict[str, str]]:
     """The settings of `hosts.sh`, by name."""
     made = {"ebpf": {"SWITCH_CONFIG": "datapath-provider=ebpf"}, "python": {"SWITCH_CONFIG": "datapath-provider=python"}}
-    if root := os.environ.get("PYOVN_REFERENCE"):
+    if (root := os.environ.get("PYOVN_REFERENCE")) and "conntrack" not in sys.argv:
         programs = "ovs-vswitchd", "ovs-vsctl", "ovsdb-server", "ovn-controller", "ovn-northd", "ovn-nbctl"
         folders = dict.fromkeys(str(found(Path(root), name).parent) for name in programs)
         made["reference"] = {"PATH": ":".join((*folders, SYSTEM_PATH)), "DATAPATH": "netdev"}
@@ -279,8 +313,17 @@ def implementations() -> dict[str, dict[str, str]]:
 def rows(settings: dict[str, str], overloads: list[str], options: argparse.Namespace) -> Iterator[list[str]]:
     """The table of one implementation."""
     with TemporaryDirectory(prefix="overload") as folder, network(Path(folder), DEVICES="veth", **settings) as net:
+        if "conntrack" in options.only:
+            (watched := Path(folder, "watched")).write_text(
+                WATCHED.format(python=sys.executable, turns=Path(__file__).resolve().with_name("turns.py"))
+            )
+            watched.chmod(0o755)
+            net.run(f"VSWITCHD={watched}")
         net.run(*SETUP.strip().splitlines())
         put_first(net)
+        if "conntrack" in options.only:
+            yield from walks(net)
+            return
         listeners = [listening(net.namespace(machine), "", 80) for machine in ("out", f"vm{REMOTE}")]
         with working(*(partial(accept, listener) for listener in listeners)):
             yield ["overload", "packets/s", *PROBES, "BFD flaps", "sync"]
@@ -291,7 +334,7 @@ def main() -> None:
     """Set up the networks one after the other, measure, print."""
     available = implementations()
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    names = [*OVERLOADS, *available]
+    names = [*OVERLOADS, "conntrack", *available]
     parser.add_argument("--only", nargs="+", default=[], choices=names, metavar="NAME", help=", ".join(names) + "; python only if named")
     parser.add_argument("--seconds", type=float, default=10.0, help="how long each overload is measured (default: 10)")
     parser.add_argument("--rate", type=int, default=20_000, help="its packets a second (default: 20000)")
