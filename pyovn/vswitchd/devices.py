@@ -41,6 +41,7 @@ ARRIVALS_SIZE = 8 * 1024 * 1024
 """The receive buffer of a port, in bytes: some hundred long frames."""
 
 _TUNSETIFF, _TUNSETPERSIST, _TUNSETOFFLOAD = 0x400454CA, 0x400454CB, 0x400454D0
+_TUNGETIFF, _SIOCGIFHWADDR = 0x800454D2, 0x8927
 _IFF_TAP, _IFF_NO_PI, _IFF_VNET_HDR = 0x0002, 0x1000, 0x4000
 _CHECKSUMS, _TCP_SEGMENTS, _UDP_SEGMENTS = 0x01, 0x02 | 0x04 | 0x08, 0x20 | 0x40
 
@@ -111,6 +112,14 @@ class Tap:
         """See `Device`. The frame goes directly to the device's owner, without a queue."""
         return _write(self._fd, frame, offload)
 
+    def identity(self) -> tuple[str, str] | None:
+        """The device's present name and MAC address, in whatever namespace it is; None if it was deleted."""
+        try:
+            name, address = (fcntl.ioctl(self._fd, request, bytes(40)) for request in (_TUNGETIFF, _SIOCGIFHWADDR))
+        except OSError:
+            return None
+        return os.fsdecode(name[:16].partition(b"\0")[0]), address[18:24].hex(":")
+
     def persist(self, is_wanted: bool) -> None:
         """Set whether the device stays when it is closed; nothing happens if it has been deleted."""
         with suppress(OSError):
@@ -137,8 +146,13 @@ class PacketPort:
         """See `Device`."""
         return self._sock.fileno()
 
+    @property
+    def is_bound(self) -> bool:
+        """Whether the device is still here under its name. The kernel unbinds the socket for good when it is deleted or moved."""
+        return bool(self._sock.getsockname()[0] == self.name)
+
     def read(self) -> list[bytes | OffloadedFrame]:
-        """See `Device`. A deleted device is noticed by its index, not here."""
+        """See `Device`. A deleted device is noticed by `is_bound`, not here."""
         frames: list[bytes | OffloadedFrame] = []
         last, offload = offloads.WHOLE, None
         for header, frame, beside in shared().receive(self._sock.fileno(), HEADER_SIZE):

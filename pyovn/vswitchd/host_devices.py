@@ -59,23 +59,25 @@ class HostDevices:
     def remove(self, name: str, *, delete: bool) -> None:
         """See `Provider.close_device`."""
         device = self.open.pop(name, None)
+        # A renamed device would take the barrier along, and the next one with its name could not get any.
+        if delete or (device is not None and isinstance(device.io, PacketPort) and not device.io.is_bound):
+            self.barrier.open_at(name if device is None else device.io.name)
         if device is not None:
             if delete and isinstance(device.io, Tap):
                 device.io.persist(False)
             device.io.close()
         if delete:
             self._internal.remove(name)
-            self.barrier.open_at(name if device is None else device.io.name)
 
     def link(self, name: str) -> LinkState | None:
         """See `Provider`."""
         if name not in self.open:
             return None
         io, first = self.open[name]
-        if io.name != name:
-            return self._internal.state(name)
-        # A TAP device that was moved to another namespace is invisible here, though its frames still arrive.
-        return netdev.read_link(name) or (replace(first, up=False, running=False) if isinstance(io, Tap) else None)
+        if isinstance(io, Tap):
+            return _link_of_tap(io, first)
+        link = netdev.read_link(name) if io.name == name else self._internal.state(name)
+        return link if io.is_bound else None
 
     def _users_changed(self) -> None:
         changed = self.users.changed()
@@ -95,3 +97,13 @@ class HostDevices:
         self.users.close()
         self._internal.close()
         self.barrier.end(is_final=is_final)
+
+
+def _link_of_tap(tap: Tap, first: LinkState) -> LinkState | None:
+    """A TAP device that was moved to another namespace is invisible here, though its frames still arrive."""
+    if (identity := tap.identity()) is None:
+        return None
+    name, mac = identity
+    if (link := netdev.read_link(name)) is None or link.mac != mac:
+        return replace(first, up=False, running=False)
+    return link if name == tap.name else None

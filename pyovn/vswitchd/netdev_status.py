@@ -18,6 +18,8 @@ from pyovn.vswitch.effects import Examined
 from pyovn.vswitch.model.ofproto import IngressPort
 from pyovn.vswitch.model.port import Kind, LinkModes
 from pyovn.vswitch.switch import Switch
+from pyovn.vswitchd.openvswitch.datapath import ModuleDatapath
+from pyovn.vswitchd.openvswitch.provider import NAME as MODULE
 
 _GET_ROUTE = 26
 _RTA_DST, _RTA_OIF = 1, 4
@@ -64,6 +66,7 @@ class Survey:
     def turn(self, now: float) -> bool:
         """See `Task`."""
         ofproto = self._switch.ofproto
+        datapath = MODULE if isinstance(ofproto.datapath, ModuleDatapath) else ""
         if now >= self._round_at:
             self._round_at = now + INTERVAL_S
             self._begin_round()
@@ -74,7 +77,7 @@ class Survey:
             if ingress is not None and (config := ingress.port.tunnel) is not None and config.remote:
                 found = self._examiner.tunnel(config.remote, config.family)
             elif name in ofproto.by_device:
-                found = self._examiner.device(name, ofproto.by_device[name][1].kind)
+                found = self._examiner.device(name, ofproto.by_device[name][1].kind, datapath)
             if found is not None:
                 self._switch.receive(name, found, now)
         del self._left[-AT_ONCE:]
@@ -102,8 +105,8 @@ class Examiner:
     def __init__(self) -> None:
         self._netlink = Netlink()
 
-    def device(self, name: str, kind: Kind) -> Examined | None:
-        """Information about a device; None if it does not exist."""
+    def device(self, name: str, kind: Kind, datapath: str = "") -> Examined | None:
+        """Information about a device; None if it does not exist. `datapath` is the device to which all ports belong, if any."""
         try:
             said = read_attributes(self._netlink, name)
             owner = owner_in(said) if kind is Kind.SYSTEM else ""
@@ -112,7 +115,7 @@ class Examiner:
         counted = said.get(IFLA_STATS64, b"")
         counters = {key: struct.unpack_from("=Q", counted, 8 * at)[0] for key, at in _COUNTERS.items() if len(counted) >= 8 * at + 8}
         speed, duplex, modes = _link(name)
-        error = f"network device {name} is part of {owner}, too" if owner else ""
+        error = f"network device {name} is part of {owner}, too" if owner not in ("", datapath) else ""
         return Examined(_driver(name), speed, duplex, counters, error, modes)
 
     def tunnel(self, remote: int, family: int) -> Examined:

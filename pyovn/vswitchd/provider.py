@@ -40,7 +40,8 @@ class Provider(Protocol):
         """Stop using a device. With `delete` it is detached, or deleted if it was created; without, another process may take it over."""
 
     def link(self, name: str) -> LinkState | None:
-        """The state of a port's device; None if the device is gone. One that is in another network namespace is not."""
+        """The state of the device that was opened for a port. None if it was deleted, renamed or moved, even if another one has its name
+        and index now. An internal port or TAP device stays a port in another network namespace."""
 
     def carry_out(self, effects: list[Effect]) -> list[Effect]:
         """Send what is waiting, and carry out the effects that are the provider's own; returns the others."""

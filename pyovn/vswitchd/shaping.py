@@ -5,14 +5,19 @@ Queue N is class 1:N+1 (hexadecimal), below class 1:fffe, which has the device's
 
 from __future__ import annotations
 
+import logging
 import os
+import socket
 from collections.abc import Iterator
+from contextlib import closing, suppress
 from struct import Struct
 from typing import NamedTuple
 
 from pyovn.runtime.linux.netdev import LinkState, read_link
 from pyovn.runtime.linux.netlink import CREATE, DUMP, ECHO, EXCLUSIVE, Netlink, attribute, attributes
 from pyovn.vswitch.model.qos import MAX_QUEUES, NOOP, TYPES, Qos, Queue
+
+log = logging.getLogger("bridge")
 
 DEFAULT_RATE = 10_000_000_000
 """In bit/s, for a device with unknown speed."""
@@ -35,6 +40,11 @@ _MOST32 = 0xFFFFFFFF
 
 _ROOT, _HANDLE, _TOP = 0xFFFFFFFF, 0x10000, 0x1FFFE
 _MTU_MARGIN = 64
+
+_DELETE_FILTER, _GET_FILTER = 45, 46
+_INGRESS_HANDLE, _ALL_PROTOCOLS = 0xFFFF0000, socket.htons(3)
+_POLICERS = {(b"matchall\0", 1 << 16 | _ALL_PROTOCOLS): 2, (b"basic\0", 49 << 16 | _ALL_PROTOCOLS): 3}
+"""Open vSwitch's policing filters by kind, priority and protocol, each with the attribute that has its actions."""
 
 
 class Class(NamedTuple):
@@ -66,13 +76,11 @@ def shape(name: str, qos: Qos | None, mtu: int = 1500) -> str:
     link = read_link(name)
     if link is None or (qos is not None and qos.kind == NOOP):
         return ""
-    kernel = Netlink()
     try:
-        _shape(kernel, link, qos, mtu)
+        with closing(Netlink()) as kernel:
+            _shape(kernel, link, qos, mtu)
     except OSError as error:
         return f"{name}: could not {'remove its QoS' if qos is None else f'set up QoS {qos.kind}'} ({os.strerror(error.errno or 0)})"
-    finally:
-        kernel.close()
     return ""
 
 
@@ -94,6 +102,24 @@ def _shape(kernel: Netlink, link: LinkState, qos: Qos | None, mtu: int) -> None:
         kernel.request(_DELETE_CLASS, _HEADER.pack(0, link.ifindex, handle, 0, 0))
     for handle, each in wanted.items():
         _set_class(kernel, link.ifindex, handle, _TOP, each)
+
+
+def remove_policer(name: str) -> None:
+    """Remove the filter by which Open vSwitch applies `ingress_policing_rate`, since this switch uses meters. Other filters stay."""
+    if (link := read_link(name)) is None:
+        return
+    with suppress(OSError), closing(Netlink()) as kernel:
+        replies = kernel.request(_GET_FILTER, _HEADER.pack(0, link.ifindex, 0, _INGRESS_HANDLE, 0), DUMP)
+        for info in {_HEADER.unpack_from(reply.body)[4] for reply in replies if _is_policer(reply.body)}:
+            kernel.request(_DELETE_FILTER, _HEADER.pack(0, link.ifindex, 0, _INGRESS_HANDLE, info))
+            log.info("%s: removed the policing filter of Open vSwitch", name)
+
+
+def _is_policer(message: bytes) -> bool:
+    said = dict(attributes(message[_HEADER.size :]))
+    place = _POLICERS.get((said.get(_KIND, b""), _HEADER.unpack_from(message)[4]), -1)
+    actions = dict(attributes(said.get(_OPTIONS, b""))).get(place, b"")
+    return {dict(attributes(action)).get(_KIND) for _, action in attributes(actions)} == {b"police\0"}
 
 
 def class_of(queue: Queue, link_rate: int, mtu: int) -> Class:

@@ -8,6 +8,7 @@ import os
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from pyovn.core.failure import LeftOut
 from pyovn.core.machine import NEVER
 from pyovn.daemons.real.program import Process
 from pyovn.packet.address import format_mac
@@ -44,7 +45,7 @@ from pyovn.vswitchd.host_claim import RETRY_S, HostClaim
 from pyovn.vswitchd.netdev_status import Survey
 from pyovn.vswitchd.provider import Provider, Surroundings
 from pyovn.vswitchd.rx import Intake
-from pyovn.vswitchd.shaping import shape
+from pyovn.vswitchd.shaping import remove_policer, shape
 
 log = logging.getLogger("bridge")
 
@@ -75,8 +76,6 @@ class SwitchTask:
         self._against_module = "--disable-system" if "disable-system" in process.options else ""
         self._claim = HostClaim(process.paths.rundir)
         self._devices: dict[str, _Device] = {}
-        self._ports_of: dict[str | int, str] = {}
-        """Ports by the names and indexes of their devices."""
         self._refusals: dict[str, str] = {}
         """Why devices could not be opened, by name."""
         self._sessions = Sessions(process, switch)
@@ -107,10 +106,11 @@ class SwitchTask:
         if self._provider is not None and self._checks_sequence != self.switch.userspace.conntrack.checks_sequence:
             self._choose(self._devices)
         if self._provider is not None:
-            if not self._has_begun and self.switch.is_settled:
-                self._has_begun = True
-                self._provider.forget_strangers()
-            self._provider.turn(now)
+            with LeftOut(lambda: "the upkeep of the datapath"):
+                if not self._has_begun and self.switch.is_settled:
+                    self._has_begun = True
+                    self._provider.forget_strangers()
+                self._provider.turn(now)
         return has_news
 
     def due(self) -> float:
@@ -154,6 +154,7 @@ class SwitchTask:
                 error = _set(effect)
                 if not effect.may_fail:
                     self.switch.receive(name, DeviceSet(error), self._now())
+                self._check_device(name)
             case ShapeDevice(name, qos):
                 self._shape(name, qos)
             case CloseDevice(name):
@@ -199,7 +200,7 @@ class SwitchTask:
 
     def _end(self, is_final: bool) -> None:
         """Close the provider."""
-        self._devices, self._ports_of, self._has_begun = {}, {}, False
+        self._devices, self._has_begun = {}, False
         if self._provider is not None:
             self.switch.use_datapath(self.switch.userspace)
             self._provider.close(is_final=is_final)
@@ -221,9 +222,11 @@ class SwitchTask:
         if name in self._devices or provider is None:
             return
         try:
+            remove_policer(name)
             queued = provider.open_device(name, wanted.kind)
-        except NetdevError as error:
-            self._fail(name, str(error))
+        except (NetdevError, OSError) as error:
+            provider.close_device(name, delete=False)
+            self._fail(name, str(netdev.refusal(error) if isinstance(error, OSError) else error))
             return
         link = provider.link(name)
         refused = "" if link is None else _set(_missing(link, wanted))
@@ -232,7 +235,6 @@ class SwitchTask:
             self._fail(name, os.strerror(errno.ENODEV))
             return
         self._devices[name] = _Device(wanted.kind, queued, link)
-        self._ports_of |= dict.fromkeys((name, queued, link.ifindex), name)
         self._refusals.pop(name, None)
         self._survey.look(name)
         self.switch.receive(name, DeviceOpened(mac_number(link.mac), link.mtu, link.ifindex, link.up), self._now())
@@ -262,9 +264,7 @@ class SwitchTask:
 
     def _close_device(self, name: str, *, delete: bool) -> None:
         self._refusals.pop(name, None)
-        if (device := self._devices.pop(name, None)) is not None:
-            for key in (name, device.queued, device.link.ifindex):
-                self._ports_of.pop(key, None)
+        self._devices.pop(name, None)
         if self._provider is not None:
             self._provider.close_device(name, delete=delete)
 
@@ -272,15 +272,21 @@ class SwitchTask:
         news = self._watch.news()
         if news == [] or self._provider is None:
             return
-        keys = self._ports_of if news is None else [key for reply in news for key in netdev.index_and_name(reply.body)]
-        for name in dict.fromkeys(self._ports_of[key] for key in keys if key in self._ports_of):
-            device, link = self._devices[name], self._provider.link(name)
-            if link is None or (device.kind == "system" and link.ifindex != device.link.ifindex):
-                self._lose(name, os.strerror(errno.ENODEV))
-            elif link != device.link:
-                device.link = link
-                self._tell_link(name, link)
+        # Names and indexes only tell which ports to check. Both can be reused, so the provider decides whether a device is the same.
+        keys = {key for reply in news or () for key in netdev.index_and_name(reply.body)}
+        for name, device in list(self._devices.items()):
+            if news is None or name in keys or device.queued in keys or device.link.ifindex in keys:
+                self._check_device(name)
         self.switch.receive(None, DevicesChanged(), self._now())
+
+    def _check_device(self, name: str) -> None:
+        if self._provider is None or (device := self._devices.get(name)) is None:
+            return
+        if (link := self._provider.link(name)) is None:
+            self._lose(name, os.strerror(errno.ENODEV))
+        elif link != device.link:
+            device.link = link
+            self._tell_link(name, link)
 
     def _tell_link(self, name: str, link: LinkState) -> None:
         self._survey.look(name)

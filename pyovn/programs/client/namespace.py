@@ -6,17 +6,16 @@ import errno
 import os
 import struct
 from _socket import AF_INET, AF_INET6, inet_ntop, inet_pton
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 
 from pyovn.containers.host import Link, Route
+from pyovn.runtime.linux.namespaces import within
 from pyovn.runtime.linux.netlink import CREATE, DUMP, EXCLUSIVE, Netlink, attribute, attributes
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-OWN = "/proc/thread-self/ns/net"
-CLONE_NEWNET = 0x40000000
 
 _NEW_LINK, _DELETE_LINK, _GET_LINK, _NEW_ADDRESS, _GET_ADDRESS, _NEW_ROUTE, _GET_ROUTE = 16, 17, 18, 20, 22, 24, 26
 _LINK, _ADDRESS, _ROUTE, _NUMBER = struct.Struct("=BxHiII"), struct.Struct("=BBBBI"), struct.Struct("=BBBBBBBBI"), struct.Struct("=I")
@@ -35,7 +34,7 @@ class LinuxNamespace:
     def __init__(self, file: str = "") -> None:
         self._file = file
         # A socket stays in the namespace in which it was made.
-        with _within(file):
+        with within(file):
             self._netlink = Netlink()
 
     def _request(self, what: str, kind: int, body: bytes, flags: int = 0) -> list[bytes]:
@@ -105,7 +104,7 @@ class LinuxNamespace:
 
     def silence(self, name: str, /) -> None:
         """See `Namespace`. /proc/sys can be read-only, and IPv6 absent."""
-        with _within(self._file), suppress(OSError):
+        with within(self._file), suppress(OSError):
             for setting in ("accept_ra", "accept_dad"):
                 with open(f"/proc/sys/net/ipv6/conf/{name}/{setting}", "wb") as file:
                     file.write(b"0")
@@ -144,24 +143,3 @@ def _packed(network: str) -> tuple[int, bytes, int]:
     address, _, length = network.partition("/")
     family = AF_INET6 if ":" in address else AF_INET
     return family, inet_pton(family, address), int(length)
-
-
-@contextmanager
-def _within(file: str) -> Iterator[None]:
-    """This thread is in the network namespace of a file, if one is named."""
-    if not file:
-        yield
-        return
-    import ctypes
-
-    setns = ctypes.CDLL(None, use_errno=True).setns
-    if os.path.samefile(file, OWN):
-        raise OSError(errno.EINVAL, "it is the host's network namespace")
-    with open(OWN, "rb") as own, open(file, "rb") as other:
-        if setns(other.fileno(), CLONE_NEWNET):
-            number = ctypes.get_errno()
-            raise OSError(number, "it is no network namespace" if number == errno.EINVAL else os.strerror(number))
-        try:
-            yield
-        finally:
-            setns(own.fileno(), CLONE_NEWNET)

@@ -16,7 +16,7 @@ Buffer: TypeAlias = "ctypes.Array[ctypes.c_char]"
 _LIBC = ctypes.CDLL(None, use_errno=True)
 _SYSCALL = {"x86_64": 321, "aarch64": 280, "ppc64le": 361, "s390x": 351, "riscv64": 280}.get(platform.machine())
 _ATTRIBUTES_SIZE = 144
-_MAP_CREATE, _, _MAP_UPDATE, _MAP_DELETE, _, _PROG_LOAD, _, _, _PROG_ATTACH, _PROG_DETACH, _TEST_RUN = range(11)
+_MAP_CREATE, _MAP_LOOKUP, _MAP_UPDATE, _MAP_DELETE, _, _PROG_LOAD, _, _, _PROG_ATTACH, _PROG_DETACH, _TEST_RUN = range(11)
 _PROG_BY_ID, _MAP_BY_ID, _OBJ_INFO, _PROG_QUERY, _LOOKUP_BATCH = 13, 14, 15, 16, 24
 _BTF_LOAD = 18
 HASH, ARRAY, PER_CPU_ARRAY = 1, 2, 6
@@ -120,6 +120,14 @@ class Map:
             raise _failure(_MAP_DELETE, result)
         return result == 0
 
+    def get(self, key: bytes) -> bytes | None:
+        """The value of an entry, if it exists."""
+        value = _buffer(bytes(self.value_size))
+        result, _ = _call(_MAP_LOOKUP, "IIQQ", self.descriptor, 0, _buffer(key), value)
+        if result not in (0, -errno.ENOENT):
+            raise _failure(_MAP_LOOKUP, result)
+        return None if result else value.raw
+
     def _portions(self) -> Iterator[tuple[bytes, bytes]]:
         """All (keys, values) in batches of concatenated bytes. The kernel iterates by bucket, so every entry that stays is returned exactly
         once."""
@@ -186,14 +194,19 @@ def name_of(program: int) -> str:
     return _info(program, bytes(_INFO_SIZE))[_NAME_AT : _NAME_AT + MAX_NAME].rstrip(b"\0").decode()
 
 
-def maps_of(program: int) -> dict[str, Map]:
-    """The maps of a program by name."""
+def map_ids(program: int) -> tuple[int, ...]:
+    """The ids of a program's maps."""
     ids = _buffer(bytes(4 * _MAX_MAPS))
     info = bytearray(_INFO_SIZE)
     struct.pack_into("=IQ", info, _MAP_COUNT_AT, _MAX_MAPS, ctypes.addressof(ids))
     (count,) = struct.unpack_from("=I", _info(program, bytes(info)), _MAP_COUNT_AT)
+    return struct.unpack_from(f"={count}I", ids.raw)
+
+
+def maps_of(program: int) -> dict[str, Map]:
+    """The maps of a program by name."""
     found = {}
-    for number in struct.unpack_from(f"={count}I", ids.raw):
+    for number in map_ids(program):
         descriptor = _must(_MAP_BY_ID, "III", number, 0, 0)
         _, _, key_size, value_size, entries, _, name = struct.unpack_from("=IIIIII16s", _info(descriptor, bytes(_INFO_SIZE)))
         found[name.rstrip(b"\0").decode()] = Map(descriptor, key_size, value_size, entries)

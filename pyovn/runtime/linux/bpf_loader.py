@@ -53,6 +53,11 @@ class SharedHash(Generic[Key, Value]):
         """Add or replace an entry; `BpfError` if there is no room."""
         self._kernel.put(bytes(key), bytes(value))
 
+    def get(self, key: Key) -> Value | None:
+        """A copy of an entry's value, if it exists."""
+        value = self._kernel.get(bytes(key))
+        return None if value is None else self._declared.value.from_buffer_copy(value)
+
     def remove(self, key: Key) -> None:
         """Remove an entry, if it exists."""
         self._kernel.remove(bytes(key))

@@ -52,7 +52,7 @@ class Channel:
         return reply
 
     def send(self, requests: Sequence[Request]) -> dict[int, bytes | OSError]:
-        """Replies and errors, by the index of their request."""
+        """Replies and errors, by the index of their request. If the socket fails, each request without a reply gets that error."""
         replies: dict[int, bytes | OSError] = {}
         parts: list[bytes] = []
         size = 0
@@ -60,19 +60,29 @@ class Channel:
             parts.append(message(family, flags | REQUEST, number, body))
             size += len(parts[-1])
             if size >= BATCH or len(parts) >= 64 or number == len(requests) - 1:
-                self._sock.send(b"".join(parts))
-                self._collect(replies)
+                try:
+                    self._sock.send(b"".join(parts))
+                    self._collect(replies)
+                except OSError as error:
+                    replies = dict.fromkeys(range(number + 1 - len(parts), number + 1), error) | replies
                 parts, size = [], 0
         return replies
 
     def _collect(self, replies: dict[int, bytes | OSError]) -> None:
+        """Raises `OSError` if replies were lost."""
+        overflow = None
         while True:
             try:
                 data = self._sock.recv(1 << 16, socket.MSG_DONTWAIT)
-            except OSError as error:
-                if error.errno == errno.ENOBUFS:
-                    continue
+            except BlockingIOError:
+                if overflow is not None:
+                    raise overflow from None
                 return
+            except OSError as error:
+                if error.errno != errno.ENOBUFS:
+                    raise
+                overflow = error
+                continue
             for number, (kind, body) in messages_in(data):
                 if (reply := error_in(body) if kind == ERROR else body) is not None:
                     replies[number] = reply

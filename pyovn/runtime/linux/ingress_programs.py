@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import errno
 import os
+import socket
 import struct
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager, suppress
 
 from pyovn.runtime.linux import bpf
+from pyovn.runtime.linux.namespaces import other_namespaces, within
 from pyovn.runtime.linux.netlink import CREATE, DUMP, EXCLUSIVE, Netlink, attribute, attributes
 
 FAMILY = "ov_"
@@ -49,6 +51,22 @@ def detach(ifindex: int, but: int = -1) -> bool:
         with suppress(OSError), closing(Netlink()) as netlink:
             netlink.request(_DELETE_FILTER, _filter(ifindex, bpf.INGRESS))
     return bool(doomed)
+
+
+def detach_elsewhere(program: int) -> None:
+    """Detach a program, and earlier ones that share its maps, from devices in other network namespaces. Only tcx survives such a move."""
+    maps = set(bpf.map_ids(program))
+    for namespace in other_namespaces():
+        with suppress(OSError), within(namespace):
+            for ifindex, _ in socket.if_nameindex():
+                _detach_sharing(ifindex, maps)
+
+
+def _detach_sharing(ifindex: int, maps: set[int]) -> None:
+    if bpf.attached(ifindex, bpf.INGRESS):
+        with _programs(ifindex) as (ours, _):
+            for each in (each for each in ours if not maps.isdisjoint(bpf.map_ids(each))):
+                bpf.detach(each, ifindex)
 
 
 def maps_at(ifindex: int) -> dict[str, bpf.Map]:

@@ -13,10 +13,11 @@ from itertools import islice
 
 from pyovn.kernel_datapath.settings import BY_DAEMON, FILTERED_PORT, HOST_VLAN, PORT, TUNNEL_DEVICE, Device, Role
 from pyovn.packet.offload import Offload
-from pyovn.runtime.linux import ingress_programs, netdev
+from pyovn.runtime.linux import ingress_programs, links, netdev
 from pyovn.runtime.linux.netdev import LinkState
+from pyovn.runtime.linux.netlink import LINKS, Watch
 from pyovn.vswitch.effects import OffloadedFrame
-from pyovn.vswitchd.devices import Tap
+from pyovn.vswitchd.devices import PacketPort, Tap
 from pyovn.vswitchd.ebpf import keys
 from pyovn.vswitchd.ebpf.kernel import Kernel
 from pyovn.vswitchd.host_devices import HostDevices
@@ -36,6 +37,10 @@ class Ports:
         self._devices = HostDevices(around.loop, self._follow)
         self._users: dict[str, tuple[frozenset[int], bool]] = {}
         """The tags of a port's VLAN devices, and whether it has filters; the port that was checked longest ago comes first."""
+        self._attached: set[int] = set()
+        """The indexes of devices that have been ports."""
+        self._loop, self._watch = around.loop, Watch(LINKS)
+        self._loop.watch_read(self._watch.fileno(), self._links_changed)
 
     def open_device(self, name: str, kind: str) -> str:
         """The daemon reads and writes TAP devices."""
@@ -59,6 +64,7 @@ class Ports:
             kernel.devices.put(Device(link.ifindex, tag), Role(HOST_VLAN))
         is_forwarded = has_filters and self._devices.barrier.forward(io.name, tags, kernel.settings.uplink)
         kernel.attach(link.ifindex, Role(FILTERED_PORT if is_forwarded else PORT, kernel.numbers[name]))
+        self._attached.add(link.ifindex)
         if not is_forwarded:
             self._devices.barrier.open_at(io.name)
         if has_filters and not is_forwarded and not had_filters:
@@ -67,9 +73,29 @@ class Ports:
             kernel.devices.remove(Device(link.ifindex, tag))
 
     def _follow(self, name: str) -> None:
-        # The device may be gone by now.
-        with suppress(OSError):
-            self._attach(name)
+        # The device may be gone by now, and its index reused.
+        if isinstance(io := self._devices.open[name].io, PacketPort) and io.is_bound:
+            with suppress(OSError):
+                self._attach(name)
+
+    def _detach(self, name: str, ifindex: int, tags: frozenset[int]) -> None:
+        """The index of a lost device may belong to another port by now."""
+        kernel = self._kernel
+        number, role = kernel.add_port(name), kernel.devices.get(Device(ifindex))
+        if role is not None and role.kind in (PORT, FILTERED_PORT) and role.port == number:
+            kernel.detach(ifindex)
+            for tag in tags:
+                kernel.devices.remove(Device(ifindex, tag))
+
+    def _links_changed(self) -> None:
+        """A device takes the program along to another namespace, where it may get the index of a port."""
+        news = self._watch.news()
+        gone = [link for reply in news or () if reply.kind == links.RTM_DELLINK and not (link := links.parse(reply.body)).family]
+        if news is None or any(link.ifindex in self._attached and links.IFLA_NEW_IFINDEX in link.attributes for link in gone):
+            ingress_programs.detach_elsewhere(self._kernel.program)
+        if unused := self._attached.intersection(link.ifindex for link in gone):
+            devices = (device for device in self._devices.open.values() if device.first.ifindex in unused)
+            self._attached -= unused - {link.ifindex for io, link in devices if isinstance(io, PacketPort) and io.is_bound}
 
     def check_some(self) -> None:
         """The kernel does not tell when programs are attached or detached by tcx."""
@@ -94,16 +120,13 @@ class Ports:
             self._devices.open[name].io.write(frame, offload)
 
     def close_device(self, name: str, *, delete: bool) -> None:
-        """A device that is moved to another namespace takes the program along, which must leave it alone there."""
+        """Unless it is deleted or lost, the device keeps the program for the next process."""
         tags, _ = self._users.pop(name, (frozenset(), False))
         if (device := self._devices.open.get(name)) is not None:
             if isinstance(device.io, Tap):
                 self._intake.remove(device.io)
-            elif delete or (link := netdev.read_link(device.io.name)) is None or link.ifindex != device.first.ifindex:
-                self._kernel.detach(device.first.ifindex)
-                self._kernel.add_port(name)
-                for tag in tags:
-                    self._kernel.devices.remove(Device(device.first.ifindex, tag))
+            elif delete or not device.io.is_bound:
+                self._detach(name, device.first.ifindex, tags)
         self._devices.remove(name, delete=delete)
         if delete and name in self._kernel.numbers:
             self._kernel.remove_port(name)
@@ -119,6 +142,7 @@ class Ports:
         """`tunnels` are the datapath's other ports."""
         kernel = self._kernel
         wanted = {(self._devices.open[name].first.ifindex, tag) for name, (tags, _) in self._users.items() for tag in (0, *tags)}
+        ingress_programs.detach_elsewhere(kernel.program)
         for device, role in list(kernel.devices.items()):
             if role.kind == TUNNEL_DEVICE and (name := kernel.names.get(role.port, "")) not in tunnels:
                 kernel.detach(device.ifindex)
@@ -135,4 +159,6 @@ class Ports:
         """Close all devices."""
         for name in list(self._devices.open):
             self.close_device(name, delete=is_final)
+        self._loop.forget(self._watch.fileno())
+        self._watch.close()
         self._devices.close(is_final=is_final)

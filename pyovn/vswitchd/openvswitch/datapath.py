@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import errno
+import os
 import struct
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
+from itertools import cycle, islice
 from typing import NamedTuple
 
 from pyovn.core.coverage import counter
@@ -36,6 +39,7 @@ from pyovn.vswitchd.rx import URGENT
 _VPORT_STATS = struct.Struct("=8Q")
 _MIN_FRAME = 14
 SHARED_SOCKETS = 16
+MAX_PORTS = 0xFFFF
 UNSENT = counter("datapath_execute_refused")
 
 
@@ -61,6 +65,8 @@ class ModuleDatapath:
         self.first_id = self.table.generation << 24
         self.ports: dict[str, Port] = {}
         self._names: dict[int, str] = {}
+        self._inherited = self.table.inherited_ports | {number_in(found[Vport.PORT_NO]) for found in families.dump(families.vport)}
+        self._numbers = cycle(range(1, MAX_PORTS))
         self._packets: dict[int, tuple[DpPacket, Sequence[DpAction], float]] = {}
         """Those that wait, by their place among the requests."""
         self._own, self._bfd, self._samples = (UpcallSocket() for _ in range(3))
@@ -82,16 +88,27 @@ class ModuleDatapath:
 
     def attach(self, name: str, *, is_internal: bool, is_shared: bool = False) -> Port:
         """Make a device a vport, or take that over; raises `OSError`."""
+        found = vports.find(self._families, name)
+        if found is not None and number_in(found[Vport.PORT_NO]) in self._names:
+            # Another port's device was renamed.
+            raise OSError(errno.EBUSY, os.strerror(errno.EBUSY))
         upcalls = UpcallSocket()
         try:
-            number = vports.attach(self._families, name, upcalls.pid, is_internal=is_internal)
+            number, ifindex = vports.attach(self._families, name, upcalls.pid, self._new_number(), is_internal=is_internal)
         except OSError:
             upcalls.close()
             raise
-        port = self.ports[name] = Port(name, number, is_internal, upcalls)
+        port = self.ports[name] = Port(name, number, ifindex, is_internal, upcalls)
         self._names[number] = name
         self._intake.add(upcalls, None if is_shared else name, serve=self._enqueue)
         return port
+
+    def _new_number(self) -> int:
+        """Numbers are used in rotation. The kernel would reuse that of a deleted device at once, while flows still refer to it."""
+        for number in islice(self._numbers, MAX_PORTS):
+            if number not in self._names and number not in self._inherited:
+                return number
+        raise OSError(errno.EFBIG, os.strerror(errno.EFBIG))
 
     def release(self, name: str, *, delete: bool) -> None:
         """Stop using a vport."""

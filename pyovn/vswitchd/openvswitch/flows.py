@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import logging
 import struct
 from collections.abc import Iterable, Iterator, Sequence
@@ -25,6 +26,8 @@ _STATS, _USED = struct.Struct("=QQ"), struct.Struct("=Q")
 _ONLY_STATS = u32(FlowAttr.UFID_FLAGS, uapi.UFID_F_OMIT_ALL)
 IN_A_TURN = 2000
 REFUSED = counter("datapath_flow_refused")
+_TEMPORARY = (errno.ENOMEM, errno.ENOBUFS, errno.EAGAIN, errno.EINTR)
+"""After these errors, the same request can succeed later."""
 
 
 @dataclass(slots=True, eq=False)
@@ -54,11 +57,16 @@ class FlowTable:
         self.inherited: list[bytes] = []
         """What names each flow of a previous process."""
         self.inherited_meters: set[int] = set()
+        self.inherited_ports: set[int] = set()
+        self._undeleted: list[bytes] = []
+        """What names each flow that the kernel has failed to delete."""
         generations = {0}
         for found in families.dump(families.flow):
             ufid = found.get(FlowAttr.UFID)
             self.inherited.append(attribute(FlowAttr.KEY, found[FlowAttr.KEY]) if ufid is None else attribute(FlowAttr.UFID, ufid))
-            self.inherited_meters.update(_meters_in(found.get(FlowAttr.ACTIONS, b"")))
+            self.inherited_meters.update(_arguments(found.get(FlowAttr.ACTIONS, b""), Action.METER))
+            self.inherited_ports.update(_arguments(found.get(FlowAttr.ACTIONS, b""), Action.OUTPUT))
+            self.inherited_ports.update(number_in(data) for kind, data in attributes(found[FlowAttr.KEY]) if kind == uapi.Key.IN_PORT)
             generations.add(ufid[len(_MAGIC)] if ufid is not None and ufid.startswith(_MAGIC) else 0)
         self.generation = min(set(range(256)) - generations, default=1)
 
@@ -83,8 +91,11 @@ class FlowTable:
         replies = self._families.channel.send(requests).items()
         errors = {at: error for at, error in replies if isinstance(error, OSError) and not isinstance(error, FileExistsError)}
         for at in errors.keys() & puts.keys():
-            self.flows[puts[at]].megaflow.is_slow = True
             REFUSED.count += 1
+            if _is_temporary(errors[at]):
+                # The next packet misses, and puts the flow again.
+                continue
+            self.flows[puts[at]].megaflow.is_slow = True
             if errors[at].errno not in self._logged:
                 self._logged.add(errors[at].errno)
                 log.warning("the kernel refuses a flow (%s), so the daemon forwards its packets; dmesg may say why", errors[at].strerror)
@@ -96,7 +107,9 @@ class FlowTable:
         requests += (self._flow(Cmd.DEL, ufid, b"", ECHO) for ufid in deleted)
         replies = self._families.channel.send(requests)
         usage = list(self._usage(parsed(reply) for reply in replies.values() if isinstance(reply, bytes)))
-        for ufid in deleted:
+        for at, ufid in enumerate(deleted, len(modified)):
+            if _is_temporary(replies.get(at)):
+                self._undeleted.append(attribute(FlowAttr.UFID, ufid))
             del self.flows.pop(ufid).megaflow.handle[ufid]
         refused = [ufid for at, (ufid, _, _) in enumerate(modified) if isinstance(replies.get(at), OSError)]
         return usage + self.change((), refused) if refused else usage
@@ -121,8 +134,18 @@ class FlowTable:
 
     def delete_inherited(self) -> None:
         """Delete the flows of the previous process."""
-        self._families.channel.send([self._families.message(self._families.flow, Cmd.DEL, named) for named in self.inherited])
+        self._undeleted += self.inherited
         self.inherited = []
+        self.delete_again()
+
+    def delete_again(self) -> None:
+        """Delete the flows that should be gone. One that has been put again meanwhile returns with its next packet."""
+        replies = self._families.channel.send([self._families.message(self._families.flow, Cmd.DEL, named) for named in self._undeleted])
+        self._undeleted = [named for at, named in enumerate(self._undeleted) if _is_temporary(replies.get(at))]
+
+
+def _is_temporary(reply: bytes | OSError | None) -> bool:
+    return isinstance(reply, OSError) and reply.errno in _TEMPORARY
 
 
 def _match(key: bytes, mask: bytes, actions: bytes) -> bytes:
@@ -141,9 +164,10 @@ def _masked(key: bytes, mask: bytes, nested: Sequence[int] = (uapi.Key.ENCAP, ua
     return b",".join(parts)
 
 
-def _meters_in(actions: bytes) -> Iterator[int]:
+def _arguments(actions: bytes, wanted: int) -> Iterator[int]:
+    """The numbers in all actions of one kind."""
     for kind, data in attributes(actions):
-        if kind == Action.METER:
+        if kind == wanted:
             yield number_in(data)
         elif kind == Action.CLONE:
-            yield from _meters_in(data)
+            yield from _arguments(data, wanted)

@@ -101,8 +101,9 @@ class ModuleProvider:
         return name
 
     def close_device(self, name: str, *, delete: bool) -> None:
-        """See `Provider`."""
-        self.datapath.release(name, delete=delete)
+        """A device that was lost, such as a renamed one, goes back to the host."""
+        port = self.datapath.ports.get(name)
+        self.datapath.release(name, delete=delete or (port is not None and not port.is_internal))
         self._links.pop(name, None)
         if delete and name in self._taps:
             self._taps.remove(name)
@@ -110,13 +111,15 @@ class ModuleProvider:
 
     def link(self, name: str) -> LinkState | None:
         """An internal port in another namespace keeps the state that was last seen, as up."""
-        port = self.datapath.ports.get(name)
+        if (port := self.datapath.ports.get(name)) is None:
+            return None
         try:
-            found = port and parsed(self._families.request(self._families.vport, Cmd.GET, u32(Vport.PORT_NO, port.number)))
+            found = parsed(self._families.request(self._families.vport, Cmd.GET, u32(Vport.PORT_NO, port.number)))
         except OSError:
             return None
-        if not found:
-            return None
+        if not port.is_internal:
+            state = netdev.read_link(name) if _name_in(found) == name and vports.is_attached(self._families, name) else None
+            return state if state is not None and state.ifindex == port.ifindex else None
         index = number_in(found[Vport.IFINDEX])
         if Vport.NETNSID not in found and (state := netdev.read_link(_name_in(found))) is not None:
             self._links[name] = state
@@ -131,13 +134,13 @@ class ModuleProvider:
 
     def forget_strangers(self) -> None:
         """See `Provider`."""
+        self._takeover.configured()
         for found in list(self._families.dump(self._families.vport)):
             number, name = number_in(found[Vport.PORT_NO]), _name_in(found)
             if number and all(port.number != number for port in self.datapath.ports.values()):
                 vports.detach(self._families, number)
                 if name.startswith(_TUNNEL_DEVICES):
                     vports.delete_device(name)
-        self._takeover.configured()
 
     def turn(self, now: float) -> None:
         """See `Provider`."""
@@ -149,6 +152,7 @@ class ModuleProvider:
                 self.datapath.meters.delete(number)
         if now >= self._check_at:
             self._check_at = now + CHECK_S
+            table.delete_again()
             self._check([port for port in self.datapath.ports.values() if port.name not in self._switch.ofproto.by_device])
 
     def _check(self, others: Sequence[vports.Port]) -> None:

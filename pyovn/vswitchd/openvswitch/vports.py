@@ -11,7 +11,7 @@ from pyovn.runtime.linux import links, netdev
 from pyovn.runtime.linux.netlink import CREATE, ECHO, EXCLUSIVE, Netlink, attribute
 from pyovn.vswitch.model.port import Kind
 from pyovn.vswitchd.openvswitch import uapi
-from pyovn.vswitchd.openvswitch.families import Families, datapath_of, number_in, parsed, u32
+from pyovn.vswitchd.openvswitch.families import U32, Families, datapath_of, number_in, parsed, u32
 from pyovn.vswitchd.openvswitch.uapi import Cmd, Vport
 from pyovn.vswitchd.openvswitch.upcalls import UpcallSocket
 
@@ -27,6 +27,7 @@ class Port:
 
     name: str
     number: int
+    ifindex: int
     is_internal: bool
     upcalls: UpcallSocket
     users: int = 0
@@ -46,15 +47,24 @@ def find(families: Families, name: str) -> dict[int, bytes] | None:
     return parsed(reply) if datapath_of(reply) == families.ifindex else None
 
 
-def attach(families: Families, name: str, pid: int, *, is_internal: bool) -> int:
-    """Take over a port or make it; returns its number, raises `OSError`."""
+def attach(families: Families, name: str, pid: int, number: int, *, is_internal: bool) -> tuple[int, int]:
+    """Take over a port, or make it with this number. Returns its number and the index of its device; raises `OSError`."""
     kind = uapi.VPORT_TYPE_INTERNAL if is_internal else uapi.VPORT_TYPE_NETDEV
     found = find(families, name)
-    if found is not None and number_in(found[Vport.TYPE]) != kind:
+    if found is not None and (number_in(found[Vport.TYPE]) != kind or not (is_internal or is_attached(families, name))):
         detach(families, number_in(found[Vport.PORT_NO]))
         found = None
     body = _named(name) + u32(Vport.TYPE, kind) + u32(Vport.UPCALL_PID, pid)
-    return number_in(parsed(families.request(families.vport, Cmd.NEW if found is None else Cmd.SET, body, ECHO))[Vport.PORT_NO])
+    command, body = (Cmd.NEW, body + u32(Vport.PORT_NO, number)) if found is None else (Cmd.SET, body)
+    found = parsed(families.request(families.vport, command, body, ECHO))
+    return number_in(found[Vport.PORT_NO]), number_in(found[Vport.IFINDEX])
+
+
+def is_attached(families: Families, name: str) -> bool:
+    """Whether the device with this name belongs to the datapath. The port of a deleted or moved device exists a little longer."""
+    with suppress(OSError), closing(Netlink()) as netlink:
+        return links.get(netlink, links.by_name(name)).attributes.get(links.IFLA_MASTER) == U32.pack(families.ifindex)
+    return False
 
 
 def detach(families: Families, number: int) -> None:

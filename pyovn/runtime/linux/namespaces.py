@@ -1,0 +1,43 @@
+"""Other network namespaces of this machine."""
+
+from __future__ import annotations
+
+import errno
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+
+OWN = "/proc/thread-self/ns/net"
+_CLONE_NEWNET = 0x40000000
+
+
+@contextmanager
+def within(file: str) -> Iterator[None]:
+    """Run this thread in the network namespace of a file, if one is named; raises `OSError`."""
+    if not file:
+        yield
+        return
+    import ctypes
+
+    setns = ctypes.CDLL(None, use_errno=True).setns
+    if os.path.samefile(file, OWN):
+        raise OSError(errno.EINVAL, "it is the host's network namespace")
+    with open(OWN, "rb") as own, open(file, "rb") as other:
+        if setns(other.fileno(), _CLONE_NEWNET):
+            number = ctypes.get_errno()
+            raise OSError(number, "it is no network namespace" if number == errno.EINVAL else os.strerror(number))
+        try:
+            yield
+        finally:
+            setns(own.fileno(), _CLONE_NEWNET)
+
+
+def other_namespaces() -> list[str]:
+    """One file for each other network namespace that is mounted or has a process."""
+    with open("/proc/self/mounts", errors="surrogateescape") as mounts:
+        files = [words[1].replace("\\040", " ") for words in map(str.split, mounts) if words[2] == "nsfs"]
+    found: dict[int, str] = {}
+    for file in (OWN, *files, *(f"/proc/{pid}/ns/net" for pid in os.listdir("/proc") if pid.isdecimal())):
+        with suppress(OSError):
+            found.setdefault(os.stat(file).st_ino, file)
+    return [file for file in found.values() if file != OWN]
