@@ -163,7 +163,7 @@ class Port(Table, table="Port", indexes=(("name",),)):
     """The QoS configuration for sent packets."""
 
     mac: str | None
-    """The Ethernet address of a bond or fake bridge."""
+    """The Ethernet address that stands for this port when the bridge chooses its own."""
 
     bond_mode: Annotated[str, OneOf("active-backup", "balance-slb", "balance-tcp")] | None
     """The bonding mode."""
@@ -236,7 +236,7 @@ class Interface(Table, table="Interface", indexes=(("name",),)):
     """The Ethernet address of the device."""
 
     mac: str | None
-    """The Ethernet address to set; if absent, the device keeps its own."""
+    """The Ethernet address of an internal port. Other devices keep their own, and a bridge's own port has the bridge's."""
 
     ifindex: Annotated[Annotated[int, Range(0, 4294967295)] | None, EPHEMERAL]
     """The interface index in the kernel."""

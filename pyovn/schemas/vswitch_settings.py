@@ -90,6 +90,9 @@ class HostIds(Settings, of="Open_vSwitch.external_ids"):
     ovn_managed_flow_restore_wait = Flag("ovn-managed-flow-restore-wait", readers=(AGENT,))
     """Written by older releases that set `flow-restore-wait`. If it is found, both keys are removed."""
 
+    ovs_ctl_restores_flows = Flag("ovs-ctl-restores-flows", readers=(AGENT,), only_here=True)
+    """Set by `ovs-ctl` while it restores saved flows. The agent connects to the switch afterwards."""
+
     ct_zone_range = Text("ct-zone-range", "`FIRST-LAST`", readers=(AGENT,))
     """The conntrack zones that `ovn-controller` may use."""
 
@@ -139,8 +142,9 @@ class SwitchSettings(Settings, of="Open_vSwitch.other_config"):
     """What forwards packets: Linux's openvswitch module, eBPF programs, or the daemon itself. `auto` takes the module if the host
     has it and has not run without it since it was booted, else eBPF if the kernel takes its programs. `shortcuts` is the same as `ebpf`."""
 
-    flow_restore_wait = Flag("flow-restore-wait", readers=(AGENT,))
-    """No effect on this switch. Open vSwitch forwards nothing while it is set, so that a controller can restore its flows."""
+    flow_restore_wait = Flag("flow-restore-wait", readers=(SWITCH, AGENT))
+    """If it is true when the switch starts, the switch handles no packets and connects to no controllers until it is false or removed.
+    Meanwhile the kernel forwards by the datapath flows of the previous process, and the OpenFlow flows can be restored."""
 
     vlan_limit = Number("vlan-limit", 0, _UINT32, 1, readers=(SWITCH,))
     """The number of VLAN tags that flows can match; 0 means the maximum, 2."""
@@ -189,7 +193,8 @@ class BridgeConfig(Settings, of="Bridge.other_config"):
     """Let NORMAL forward frames to the reserved multicast addresses, such as those of STP."""
 
     hwaddr = Text("hwaddr", _MAC, readers=(SWITCH,))
-    """The MAC address of the bridge's own port."""
+    """The MAC address of the bridge's own port. By default it is the lowest address of the bridge's network cards, or else derived
+    from the bridge's uuid."""
 
     mac_aging_time = Number("mac-aging-time", 1, _UINT32, 300, readers=(SWITCH,))
     """The idle time after which learned MAC addresses expire, in seconds."""

@@ -16,7 +16,7 @@ from pyovn.openflow.channel import Channel, LocalChannel, channel_pair
 from pyovn.openflow.versions import VERSION_NAMES, VERSIONS
 from pyovn.ovsdb.store import Pending, Store
 from pyovn.schemas.vswitch import OpenvSwitch
-from pyovn.vswitch.config import bridges, collectors, ct_zones, fail_open, interfaces, link_protocols
+from pyovn.vswitch.config import addresses, bridges, collectors, ct_zones, fail_open, interfaces, link_protocols
 from pyovn.vswitch.config.applied import AppliedConfig
 from pyovn.vswitch.config.report import recount, report
 from pyovn.vswitch.config.wanted import wanted_datapath
@@ -36,6 +36,7 @@ from pyovn.vswitch.effects import (
     Examined,
     OffloadedFrame,
     Outgoing,
+    SetDevice,
     Unsent,
     UseDatapath,
 )
@@ -90,6 +91,8 @@ class Switch:
 
     def receive(self, port: str | None, data: Any, now: float) -> None:
         """Receive a frame, a datagram, or news of a device (see `effects`)."""
+        if self.ofproto.awaits_flows and isinstance(data, _PACKETS):
+            return
         try:
             # News of devices come by the thousand, and each would translate the floods to all ports again.
             if self.ofproto.changes.invalidated and isinstance(data, _PACKETS):
@@ -122,7 +125,7 @@ class Switch:
     def receive_alike(self, port: str, frames: Sequence[bytes | OffloadedFrame], now: float) -> int:
         """Receive the first of several frames as far as that is faster together; returns their number."""
         try:
-            return receive_alike(self.userspace, port, frames, now)
+            return len(frames) if self.ofproto.awaits_flows else receive_alike(self.userspace, port, frames, now)
         except Exception as error:
             self._lose_packet(port, error)
             return 1
@@ -159,12 +162,10 @@ class Switch:
         if self.agent.request is None:
             self._follow_database(now)
             fail_open.tick(self._silence, self.applied, now)
+        addresses.follow(self.applied)
         self._expire(now)
-        if self.ofproto.liveness.looks_for_data(now):
-            self._count(now)
-        liveness.tick(self.ofproto.liveness, partial(send_own, self.ofproto, now), now)
-        link_protocols.tick(self.applied, now)
-        bonds.tick(self.ofproto.bonds, self._bond_changed, partial(send_own, self.ofproto, now), now)
+        if not self.ofproto.awaits_flows:
+            self._run_protocols(now)
         if agents.serve(self.agent, now):
             self._news = self.said = True
         revalidator.revalidate(self.ofproto)
@@ -173,6 +174,14 @@ class Switch:
             tell_packet_ins(self.agent)
             self.said = True
         self._report(now)
+
+    def _run_protocols(self, now: float) -> None:
+        """BFD, LACP, spanning trees and bonds."""
+        if self.ofproto.liveness.looks_for_data(now):
+            self._count(now)
+        liveness.tick(self.ofproto.liveness, partial(send_own, self.ofproto, now), now)
+        link_protocols.tick(self.applied, now)
+        bonds.tick(self.ofproto.bonds, self._bond_changed, partial(send_own, self.ofproto, now), now)
 
     def _follow_database(self, now: float) -> None:
         """Apply the configuration, or nothing while another switch has the lock. A lost database connection changes neither."""
@@ -230,7 +239,8 @@ class Switch:
         ofproto = self.ofproto
         if self.agent.is_behind or ofproto.changes.invalidated or self.applied.steps or (self.applied.is_outdated and self.store.synced):
             return 0.0
-        parts = (self.userspace.due(), ofproto.rounds.at, ofproto.liveness.at, ofproto.bonds.at, link_protocols.due(self.applied))
+        protocols = () if ofproto.awaits_flows else (ofproto.liveness.at, ofproto.bonds.at, link_protocols.due(self.applied))
+        parts = (self.userspace.due(), ofproto.rounds.at, *protocols)
         exports = (exporter.due() for exporter in ofproto.exporters.values())
         return min(ofproto.rules_at, self._macs_at, self._silence.at, self._counters_at, self._report_due(), *parts, *exports)
 
@@ -312,7 +322,8 @@ class Switch:
                 self._news = True
                 applied.unreported |= {name: None for state in applied.bridges.values() for name in state.ports}
         interfaces.fit_mtu(applied)
-        if now < self._report_due():
+        # `cur_cfg` must not be ahead of the devices.
+        if now < self._report_due() or any(type(effect) is SetDevice for effect in self.ofproto.effects):
             return
         applied.unreported |= self.ofproto.liveness.news
         self.ofproto.liveness.news.clear()

@@ -1,7 +1,8 @@
 """How long the datapath flows of a previous process stay.
 
 They keep packets going while the bridges wait for their controllers. But nothing ties them to the tables, so they must go as soon as
-these have flows again. Some bridges may never get any, so the wait ends when the first one does.
+these have flows again. `flow-restore-wait` says when that is. Without it, the wait ends when the first bridge gets flows, since some
+may never get any.
 """
 
 from __future__ import annotations
@@ -25,6 +26,8 @@ class Takeover:
 
     def is_over(self, now: float) -> bool:
         """Whether the inherited flows have to go."""
+        if self._ofproto.has_awaited_flows:
+            return not self._ofproto.awaits_flows
         return now >= self._until or self._were_empty == set() or not self._empty_bridges() >= (self._were_empty or set())
 
     def _empty_bridges(self) -> set[str]:

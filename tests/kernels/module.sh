@@ -5,7 +5,7 @@ set -u
 . tests/integration/debian.sh
 work=$(mktemp -d)
 export OVS_RESOLV_CONF=/dev/null
-modprobe -qa openvswitch geneve vxlan ip_gre nf_conntrack_netlink nfnetlink_cttimeout 8021q veth sctp esp4 xfrm_user echainiv authenc cls_fw act_gact sch_ingress 2>/dev/null
+modprobe -qa openvswitch geneve vxlan ip_gre nf_conntrack_netlink nfnetlink_cttimeout 8021q veth sctp esp4 xfrm_user echainiv authenc nft_ct cls_fw act_gact sch_ingress 2>/dev/null
 
 on() { OVS_RUNDIR=$work/$1 OVS_LOGDIR=$work/$1 OVS_DBDIR=$work/$1 ip netns exec "$@"; }
 vsctl() { on "$1" ovs-vsctl --timeout=120 "${@:2}"; }
@@ -320,6 +320,31 @@ case_internal_ports_and_vlans() {
     has 'No such device' vsctl a get interface none error
     ip -n a link add none type veth
     eventually has '^[1-9]' vsctl a get interface none ofport
+}
+
+case_working_ports_have_no_error() {
+    eventually has driver_name vsctl a get interface p2 status
+    lacks . vsctl a --bare --columns=error find interface 'name=p2'
+}
+
+case_the_hosts_connection_state() {
+    # The host tracks its own packets once it has a rule that needs that.
+    on a nft 'add table ip host; add chain ip host out { type filter hook output priority 0; }; add rule ip host out ct state new accept'
+    printf '%s\n' "addr add 10.0.0.9/24 dev br0" "link set br0 up" | ip -n a -batch -
+    flows a 'priority=1,actions=normal' 'icmp,in_port=LOCAL,ct_state=-trk,actions=drop'
+    reaches a 10.0.0.1
+    flows a 'priority=1,actions=normal' 'icmp,in_port=LOCAL,actions=ct_clear,resubmit(,1)' 'table=1,ct_state=-trk,actions=1'
+    reaches a 10.0.0.1
+    has 'ct_state\([^)]*\+trk.*actions:ct_clear' kernel_flows a
+    flows a 'priority=1,actions=normal' 'icmp,in_port=LOCAL,ct_state=-trk,actions=drop'
+    on a nft delete table ip host
+    eventually blocked a 10.0.0.1
+    ip -n a addr del 10.0.0.9/24 dev br0
+}
+
+case_device_churn() {
+    on a "$PYTHON" -m tests.integration.device_churn module 3 10
+    vsctl a remove open_vswitch . other_config datapath-provider
 }
 
 case_swap_under_traffic() {

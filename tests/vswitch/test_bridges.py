@@ -265,8 +265,8 @@ def test_internal_ports_have_the_lowest_mtu_of_the_others():
     ):  # fmt: skip
         board.transact(Update(db.Interface, named(name), {"mtu_request": asked}))
         assert carry_out() == {"br0": br0, "i1": i1}
-    # What an administrator sets stays.
-    board.switch.receive("br0", DeviceChanged(2, 1350, 7, True, True), 0.0)
+    # A lower MTU that an administrator sets stays.
+    board.switch.receive("br0", DeviceChanged(2, 1250, 7, True, True), 0.0)
     assert board.settle() == []
     port = next(row for row in board.store.rows(db.Port).values() if row.name == "p1")
     board.transact(Mutate(db.Bridge, EVERY, [Mutation("ports", "delete", (port.uuid,))]))

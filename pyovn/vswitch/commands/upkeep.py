@@ -8,8 +8,8 @@ from functools import partial
 from pyovn.vswitch.commands.command import Command, bridge_of
 from pyovn.vswitch.commands.datapaths import datapath_of, datapaths
 from pyovn.vswitch.commands.flows import purge
+from pyovn.vswitch.config.addresses import reconnect_controllers
 from pyovn.vswitch.datapath.revalidator import in_effect
-from pyovn.vswitch.effects import Connect, Disconnect
 from pyovn.vswitch.switch import Switch
 
 
@@ -43,8 +43,7 @@ def reconnect(switch: Switch, words: list[str], now: float) -> str:
     """`bridge/reconnect [BRIDGE]`: closes and reopens the sessions with controllers."""
     names = [bridge_of(switch, words[0], "Unknown bridge").name] if words else list(switch.applied.bridges)
     for name in names:
-        for target, probe in switch.applied.bridges[name].controllers.items():
-            switch.ofproto.effects += (Disconnect(name, target), Connect(name, target, probe))
+        reconnect_controllers(switch.applied, switch.applied.bridges[name])
     return ""
 
 

@@ -8,7 +8,8 @@ from collections.abc import Iterator
 from pyovn.packet import lacp
 from pyovn.schemas import vswitch as db
 from pyovn.schemas.vswitch_settings import InterfaceConfig, PortConfig
-from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState, bridge_mac
+from pyovn.vswitch.config.addresses import bridge_mac
+from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState
 from pyovn.vswitch.config.interfaces import port_turned
 from pyovn.vswitch.config.wanted import mac_number
 from pyovn.vswitch.lacp.aggregator import Aggregator, LacpConfig, LinkConfig

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import TypeVar
@@ -10,7 +9,7 @@ from typing import TypeVar
 from pyovn.core.machine import NEVER
 from pyovn.openflow import ports as of
 from pyovn.schemas.vswitch_settings import PortConfig
-from pyovn.vswitch.config.wanted import WantedBridge, WantedPort
+from pyovn.vswitch.config.wanted import WantedBridge, WantedPort, is_universal
 from pyovn.vswitch.effects import Examined
 from pyovn.vswitch.lacp.aggregator import Aggregator
 from pyovn.vswitch.model.bridge import Bridge
@@ -19,8 +18,6 @@ from pyovn.vswitch.model.port import BridgePort, Kind
 from pyovn.vswitch.model.port_numbers import PortNumbers
 from pyovn.vswitch.sessions.session import Agent
 from pyovn.vswitch.spanning_tree.tree import SpanningTree
-
-log = logging.getLogger("bridge")
 
 V = TypeVar("V")
 
@@ -40,6 +37,8 @@ class PortState:
     ifindex: int | None = None
     mtu: int = 0
     """The MTU set because of the bridge's other ports."""
+    mac_change: tuple[int, int] = (0, 0)
+    """The address that the device had when it was last checked, and the one that it should have."""
     number: int = 0
     """The port's previous number."""
     found: Examined = field(default_factory=Examined)
@@ -98,8 +97,11 @@ class BridgeState:
     """The numbers in `ofport_request`."""
     reserved: dict[str, int] = field(default_factory=dict)
     """The numbers that missing ones have had."""
-    macs: dict[str, int] = field(default_factory=dict)
-    """The addresses that the bridge may take for its own."""
+    candidates: dict[str, PortState] = field(default_factory=dict)
+    """Those whose address the bridge may take for its own."""
+    addressed: dict[str, PortState] = field(default_factory=dict)
+    """The internal ports whose address the switch sets."""
+    has_new_macs: bool = False
     mtus: dict[str, int] = field(default_factory=dict)
     followers: dict[str, BridgePort] = field(default_factory=dict)
     """The internal ports that follow `mtus`."""
@@ -160,7 +162,7 @@ def note(applied: AppliedConfig, state: BridgeState, entry: PortState) -> None:
     _put(state.with_lacp, name, entry if wanted.has_lacp and name in state.ports else None)
     _put(state.requested, name, wanted.row.ofport_request if name in state.ports else None)
     _put(state.reserved, name, entry.number or wanted.row.ofport if is_missing else None)
-    _put(state.macs, name, port.mac if port and port.number != of.LOCAL and not port.mac & _MULTICAST_OR_LOCAL else None)
+    _note_mac(state, entry)
     _put(state.mtus, name, port.mtu if port and wanted.kind.is_device and not follows else None)
     _put(state.followers, name, port if follows else None)
     state.has_new_mtus |= wanted.kind.is_device
@@ -168,6 +170,16 @@ def note(applied: AppliedConfig, state: BridgeState, entry: PortState) -> None:
     if wanted.peer:
         applied.unreported[wanted.peer] = None
     note_links(applied, state)
+
+
+def _note_mac(state: BridgeState, entry: PortState) -> None:
+    wanted, port, name = entry.wanted, entry.port, entry.wanted.name
+    is_local = port is not None and port.number == of.LOCAL
+    is_candidate = port and (wanted.owner.mac or (is_universal(port.mac) and not is_local))
+    is_addressed = port and wanted.kind is Kind.INTERNAL and (is_local or wanted.mac or wanted.owner.fake_bridge)
+    state.has_new_macs |= bool(is_candidate or is_addressed or wanted.bond) or name in state.candidates
+    _put(state.candidates, name, entry if is_candidate else None)
+    _put(state.addressed, name, entry if is_addressed else None)
 
 
 def note_links(applied: AppliedConfig, state: BridgeState) -> None:
@@ -189,27 +201,3 @@ def _put(index: dict[str, V], name: str, value: V | None) -> None:
         index[name] = value
     else:
         index.pop(name, None)
-
-
-def choose_datapath_ids(applied: AppliedConfig) -> None:
-    """The datapath id is the configured one, or derived from the Ethernet address; chosen once the bridge's own port is there."""
-    for name, state in applied.bridges.items():
-        if name in state.missing and not state.missing[name].error:
-            continue
-        chosen = state.wanted.datapath_id or bridge_mac(state)
-        if chosen != state.bridge.datapath_id:
-            state.bridge.datapath_id = chosen
-            log.info("bridge %s: using datapath ID %016x", state.bridge.name, chosen)
-
-
-_MULTICAST_OR_LOCAL = 3 << 40
-
-
-def bridge_mac(state: BridgeState) -> int:
-    """The configured address, else the lowest address of a physical port, else one derived from the bridge's uuid."""
-    return state.wanted.hwaddr or min(state.macs.values(), default=0) or made_up_mac(str(state.wanted.row.uuid))
-
-
-def made_up_mac(uuid: str) -> int:
-    """A locally administered address that depends only on the row."""
-    return int(uuid.replace("-", "")[:12], 16) & ~_MULTICAST_OR_LOCAL | 2 << 40

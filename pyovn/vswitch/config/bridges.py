@@ -16,7 +16,8 @@ from pyovn.openflow.message import ALL_GROUPS, ALL_METERS, ALL_TABLES, FlowComma
 from pyovn.ovsdb.store import Store
 from pyovn.schemas import vswitch as db
 from pyovn.schemas.vswitch_settings import BridgeConfig, SwitchSettings
-from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState, choose_datapath_ids, note, note_links
+from pyovn.vswitch.config.addresses import reconnect_controllers
+from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState, note, note_links
 from pyovn.vswitch.config.interfaces import close, configure_bonds, open_missing, renumber, update
 from pyovn.vswitch.config.report import CAPABILITIES, CONFIGURATION
 from pyovn.vswitch.config.wanted import WantedBridge, WantedPort, wanted_bridges, wanted_interfaces
@@ -49,6 +50,11 @@ def apply_settings(applied: AppliedConfig, config: Mapping[str, str]) -> None:
     if vlan_limit != ofproto.vlan_limit:
         ofproto.vlan_limit = vlan_limit
         invalidate_all(ofproto.changes)
+    awaits_flows = ofproto.awaits_flows is not False and SwitchSettings.flow_restore_wait(config)
+    if awaits_flows != bool(ofproto.awaits_flows):
+        log.info("handling no packets until other_config:flow-restore-wait is removed" if awaits_flows else "flows have been restored")
+    ofproto.awaits_flows = awaits_flows
+    ofproto.has_awaited_flows |= awaits_flows
 
 
 def take_changes(applied: AppliedConfig, store: Store) -> None:
@@ -98,7 +104,6 @@ def _configure(applied: AppliedConfig, store: Store, wanted: dict[str, WantedBri
     # A controller that finds a bridge finds all its ports.
     for state in applied.bridges.values():
         _configure_controllers(applied, state)
-    choose_datapath_ids(applied)
     applied.cfg = cfg
 
 
@@ -107,7 +112,7 @@ def _add_bridge(applied: AppliedConfig, wanted: WantedBridge, now: float) -> Non
         for feature in (feature for feature, value in CAPABILITIES.items() if value == "true"):
             logging.getLogger("ofproto_dpif").info("Datapath supports %s", feature)
     name = wanted.row.name
-    bridge = Bridge(name, str(wanted.row.uuid), datapath_type=wanted.row.datapath_type or "system", secure=wanted.secure)
+    bridge = Bridge(name, str(wanted.row.uuid), secure=wanted.secure)
     applied.ofproto.bridges[name] = bridge
     applied.bridges[name] = BridgeState(bridge, wanted)
     _default_flow(applied, bridge, wanted, now)
@@ -170,6 +175,8 @@ def _configure_ports(applied: AppliedConfig, state: BridgeState, ports: Iterable
         for sentence in port.refusals:
             if entry is None or sentence not in entry.wanted.refusals:
                 log.warning("interface %s: %s", port.name, sentence)
+        if port.row.mac and not port.mac and (entry is None or entry.wanted.row.mac != port.row.mac):
+            log.info("interface %s: ignoring mac; it must be unicast, and is only for internal ports other than the bridge's", port.name)
         if entry is None:
             state.ports[port.name] = PortState(port)
             note(applied, state, state.ports[port.name])
@@ -178,7 +185,7 @@ def _configure_ports(applied: AppliedConfig, state: BridgeState, ports: Iterable
             update(applied, state, port, applied.now)
         yield 1 if entry is None else PORT_COST
     renumber(applied, state, fresh)
-    # The bridge's own device is the first, so that its address does not depend on how many others have been opened.
+    # The bridge's own device is the first, because the host may need it to reach its controllers.
     missing = sorted(state.missing.values(), key=lambda entry: (entry.wanted.kind.is_device, entry.wanted.name != state.bridge.name))
     # A bond's members come in one turn, or it would choose its active one among the first.
     for _, members in groupby(missing, key=lambda entry: entry.wanted.owner.uuid):
@@ -200,7 +207,9 @@ def _configure_bridge(applied: AppliedConfig, state: BridgeState, wanted: Wanted
     if wanted.tables != state.wanted.tables or not state.is_offered:
         for number in wanted.tables.keys() | bridge.tables.keys():
             configure_table(applied.ofproto, bridge, number, wanted.tables.get(number, NO_SETTINGS), now)
-    state.wanted = wanted
+    if wanted.row.protocols != state.wanted.row.protocols:
+        reconnect_controllers(applied, state)
+    state.wanted, state.has_new_macs, bridge.datapath_type = wanted, True, wanted.row.datapath_type or "system"
     _log_refusals(state)
     note_links(applied, state)
     applied.unreported[bridge.name] = None
@@ -218,8 +227,10 @@ def _flush(ofproto: Ofproto, bridge: Bridge, now: float) -> None:
 
 
 def _log_refusals(state: BridgeState) -> None:
-    """Warn once of each feature that the switch lacks."""
+    """Warn once of each setting that has no effect."""
     lines = {f"bridge {state.bridge.name}: {sentence}" for sentence in state.wanted.refusals}
+    if (hwaddr := state.wanted.row.other_config.get(BridgeConfig.hwaddr)) and not state.wanted.hwaddr:
+        lines.add(f"bridge {state.bridge.name}: ignoring hwaddr {hwaddr}, which is not a unicast address")
     for line in sorted(lines - state.logged):
         log.warning("%s", line)
     state.logged = lines
@@ -249,7 +260,8 @@ def _configure_controllers(applied: AppliedConfig, state: BridgeState) -> None:
     if not state.is_offered:
         state.is_offered = True
         applied.ofproto.effects.append(OpenBridge(state.bridge.name))
-    targets = {controller.target: controller.inactivity_probe_ms for controller in state.wanted.controllers}
+    controllers = () if applied.ofproto.awaits_flows else state.wanted.controllers
+    targets = {controller.target: controller.inactivity_probe_ms for controller in controllers}
     for target in [target for target, probe in state.controllers.items() if targets.get(target) != probe]:
         del state.controllers[target]
         applied.ofproto.effects.append(Disconnect(state.bridge.name, target))

@@ -35,7 +35,7 @@ def tick(silence: Silence, applied: AppliedConfig, now: float) -> None:
     for name in [name for name in silence.since if name not in applied.bridges]:
         del silence.since[name]
     for name, state in applied.bridges.items():
-        if state.wanted.secure or not state.is_offered or not state.wanted.is_controlled or _is_led(applied, state):
+        if state.wanted.secure or not state.controllers or not state.wanted.is_controlled or _is_led(applied, state):
             silence.since.pop(name, None)
             _leave(applied, state)
             continue

@@ -8,17 +8,7 @@ from itertools import product
 
 from pyovn.openflow import ports as of
 from pyovn.openflow.message import PortReason
-from pyovn.vswitch.config.applied import (
-    AppliedConfig,
-    BridgeState,
-    PortState,
-    bridge_mac,
-    choose_datapath_ids,
-    is_in_tree,
-    made_up_mac,
-    note,
-    note_links,
-)
+from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState, is_in_tree, note, note_links
 from pyovn.vswitch.config.wanted import WantedPort
 from pyovn.vswitch.datapath.interface import Datapath, DatapathError
 from pyovn.vswitch.effects import CloseDevice, DeviceChanged, DeviceOpened, Examined, OpenDevice, SetDevice, ShapeDevice
@@ -67,11 +57,16 @@ def _open(applied: AppliedConfig, state: BridgeState, entry: PortState, now: flo
         entry.error = f"could not add network device {wanted.name} to ofproto (File exists): {twin} is the same tunnel"
     elif wanted.kind.is_device:
         entry.opening = True
-        mac = wanted.mac or (bridge_mac(state) if wanted.name == state.bridge.name else 0)
+        mac = wanted.mac or (state.wanted.hwaddr if wanted.name == state.bridge.name else 0)
         mtu = wanted.row.mtu_request or 0
         applied.ofproto.effects.append(OpenDevice(wanted.name, wanted.kind.value, mac, mtu, wanted.row.options))
     else:
-        _join(applied, state, entry, now, DeviceOpened(made_up_mac(str(wanted.row.uuid)), 0, 0))
+        _join(applied, state, entry, now, DeviceOpened(_made_up_mac(wanted.row.uuid), 0, 0))
+
+
+def _made_up_mac(uuid: str) -> int:
+    """A local unicast address for a tunnel or patch port."""
+    return int(uuid.replace("-", "")[:12], 16) & ~(1 << 40) | 2 << 40
 
 
 def fit_mtu(applied: AppliedConfig) -> None:
@@ -107,7 +102,6 @@ def opened(applied: AppliedConfig, interface: str, device: DeviceOpened, now: fl
             entry.opening = False
             _join(applied, state, entry, now, device)
             note(applied, state, entry)
-            choose_datapath_ids(applied)
 
 
 def failed(applied: AppliedConfig, interface: str, reason: str) -> None:
@@ -117,7 +111,6 @@ def failed(applied: AppliedConfig, interface: str, reason: str) -> None:
             entry.opening, entry.refused = False, True
             entry.error = f"could not open network device {interface} ({reason})"
             _leave(applied, state, entry)
-            choose_datapath_ids(applied)
 
 
 def was_set(applied: AppliedConfig, interface: str, error: str) -> None:
@@ -153,6 +146,7 @@ def changed(applied: AppliedConfig, interface: str, device: DeviceChanged) -> No
         port = entry.port
         entry.ifindex = device.ifindex
         before = (port.mac, port.up, port.admin_up)
+        applied.ofproto.effects.extend(_correct_device(entry, port, device))
         port.link_resets += port.up != device.link_up
         port.mac, port.mtu, port.up, port.admin_up = device.mac, device.mtu, device.link_up, device.admin_up
         applied.ofproto.bonds.at = 0.0
@@ -160,7 +154,15 @@ def changed(applied: AppliedConfig, interface: str, device: DeviceChanged) -> No
         if (port.mac, port.up, port.admin_up) != before:
             invalidate(applied.ofproto.changes, ports_of(state.bridge))
             port_changed(applied.agent, state.bridge, port, PortReason.MODIFY)
-            choose_datapath_ids(applied)
+
+
+def _correct_device(entry: PortState, port: BridgePort, device: DeviceChanged) -> Iterator[SetDevice | ShapeDevice]:
+    """Restore an MTU that somebody else has changed, and recompute queues, which depend on the MTU and the link's speed."""
+    requested, qos = entry.wanted.row.mtu_request, entry.wanted.service.qos
+    if device.mtu != port.mtu and (limit := requested or (entry.mtu if device.mtu > entry.mtu else 0)) not in (0, device.mtu):
+        yield SetDevice(port.name, mtu=limit, may_fail=True)
+    if qos is not None and (device.mtu != port.mtu or (device.link_up and not port.up)):
+        yield ShapeDevice(port.name, qos)
 
 
 def try_again(applied: AppliedConfig) -> None:
@@ -185,6 +187,7 @@ def _join(applied: AppliedConfig, state: BridgeState, entry: PortState, now: flo
     if not _add(applied, state, entry, port):
         return
     entry.port, entry.error, entry.ifindex, entry.number = port, "", device.ifindex, number
+    entry.mtu, entry.mac_change = 0, (0, wanted.mac)
     note(applied, state, entry)
     configure_bonds(applied, state)
     _configure_monitor(applied, bridge, port, wanted, now)
@@ -274,9 +277,8 @@ def update(applied: AppliedConfig, state: BridgeState, wanted: WantedPort, now: 
     _serve(applied, state.bridge, port, old.service, wanted.service, now=now)
     if wanted.row.mtu_request != old.row.mtu_request:
         entry.mtu, entry.error = 0, ""
-    mac, mtu = wanted.mac if wanted.mac != old.mac else 0, wanted.row.mtu_request or 0
-    if wanted.kind.is_device and (mac or (mtu and mtu != old.row.mtu_request)):
-        applied.ofproto.effects.append(SetDevice(wanted.name, mac, mtu))
+        if wanted.kind.is_device and wanted.row.mtu_request:
+            applied.ofproto.effects.append(SetDevice(wanted.name, mtu=wanted.row.mtu_request))
 
 
 def move_ports(applied: AppliedConfig, datapath: Datapath) -> None:

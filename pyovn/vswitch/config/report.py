@@ -92,7 +92,8 @@ def _differences(store: Store, table: type[Table], uuid: str, wanted: Mapping[st
 
 
 def _of_bridge(state: BridgeState) -> dict[str, Any]:
-    return {"datapath_id": f"{state.bridge.datapath_id:016x}", "datapath_version": "<built-in>", **tree_status.of_bridge(state)}
+    chosen = {"datapath_id": f"{state.bridge.datapath_id:016x}"} if state.bridge.datapath_id else {}
+    return {**chosen, "datapath_version": "<built-in>", **tree_status.of_bridge(state)}
 
 
 def _of_interface(applied: AppliedConfig, state: BridgeState, entry: PortState) -> dict[str, Any]:

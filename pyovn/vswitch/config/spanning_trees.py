@@ -10,7 +10,8 @@ from pyovn.packet import bpdu
 from pyovn.packet.bpdu import Times
 from pyovn.packet.malformed import Malformed
 from pyovn.schemas.vswitch_settings import BridgeConfig, PortConfig
-from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState, TreeMember, bridge_mac, is_in_tree
+from pyovn.vswitch.config.addresses import bridge_mac
+from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState, TreeMember, is_in_tree
 from pyovn.vswitch.config.interfaces import port_turned
 from pyovn.vswitch.config.wanted import mac_number
 from pyovn.vswitch.model import mac_learning

@@ -46,6 +46,7 @@ class WantedPort(NamedTuple):
     owner: Port
     kind: Kind
     mac: int = 0
+    """`Interface.mac`, which applies only to internal ports other than the bridge's own."""
     peer: str = ""
     tunnel: TunnelConfig | None = None
     vlan: VlanConfig = VlanConfig()
@@ -140,7 +141,7 @@ def _bridge(store: Store, row: Bridge) -> WantedBridge:
         row,
         row.fail_mode == "secure",
         _hexadecimal(BridgeConfig.datapath_id(other)),
-        mac_number(other.get("hwaddr", "")),
+        _unicast_mac(other.get(BridgeConfig.hwaddr, "")),
         tuple(_controller(controllers[uuid]) for uuid in row.controller if uuid in controllers),
         float((row.rstp_enable and BridgeConfig.rstp_ageing_time(other)) or _decimal(other.get(BridgeConfig.mac_aging_time, ""), 300)),
         _decimal(other.get(BridgeConfig.mac_table_size, ""), 8192),
@@ -193,7 +194,8 @@ def _port(store: Store, row: Interface, port: Port, bridge: Bridge) -> WantedPor
         reason = f"could not open network device {row.name} (Address family not supported by protocol)"
         return WantedPort(row, port, Kind.SYSTEM, error=reason, refusals=refusals)
     service = wanted_service(store, port, row)
-    wanted = WantedPort(row, port, kind, mac_number(row.mac or ""), "", None, _vlan(port), _bond(port), service, refusals=refusals)
+    mac = _unicast_mac(row.mac or "") if kind is Kind.INTERNAL and row.name != bridge.name else 0
+    wanted = WantedPort(row, port, kind, mac, "", None, _vlan(port), _bond(port), service, refusals=refusals)
     if kind is Kind.PATCH:
         peer = InterfaceOptions.peer(row.options)
         error = "" if peer and peer != row.name else f"{row.name}: patch type requires valid 'peer' argument"
@@ -237,7 +239,7 @@ def _decimal(text: str, default: int) -> int:
 
 def _hexadecimal(text: str) -> int | None:
     """Parse a datapath id: 16 hexadecimal digits, or 0x and up to 16; anything else is ignored."""
-    digits = text.removeprefix("0x")
+    digits = text[2:] if text[:2] in ("0x", "0X") else text
     if (len(digits) != 16 and digits == text) or len(digits) > 16:
         return None
     try:
@@ -249,3 +251,13 @@ def _hexadecimal(text: str) -> int | None:
 def mac_number(text: str) -> int:
     """An Ethernet address as a number, 0 if it is invalid."""
     return parse_mac(text) or 0
+
+
+def _unicast_mac(text: str) -> int:
+    mac = mac_number(text)
+    return 0 if mac >> 40 & 1 else mac
+
+
+def is_universal(mac: int) -> bool:
+    """Whether a vendor has assigned an address to a device. Nicira's random addresses and those of Extreme's protocols do not count."""
+    return bool(mac) and not mac >> 40 & 3 and mac >> 23 != 0x002320800000 >> 23 and mac - 0x00E02B000000 not in (0, 4, 6)

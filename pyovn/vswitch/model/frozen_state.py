@@ -68,6 +68,8 @@ class FrozenState(NamedTuple):
     """Whether the packet has begun a connection in an earlier pass; noted only while somebody observes."""
     was_committed: bool = False
     """Whether it comes from `ct(commit)`; the same."""
+    from_host: bool = False
+    """Whether the packet may have connection tracking fields from the host's own stack."""
 
 
 def thaw(flow: Flow, state: FrozenState) -> None:
@@ -76,7 +78,7 @@ def thaw(flow: Flow, state: FrozenState) -> None:
     flow[:PIPELINE_END] = state.head
     flow[slot.PKT_MARK], flow[slot.DP_HASH] = kept
     flow[slot.REG0 : REGISTERS_END] = state.registers
-    if not state.tracked:
+    if not (state.tracked or state.from_host):
         flow[slot.CT_STATE : slot.ETH_SRC] = _NO_CONNECTION
     if not state.tunnelled:
         clear_tunnel(flow)

@@ -91,6 +91,9 @@ class Ofproto:
     misses: int = 0
     lost: int = 0
     """The number of packets that were dropped on their way from the kernel to the switch."""
+    awaits_flows: bool | None = None
+    """Whether `flow-restore-wait` has been true since the start; None until the database is read."""
+    has_awaited_flows: bool = False
     vlan_limit: int = 1
     """The number of VLAN tags that are parsed."""
     has_wildcards: bool = True
@@ -149,6 +152,8 @@ def count_lost(ofproto: Ofproto, port: str | None, packets: int) -> None:
 def add_port(ofproto: Ofproto, bridge: Bridge, port: BridgePort) -> None:
     """Add a port to a bridge; `DatapathError` if the datapath cannot have it."""
     state = fresh_state(bridge, port.number, FROM_THE_START, tunnelled=port.kind.is_tunnel)
+    # Only the module shares Linux's connection tracking, and only an internal port keeps a packet's state.
+    state = state._replace(from_host=port.kind is Kind.INTERNAL and not ofproto.datapath.follows_tracker)
     ingress = ofproto.ingress_ports[port.name] = IngressPort(bridge, port, RecircPoint(state, 0, port))
     try:
         ofproto.datapath.add_port(port)

@@ -18,6 +18,7 @@ from pyovn.openflow.fields import Field, Subfield, read_bits
 from pyovn.openflow.message import PacketInReason
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, Flow
+from pyovn.vswitch.conntrack.table import TRACKED
 from pyovn.vswitch.datapath.actions import Clone, DpAction, Recirc, SetFields, Userspace, leaves_as_it_is, the_last_itself
 from pyovn.vswitch.datapath.megaflow import Learning
 from pyovn.vswitch.datapath.recirc import RecircPoint
@@ -161,7 +162,7 @@ def begin(ofproto: Ofproto, state: FrozenState, packet_flow: Flow, *, explain: b
     """Start at a recirculation point; `packet_flow` is copied."""
     flow = packet_flow.copy()
     thaw(flow, state)
-    known = _constants(state.tracked, state.tunnelled).copy()
+    known = _constants(state.tracked or state.from_host, state.tunnelled).copy()
     xlate = Xlate(ofproto, ofproto.bridges[state.bridge], flow, known, [0] * slot.SLOTS)
     # The meaning of other slots depends on these.
     xlate.wildcards[slot.ETH_TYPE] = 0xFFFF
@@ -281,7 +282,7 @@ def frozen(xlate: Xlate, frames: Iterable[ActionFrame | Todo]) -> FrozenState:
         tuple(entry for entry in todo if entry.actions),
         tuple(xlate.stack),
         tuple(xlate.action_set),
-        xlate.tracked,
+        is_tracked(xlate),
         xlate.tunnelled,
         frozenset(xlate.mirrored),
         tuple((at, flow[at] & mask, mask) for at, mask in sorted(xlate.tunnel.items())),
@@ -345,6 +346,13 @@ def exceed(xlate: Xlate, excess: Excess) -> None:
     if not xlate.failed:
         remark(xlate, f"{excess.value[1]} <<<<", ">>>>")
     xlate.failed, xlate.warning = excess, f"{excess.value[1]} on bridge {xlate.bridge.name}"
+
+
+def is_tracked(xlate: Xlate) -> bool:
+    """Whether the packet has connection tracking state, from an earlier pass or from the host's own stack."""
+    if not xlate.tracked:
+        consult(xlate, slot.CT_STATE, TRACKED)
+    return xlate.tracked or bool(xlate.flow[slot.CT_STATE] & TRACKED)
 
 
 def forget_connection(xlate: Xlate) -> None:

@@ -11,7 +11,7 @@ from pyovn.packet.flow import ETH_IPV4
 from pyovn.vswitch.conntrack.table import NEW
 from pyovn.vswitch.datapath.actions import Ct, CtClear, Nat
 from pyovn.vswitch.model.frozen_state import from_table
-from pyovn.vswitch.xlate.context import ActionFrame, Xlate, commit, consult, forget_connection, freeze, peek, read
+from pyovn.vswitch.xlate.context import ActionFrame, Xlate, commit, consult, forget_connection, freeze, is_tracked, peek, read
 from pyovn.vswitch.xlate.pipeline import look_up
 
 _SHARED = ((slot.NW_SRC, slot.CT_NW_SRC), (slot.NW_DST, slot.CT_NW_DST), (slot.NW_PROTO, slot.CT_NW_PROTO),
@@ -47,7 +47,7 @@ def note_if_new(xlate: Xlate) -> None:
 
 def clear(xlate: Xlate) -> None:
     """Clear the packet's connection tracking state."""
-    if xlate.tracked:
+    if is_tracked(xlate):
         xlate.actions.append(CtClear())
     forget_connection(xlate)
 

@@ -1,0 +1,82 @@
+"""The MAC addresses of bridges and internal ports, and datapath ids. For the same database, they equal Open vSwitch's."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterator
+from uuid import UUID
+
+from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState, note_links
+from pyovn.vswitch.config.wanted import is_universal, mac_number
+from pyovn.vswitch.effects import Connect, Disconnect, SetDevice
+
+log = logging.getLogger("bridge")
+
+
+def follow(applied: AppliedConfig) -> None:
+    """Update the addresses of changed bridges. A bridge waits until all its devices are open, so a restart never changes its address."""
+    for state in applied.bridges.values():
+        if state.has_new_macs and applied.steps is None and not state.opening:
+            state.has_new_macs, mac = False, bridge_mac(state)
+            _set_datapath_id(applied, state, state.wanted.datapath_id or mac)
+            for name, entry in state.addressed.items():
+                wanted = mac if name == state.bridge.name else entry.wanted.mac or _lowest_mac(state, entry.wanted.owner.tag)
+                applied.ofproto.effects.extend(_set_mac(entry, wanted))
+            note_links(applied, state)
+
+
+def bridge_mac(state: BridgeState) -> int:
+    """`other_config:hwaddr`, else the lowest address of a network card, else one derived from the bridge's uuid."""
+    return state.wanted.hwaddr or _lowest_mac(state, None)
+
+
+def _lowest_mac(state: BridgeState, tag: int | None) -> int:
+    """A fake bridge chooses among the ports with its `tag`."""
+    outputs = {ref for mirror in state.wanted.mirrors for ref in _owner_of(state, mirror.output)}
+    macs = (_port_mac(state, entry, tag) for entry in state.candidates.values() if entry.wanted.owner.uuid not in outputs)
+    return min(filter(is_universal, macs), default=0) or default_mac(state.wanted.row.uuid)
+
+
+def _owner_of(state: BridgeState, interface: str) -> Iterator[str]:
+    if interface in state.ports:
+        yield state.ports[interface].wanted.owner.uuid
+
+
+def _port_mac(state: BridgeState, entry: PortState, tag: int | None) -> int:
+    """The address of a row of `Port`: its column `mac`, else that of its first existing interface in alphabetical order."""
+    owner = entry.wanted.owner
+    if configured := mac_number(owner.mac or ""):
+        return configured
+    members = (name for name in state.names.get(owner.uuid, ()) if name in state.ports and state.ports[name].port)
+    is_first = entry.wanted.name == min(members, default="")
+    return entry.port.mac if entry.port and is_first and tag in (None, owner.tag) else 0
+
+
+def default_mac(uuid: str) -> int:
+    """The first six bytes of the uuid as four little-endian words, made a local unicast address."""
+    data = UUID(uuid).bytes
+    return int.from_bytes(data[3::-1] + data[7:5:-1]) & ~(1 << 40) | 2 << 40
+
+
+def _set_mac(entry: PortState, mac: int) -> Iterator[SetDevice]:
+    """Each change is tried once. Undoing a change by somebody else may fail, because the device can be in another namespace."""
+    assert entry.port is not None
+    before, entry.mac_change = entry.mac_change, (entry.port.mac, mac)
+    if entry.port.mac != mac and entry.mac_change != before:
+        # The answer replaces the interface's error, so it has to cover the MTU, too.
+        yield SetDevice(entry.wanted.name, mac, entry.wanted.row.mtu_request or 0, may_fail=mac == before[1])
+
+
+def _set_datapath_id(applied: AppliedConfig, state: BridgeState, datapath_id: int) -> None:
+    before, state.bridge.datapath_id = state.bridge.datapath_id, datapath_id
+    if datapath_id != before:
+        log.info("bridge %s: using datapath ID %016x", state.bridge.name, datapath_id)
+        if before:
+            # OpenFlow has no message for a new id.
+            reconnect_controllers(applied, state)
+
+
+def reconnect_controllers(applied: AppliedConfig, state: BridgeState) -> None:
+    """Close and reopen the sessions with a bridge's controllers."""
+    for target, probe in state.controllers.items():
+        applied.ofproto.effects += (Disconnect(state.bridge.name, target), Connect(state.bridge.name, target, probe))

@@ -1,0 +1,59 @@
+"""`other_config:flow-restore-wait`, and how long the datapath flows of a previous process stay."""
+
+from __future__ import annotations
+
+from pyovn.ovsdb.client.local import Local
+from pyovn.ovsdb.operation import EVERY, Insert, Named, Update
+from pyovn.schemas import vswitch as db
+from pyovn.vswitch.effects import Connect, Transmit
+from pyovn.vswitch.switch import Switch
+from pyovn.vswitchd.takeover import MAX_WAIT_S, Takeover
+from tests.vswitch.board import make_board, udp
+
+FRAME = udp("10.0.0.1", "10.0.0.2", 1, 2)
+
+
+def set_wait(board, value):
+    board.transact(Update(db.OpenvSwitch, EVERY, {"other_config": {"flow-restore-wait": value}}))
+
+
+def restart_with_wait(board):
+    set_wait(board, "true")
+    board.switch, board.channels = Switch(Local(board.store.database)), {}
+    board.other_effects = board.settle()
+
+
+def test_setting_has_an_effect_only_from_the_start():
+    board = make_board("p1", "p2", fail_mode=None)
+    set_wait(board, "true")
+    assert board.send("p1", FRAME) == [("p2", FRAME)]
+    restart_with_wait(board)
+    assert board.send("p1", FRAME) == []
+    for value in ("false", "true"):
+        set_wait(board, value)
+        assert board.send("p1", FRAME) == [("p2", FRAME)]
+
+
+def test_controllers_and_link_protocols_wait_and_flows_stay():
+    board = make_board("p1", "p2", "p3", fail_mode=None)
+    board.transact(Insert(db.Controller, {"target": "unix:c"}, "c"), Update(db.Bridge, EVERY, {"controller": (Named("c"),)}))
+    board.set(db.Port, "p3", lacp="active")
+    restart_with_wait(board)
+    board.add("in_port=1,actions=in_port")
+    board.now = 100.0
+    assert not [effect for effect in board.other_effects + board.settle() if isinstance(effect, Connect | Transmit)]
+    assert board.switch.due() > board.now
+    set_wait(board, "false")
+    assert {Connect, Transmit} <= set(map(type, board.other_effects))
+    assert board.send("p1", FRAME) == [("p1", FRAME)]
+
+
+def test_inherited_flows_stay_exactly_as_long_as_the_wait():
+    board = make_board("p1")
+    restart_with_wait(board)
+    takeover = Takeover(board.switch.ofproto, 0.0)
+    takeover.configured()
+    board.add("actions=drop")
+    assert not takeover.is_over(10 * MAX_WAIT_S)
+    set_wait(board, "false")
+    assert takeover.is_over(0.0)
