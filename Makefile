@@ -13,7 +13,7 @@ KERNELS ?= 6.1 6.12
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: demo test test-long test-kernels test-uplinks test-clients deb check check-compiled compiled pure lint tidy system bench simulate clean
+.PHONY: demo test test-long test-kernels test-migration test-uplinks test-clients deb check check-compiled compiled pure lint tidy system bench simulate clean
 
 # The demo needs only msgspec, so the first time it plays while the package is installed.
 demo:
@@ -33,8 +33,12 @@ test-long: $(VENV)/.developing system
 
 # The switch's datapaths on a kernel with the openvswitch module: this machine's, or Debian's kernels in QEMU.
 test-kernels: $(VENV)/.developing system
-	@sh tests/integration/system.sh iperf3 conntrack qemu-system-x86 cpio kmod xz-utils
-	@$(MAKE) -s -k -j $(WORKERS) -O $(KERNELS:%=test-kernel-%)
+	@sh tests/integration/system.sh iperf3 conntrack nftables qemu-system-x86 cpio kmod xz-utils
+	@$(MAKE) -s -k -j $(WORKERS) -O $(KERNELS:%=test-kernel-%) test-migration
+
+# From Debian's Open vSwitch to ours and back, under traffic.
+test-migration:
+	tests/kernels/run.sh $(firstword $(KERNELS)) bash tests/kernels/migration.sh
 
 # LACP and STP against Linux's own, and IPsec with strongSwan. Its daemon is only unpacked, because its package would start a service.
 test-uplinks: $(VENV)/.developing system

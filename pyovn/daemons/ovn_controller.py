@@ -10,7 +10,7 @@ from pyovn.controller.commands import register
 from pyovn.controller.controller import Controller
 from pyovn.controller.facts import IPSEC_MONITOR, IpsecMonitor
 from pyovn.controller.facts import Process as Facts
-from pyovn.controller.host.settings import bridge_name, integration_bridge, setting
+from pyovn.controller.host.settings import bridge_name, integration_bridge, is_on, setting
 from pyovn.controller.injection import injected
 from pyovn.controller.network import is_encrypted
 from pyovn.core.machine import NEVER
@@ -92,7 +92,7 @@ class Agent:
         ref = integration_bridge(db)
         bridge = db.get(vswitch.Bridge, ref) if ref else None
         before, self._bridge_remote = self._bridge_remote, ""
-        if bridge is not None and bridge.datapath_id:
+        if bridge is not None and bridge.datapath_id and not is_on(db, HostIds.ovs_ctl_restores_flows):
             self._bridge_remote = setting(db, HostIds.ovn_bridge_remote) or f"unix:{self._process.network.rundir}/{bridge_name(db)}.mgmt"
         if self._bridge_remote not in ("", before):
             logging.getLogger("ofctrl").info('connecting to switch: "%s"', self._bridge_remote)

@@ -4,20 +4,26 @@ from __future__ import annotations
 
 import os
 import platform
+import shutil
 import sys
 import uuid
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from pyovn.cli.services import ovs
+from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, ovs_defaults
 from pyovn.cli.version import OVS_VERSION, version_text
 from pyovn.programs.services import commands, service, systemd
 from pyovn.programs.services.command_line import folders, run_command, say, start, stop
 from pyovn.programs.services.commands import ServiceError
 from pyovn.programs.services.firewall import enable_protocol
+from pyovn.schemas.vswitch_settings import HostIds, SwitchSettings
 
 NAME = "ovs-ctl"
+WAIT, RESTORING = f"other_config:{SwitchSettings.flow_restore_wait}", f"external_ids:{HostIds.ovs_ctl_restores_flows}"
+VSCTL_TIMEOUT, MAX_PROBLEMS = "--timeout=60", 10
 
 HELP = """\
 ovs-ctl: starts, stops and watches the switch of a host and its database
@@ -26,10 +32,11 @@ usage: ovs-ctl [OPTIONS] COMMAND
 Commands:
   start      start ovsdb-server and ovs-vswitchd, and record who this host is
   stop       stop both
-  restart    stop and start both; established connections continue
+  restart    stop and start both; flows, groups, meters and established connections stay
   status     whether they run, and why not
   version    their versions
   includes   status 0 if the options leave a daemon to start: for units
+  save-flows [DIRECTORY]      save the flows of the running switch, also Open vSwitch's, for the next start or for DIRECTORY/restore
   delete-transient-ports      delete ports with other_config:transient=true
   record-hostname-if-not-set  record the host's name
   start-ovs-ipsec             start ovs-monitor-ipsec; also stop-, restart- and status-ovs-ipsec. Tunnels stay encrypted meanwhile
@@ -57,6 +64,7 @@ class Control:
         chosen = settings.chosen((ovs.server(settings, place), ovs.switch(settings, place)))
         named = {daemon.name: daemon for daemon in chosen if settings.is_on(daemon.name)}
         self.server, self.switch = named.get("ovsdb-server"), named.get("ovs-vswitchd")
+        self._saved = Path(place.run, "saved-flows")
 
     def _vsctl(self, *words: str) -> str:
         return commands.run("ovs-vsctl", "--no-wait", f"--db=unix:{self.settings['db-sock']}", *words)
@@ -72,7 +80,67 @@ class Control:
             if self.settings.is_on("delete-transient-ports"):
                 self.delete_transient_ports()
         if self.switch:
-            start(self.switch, self.settings, self.place)
+            self._start_switch(self.switch)
+
+    def _start_switch(self, switch: Daemon) -> None:
+        """Start the switch with the saved flows, if there are any. Also completes a start that was interrupted."""
+        is_restoring = False
+        with suppress(ServiceError):
+            if self._saved.exists() and not service.pid_of(switch):
+                self._vsctl(VSCTL_TIMEOUT, "set", "Open_vSwitch", ".", f"{WAIT}=true", f"{RESTORING}=true")
+                is_restoring = True
+            else:
+                is_restoring = self._is_restoring()
+        try:
+            start(switch, self.settings, self.place)
+            problems = self._restore_flows() if is_restoring and self._saved.exists() else ""
+        finally:
+            if is_restoring:
+                removals = (word for key in (WAIT, RESTORING) for word in ("--", "remove", "Open_vSwitch", ".", *key.split(":")))
+                self._vsctl(VSCTL_TIMEOUT, *removals)
+        sys.stderr.write(problems)
+
+    def _restore_flows(self) -> str:
+        """Returns warnings. They are no failure, since a service manager would then stop the switch."""
+        from pyovn.programs.services import saved_flows
+
+        say("Restoring saved flows.")
+        problems = saved_flows.restore(self.place.run, self._saved)
+        kept = self._saved.with_suffix(".failed")
+        shutil.rmtree(kept, ignore_errors=True)
+        if not problems:
+            shutil.rmtree(self._saved)
+            return ""
+        self._saved.rename(kept)
+        lines = (
+            *(f"could not restore {line}" for line in problems[:MAX_PROBLEMS]),
+            f"{len(problems)} not restored; the files are in {kept}",
+        )
+        return "".join(f"{NAME}: {line}\n" for line in lines)
+
+    def save_flows(self, directory: str = "") -> None:
+        """Save the flows of the running switch."""
+        from pyovn.programs.services import saved_flows
+
+        if not self.switch or not service.pid_of(self.switch):
+            raise ServiceError("ovs-vswitchd is not running")
+        say("Saving flows.")
+        saved_flows.save(self.place.run, Path(directory or self._saved))
+
+    def restart(self) -> None:
+        """Stop and start the daemons, and keep the flows. A switch that does not answer is restarted without them."""
+        if self.switch and service.pid_of(self.switch) and not self.settings.is_on("delete-bridges"):
+            try:
+                # After an interrupted start, the switch still lacks the flows that were saved before.
+                if not (self._saved.exists() and self._is_restoring()):
+                    self.save_flows()
+            except (ServiceError, OSError) as error:
+                sys.stderr.write(f"{NAME}: {error}\n")
+        self.stop()
+        self.start()
+
+    def _is_restoring(self) -> bool:
+        return bool(self._vsctl(VSCTL_TIMEOUT, "--if-exists", "get", "Open_vSwitch", ".", RESTORING).strip())
 
     def _identity(self) -> Iterator[str]:
         """The columns that identify this host."""
@@ -170,8 +238,9 @@ def command(control: Control, words: Sequence[str]) -> int:
         case ("stop",):
             control.stop()
         case ("restart",):
-            control.stop()
-            control.start()
+            control.restart()
+        case ("save-flows",) | ("save-flows", _):
+            control.save_flows(*words[1:])
         case ("status",):
             return control.status()
         case ("includes",):

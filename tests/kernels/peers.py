@@ -1,6 +1,7 @@
-"""Exchanges between the guests of module.sh that no small tool makes: `peers.py NAME ADDRESS`. Both ends are in this process."""
+"""Exchanges between guests that no small tool makes: `peers.py NAME ADDRESS`. Both ends are in this process."""
 
 import ctypes
+import select
 import socket
 import sys
 
@@ -46,6 +47,37 @@ def active_ftp(address):
         far.recv(100)
         far.send(b"200 ok\r\n")
     connection("g2", "g1", "10.0.0.1", 19 * 256 + 137)
+
+
+def echo_request(number):
+    checksum = 0xFFFF - 0x0800 - number
+    return bytes((8, 0)) + checksum.to_bytes(2, "big") + number.to_bytes(4, "big")
+
+
+def keep_busy(network):
+    """Send on three connections and ping vm2, ten times a second. For each line of input, print whether all is well."""
+    ends = (("admin", "host", 1), ("admin", "vm1", 11), ("vm1", "vm2", 12))
+    pairs = [connection(client, server, f"{network}{number}", 22) for client, server, number in ends]
+    forbidden, allowed = (socket_of(name, 0, socket.SOCK_RAW, socket.IPPROTO_ICMP) for name in ("admin", "vm1"))
+    print("ready", flush=True)
+    while True:
+        is_asked = select.select([sys.stdin], [], [], 0.1)[0]
+        forbidden.sendto(echo_request(1), (f"{network}12", 0))
+        for near, far in pairs:
+            near.send(b".")
+            far.send(b".")
+        if not is_asked:
+            continue
+        if not sys.stdin.readline():
+            return
+        for sender, receiver in (*pairs, *(pair[::-1] for pair in pairs)):
+            sender.send(b"!")
+            receiver.settimeout(100)
+            while b"!" not in (data := receiver.recv(1 << 16)):
+                assert data, "a connection was closed"
+        allowed.sendto(echo_request(2), (f"{network}12", 0))
+        allowed.recv(100)
+        print("a forbidden ping was answered" if select.select([forbidden], [], [], 0.2)[0] else "ok", flush=True)
 
 
 if __name__ == "__main__":

@@ -20,7 +20,7 @@ def dump_tlv_map(call: OfctlCall) -> None:
     call.dump(TlvTableRequest())
 
 
-def _mappings(text: str) -> tuple[TlvMapping, ...]:
+def parse_mappings(text: str) -> tuple[TlvMapping, ...]:
     """Parse `{class=0xffff,type=0,len=4}->tun_metadata0,…`."""
     found = []
     for part in text.replace(" ", "").removeprefix("{").split(",{"):
@@ -41,12 +41,12 @@ def _send(call: OfctlCall, message: Message) -> None:
 
 def add_tlv_map(call: OfctlCall) -> None:
     """`add-tlv-map SWITCH MAP`: make fields for tunnel options."""
-    _send(call, TlvTableMod(TlvCommand.ADD, _mappings(call.words[1])))
+    _send(call, TlvTableMod(TlvCommand.ADD, parse_mappings(call.words[1])))
 
 
 def del_tlv_map(call: OfctlCall) -> None:
     """`del-tlv-map SWITCH [MAP]`: remove the fields for tunnel options, or all."""
-    _send(call, TlvTableMod(TlvCommand.DELETE, _mappings(call.words[1])) if call.words[1:] else TlvTableMod(TlvCommand.CLEAR))
+    _send(call, TlvTableMod(TlvCommand.DELETE, parse_mappings(call.words[1])) if call.words[1:] else TlvTableMod(TlvCommand.CLEAR))
 
 
 def ct_flush_zone(call: OfctlCall) -> None:

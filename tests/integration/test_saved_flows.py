@@ -1,0 +1,121 @@
+"""`ovs-ctl restart` and `save-flows` keep the tables of bridges, also to and from Open vSwitch. The switches have dummy devices."""
+
+import os
+import shlex
+
+import pytest
+
+from tests.integration.needs import DEBIAN, OPEN_VSWITCH
+from tests.integration.test_ctl_commands import Machine
+from tests.waiting import PATIENCE_S, eventually
+
+pytestmark = pytest.mark.integration
+
+DUMMY = ("--enable-dummy=override", "--disable-system")
+FLOWS = """
+cookie=0x3e7,priority=900,icmp,in_port=1,actions=drop
+table=3,idle_timeout=900,importance=5,send_flow_rem,tun_metadata1=0x7,actions=meter:4,group:1
+table=4,ip,nw_proto=2,actions=write_actions(output:1),write_metadata:0x5/0xf,goto_table:9
+tcp,ct_state=+trk+new,actions=ct(commit,zone=2,nat(src=10.0.0.1),exec(set_field:1->ct_mark)),learn(table=8,eth_dst=eth_src,output:in_port)
+table=200,reg1=1,actions=conjunction(7,1/2)
+"""
+GROUPS = """
+group_id=2,type=select,selection_method=hash,fields(ip_src,tcp_dst),bucket=bucket_id:9,weight:3,actions=output:1
+group_id=1,type=indirect,bucket=actions=group:2
+group_id=3,type=ff,bucket=watch_port:1,actions=group:1
+"""
+
+
+class Host(Machine):
+    def ctl(self, *words):
+        return self.run("ovs-ctl", "--no-monitor", "--ovs-vswitchd-priority=0", f"--ovs-vswitchd-options={' '.join(DUMMY)}", *words)
+
+    def ofctl(self, line, text=None):
+        done = self.run("ovs-ofctl", "-OOpenFlow10,OpenFlow15", *shlex.split(line), text=text)
+        assert done.returncode == 0, done.stderr
+        return done.stdout
+
+    def vsctl(self, line):
+        return self.must("ovs-vsctl", f"--timeout={PATIENCE_S}", *line.split())
+
+    def tables(self):
+        dumps = [f"{verb} br0" for verb in ("--no-stats dump-flows", "dump-groups", "dump-meters", "dump-tlv-map")]
+        dumps += ["--no-stats dump-flows old", "dump-groups old", "--no-stats dump-flows emptied"]
+        return [sorted(line for line in self.ofctl(dump).splitlines() if "xid=" not in line) for dump in dumps]
+
+    def assert_complete(self):
+        assert "flow" not in self.vsctl("get Open_vSwitch . other_config external_ids:rundir").replace(str(self.folder), "")
+        assert "restores" not in self.vsctl("get Open_vSwitch . external_ids").replace(str(self.folder), "")
+
+
+@pytest.fixture
+def host(tmp_path):
+    made = Host(tmp_path)
+    assert made.ctl("start").returncode == 0
+    made.vsctl("add-br br0 -- add-port br0 p1 -- add-br emptied -- add-br old -- set bridge old protocols=OpenFlow10")
+    made.ofctl("add-tlv-map br0 {class=0x102,type=0x80,len=4}->tun_metadata1,{class=0xffff,type=0,len=8}->tun_metadata5")
+    made.ofctl("add-meter br0 meter=4,pktps,burst,stats,band=type=drop,rate=10,burst_size=5")
+    made.ofctl("add-groups br0 -", GROUPS)
+    made.ofctl("add-flows br0 -", FLOWS)
+    made.ofctl("add-group old group_id=1,type=all,bucket=actions=LOCAL")
+    made.ofctl("add-flow old table=2,reg0=1,actions=group:1")
+    made.ofctl("del-flows emptied")
+    yield made
+    made.ctl("stop")
+
+
+def test_restart_keeps_all_tables(host):
+    before = host.tables()
+    done = host.ctl("restart")
+    assert (done.returncode, done.stderr) == (0, "")
+    assert host.tables() == before
+    host.assert_complete()
+    assert not (host.folder / "saved-flows").exists()
+
+
+def test_tables_move_to_open_vswitch_and_back(host):
+    if not os.access(OPEN_VSWITCH, os.X_OK):
+        pytest.skip("needs Debian's Open vSwitch")
+    before = host.tables()
+    identity = host.vsctl("get bridge br0 datapath_id -- get interface br0 mac_in_use")
+    script = ["env", f"PATH={DEBIAN}/bin:/usr/bin:/bin", "sh", "kept/restore"]
+    assert host.ctl("save-flows", "kept").returncode == host.ctl("--no-ovsdb-server", "stop").returncode == 0
+    host.vsctl("--no-wait clear bridge br0 datapath_id -- clear interface br0 mac_in_use")
+    for words in ([*script, "wait"], [OPEN_VSWITCH, *DUMMY, "--detach", "--no-chdir", "--pidfile", "-vconsole:off"], script):
+        done = host.program(words)
+        assert (done.returncode, done.stderr) == (0, "")
+    host.assert_complete()
+    eventually(lambda: host.vsctl("get bridge br0 datapath_id -- get interface br0 mac_in_use") == identity)
+    assert host.ctl("restart").stderr == ""
+    assert "pyovn" in host.appctl("version", target="ovs-vswitchd")
+    assert host.tables() == before
+
+
+def test_refused_entries_are_reported_and_the_others_restored(host):
+    before = host.tables()
+    assert host.ctl("save-flows").returncode == host.ctl("stop").returncode == 0
+    file = host.folder / "saved-flows/br0.flows"
+    file.write_text(f"nonsense\nactions=group:77\n{file.read_text()}")
+    done = host.ctl("start")
+    assert done.returncode == 0
+    assert ["nonsense" in done.stderr, "group:77" in done.stderr, "saved-flows.failed" in done.stderr] == [True] * 3
+    assert host.tables() == before
+    host.assert_complete()
+
+
+def test_interrupted_restart_is_completed(host):
+    before = host.tables()
+    assert host.ctl("save-flows").returncode == host.ctl("--no-ovsdb-server", "stop").returncode == 0
+    waiting = "--no-wait set Open_vSwitch . other_config:flow-restore-wait=true external_ids:ovs-ctl-restores-flows=true"
+    host.vsctl(waiting)
+    assert host.start("ovs-vswitchd", *DUMMY).returncode == host.ctl("restart").returncode == 0
+    assert host.tables() == before
+    # After a power loss, only the database is left.
+    host.vsctl(waiting)
+    assert host.ctl("stop").returncode == host.ctl("start").returncode == 0
+    host.assert_complete()
+
+
+def test_save_flows_replaces_no_other_files(host):
+    done = host.ctl("save-flows", str(host.folder))
+    assert (done.returncode, done.stderr) == (1, f"ovs-ctl: {host.folder} has other files\n")
