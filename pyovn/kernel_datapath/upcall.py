@@ -11,8 +11,8 @@ from pyovn.ebpf.language import Array, Atomic, Struct, i64, separate, swap16, u3
 from pyovn.kernel_datapath.counters import Reason, count
 from pyovn.kernel_datapath.fragments import DATAGRAMS
 from pyovn.kernel_datapath.index import mix, scaled
-from pyovn.kernel_datapath.key import Branch, Key, Packet
-from pyovn.kernel_datapath.settings import PORTS, SETTINGS, Backlog
+from pyovn.kernel_datapath.key import Address, Branch, Key, Packet
+from pyovn.kernel_datapath.settings import PORTS, SETTINGS, Backlog, Tally
 from pyovn.kernel_datapath.skb import Skb
 from pyovn.packet.flow import ETH_QINQ
 
@@ -40,6 +40,14 @@ class Ticket(Struct):
     """On the way up, its action is the one that has sent it. On the way down, it is the first one, or 0 for a look-up."""
 
 
+class Sender(Struct):
+    """The far end of a tunnel. If the digests of two collide, the later one is charged for both."""
+
+    address: Address
+    lost: Tally
+
+
+SENDERS = Array("senders", Sender, 1 << 10)
 UPCALLS = Array("upcalls", Ticket, MAX_TICKETS + URGENT_TICKETS)
 EXECUTIONS = Array("executions", Ticket, 1024)
 DESTINATIONS = Array("backlogs", Backlog, 1 << 14)
@@ -57,13 +65,11 @@ def has_room(of_port: int, of_destination: int) -> bool:
 @separate
 def send_up(skb: Skb, packet: Packet, reason: int, action: int) -> None:
     """Send a copy of a frame that agrees with its key."""
-    port = PORTS[packet.current.key.in_port]
     is_urgent = reason == Reason.UPCALL_PROTOCOL
-    backlog = URGENT[0] if is_urgent else port.backlog
+    backlog = URGENT[0] if is_urgent else PORTS[packet.current.key.in_port].backlog
     destination = _destination_of(packet.current.key)
     if not has_room(_waiting(backlog), _waiting(DESTINATIONS[destination])):
-        port.lost.total.add(1)
-        count(Reason.LOST_OVER_BUDGET)
+        _count_lost(packet.current.key, Reason.LOST_OVER_BUDGET)
         return
     number = _take_ticket(packet.now, is_urgent)
     if number != NO_TICKET:
@@ -80,8 +86,18 @@ def send_up(skb: Skb, packet: Packet, reason: int, action: int) -> None:
             return
         _charge(backlog, ticket, -1)
         ticket.taken.value = 0
-    port.lost.total.add(1)
-    count(Reason.LOST_QUEUE_FULL)
+    _count_lost(packet.current.key, Reason.LOST_QUEUE_FULL)
+
+
+@separate
+def _count_lost(key: Key, reason: int) -> None:
+    if key.tunnel.family:
+        sender = SENDERS[scaled(mix(key.tunnel.src.high, key.tunnel.src.low), SENDERS.length)]
+        sender.address = key.tunnel.src
+        sender.lost.total.add(1)
+    else:
+        PORTS[key.in_port].lost.total.add(1)
+    count(reason)
 
 
 def _waiting(backlog: Backlog) -> int:

@@ -9,6 +9,7 @@ from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.linux.netdev import LinkState
 from pyovn.vswitch.datapath.interface import Datapath
 from pyovn.vswitch.effects import Effect
+from pyovn.vswitch.model.ofproto import Ofproto, tunnels_from
 from pyovn.vswitch.switch import Switch
 from pyovn.vswitchd.rx import Intake
 
@@ -24,6 +25,11 @@ class Surroundings(NamedTuple):
     """To be called with a port's name and the reason when its device turns out to be gone."""
     renew: Callable[[], None]
     """To be called when somebody has damaged the datapath: the provider is closed, and another takes over what is left."""
+
+
+def tunnel_name(ofproto: Ofproto, remote: int) -> str | None:
+    """The port that is charged for packets that were lost on their way from a tunnel's far end."""
+    return next((each.port.name for each in tunnels_from(ofproto, remote)), None)
 
 
 class Provider(Protocol):

@@ -191,8 +191,8 @@ class Intake:
 
     def _take_turn(self) -> None:
         """While the switch has other work, packets get as much time as that has had since their last turn."""
-        began = self._loop.now()
-        was_contested, self._is_contested = self._is_contested, self._switch.due() <= began
+        began, is_busy = self._loop.now(), self._loop.is_busy or bool(self._waiting)
+        was_contested, self._is_contested = self._is_contested, is_busy and self._switch.due() <= began
         earned_s = began - self._left_at + (self._credit_s if was_contested else 0.0)
         self._credit_s = min(earned_s, STAY_S) if self._is_contested else STAY_S
         self._serve_until(began, began + self._credit_s)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import socket
 from contextlib import closing
 
 import pytest
@@ -13,7 +14,7 @@ from tests.integration.test_ebpf_datapath import counter, hosts, set_flows  # no
 from tests.integration.test_lost_packets import stalled
 from tests.integration.test_system_ports import veths as veths
 from tests.integration.traffic import inside
-from tests.integration.two_switches import appctl, silent_port
+from tests.integration.two_switches import FRAME, appctl, connect, silent_port
 from tests.vswitch.board import ipv6, udp
 from tests.waiting import eventually
 
@@ -69,3 +70,15 @@ def test_the_kernel_hashes_selection_fields_like_the_daemon(hosts, wire):  # noq
     hosts.vsctl("a", "set", "open_vswitch", ".", "other_config:datapath-provider=python")
     assert choices() == in_kernel
     assert len({line.rpartition("mark=")[2] for line in in_kernel}) > 20
+
+
+def test_a_flood_through_a_tunnel_counts_for_the_tunnels_port(hosts):  # noqa: F811
+    connect(hosts)
+    if "vxlan_sys_4789" not in hosts.run("ip", "link", host="a"):
+        pytest.skip("the kernel has no VXLAN devices")
+    set_flows(hosts, "a", ["actions=drop"])
+    hosts.run("ping", "-c", "1", "-w", "60", "192.0.2.1", host="b")
+    with inside(f"{hosts.name}-b"), socket.socket(type=socket.SOCK_DGRAM) as peer, stalled(hosts):
+        for _ in range(2 * BUDGET):
+            peer.sendto(bytes.fromhex("0800000000000500") + FRAME, ("192.0.2.1", 4789))
+    eventually(lambda: f"drop={BUDGET}," in hosts.program("ovs_ofctl", "dump-ports", "br0", "tun", host="a"))

@@ -8,6 +8,7 @@ from pyovn.core.coverage import counter
 from pyovn.core.value import replace
 from pyovn.openflow import message as of
 from pyovn.openflow.versions import OF10, OF11, OF13, OF14
+from pyovn.packet import slot
 from pyovn.packet.destination import destination_of
 from pyovn.vswitch.datapath.actions import EXPLICIT_MISS, IMPLICIT_MISS
 from pyovn.vswitch.datapath.revalidator import refresh
@@ -73,7 +74,13 @@ def tell_packet_ins(agent: Agent, port: str | None = None) -> None:
                 session.tell(packet_in(punt, reason))
             elif dropped := session.packet_ins.append(port, (punt.tell.state.head, destination_of(punt.frame)), (port, punt, reason)):
                 OVERFLOW.count += 1
-                count_lost(agent.ofproto, dropped[0], 1)
+                count_lost(agent.ofproto, _sender_of(agent, *dropped[:2]), 1)
+
+
+def _sender_of(agent: Agent, port: str | None, punt: Punt) -> str | None:
+    """Tunnels share a port of the datapath, so for them the pipeline's input port counts."""
+    in_pipeline = punt.tell.bridge.ports.get(punt.tell.state.head[slot.IN_PORT])
+    return port if port in agent.ofproto.ingress_ports or in_pipeline is None else in_pipeline.name
 
 
 def release_packet_ins(agent: Agent, session: Session) -> bool:

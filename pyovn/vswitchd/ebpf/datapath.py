@@ -78,11 +78,16 @@ class EbpfDatapath:
         settings.generation = settings.generation % 0xFFFF + 1
         self._generation = settings.generation << keys.GENERATION.shift
 
-    def delete_inherited(self) -> None:
-        """From now on, only this process's flows count."""
+    def delete_inherited(self) -> Iterator[None]:
+        """From now on, only this process's flows count. The steps that are returned free the others."""
         self._kernel.settings.inherited_generation = 0
+        return self._free_inherited()
+
+    def _free_inherited(self) -> Iterator[None]:
         while self.inherited:
             self._flows.delete(self.inherited.pop())
+            if not len(self.inherited) % _DUMPED_AT_ONCE:
+                yield
         self._actions.forget_inherited()
 
     def add_port(self, port: BridgePort) -> None:

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import logging
 import os
+from collections import deque
 from collections.abc import Iterator
 from functools import partial
+from itertools import islice
 
 from pyovn.core.coverage import counter
 from pyovn.core.failure import LeftOut
 from pyovn.kernel_datapath.counters import COUNTERS, Reason
+from pyovn.kernel_datapath.upcall import SENDERS
 from pyovn.runtime.linux import netdev
 from pyovn.runtime.linux.netdev import LinkState, NetdevError
 from pyovn.vswitch.conntrack import entry
@@ -22,7 +25,7 @@ from pyovn.vswitchd.ebpf.kernel import UPLINK_NAME, Kernel, Upcall
 from pyovn.vswitchd.ebpf.leftovers import Leftovers
 from pyovn.vswitchd.ebpf.ports import Ports
 from pyovn.vswitchd.ebpf.tunnels import Tunnels
-from pyovn.vswitchd.provider import Surroundings
+from pyovn.vswitchd.provider import Surroundings, tunnel_name
 from pyovn.vswitchd.rx import URGENT
 from pyovn.vswitchd.takeover import Takeover
 
@@ -55,10 +58,11 @@ class EbpfProvider:
         for zone, limit in leftovers.limits.items() if kernel.has_new_table else ():
             self.datapath.connections.set_limit(zone, limit)
         tracker.default_max = kernel.slots
-        self._counters = kernel.maps.array(COUNTERS)
+        self._counters, self._senders = kernel.maps.array(COUNTERS), kernel.maps.array(SENDERS)
         self._counted = {reason: self._counters[reason].value for reason in Reason}
         self._turn_at = self._paths_at = self._loop.now()
-        self._sweep: Iterator[object] | None = None
+        self._chores: deque[Iterator[object]] = deque()
+        """The rest of work that takes many turns."""
         self._takeover = Takeover(self._switch.ofproto, self._loop.now())
         self._intake.watch(kernel.uplink.fileno(), self._read)
 
@@ -69,9 +73,8 @@ class EbpfProvider:
     def _read(self) -> None:
         try:
             for upcall in self._kernel.read():
-                self._intake.put(
-                    URGENT if upcall.reason is Reason.UPCALL_PROTOCOL else upcall.port, upcall.destination, upcall, self._serve
-                )
+                queue = URGENT if upcall.reason is Reason.UPCALL_PROTOCOL else upcall.port
+                self._intake.put(queue, upcall.destination, upcall, self._serve)
         except NetdevError:
             log.warning("%s was deleted, and is made again", UPLINK_NAME)
             self._intake.forget(self._kernel.uplink.fileno())
@@ -103,8 +106,8 @@ class EbpfProvider:
 
     def carry_out(self, effects: list[Effect]) -> list[Effect]:
         """See `Provider`."""
-        if self.datapath.inherited and self._takeover.is_over(self._loop.now()):
-            self.datapath.delete_inherited()
+        if self._kernel.settings.inherited_generation and self._takeover.is_over(self._loop.now()):
+            self._chores.append(self.datapath.delete_inherited())
         return effects
 
     def forget_strangers(self) -> None:
@@ -129,11 +132,12 @@ class EbpfProvider:
         if now >= self._turn_at:
             self._turn_at = now + TURN_S
             self.datapath.tidy()
-            self._sweep = self._sweep or self.datapath.connections.sweep(TURN_S / tracker.sweep_s)
+            if not self._chores:
+                self._chores.append(self.datapath.connections.sweep(TURN_S / tracker.sweep_s))
             self._count()
             self._repair(now)
-        if self._sweep is not None and next(self._sweep, None) is None:
-            self._sweep = None
+        if self._chores and not list(islice(self._chores[0], 1)):
+            self._chores.popleft()
 
     def _repair(self, now: float) -> None:
         if (state := netdev.read_link(UPLINK_NAME)) is not None and not state.up:
@@ -160,12 +164,15 @@ class EbpfProvider:
         if news & {Reason.LOST_OVER_BUDGET, Reason.LOST_QUEUE_FULL}:
             for number, name in kernel.names.items():
                 count_lost(ofproto, name, kernel.ports[number].lost.take())
+            for sender in map(self._senders.__getitem__, range(self._senders.length)):
+                if packets := sender.lost.take():
+                    count_lost(ofproto, tunnel_name(ofproto, int.from_bytes(bytes(sender.address))), packets)
         if Reason.DROP_TOO_LONG in news:
             self.datapath.count_too_long(port for _, port in ofproto.by_device.values())
 
     def due(self) -> float:
         """See `Provider`."""
-        return self._turn_at if self._sweep is None else 0.0
+        return 0.0 if self._chores else self._turn_at
 
     def close(self, *, is_final: bool) -> None:
         """See `Provider`."""

@@ -22,18 +22,19 @@ from pyovn.vswitch.datapath.interface import DatapathError, DpPacket, Usage
 from pyovn.vswitch.datapath.megaflow import Megaflow
 from pyovn.vswitch.datapath.upcalls import execute_slowly
 from pyovn.vswitch.model.dp_ports import datapath_name
+from pyovn.vswitch.model.meters import MeterState
 from pyovn.vswitch.model.ofproto import count_lost
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitchd.openvswitch import keys, vports
 from pyovn.vswitchd.openvswitch.actions import Encoder, Kernel, Unsupported
 from pyovn.vswitchd.openvswitch.conntrack import KernelConnections
 from pyovn.vswitchd.openvswitch.families import Families, number_in, parsed, u32
-from pyovn.vswitchd.openvswitch.flows import FlowTable, KernelFlow
+from pyovn.vswitchd.openvswitch.flows import IN_A_TURN, FlowTable, KernelFlow
 from pyovn.vswitchd.openvswitch.meters import Meters
 from pyovn.vswitchd.openvswitch.uapi import Action, Key, PacketAttr, Vport
 from pyovn.vswitchd.openvswitch.upcalls import UpcallSocket, classify
 from pyovn.vswitchd.openvswitch.vports import Port
-from pyovn.vswitchd.provider import Surroundings
+from pyovn.vswitchd.provider import Surroundings, tunnel_name
 from pyovn.vswitchd.rx import URGENT
 
 _VPORT_STATS = struct.Struct("=8Q")
@@ -170,7 +171,8 @@ class ModuleDatapath:
         if has_room(of_port + self._held.get(queue, 0), of_destination + self._held.get((queue, key), 0)):
             self._intake.put(queue, key, message, self._serve)
         else:
-            count_lost(self._ofproto, self._names.get(number), 1)
+            remote = destination[0] if isinstance(destination, tuple) else 0
+            count_lost(self._ofproto, tunnel_name(self._ofproto, remote) if remote else self._names.get(number), 1)
 
     def _serve(self, message: bytes, now: float) -> None:
         lost = self._ofproto.lost
@@ -252,14 +254,18 @@ class ModuleDatapath:
         """Also deletes the idle flows of a megaflow that has others."""
         with suppress(OSError):
             yield from self._count_tunnels(self.table.dump())
-        self.flush()
-        flows, oldest = self.table.flows, now - self._ofproto.rounds.max_idle_s
-        idle = [ufid for ufid, flow in flows.items() if flow.used < oldest and len(flow.megaflow.handle) > 1]
-        yield from self._count_tunnels(self.table.change((), idle))
-        if self.meters:
-            actions = (action for flow in flows.values() for action in flattened(flow.megaflow.actions))
-            used = {action.meter for action in actions if isinstance(action, Meter | Controller) and action.meter}
-            self.meters.count(used.union(*(flow.megaflow.policers for flow in flows.values())))
+        oldest, ufids, used = now - self._ofproto.rounds.max_idle_s, list(self.table.flows), set[MeterState]()
+        for at in range(0, len(ufids), IN_A_TURN):
+            if at:
+                yield None
+            self.flush()
+            flows = {ufid: self.table.flows[ufid] for ufid in ufids[at : at + IN_A_TURN] if ufid in self.table.flows}
+            for flow in flows.values() if self.meters else ():
+                metered = (action for action in flattened(flow.megaflow.actions) if isinstance(action, Meter | Controller))
+                used.update(flow.megaflow.policers, filter(None, (action.meter for action in metered)))
+            idle = [ufid for ufid, flow in flows.items() if flow.used < oldest and len(flow.megaflow.handle) > 1]
+            yield from self._count_tunnels(self.table.change((), idle))
+        self.meters.count(used)
 
     # Packets
 

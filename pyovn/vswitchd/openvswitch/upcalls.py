@@ -22,7 +22,6 @@ _NO_ENOBUFS, _NLMSG_HEADER, _FAMILY_HEADER = 5, 16, 8
 _ATTRIBUTE, _KIND, _NUMBER = Struct("=HH"), 0x3FFF, Struct("=I")
 _HEADERS = 46
 """So many bytes of a frame contain its destination."""
-_LOGICAL_PORTS = Tunnel.ID, Tunnel.IPV4_SRC, Tunnel.IPV6_SRC, Tunnel.GENEVE_OPTS
 
 
 class UpcallSocket:
@@ -57,7 +56,8 @@ class UpcallSocket:
 
 
 def classify(message: bytes) -> tuple[int, Hashable]:
-    """The input port of an upcall, and its destination. In a tunnel, that is the sending host with OVN's logical ports."""
+    """The input port of an upcall, and its destination. In a tunnel, that is a tuple: the sending host's address, OVN's logical ports
+    and the Ethernet destination."""
     port, tunnel, frame, at = 0, b"", b"", _FAMILY_HEADER
     while at < len(message):
         size, kind = _ATTRIBUTE.unpack_from(message, at)
@@ -66,7 +66,7 @@ def classify(message: bytes) -> tuple[int, Hashable]:
         elif kind & _KIND == PacketAttr.PACKET:
             frame = message[at + _ATTRIBUTE.size : at + min(size, _ATTRIBUTE.size + _HEADERS)]
         at += max(size, _ATTRIBUTE.size) + 3 & ~3
-    return port, (_logical_ports(tunnel), frame[:6]) if tunnel else destination_of(frame)
+    return port, (*_logical_ports(tunnel), frame[:6]) if tunnel else destination_of(frame)
 
 
 def _ingress(message: bytes, at: int, end: int) -> tuple[int, bytes]:
@@ -83,5 +83,7 @@ def _ingress(message: bytes, at: int, end: int) -> tuple[int, bytes]:
 
 
 @lru_cache(maxsize=4096)
-def _logical_ports(tunnel: bytes) -> bytes:
-    return b"".join(value for kind, value in attributes(tunnel) if kind in _LOGICAL_PORTS)
+def _logical_ports(tunnel: bytes) -> tuple[int, bytes]:
+    found = dict(attributes(tunnel))
+    remote = found.get(Tunnel.IPV4_SRC) or found.get(Tunnel.IPV6_SRC, b"")
+    return int.from_bytes(remote), found.get(Tunnel.ID, b"") + found.get(Tunnel.GENEVE_OPTS, b"")
