@@ -132,9 +132,13 @@ class Machine:
         """Make a file."""
         self.path(file).write_text(text)
 
+    def copy_package(self):
+        """Put our package's file into /root."""
+        shutil.copy(self._package, self.path("/root"))
+
     def install(self):
         """Install our package as README says."""
-        shutil.copy(self._package, self.path("/root"))
+        self.copy_package()
         self.sh(f"{APT} ./pyovn_*.deb")
 
     def follow(self, heading):

@@ -161,6 +161,30 @@ def test_it_takes_the_place_of_debians_packages_and_leaves_their_server_to_a_clu
     assert "pyovn" not in machine.sh("ovs-appctl --version")
 
 
+def test_flows_survive_the_migration_an_upgrade_and_the_way_back(machine):
+    # Debian's switch refuses to start without its module, even for the userspace datapath.
+    machine.sh(f"{APT} openvswitch-switch; ln -sf /bin/true /sbin/modprobe; systemctl reset-failed; systemctl restart openvswitch-switch")
+    machine.sh("""
+        ovs-vsctl add-br br-ex -- set Bridge br-ex datapath_type=netdev
+        ovs-ofctl -O OpenFlow13 add-meter br-ex meter=1,pktps,band=type=drop,rate=10
+        ovs-ofctl -O OpenFlow13 add-flow br-ex priority=9,icmp,actions=meter:1
+    """)
+    state = """
+        ovs-ofctl -O OpenFlow13 --no-stats --sort dump-flows br-ex
+        ovs-vsctl get Bridge br-ex datapath_id -- get Open_vSwitch . other_config
+    """
+    before = machine.sh(state)
+    machine.copy_package()
+    machine.sh("dpkg --extract pyovn_*.deb unpacked; unpacked/usr/lib/pyovn/bin/ovs-ctl save-flows")
+    for step, is_ours in (
+        (f"{APT} ./pyovn_*.deb", True),
+        ("dpkg --install pyovn_*.deb", True),
+        (f"{APT} openvswitch-switch pyovn-", False),
+    ):
+        machine.sh(step)
+        assert ("pyovn" in machine.sh("ovs-appctl version"), machine.sh(state)) == (is_ours, before)
+
+
 def test_it_finds_the_databases_and_units_of_an_installation_by_pip(machine):
     machine.install()
     machine.sh(f"""

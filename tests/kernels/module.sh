@@ -333,12 +333,13 @@ case_the_hosts_connection_state() {
     printf '%s\n' "addr add 10.0.0.9/24 dev br0" "link set br0 up" | ip -n a -batch -
     flows a 'priority=1,actions=normal' 'icmp,in_port=LOCAL,ct_state=-trk,actions=drop'
     reaches a 10.0.0.1
+    on a nft 'add chain ip host raw { type filter hook output priority -300; }; add rule ip host raw notrack'
+    blocked a 10.0.0.1
+    on a nft flush chain ip host raw
     flows a 'priority=1,actions=normal' 'icmp,in_port=LOCAL,actions=ct_clear,resubmit(,1)' 'table=1,ct_state=-trk,actions=1'
     reaches a 10.0.0.1
     has 'ct_state\([^)]*\+trk.*actions:ct_clear' kernel_flows a
-    flows a 'priority=1,actions=normal' 'icmp,in_port=LOCAL,ct_state=-trk,actions=drop'
     on a nft delete table ip host
-    eventually blocked a 10.0.0.1
     ip -n a addr del 10.0.0.9/24 dev br0
 }
 

@@ -77,6 +77,18 @@ def test_guests_keep_their_settings_when_daemons_restart(ends: Ends) -> None:
     assert before == (client.addresses, client.mac, client.stack.routing.added)
 
 
+def test_agent_connects_after_ovs_ctl_has_restored_the_flows(ends: Ends) -> None:
+    net, client, _ = ends
+    net.stop("node1", "ovs-vswitchd")
+    net.must("node1", "ovs-vsctl --no-wait set Open_vSwitch . external_ids:ovs-ctl-restores-flows=true")
+    net.start("node1", "ovs-vswitchd")
+    net.world.run(10)
+    assert "actions=" not in net.must("node1", "ovs-ofctl dump-flows br-int")
+    net.must("node1", "ovs-vsctl remove Open_vSwitch . external_ids ovs-ctl-restores-flows")
+    net.world.run(2)
+    assert client.ping(THERE).received == 1
+
+
 def test_an_agent_without_its_database_goes_on_and_catches_up(ends: Ends) -> None:
     net, client, server = ends
     uplink = net.nodes["node2"].uplink
