@@ -32,8 +32,8 @@ LEAVING_S = 10.0
 OBEYED = re.compile(r"db-(?:ic-)?[ns]b-(?:create-insecure-remote|port)|system-id|restart|encap-(?:ip|type)|(?:ovn|ic-)[ns]b-db|vtep-db")
 """The options that have an effect."""
 NEEDLESS = re.compile(
-    r"(?:no-)?(?:detach|chdir|monitor|mlockall|self-confinement)|overwrite-pidfile|verbose|enable|(?:ov[ns]-)?user|[\w-]*(?:pidfile|log|"
-    r"log-?file|logdir|priority|ssl-[\w-]+)|private-key|certificate|(?:bootstrap-)?ca-cert|db-(?:ic-)?[ns]b-addr"
+    r"(?:no-)?(?:detach|chdir|monitor|mlockall|self-confinement)|overwrite-pidfile|verbose|enable|timeout|(?:ov[ns]-)?user|"
+    r"[\w-]*(?:pidfile|log|log-?file|logdir|priority|ssl-[\w-]+)|private-key|certificate|(?:bootstrap-)?ca-cert|db-(?:ic-)?[ns]b-addr"
 )
 """Options about processes, logs, users and certificates, which simulated daemons do not have. Servers listen on every address."""
 

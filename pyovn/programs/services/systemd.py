@@ -15,6 +15,9 @@ from pyovn.programs.services import commands, service
 from pyovn.programs.services.commands import ServiceError
 
 UNIT_FOLDER, PACKAGED_UNITS = "/etc/systemd/system", "/lib/systemd/system"
+ALONE = "--job-mode=ignore-dependencies"
+"""The units that another wants would take over daemons that the command does not name. And if the command runs in somebody else's unit,
+an order between the two would make each wait for the other."""
 NOT_FOR_DAEMONS = frozenset((
     "ovn-manage-ovsdb", "ovsdb-server", "ovs-vswitchd", "monitor", "enable", "encap-ip", "encap-type", "timeout", "system-id",
     "system-type", "system-version", "external-id", "record-hostname", "full-hostname", "delete-bridges", "delete-transient-ports",
@@ -94,8 +97,7 @@ def start_unit(daemon: Daemon, settings: Settings) -> bool:
         return False
     print(f"Starting {daemon.name}.", flush=True)
     try:
-        # The units that this one wants would take over daemons that the command does not name.
-        _systemctl("start", "--job-mode=ignore-requirements", unit)
+        _systemctl("start", ALONE, unit)
     except ServiceError:
         raise ServiceError(f"{service.status(daemon)[1]}; see `journalctl -u {unit}`") from None
     # The unit's options can leave the daemon out.
@@ -104,7 +106,7 @@ def start_unit(daemon: Daemon, settings: Settings) -> bool:
 
 def stop_unit(unit: str) -> None:
     """Stop a unit, and wait until its own stop command has ended, which would also stop a successor of its daemon."""
-    _systemctl("stop", unit)
+    _systemctl("stop", ALONE, unit)
 
 
 def enable(group: str, options: Sequence[str], daemons: Sequence[Daemon]) -> None:
