@@ -84,6 +84,7 @@ def assert_supervised_by_systemd_alone(machine):
 def test_each_daemon_has_one_supervisor_and_a_backup_is_restored(machine):
     machine.install()
     machine.sh(f"systemctl stop openvswitch-switch; ovn-ctl start_northd --db-nb-create-insecure-remote=yes; ovn-ctl join; {PORTS}{VMS}")
+    machine.sh("ovs-vsctl add-br br0; ovs-ofctl add-flow br0 cookie=0x77,udp,actions=drop")
     assert "now runs without --remote=ptcp:6641" in machine.sh("ovn-ctl --enable start_northd 2>&1; ovn-ctl --enable join")
     assert_supervised_by_systemd_alone(machine)
 
@@ -92,6 +93,7 @@ def test_each_daemon_has_one_supervisor_and_a_backup_is_restored(machine):
     assert refused.returncode == 1 and "/etc/default/ovn-central" in refused.stderr and processes(machine) == before
     machine.sh("ovn-ctl restart_sb_ovsdb; ovn-ctl stop_northd; ovn-ctl start_northd; ovn-ctl restart_controller; ovs-ctl restart")
     assert not before & processes(machine) and machine.sh("ovn-sbctl --columns=_uuid list Chassis") == chassis
+    assert "cookie=0x77" in machine.sh("ovs-ofctl dump-flows br0")
 
     machine.sh("ovn-ctl --enable start_northd --db-nb-create-insecure-remote=yes")
     listed = machine.sh("ovn-nbctl lsp-list net0; ovsdb-client backup unix:/run/ovn/ovnnb_db.sock >nb.backup; ovn-nbctl ls-del net0")
