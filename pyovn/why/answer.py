@@ -35,7 +35,7 @@ def answer(northbound: Fetch, southbound: Fetch, source: str, destination: str, 
     if start is None or goal is None:
         raise unknown_name(network, destination if start else source)
     if not is_one_kind(asked):
-        raise Unclear(f"{traffic}: to which port? For example tcp/443")
+        raise Unclear(f"{traffic}: a port is required, for example tcp/443")
     return decide(Question(network, start, goal, kind_of(asked[0]), on_hosts))
 
 
@@ -77,7 +77,7 @@ def explain(question: Question) -> Answer:
     """Send the packet and its reply, and say what becomes of them."""
     network, start = question.network, question.start
     if start.port is question.goal.port and start.addresses == question.goal.addresses:
-        raise Unclear(f"both ends are {start.name}")
+        raise Unclear(f"the source and the destination are both {start.name}")
     check_sender(network, start)
     goal = question.goal if start.port else seen_from_outside(network, question.goal)
     question = replace(question, goal=goal, entry=start.port or entry_of(network, goal))

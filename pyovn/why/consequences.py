@@ -11,9 +11,9 @@ from pyovn.why.words import in_order, place
 
 CHANGED, UNCHANGED, UNKNOWN = "changed", "unchanged", "unknown"
 NOT_EXAMINED = (
-    "connections that exist already; frames that are not IP; what machines pass on of their own accord",
-    "replies to unusual packets, and those of outside addresses other than the two of `internet`",
-    "whether hosts and tunnels work; addresses of machines that no database has",
+    "existing connections; frames that are not IP; packets that VMs forward on their own",
+    "replies to unusual packets; replies from external addresses other than the two that stand for `internet`",
+    "whether hosts and tunnels work; VM addresses that are in no database",
 )
 """What is beyond any preview."""
 

@@ -34,19 +34,19 @@ FOLLOWED = {
 }
 """The columns and keys whose effect is in the packets that are followed, or that have none; so have `name` and `external_ids`."""
 
-_LEASE = "its machines get other answers by DHCP, or none, when their leases end"
-_GATEWAY = "the host that becomes the gateway has to be up, and to reach the physical network"
+_LEASE = "its VMs get different DHCP replies, or none, when their leases expire"
+_GATEWAY = "the new gateway host must be up and connected to the physical network"
 NEEDS = {
-    (PORT, "addresses"): "its machine has to use {new}, and not {old}",
-    (PORT, "dynamic_addresses"): "its machine has to use {new}, and not {old}",
-    (PORT, "dhcpv4_options"): "its machine gets another answer by DHCP, or none, when its lease ends",
-    (PORT, "dhcpv6_options"): "its machine gets another answer by DHCPv6, or none, when its lease ends",
-    (PORT, "options:network_name"): "hosts have to have a bridge to the physical network {new}, with the neighbors of {old}",
-    (PORT, "options:requested-chassis"): "its machine has to run on {new}",
-    (PORT, "parent_name"): "its machine has to run in {new}",
-    (PORT, "tag"): "what is behind it has to use the VLAN tag {new}, and not {old}",
-    (ROUTER_PORT, "mac"): "its neighbors have to learn the MAC address {new}",
-    (ROUTER_PORT, "networks"): "machines that have their router at {old} have to use {new}",
+    (PORT, "addresses"): "its VM must use {new} instead of {old}",
+    (PORT, "dynamic_addresses"): "its VM must use {new} instead of {old}",
+    (PORT, "dhcpv4_options"): "its VM gets a different DHCP reply, or none, when its lease expires",
+    (PORT, "dhcpv6_options"): "its VM gets a different DHCPv6 reply, or none, when its lease expires",
+    (PORT, "options:network_name"): "hosts need a bridge to the physical network {new}, which must reach the same neighbors as {old}",
+    (PORT, "options:requested-chassis"): "its VM must run on {new}",
+    (PORT, "parent_name"): "its VM must run in {new}",
+    (PORT, "tag"): "the devices behind it must use the VLAN tag {new} instead of {old}",
+    (ROUTER_PORT, "mac"): "its neighbors must learn the MAC address {new}",
+    (ROUTER_PORT, "networks"): "VMs that use {old} as their gateway must use {new}",
     (ROUTER_PORT, "gateway_chassis"): _GATEWAY,
     (ROUTER_PORT, "ha_chassis_group"): _GATEWAY,
     ("Logical_Router", "options:chassis"): _GATEWAY,
@@ -54,7 +54,7 @@ NEEDS = {
     ("HA_Chassis", ""): _GATEWAY,
     ("HA_Chassis_Group", ""): _GATEWAY,
     ("DHCP_Options", ""): _LEASE,
-    ("NAT", "external_ip"): "routers outside have to send {new} to this network",
+    ("NAT", "external_ip"): "external routers must route {new} to this network",
 }
 """What has to be so after a change of a column or key; of any, for the empty one."""
 OWN_ADDRESSES = ("addresses", "dynamic_addresses", "networks")
@@ -152,12 +152,14 @@ def _of_way_out(after: Store, change: Change) -> Iterator[Dependency]:
     if set(changed_columns(change)) <= {"external_ids"}:
         return
     if isinstance(row, nb.NAT) and change.new is None and row.type != "dnat":
-        yield Dependency(table, _name(row), "", f"routers outside have to send {row.logical_ip} here, unless another rule applies")
+        yield Dependency(table, _name(row), "", f"external routers must route {row.logical_ip} here, unless another rule applies")
     if not isinstance(row, nb.LogicalRouterStaticRoute | nb.LogicalRouterPolicy):
         return
     hops = {row.nexthop, *getattr(row, "nexthops", ())} - {None, "", "discard"}
     own = {text.partition("/")[0] for port in after.rows(nb.LogicalRouterPort).values() for text in port.networks} if hops else set()
     if hops and change.new is None:
-        yield Dependency(table, _name(row), "", "the next hop of another route, if one applies, has to forward its packets")
+        yield Dependency(table, _name(row), "", "the next hop of another route, if one applies, must forward its packets")
     elif hops - own:
-        yield Dependency(table, _name(row), "nexthop", f"somebody has to have {', '.join(sorted(map(str, hops - own)))}, and to forward")
+        yield Dependency(
+            table, _name(row), "nexthop", f"a next hop at {', '.join(sorted(map(str, hops - own)))} must exist and forward packets"
+        )

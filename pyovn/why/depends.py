@@ -48,7 +48,7 @@ def depends(question: Question) -> Iterator[str]:
         yield from _of_exit(question, leg, leg.departed) if leg.departed else ()
     for pair in (pair for leg in question.legs for pair in tunnels(question, leg)):
         names, mtu = sorted(host_name(question, host) for host in pair), machine_mtu(question)
-        yield f"the tunnel {' – '.join(names)}: a network with an MTU of {mtu + overhead(question, max(pair))}, if the machines have {mtu}"
+        yield f"the tunnel {' – '.join(names)}: a network with an MTU of {mtu + overhead(question, max(pair))}, if the VMs use {mtu}"
 
 
 def _of_exit(question: Question, leg: Leg, port: LogicalPort) -> Iterator[str]:
@@ -57,7 +57,7 @@ def _of_exit(question: Question, leg: Leg, port: LogicalPort) -> Iterator[str]:
     if port.kind == "localport":
         yield f"an interface for {port.name} on {host_name(question, leg.tables[-1].host) or 'the same host'}"
     if port.kind == "remote":
-        yield f"the availability zone behind {port.name}; ask there, too"
+        yield f"the availability zone behind {port.name}; check that zone too"
     if port.kind == "localnet" and (vlan := question.network.segment(port)[1]):
         yield f"VLAN {vlan} behind {port.name}"
     if port.kind in MACHINES and end.port is None and not leg.is_understood and ips_of(port) and address not in ips_of(port):

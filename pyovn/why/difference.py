@@ -118,14 +118,14 @@ class Comparison:
                     before, after = (Reachability(*side, terms) for side in zip(self._networks, senders, targets))
                     self._parts.append((ipv6, before, after))
         if followed != pairs:
-            self.left_out.append(f"of {pairs:,} pairs, only the {followed:,} nearest to the change were followed, with ordinary packets")
+            self.left_out.append(f"of {pairs:,} pairs, only the {followed:,} nearest to the change were checked, with ordinary packets")
         if followed != pairs or not unusual:
             return
         try:
             self._arrivals = [self._arriving(at, tasks, self._steps_left(max_steps)) for at in range(2)]
         except Undecidable as error:
-            reason = str(error) if self._steps_left(max_steps) > 0 else "they are too many"
-            self.left_out.append(f"unusual packets were not followed: {reason}")
+            reason = str(error) if self._steps_left(max_steps) > 0 else "there are too many"
+            self.left_out.append(f"unusual packets were not checked: {reason}")
 
     def _steps_left(self, max_steps: int | None) -> int:
         return forging.MAX_STEPS if max_steps is None else max_steps - sum(network.steps for network in self._networks)

@@ -56,7 +56,7 @@ def find_end(network: ReadNetwork, text: str, asker: End | None = None) -> End |
     if port is not None and port.kind == "localnet":
         raise Unclear(f"{text} leads to a physical network; name an address there, or internet")
     if any(is_within(address, each) for each in NO_UNICAST):
-        raise Unclear(f"{text} is not the address of one machine in a network")
+        raise Unclear(f"{text} is not a unicast address")
     if port is not None:
         return end_of(network, port)
     if name and plain_address(own):
@@ -89,7 +89,7 @@ def end_of(network: ReadNetwork, port: LogicalPort) -> End:
 def check_sender(network: ReadNetwork, end: End) -> None:
     """Raise `Unclear` for an end that sends nothing of its own."""
     if end.port is None and end.key != INTERNET.key and network.port(end.key):
-        raise Unclear(f"{end.name} is a router's port, which begins no connections; name a machine")
+        raise Unclear(f"{end.name} is a router port, which does not open connections; name a VM")
 
 
 def ips_of(port: LogicalPort) -> tuple[str, ...]:
@@ -163,7 +163,9 @@ def unknown_name(network: ReadNetwork, text: str) -> Unclear:
     """The error for a name that fits nothing, with those that come near."""
     rows = [row for row in network.northbound.where("Logical_Switch_Port", columns="name type") if row["type"] != "router"]
     if any(row["name"] == text for row in rows):
-        return Unclear(f"{text} is not in the southbound database; is ovn-northd running? `ovn-nbctl problems` tells if it left it out")
+        return Unclear(
+            f"{text} is not in the southbound database; is ovn-northd running? `ovn-nbctl problems` shows whether it skipped the port"
+        )
     if router := network.northbound.named("Logical_Router", text):
         ports = network.northbound.among("Logical_Router_Port", "_uuid", as_list(router["ports"]))
         return Unclear(f"{text} is a router; name one of its ports: {some_of(sorted(row['name'] for row in ports))}")
@@ -171,4 +173,4 @@ def unknown_name(network: ReadNetwork, text: str) -> Unclear:
     switches = [each.friendly or each.name for each in network.switches()]
     near = nearest(text, {*(row["name"] for row in rows), *_machine_names(network), *groups, *switches, INTERNET.key}, 0.6)
     advice = f"did you mean {' or '.join(near)}?" if near else "`ovn-nbctl show` lists the ports"
-    return Unclear(f"there is no port, machine or address {text}; {advice}")
+    return Unclear(f"there is no port, VM or address {text}; {advice}")

@@ -27,12 +27,14 @@ from pyovn.why.witness import Exposed, best_witness
 OK, FAILED, UNCLEAR = "ok", "failed", "unclear"
 NOT_EXAMINED = (
     "ARP, IPv6 neighbor discovery, MLD and other frames that are not IP",
-    "packets of connections that exist already, and the network's own answers to forged addresses",
-    "what machines pass on of their own accord, and addresses of theirs that no database has",
+    "packets of existing connections, and OVN's own replies to forged addresses",
+    "packets that VMs forward on their own, and VM addresses that are in no database",
 )
 """What is beyond any `never`."""
-TRUSTED = "senders that forge addresses or headers, or send to broadcast or link-local addresses; neighbors outside (--well-behaved)"
-SAMPLED = f"for `must`, other addresses of the internet than {' and '.join(INTERNET.addresses)}"
+TRUSTED = (
+    "senders that forge addresses or headers, or send to broadcast or link-local addresses; machines on physical networks (--well-behaved)"
+)
+SAMPLED = f"for `must`, internet addresses other than {' and '.join(INTERNET.addresses)}"
 _COMMENT = re.compile(r"""('[^']*'|"(?:\\.|[^"\\])*"|\\.)|(?<!\S)#.*""")
 """Quoted text, or a comment. `shlex` would begin one in the middle of a word, too."""
 
@@ -79,7 +81,7 @@ def parse_expectations(name: str, text: str) -> list[Expectation]:
         except (Unclear, ValueError) as error:
             raise Unclear(f"{name}:{number}: {error}") from None
     if not found:
-        raise Unclear(f"{name} expects nothing; write lines such as: must web db tcp/5432")
+        raise Unclear(f"{name} contains no expectations; write lines such as: must web db tcp/5432")
     return found
 
 
@@ -107,7 +109,7 @@ def _by_flows(network: ReadNetwork, expected: Expectation, on_hosts: bool, well_
     try:
         groups = groups_of(network, expected)
         if len(ends_in(groups[0]) | ends_in(groups[1])) == 1:
-            raise Unclear("both ends are the same")
+            raise Unclear("the source and the destination are the same")
         return _must(network, expected, groups, on_hosts) if expected.must else _never(network, expected, groups, well_behaved)
     except (Unclear, Undecidable) as error:
         return CheckResult(expected.line, expected.text, UNCLEAR, str(error))
@@ -176,5 +178,5 @@ def _strangers(network: ReadNetwork, portless: set[End]) -> Iterator[str]:
     """Addresses that were taken for ones outside. Raises `Unclear` for one that nobody can have, which is likely to be misspelt."""
     for text in sorted(end.key for end in portless if end != NEIGHBOR and is_stranger(network, end)):
         if not may_be_outside(network, text):
-            raise Unclear(f"there is no machine in {text}" if "/" in text else f"nobody has the address {text}")
-        yield f"whether anybody has {'an address in' if '/' in text else 'the address'} {text}; it was taken for one outside"
+            raise Unclear(f"there is no VM in {text}" if "/" in text else f"no port has the address {text}")
+        yield f"whether a machine has {'an address in' if '/' in text else 'the address'} {text}; it was treated as external"

@@ -73,7 +73,7 @@ def find_group(network: ReadNetwork, text: str, wide: bool = False) -> EndGroup:
             for datapath, ends in _named(network, word, wide=wide).items():
                 found[datapath] = grouped([*found[datapath], *ends])[datapath] if datapath in found else ends
     if not any(found.values()):
-        raise Unclear(f"there is no machine in {text}")
+        raise Unclear(f"there is no VM in {text}")
     return {datapath: ends for datapath, ends in found.items() if ends}
 
 
@@ -92,7 +92,7 @@ def _named(network: ReadNetwork, word: str, *, wide: bool) -> EndGroup:
     switches, members = _switches(network, word.removeprefix("switch:")), _port_group(network, word.removeprefix("@"))
     if len(switches) + (members is not None) > 1:
         own = [f"switch:{word if len(switches) == 1 else network.datapath(each).northbound}" for each in switches]
-        raise Unclear(f"{word} fits more than one; name one of them: {some_of(own if members is None else [*own, f'@{word}'])}")
+        raise Unclear(f"{word} is ambiguous; name one of these: {some_of(own if members is None else [*own, f'@{word}'])}")
     if not switches and members is None:
         raise unknown_name(network, word)
     return grouped(machines_on(network, switches[0]) if members is None else members)

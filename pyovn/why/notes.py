@@ -28,9 +28,9 @@ MORE_FOR_IPV6 = 20
 def notes(question: Question) -> Iterator[str]:
     """Lines about what does not decide, but may matter."""
     for end in (end for end in (question.start, question.goal) if end.is_guessed):
-        yield f"the databases know no IP address of {end.name}, so {end.addresses[0]} stands for it; {end.key}@ADDRESS names its own"
+        yield f"{end.name} has no IP address in the databases, so {end.addresses[0]} is assumed; give its address as {end.key}@ADDRESS"
     if question.start.port is None and question.entry is not None and question.start.key != INTERNET.key:
-        yield f"no machine of this network is {question.start.name}, so its packets are taken to come in by {question.entry.name}"
+        yield f"{question.start.name} is not a VM of this network, so its packets are assumed to enter through {question.entry.name}"
     yield from _narrow_gateways(question)
     if question.on_hosts:
         yield from _narrow_tunnels(question)
@@ -49,7 +49,7 @@ def doubts(question: Question) -> Iterator[str]:
 def not_following(network: ReadNetwork, hosts: Iterable[int]) -> str:
     """Says that some hosts are behind."""
     names = in_order(str(row["hostname"] or row["name"]) for row in map(network.chassis, hosts) if row)
-    return f"{some_of(names)} {'has' if len(names) == 1 else 'have'} not followed the latest changes; is ovn-controller running there?"
+    return f"{some_of(names)} {'has' if len(names) == 1 else 'have'} not applied the latest changes; is ovn-controller running there?"
 
 
 def _reports(question: Question) -> Iterator[str]:
@@ -87,7 +87,7 @@ def _too_long(question: Question, mtu: int, fact: str) -> Iterator[str]:
     if 0 < mtu < machine_mtu(question):
         options = _dhcp(question, question.start.port) or _dhcp(question, question.goal.port)
         remedy = f": {nbctl('set', 'DHCP_Options', options['_uuid'], f'options:mtu={mtu}')}" if options else ""
-        yield f"packets longer than {mtu} bytes do not fit: {fact}; give the machines that MTU{remedy}"
+        yield f"packets longer than {mtu} bytes do not fit: {fact}; set that MTU in the VMs{remedy}"
 
 
 def _narrow_gateways(question: Question) -> Iterator[str]:

@@ -21,7 +21,10 @@ def test_rows_are_named_with_what_is_wrong() -> None:
     first, remedy, *second = found.out.splitlines()
     assert first.startswith('Logical_Switch_Port p1: addresses "00:00:00:00:00:01 10.0.0.300" is not')
     assert remedy == "    ovn-nbctl lsp-set-addresses p1 'MAC IP'"
-    assert second == ['Logical_Switch_Port p2: type "nope" is not known; the port is a machine\'s', "    ovn-nbctl lsp-set-type p2 ''"]
+    assert second == [
+        'Logical_Switch_Port p2: type "nope" is not known; the port is treated as a VM port',
+        "    ovn-nbctl lsp-set-type p2 ''",
+    ]
 
 
 def test_rows_that_the_compiler_leaves_out_are_named() -> None:
@@ -65,7 +68,7 @@ def test_hosts_are_looked_at_where_the_southbound_database_is_there() -> None:
     made = Databases(ROUTED)
     made.run("ovn-nbctl lsp-add web vm4")
     found = made.bench.run("ovn-nbctl", "problems")
-    fact = "Logical_Switch_Port vm4: is on no host: no interface has external_ids:iface-id=vm4"
+    fact = "Logical_Switch_Port vm4: is not bound to a host: no interface has external_ids:iface-id=vm4"
     assert found.out.splitlines() == [fact, "    ovs-vsctl set Interface DEVICE external_ids:iface-id=vm4"]
     # That of another network says nothing about this one.
     made.bench.run("ovn-sbctl", "set", "SB_Global", ".", "options:mac_prefix=0a:bc:de")

@@ -54,12 +54,12 @@ LEASE = {"server_id": "10.0.0.1", "server_mac": "00:00:00:00:00:01", "lease_time
         ([LoadBalancer("lb", name="lb", vips={"10.0.0.1": "10.0.0.2"}, ip_port_mappings={"10.0.0.2": "vm:"})], "lb", "Invalid svc mon src"),
         ([ForwardingGroup("fg", name="fg", child_port=("vm",))], "fg", 'child_port "vm" does not exist'),
         (switch(port("wire", type="localnet")), "wire", "needs options:network_name"),
-        (switch(other_config={"subnet": "fd00::/64"}), "sw", "no such network"),
-        (switch(other_config={"ipv6_prefix": "fd00::/48"}), "sw", "no such network"),
+        (switch(other_config={"subnet": "fd00::/64"}), "sw", "not a valid network"),
+        (switch(other_config={"ipv6_prefix": "fd00::/48"}), "sw", "not a valid network"),
         (router(router_port("end", "zz")), "end", "is no MAC"),
         (router(router_port("end", MAC, "10.0.0.0/99")), "end", "is not IP/LENGTH"),
         (at_a_gateway_router(snat(external_ip="nonsense")), "snat nonsense 10.0.0.0/24", "are not two addresses"),
-        ([*router(nat=("snat",)), snat()], "snat 172.16.0.2 10.0.0.0/24", "no chassis carries it out"),
+        ([*router(nat=("snat",)), snat()], "snat 172.16.0.2 10.0.0.0/24", "no chassis applies it"),
         (at_a_gateway_port(distributed(external_mac="zz")), "dnat_and_snat 172.16.0.3 10.0.0.3", 'external_mac "zz" is no MAC'),
         (at_a_gateway_port(distributed(logical_port=None)), "dnat_and_snat 172.16.0.3 10.0.0.3", "only together with logical_port"),
         ([LoadBalancer("lb", name="lb", vips={"nonsense": "10.0.0.1"})], "lb", 'vips "nonsense" = "10.0.0.1" is not'),
@@ -75,7 +75,7 @@ LEASE = {"server_id": "10.0.0.1", "server_mac": "00:00:00:00:00:01", "lease_time
         (
             [DHCPOptions("v4", cidr="10.0.0.0/24", options=LEASE), *switch(port("vm", f"{MAC} 10.9.0.2", dhcpv4_options="v4"))],
             "vm",
-            "dhcpv4_options are for 10.0.0.0/24, where the port has no address",
+            "dhcpv4_options are for 10.0.0.0/24, in which the port has no address",
         ),
         ([DHCPOptions("v4", cidr="10.0.0.0/24", options=LEASE | {"dns_sever": "10.0.0.1"})], "10.0.0.0/24", "did you mean dns_server?"),
         ([DHCPOptions("v4", cidr="10.0.0.0/24", options=LEASE | {"mtu": "big"})], "10.0.0.0/24", 'options:mtu "big" cannot be sent'),
@@ -143,4 +143,4 @@ def test_a_loop_of_switches_is_told_at_each_port_of_it() -> None:
     ]
     told = engine([*switches, *ends]).items(PROBLEMS)
     assert sorted(problem.row for problem in told) == ["a1", "a2", "b1", "b2", "c1", "c2"]
-    assert all("packets go round" in problem.fact for problem in told)
+    assert all("packets loop" in problem.fact for problem in told)

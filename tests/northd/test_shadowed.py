@@ -54,7 +54,7 @@ def test_a_group_s_acl_has_to_be_shadowed_on_all_its_switches():
     acls = "acl-add g to-lport 5 'outport == @g && udp' drop", """acl-add web to-lport 9 'outport == "vm1"' allow"""
     assert shadowed(*acls)[1] == []
     (problem,) = shadowed(*acls, "acl-add db to-lport 7 udp allow")[1]
-    assert problem.fact.startswith('to-lport 5 drop "outport == @g && udp" never decides: it is shadowed by ACL to-lport')
+    assert problem.fact.startswith('to-lport 5 drop "outport == @g && udp" has no effect: it is shadowed by ACL to-lport')
     assert problem.remedy.endswith(" priority=10")
 
 

@@ -48,7 +48,7 @@ MISTAKES = (
     Mistake(
         "misspelt iface-id",
         "node1# ovs-vsctl set Interface vm1 external_ids:iface-id=vm-1",
-        "vm1 is on no host: no interface has external_ids:iface-id=vm1; interface vm1 has vm-1",
+        "vm1 is not bound to a host: no interface has external_ids:iface-id=vm1; interface vm1 has vm-1",
         "ovs-vsctl set Interface vm1 external_ids:iface-id=vm1",
     ),
     Mistake(
@@ -98,19 +98,19 @@ MISTAKES = (
     Mistake(
         "requested on an unknown host",
         "set Logical_Switch_Port vm1 options:requested-chassis=hv7",
-        "vm1 may only be on host hv7, which is not there; there are node1, node2",
+        "vm1 may only be on host hv7, which does not exist; the hosts are node1, node2",
         "ovn-nbctl remove Logical_Switch_Port vm1 options requested-chassis",
     ),
     Mistake(
         "requested on another host",
         "set Logical_Switch_Port vm1 options:requested-chassis=node2",
-        "vm1 may only be on host node2, and is not there",
+        "vm1 may only be on host node2, which has not bound it",
         "ovn-nbctl remove Logical_Switch_Port vm1 options requested-chassis",
     ),
     Mistake(
         "port of a machine that does not run",
         "lsp-add web vm4 -- lsp-set-addresses vm4 '02:00:00:00:01:04 10.0.1.4'",
-        "vm4 is on no host: no interface has external_ids:iface-id=vm4",
+        "vm4 is not bound to a host: no interface has external_ids:iface-id=vm4",
         "ovs-vsctl set Interface DEVICE external_ids:iface-id=vm4  # on its host",
         question="vm1 vm4",
         works="",
@@ -231,7 +231,7 @@ MISTAKES = (
     Mistake(
         "next hop that nobody is",
         "lr-route-add r1 10.0.2.2/32 10.0.1.77",
-        "nobody has the address 10.0.1.77, the next hop of r1's route 10.0.2.2",
+        "no port has the address 10.0.1.77, the next hop of r1's route 10.0.2.2",
         "ovn-nbctl lr-route-del r1 10.0.2.2",
     ),
     Mistake(
@@ -243,7 +243,7 @@ MISTAKES = (
     Mistake(
         "policy to nobody",
         "lr-policy-add r1 100 'ip4.dst == 10.0.2.0/24' reroute 10.0.1.77",
-        "nobody has the address 10.0.1.77, to which policy 100 of r1 reroutes it",
+        "no port has the address 10.0.1.77, to which policy 100 of r1 reroutes it",
         "ovn-nbctl lr-policy-add r1 101 'ip4.src == 10.0.1.2 && ip4.dst == 10.0.2.2 && icmp4' allow",
     ),
     Mistake(
@@ -258,7 +258,7 @@ MISTAKES = (
     Mistake(
         "gateway router on an unknown host",
         f"{FAR} -- lr-route-add r2 0.0.0.0/0 10.0.2.1 -- set Logical_Router r2 options:chassis=gw7\n{MOVE}",
-        "gateway router r2 is for host gw7, but the hosts are node1, node2",
+        "gateway router r2 is assigned to host gw7, but the hosts are node1, node2",
         "ovn-nbctl set Logical_Router r2 options:chassis=node1",
         question="vm1 vm3",
         works=PING_VM3,
@@ -267,7 +267,7 @@ MISTAKES = (
     Mistake(
         "routes in a circle",
         f"{FAR} -- lr-route-add r2 0.0.0.0/0 10.0.2.1 -- lr-route-add r1 1.1.1.0/24 10.0.2.9",
-        "it goes round in circles between r1, r2: r1 has the route 1.1.1.0/24 via 10.0.2.9",
+        "it loops between r1, r2: r1 has the route 1.1.1.0/24 via 10.0.2.9",
         "ovn-nbctl lr-route-del r1 1.1.1.0/24",
         question="vm1 internet",
         works=PING_OUT,
@@ -283,7 +283,7 @@ MISTAKES = (
     Mistake(
         "no snat",
         "lr-nat-del r1",
-        "it leaves with its own address 10.0.1.2, to which nobody outside can reply: r1 has no snat rule",
+        "it leaves with its own address 10.0.1.2, to which external machines cannot reply: r1 has no snat rule",
         "ovn-nbctl lr-nat-add r1 snat 172.16.0.1 10.0.1.0/24",
         question="vm1 internet",
         works=PING_OUT,
@@ -291,7 +291,7 @@ MISTAKES = (
     Mistake(
         "snat of another network",
         "lr-nat-del r1 -- lr-nat-add r1 snat 172.16.0.1 10.0.2.0/24",
-        "it leaves with its own address 10.0.1.2, to which nobody outside can reply: the snat rule of r1 is for 10.0.2.0/24",
+        "it leaves with its own address 10.0.1.2, to which external machines cannot reply: the snat rule of r1 is for 10.0.2.0/24",
         "ovn-nbctl lr-nat-add r1 snat 172.16.0.1 10.0.1.0/24",
         question="vm1 internet",
         works=PING_OUT,
@@ -299,7 +299,7 @@ MISTAKES = (
     Mistake(
         "nat without a gateway",
         "lrp-del-gateway-chassis r1-outside node1",
-        "it leaves with its own address 10.0.1.2, to which nobody outside can reply: r1 has a snat rule for it, but no port with a "
+        "it leaves with its own address 10.0.1.2, to which external machines cannot reply: r1 has a snat rule for it, but no port with a "
         "gateway chassis, where it would apply",
         "ovn-nbctl lrp-set-gateway-chassis r1-outside node1",
         question="vm1 internet",
@@ -308,7 +308,7 @@ MISTAKES = (
     Mistake(
         "unknown gateway chassis",
         "lrp-del-gateway-chassis r1-outside node1 -- lrp-set-gateway-chassis r1-outside gw1",
-        "no host is the gateway of r1-outside: it is for gw1, but the hosts are node1, node2",
+        "no host is the gateway of r1-outside: it is assigned to gw1, but the hosts are node1, node2",
         "ovn-nbctl lrp-set-gateway-chassis r1-outside node1",
         question="vm1 internet",
         works=PING_OUT,
@@ -316,7 +316,7 @@ MISTAKES = (
     Mistake(
         "no floating address",
         "",
-        "vm1 has only the address 10.0.1.2, which nobody outside can reach: no NAT rule gives it another",
+        "vm1 has only the address 10.0.1.2, which is unreachable from outside: no NAT rule gives it an external address",
         "ovn-nbctl lr-nat-add r1 dnat_and_snat 172.16.0.2 10.0.1.2",
         question="internet vm1",
         works=PING_IN,
@@ -324,7 +324,7 @@ MISTAKES = (
     Mistake(
         "floating address of nobody",
         "lr-nat-add r1 dnat_and_snat 172.16.0.2 10.0.1.77",
-        "172.16.0.2 stands for 10.0.1.77, an address that nobody has",
+        "172.16.0.2 is translated to 10.0.1.77, which no port has",
         "ovn-nbctl lr-nat-del r1 dnat_and_snat 172.16.0.2",
         question="172.16.0.254 172.16.0.2",
         works="",
@@ -332,7 +332,7 @@ MISTAKES = (
     Mistake(
         "floating address at a port without a host",
         "lsp-add web vm4 -- lr-nat-add r1 dnat_and_snat 172.16.0.2 10.0.1.2 vm4 02:00:00:00:09:09",
-        "172.16.0.2 is answered for by the host of vm4, which is on none",
+        "172.16.0.2 is served by the host of vm4, but that port is not bound to a host",
         "ovn-nbctl set NAT UUID logical_port=vm1",
         question="internet vm1",
         works=PING_IN,
@@ -403,7 +403,7 @@ MISTAKES = (
     Mistake(
         "reply dropped",
         "acl-add web to-lport 1000 'ip4.src == 10.0.2.0/24' drop",
-        "ACL to-lport 1000 of switch web drops it on the way back: ip4.src == 10.0.2.0/24",
+        "ACL to-lport 1000 of switch web drops it on the return path: ip4.src == 10.0.2.0/24",
         "ovn-nbctl acl-add web to-lport 1001 'outport == \"vm1\" && ip4.src == 10.0.2.2 && icmp4.type == 0' allow",
     ),
     Mistake(
@@ -474,7 +474,7 @@ MISTAKES = (
     Mistake(
         "backend that nobody is",
         "lb-add lb1 10.0.9.9:80 10.0.2.77:80 -- ls-lb-add web lb1",
-        "nobody has the address 10.0.2.77, a backend of load balancer lb1",
+        "no port has the address 10.0.2.77, a backend of load balancer lb1",
         "ovn-nbctl --may-exist lb-add lb1 10.0.9.9:80 IP:PORT",
         question="vm1 10.0.9.9 tcp/80",
         works="",
@@ -492,7 +492,7 @@ MISTAKES = (
         "lb-add lb1 10.0.9.9:80 10.0.1.3:81 -- ls-lb-add web lb1 -- set Load_Balancer lb1 ip_port_mappings:10.0.1.3=vm3:10.0.1.2 "
         "-- --id=@h create Load_Balancer_Health_Check 'vip=\"10.0.9.9:80\"' -- add Load_Balancer lb1 health_check @h",
         "health checks say that all backends of load balancer lb1 are offline: 10.0.1.3:81; "
-        "the probes' source 10.0.1.2 is no free address of the subnet",
+        "the probes' source 10.0.1.2 is not a free address in the subnet",
         "ovn-nbctl set Load_Balancer lb1 'ip_port_mappings:10.0.1.3=\"vm3:10.0.1.254\"'",
         question="vm1 10.0.9.9 tcp/80",
         works="",
@@ -515,7 +515,7 @@ MISTAKES = (
     Mistake(
         "snat without a gateway, to a neighbor",
         "lrp-del-gateway-chassis r1-outside node1",
-        "only a route outside brings replies back to 10.0.1.2: r1 has a snat rule for it, but no port with a gateway chassis, "
+        "only an external route can bring replies back to 10.0.1.2: r1 has a snat rule for it, but no port with a gateway chassis, "
         "where it would apply",
         "ovn-nbctl lrp-set-gateway-chassis r1-outside node1",
         question="vm1 172.16.0.254",
@@ -525,7 +525,7 @@ MISTAKES = (
     Mistake(
         "reply past the load balancer",
         "lb-add lb1 10.0.9.9:80 10.0.1.3:80 -- lr-lb-add r1 lb1",
-        "the reply comes from 10.0.1.3, not from 10.0.9.9, which was asked: it does not pass load balancer lb1",
+        "the reply comes from 10.0.1.3, not from 10.0.9.9, to which the request was sent: it bypasses load balancer lb1",
         "ovn-nbctl ls-lb-add web lb1",
         question="vm1 10.0.9.9 tcp/80",
         works=GET,
@@ -556,7 +556,7 @@ MISTAKES = (
     Mistake(
         "wrong address of a tunnel's end",
         "node2# ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=192.168.0.22\nlrp-set-gateway-chassis r1-outside node2",
-        "BFD is down on the tunnel between node1 (192.168.0.1) and node2 (192.168.0.22): a host is away, its address is wrong, or a "
+        "BFD is down on the tunnel between node1 (192.168.0.1) and node2 (192.168.0.22): a host is down, its address is wrong, or a "
         "firewall drops geneve",
         "ovs-appctl bfd/show  # on node1",
         works="",

@@ -18,13 +18,13 @@ RARE_MISTAKES = (
     Mistake(
         "dynamic address without a subnet",
         "lsp-set-addresses vm2 '02:00:00:00:02:02 dynamic'",
-        "vm2 has got no dynamic address: switch db has no other_config:subnet, or it is full",
+        "vm2 was assigned no dynamic address: switch db has no other_config:subnet, or it is full",
         "ovn-nbctl set Logical_Switch db other_config:subnet=10.0.2.0/24",
     ),
     Mistake(
         "unused address beside a VM",
         "lsp-del web-r1 -- lrp-del r1-web",
-        "nobody on switch web has the address 10.0.1.77",
+        "no port on switch web has the address 10.0.1.77",
         question="vm1 10.0.1.77",
         works="",
     ),
@@ -84,13 +84,13 @@ RARE_MISTAKES = (
     Mistake(
         "peer on one side",
         f"{PEERS} -- lr-route-add r1 10.0.2.0/24 10.7.0.2",
-        "the router port r1-r2 has the peer r2-r1, which does not name it in turn",
+        "the router port r1-r2 has the peer r2-r1, whose own peer is a different port",
         "ovn-nbctl set Logical_Router_Port r2-r1 peer=r1-r2",
     ),
     Mistake(
         "localnet port without addresses",
         "lsp-set-addresses outside-physical",
-        "outside-physical does not have the address unknown, so its switch sends nothing to the physical network",
+        "outside-physical does not have the address unknown, so its switch sends no unicast to the physical network",
         "ovn-nbctl lsp-set-addresses outside-physical unknown",
         **OUT,
     ),
@@ -111,7 +111,7 @@ RARE_MISTAKES = (
     Mistake(
         "default route into a network of VMs",
         "--may-exist lr-route-add r1 0.0.0.0/0 10.0.2.77",
-        "nobody has the address 10.0.2.77, the next hop of r1's route 0.0.0.0/0",
+        "no port has the address 10.0.2.77, the next hop of r1's route 0.0.0.0/0",
         "ovn-nbctl --may-exist lr-route-add r1 0.0.0.0/0 172.16.0.254",
         **OUT,
     ),
@@ -137,7 +137,7 @@ RARE_MISTAKES = (
     Mistake(
         "snat to another network",
         "lr-nat-del r1 -- lr-nat-add r1 snat 172.17.0.1 10.0.0.0/16",
-        "it leaves with the address 172.17.0.1, to which nobody outside can reply: r1-outside is on 172.16.0.0/24",
+        "it leaves with the address 172.17.0.1, to which external machines cannot reply: r1-outside is on 172.16.0.0/24",
         "ovn-nbctl set NAT UUID external_ip=172.16.0.1",
         question="vm1 1.1.1.1",
         works=PING_OUT,
@@ -160,7 +160,7 @@ RARE_MISTAKES = (
     Mistake(
         "reply dropped at a router's port, on one of two switches with a name",
         "acl-add web from-lport 5 'ip4.src == 10.0.2.2' drop -- --add-duplicate ls-add web",
-        "ACL from-lport 5 of switch web drops it on the way back: ip4.src == 10.0.2.2",
+        "ACL from-lport 5 of switch web drops it on the return path: ip4.src == 10.0.2.2",
         "ovn-nbctl acl-add UUID from-lport 6 'inport == \"web-r1\" && ip4.src == 10.0.2.2 && ip4.dst == 10.0.1.2 && icmp4.type == 0' allow",
     ),
     # Load balancers
@@ -174,14 +174,14 @@ RARE_MISTAKES = (
     Mistake(
         "stateless to a load balancer",
         f"{BALANCER} -- acl-add web from-lport 5 ip allow-stateless",
-        "10.0.9.9 is load balancer lb1, which does not get it, because the request was allowed statelessly: ip",
+        "10.0.9.9 is load balancer lb1, which the packet does not reach, because the request was allowed statelessly: ip",
         "ovn-nbctl set ACL UUID action=allow-related",
         **BALANCED,
     ),
     Mistake(
         "backend on no host",
         f"{BALANCER} -- lsp-set-options vm2 requested-chassis=node1",
-        "vm2 may only be on host node1, and is not there",
+        "vm2 may only be on host node1, which has not bound it",
         "ovn-nbctl remove Logical_Switch_Port vm2 options requested-chassis",
         **BALANCED,
     ),

@@ -53,13 +53,13 @@ def test_databases_in_this_process_are_read_without_a_server(net):
 @pytest.mark.parametrize(
     ("words", "message"),
     [
-        ("vm1 vm3", "there is no port, machine or address vm3; did you mean vm2 or vm1?"),
+        ("vm1 vm3", "there is no port, VM or address vm3; did you mean vm2 or vm1?"),
         ("vm1 vm2 tcp/0", "'0' is no port: write a number from 1 to 65535, or a range such as 8000-8080"),
-        ("VM1 vm2", "there is no port, machine or address VM1; did you mean vm1 or vm2?"),
+        ("VM1 vm2", "there is no port, VM or address VM1; did you mean vm1 or vm2?"),
         ("vm1 r1", "r1 is a router; name one of its ports: r1-db, r1-web"),
-        ("r1-db vm1", "r1-db is a router's port, which begins no connections; name a machine"),
-        ("vm1 224.0.0.5", "224.0.0.5 is not the address of one machine in a network"),
-        ("vm1", "whom do you ask about? pyovn why SRC DST [TRAFFIC], for example: pyovn why vm1 vm2 tcp/443"),
+        ("r1-db vm1", "r1-db is a router port, which does not open connections; name a VM"),
+        ("vm1 224.0.0.5", "224.0.0.5 is not a unicast address"),
+        ("vm1", "a source and a destination are required, for example: pyovn why vm1 vm2 tcp/443"),
     ],
 )
 def test_what_cannot_be_answered_has_one_line(net, words, message):

@@ -60,7 +60,7 @@ def test_addresses_of_nat_and_load_balancers_lead_to_machines(net):
 def test_a_backend_that_is_not_there_makes_it_sometimes(net):
     type_in(net, "lb-add pool 10.0.9.9:80 10.0.2.2:80,10.0.2.99:80 -- ls-lb-add web pool")
     assert table(net, "web 10.0.9.9", "sometimes") == [("vm1 vm3", "10.0.9.9", "tcp/80")] and not table(net, "web 10.0.9.9")
-    assert "not always: nobody has the address 10.0.2.99" in net.must("node1", "pyovn why vm1 10.0.9.9 tcp/80")
+    assert "not always: no port has the address 10.0.2.99" in net.must("node1", "pyovn why vm1 10.0.9.9 tcp/80")
 
 
 def test_each_host_fills_in_its_own_backends(net):
@@ -76,17 +76,17 @@ def test_lost_replies_are_told_apart(net):
 
 def test_a_port_on_no_host_gets_nothing_unless_hosts_do_not_count(net):
     type_in(net, "lsp-add db vm4 -- lsp-set-addresses vm4 '02:00:00:00:02:04 10.0.2.4'")
-    assert "on no host: vm4;" in net.must("node1", "pyovn why vm1 db")
+    assert "not bound to a host: vm4;" in net.must("node1", "pyovn why vm1 db")
     assert [table(net, f"{option} vm1 db")[0][1] for option in ("", "--no-hosts")] == ["vm2", "vm2 vm4"]
 
 
 @pytest.mark.parametrize(
     ("commands", "words", "message"),
     [
-        ("pg-add web vm1", "web db", "web fits more than one; name one of them: switch:web, @web"),
-        ("", "wbe db", "there is no port, machine or address wbe; did you mean web?"),
-        ("", "outside db", "there is no machine in outside"),
-        ("", "vm1 10.0.1.2", "both ends are vm1"),
+        ("pg-add web vm1", "web db", "web is ambiguous; name one of these: switch:web, @web"),
+        ("", "wbe db", "there is no port, VM or address wbe; did you mean web?"),
+        ("", "outside db", "there is no VM in outside"),
+        ("", "vm1 10.0.1.2", "are both vm1"),
         ("lsp-set-options vm1 hostname=www -- lsp-set-options vm3 hostname=www", "www vm2", "www fits 2 ports; name one of them: vm1, vm3"),
         (
             "lsp-set-addresses vm2 '02:00:00:00:02:02 10.0.1.2'",

@@ -19,7 +19,7 @@ def with_tunnel(net, **columns):
 
 def test_a_tunnel_needs_room(net):
     assert with_tunnel(net).notes == (
-        "packets longer than 1442 bytes do not fit: a tunnel adds 58, and ens3 of node1 has the MTU 1500; give the machines that MTU",
+        "packets longer than 1442 bytes do not fit: a tunnel adds 58, and ens3 of node1 has the MTU 1500; set that MTU in the VMs",
     )
     assert with_tunnel(net, mtu=1558).notes == ()
 
@@ -44,9 +44,9 @@ def test_a_silent_host(net):
     net.sh("node1", "ovn-nbctl --wait=hv --timeout=2 sync")
     said = net.sh("node1", "pyovn why vm1 vm2").out
     net.start("node2", "ovn-controller")
-    assert "node2 has not followed the latest changes; is ovn-controller running there?" in said
+    assert "node2 has not applied the latest changes; is ovn-controller running there?" in said
 
 
 def test_a_port_without_an_ip_address(net):
     type_in(net, "lsp-set-addresses vm3 02:00:00:00:01:03")
-    assert "so 10.0.1.254 stands for it; vm3@ADDRESS names its own" in net.must("node1", "pyovn why vm2 vm3")
+    assert "so 10.0.1.254 is assumed; give its address as vm3@ADDRESS" in net.must("node1", "pyovn why vm2 vm3")

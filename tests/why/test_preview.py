@@ -56,7 +56,7 @@ def test_a_machine_that_moves_keeps_its_ordinary_traffic(net, ordinary_only):
     found = previewed(net, "lsp-del vm3 -- lsp-add db vm3 -- lsp-set-addresses vm3 '02:00:00:00:01:03 10.0.2.3'")
     assert (found["reachability"], found["verdict"]) == ([], "unknown")
     assert [each["sentence"] for each in found["dependencies"]] == [
-        "its machine has to use 02:00:00:00:01:03 10.0.2.3, and not 02:00:00:00:01:03 10.0.1.3"
+        "its VM must use 02:00:00:00:01:03 10.0.2.3 instead of 02:00:00:00:01:03 10.0.1.3"
     ]
 
 
@@ -93,12 +93,12 @@ def test_port_security_for_a_machine_s_own_addresses_gains_nothing(net):
 @pytest.mark.parametrize(
     ("commands", "said", "problem"),
     [
-        ("lrp-del-gateway-chassis r1-outside node1 -- lrp-set-gateway-chassis r1-outside nodeX", "becomes the gateway", "nodeX"),
+        ("lrp-del-gateway-chassis r1-outside node1 -- lrp-set-gateway-chassis r1-outside nodeX", "new gateway host", "nodeX"),
         ("lsp-set-options outside-physical network_name=typo", "the physical network typo", "no host maps"),
         ("set Logical_Switch_Port outside-physical tag_request=77", "VLAN tag 77", ""),
-        ("--may-exist lr-route-add r1 0.0.0.0/0 172.16.0.99", "somebody has to have 172.16.0.99", ""),
-        ("lsp-set-options vm1 requested-chassis=node2", "has to run on node2", ""),
-        ("set Logical_Router_Port r1-db networks=10.0.2.254/24", "their router at 10.0.2.1/24", ""),
+        ("--may-exist lr-route-add r1 0.0.0.0/0 172.16.0.99", "a next hop at 172.16.0.99", ""),
+        ("lsp-set-options vm1 requested-chassis=node2", "must run on node2", ""),
+        ("set Logical_Router_Port r1-db networks=10.0.2.254/24", "use 10.0.2.1/24 as their gateway", ""),
         ("qos-add db to-lport 1 ip rate=1", "qos_rules is not examined", ""),
     ],
 )
@@ -163,7 +163,7 @@ def test_mistakes_show(net, ordinary_only):
 
 def test_it_says_when_it_has_not_followed_everything(net, ordinary_only, monkeypatch):
     monkeypatch.setattr(preview, "MAX_STEPS", 1)
-    assert "nearest to the change were followed" in net.must("node1", "ovn-nbctl --preview lr-route-del r1")
+    assert "nearest to the change were checked" in net.must("node1", "ovn-nbctl --preview lr-route-del r1")
     assert previewed(net, "acl-add db to-lport 9 udp allow")["verdict"] == "unknown"
     assert reachability(net.must("node1", "ovn-nbctl --preview=all lr-route-del r1"))[0] == "lost for 3 pairs"
 

@@ -31,7 +31,7 @@ def connects(net, vm, address):
 def test_the_commands_open_one_port_for_one_pair(net, mistake):
     type_in(net, mistake)
     found = asked(net, "vm1 vm2 tcp/80")
-    assert found["effect"].startswith("in a copy of the logical network, it then passes") and not connects(net, "vm1", "10.0.2.2")
+    assert found["effect"].startswith("the traffic passes in a test copy of the network") and not connects(net, "vm1", "10.0.2.2")
     type_in(net, "\n".join(f"node1# {command}" for command in found["remedy"]))
     assert connects(net, "vm1", "10.0.2.2") and not connects(net, "vm3", "10.0.2.2") and not connects(net, "vm2", "10.0.1.2")
     assert found["opens"] == found["closes"] == []
@@ -58,7 +58,7 @@ def test_in_a_large_network_it_is_tried_only_on_request(net, ordinary_only, monk
     monkeypatch.setitem(replies.SMALL, "Port_Binding", 3)
     type_in(net, "lsp-set-enabled vm2 disabled")
     assert "effect:  not tried" in net.sh("node1", "pyovn why vm1 vm2").out
-    assert "effect:  in a copy" in net.sh("node1", "pyovn why --preview vm1 vm2").out
+    assert "effect:  the traffic passes in a test copy" in net.sh("node1", "pyovn why --preview vm1 vm2").out
 
 
 def test_neutron_s_security_groups_are_named(net):

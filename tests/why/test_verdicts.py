@@ -57,7 +57,7 @@ def test_what_works_is_a_yes(net, commands, question, proof):
         ("lr-route-add r1 1.1.1.1 10.0.1.3", "vm1 internet", 0, "that vm3 has the address 1.1.1.1, or forwards to it\n"),
         ("lr-nat-del r1", "vm1 172.16.0.254", 0, "a route to 10.0.1.2 via 172.16.0.1 outside\n"),
         ("lsp-set-addresses vm2 '02:00:00:00:02:02 10.0.7.2 10.0.2.2'", "vm1 vm2", 1, "vm1 reaches vm2@10.0.2.2\n"),
-        ("lsp-set-addresses vm2 02:00:00:00:02:02", "vm1 10.0.2.2", 2, "unknown: the databases know no IP address of vm2"),
+        ("lsp-set-addresses vm2 02:00:00:00:02:02", "vm1 10.0.2.2", 2, "unknown: the databases have no IP address for vm2"),
         ("lr-route-add r1 10.0.2.2 10.0.1.3", "vm1 vm2", 2, "unknown: it goes to vm3, which would have to forward it"),
         (f"{PROVIDERS} -- set Logical_Switch_Port db-physical tag_request=6 -- lsp-del web-r1", "vm1 vm2", 2, "unknown: it leaves by"),
     ],

@@ -18,33 +18,33 @@ USAGE = f"""\
 usage: pyovn why [OPTIONS] SRC DST [TRAFFIC...]
        pyovn why [OPTIONS] --from SRC --to DST [TRAFFIC...]
 
-For two machines: whether SRC reaches DST, on which way, and what that depends on;
-or the row that keeps it from that, and the command that would change it.
-For groups, or more than one kind of traffic: a table of who reaches whom with what.
+Compute from the databases whether traffic from SRC reaches DST. No packet is sent.
+For two VMs, print the path, or the row that blocks the traffic and a command that fixes it.
+For groups, or for several kinds of traffic, print a table of the traffic that passes.
 
 SRC and DST
-  vm1, 10.0.0.2       a logical switch port, the name of its machine, or an address
+  vm1, 10.0.0.2       a logical switch port, the name of its VM, or an address
   vm1@10.0.0.9        a port with an address of your choice
-  internet            somebody far away, behind a physical network
-  web, switch:web     the machines of a switch
-  web, @web           the machines of a port group
-  10.0.0.0/24         the machines in a subnet
-  any                 all machines and the internet; the default of --from and --to
-  any,-web,vm1        a list; `-` leaves out
+  internet            a public address behind a physical network
+  web, switch:web     all VMs of a switch
+  web, @web           all VMs of a port group
+  10.0.0.0/24         all VMs in a subnet
+  any                 all VMs and the internet; the default of --from and --to
+  any,-web,vm1        a list; `-` excludes an entry
 
 TRAFFIC
   icmp, tcp/443, udp/53,123, tcp/8000-8080, sctp, ip/47, all, all except tcp/22
-  Without it, two machines are asked about ping, and groups about all traffic.
+  The default is ICMP echo for two VMs, and all traffic for groups.
 
 OPTIONS
-  --packets           below each line of a table, one of its packets for ovn-trace
-  --preview           try the remedy on a copy also in a large network, and with forged packets
-  --no-preview        do not try it, also in a small one
-  --direct            read the databases, and do not ask this machine's ovn-northd
+  --packets           add an example packet for ovn-trace to each line of a table
+  --preview           test the fix on a copy even in a large network, and with forged packets
+  --no-preview        do not test the fix, even in a small network
+  --direct            read the databases instead of asking the local ovn-northd
 {OPTIONS_HELP}
 
-The exit status is 0 for a yes, 1 for a no, and 2 for `unknown` or a question that
-cannot be answered. A table is a yes if anything gets there and back.
+The exit status is 0 for yes, 1 for no, and 2 for `unknown` or a question that cannot
+be answered. A table counts as yes if any traffic passes in both directions.
 """
 
 INTERFACE = ("name", "external_ids", "error", "mtu", "options", "status", "bfd_status")
@@ -63,7 +63,7 @@ def _why(call: QuestionRun) -> int:
     if "from" in options or "to" in options:
         words = [options.get("from", "any"), options.get("to", "any"), *words]
     if len(words) < 2:
-        raise CommandError("whom do you ask about? pyovn why SRC DST [TRAFFIC], for example: pyovn why vm1 vm2 tcp/443")
+        raise CommandError("a source and a destination are required, for example: pyovn why vm1 vm2 tcp/443")
     interfaces = [] if "no-hosts" in options else _interfaces(call)
     request = [[call.remote(NORTHBOUND), call.remote(SOUTHBOUND)], words, list(options), interfaces]
     reply = None if "direct" in options else call.host.ask_compiler(text_of(request))

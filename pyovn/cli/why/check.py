@@ -21,29 +21,29 @@ NAME = "pyovn check"
 USAGE = f"""\
 usage: pyovn check [OPTIONS] FILE
 
-Tells whether the network is as FILE expects; `-` is the standard input. A line is one of
+Check the network against the expectations in FILE (`-` for standard input). Each line is one of:
 
-  must  SRC DST [TRAFFIC...]   all of it gets from each SRC to each DST and back (default: icmp)
-  never SRC DST [TRAFFIC...]   none of it arrives at DST, whatever SRC puts into its
-                               packets (default: all)
+  must  SRC DST [TRAFFIC...]   the traffic passes from each SRC to each DST and back (default: icmp)
+  never SRC DST [TRAFFIC...]   none of the traffic arrives at DST, even if SRC forges
+                               its packets (default: all)
 
-with the words of `pyovn why --help`, and comments after #. For `never`, `internet` is all
-public addresses, a subnet may be outside, and `physical` is the neighbors on physical
-networks, who are part of `any`. For example:
+`pyovn why --help` describes SRC, DST and TRAFFIC. A comment begins with #. In `never` lines,
+`internet` means all public addresses, and a subnet may be external. `physical` means the machines
+on attached physical networks, and `any` includes them. For example:
 
   must  web db tcp/5432
   never any,-web,-db db
   never internet web all except tcp/443
 
 OPTIONS
-  --watch[=SECS]      go on, and print the lines whose results change; with SECS, end when
-                      nothing has changed for so long. With --json, each report is one line
-  --well-behaved      for `never`, senders use their own addresses and ordinary headers
+  --watch[=SECS]      keep running, and print the lines whose results change. With SECS, exit when
+                      nothing has changed for that long. With --json, each report is one line
+  --well-behaved      for `never`, assume that senders use their own addresses and ordinary headers
 {OPTIONS_HELP}
 
-The exit status is 0 if all lines hold, 1 if one does not, and 2 if one cannot be checked:
-it names nobody, no database knows its packets' way, or a host that it needs is behind.
-The output ends with what has not been examined.
+The exit status is 0 if all lines hold, 1 if a line fails, and 2 if a line cannot be checked.
+That happens if it matches no VM, if its path leaves the network that the databases describe,
+or if a host has not applied the latest changes. The output ends with a list of what was not examined.
 """
 
 STATUS = {OK: YES, FAILED: NO, UNCLEAR: WRONG}
@@ -61,12 +61,12 @@ def _check(call: QuestionRun) -> int:
         call.out.write(USAGE)
         return YES
     if len(call.words) != 1:
-        raise CommandError("which file says what you expect? pyovn check FILE; --help shows one")
+        raise CommandError("a file of expectations is required: pyovn check FILE; --help shows an example")
     report = CheckReport(call, parse_expectations(call.words[0], call.host.read(call.words[0])))
     if "watch" not in call.options:
         return report.update(call.network())
     if any(is_file(call.remote(database)) for database in (NORTHBOUND, SOUTHBOUND)):
-        raise CommandError("--watch needs the databases' servers, not their files")
+        raise CommandError("--watch needs database servers, not files")
     while True:
         servers = [call.open(database, retry=bool(report.results)) for database in (NORTHBOUND, SOUTHBOUND)]
         try:

@@ -30,9 +30,9 @@ NORTHBOUND, SOUTHBOUND = "OVN_Northbound", "OVN_Southbound"
 
 OPTIONS = "nb= sb= json all no-hosts no-leader-only timeout= help private-key= certificate= ca-cert="
 OPTIONS_HELP = """\
-  --all               print all names and lines, however many
-  --json              the answer for programs
-  --no-hosts          look only at the logical network, as if every port had a working host
+  --all               do not shorten long lists
+  --json              print the answer as JSON
+  --no-hosts          check only the logical network, as if every port had a working host
   --nb=REMOTE|FILE    the northbound database (default: $OVN_NB_DB, or this machine's);
                       a file without --sb is compiled here, and implies --no-hosts
   --sb=REMOTE|FILE    the southbound database (default: $OVN_SB_DB, or this machine's)
@@ -98,7 +98,7 @@ class QuestionRun:
         """The value of an option that is a time; 0 without one."""
         seconds = whole_number(self.options.get(option) or "0", -1)
         if not 0 <= seconds <= MAX_TIMEOUT_S:
-            raise CommandError(f"{self.options[option]}: the time is a number of seconds")
+            raise CommandError(f"{self.options[option]}: the time must be a number of seconds")
         return seconds
 
     def remote(self, database: str) -> str:

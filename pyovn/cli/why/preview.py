@@ -32,7 +32,7 @@ MAX_STEPS = 300_000
 MAX_WIDTH = 150
 MORE = "--preview=all"
 SIGNS = {"lost": "-", "gained": "+"}
-NO_HOSTS = "the southbound database (OVN_SB_DB) was not reached: all ports count as being on one host"
+NO_HOSTS = "the southbound database (OVN_SB_DB) is unreachable, so all ports are assumed to be on one host"
 
 
 class Trial(NamedTuple):
@@ -122,14 +122,14 @@ def _lines(rows: list[str], found: Consequences, more: str) -> Iterator[str]:
         yield from _section(f"New problems: {len(found.problems)}", [[each.text for each in found.problems]], more)
     kinds = _by_kind(found.reachability)
     sums = [f"{kind} for {counted(sum(line.pairs for line in lines), 'pair')}" for kind, lines in kinds.items()]
-    otherwise = "no change found" if found.verdict == UNCHANGED else "other machines get some traffic" if found.behind else "unknown"
+    otherwise = "no change found" if found.verdict == UNCHANGED else "some traffic goes to different VMs" if found.behind else "unknown"
     yield f"Reachability: {', '.join(sums) or otherwise}"
     yield from traffic_lines(kinds, more)
     yield from (f"  {text[0].upper()}{text[1:]}{f'; {more} follows all' if more else ''}." for text in found.left_out)
     if found.behind:
         yield from _section("Behind load balancers and other addresses:", [list(traffic_lines(_by_kind(found.behind), more))], more, "")
     if found.dependencies:
-        yield from _section("Depends on what no database knows:", [list(map(_need, found.dependencies))], more)
+        yield from _section("Requirements outside the databases:", [list(map(_need, found.dependencies))], more)
     yield from limit_lines("Not examined", found.not_examined)
 
 

@@ -45,7 +45,9 @@ def tried(found: Answer, preview: Preview, source: str, destination: str, *, tho
     while not after.reached and is_complete(after.remedy) and after.remedy[0] not in commands and len(commands) < MAX_COMMANDS:
         commands.append(after.remedy[0])
         if nbctl.run(shlex.split(commands[-1])[1:], {}, out=said, err=said, connect=lambda target: _PreviewClient(preview)):
-            return replace(found, remedy=tuple(commands), effect=f"a copy of the database refuses it: {said.getvalue().splitlines()[-1]}")
+            return replace(
+                found, remedy=tuple(commands), effect=f"a copy of the database rejects the fix: {said.getvalue().splitlines()[-1]}"
+            )
         try:
             after = answer(*preview.fetches, source, destination, found.traffic, on_hosts=False)
         except Unclear as error:
@@ -54,9 +56,9 @@ def tried(found: Answer, preview: Preview, source: str, destination: str, *, tho
     others = [each for each in changes.reachability if not _is_asked(each, found, after)]
     is_opening = {each: not each.change.startswith(("lost", "only")) for each in others}
     opens, closes = (tuple(_lines([each for each in others if is_opening[each] == wanted])) for wanted in (True, False))
-    effect = "in a copy of the logical network, it then passes" if after.reached else f"not enough; in a copy, {after.sentence}"
-    limits = changes.left_out or (() if thoroughly else ("forged and unusual packets are followed with --preview",))
-    effect = "; ".join((effect, *(() if opens else ["nothing else was found to open"]), *limits))
+    effect = "the traffic passes in a test copy of the network" if after.reached else f"not enough; in a test copy, {after.sentence}"
+    limits = changes.left_out or (() if thoroughly else ("--preview also checks forged and unusual packets",))
+    effect = "; ".join((effect, *(() if opens else ["no other traffic was found to open"]), *limits))
     needs = tuple(f"{each.table} {each.row}: {each.sentence}" for each in changes.dependencies)
     return replace(found, remedy=tuple(commands), effect=effect, opens=opens, closes=closes, depends=needs)
 

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 MAX_NAMES, MAX_LINES, WIDEST_COLUMN = 4, 12, 48
 HEADING = "LINE  RESULT   EXPECTATION"
-NOT_TRIED = "not tried; with --preview, ovn-nbctl shows what else it opens"
+NOT_TRIED = "not tested; ovn-nbctl --preview shows the other traffic that it opens"
 
 
 def as_text(lines: Iterable[str]) -> str:
@@ -36,7 +36,7 @@ def fields_of(value: Any) -> dict[str, Any]:
 
 def answer_lines(found: Answer) -> Iterator[str]:
     """One screen about one packet."""
-    verdicts = ("no", "yes") if found.certain else ("unknown", "unknown, but by the databases")
+    verdicts = ("no", "yes") if found.certain else ("unknown", "unknown, but according to the databases")
     yield f"{verdicts[found.reached]}: {found.sentence}"
     yield ""
     yield from _details(found)
@@ -51,18 +51,18 @@ def example_lines(found: Answer) -> Iterator[str]:
 def _details(found: Answer) -> Iterator[str]:
     is_mirrored = [(hop.kind, hop.name) for hop in found.back] == [(hop.kind, hop.name) for hop in reversed(found.way)]
     parts = {
-        "way": [" → ".join(map(_place, found.way))],
+        "path": [" → ".join(map(_place, found.way))],
         "back": [] if is_mirrored else [" → ".join(map(_place, found.back))],
         "row": [f"{found.row.table} {found.row.name}, column {found.row.column}"] if found.row else [],
         "packet": [found.packet],
         "owner": found.owner,
-        "change": found.remedy,
+        "fix": found.remedy,
         "effect": [found.effect or (NOT_TRIED if is_complete(found.remedy) else "")],
         "opens": found.opens,
         "closes": found.closes,
         "passes": [found.passes],
         "depends": found.depends,
-        "also": found.notes,
+        "note": found.notes,
     }
     for title, lines in parts.items():
         yield from (f"  {'' if number else f'{title}:':8} {line}" for number, line in enumerate(lines) if line)
@@ -83,7 +83,7 @@ def table_lines(found: TrafficTable, *, everything: bool, packets: bool) -> Iter
     kinds |= {"no replies": found.one_way, "unknown": found.unknown, "blocked": found.nothing}
     yield from traffic_lines(kinds, "" if everything else "--all", packets=packets)
     if found.on_no_host:
-        yield from ("", f"on no host: {some_of(found.on_no_host)}; --no-hosts shows what would pass")
+        yield from ("", f"not bound to a host: {some_of(found.on_no_host)}; --no-hosts shows what would pass")
     if found.example is not None:
         yield ""
         yield from example_lines(found.example)

@@ -48,7 +48,7 @@ def options(db: Engine, ref: str) -> Iterator[Problem]:
         wrong = _fault(name, value, ipv6=ipv6) if name not in OWN else ""
         if name not in known:
             meant = get_close_matches(name, known, 1)
-            fact = f"options:{name} is no DHCP option{f'; did you mean {meant[0]}?' if meant else ''}; no option is sent"
+            fact = f"options:{name} is not a DHCP option{f'; did you mean {meant[0]}?' if meant else ''}; no option is sent"
             yield Problem("DHCP_Options", row.cidr, fact, nbctl("remove", "DHCP_Options", ref, "options", name))
         elif wrong:
             fact = f'options:{name} "{value}" cannot be sent: {wrong}; no option is sent'
@@ -68,12 +68,12 @@ def client(db: Engine, ref: str) -> Iterator[Problem]:
         missing = [name for name in NEEDED[column == "dhcpv6_options"] if name not in found.options]
         if missing:
             remedy = nbctl("set", "DHCP_Options", found.uuid, *(f"options:{name}={name.upper()}" for name in missing))
-            yield Problem("DHCP_Options", found.cidr, f"lacks {', '.join(missing)}; its ports get no answer", remedy)
+            yield Problem("DHCP_Options", found.cidr, f"lacks {', '.join(missing)}; its ports get no DHCP reply", remedy)
         own = [network for lives in port.addresses for network in (lives.ipv6 if subnet.is_ipv6 else lives.ipv4)]
         # A port may get its addresses later, from a person or from the switch's subnet.
         is_settled = bool(row.addresses) and not any("dynamic" in text for text in row.addresses)
         if is_settled and not any(is_within(network, subnet) for network in own):
-            fact = f"{column} are for {found.cidr}, where the port has no address; it gets no answer"
+            fact = f"{column} are for {found.cidr}, in which the port has no address; it gets no DHCP reply"
             yield Problem("Logical_Switch_Port", row.name, fact, nbctl("lsp-set-addresses", row.name, "MAC IP"))
 
 

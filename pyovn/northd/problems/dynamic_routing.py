@@ -38,15 +38,15 @@ def switch(db: Engine, ref: str) -> Iterator[Problem]:
     config = row.other_config if row else {}
     name = row.name if row else ""
     if not 0 <= number64(config, VNI, -1) <= MAX_VNI:
-        fact = f'{VNI} "{config.get(VNI)}" is no VNI; it must be one of 0 to {MAX_VNI}'
+        fact = f'{VNI} "{config.get(VNI)}" is not a VNI; it must be from 0 to {MAX_VNI}'
         yield Problem("Logical_Switch", name, fact, nbctl("set", "Logical_Switch", ref, f"other_config:{VNI}=VNI"))
         return
     for option in INTERFACES:
         remedy = nbctl("set", "Logical_Switch", ref, f"other_config:{option}=DEVICE")
         if option not in config:
-            yield Problem("Logical_Switch", name, f"Missing {option}; chassis exchange no MACs without it", remedy)
+            yield Problem("Logical_Switch", name, f"Missing {option}; without it, chassis exchange no MAC addresses", remedy)
         elif not fits(option, config[option]):
-            yield Problem("Logical_Switch", name, f"{option} {config[option]} is too long; no interface has such a name", remedy)
+            yield Problem("Logical_Switch", name, f"{option} {config[option]} is too long for an interface name", remedy)
 
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (

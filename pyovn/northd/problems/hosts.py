@@ -58,7 +58,7 @@ def _chassis(db: Engine, name: str, *, by_host: bool = False) -> tuple[str, str]
     if not known or not name or (found and (by_host or name in found)):
         return None
     if found:
-        return f'"{name}" is a host\'s name; its chassis is called {found[0]}', found[0]
+        return f'"{name}" is a hostname; the name of its chassis is {found[0]}', found[0]
     meant = _near(name, known)
     return f'chassis "{name}" does not exist{f"; did you mean {meant}?" if meant else ""}', meant or "CHASSIS"
 

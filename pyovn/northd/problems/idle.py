@@ -43,9 +43,9 @@ def machine(db: Engine, ref: str) -> Iterator[Problem]:
     if row is None or not has_hosts(db):
         return
     if row.enabled is False and is_bound(db, row.name):
-        yield Problem(PORT, row.name, "is disabled, and a host has its machine", nbctl("lsp-set-enabled", row.name, "enabled"))
+        yield Problem(PORT, row.name, "is disabled, although its VM is attached to a host", nbctl("lsp-set-enabled", row.name, "enabled"))
     elif row.enabled is not False and not is_bound(db, row.name):
-        fact = f"is on no host: no interface has external_ids:iface-id={row.name}"
+        fact = f"is not bound to a host: no interface has external_ids:iface-id={row.name}"
         yield Problem(PORT, row.name, fact, f"ovs-vsctl set Interface DEVICE external_ids:iface-id={quote(row.name)}")
 
 
@@ -53,7 +53,7 @@ def unassigned(db: Engine, ref: str) -> Iterator[Problem]:
     """A port that asks for a dynamic address and has got none."""
     row, port = db.get(LogicalSwitchPort, ref), topology.switch_port(db, ref)
     if row and port and not row.dynamic_addresses and any("dynamic" in text for text in row.addresses):
-        fact = "addresses: it has got no dynamic address; its switch needs a subnet with a free one"
+        fact = "addresses: no dynamic address was assigned; its switch needs a subnet with a free address"
         yield Problem(PORT, row.name, fact, nbctl("set", "Logical_Switch", port.switch, "other_config:subnet=SUBNET"))
 
 
@@ -61,7 +61,7 @@ def outlet(db: Engine, ref: str) -> Iterator[Problem]:
     """A localnet port to which its switch sends only broadcasts."""
     row = db.get(LogicalSwitchPort, ref)
     if row and not row.addresses:
-        fact = "addresses: without unknown, only broadcasts get to the physical network"
+        fact = "addresses: without unknown, only broadcasts reach the physical network"
         yield Problem(PORT, row.name, fact, nbctl("lsp-set-addresses", row.name, "unknown"))
 
 
@@ -70,14 +70,14 @@ def dhcp(db: Engine, ref: str) -> Iterator[Problem]:
     row = db.get(DHCPOptions, ref)
     if row and not db.referrers(LogicalSwitchPort, "dhcpv4_options", ref) and not db.referrers(LogicalSwitchPort, "dhcpv6_options", ref):
         command = "lsp-set-dhcpv6-options" if ":" in row.cidr else "lsp-set-dhcpv4-options"
-        yield Problem("DHCP_Options", row.cidr, "no port has these options", nbctl(command, "PORT", ref))
+        yield Problem("DHCP_Options", row.cidr, "no port uses these options", nbctl(command, "PORT", ref))
 
 
 def balancer(db: Engine, ref: str) -> Iterator[Problem]:
     """A load balancer on no switch or router."""
     row = db.get(LoadBalancer, ref)
     if row and not any(db.referrers(table, "load_balancer", ref) for table in (LogicalSwitch, LogicalRouter, LoadBalancerGroup)):
-        yield Problem("Load_Balancer", row.name, "is on no switch or router", nbctl("ls-lb-add", "SWITCH", ref))
+        yield Problem("Load_Balancer", row.name, "is not attached to a switch or router", nbctl("ls-lb-add", "SWITCH", ref))
 
 
 def members(db: Engine, ref: str) -> Iterator[Problem]:
@@ -85,7 +85,7 @@ def members(db: Engine, ref: str) -> Iterator[Problem]:
     row = db.get(PortGroup, ref)
     # Neutron keeps this group from its start, and does not mark it.
     if row and row.acls and not row.ports and row.name != "neutron_pg_drop":
-        yield Problem("Port_Group", row.name, "has ACLs and no ports, so they apply to nothing", nbctl("pg-set-ports", row.name, "PORT"))
+        yield Problem("Port_Group", row.name, "has ACLs but no ports, so the ACLs have no effect", nbctl("pg-set-ports", row.name, "PORT"))
 
 
 def attached(db: Engine, ref: str) -> Iterator[Problem]:
@@ -104,7 +104,10 @@ def routed(db: Engine, ref: str) -> Iterator[Problem]:
     for address in (each for lives in port.addresses for each in lives.ipv4) if port else ():
         if port and networks and not any(is_within(address, network) for network in networks):
             there = ", ".join(network.cidr for network in networks)
-            fact = f"addresses: {address.address} is in no network of the switch's routers, which have {there}; only neighbors reach it"
+            fact = (
+                f"addresses: {address.address} is outside the networks of the switch's routers ({there}); "
+                "only ports on the same switch reach it"
+            )
             yield Problem(PORT, port.name, fact, nbctl("lsp-set-addresses", port.name, "MAC IP"))
 
 

@@ -125,7 +125,7 @@ def acl(db: Engine, ref: str) -> Iterator[Problem]:
         return
     yield from _problems(db, ACL, ref, row.match, row.name or "")
     if row.direction == "from-lport" and any(field == "outport" for field, _ in read(row.match).ports):
-        fact = f'match "{row.match}" compares outport, which is known to to-lport ACLs only; it never matches'
+        fact = f'match "{row.match}" compares outport, which is set only for to-lport ACLs; it never matches'
         yield Problem("ACL", row.name or ref, fact, nbctl("set", "ACL", ref, "direction=to-lport"))
 
 

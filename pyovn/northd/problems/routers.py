@@ -46,7 +46,7 @@ def policy(db: Engine, ref: str) -> Iterator[Problem]:
     name, owner = f"{row.priority} {row.match}", topology.router(db, router)
     whose = f"Logical router: {owner.name if owner else router}, policy"
     if row.nexthop:
-        fact = f'{whose} uses deprecated column "nexthop", this column is ignored; use nexthops, or it does nothing'
+        fact = f'{whose} uses deprecated column "nexthop", this column is ignored; use nexthops instead'
         remedy = nbctl("set", POLICY, ref, f"nexthops={quoted(row.nexthop)}", "--", "clear", POLICY, ref, "nexthop")
         yield Problem(POLICY, name, fact, remedy)
     elif row.action == "reroute" and row.output_port and len(row.nexthops) != 1:
@@ -57,7 +57,7 @@ def policy(db: Engine, ref: str) -> Iterator[Problem]:
     if row.action == "jump" and not row.jump_chain:
         yield Problem(POLICY, name, f"{whose} action 'jump' has empty target", nbctl("set", POLICY, ref, "jump_chain=CHAIN"))
     elif row.action == "jump" and chain_number(db, router, row.jump_chain) is None:
-        fact = f"{whose} action 'jump' follows to non-existent chain {row.jump_chain}; a policy makes the chain"
+        fact = f"{whose} action 'jump' follows to non-existent chain {row.jump_chain}; add a policy to that chain"
         yield Problem(POLICY, name, fact, nbctl(f"--chain={row.jump_chain}", "lr-policy-add", router, "PRIORITY", "MATCH", "allow"))
 
 
@@ -76,7 +76,9 @@ def route(db: Engine, ref: str) -> Iterator[Problem]:
     elif stated(db, ref) is None:
         facts = topology.router(db, holders[0])
         where = f"No path for static route {row.ip_prefix} on router {facts.name if facts else ''}; next hop {row.nexthop}"
-        yield Problem(ROUTE, row.ip_prefix, f"{where} is in no network of a port", nbctl("set", ROUTE, ref, "output_port=PORT"))
+        yield Problem(
+            ROUTE, row.ip_prefix, f"{where} is not on the network of any router port", nbctl("set", ROUTE, ref, "output_port=PORT")
+        )
 
 
 def discarding(db: Engine, destination: Destination) -> Iterator[Problem]:
@@ -94,7 +96,7 @@ def session(db: Engine, ref: str) -> Iterator[Problem]:
     row = db.get(BFD, ref)
     named = topology.router_port_named(db, row.logical_port) if row else None
     if row is not None and (named is None or topology.router_port(db, named) is None):
-        fact = f'no router port is called "{row.logical_port}"; nobody runs the session'
+        fact = f'no router port is called "{row.logical_port}"; the BFD session does not run'
         yield Problem("BFD", f"{row.logical_port} {row.dst_ip}", fact, nbctl("set", "BFD", ref, "logical_port=PORT"))
 
 
@@ -102,7 +104,7 @@ def static_mac(db: Engine, ref: str) -> Iterator[Problem]:
     """A static MAC binding on an unknown port."""
     row = db.get(StaticMACBinding, ref)
     if row is not None and topology.router_port_named(db, row.logical_port) is None:
-        fact = f'no router port is called "{row.logical_port}"; the neighbor is not told to anybody'
+        fact = f'no router port is called "{row.logical_port}"; the entry has no effect'
         remedy = nbctl("set", "Static_MAC_Binding", ref, "logical_port=PORT")
         yield Problem("Static_MAC_Binding", f"{row.logical_port} {row.ip}", fact, remedy)
 
@@ -111,7 +113,7 @@ def relay(db: Engine, ref: str) -> Iterator[Problem]:
     """A DHCP relay with a bad server address."""
     row = db.get(DHCPRelay, ref)
     if row is not None and (not row.servers or parse_endpoint(row.servers) is None):
-        fact = f'servers "{row.servers or ""}" is no address; nothing is relayed'
+        fact = f'servers "{row.servers or ""}" is not an address; nothing is relayed'
         yield Problem("DHCP_Relay", row.name, fact, nbctl("set", "DHCP_Relay", ref, "servers=IP"))
 
 
@@ -120,7 +122,7 @@ def relaying_switch(db: Engine, ref: str) -> Iterator[Problem]:
     facts = topology.switch(db, ref)
     name = facts.other_config.get(SwitchConfig.dhcp_relay_port) if facts else None
     if facts is not None and name is not None and not db.find(LogicalSwitchPort, "name", name):
-        fact = f'other_config:dhcp_relay_port "{name}" is no port; its clients get no answer'
+        fact = f'other_config:dhcp_relay_port "{name}" is not a port; its clients get no DHCP reply'
         yield Problem("Logical_Switch", facts.name, fact, nbctl("set", "Logical_Switch", ref, "other_config:dhcp_relay_port=PORT"))
 
 
@@ -130,10 +132,10 @@ def control_plane(db: Engine, ref: str) -> Iterator[Problem]:
     for protocol, meter in row.meters.items() if row else ():
         name = row.name if row else ""
         if protocol not in PROTOCOLS:
-            fact = f'meters "{protocol}" is no kind of packets; there are {", ".join(PROTOCOLS)}'
+            fact = f'meters "{protocol}" is not a known protocol; the choices are {", ".join(PROTOCOLS)}'
             yield Problem("Copp", name, fact, nbctl("remove", "Copp", ref, "meters", quoted(protocol)))
         elif not db.find(Meter, "name", meter):
-            fact = f'meter "{meter}" of {protocol} does not exist; nothing is limited until meter-add makes it'
+            fact = f'meter "{meter}" of {protocol} does not exist; no limit applies until you create it with meter-add'
             yield Problem("Copp", name, fact, nbctl("meter-add", meter, "drop", "RATE", "pktps"))
 
 
@@ -142,7 +144,7 @@ def router(db: Engine, ref: str) -> Iterator[Problem]:
     facts = topology.router(db, ref)
     text = RouterOptions.mac_binding_age_threshold(facts.options) if facts else ""
     if facts is not None and text and parse_thresholds(text) == NEVER and text.strip("0;"):
-        fact = f'options:mac_binding_age_threshold "{text}" is not SECONDS or CIDR:SECONDS, separated by ";"; nothing ages'
+        fact = f'options:mac_binding_age_threshold "{text}" is not SECONDS or CIDR:SECONDS, separated by ";"; MAC bindings do not expire'
         yield Problem(ROUTER, facts.name, fact, nbctl("set", ROUTER, ref, "options:mac_binding_age_threshold=SECONDS"))
 
 
@@ -159,19 +161,19 @@ def port(db: Engine, ref: str) -> Iterator[Problem]:
     if RouterPortOptions.routing_protocol_redirect in row.options:
         yield from _daemon(db, row.name, facts)
     if row.peer and facts.peer_router_port is None:
-        fact = f'peer "{row.peer}" is no router port whose peer is this one; they are not connected'
+        fact = f'peer "{row.peer}" is not a router port that names this port as its peer; they are not connected'
         yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.peer, f"peer={quoted(row.name)}"))
     for attached in topology.PORTS_TOWARDS(db, row.name) if row.peer else ():
         side = db.get(LogicalSwitchPort, attached)
         whose = f"The peer of the switch port '{side.name if side else ''}' (LRP peer: '{row.name}')"
-        fact = f"Bad configuration: {whose} has its own peer configuration: '{row.peer}'; clear one of both"
+        fact = f"Bad configuration: {whose} has its own peer configuration: '{row.peer}'; clear one of the two"
         yield Problem(PORT, row.name, fact, nbctl("clear", PORT, row.name, "peer"))
 
 
 def _daemon(db: Engine, name: str, port: topology.RouterPort) -> Iterator[Problem]:
     if daemon(db, port) is None:
         who = port.options[RouterPortOptions.routing_protocol_redirect]
-        fact = f"Option 'routing-protocol-redirect' \"{who}\" is no port of the same switch"
+        fact = f"Option 'routing-protocol-redirect' \"{who}\" is not a port of the same switch"
         yield Problem(PORT, name, f"{fact}; nothing is redirected", nbctl("set", PORT, name, "options:routing-protocol-redirect=PORT"))
     elif not protocols(port):
         fact = "Option 'routing-protocol-redirect' is set but no known protocols were set via 'routing-protocols'"
@@ -184,7 +186,7 @@ def interface(db: Engine, ref: str) -> Iterator[Problem]:
     if row is None:
         return
     if parse_addresses(row.mac) is None:
-        yield Problem(PORT, row.name, f'mac "{row.mac}" is no MAC; the port is ignored', nbctl("set", PORT, row.name, "mac=MAC"))
+        yield Problem(PORT, row.name, f'mac "{row.mac}" is not a MAC address; the port is ignored', nbctl("set", PORT, row.name, "mac=MAC"))
     for text in row.networks:
         if parse_network(text) is None:
             fact = f'networks "{text}" is not IP/LENGTH; it is ignored'
@@ -218,10 +220,10 @@ def translation(db: Engine, ref: str) -> Iterator[Problem]:
             yield Problem("NAT", name, f"{fact}; it is ignored", nbctl("set", "NAT", ref, "external_ip=IP", "logical_ip=IP"))
         return
     if not facts.is_placed:
-        fact = "no chassis carries it out: no port of the router has a gateway"
+        fact = "no chassis applies it: no port of the router has a gateway chassis"
         yield Problem("NAT", name, fact, nbctl("lrp-set-gateway-chassis", "PORT", "CHASSIS"))
     if facts.port and facts.external_mac and not row.logical_port:
-        fact = "external_mac makes it distributed only together with logical_port; the gateway's chassis does it"
+        fact = "external_mac makes it distributed only together with logical_port; the gateway chassis applies it instead"
         yield Problem("NAT", name, fact, nbctl("set", "NAT", ref, "logical_port=PORT"))
 
 

@@ -113,7 +113,7 @@ def acl(db: Engine, ref: str) -> Iterator[Problem]:
 def _problem(row: ACL, rivals: list[ACL]) -> Problem:
     named = [f"ACL {each.direction} {each.priority} {each.action}: {each.match}" for each in rivals]
     others = ", ".join(named[:MAX_NAMED]) + (f", and {len(named) - MAX_NAMED} more" if len(named) > MAX_NAMED else "")
-    fact = f'{row.direction} {row.priority} {row.action} "{row.match}" never decides: it is shadowed by {others}'
+    fact = f'{row.direction} {row.priority} {row.action} "{row.match}" has no effect: it is shadowed by {others}'
     opposed = [each for each in rivals if _verdict(each) != _verdict(row)]
     first = min(opposed or rivals, key=lambda each: (each.tier, -each.priority))
     tier = [f"tier={first.tier}"] if first.tier != row.tier else []

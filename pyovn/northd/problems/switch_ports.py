@@ -70,13 +70,15 @@ def _ends(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
 def _kind(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
     """An unknown type, or options that the type needs."""
     if row.type != "router" and row.type not in TYPES:
-        yield Problem(PORT, row.name, f'type "{row.type}" is not known; the port is a machine\'s', nbctl("lsp-set-type", row.name, ""))
+        yield Problem(
+            PORT, row.name, f'type "{row.type}" is not known; the port is treated as a VM port', nbctl("lsp-set-type", row.name, "")
+        )
     port = topology.switch_port(db, row.uuid)
     if port is not None and port.type == "virtual" and (virtual_ip(port) is None or not any(parents(db, port))):
         fact = "a virtual port needs options:virtual-ip, and virtual-parents that are ports of its switch"
         yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "options:virtual-ip=IP", "options:virtual-parents=PORT"))
     if port is not None and port.type == "switch" and topology.joined(db, row.uuid) is None:
-        fact = f'peer "{row.peer or ""}" is no port of type switch whose peer is this one; set it on both'
+        fact = f'peer "{row.peer or ""}" is not a port of type switch that names this port as its peer; set the peer on both'
         yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "peer=PORT", "--", "set", PORT, "PORT", f"peer={row.name}"))
     proxied = SwitchPortOptions.arp_proxy(row.options)
     if SwitchPortOptions.arp_proxy in row.options and parse_proxy(proxied) is None:
@@ -96,7 +98,7 @@ def _forbidden_address(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
         for network in (*lives.ipv4, *lives.ipv6):
             if not any(allows_source(entry, mac, 6 if network.is_ipv6 else 4, number_of(network.address)) for entry in entries):
                 own = f"{lives.mac} {network.address}"
-                fact = f"port_security does not allow {own}, which is the port's own; what is sent from there is dropped"
+                fact = f"port_security does not allow {own}, which is the port's own address; packets from that address are dropped"
                 yield Problem(PORT, port.name, fact, nbctl("lsp-set-port-security", port.name, own))
 
 
@@ -105,7 +107,7 @@ def forwarding_group(db: Engine, ref: str) -> Iterator[Problem]:
     row = db.get(ForwardingGroup, ref)
     for name in row.child_port if row else ():
         if row is not None and not db.find(LogicalSwitchPort, "name", name):
-            fact = f'child_port "{name}" does not exist; what is sent to it is lost'
+            fact = f'child_port "{name}" does not exist; packets that are sent to it are lost'
             yield Problem("Forwarding_Group", row.name, fact, nbctl("lsp-add", "SWITCH", name))
 
 
@@ -126,7 +128,7 @@ def _shared_address(db: Engine, ref: str) -> Iterator[Problem]:
     for (switch, address), name in dict.fromkeys(_addresses(db, ref)) if port else ():
         others = [other for other in _BY_ADDRESS(db, (switch, address)) if other != name]
         if others and name > min(others):
-            fact = f"addresses: {address} is {others[0]}'s already; either may answer for it"
+            fact = f"addresses: {address} is already used by {others[0]}; either port may answer for it"
             yield Problem(PORT, name, fact, nbctl("lsp-set-addresses", name, "MAC IP"))
 
 
@@ -153,7 +155,7 @@ def loop(db: Engine, ref: str) -> Iterator[Problem]:
             seen |= fresh
             waiting += fresh
         if there in seen:
-            fact = "peer: the other switch is reached by another way too, so packets go round; remove one of them"
+            fact = "peer: there is a second path to the other switch, so packets loop; remove one of the paths"
             yield Problem(PORT, name, fact, nbctl("lsp-del", name))
 
 

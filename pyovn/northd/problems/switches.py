@@ -37,7 +37,7 @@ def switch(db: Engine, ref: str) -> Iterator[Problem]:
     for key, understood in ((SwitchConfig.subnet, good_subnet), (SwitchConfig.ipv6_prefix, good_prefix)) if facts else ():
         text = facts.other_config.get(key, "") if facts else ""
         if text and not understood(text):
-            fact = f'other_config:{key} "{text}" is no such network; it is ignored'
+            fact = f'other_config:{key} "{text}" is not a valid network; it is ignored'
             yield Problem(SWITCH, facts.name if facts else "", fact, nbctl("set", SWITCH, ref, f"other_config:{key}=NETWORK"))
 
 
@@ -48,7 +48,10 @@ def load_balancer(db: Engine, ref: str) -> Iterator[Problem]:
     understood = {vip.key for vip in found.vips} if found else set()
     for key, value in row.vips.items() if row else ():
         if key not in understood:
-            fact = f'vips "{key}" = "{value}" is not IP[:PORT] with backends IP[:PORT] of the same family, with ports to a port'
+            fact = (
+                f'vips "{key}" = "{value}" is not IP[:PORT] with backends IP[:PORT] of the same family; '
+                "a VIP with a port needs backends with ports"
+            )
             remedy = nbctl("lb-del", ref, key, "--", "lb-add", row.name if row else "", "IP:PORT", "IP:PORT,IP:PORT")
             yield Problem("Load_Balancer", row.name if row else "", f"{fact}; it is ignored", remedy)
 
@@ -64,7 +67,7 @@ def port_mappings(db: Engine, ref: str) -> Iterator[Problem]:
             mapping_of(db, found, vip, backend)
         except ValueError as error:
             remedy = nbctl("set", "Load_Balancer", ref, f"ip_port_mappings:{quoted(backend.address)}=PORT:IP")
-            yield Problem("Load_Balancer", row.name, f"{error}; the backend is passed over; ip_port_mappings are {said}", remedy)
+            yield Problem("Load_Balancer", row.name, f"{error}; the backend is skipped; ip_port_mappings are {said}", remedy)
 
 
 def qos(db: Engine, ref: str) -> Iterator[Problem]:
@@ -79,7 +82,7 @@ def acl(db: Engine, ref: str) -> Iterator[Problem]:
     """A meter that does not exist, or a network function group on an ACL that allows nothing."""
     row = db.get(ACL, ref)
     if row is not None and row.log and row.meter and not db.find(Meter, "name", row.meter):
-        fact = f'meter "{row.meter}" does not exist; its logs are not limited until meter-add makes it'
+        fact = f'meter "{row.meter}" does not exist; the log rate is not limited until you create it with meter-add'
         yield Problem("ACL", row.name or ref, fact, nbctl("meter-add", row.meter, "drop", "RATE", "pktps"))
     if row is not None and row.network_function_group is not None and row.action not in REDIRECTING:
         ignored = "group" if row.action in REFUSING else "ACL"

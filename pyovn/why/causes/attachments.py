@@ -48,9 +48,9 @@ def unattached(question: Question, leg: Leg, port: LogicalPort) -> Cause | None:
         fact = f"the router port {port.name} has the peer {named}"
         if question.northbound.named("Logical_Router_Port", named):
             remedy = nbctl("set", "Logical_Router_Port", named, f"peer={atom(port.name)}")
-            return Cause(f"{fact}, which does not name it in turn", Row("Logical_Router_Port", named, "peer"), (remedy,))
+            return Cause(f"{fact}, whose own peer is a different port", Row("Logical_Router_Port", named, "peer"), (remedy,))
         remedy = nbctl("clear", "Logical_Router_Port", port.name, "peer")
-        return Cause(f"{fact}, which is no router's port", Row("Logical_Router_Port", port.name, "peer", row["_uuid"]), (remedy,))
+        return Cause(f"{fact}, which is not a router port", Row("Logical_Router_Port", port.name, "peer", row["_uuid"]), (remedy,))
     remedy = nbctl("lsp-add-router-port", "SWITCH", f"to-{port.name}", port.name)
     decided = Row("Logical_Router_Port", port.name, "name", row["_uuid"])
     return cut_off(question, leg) or Cause(f"no switch has a port for the router port {port.name}", decided, (remedy,))
@@ -155,7 +155,7 @@ def without_localnet(question: Question, switch: Datapath) -> Cause:
     if found := _faulty(question, switch, SwitchPortOptions.network_name):
         return found
     for port in question.network.localnets(switch.uuid):
-        fact = f"{port.name} does not have the address unknown, so its switch sends nothing to the physical network"
+        fact = f"{port.name} does not have the address unknown, so its switch sends no unicast to the physical network"
         return Cause(fact, Row("Logical_Switch_Port", port.name, "addresses"), (nbctl("lsp-set-addresses", port.name, "unknown"),))
     name = called(switch)
     mapped = (own for each in question.southbound.where("Chassis") for own in bridge_mappings(each))

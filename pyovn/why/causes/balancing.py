@@ -41,7 +41,7 @@ def without_backend(question: Question, leg: Leg, last: Passed) -> Cause:
     """A VIP whose backends are missing, or all offline."""
     row = question.northbound.hinted("Load_Balancer", last.hint)
     if row is None:
-        return Cause(f"a load balancer refuses it: {last.match}")
+        return Cause(f"a load balancer rejects it: {last.match}")
     vips = _vips(question, row).items()
     vip, backends = max(vips, key=lambda each: each[0].endswith(f":{question.traffic.port}"), default=("", ""))
     decided = Row("Load_Balancer", _name(question, row), "vips", row["_uuid"])
@@ -64,7 +64,10 @@ def _unprobed(question: Question, decided: Row, backends: str, fact: str) -> Ite
         is_taken = any(each.datapath == port.datapath for each in owners(network, str(source)))
         if is_taken or (subnets and not any(own.covers(source) for own in subnets)):
             setting = f"ip_port_mappings:{atom(key)}={atom(f'{port.name}:{free_address(network, port)}')}"
-            told, row = f"{fact}; the probes' source {source} is no free address of the subnet", replace(decided, column="ip_port_mappings")
+            told, row = (
+                f"{fact}; the probes' source {source} is not a free address in the subnet",
+                replace(decided, column="ip_port_mappings"),
+            )
             yield Cause(told, row, (nbctl("set", "Load_Balancer", decided.name, setting),))
 
 
@@ -80,7 +83,7 @@ def nowhere_balanced(question: Question, leg: Leg, address: str) -> Cause | None
     others = ",".join(each for each in backends.split(",") if without_port(each) != address) or "IP:PORT"
     decided = Row("Load_Balancer", _name(question, row), "vips", row["_uuid"])
     remedy = nbctl("--may-exist", "lb-add", _name(question, row), vip, others)
-    return Cause(f"nobody has the address {address}, a backend of load balancer {_name(question, row)}", decided, (remedy,))
+    return Cause(f"no port has the address {address}, a backend of load balancer {_name(question, row)}", decided, (remedy,))
 
 
 def _vips(question: Question, row: Columns) -> dict[str, str]:
@@ -148,7 +151,7 @@ def _unmet(question: Question, leg: Leg, row: Columns) -> Cause:
     if not leg.resolved and not home.is_router:
         return unanswered
     found = _attached(question, home, row, f"{fact}, which {place(home)} does not have")
-    found = found or by_stateless(question, home, f"{fact}, which does not get it")
+    found = found or by_stateless(question, home, f"{fact}, which the packet does not reach")
     if found is None and leg.port.kind in PHYSICAL:
         found = without_gateway(question, home.uuid, leg.port.datapath, f"{fact}: {called(home)} has it")
     return found or (Cause(f"{fact}, which {place(home)} does not apply to it", decided) if leg.resolved else unanswered)
@@ -159,11 +162,11 @@ def misunderstood(question: Question, back: Leg) -> Iterator[Cause]:
     if back.is_understood or question.there is None:
         return
     row, switch = used(question, question.there), question.network.datapath(question.there.port.datapath)
-    fact = f"the reply comes from {back.seen_source}, not from {question.there.destination}, which was asked"
+    fact = f"the reply comes from {back.seen_source}, not from {question.there.destination}, to which the request was sent"
     found = None
     if row is not None:
         name = _name(question, row)
-        fact = f"{fact}: it does not pass load balancer {name}"
+        fact = f"{fact}: it bypasses load balancer {name}"
         found = None if question.there.port.kind in PHYSICAL else _attached(question, switch, row, fact)
         found = found or by_stateless(question, switch, fact) or Cause(fact, Row("Load_Balancer", name, "vips", row["_uuid"]))
     yield found or by_nat(question, question.there, fact)

@@ -43,7 +43,7 @@ def _gateways(question: Question, leg: Leg) -> Iterator[Cause]:
             yield _no_gateway(question, port)
         elif port in takers and port is not question.goal.port and (rule := question.northbound.one("NAT", "logical_port", port.name)):
             decided = Row("NAT", f"{rule['type']} {rule['external_ip']}", "logical_port", rule["_uuid"])
-            fact = f"{rule['external_ip']} is answered for by the host of {port.name}, which is on none"
+            fact = f"{rule['external_ip']} is served by the host of {port.name}, but that port is not bound to a host"
             home = next((each.name for each in owners(network, rule["logical_ip"])), "PORT")
             yield Cause(fact, decided, (nbctl("set", "NAT", rule["_uuid"], f"logical_port={atom(home)}"),) if home != port.name else ())
 
@@ -54,7 +54,7 @@ def _no_gateway(question: Question, port: LogicalPort) -> Cause:
         both = [question.network.datapath(each.datapath) for each in (port, question.network.peer(port)) if each]
         router, wanted = max(both, key=lambda each: each.is_router), [PortOptions.l3gateway_chassis(port.options)]
         remedy = nbctl("set", "Logical_Router", question.record(router), f"options:chassis={_other(hosts, wanted)}")
-        fact = f"gateway router {called(router)} is for host {wanted[0]}, {_but(hosts, wanted)}"
+        fact = f"gateway router {called(router)} is assigned to host {wanted[0]}, {_but(hosts, wanted)}"
         return Cause(fact, Row("Logical_Router", called(router), "options", router.northbound), (remedy,))
     name = PortOptions.distributed_port(port.options) or port.name
     row = nb.named("Logical_Router_Port", name) or {"gateway_chassis": [], "ha_chassis_group": [], "_uuid": ""}
@@ -63,7 +63,7 @@ def _no_gateway(question: Question, port: LogicalPort) -> Cause:
     wanted = sorted(each["chassis_name"] for each in nb.among(table, "_uuid", as_list(uuids)))
     other = _other(hosts, wanted)
     remedy = nbctl("ha-chassis-group-add-chassis", groups[0]["name"], other, 1) if groups else nbctl("lrp-set-gateway-chassis", name, other)
-    fact = f"no host is the gateway of {name}: it is for {some_of(wanted)}, {_but(hosts, wanted)}"
+    fact = f"no host is the gateway of {name}: it is assigned to {some_of(wanted)}, {_but(hosts, wanted)}"
     return Cause(fact, Row("Logical_Router_Port", name, "ha_chassis_group" if groups else "gateway_chassis", row["_uuid"]), (remedy,))
 
 
@@ -166,5 +166,5 @@ def _tunnel(question: Question, near: int, far: int) -> Iterator[Cause]:
     own = filter(None, (own_tunnel(question, near, far), own_tunnel(question, far, near)))
     if is_unheard(network, first, second) or any(row["bfd_status"].get("state") == "down" for row in own):
         ends = " and ".join(f"{name} ({own})" for name, own in zip(names, map(some_of, endpoints)))
-        fact = f"BFD is down on the tunnel between {ends}: a host is away, its address is wrong, or a firewall drops {'/'.join(kinds[0])}"
+        fact = f"BFD is down on the tunnel between {ends}: a host is down, its address is wrong, or a firewall drops {'/'.join(kinds[0])}"
         yield Cause(fact, Row("Chassis", names[1], "encaps"), (on_host("ovs-appctl bfd/show", names[0]),))

@@ -46,7 +46,7 @@ def nameless(question: Question, port: LogicalPort, row: Columns) -> Iterator[Ca
     if "dynamic" in told:
         switch = question.network.datapath(port.datapath)
         subnet = next((str(own.network) for _, own in question.routers(switch) if own.version == 4), "SUBNET")
-        fact = f"{port.name} has got no dynamic address: switch {called(switch)} has no other_config:subnet, or it is full"
+        fact = f"{port.name} was assigned no dynamic address: switch {called(switch)} has no other_config:subnet, or it is full"
         remedy = nbctl("set", "Logical_Switch", question.record(switch), f"other_config:subnet={subnet}")
         yield Cause(fact, Row("Logical_Switch", called(switch), "other_config", switch.northbound), (remedy,))
     else:
@@ -98,10 +98,10 @@ def homeless(question: Question, port: LogicalPort, row: Columns) -> Iterator[Ca
     wanted = REQUESTED(row["options"])
     remedy = nbctl("remove", "Logical_Switch_Port", port.name, "options", REQUESTED)
     if wanted and hosts.isdisjoint(wanted.split(",")):
-        fact = f"{port.name} may only be on host {wanted}, which is not there; there are {some_of(sorted(hosts - {''}))}"
+        fact = f"{port.name} may only be on host {wanted}, which does not exist; the hosts are {some_of(sorted(hosts - {''}))}"
         yield Cause(fact, _of(row, "options"), (remedy,))
     elif wanted:
-        yield Cause(f"{port.name} may only be on host {wanted}, and is not there", _of(row, "options"), (remedy,))
+        yield Cause(f"{port.name} may only be on host {wanted}, which has not bound it", _of(row, "options"), (remedy,))
     else:
         yield _unplugged(question, port, row)
 
@@ -125,13 +125,13 @@ def _unplugged(question: Question, port: LogicalPort, row: Columns) -> Cause:
     broken = next((each for each in question.interfaces if told[each["name"]] == port.name), None)
     if broken is not None:
         reason = only(broken["error"]) or "is ovn-controller running, and the interface on its bridge?"
-        fact = f"{port.name} is on no host, though interface {broken['name']} here names it: {reason}"
+        fact = f"{port.name} is not bound to a host, although interface {broken['name']} on this host names it: {reason}"
         return Cause(fact, Row("Interface", broken["name"], "error" if only(broken["error"]) else "external_ids"))
     # Interfaces of other ports are not misspelt, however alike the names are.
     told = {name: said for name, said in told.items() if question.network.port(said) is None}
     near = nearest(port.name, told.values(), 0.7)
     device = port.name if port.name in told else next((name for name, said in told.items() if near and said == near[0]), "")
-    fact = f"{port.name} is on no host: no interface has external_ids:iface-id={port.name}"
+    fact = f"{port.name} is not bound to a host: no interface has external_ids:iface-id={port.name}"
     fact += f"; interface {device} has {told[device] or 'none'}" if device else ""
     remedy = vsctl("set", "Interface", device or "DEVICE", f"external_ids:iface-id={atom(port.name)}")
     return Cause(fact, _of(row, "name"), (remedy if device else on_host(remedy, "its host"),))
@@ -140,7 +140,7 @@ def _unplugged(question: Question, port: LogicalPort, row: Columns) -> Cause:
 def unready(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
     """A port that has a host, whose agent has not finished with it."""
     if question.on_hosts and port.kind == "" and port.chassis and only(row["up"]) is False:
-        yield Cause(f"{port.name} has a host, which has not connected it yet", _of(row, "up"), (nbctl("--wait=hv", "sync"),))
+        yield Cause(f"{port.name} is bound to a host, but is not up yet", _of(row, "up"), (nbctl("--wait=hv", "sync"),))
 
 
 def doubled(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
@@ -168,7 +168,7 @@ def unrouted(question: Question, port: LogicalPort, row: Columns) -> Iterator[Ca
         router = next((str(address.ip) for _, address in question.routers(switch) if address.version == 4), "ROUTER")
         remedy = nbctl("set", "DHCP_Options", options["_uuid"], f"options:router={router}")
         decided = Row("DHCP_Options", options["cidr"], "options", options["_uuid"])
-        yield Cause(f"DHCP tells {port.name} no router, so it has no route to {far[0]}", decided, (remedy,))
+        yield Cause(f"DHCP gives {port.name} no router, so it has no route to {far[0]}", decided, (remedy,))
 
 
 CHECKS = (disabled, untyped, nameless, homeless, untagged, unready, mislabeled, doubled, unrouted)

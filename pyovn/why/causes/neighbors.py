@@ -58,9 +58,9 @@ def nobody(question: Question, switch: Datapath, address: str) -> Cause:
     if question.network.localnets(switch.uuid) and lacks_localnet(question, switch):
         return without_localnet(question, switch)
     if names := [port.name for port in ports if not port.kind and port.addresses and not ips_of(port) and port not in ends]:
-        fact = f"the databases know no IP address of {some_of(names)}; ask about {names[0]}@{address} if that is the machine"
+        fact = f"the databases have no IP address for {some_of(names)}; use {names[0]}@{address} if you mean that port"
         return Cause(fact, decided, certain=False)
-    return Cause(f"nobody on {place(switch)} has the address {address}", decided)
+    return Cause(f"no port on {place(switch)} has the address {address}", decided)
 
 
 def closed_port(question: Question, leg: Leg, last: Passed) -> Cause:
@@ -69,7 +69,7 @@ def closed_port(question: Question, leg: Leg, last: Passed) -> Cause:
     row = question.northbound.named("Logical_Router_Port", port.name) if port else None
     found = silent_router(question, row) or unattached(question, leg, port) if port and row else None
     if found is None and port is not None and PortOptions.chassis_redirect_port in port.options and last.stage == Stage.LR_IN_ADMISSION:
-        fact = f"{port.name} is a gateway port, which takes packets only on its gateway's host"
+        fact = f"{port.name} is a gateway port, which accepts packets only on its gateway chassis"
         return Cause(fact, Row("Logical_Router_Port", port.name, "gateway_chassis"))
     direction = "in" if last.stage == Stage.LR_IN_ADMISSION else "out"
     return found or Cause(f"{place(last.datapath)} lets nothing {direction} by {port and port.name}")

@@ -58,8 +58,8 @@ def strangers(question: Question) -> Iterator[Cause]:
     """Two ends that cannot speak to each other at all."""
     start, goal = question.start, question.goal
     if question.entry is None:
-        outside = "" if start == INTERNET else f"no machine of this network is {start.name}, and "
-        yield Cause(f"{outside}no physical network leads to {goal.name}: no switch around it has a port of type localnet")
+        outside = "" if start == INTERNET else f"{start.name} is not a VM of this network, and "
+        yield Cause(f"{outside}no physical network leads to {goal.name}: no connected switch has a port of type localnet")
     elif not start.addresses or not goal.addresses:
         yield Cause(f"{(goal if start.addresses else start).name} has no IP address")
     elif not question.families:

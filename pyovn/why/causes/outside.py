@@ -28,11 +28,14 @@ def unknown_outside(question: Question) -> Iterator[Cause]:
     if question.start.key != INTERNET.key or not is_private(address) or (question.there and question.there.next_hop == address):
         return
     if port is None or address not in ips_of(port):
-        yield Cause(f"{address} is a private address, to which the internet has no route; name a machine outside by its address")
+        yield Cause(f"{address} is a private address, to which the internet has no route; name an external machine by its address")
     else:
         router, free = _free_address(question, port)
         remedy = _published(question, router, free, address)
-        fact = f"{question.goal.name} has only the address {address}, which nobody outside can reach: no NAT rule gives it another"
+        fact = (
+            f"{question.goal.name} has only the address {address}, which is unreachable from outside: "
+            "no NAT rule gives it an external address"
+        )
         yield Cause(fact, Row("Logical_Router", router, "nat"), (remedy,))
 
 
@@ -105,14 +108,14 @@ def unmasked(question: Question, leg: Leg) -> Iterator[Cause]:
         return
     for router in dict.fromkeys(table.datapath for table in leg.tables if table.datapath.is_router):
         if port := next((port for port, _ in question.network.routers(leg.departed.datapath) if port.datapath == router.uuid), None):
-            fact = f"only a route outside brings replies back to {leg.source}: {called(router)} has a snat rule for it"
+            fact = f"only an external route can bring replies back to {leg.source}: {called(router)} has a snat rule for it"
             found = without_gateway(question, port.datapath, leg.departed.datapath, fact)
             if found and any(is_within(leg.source, rule["logical_ip"]) for rule in _sources(question, router.northbound)):
                 yield replace(found, certain=False)
 
 
 def unanswerable(question: Question, leg: Leg) -> Iterator[Cause]:
-    """A packet that leaves with an address to which nobody outside can reply."""
+    """A packet that leaves with an address to which external machines cannot reply."""
     if not leg.arrived or leg.departed is None or leg.departed.kind not in PHYSICAL or is_private(leg.seen_destination):
         return
     source, routers = leg.seen_source, question.routers(question.network.datapath(leg.departed.datapath))
@@ -123,11 +126,11 @@ def unanswerable(question: Question, leg: Leg) -> Iterator[Cause]:
     port, own = max(routers, key=lambda each: each[0].datapath in passed)
     router = question.network.datapath(port.datapath)
     remedy = nbctl("lr-nat-add", question.record(router), "snat", own.ip, network_of(question, source) or source)
-    told = f"it leaves with its own address {source}, to which nobody outside can reply"
+    told = f"it leaves with its own address {source}, to which external machines cannot reply"
     rules = _sources(question, router.northbound)
     fitting = next((rule for rule in rules if is_within(source, rule["logical_ip"])), None)
     if (applied := _applied(question, leg, Stage.LR_OUT_SNAT)) and applied in rules and source != leg.source:
-        fact = f"it leaves with the address {source}, to which nobody outside can reply: {port.name} is on {own.network}"
+        fact = f"it leaves with the address {source}, to which external machines cannot reply: {port.name} is on {own.network}"
         yield Cause(fact, _rule(applied, "external_ip"), (nbctl("set", "NAT", applied["_uuid"], f"external_ip={atom(str(own.ip))}"),))
     elif fitting is not None:
         fact = f"{told}: {called(router)} has a {fitting['type']} rule for it"

@@ -39,9 +39,9 @@ def owner_of(question: Question, row: Row | None) -> tuple[str, ...]:
     if row is not None and any(key.startswith("neutron:") for key in ids):
         kinds = [f"{kind} {ids[key]}" for key, kind in NEUTRON_IDS.items() if ids.get(key)]
         own = f"{NEUTRON_NAMES[row.table]} {name.removeprefix('neutron-').removeprefix('lrp-')}" if name else "database"
-        return (f"Neutron's {kinds[0] if kinds else own}; Neutron takes back what is changed here",)
+        return (f"Neutron's {kinds[0] if kinds else own}; Neutron reverts changes that are made in OVN",)
     found = _of_kubernetes(name, ids)
-    return (f"Kubernetes' {found}; ovn-kubernetes takes back what is changed here",) if found else ()
+    return (f"Kubernetes' {found}; ovn-kubernetes reverts changes that are made in OVN",) if found else ()
 
 
 def _of_kubernetes(name: str, ids: Mapping[str, str]) -> str:
@@ -50,7 +50,7 @@ def _of_kubernetes(name: str, ids: Mapping[str, str]) -> str:
     if pod := pod_name(name, ids):
         return f"Pod {pod}"
     if kind == "NetpolNamespace":
-        return f"NetworkPolicies of the namespace {title}, which select this pod, and of which none allows it"
+        return f"NetworkPolicies of the namespace {title}, which select this pod; none of them allows the traffic"
     if kind:
         return f"{kind} {title.replace(':', '/') if kind == 'NetworkPolicy' else title}".strip()
     return f"network {own['network']}" if "network" in own else ""
@@ -59,7 +59,9 @@ def _of_kubernetes(name: str, ids: Mapping[str, str]) -> str:
 def security_groups(question: Question, leg: Leg, port: LogicalPort, direction: str) -> tuple[str, ...]:
     """For a drop by `DEFAULT_DROP`: the port's security groups, and the rule that one of them lacks."""
     groups = _columns(question, "Logical_Switch_Port", "", port.name)[1].get("neutron:security_group_ids", "").split()
-    fact = f"Neutron, which takes back what is changed here; no rule allows it in the security groups of {port.name}: {some_of(groups)}"
+    fact = (
+        f"Neutron, which reverts changes that are made in OVN; no rule allows it in the security groups of {port.name}: {some_of(groups)}"
+    )
     if leg is not question.there:
         return (fact,)
     way, remote = ("--ingress", leg.seen_source) if direction == "to-lport" else ("--egress", leg.seen_destination)

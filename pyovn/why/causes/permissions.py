@@ -78,10 +78,12 @@ def by_acl(question: Question, leg: Leg, last: Passed) -> Cause:
     if leg is question.back and leg.resolved and (found := by_stateless(question, last.datapath, f"{who} the reply")):
         return found
     if is_invalid and leg is question.later:
-        fact = f"{who} it as invalid from the second packet on: the reply has bypassed conntrack, as by an allow-stateless ACL"
+        fact = (
+            f"{who} it as invalid from the second packet on: the reply has bypassed conntrack, for example through an allow-stateless ACL"
+        )
         return Cause(fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound))
     if is_invalid:
-        fact = f"{who} the reply from {leg.seen_source} as invalid: it fits no request that conntrack has seen at this port"
+        fact = f"{who} the reply from {leg.seen_source} as invalid: it matches no request that conntrack has seen at this port"
         return Cause(fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound))
     if broken := _unreadable(question, chosen):
         fact = f"{who} it{_when(question, leg)}, and the ACL {broken['priority']} that may be meant to allow it does not parse"
@@ -109,7 +111,7 @@ def by_stateless(question: Question, switch: Datapath, fact: str) -> Cause | Non
 def _when(question: Question, leg: Leg) -> str:
     if leg is question.later:
         return f" from the second packet on, which has the backend's address {leg.seen_destination}"
-    return " on the way back" if leg is question.back else ""
+    return " on the return path" if leg is question.back else ""
 
 
 def _by_default(question: Question, leg: Leg, last: Passed) -> Cause:

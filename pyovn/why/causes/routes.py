@@ -63,7 +63,7 @@ def _fault(question: Question, router: Datapath, route: Columns) -> tuple[str, s
     ports = [port for port in question.network.ports(router.uuid) if port.kind != "chassisredirect"]
     port = only(route["output_port"])
     if port and port not in [each.name for each in ports]:
-        return f"its output_port {port} is none of the router's", "output_port"
+        return f"its output_port {port} is not a port of this router", "output_port"
     if not port and not any(
         is_within(route["nexthop"], word) for each in ports for told in each.addresses for word in split_words(told)[1:]
     ):
@@ -98,7 +98,7 @@ def unresolved(question: Question, leg: Leg, last: Passed) -> Cause:
     if question.goal.port is None and lacks_localnet(question, beyond):
         return without_localnet(question, beyond)
     if chosen := _chosen(question, leg, here):
-        return replace(chosen, sentence=f"nobody has the address {chosen.sentence}")
+        return replace(chosen, sentence=f"no port has the address {chosen.sentence}")
     found = next(absent(question, question.receiver(leg)), None) or nobody(question, beyond, address)
     is_nobody = found.certain and not found.remedy
     return (nowhere_balanced(question, leg, address) or _nowhere_translated(question, here, address) or found) if is_nobody else found
@@ -112,7 +112,9 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Cause:
     where = f"the physical network {PortOptions.network_name(port.options)}" if port.kind == "localnet" else port.name
     decided = Row("Logical_Switch_Port", port.name, "addresses")
     if port.kind in PHYSICAL and receiver is not None and question.network.localnets(receiver.datapath):
-        return Cause(f"it leaves by {where}, and no database tells whether that leads to the one of {receiver.name}", certain=False)
+        return Cause(
+            f"it leaves by {where}, and the databases do not show whether that leads to the network of {receiver.name}", certain=False
+        )
     if not routed or leg.seen_destination in ips_of(port):
         return Cause(f"it arrives at {where} instead", decided)
     chosen = _chosen(question, leg, [table for table in leg.tables if table.datapath is routed[-1].datapath])
@@ -136,7 +138,7 @@ def _nowhere_translated(question: Question, tables: list[Passed], address: str) 
     router = question.record(tables[0].datapath)
     remedy = nbctl("lr-nat-del", router, row["type"], row["external_ip"])
     decided = Row("NAT", f"{row['type']} {row['external_ip']}", "logical_ip", row["_uuid"])
-    return Cause(f"{row['external_ip']} stands for {address}, an address that nobody has", decided, (remedy,))
+    return Cause(f"{row['external_ip']} is translated to {address}, which no port has", decided, (remedy,))
 
 
 def _chosen(question: Question, leg: Leg, tables: list[Passed]) -> Cause | None:
@@ -157,7 +159,7 @@ def _chosen(question: Question, leg: Leg, tables: list[Passed]) -> Cause | None:
 def looping(question: Question, leg: Leg) -> Cause:
     """Routers that send a packet to each other until its time to live is over."""
     circle = {table.datapath: table for table in leg.tables[len(leg.tables) // 2 :] if table.stage == Stage.LR_IN_IP_ROUTING}
-    fact = f"it goes round in circles between {some_of(sorted(map(called, circle)))}"
+    fact = f"it loops between {some_of(sorted(map(called, circle)))}"
     routes = [(row, each) for each in circle if (row := question.of_router(circle[each], ROUTE, "static_routes"))]
     if not routes:
         return Cause(fact)

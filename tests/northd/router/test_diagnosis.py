@@ -40,15 +40,15 @@ def with_routes(*routes: dict[str, Any]) -> list[Table]:
         (with_routes({"nexthop": "172.16.0.9/24"}), "bad 'nexthop' 172.16.0.9/24"),
         (with_routes({"nexthop": "9.9.9.9"}), "No path for static route 1.0.0.0/24 on router lr; next hop 9.9.9.9"),
         (with_routes({"nexthop": "172.16.0.9"}, {"nexthop": "discard"}), 'The ECMP route "1.0.0.0/24" contains "discard" route'),
-        ([nb.BFD("bfd", logical_port="no", dst_ip="1.1.1.1")], 'no router port is called "no"; nobody'),
+        ([nb.BFD("bfd", logical_port="no", dst_ip="1.1.1.1")], 'no router port is called "no"; the BFD session'),
         ([nb.StaticMACBinding("mac", logical_port="no", ip="1.1.1.1", mac=MAC)], 'no router port is called "no"'),
         ([nb.DHCPRelay("relay", name="relay", servers="junk")], 'servers "junk" is no address'),
         (switch(other_config={"dhcp_relay_port": "no"}), 'dhcp_relay_port "no" is no port'),
-        ([nb.Copp("copp", name="copp", meters={"junk": "m"})], 'meters "junk" is no kind of packets'),
+        ([nb.Copp("copp", name="copp", meters={"junk": "m"})], 'meters "junk" is not a known protocol'),
         ([nb.Copp("copp", name="copp", meters={"arp": "no"})], 'meter "no" of arp does not exist'),
         (router(options={"mac_binding_age_threshold": "soon"}), 'mac_binding_age_threshold "soon" is not'),
         (router(router_port("out", MAC, ipv6_ra_configs={"address_mode": "odd"})), "Invalid address mode [odd] defined"),
-        (router(router_port("out", MAC, peer="no")), 'peer "no" is no router port whose peer is this one'),
+        (router(router_port("out", MAC, peer="no")), 'peer "no" is not a router port that names this port'),
     ],
 )
 def test_a_problem_says_what_would_help(rows: list[Table], fact: str) -> None:
