@@ -21,8 +21,8 @@ USAGE = """\
 usage: pyovn observe [OPTIONS] [SRC [DST [TRAFFIC...]]]
        pyovn observe [OPTIONS] [--from SRC] [--to DST] [TRAFFIC...]
 
-Print the packets that this host drops, with the reason, and the connections that begin
-on it, until ^C. It needs the right to use the switch's control socket.
+Print the packets that this host drops, with the cause, and its new connections.
+Stop with Ctrl-C. You need access to the switch's control socket, usually as root.
 
 SRC, DST and TRAFFIC are as in `pyovn why`: a port, switch, @group, address or subnet,
 `internet`, `any`, or a list such as any,-web; then icmp, tcp/443, all except udp/53.
@@ -30,11 +30,11 @@ SRC, DST and TRAFFIC are as in `pyovn why`: a port, switch, @group, address or s
 OPTIONS
   --dropped           only drops
   --new               only new connections
-  --json              a line of JSON for each line
+  --json              print one JSON object on each line
   -h, --help          display this help message
 
 The switch takes at most 50 samples of drops a second from each port, and 200 in all,
-and as many of new connections. A line says how many packets were left out.
+and the same number for new connections. An extra line counts the packets that were not shown.
 """
 OPTIONS = (*map(Option, ("dropped", "new", "json")), Option("from", "required"), Option("to", "required"), Option("help", short="h"))
 INTERVAL_S = 0.5
@@ -80,10 +80,10 @@ class Observation:
         around, as_json = self._around, "json" in self.options
         names = [] if self._has_begun else [*self._selection.names()]
         if names and (unknown := self._describe([], names).unknown):
-            raise CommandError(f"this host knows no port, switch or port group called {unknown[0]}; an address needs no name", WRONG)
+            raise CommandError(f"this host knows no port, switch or port group called {unknown[0]}; use an IP address instead", WRONG)
         batch = json.decode(around.ask("ovs-vswitchd", ["observe/read", around.name]), type=Batch)
         if batch.began and self._has_begun:
-            around.err.write("pyovn observe: the switch has restarted, or this command has paused; what happened meanwhile is missing\n")
+            around.err.write("pyovn observe: the switch has restarted, or this command has paused; packets from that time are missing\n")
         self._has_begun = True
         lines = [*text.lines(self._wanted(batch.events), around.clock, as_json=as_json)]
         lines += [text.left_out(batch.left_out, around.now(), around.clock, as_json=as_json)] if batch.left_out else []
@@ -116,7 +116,7 @@ class Observation:
             reply = self._around.ask("ovn-controller", ["pyovn/observe", json.encode(Question(packets, names)).decode()])
         except CommandError:
             if self._has_agent:
-                self._around.err.write("pyovn observe: pyovn's ovn-controller does not answer here, so there are no names and rows\n")
+                self._around.err.write("pyovn observe: pyovn's ovn-controller does not answer here, so names and causes are not shown\n")
             self._has_agent = False
             return Answer([*map(without_agent, packets)], names)
         self._has_agent = True

@@ -38,30 +38,30 @@ class Options(Value, frozen=True):
         return next((value for value in reversed(self.all(name)) if value), default)
 
 
-COMMON = (Option("help", short="h", help="show this"), Option("version", short="V", help="show which release this is"))
+COMMON = (Option("help", short="h", help="display this help message"), Option("version", short="V", help="display version information"))
 DAEMON = (
-    Option("detach", help="run in the background; the command returns when everything is there"),
-    Option("no-chdir", help="stay in the current folder instead of going to /"),
-    Option("pidfile", "optional", help="write the process id to a file, which also keeps a second one from starting"),
-    Option("overwrite-pidfile", help="start although the pid file is there and in use"),
-    Option("monitor", help="start the program again when it has crashed"),
+    Option("detach", help="run in the background; the command returns when the daemon is ready"),
+    Option("no-chdir", help="do not change the working directory to /"),
+    Option("pidfile", "optional", help="write the process id to a file, which also prevents a second instance"),
+    Option("overwrite-pidfile", help="start even if the pid file is in use"),
+    Option("monitor", help="restart the daemon if it crashes"),
     Option("user", "required", help="run as USER[:GROUP]"),
-    Option("no-self-confinement", help="has no effect: sockets and pid files may be in any folder"),
+    Option("no-self-confinement", help="has no effect: sockets and pid files may be in any directory"),
     Option("unixctl", "required", help="name of the control socket, for ovs-appctl and ovn-appctl"),
 )
 LOGGING = (
-    Option("verbose", "optional", short="v", help="log more or less: [MODULE][:DESTINATION][:LEVEL], or PATTERN:DESTINATION:FORMAT"),
+    Option("verbose", "optional", short="v", help="set log levels: [MODULE][:DESTINATION][:LEVEL], or PATTERN:DESTINATION:FORMAT"),
     Option("log-file", "optional", help="log to a file, too"),
-    Option("rotate", "optional", help="SIZE[,FILES]: begin a new log file at this size, and keep so many old ones (default: 10M,5)"),
+    Option("rotate", "optional", help="SIZE[,FILES]: begin a new log file at this size, and keep this many old ones (default: 10M,5)"),
     Option("syslog-method", "required", help="how to reach syslog: libc, unix:FILE, udp:IP:PORT or null"),
     Option("syslog-target", "required", help="send log messages to IP:PORT by UDP, too"),
 )
 TLS = (
-    Option("private-key", "required", short="p", help="file with our private key"),
-    Option("certificate", "required", short="c", help="file with our certificate"),
-    Option("ca-cert", "required", short="C", help="file with the certificate of the CA that peers must have theirs from"),
-    Option("bootstrap-ca-cert", "required", help="the same; where the file is missing, the first peer's CA is believed and written there"),
-    Option("peer-ca-cert", "required", help="file with a CA certificate that clients are sent"),
+    Option("private-key", "required", short="p", help="file with the private key"),
+    Option("certificate", "required", short="c", help="file with the certificate"),
+    Option("ca-cert", "required", short="C", help="file with the certificate of the CA that signs the peers' certificates"),
+    Option("bootstrap-ca-cert", "required", help="the same, but if the file is missing, trust the first peer's CA and save it there"),
+    Option("peer-ca-cert", "required", help="file with a CA certificate to send to clients"),
     Option("ssl-protocols", "required", help="versions of TLS to allow, such as TLSv1.2,TLSv1.3"),
     Option("ssl-ciphers", "required", help="ciphers to allow for TLS 1.2"),
     Option("ssl-ciphersuites", "required", help="cipher suites to allow for TLS 1.3"),

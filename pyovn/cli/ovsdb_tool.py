@@ -417,18 +417,18 @@ def usage(invocation: Invocation, operands: Sequence[str]) -> int:
     for name, command in COMMANDS.items():
         _print(invocation, f"  {name} {command.usage.upper()}".ljust(46) + f" {command.help}")
     _print(invocation, f"The default DB is {invocation.default_db}.\nThe default SCHEMA is {invocation.default_schema}.")
-    _print(invocation, "\nOptions:\n  -m, --more     tell more in show-log, once: rows, twice: columns")
+    _print(invocation, "\nOptions:\n  -m, --more     with show-log, print rows; given twice, also print columns")
     _print(invocation, "  -h, --help     display this help message")
     return _print(invocation, "  -V, --version  display version information")
 
 
 COMMANDS: Mapping[str, Command] = {
-    "create": Command(create, "[db [schema]]", 0, 2, "make an empty database"),
-    "create-cluster": Command(create_first, "db contents local", 3, 3, "make the file of a cluster's first server"),
-    "join-cluster": Command(join, "db name local remote...", 4, 1000, "make the file of a server that joins a cluster"),
-    "compact": Command(compact, "[db [dst]]", 0, 2, "write a database anew without its history"),
-    "convert": Command(convert, "[db [schema [dst]]]", 0, 3, "write a database anew under another schema"),
-    "needs-conversion": Command(needs_conversion, "", 0, 2, "yes if a database's schema is another than a file's"),
+    "create": Command(create, "[db [schema]]", 0, 2, "create an empty database"),
+    "create-cluster": Command(create_first, "db contents local", 3, 3, "create the database file of a cluster's first server"),
+    "join-cluster": Command(join, "db name local remote...", 4, 1000, "create the database file of a server that joins a cluster"),
+    "compact": Command(compact, "[db [dst]]", 0, 2, "rewrite a database without its history"),
+    "convert": Command(convert, "[db [schema [dst]]]", 0, 3, "convert a database to another schema"),
+    "needs-conversion": Command(needs_conversion, "", 0, 2, "print yes if a database's schema differs from a schema file"),
     "db-name": Command(db_name, "[db]", 0, 1, "a database's name"),
     "db-version": Command(_about_db(lambda schema: schema.version), "[db]", 0, 1, "the version of its schema"),
     "db-cksum": Command(_about_db(lambda schema: schema.cksum), "[db]", 0, 1, "the checksum of its schema"),
@@ -440,14 +440,14 @@ COMMANDS: Mapping[str, Command] = {
     "schema-name": Command(_about_schema(lambda schema: schema.name), "[schema]", 0, 1, "a schema's name"),
     "schema-version": Command(_about_schema(lambda schema: schema.version), "[schema]", 0, 1, "its version"),
     "schema-cksum": Command(_about_schema(lambda schema: schema.cksum), "[schema]", 0, 1, "its checksum"),
-    "query": Command(query, "[db] trns", 1, 2, "carry out a transaction given as JSON on a file, and forget what it changed"),
-    "transact": Command(transact, "[db] trns", 1, 2, "the same, and keep it"),
-    "show-log": Command(show_log, "[db]", 0, 1, "what the file has written, transaction by transaction"),
+    "query": Command(query, "[db] trns", 1, 2, "run a transaction given as JSON on a file, without saving its changes"),
+    "transact": Command(transact, "[db] trns", 1, 2, "the same, and save the changes"),
+    "show-log": Command(show_log, "[db]", 0, 1, "print the transactions in the file"),
     "check-cluster": Command(check_cluster, "db...", 1, 1000, "check that the files of a cluster's servers are consistent"),
     "compare-versions": Command(compare_versions, "a op b", 3, 3, "exit with 0 if version A is OP (such as <=) B, else with 2"),
-    "help": Command(usage, "", 0, 1000, "show this"),
-    "list-commands": Command(list_commands, "", 0, 1000, "the commands and what they take"),
-    "cluster-to-standalone": Command(to_standalone, "db clusterdb", 2, 2, "make a database's file of the file of a cluster's server"),
+    "help": Command(usage, "", 0, 1000, "display this help message"),
+    "list-commands": Command(list_commands, "", 0, 1000, "list the commands and their arguments"),
+    "cluster-to-standalone": Command(to_standalone, "db clusterdb", 2, 2, "convert a clustered database file to a standalone one"),
 }
 
 OPTIONS = (

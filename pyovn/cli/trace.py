@@ -37,25 +37,25 @@ usage: ovn-trace [OPTIONS] [DATAPATH] MICROFLOW
        ovn-trace [OPTIONS] --detach
 
 Output format options:
-  --detailed              what every table does (the usual form)
-  --summary               actions alone, as nested blocks
-  --minimal               only what a packet's receiver can see
-  --all                   the three of them
+  --detailed              show every table and flow (default)
+  --summary               show only the actions, as nested blocks
+  --minimal               show only the actions that affect the delivered packet
+  --all                   show all three formats
 Output style options:
-  --no-friendly-names     datapaths by their uuids alone
+  --no-friendly-names     show datapaths only by their UUIDs
 
 Assumptions:
-  --ct=FLAGS              what a pass through connection tracking reports; may be repeated
+  --ct=FLAGS              the result of a pass through connection tracking; may be repeated
   --lb-dst=IP[:PORT]      the backend to which load balancers send the packet
   --select-id=ID          the value that a select action picks
 
 Daemon options:
-  --detach                stay, and answer `trace` on the control socket
+  --detach                run as a daemon that answers `trace` on the control socket
   --unixctl=SOCKET        name of the control socket
   --pidfile[=FILE], --overwrite-pidfile, --monitor, --no-chdir, --user=USER[:GROUP]
 
 Other options:
-  --ovs[=REMOTE]          show the OpenFlow rules of each flow, asked of REMOTE
+  --ovs[=REMOTE]          show the OpenFlow flows of each logical flow, from REMOTE
                           (default: {bridge})
   --rows[=NORTHBOUND]     show the northbound rows behind each flow, and how to remove them
   --db=DATABASE           connect to DATABASE

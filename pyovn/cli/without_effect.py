@@ -1,4 +1,4 @@
-"""The options and management commands that are accepted because scripts for OVN and Open vSwitch use them, and that have no effect here.
+"""The options and management commands that are accepted because scripts for OVN and Open vSwitch use them, and that pyovn ignores.
 
 This is the only list of them. Daemons take theirs from it, and say in `--help`, in `list-commands` and in their log that they have no
 effect; ovn-ctl and ovs-ctl say so when they are given one; the manual prints it. Whatever else a program accepts has to work.
@@ -37,11 +37,11 @@ OF_A_FILE = (
     *("file", "schema", "election-timer", "probe-interval-to-active"),
     *(f"{server}-{part}" for server in ("cluster-local", "cluster-remote", "sync-from") for part in ("proto", "addr", "port")),
 )
-ONE_THREAD = "the compiler is incremental and has one thread"
+ONE_THREAD = "ovn-northd is incremental and single-threaded"
 NO_DPDK = "there are no DPDK devices"
 NO_WRAPPER = "valgrind, strace and glibc's checks are for programs in C"
 NO_MLOCK = "the switch does not lock its memory"
-NO_CONFINEMENT = "sockets and pid files may be in any folder"
+NO_CONFINEMENT = "sockets and pid files may be in any directory"
 
 TABLE = (
     NoEffect((*DAEMONS, "ovn-nbctl", "ovn-sbctl", "ovs-ofctl", "ovsdb-client"), ("--no-self-confinement",), NO_CONFINEMENT),
@@ -49,15 +49,19 @@ TABLE = (
     NoEffect(COMPILERS, ("parallel-build/set-n-threads N_THREADS",), ONE_THREAD),
     NoEffect(COMPILERS, ("inc-engine/compute-log-timeout MSECS",), "slow computations are not logged; see `stopwatch/show`"),
     NoEffect(AGENT, ("lflow-cache/flush", "flush-lflow-cache"), "there is no such cache: only logical flows that change are compiled"),
-    NoEffect(AGENT, ("--enable-dummy-vif-plug",), "the agent plugs no VIFs"),
+    NoEffect(AGENT, ("--enable-dummy-vif-plug",), "ovn-controller does not plug VIFs"),
     NoEffect(SWITCH, ("--dpdk[=ARG]", "--dummy-numa=ARG", "--hw-rawio-access"), NO_DPDK),
     NoEffect(SWITCH, ("--mlockall",), NO_MLOCK),
-    NoEffect(SWITCH, ("revalidator/pause", "revalidator/resume"), "the revalidator is no thread: a change reaches its megaflows at once"),
+    NoEffect(
+        SWITCH, ("revalidator/pause", "revalidator/resume"), "the revalidator is not a thread; a change updates its megaflows immediately"
+    ),
     NoEffect(SWITCH, ("bridge/dump-flows --offload-stats", "dpctl/dump-flows pmd=ARG"), "there is no hardware offload, and no PMD thread"),
     NoEffect(SWITCH, ("dpctl/ipf-get-status --more",), "waiting fragments are counted, but not listed"),
     NoEffect(("ovs-monitor-ipsec",), ("--no-restart-ike-daemon",), "strongSwan is a service of its own, and is never restarted"),
-    NoEffect(("ovsdb-server",), ("--disable-file-column-diff",), "files always have differences, which Open vSwitch reads since 2.15"),
-    NoEffect(("ovsdb-server",), ("--disable-file-no-data-conversion",), "it concerns the files of clusters only"),
+    NoEffect(
+        ("ovsdb-server",), ("--disable-file-column-diff",), "files always store column differences, which Open vSwitch reads since 2.15"
+    ),
+    NoEffect(("ovsdb-server",), ("--disable-file-no-data-conversion",), "it applies only to clustered databases"),
     NoEffect(SERVERS, ("ovsdb-server/memory-trim-on-compaction on|off",), "free memory is always returned to the system after bulk work"),
     NoEffect(SERVERS, ("ovsdb-server/perf-counters-clear",), "there are no such counters; see `coverage/show`"),
     NoEffect(("remotes in --config-file", "Connection and Manager rows"), ("dscp",), "the server's sockets keep the default traffic class"),
@@ -86,10 +90,12 @@ TABLE = (
     NoEffect(("ovn-trace",), ("--verbose[=ARG]", *LOG_DESTINATIONS), "it has no log, unless it is a daemon"),
     NoEffect(APPCTL, ("--verbose[=ARG]", *LOG_DESTINATIONS, "--rotate[=ARG]"), "it has no log"),
     NoEffect(APPCTL, ("--execute",), "the command is always executed"),
-    NoEffect(("ovs-vsctl", "vtep-ctl"), ("--peer-ca-cert=ARG",), "only servers send the certificate of their authority"),
+    NoEffect(("ovs-vsctl", "vtep-ctl"), ("--peer-ca-cert=ARG",), "only servers send a CA certificate"),
     NoEffect(("ovs-pki",), ("--log=ARG",), "errors are printed, and nothing else is logged"),
     NoEffect(("ovn-nbctl",), ("fwd-group-del --if-exists",), "a group that does not exist is never an error, as in OVN"),
-    NoEffect(("ovn-nbctl",), ("lrp-set-gateway-chassis --may-exist",), "a chassis that the port has is never an error, as in OVN"),
+    NoEffect(
+        ("ovn-nbctl",), ("lrp-set-gateway-chassis --may-exist",), "adding a chassis that the port already has is never an error, as in OVN"
+    ),
     NoEffect(("ovn-nbctl",), ("nfg-list NETWORK-FUNCTION-GROUP",), "all groups are listed, as in OVN"),
 )
 

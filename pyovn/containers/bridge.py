@@ -78,7 +78,7 @@ def await_flows(database: Database, device: str, timeout_s: int) -> None:
         database.transact(wait_for_row("Interface", device, having(INSTALLED), timeout_s), if_late=late)
     except CniError as error:
         reasons = [text for row in database.rows("Interface", "error", named(device)) for text in elements(row["error"])]
-        hint = "`ovs-ctl status` and `ovn-ctl status_controller` tell more"
+        hint = "`ovs-ctl status` and `ovn-ctl status_controller` show details"
         raise CniError(error.code, f"{error}; {reasons[0] if reasons else hint}") from None
 
 

@@ -119,7 +119,7 @@ def check_wishes(database: Database, switch: Switch, wishes: Wishes) -> None:
     """Refuse addresses that are not the switch's, or not free."""
     for address in wishes.addresses:
         if not any(address in subnet for subnet in switch.subnets):
-            raise CniError(INVALID_CONFIG, f"{address} is in no subnet of logical switch {switch.name}")
+            raise CniError(INVALID_CONFIG, f"{address} is not in a subnet of logical switch {switch.name}")
     wanted = set(filter(None, (wishes.mac, *map(str, wishes.addresses))))
     if wanted and (used := wanted & taken(database, switch)):
         raise CniError(IN_USE, f"another port of logical switch {switch.name} has {min(used)}")
@@ -139,7 +139,7 @@ def await_lease(database: Database, port: str, switch: Switch, wishes: Wishes, t
     _, (row,) = database.transact(
         wait_for_row(PORTS, port, ["dynamic_addresses", "!=", ["set", []]], timeout_s),
         select(PORTS, "dynamic_addresses", named(port)),
-        if_late=f"ovn-northd has assigned no address in {timeout_s} s; `ovn-ctl status_northd` on the central node tells more",
+        if_late=f"ovn-northd has assigned no address in {timeout_s} s; `ovn-ctl status_northd` on the central node shows details",
     )
     mac, *assigned = row["dynamic_addresses"].split()
     addresses = []

@@ -195,7 +195,7 @@ def _add_route(container: Namespace, name: str, route: Route) -> bool:
 def _as_cni_error(error: Exception) -> CniError:
     if isinstance(error, OSError):
         return CniError(errors.IO_FAILURE, error.strerror or str(error))
-    return error if isinstance(error, CniError) else CniError(errors.TRY_AGAIN_LATER, "the time is over")
+    return error if isinstance(error, CniError) else CniError(errors.TRY_AGAIN_LATER, "timed out")
 
 
 def run(env: Mapping[str, str], text: str, host: Host, out: Writer) -> int:

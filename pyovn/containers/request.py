@@ -26,13 +26,13 @@ MAX_TIMEOUT_S = 3600
 
 FIELDS = {
     "switch": "the logical switch (default: the network's name)",
-    "northbound": "the northbound database, such as tcp:192.0.2.1:6641 (default: that of this machine)",
+    "northbound": "the northbound database, such as tcp:192.0.2.1:6641 (default: the local one)",
     "privateKey": "for an ssl: remote, the file of the key",
     "certificate": "the file of its certificate",
-    "caCert": "the file of the authority's certificate",
-    "mtu": "the container's MTU (default: what fits into a tunnel)",
-    "routes": 'a list of {"dst": NETWORK, "gw": ADDRESS}; "gw" defaults to the router (default: all goes there)',
-    "dns": "passed on to the runtime, as the specification has it",
+    "caCert": "the file of the CA certificate",
+    "mtu": "the container's MTU (default: the largest that fits into a tunnel)",
+    "routes": 'a list of {"dst": NETWORK, "gw": ADDRESS}; "gw" defaults to the router (default: a default route)',
+    "dns": "passed on to the runtime, as the specification requires",
     "timeout": f"how many seconds to wait for each of ovn-northd and ovn-controller (default: {TIMEOUT_S})",
 }
 """The plugin's fields in a configuration."""

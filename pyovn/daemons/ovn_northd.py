@@ -27,7 +27,7 @@ from pyovn.schemas.nb_settings import GlobalOptions
 OPTIONS = (
     Option("ovnnb-db", "required", help="remotes of the northbound database, separated by commas"),
     Option("ovnsb-db", "required", help="remotes of the southbound database"),
-    Option("dry-run", help="start paused, and write nothing until told to resume"),
+    Option("dry-run", help="start paused, and write nothing until the command resume"),
 )
 
 LOOP = "ovn-northd-loop"
@@ -98,7 +98,7 @@ class Compiling:
             if problem not in self._told:
                 log.warning("%s%s", problem.text, f"; {problem.remedy}" if problem.remedy else "")
         if problems and not self._told:
-            log.warning("`ovn-nbctl problems` prints what is wrong and the commands that change it")
+            log.warning("`ovn-nbctl problems` lists these errors with commands that fix them")
         self._told = set(problems)
         self._machine.count_problems(len(problems))
 

@@ -11,13 +11,13 @@ from pyovn.ovsdb.serving.configuration import Configuration, DatabaseConfig, exc
 from pyovn.ovsdb.serving.remotes import PLAIN, RemoteSpecError
 
 OPTIONS = (
-    Option("remote", "required", help="where clients are served, or db:DATABASE,TABLE,COLUMN for a column that says so"),
-    Option("no-dbs", help="start without a database, where others are added later"),
+    Option("remote", "required", help="serve clients at this remote, or at those in the column db:DATABASE,TABLE,COLUMN"),
+    Option("no-dbs", help="start without a database; databases can be added later"),
     Option("config-file", "required", help="read databases and remotes from a JSON file, again on ovsdb-server/reload"),
     Option("sync-from", "required", help="be a backup of the server at this remote"),
-    Option("sync-exclude-tables", "required", help="tables that a backup does without, as DATABASE:TABLE,..."),
-    Option("active", help="serve at once in spite of --sync-from"),
-    Option("keep-history", help="remember changes, so that clients that come back hear only what they missed"),
+    Option("sync-exclude-tables", "required", help="tables that a backup server does not replicate, as DATABASE:TABLE,..."),
+    Option("active", help="start as the active server despite --sync-from"),
+    Option("keep-history", help="keep recent changes, so that reconnecting clients receive only those that they missed"),
 )
 
 

@@ -94,7 +94,7 @@ class Writer(Generic[U]):
     def ready(self, now: float) -> bool:
         """Whether the next transaction can be sent."""
         if self._reached and not self.store.connected:
-            self._log.info("%s commit failed: not connected, what changes is written when the server is back", self.name)
+            self._log.info("%s commit failed: not connected; changes are written after reconnecting", self.name)
         self._reached = self.store.connected
         if self._pending is not None:
             if not self._pending.done:

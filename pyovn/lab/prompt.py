@@ -88,7 +88,7 @@ class Prompt:
 
     def _run_on(self, name: str, command: str) -> Outcome:
         if not command:
-            raise Mistake(f"{name}: say what to run there, for example `{name} ip addr`")
+            raise Mistake(f"{name}: a command is required, for example `{name} ip addr`")
         self.cloud.sync()
         if (test := re.fullmatch(r"iperf3? +(\S+)(.*)", command)) and test[1] in (*self.cloud.vms, *self.cloud.shells()):
             return self._iperf(name, test[1], test[2])
@@ -169,7 +169,7 @@ def on_central_node(command: str) -> Callable[[Prompt, list[str]], Outcome]:
 def show_map(prompt: Prompt, words: list[str]) -> Outcome:
     """The address of the map."""
     if prompt.open_map is None:
-        raise Mistake("this prompt serves no browsers; `graph` draws the network")
+        raise Mistake("this prompt cannot serve the map; `graph` draws the network")
     prompt.cloud.sync()
     return Outcome(f"{prompt.open_map()}\n")
 
@@ -266,7 +266,7 @@ def save(prompt: Prompt, words: list[str]) -> Outcome:
 def usage(prompt: Prompt, words: list[str]) -> Outcome:
     """The commands."""
     own = [
-        ("HOST COMMAND", "run a command line on a host: `node2 ovs-vsctl show`; `ovn-nbctl` and alike need no host"),
+        ("HOST COMMAND", "run a command line on a host: `node2 ovs-vsctl show`; `ovn-nbctl` and similar commands need no host"),
         ("VM COMMAND", "run it in a VM, where names stand for addresses: `vm1 ping vm2`"),
         ("VM iperf VM", "measure the rate between two VMs"),
         *((f"{name} {command.usage}", command.help) for name, command in COMMANDS.items()),
@@ -287,16 +287,16 @@ class PromptCommand:
 
 COMMANDS = {
     "show": PromptCommand("", "hosts, switches, routers and VMs", show),
-    "graph": PromptCommand("[network|hosts]", "draw what the databases have", on_central_node("graph")),
+    "graph": PromptCommand("[network|hosts]", "draw the network", on_central_node("graph")),
     "map": PromptCommand("", "show the network in a browser, until the lab ends", show_map),
-    "pingall": PromptCommand("", "who reaches whom", ping_all),
-    "why": PromptCommand("VM VM [tcp/PORT]", "the way between two VMs, or what blocks it", on_central_node("why")),
+    "pingall": PromptCommand("", "ping between all VMs", ping_all),
+    "why": PromptCommand("VM VM [tcp/PORT]", "show the path between two VMs, or the row that blocks it", on_central_node("why")),
     "tcpdump": PromptCommand("NAME [FILTER]", "show the packets of a VM or host after each line, until `tcpdump off`", tcpdump),
     "links": PromptCommand("[NAME SETTING...]", "the cables of hosts and VMs, and their faults: `links vm1 loss=5%`", links),
     "stop": PromptCommand("HOST [DAEMON]", "cut a host off and stop its daemons, or one of them", stop),
     "start": PromptCommand("HOST [DAEMON]", "start it again", start),
     "wait": PromptCommand("SECONDS", "let time pass; in a simulated network that takes no time", wait),
     "copy": PromptCommand("HOST:FILE [FILE]", "copy a file out of the lab, such as a capture for Wireshark", copy),
-    "save": PromptCommand("[FILE]", "write this network, with what you typed, as a topology file", save),
+    "save": PromptCommand("[FILE]", "write this network and your commands to a topology file", save),
     "help": PromptCommand("", "this list", usage),
 }

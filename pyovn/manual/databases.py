@@ -28,33 +28,34 @@ DATABASES = (
     Database(
         "ovn-nb",
         "nb",
-        "the northbound database: the network as its owner wants it",
+        "the northbound database: the desired logical network",
         """People and cloud systems write here, with ovn-nbctl(8) or over OVSDB. ovn-northd(8) compiles it into the southbound, ovn-sb(5),
-        which every host follows. `ovn-nbctl problems` says which rows ask for what cannot be had.""",
+        which every host reads. `ovn-nbctl problems` lists invalid rows.""",
     ),
     Database(
         "ovn-sb",
         "sb",
-        "the southbound database: what every host follows",
-        """ovn-northd(8) writes logical flows and bindings here, ovn-controller(8) on each host reads them and says where ports are.
-        Nobody else needs to write. ovn-sbctl(8) shows it; ovn-logical-flows(7) describes the language of its flows.""",
+        "the southbound database: logical flows, chassis and port bindings",
+        """ovn-northd(8) writes logical flows and bindings here, ovn-controller(8) on each host reads them and binds its ports.
+        No other client needs to write. ovn-sbctl(8) shows it; ovn-logical-flows(7) describes the language of its flows.""",
     ),
     Database(
         "ovs-vswitchd.conf.db",
         "vswitch",
         "a host's own database: the configuration of its switch",
-        """ovs-vsctl(8) writes here, ovs-vswitchd(8) follows, and ovn-controller(8) finds its settings in `Open_vSwitch.external_ids`.""",
+        """ovs-vsctl(8) writes here, ovs-vswitchd(8) applies it, and ovn-controller(8) finds its settings in
+        `Open_vSwitch.external_ids`.""",
     ),
     Database(
         "ovn-ic-nb",
         "ic_nb",
-        "what availability zones share, as somebody wants it",
-        "ovn-ic(8) of every zone follows it; ovn-ic-nbctl(8) writes.",
+        "the desired connections between availability zones",
+        "ovn-ic(8) of every zone reads it; ovn-ic-nbctl(8) writes.",
     ),
     Database(
         "ovn-ic-sb",
         "ic_sb",
-        "what availability zones tell each other",
+        "the data that availability zones exchange",
         "ovn-ic(8) of every zone writes and reads it; ovn-ic-sbctl(8) shows it.",
     ),
     Database(

@@ -21,7 +21,7 @@ PIPELINES = {"LS_IN": "Switch, ingress", "LS_OUT": "Switch, egress", "LR_IN": "R
 
 def page() -> Page:
     """ovn-logical-flows(7)."""
-    return Page("ovn-logical-flows", 7, "the language of logical flows, and the way of a packet", tuple(_parts()))
+    return Page("ovn-logical-flows", 7, "the language of logical flows, and the path of a packet", tuple(_parts()))
 
 
 def _parts() -> Iterator[Part]:
@@ -29,8 +29,8 @@ def _parts() -> Iterator[Part]:
     yield Paragraph(
         "A packet passes through the tables of its switch's or router's ingress pipeline, and then through those of the egress "
         "pipeline. In "
-        "each table the matching flow with the highest priority says what happens. `ovn-sbctl lflow-list` shows the flows, "
-        "`ovn-trace` the way "
+        "each table the matching flow with the highest priority applies. `ovn-sbctl lflow-list` shows the flows, "
+        "`ovn-trace` the path "
         "of one packet. ACLs, QoS rules, routing policies and `gateway_mtu_bypass` use the same matches."
     )
     yield Example('ip4.src == 10.0.0.0/24 && tcp.dst == {80, 443} && inport == "web1"')
@@ -38,12 +38,12 @@ def _parts() -> Iterator[Part]:
     yield Paragraph(
         "`==`, `!=`, `<`, `<=`, `>`, `>=` compare a field, or bits of it (`reg0[3]`, `reg0[0..7]`), with a constant or a set of constants. "
         "`&&`, `||`, `!` and parentheses combine. `$NAME` stands for an address set, `@NAME` for the ports of a port group, `$NAME_ip4` "
-        "and `$NAME_ip6` for the addresses of those. A comparison with a field of a protocol asks for the protocol, too."
+        "and `$NAME_ip6` for the addresses of those. A comparison with a protocol's field also matches on that protocol."
     )
     for symbol in SYMBOLS.values():
         yield Entry(symbol.name, _meaning(symbol), _size(symbol))
     yield Heading("ACTIONS")
-    yield Paragraph("Actions stand one after the other, each with its semicolon. `R = …` stores an answer of one bit.")
+    yield Paragraph("Actions run in order, and each ends with a semicolon. `R = …` stores a result of one bit.")
     yield from _actions()
     yield Heading("STAGES")
     yield Paragraph("Each table has a name; it begins with `ls_in_`, `ls_out_`, `lr_in_` or `lr_out_`.")

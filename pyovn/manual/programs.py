@@ -38,13 +38,14 @@ from pyovn.programs import (
 
 DAEMONS: Mapping[Program, str] = {
     ovn_northd.PROGRAM: """
-        It follows the northbound database, ovn-nb(5), and keeps the southbound, ovn-sb(5), true to it: each change costs work in
-        proportion to what it concerns. Several may run; one is active, the
-        others take over when it ends. `ovn-appctl -t ovn-northd status` tells which.
+        It translates the northbound database, ovn-nb(5), into the southbound database, ovn-sb(5). It processes each change
+        incrementally. Several instances may run: one is active, and another takes over when it exits.
+        `ovn-appctl -t ovn-northd status` shows whether an instance is active.
     """,
     ovn_central.PROGRAM: """
-        A whole central node: it makes or opens the databases' files, serves them as two ovsdb-server(1) would, and compiles straight
-        from one into the other. `ovn-appctl -t ovn-central` takes the commands of ovsdb-server(1) and ovn-northd(8).
+        It runs a whole central node in one process. It creates or opens both database files, serves them like two instances
+        of ovsdb-server(1), and does the work of ovn-northd(8).
+        `ovn-appctl -t ovn-central` takes the commands of ovsdb-server(1) and ovn-northd(8).
     """,
     ovn_controller.PROGRAM: """
         It runs on every host: binds logical ports to the interfaces that have their `external_ids:iface-id`, builds tunnels to other hosts,
@@ -60,9 +61,9 @@ DAEMONS: Mapping[Program, str] = {
         switch and the VTEP's logical switch in its `options`. `ovn-appctl -t ovn-controller-vtep exit` removes what it has written.
     """,
     ovs_vswitchd.program(): """
-        It follows its database, ovs-vswitchd.conf.db(5), and forwards packets as OpenFlow rules say. Established connections are carried by
-        the kernel, by eBPF programs that it loads itself, where it may; `ovs-appctl dpif/show-provider` tells. They go on while it is
-        restarted; `ovs-appctl exit --cleanup` removes them, and the ports that it made.
+        It applies the configuration in ovs-vswitchd.conf.db(5), and forwards packets according to the OpenFlow flows. Where possible,
+        the openvswitch kernel module or an eBPF program forwards packets by cached flows, even while the daemon restarts.
+        `ovs-appctl dpif/show-provider` shows the datapath in use. `ovs-appctl exit --cleanup` removes it and its devices.
     """,
     ovs_monitor_ipsec.PROGRAM: """
         It runs on every host whose tunnels have `options:psk`, `remote_cert` or `remote_name`, and loads a connection for each into
@@ -92,10 +93,10 @@ def pages() -> Iterator[Page]:
     yield from _appctl()
     yield _trace()
     yield _ofctl()
-    yield Page("pyovn", 1, "plays, checks and explains virtual networks", (Example(pyovn.usage()), Paragraph(_PYOVN_PAGES)))
-    yield Page("pyovn-why", 1, "says who reaches whom, or which row keeps them from it", (Example(ask.USAGE),))
+    yield Page("pyovn", 1, "simulates, checks and explains virtual networks", (Example(pyovn.usage()), Paragraph(_PYOVN_PAGES)))
+    yield Page("pyovn-why", 1, "explains whether traffic passes, and which row blocks it", (Example(ask.USAGE),))
     yield Page("pyovn-observe", 1, "prints a host's drops and new connections as they happen", (Example(observe.USAGE),))
-    yield Page("pyovn-check", 1, "tells whether a network is as a file expects", (Example(check.USAGE), Paragraph("See pyovn-why(1).")))
+    yield Page("pyovn-check", 1, "checks a network against a file of expectations", (Example(check.USAGE), Paragraph("See pyovn-why(1).")))
     yield Page("ovn-ctl", 8, "starts, stops and watches the daemons of a central node or host", (Example(ovn_ctl.HELP),))
     yield Page("ovn-cni", 8, "attaches containers to logical switches", (Example(plugin.USAGE),))
     yield Page("ovs-docker", 8, "connects running containers to bridges", (Example(ovs_docker.USAGE),))
@@ -125,7 +126,7 @@ def _daemon(program: Program, text: str) -> Page:
     for title, group in shared_options(program).items():
         parts += [Heading(title, 2), *_entries(group)] if group else []
     target = f"`{'ovn' if program.name.startswith('ovn') else 'ovs'}-appctl -t {program.name} list-commands`"
-    control = f"While it runs, {target} lists what it can be asked and told. See ovs-appctl(8) and pyovn-compatibility(7)."
+    control = f"While it runs, {target} lists its management commands. See ovs-appctl(8) and pyovn-compatibility(7)."
     parts += [Heading("CONTROL"), Paragraph(control)]
     return Page(program.name, 1 if program.name == "ovsdb-server" else 8, program.summary, tuple(parts))
 
@@ -151,43 +152,43 @@ def _ctl(program: CtlProgram) -> Page:
 
 
 def _tool() -> Page:
-    text = "It makes, converts and reads files of databases that no server has open. DB and SCHEMA may be left out for the host's own."
+    text = "It creates, converts and reads database files that no server has open. DB and SCHEMA default to the host's own database."
     entries = (Entry(f"{name} {command.usage}".rstrip(), _sentence(command.help)) for name, command in ovsdb_tool.COMMANDS.items())
     parts = (*_opening("ovsdb-tool [OPTIONS] COMMAND [ARG...]", text), Heading("COMMANDS"), *entries)
     return Page("ovsdb-tool", 1, "makes, converts and shows database files", parts)
 
 
 def _client() -> Page:
-    text = """It asks a server by the protocol of RFC 7047. SERVER is a remote such as `unix:FILE` or `tcp:IP:PORT`; by default the host's
-        own."""
+    text = """It sends requests to a server, using the protocol of RFC 7047. SERVER is a remote such as `unix:FILE` or
+        `tcp:IP:PORT`. The default is the host's own database."""
     opening = _opening("ovsdb-client [OPTIONS] COMMAND [SERVER] [DATABASE] [ARG...]", text)
     commands = (Entry(f"{name} {takes}".rstrip(), _sentence(text)) for name, (takes, text) in CLIENT_COMMANDS.items())
     parts = (*opening, Heading("COMMANDS"), *commands, Heading("OPTIONS"), *_entries(ovsdb_client.OPTIONS))
-    return Page("ovsdb-client", 1, "asks a database server", parts)
+    return Page("ovsdb-client", 1, "queries a database server", parts)
 
 
 def _appctl() -> Iterator[Page]:
     for name, what in (("ovs-appctl", "an Open vSwitch"), ("ovn-appctl", "an OVN")):
         usage = ovs_appctl.USAGE.format(name=name, what=what.partition(" ")[2])
-        parts = _opening(usage, "`list-commands` shows everything that a daemon can be asked and told.")
-        yield Page(name, 8, f"asks {what} daemon something, or has it do something", tuple(parts))
+        parts = _opening(usage, "`list-commands` lists all commands of a daemon.")
+        yield Page(name, 8, f"sends a command to {what} daemon", tuple(parts))
 
 
 def _trace() -> Page:
-    text = """It follows one packet through the logical flows of ovn-sb(5), without sending it. MICROFLOW describes the packet in the
+    text = """It traces one packet through the logical flows of ovn-sb(5), without sending it. MICROFLOW describes the packet in the
         language of ovn-logical-flows(7)."""
     example = "ovn-trace --summary sw0 'inport == \"vm1\" && eth.src == 02:00:00:00:00:01 && ip4.dst == 10.0.0.2 && tcp.dst == 80'"
     usage = trace.USAGE.format(bridge="the integration bridge", default="the southbound database")
     parts = (*_opening(usage, text), Heading("EXAMPLE"), Example(example))
-    return Page("ovn-trace", 8, "follows a packet through the logical network", parts)
+    return Page("ovn-trace", 8, "traces a packet through the logical network", parts)
 
 
 def _ofctl() -> Page:
-    text = """It shows and changes what a switch does, over OpenFlow. SWITCH is the name of a bridge on this host, or a remote such as
+    text = """It shows and changes the flows of an OpenFlow switch. SWITCH is the name of a bridge on this host, or a remote such as
         `unix:FILE` or `tcp:IP:PORT`. Flows are written as they are printed. A file of flows with a wrong line changes nothing."""
     example = "ovs-ofctl add-flow br0 'priority=10,tcp,tp_dst=80 actions=output:2'"
     commands = (Entry(usage, _sentence(text)) for usage, text in map(ofctl.usage_of, ofctl.COMMANDS))
     options = (Entry(usage, _sentence(text)) for usage, text in ofctl.option_help())
     opening = _opening("ovs-ofctl [OPTIONS] COMMAND [ARG...]", text)
     parts = (*opening, Heading("EXAMPLE"), Example(example), Heading("COMMANDS"), *dict.fromkeys(commands), Heading("OPTIONS"), *options)
-    return Page("ovs-ofctl", 8, "shows and changes what a switch does", parts)
+    return Page("ovs-ofctl", 8, "shows and changes OpenFlow flows", parts)

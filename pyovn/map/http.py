@@ -62,7 +62,7 @@ class Connection:
         try:
             event = self._h11.next_event()
         except h11.RemoteProtocolError as error:
-            raise BadRequest(error.error_status_hint, f"this is no HTTP/1.1 request: {error}") from None
+            raise BadRequest(error.error_status_hint, f"invalid HTTP/1.1 request: {error}") from None
         if not isinstance(event, h11.Request):
             if len(self._h11.trailing_data[0]) > MAX_WAITING:
                 raise BadRequest(400, "too many requests at once")
@@ -116,9 +116,9 @@ def _request(event: h11.Request) -> Request:
     for name, value in ((name.decode(), value.decode("latin-1")) for name, value in event.headers):
         headers[name] = f"{headers[name]}, {value}" if name in headers else value
     if event.method not in (b"GET", b"HEAD"):
-        raise BadRequest(405, "this server only shows; it takes GET and HEAD")
+        raise BadRequest(405, "this server is read-only; it accepts GET and HEAD")
     if headers.get("content-length", "0") != "0" or "transfer-encoding" in headers:
-        raise BadRequest(400, "a request here has no body")
+        raise BadRequest(400, "a request must not have a body")
     if not event.target.lower().startswith((b"/", b"http://")):
         raise BadRequest(400, "the address must begin with / or http://")
     try:

@@ -50,7 +50,7 @@ def metrics(stores: Mapping[str, Store], network: Picture) -> str:
 def _northbound(store: Store) -> Iterator[Metric]:
     for row in store.rows(nb.NBGlobal).values():
         steps = {"northbound": row.nb_cfg, "southbound": row.sb_cfg, "hosts": row.hv_cfg}
-        text = "The number of the configuration that has arrived there; see ovn-nbctl --wait=hv sync."
+        text = "The latest configuration number at that stage; see ovn-nbctl --wait=hv sync."
         yield Metric("ovn_configuration_number", "gauge", text, [({"at": place}, number) for place, number in steps.items()])
 
 
@@ -93,7 +93,7 @@ def _network(network: Picture) -> Iterator[Metric]:
 def _problems(problems: Sequence[Problem]) -> Metric:
     found = Counter((problem.table, "idle" if problem.is_idle else "mistake") for problem in problems)
     samples = [({"table": table, "kind": kind}, found[table, kind]) for table, kind in sorted(found)] or [({"table": "", "kind": ""}, 0)]
-    return Metric("ovn_problems", "gauge", "Mistakes, and rows that do nothing yet; ovn-nbctl problems names them.", samples)
+    return Metric("ovn_problems", "gauge", "Invalid rows, and rows that have no effect yet; ovn-nbctl problems lists them.", samples)
 
 
 def _lines(metric: Metric) -> Iterator[str]:

@@ -155,7 +155,7 @@ class Site:
     def _question(self, port: int, stream: _Stream, request: Request) -> None:
         asked = [request.query.get(name, "").strip() for name in ("from", "to", "traffic")]
         if not asked[0] or not asked[1]:
-            self._send(port, Response(refusal("Choose two machines, from which and to which."), JSON))
+            self._send(port, Response(refusal("Choose a source and a destination."), JSON))
             return
         stream.asks = request
 
@@ -167,7 +167,7 @@ class Site:
 
         if not self._ask(asked[0], asked[1], asked[2] or "icmp", then):
             stream.asks = None
-            self._send(port, Response(refusal("Too many questions wait. Try again in a moment."), JSON, 503))
+            self._send(port, Response(refusal("Too many requests are waiting. Try again in a moment."), JSON, 503))
 
     def _send(self, port: int, response: Response) -> None:
         connection = self._streams[port].connection
@@ -179,12 +179,12 @@ class Site:
         """Why a request gets nothing; empty if it does."""
         host = headers.get("host", "")
         if not self._is_own(name_of(host)):
-            return "This server is not asked for by this name. Start it with --name=NAME to allow that."
+            return "This server does not accept this hostname. Start it with --name=NAME to allow it."
         if (
             headers.get("sec-fetch-site", "none") not in ("none", "same-origin")
             or headers.get("origin", f"http://{host}") != f"http://{host}"
         ):
-            return "This page is not shown to other sites. Type its address."
+            return "This page does not accept requests from other sites. Type its address."
         return ""
 
     def _is_own(self, name: str) -> bool:

@@ -129,7 +129,7 @@ class Writer:
         if self._refusals > 1 or self._retried:
             self._leave_out(attempt, now)
             return False
-        log.warning("%s transaction refused, starting afresh: %s", self._name, error)
+        log.warning("%s transaction rejected; recomputing: %s", self._name, error)
         self._refused = attempt
         return True
 
@@ -205,7 +205,7 @@ class Writer:
     def _pause(self, error: OvsdbError, now: float) -> None:
         self._pause_s = min(max(2 * self._pause_s, RETRY_S), MAX_RETRY_S)
         self._failure, self._not_before = error, now + self._pause_s
-        log.warning("%s transaction failed, to be tried again in %g s: %s", self._name, self._pause_s, error)
+        log.warning("%s transaction failed, retrying in %g s: %s", self._name, self._pause_s, error)
 
     def _resume(self, *, has_changed: bool) -> None:
         if has_changed:

@@ -49,7 +49,9 @@ def cause_of(db: Engine, packet: Sampled, passed: Sequence[Passed]) -> Cause:
         return _by_acl(passed)
     if stage in PORT_SECURITY and is_refusal(last):
         whose = (
-            f"the sender may not use {packet.eth_src} {packet.src}" if flow.pipeline == "ingress" else f"the port may not get {packet.dst}"
+            f"the sender may not use {packet.eth_src} {packet.src}"
+            if flow.pipeline == "ingress"
+            else f"the port may not receive packets for {packet.dst}"
         )
         return last.cause("port-security", f"port security on {last.place}: {whose}".rstrip())
     if stage in (Stage.LS_IN_LB, Stage.LR_IN_DNAT):
@@ -63,10 +65,10 @@ def cause_of(db: Engine, packet: Sampled, passed: Sequence[Passed]) -> Cause:
     if stage is Stage.LS_IN_L2_UNKNOWN and is_refusal(last):
         return last.cause("unknown-address", f"no port of {last.place} has {packet.eth_dst}")
     if "ip.ttl" in flow.match:
-        return last.cause("ttl", f"its TTL ends at {last.place}")
+        return last.cause("ttl", f"its TTL expires at {last.place}")
     if is_refusal(last):
         return last.cause("flow", f"{last.place} in {FlowIds.stage_name(flow.external_ids) or 'a stage'}: {flow.flow_desc or flow.match}")
-    return last.cause("undelivered", f"{last.place} has no way from this host to the port")
+    return last.cause("undelivered", f"{last.place} has no path from this host to the port")
 
 
 def _by_acl(passed: Sequence[Passed]) -> Cause:

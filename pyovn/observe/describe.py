@@ -62,7 +62,7 @@ def _describe(db: Engine, directory: Directory, packet: Sampled, passed: Sequenc
     receiver = directory.behind(packet.out_port) or directory.owner(destination, near)
     cause = by_switch(packet) or (cause_of(db, packet, passed) if passed else by_table(packet))
     if cause.kind == "undelivered" and receiver is not None and not receiver.type and receiver.chassis is None:
-        cause = Cause("unbound", f"port {receiver.logical_port} is on no host", logical_flow=cause.logical_flow)
+        cause = Cause("unbound", f"port {receiver.logical_port} is not bound to a host", logical_flow=cause.logical_flow)
     if (is_chatter(packet) and cause.kind not in _ON_PURPOSE) or (passed and _answers_too_big(passed[-1])):
         return None
     sender = directory.end(source, directory.behind(packet.in_port) or directory.owner(source, near))
@@ -81,7 +81,7 @@ def by_switch(packet: Sampled) -> Cause | None:
     """What needs no logical flow to be understood."""
     return {
         "new": Cause("forwarded", f"out by {packet.out_port}"),
-        "too-big": Cause("mtu", f"longer than the MTU of {packet.mtu}, says {packet.reporter}"),
+        "too-big": Cause("mtu", f"longer than the MTU of {packet.mtu}, reported by {packet.reporter}"),
         "zone-full": Cause("zone-full", f"conntrack zone {packet.zone} is full, with {packet.limit} connections"),
     }.get(packet.fate)
 

@@ -33,7 +33,7 @@ def left_out(count: int, now: float, clock: Callable[[float], str], *, as_json: 
     """The line for packets of which no samples were taken."""
     if as_json:
         return json.dumps({"time": now, "left_out": count})
-    return f"{clock(now)}  {count} more packets of any ports were left out, because they came too fast"
+    return f"{clock(now)}  {count} more packets were not shown because of the rate limit"
 
 
 def _called(end: End) -> str:

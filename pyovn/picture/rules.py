@@ -40,7 +40,7 @@ class Rules:
 
     def _balancers(self, holder: str, title: str, refs: Iterable[Ref[nb.LoadBalancer]]) -> RuleSet:
         rows = list(filter(None, map(self._store.rows(nb.LoadBalancer).get, refs)))
-        details = ("; ".join(f"{vip} → {backends or 'nobody'}" for vip, backends in row.vips.items()) for row in rows)
+        details = ("; ".join(f"{vip} → {backends or 'no backends'}" for vip, backends in row.vips.items()) for row in rows)
         rules = (self._rule(row.uuid, row.name or row.uuid[:8], detail) for row, detail in zip(rows, details))
         return RuleSet(f"{holder} load balancers", "load balancer", title, tuple(sorted(rules, key=lambda rule: rule.title)))
 

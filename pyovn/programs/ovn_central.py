@@ -28,7 +28,7 @@ OPTIONS = (
     Option("db-nb-file", "required", help="file of the northbound database"),
     Option("db-sb-file", "required", help="file of the southbound database"),
     Option("remote", "required", help="another remote where both databases are served"),
-    Option("dry-run", help="start paused, and compile nothing until told to resume"),
+    Option("dry-run", help="start paused, and compile nothing until the command resume"),
     *replay_options.OPTIONS,
 )  # fmt: skip
 
@@ -102,7 +102,7 @@ def _must_listen(databases: DatabaseServer, remote: str) -> None:
         raise ProgramError(f"{remote}: {endpoint.error}")
 
 
-PROGRAM = Program("ovn-central", "the northbound and southbound databases and the compiler in one process", setup, OPTIONS)
+PROGRAM = Program("ovn-central", "the northbound and southbound databases and ovn-northd in one process", setup, OPTIONS)
 
 
 def main(argv: Sequence[str] | None = None) -> int:

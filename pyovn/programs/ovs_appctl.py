@@ -14,22 +14,22 @@ if TYPE_CHECKING:
     from typing import NoReturn
 
 USAGE = """\
-{name}: ask {what} daemon something, or have it do something
+{name}: send a command to a running {what} daemon
 usage: {name} [TARGET] COMMAND [ARG...]
 Targets:
   -t, --target=TARGET  a daemon's name, pid file or control socket
 Common commands:
-  list-commands      every command of the daemon
-  version            which release the daemon is
-  vlog/list          what is logged, by module and destination
-  vlog/set [SPEC]    log more or less: a module, a destination (syslog, console, file), a level
-  vlog/reopen        open the log file anew, after a rename
+  list-commands      list the daemon's commands
+  version            print the daemon's version
+  vlog/list          list the log levels by module and destination
+  vlog/set [SPEC]    set log levels: a module, a destination (syslog, console, file), a level
+  vlog/reopen        reopen the log file after it has been renamed
 Other options:
-  -T, --timeout=SECS give up after so many seconds
+  -T, --timeout=SECS give up after this many seconds
   -f, --format=FMT   'text' (default) or 'json'
   --pretty           with --format=json: indented
   -h, --help         show this
-  -V, --version      show which release this is
+  -V, --version      display version information
 """
 
 

@@ -17,7 +17,7 @@ usage: ovs-dpctl [-t TARGET] COMMAND [ARG...]
 
 The commands are those of `ovs-appctl list-commands` that begin with dpctl/, such as
   show                   datapaths and their ports
-  dump-flows             packets that arrived lately, and what happened to them
+  dump-flows             cached flows (megaflows), with their actions
   get-flow UFID          one of them, by the identifier that `dump-flows -m` prints
   dump-conntrack         tracked connections
   flush-conntrack        delete them

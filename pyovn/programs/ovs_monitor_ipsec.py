@@ -24,7 +24,7 @@ from pyovn.schemas.vswitch_settings import InterfaceOptions, SwitchSettings
 
 OPTIONS = (
     Option("ike-daemon", "required", help="strongswan; no other is supported"),
-    Option("root-prefix", "required", help="the folder that has strongSwan's etc/swanctl and var/run, instead of /"),
+    Option("root-prefix", "required", help="the directory that contains strongSwan's etc/swanctl and var/run, instead of /"),
     Option("command-timeout", "required", help="seconds for each call of swanctl (default: 120)"),
 )
 CHECK_S, RETRY_S = 15.0, 2.0
@@ -66,7 +66,7 @@ class Monitor:
         try:
             self._apply(configuration(self._tunnels, SwitchSettings.ipsec_skb_mark(self._other_config)))
         except StrongSwanError as error:
-            problems.add(f"tunnels may be in clear until strongSwan follows: {error}")
+            problems.add(f"tunnels may be unencrypted until strongSwan accepts the configuration: {error}")
         for problem in sorted(problems - self._problems):
             log.error("%s", problem)
         self._problems = problems

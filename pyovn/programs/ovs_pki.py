@@ -21,22 +21,22 @@ ovs-pki: makes keys and certificates for TLS between hosts, databases and contro
 usage: ovs-pki [OPTIONS] COMMAND [ARG...]
 
 Commands:
-  init                  make an authority for switches and one for controllers
+  init                  create a CA for switches and one for controllers
   req+sign NAME [TYPE]  make NAME-privkey.pem and NAME-cert.pem; TYPE is switch (default) or controller
   req NAME              make a key and the request NAME-req.pem
   sign NAME [TYPE]      sign NAME-req.pem
-  verify NAME [TYPE]    check that NAME-cert.pem comes from the authority
+  verify NAME [TYPE]    check that NAME-cert.pem was signed by the CA
   fingerprint FILE      print a file's fingerprint
   self-sign NAME        sign NAME-req.pem with NAME-privkey.pem
 
 Options:
-  -d, --dir=DIR         where the authorities are (default: {DIRECTORY})
+  -d, --dir=DIR         directory of the CAs (default: {DIRECTORY})
   -B, --bits=N          bits of new keys (default: 2048)
   -b, --batch           sign without asking about the fingerprint
   -f, --force           overwrite files
-  -u, --unique          take NAME as it is, without an id (so are names of over 24 characters)
+  -u, --unique          use NAME without adding an id (always so for names of over 24 characters)
   -h, --help            show this
-  -V, --version         show which release this is
+  -V, --version         display version information
 """
 
 OPTIONS = (

@@ -11,16 +11,16 @@ if TYPE_CHECKING:
 NAME = "pyovn"
 
 COMMANDS = {
-    "demo": ("pyovn.programs.subcommands.demo:main", "five tutorials on simulated hosts, in ten seconds"),
-    "lab": ("pyovn.programs.subcommands.lab:main", "a network in this process: a prompt, a topology file, or pages with commands"),
-    "why": ("pyovn.programs.subcommands.why:main", "say why one machine reaches another, or which row keeps it from that"),
-    "check": ("pyovn.programs.subcommands.why:check", "tell whether all is reachable that a file expects, and nothing that it forbids"),
+    "demo": ("pyovn.programs.subcommands.demo:main", "run five tutorials on simulated hosts"),
+    "lab": ("pyovn.programs.subcommands.lab:main", "run a simulated network: at a prompt, from a topology file, or from a tutorial page"),
+    "why": ("pyovn.programs.subcommands.why:main", "explain whether one VM reaches another, and which row blocks the traffic"),
+    "check": ("pyovn.programs.subcommands.why:check", "check the network against a file of required and forbidden traffic"),
     "observe": (
         "pyovn.programs.subcommands.observe:main",
         "print this host's drops, with the row that caused each, and its new connections",
     ),
-    "undo": ("pyovn.programs.subcommands.undo:main", "list the latest commits of the northbound database, and take some back"),
-    "map": ("pyovn.programs.subcommands.map:main", "show the network to browsers as it changes, and figures to Prometheus"),
+    "undo": ("pyovn.programs.subcommands.undo:main", "list the latest commits of the northbound database, and revert some of them"),
+    "map": ("pyovn.programs.subcommands.map:main", "show a live map of the network in a browser, and serve Prometheus metrics"),
     "graph": ("pyovn.programs.subcommands.graph:main", "draw the logical network and the hosts as text or SVG"),
 }
 """Each command's function, which takes the words after the command and returns the exit status, and what it does."""

@@ -84,7 +84,7 @@ def matching(value: int, mask: int, bits: int) -> RangeSet:
     size = mask & -mask or 1 << bits
     open_bits = (1 << bits) - size & ~mask
     if open_bits.bit_count() > MAX_SCATTER:
-        raise Undecidable(f"a flow tests scattered bits of an address (mask {mask:#x}), which only single packets are followed through")
+        raise Undecidable(f"a flow tests scattered bits of an address (mask {mask:#x}), which can be analyzed only for single packets")
     firsts = [value & mask]
     for bit in (1 << at for at in range(open_bits.bit_length()) if open_bits >> at & 1):
         firsts += [first | bit for first in firsts]

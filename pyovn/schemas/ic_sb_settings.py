@@ -6,7 +6,7 @@ from pyovn.schemas.setting import ZONES, Settings, Text
 
 
 class TransitPortIds(Settings, of="Port_Binding.external_ids"):
-    """What is behind a port of a transit switch."""
+    """Information about the router behind a port of a transit switch."""
 
     router_id = Text("router-id", "a uuid", readers=(ZONES,))
     """The uuid of the attached Logical_Router, in the northbound database of its availability zone."""

@@ -50,7 +50,7 @@ class GlobalOptions(Settings, of="NB_Global.options"):
     """No effect: ovn-nbctl sends no inactivity probes."""
 
     northd_trim_timeout = Number("northd_trim_timeout", 0, _UINT32, 30000, readers=())
-    """No effect: memory is given back as it is freed."""
+    """No effect: memory is returned to the system when it is freed."""
 
     use_logical_dp_groups = Flag("use_logical_dp_groups", True, readers=())
     """No effect: flows that are alike in several datapaths always share a row."""
@@ -639,7 +639,7 @@ class NATOptions(Settings, of="NAT.options"):
 
     stateless_icmp_helper = Flag("stateless_icmp_helper", True, only_here=True)
     """With `stateless` and IPv4: ovn-controller also translates the packet that an arriving ICMP error quotes, so that path MTU discovery
-    works. This applies while every chassis runs pyovn's agent."""
+    works. This applies while every chassis runs pyovn's ovn-controller."""
 
     add_route = Flag("add_route")
     """Neighboring routers reach the external address without a static route."""
@@ -653,16 +653,16 @@ class DNSOptions(Settings, of="DNS.options"):
 
 
 class GlobalIds(Settings, of="NB_Global.external_ids"):
-    """What ovn-northd reports."""
+    """The status that ovn-northd reports."""
 
     ovn_problems = Text("ovn-problems", "lines", readers=(CLIENT,), only_here=True)
     """The problems that chassis report, for `ovn-nbctl problems`."""
 
     ovn_problem_count = Number("ovn-problem-count", 0, _UINT32, readers=(CLIENT,), only_here=True)
-    """How many mistakes ovn-northd has found in this database, and how many rows it leaves out."""
+    """The number of errors that ovn-northd has found in this database, and of the rows that it skips."""
 
     ovn_left_out = Text("ovn-left-out", "lines", readers=(CLIENT,), only_here=True)
-    """The first 100 rows that ovn-northd leaves out because a database refuses them, for `ovn-nbctl problems`."""
+    """The first 100 rows that ovn-northd skips because a database rejects them, for `ovn-nbctl problems`."""
 
 
 class SwitchIds(Settings, of="Logical_Switch.external_ids"):

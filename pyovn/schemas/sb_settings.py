@@ -45,8 +45,8 @@ class GlobalOptions(Settings, of="SB_Global.options"):
     """Tells the C implementation's ovn-controller that logical flows with `arp` and `nd_ns` end in `output` themselves."""
 
     retired_tunid = Number("retired_tunid", 0, (1 << 24) - 1, readers=(), only_here=True)
-    """The highest tunnel key of a deleted switch or router. New ones get higher keys as long as there are any, because a host that is
-    behind may still use the old ones. The compiler sets it."""
+    """The highest tunnel key of a deleted switch or router. New ones get higher keys as long as there are any, because a host that
+    has not applied the deletion may still use the old ones. ovn-northd sets it."""
 
     register_consolidation = Flag("register_consolidation", readers=())
     """Tells the C implementation's ovn-controller which registers the logical flows of load balancers use."""
@@ -98,7 +98,7 @@ class EncapOptions(Settings, of="Encap.options"):
 
 
 class PortOptions(Settings, of="Port_Binding.options"):
-    """What a host needs to know of a port. Keys of ovn-nb(5) that are copied mean the same here."""
+    """Settings of a port that hosts need. Keys of ovn-nb(5) that are copied mean the same here."""
 
     peer = Text("peer", _PORT, readers=(AGENT,))
     """The port at the other end."""
@@ -186,7 +186,7 @@ class PortOptions(Settings, of="Port_Binding.options"):
 
 
 class DatapathIds(Settings, of="Datapath_Binding.external_ids"):
-    """What a switch or router is called, and what hosts need to know of it. Keys of ovn-nb(5) that are copied mean the same here."""
+    """The names of a switch or router, and the settings that hosts need. Keys of ovn-nb(5) that are copied mean the same here."""
 
     name = Text("name", readers=(AGENT,))
     """The name of the switch or router in ovn-nb(5)."""
@@ -220,7 +220,7 @@ class FlowIds(Settings, of="Logical_Flow.external_ids"):
     """The northbound row behind the flow."""
 
     source = Text("source", readers=())
-    """The file and line of the compiler that made the flow, in the version that wrote the row."""
+    """The source file and line of ovn-northd that generated the flow, in the version that wrote the row."""
 
 
 class DNSOptions(Settings, of="DNS.options"):
@@ -250,14 +250,14 @@ class MonitorOptions(Settings, of="Service_Monitor.options"):
 
 
 class BalancerOptions(Settings, of="Load_Balancer.options"):
-    """What a host needs to know of a load balancer."""
+    """Settings of a load balancer that hosts need."""
 
     hairpin_snat_ip = Text("hairpin_snat_ip", "IP addresses", readers=(AGENT,))
     """The source address of hairpin traffic, in which a backend reaches itself through the VIP."""
 
 
 class ChassisReports(Settings, of="Chassis_Private.external_ids"):
-    """What a host reports for `ovn-nbctl problems`."""
+    """The problems that a host reports for `ovn-nbctl problems`."""
 
     ovn_problems = Text("ovn-problems", "lines", only_here=True)
     """The chassis's problems, one per line."""
@@ -270,7 +270,7 @@ class ChassisReports(Settings, of="Chassis_Private.external_ids"):
 
 
 class HAChassisIds(Settings, of="HA_Chassis.external_ids"):
-    """What identifies a member of an HA chassis group."""
+    """Keys that identify a member of an HA chassis group."""
 
     chassis_name = Text("chassis-name", _CHASSIS)
     """The name of the member's chassis, even if no such Chassis row exists."""

@@ -82,7 +82,8 @@ class HostIds(Settings, of="Open_vSwitch.external_ids"):
     """This host is a gateway to other availability zones."""
 
     ovn_match_northd_version = Flag("ovn-match-northd-version", readers=(AGENT,))
-    """Follow only an `ovn-northd` of the same internal version. Meanwhile the flows stay, and DHCP and other services go on."""
+    """Apply changes only while `ovn-northd` has the same internal version. Otherwise the flows stay, and DHCP and other
+    services continue."""
 
     ovn_cleanup_on_exit = Flag("ovn-cleanup-on-exit", True, readers=(AGENT,))
     """Remove tunnels, port bindings and the Chassis row when `ovn-controller` exits."""
@@ -127,7 +128,7 @@ class HostIds(Settings, of="Open_vSwitch.external_ids"):
     """No effect."""
 
     ovn_trim_timeout_ms = Number("ovn-trim-timeout-ms", 0, _UINT32, 30000, readers=())
-    """No effect: memory is given back as it is freed."""
+    """No effect: memory is returned to the system when it is freed."""
 
 
 class SwitchSettings(Settings, of="Open_vSwitch.other_config"):
@@ -139,8 +140,9 @@ class SwitchSettings(Settings, of="Open_vSwitch.other_config"):
     datapath_provider = Choice(
         "datapath-provider", "auto", "module", "ebpf", "shortcuts", "python", default="auto", readers=(SWITCH,), only_here=True
     )
-    """What forwards packets: Linux's openvswitch module, eBPF programs, or the daemon itself. `auto` takes the module if the host
-    has it and has not run without it since it was booted, else eBPF if the kernel takes its programs. `shortcuts` is the same as `ebpf`."""
+    """The datapath: Linux's openvswitch module, eBPF programs, or Python in the daemon. `auto` takes the module if the host
+    has it and has not run without it since it was booted, else eBPF if the kernel accepts its programs. `shortcuts` is a
+    former name of `ebpf`."""
 
     flow_restore_wait = Flag("flow-restore-wait", readers=(SWITCH, AGENT))
     """If it is true when the switch starts, the switch handles no packets and connects to no controllers until it is false or removed.
@@ -165,7 +167,7 @@ class SwitchSettings(Settings, of="Open_vSwitch.other_config"):
     """IPsec: the private key of `certificate`."""
 
     ca_cert = Text("ca_cert", "a file", readers=(IPSEC,))
-    """IPsec: the certificate of the authority that signs the other hosts' certificates."""
+    """IPsec: the certificate of the CA that signs the other hosts' certificates."""
 
     ipsec_skb_mark = Text("ipsec_skb_mark", "VALUE/MASK", readers=(IPSEC,))
     """IPsec: tunnel packets with this mark are dropped unless they are encrypted."""
@@ -373,7 +375,7 @@ class InterfaceOptions(Settings, of="Interface.options"):
     """IPsec: the common name in the remote endpoint's certificate."""
 
     packet_type = Choice("packet_type", "legacy_l2", "legacy_l3", "ptap", readers=(SWITCH,))
-    """What a tunnel carries. Only `legacy_l2`, Ethernet frames, is supported."""
+    """The type of packets that a tunnel carries. Only `legacy_l2`, Ethernet frames, is supported."""
 
     exts = Text("exts", _LIST, readers=(SWITCH,))
     """Extensions of VXLAN. None is supported."""
@@ -489,7 +491,7 @@ class QueueConfig(Settings, of="Queue.other_config"):
 
 
 class BridgeIds(Settings, of="Bridge.external_ids"):
-    """What `ovn-controller` notes on the integration bridge."""
+    """State that `ovn-controller` stores in the integration bridge."""
 
     ovn_startup_ts = Number("ovn-startup-ts", 0, 2**63 - 1, readers=(AGENT,))
     """When ovn-controller started, in ms since 1970."""
@@ -536,7 +538,7 @@ class PortIds(Settings, of="Port.external_ids"):
 
 
 class InterfaceConfig(Settings, of="Interface.other_config"):
-    """Settings of an interface for LACP, and what `ovn-controller` notes on its tunnels."""
+    """Settings of an interface for LACP, and state that `ovn-controller` stores in its tunnels."""
 
     is_vtep = Flag("is-vtep", readers=(AGENT,))
     """The tunnel leads to a hardware VTEP."""

@@ -97,7 +97,7 @@ def test_a_name_that_is_in_use_again_is_refused(central):
     central.commit("pg-add servers")
     deleted = central.commit("pg-del servers")
     central.commit("pg-add servers")
-    assert "later commits are in the way" in central.undo(deleted, status=1)
+    assert "later commits conflict" in central.undo(deleted, status=1)
 
 
 @pytest.mark.parametrize(
@@ -112,7 +112,7 @@ def test_what_the_schema_lets_two_rows_share_does_not_come_back_twice(central, m
     central.commit(made)
     first, second = central.commit(deleted), central.commit(later)
     assert said in central.undo(first, status=1)
-    assert "Taken back" in central.undo(first, second)
+    assert "Reverted" in central.undo(first, second)
 
 
 def test_an_old_copy_of_the_file_changes_nothing(central, tmp_path):

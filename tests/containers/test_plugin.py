@@ -184,7 +184,7 @@ MISTAKES = [
     ({"CNI_COMMAND": "CHECK"}, {}, 7, "prevResult"),
     ({"CNI_COMMAND": "STATUS"}, {"cniVersion": "1.0.0"}, 1, "1.1.0"),
     ({"CNI_ARGS": "MAC=01:00:00:00:00:01"}, {}, 7, "01:00:00:00:00:01"),
-    ({"CNI_ARGS": "IP=10.6.0.1"}, {}, 7, "no subnet"),
+    ({"CNI_ARGS": "IP=10.6.0.1"}, {}, 7, "not in a subnet"),
     ({"CNI_ARGS": "IP=10.5.0.1"}, {}, 100, "10.5.0.1"),
     ({"CNI_ARGS": "IP=10.5.0.255"}, {}, 100, "10.5.0.255"),
     ({"CNI_ARGS": "IP=10.5.0.7,10.5.0.8"}, {}, 7, "one address"),

@@ -11,7 +11,7 @@ def test_a_tutorial_by_its_sections(monkeypatch, capsys):
     monkeypatch.setattr(demo, "PAGES", ("zones",))
     assert demo.main([]) == 0
     printed = capsys.readouterr().out
-    assert "\nTwo zones that reach each other\n  The zones " in printed
+    assert "\nTwo availability zones\n  The zones " in printed
     assert "64 commands on 2 simulated hosts, all as written" in printed
 
 

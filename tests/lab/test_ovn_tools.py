@@ -55,7 +55,7 @@ def test_every_installed_program_is_known(net):
         (f"ovsdb-tool db-name {__file__}", 1, "No such file or directory"),
         ("vtep-ctl add-ps rack -- set Physical_Switch rack tunnel_ips=192.168.0.9; ovn-ctl start_controller_vtep; sleep 1;"
          " ovn-sbctl show; ovn-ctl stop_controller_vtep; ovn-sbctl chassis-del rack", 0, "Chassis rack"),
-        ("ovn-nbctl ls-add oops; pyovn undo last && ! ovn-nbctl ls-list | grep oops", 0, "Taken back."),
+        ("ovn-nbctl ls-add oops; pyovn undo last && ! ovn-nbctl ls-list | grep oops", 0, "Reverted."),
         ("pyovn why vm1 vm2", 0, "yes: "),
         ("pyovn graph hosts", 0, "host node2"),
         ("pyovn graph -o net.svg; cat net.svg", 0, "<svg"),

@@ -144,7 +144,7 @@ FORMS = {
 @pytest.mark.parametrize("form", FORMS)
 def test_a_page_is_the_same_however_it_is_saved(form: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     main(["-q", write(tmp_path, FORMS[form], "PAGE.MD")])
-    assert "PAGE.MD: 10 commands on 2 hosts: 8 as written, 1 refused, 1 not to be had here." in capsys.readouterr().out
+    assert "PAGE.MD: 10 commands on 2 hosts: 8 as written, 1 refused, 1 unsupported." in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(

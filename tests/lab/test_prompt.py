@@ -43,7 +43,7 @@ def test_a_name_without_a_name_server(prompt):
 
 def test_what_is_not_there_is_named(prompt):
     assert prompt.run("vm9 ping vm1").err.startswith("vm9: neither a host, a VM nor a command; there are node1, node2, outside, vm1")
-    assert prompt.run("vm1").err == "vm1: say what to run there, for example `vm1 ip addr`\n"
+    assert prompt.run("vm1").err == "vm1: a command is required, for example `vm1 ip addr`\n"
     assert prompt.run("wait long").err == "wait takes a number of seconds, at most a day\n"
 
 

@@ -84,7 +84,7 @@ def test_a_question_is_answered_with_the_places_on_the_way(site, network):
     found = json.loads(Browser(site).get("/why?from=vm1&to=vm2&traffic=icmp")[1])
     assert not found["reached"]
     assert "vm2" in found["sentence"]
-    assert json.loads(Browser(site, 2).get("/why?from=vm1")[1]) == {"refused": "Choose two machines, from which and to which."}
+    assert json.loads(Browser(site, 2).get("/why?from=vm1")[1]) == {"refused": "Choose a source and a destination."}
 
 
 @pytest.mark.parametrize(

@@ -36,7 +36,7 @@ def found(commands: str) -> dict[str, tuple[str, str]]:
         ("ovn-nbctl lb-add lb0 10.0.1.99 10.0.1.10", "Load_Balancer lb0", "is not attached to a switch or router"),
         ("ovn-nbctl pg-add pg -- acl-add pg to-lport 1 ip4 drop", "Port_Group pg", "has ACLs but no ports"),
         ("ovn-nbctl lrp-add r1 r1-new 02:00:00:00:00:09 10.0.9.1/24", "Logical_Router_Port r1-new", "nothing is connected to it"),
-        ("ovn-nbctl lsp-set-addresses vm1 '02:00:00:00:01:01 10.9.1.10'", "Logical_Switch_Port vm1", "which have 10.0.1.0/24"),
+        ("ovn-nbctl lsp-set-addresses vm1 '02:00:00:00:01:01 10.9.1.10'", "Logical_Switch_Port vm1", "routers (10.0.1.0/24)"),
     ],
 )
 def test_what_is_missing_is_named(commands, row, fact):

@@ -69,7 +69,7 @@ DROPS = {
         "vm1 → 8.8.8.8  udp/9  dropped  a route of router r1 discards it",
     ),
     "policy": (["lr-policy-add r1 30 udp drop"], "udp.dst == 9", "db1", "vm1 → db1  udp/9  dropped  policy 30 of router r1"),
-    "TTL": ([], "udp.dst == 9 && ip.ttl == 1", "db1", "vm1 → db1  udp/9  dropped  its TTL ends at router r1"),
+    "TTL": ([], "udp.dst == 9 && ip.ttl == 1", "db1", "vm1 → db1  udp/9  dropped  its TTL expires at router r1"),
     "no backend": (
         ["--reject lb-add dns 10.96.0.1:53 '' udp", "ls-lb-add web dns"],
         "udp.dst == 53",
@@ -80,7 +80,7 @@ DROPS = {
         ["lsp-add db away -- lsp-set-addresses away '02:00:00:00:09:09 10.0.2.99'"],
         "udp.dst == 9",
         "10.0.2.99",
-        "vm1 → away  udp/9  dropped  port away is on no host",
+        "vm1 → away  udp/9  dropped  port away is not bound to a host",
     ),
 }
 

@@ -104,7 +104,7 @@ def test_a_wrong_token_or_request_changes_nothing(central, tmp_path):
         "is unknown": format_token(token._replace(secret=token.secret[::-1])),
         "is not the central node": format_token(token._replace(fingerprint="0" * 64)),
         "the request is not for host1": format_token(token._replace(host="host2")),
-        "nor a whole token": format_token(token)[:-9],
+        "nor a complete token": format_token(token)[:-9],
         "neither a remote": format_token(token._replace(host="../host1")),
     }
     host = Central(tmp_path)

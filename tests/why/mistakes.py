@@ -136,7 +136,7 @@ MISTAKES = (
         "DHCP without a router",
         "--id=@d create DHCP_Options cidr=10.0.1.0/24 options:server_id=10.0.1.1 options:server_mac=02:00:00:00:01:01 "
         "options:lease_time=3600 -- set Logical_Switch_Port vm1 dhcpv4_options=@d",
-        "DHCP tells vm1 no router, so it has no route to 10.0.2.2",
+        "DHCP gives vm1 no router, so it has no route to 10.0.2.2",
         "ovn-nbctl set DHCP_Options UUID options:router=10.0.1.1",
         works=f"{LEASE} && ip netns exec vm1 ping -c 2 -W 1 10.0.2.2",
         is_in_flows=False,

@@ -105,7 +105,7 @@ def test_a_host_that_is_behind_makes_its_lines_unclear(net):
     for row in network.southbound.where("Chassis_Private", columns="name nb_cfg"):
         row["nb_cfg"] -= row["name"] == "node2"
     found = [check(network, each, True) for each in parse_expectations("", "must vm1 vm2\nnever vm1 vm2 udp\nmust vm1 internet")]
-    assert [each.result for each in found] == ["unclear", "unclear", "ok"] and found[0].error.startswith("node2 has not followed")
+    assert [each.result for each in found] == ["unclear", "unclear", "ok"] and found[0].error.startswith("node2 has not applied")
 
 
 def test_an_unknown_way_in_text_in_tables_and_in_the_lab(net):
@@ -124,7 +124,7 @@ def test_an_unknown_way_in_text_in_tables_and_in_the_lab(net):
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("# nothing", "expected expects nothing"), ("must a b\nallow a b", "expected:2: a line is"),
+        ("# nothing", "expected contains no expectations"), ("must a b\nallow a b", "expected:2: a line is"),
         ("must 'a b", "expected:1: No closing"), ("never a b tpc/22", "expected:1: tpc/22: traffic is written as"),
     ],
 )  # fmt: skip

@@ -86,7 +86,7 @@ def test_a_port_on_no_host_gets_nothing_unless_hosts_do_not_count(net):
         ("pg-add web vm1", "web db", "web is ambiguous; name one of these: switch:web, @web"),
         ("", "wbe db", "there is no port, VM or address wbe; did you mean web?"),
         ("", "outside db", "there is no VM in outside"),
-        ("", "vm1 10.0.1.2", "are both vm1"),
+        ("", "vm1 10.0.1.2", "the source and the destination are both vm1"),
         ("lsp-set-options vm1 hostname=www -- lsp-set-options vm3 hostname=www", "www vm2", "www fits 2 ports; name one of them: vm1, vm3"),
         (
             "lsp-set-addresses vm2 '02:00:00:00:02:02 10.0.1.2'",

@@ -57,7 +57,7 @@ def test_a_remedy_that_cannot_be_small_says_so(net):
 def test_in_a_large_network_it_is_tried_only_on_request(net, ordinary_only, monkeypatch):
     monkeypatch.setitem(replies.SMALL, "Port_Binding", 3)
     type_in(net, "lsp-set-enabled vm2 disabled")
-    assert "effect:  not tried" in net.sh("node1", "pyovn why vm1 vm2").out
+    assert "effect:  not tested" in net.sh("node1", "pyovn why vm1 vm2").out
     assert "effect:  the traffic passes in a test copy" in net.sh("node1", "pyovn why --preview vm1 vm2").out
 
 

@@ -25,7 +25,7 @@ HOSTS = ("Chassis", "Chassis_Private", "Encap", "Port_Binding")
 
 @family.command
 def problems(nb: Rows) -> str:
-    """Print mistakes and rows without effect in the northbound database, and problems of hosts, with the commands that fix them."""
+    """Print errors and unused rows in the northbound database, and problems of hosts, with commands that fix them."""
     from pyovn.cli.packages import reach_packages
 
     reach_packages()

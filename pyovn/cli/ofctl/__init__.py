@@ -1,1 +1,1 @@
-"""ovs-ofctl: shows and changes what a switch does, over OpenFlow (ovs-ofctl(8))."""
+"""ovs-ofctl: shows and changes the flows of an OpenFlow switch (ovs-ofctl(8))."""

@@ -33,8 +33,8 @@ HELP = {
     "pcap": "compose-packet: write a capture file",
     "bad-csum": "compose-packet: make a checksum wrong",
     "timeout=ARG": "give up after this many seconds",
-    "help": "show this",
-    "version": "show which release this is",
+    "help": "display this help message",
+    "version": "display version information",
 }
 DAEMON_OPTIONS = (
     "detach", "no-chdir", "pidfile[=ARG]", "overwrite-pidfile", "monitor", "user=ARG", "no-self-confinement", "unixctl=ARG",

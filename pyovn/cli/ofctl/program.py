@@ -60,7 +60,7 @@ def option_help() -> Iterator[tuple[str, str]]:
 
 def help_text() -> str:
     """The text of --help."""
-    lines = [f"{NAME}: shows and changes what a switch does, over OpenFlow", f"usage: {NAME} [OPTIONS] COMMAND [ARG...]", "", "Commands:"]
+    lines = [f"{NAME}: shows and changes the flows of an OpenFlow switch", f"usage: {NAME} [OPTIONS] COMMAND [ARG...]", "", "Commands:"]
     lines += _entries(map(usage_of, COMMANDS))
     lines += ["", "SWITCH is the name of a bridge, or a remote such as unix:FILE or tcp:HOST[:PORT].", "", "Options:"]
     lines += [*_entries(option_help()), "", "The options for daemons (monitor, snoop), logging and TLS are those of ovs-vswitchd."]

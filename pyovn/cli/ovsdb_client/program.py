@@ -16,14 +16,14 @@ OPTIONS = (
     *COMMON, *DAEMON, *LOGGING, *TLS,
     Option("format", "required", short="f", help="table, list, html, csv or json"),
     Option("data", "required", short="d", help="string, bare or json cells"),
-    Option("no-headings", help="tables without their first row"), Option("pretty", help="JSON over several lines"),
-    Option("bare", help="bare values in lists without headings"), Option("timestamp", help="monitor: say when each change came"),
-    Option("timeout", "required", short="t", help="give up after so many seconds"),
-    Option("force", help="restore: take a backup of another schema version, or one without data"),
-    Option("leader-only", help="of several servers of a cluster, use the leader (default)"),
-    Option("no-leader-only", help="any member of a cluster will do"),
-    Option("db-change-aware", help="monitor: tell the server to keep the session when databases come and go"),
-    Option("no-db-change-aware", help="monitor: do not"),
+    Option("no-headings", help="omit the headings of tables"), Option("pretty", help="indent JSON output"),
+    Option("bare", help="print bare values as lists, without headings"), Option("timestamp", help="monitor: print the time of each change"),
+    Option("timeout", "required", short="t", help="give up after this many seconds"),
+    Option("force", help="restore: accept a backup that has another schema version or no data"),
+    Option("leader-only", help="connect only to the leader of a cluster (default)"),
+    Option("no-leader-only", help="accept any cluster member, not just the leader"),
+    Option("db-change-aware", help="monitor: keep the session when databases are added or removed"),
+    Option("no-db-change-aware", help="monitor: let the server end the session in that case"),
 )  # fmt: skip
 
 
@@ -92,7 +92,7 @@ def _style(options: Options) -> Style:
 
 def usage(options: Sequence[Option]) -> str:
     """The help text."""
-    lines = [f"{NAME}: ask a database server\nusage: {NAME} [OPTIONS] COMMAND [SERVER] [ARG...]\n\nCommands:"]
+    lines = [f"{NAME}: query a database server\nusage: {NAME} [OPTIONS] COMMAND [SERVER] [ARG...]\n\nCommands:"]
     lines += (f"  {name} {takes}".ljust(40) + f" {text}" for name, (takes, text) in HELP.items())
     lines.append("\nOptions:")
     for option in options:

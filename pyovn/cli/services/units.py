@@ -98,8 +98,8 @@ MEMBERS = {
     "ovs-monitor-ipsec": Member("Open vSwitch IPsec monitor", "openvswitch-ipsec", "ovs-monitor-ipsec", "ovsdb-server strongswan"),
     "ovn-ovsdb-server-nb": Member("OVN northbound database", "ovn-central", "ovsdb-server-nb"),
     "ovn-ovsdb-server-sb": Member("OVN southbound database", "ovn-central", "ovsdb-server-sb"),
-    "ovn-northd": Member("OVN compiler", "ovn-central", "ovn-northd", "ovn-ovsdb-server-nb ovn-ovsdb-server-sb"),
-    "ovn-controller": Member("OVN host agent", "ovn-host", "ovn-controller", "openvswitch-switch"),
+    "ovn-northd": Member("OVN northd", "ovn-central", "ovn-northd", "ovn-ovsdb-server-nb ovn-ovsdb-server-sb"),
+    "ovn-controller": Member("OVN controller", "ovn-host", "ovn-controller", "openvswitch-switch"),
 }
 
 

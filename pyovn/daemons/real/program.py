@@ -227,7 +227,7 @@ def help_text(program: Program, env: Mapping[str, str]) -> str:
         if group:
             lines += [f"{title}:", *(_line(option) for option in group), ""]
     paths = paths_of(program.name, env)
-    lines.append(f"Run folder {paths.rundir}, databases {paths.dbdir}, logs {paths.logdir}.")
+    lines.append(f"Directories: {paths.rundir} (sockets), {paths.dbdir} (databases), {paths.logdir} (logs).")
     return "\n".join(lines) + "\n"
 
 

@@ -17,7 +17,7 @@ from pyovn.lab.shell.jobs import Job
 PATIENCE_S = 10.0
 """How long to wait for a peer that neither answers nor closes, without `-w`."""
 WHY = {State.REFUSED: "Connection refused", State.LOST: "Connection timed out", State.SYN_SENT: "Connection timed out"}
-HINT = "nc: listens in the background; `fg` ends it and shows what has arrived\n"
+HINT = "nc: listens in the background; `fg` stops it and shows its output\n"
 
 
 def nc(call: Call) -> Outcome:

@@ -23,7 +23,7 @@ DAY_S = 86400
 MIN_SNAPSHOT = 65535
 LINK = "link-type EN10MB (Ethernet), snapshot length 262144"
 VERBOSE = "tcpdump: verbose output suppressed, use -v[v]... for full protocol decode\n"
-HINT = "tcpdump: goes on in the background; `fg` ends it and shows what it has seen\n"
+HINT = "tcpdump: runs in the background; `fg` stops it and shows its output\n"
 
 Wanted = Callable[[bytes], bool]
 

@@ -14,7 +14,7 @@ from pyovn.lab.ovn_tools.run import NodeRun
 from pyovn.lab.shell import Outcome
 from pyovn.lab.shell.jobs import Job
 
-HINT = "pyovn observe: goes on in the background; `fg` ends it and shows what it has seen\n"
+HINT = "pyovn observe: runs in the background; `fg` stops it and shows its output\n"
 
 
 def observe(run: NodeRun) -> int:

@@ -88,7 +88,7 @@ class Player:
 
     def _play(self, step: Step, host: str) -> Played:
         if _USAGE.search(step.command):
-            return Played(step, host, Outcome(), Verdict.ABSENT, why="this line explains how the command is written")
+            return Played(step, host, Outcome(), Verdict.ABSENT, why="this line only shows the command's syntax")
         command = step.command
         try:
             self._prepare(step, host)

@@ -59,7 +59,7 @@ class Report:
         yield f"  Pings: {', '.join(f'{count} {what}' for what, count in self.pings.items())}."
         if joined := dict.fromkeys(host for each in self.played for host in each.joined):
             named = ", ".join(joined) if len(joined) <= 3 else f"{len(joined)} of them"
-            yield f"  The page takes for granted that hosts are connected to OVN, so the lab connected {named}."
+            yield f"  The page assumes that hosts are connected to OVN, so the lab connected {named}."
         if len(self.examples) > 1:
             lines = ", ".join(map(str, self.examples))
             yield f"  The page has {len(self.examples)} examples, each on a new network: they begin at lines {lines}."
@@ -67,7 +67,7 @@ class Report:
             yield from self._reasons(verdict)
         yield from self._left_out()
         if self.stopped:
-            yield f"  stopped: {self.stopped}. The rest of the page was not played."
+            yield f"  stopped: {self.stopped}. The rest of the page was not run."
 
     def _reasons(self, verdict: Verdict) -> Iterator[str]:
         """The lines of the page with this verdict, by reason."""
@@ -77,14 +77,16 @@ class Report:
                 unknown = "the reason is not known; see above" if each.step.expected else "it fails; see above"
                 reasons.setdefault(_reason(each) or unknown, []).append(each.step.line)
         for why, lines in reasons.items():
-            yield f"  {verdict}: {_lines(lines)}: {why}"
+            yield f"  {_LABELS[verdict]}: {_lines(lines)}: {why}"
 
     def _left_out(self) -> Iterator[str]:
         blocks, commands = self.page.left_out
         if commands:
-            yield f"  left out: {_lines([step.line for step in commands])}: this looks like a command, but is in no block that is played"
+            yield (
+                f"  left out: {_lines([step.line for step in commands])}: this looks like a command, but is not in a code block that is run"
+            )
         if blocks:
-            yield f"  Nothing was played or compared from the block{'s' * (len(blocks) > 1)} at {_lines(blocks)}."
+            yield f"  Nothing was run or compared from the block{'s' * (len(blocks) > 1)} at {_lines(blocks)}."
 
     def as_json(self) -> dict[str, Any]:
         """The report as JSON."""
@@ -97,7 +99,9 @@ class Report:
         }  # fmt: skip
 
 
-_PHRASES = {verdict: verdict.value for verdict in Verdict} | {Verdict.DIFFERS: "with other output"}
+_LABELS = {verdict: verdict.value for verdict in Verdict} | {Verdict.ABSENT: "unsupported"}
+"""For the text output. `--json` has the values themselves."""
+_PHRASES = _LABELS | {Verdict.DIFFERS: "with other output"}
 
 
 def _lines(numbers: Iterable[int]) -> str:
@@ -129,7 +133,7 @@ def transcript(played: Played, *, colored: bool) -> str:
     lines += (("", line) for line in (played.outcome.out + played.outcome.err).splitlines())
     if played.verdict is not Verdict.AS_WRITTEN:
         why = _reason(played) or (f"the exit status is {played.outcome.status}" if played.outcome.status else "")
-        lines.append((YELLOW if played.fine else RED, f"*** line {played.step.line}: {played.verdict}{why and f': {why}'}"))
+        lines.append((YELLOW if played.fine else RED, f"*** line {played.step.line}: {_LABELS[played.verdict]}{why and f': {why}'}"))
     if played.verdict is Verdict.DIFFERS:
         missing = played.difference.missing if played.difference else played.step.expected
         lines += (("", line) for line in _some([f"  on the page: {line}" for line in missing]))

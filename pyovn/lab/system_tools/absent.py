@@ -7,7 +7,7 @@ from pyovn.lab.shell import Outcome, Program
 NO_PROCESSES = "the lab's hosts have no disks, users or processes"
 REASONS = {
     "a simulated host cannot be rebooted, and need not be": "reboot shutdown poweroff halt init",
-    "nobody can type into an editor here; write the file with `cat > FILE`": "vi vim nvim nano emacs visudo crontab",
+    "the lab has no editors; write the file with `cat > FILE`": "vi vim nvim nano emacs visudo crontab",
     "the lab has no containers; its guests are network namespaces": (
         "docker podman kubectl kind minikube helm crictl lxc incus ctr nerdctl ovn-cni ovs-docker"
     ),
@@ -16,7 +16,7 @@ REASONS = {
     "the lab downloads and builds nothing; the programs of OVN and Open vSwitch are there": (
         "git make cmake gcc configure boot.sh pip pip3 rpmbuild dpkg-buildpackage autoreconf tar unzip npm go cargo"
     ),
-    "each host of the lab has a shell of its own; nobody logs in from another": "ssh scp rsync ssh-copy-id ssh-keygen telnet",
+    "each host of the lab has its own shell; remote logins are not supported": "ssh scp rsync ssh-copy-id ssh-keygen telnet",
     "network devices are set up with `ip` here": "nmcli nmtui netplan ifup ifdown networkctl vconfig tunctl",
     "packets are shown by `tcpdump` here": "tshark wireshark scapy",
     "connections are shown by `ovs-dpctl dump-conntrack` here": "conntrack",

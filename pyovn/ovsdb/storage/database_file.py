@@ -141,7 +141,7 @@ class DatabaseFile:
         except OSError as error:
             # After a crash the name may refer to the old file again, which would lack later commits: sync the directory or stop writing.
             self.log.distrust(error)
-            raise io_error(self.path, "fsync of its folder failed", error) from None
+            raise io_error(self.path, "fsync of its directory failed", error) from None
 
     def close(self) -> None:
         """Close and unlock the file; later commits are not stored, and a compaction in progress fails."""

@@ -42,7 +42,7 @@ def serve(line: Line, argv: list[str], env: Mapping[str, str]) -> int:
             "trace", lambda words: begin(process, line, words), usage="[OPTIONS] [DATAPATH] MICROFLOW", min_args=1, max_args=MANY
         )
 
-    return run_program(Program(NAME, "explains what becomes of packets", setup, own), argv, env)
+    return run_program(Program(NAME, "traces packets through the logical network", setup, own), argv, env)
 
 
 def begin(process: Process, line: Line, words: list[str]) -> Later:

@@ -91,7 +91,7 @@ def _make_clustered(file: File, say: Callable[[str], object]) -> None:
     backup, made = _unused(f"{file.path}.standalone"), _unused(f"{file.path}.clustered")
     names = {file.path: made, file.schema: file.path}
     rows = "its rows" if file.schema in file.cluster else "the cluster's rows"
-    say(f"Making {file.path} the file of a cluster, with {rows}; {backup} keeps the old file.")
+    say(f"Converting {file.path} to a clustered database, with {rows}; {backup} keeps the old file.")
     run("ovsdb-tool", *(names.get(word, word) for word in file.cluster))
     os.link(file.path, backup)
     os.replace(made, file.path)

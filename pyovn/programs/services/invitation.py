@@ -84,7 +84,7 @@ def parse_token(text: str) -> Token:
         token = decode(base64.urlsafe_b64decode(text.removeprefix(_PREFIX) + "=="), Token)
         if token is not None and HOST_NAME.match(token.host) and ip_address(token.address) and 0 < token.port <= 0xFFFF:
             return token
-    raise ServiceError("this is neither a remote such as tcp:IP:6642, nor a whole token of `ovn-ctl invite`")
+    raise ServiceError("this is neither a remote such as tcp:IP:6642, nor a complete token from `ovn-ctl invite`")
 
 
 def fingerprint_of(certificate: bytes) -> str:

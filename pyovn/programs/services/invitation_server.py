@@ -69,7 +69,7 @@ class Invitations:
             return Refusal(str(error))
         except FileNotFoundError:
             return Refusal(UNKNOWN)
-        log.info("%s has got its certificate", invitation.host)
+        log.info("%s has received its certificate", invitation.host)
         hosts, central = ((pki.authority_of(self.authorities, kind) / "cacert.pem").read_text() for kind in ("switch", "controller"))
         return Welcome(certificate, hosts, central, invitation.remote)
 
@@ -127,7 +127,7 @@ def start(invitations: Invitations, end: tuple[str, int], context: ssl.SSLContex
                 _detach(log_file)
                 _serve(invitations, listener, context, running.fileno())
             except Exception:
-                log.exception("the server of invitations has failed")
+                log.exception("the invitation server has failed")
             finally:
                 os._exit(0)
 
@@ -164,7 +164,7 @@ def _attend(invitations: Invitations, context: ssl.SSLContext, connection: socke
     try:
         with connection, context.wrap_socket(connection, server_side=True) as stream:
             application = decode(receive(stream), Application)
-            answer = invitations.answer(application) if application else Refusal("that is no application")
+            answer = invitations.answer(application) if application else Refusal("that is not a valid certificate request")
             log.info("%s: %s", peer[0], answer.reason if isinstance(answer, Refusal) else "welcome")
             send(stream, answer)
     except OSError as error:

@@ -66,7 +66,7 @@ def _address(settings: Settings) -> str:
     with suppress(ValueError, ServiceError):
         given = ip_address(settings["db-sb-addr"].strip("[]"))
         return source_address(ANY_OTHER_HOSTS[0]) if given.is_unspecified else str(given)
-    raise ServiceError("name the address at which hosts reach this node by --db-sb-addr=IP")
+    raise ServiceError("give the address at which hosts reach this node with --db-sb-addr=IP")
 
 
 class Southbound:
@@ -106,7 +106,7 @@ class Southbound:
                     return key, certificate
             except (pki.PkiError, OSError):
                 pass
-            raise ServiceError(f"the southbound database has TLS with other authorities than those in {authorities}")
+            raise ServiceError(f"the southbound database uses TLS with CAs other than those in {authorities}")
         if not authorities.exists():
             pki.make_authorities(authorities, pki.BITS, force=False)
         name = str(authorities.with_name("central"))

@@ -47,7 +47,7 @@ def apply(token: Token, request: str) -> Welcome:
     try:
         with socket.create_connection((token.address, token.port), TIMEOUT_S) as connection, context.wrap_socket(connection) as stream:
             if fingerprint_of(stream.getpeercert(binary_form=True) or b"") != token.fingerprint:
-                raise ServiceError(f"{where} is not the central node that has made this token")
+                raise ServiceError(f"{where} is not the central node that issued this token")
             send(stream, Application(token.secret, request))
             answer = receive(stream)
     except ConnectionRefusedError:
@@ -55,5 +55,5 @@ def apply(token: Token, request: str) -> Welcome:
     except OSError as error:
         raise ServiceError(f"{where}: {error.strerror or error}") from None
     if (welcome := decode(answer, Welcome)) is None:
-        raise ServiceError((decode(answer, Refusal) or Refusal(f"{where} gives no answer")).reason)
+        raise ServiceError((decode(answer, Refusal) or Refusal(f"{where} does not answer")).reason)
     return welcome

@@ -210,7 +210,7 @@ def _troubles(daemon: Daemon) -> Iterator[str]:
         if CHASSIS_STATUS in known and (chassis := ask(daemon, CHASSIS_STATUS).strip()).startswith(CHASSIS_FAILED):
             yield f"this host is unusable: {chassis.removeprefix(CHASSIS_FAILED)}"
         for database in _unreached(daemon, known):
-            yield f"it has no connection to the {database} database, and keeps trying; {daemon.log} tells more"
+            yield f"it has no connection to the {database} database, and keeps trying; see {daemon.log}"
     except ServiceError as error:
         yield f"it does not answer ({error})"
 

@@ -18,7 +18,7 @@ from pyovn.programs.subcommands.lab_terminal import has_color, prepare, say
 USAGE = """\
 usage: pyovn demo [-v]
 
-Play five tutorials on simulated hosts, with real databases, compiler, agents and switches, and compare all output.
+Run five tutorials on simulated hosts, with the code of the real daemons, and check all output.
 
   -v, --verbose  show every command with its output
   -h, --help     display this help message
@@ -27,8 +27,8 @@ NEXT = """
 What next?
   pyovn lab                       a prompt on a small network: `vm1 ping db2`, `node1 ovn-nbctl show`, `help`
   pyovn demo --verbose            these tutorials with every command and its output
-  pyovn lab PAGE.md               a page from the web, played on the hosts that it speaks of
-  docs/tutorials/getting-started.md         real hosts
+  pyovn lab PAGE.md               run the commands of a saved tutorial or blog post
+  docs/README.md                  the manual, with a tutorial for real hosts
 """
 HEADING = re.compile(r"#{1,2} (.+)")
 WIDTH = 60
@@ -71,7 +71,7 @@ def _play_all(*, verbose: bool) -> int:
     wrong = len(verdicts) - verdicts.count(Verdict.AS_WRITTEN)
     hosts, passed = sum(len(network.nodes) for network in networks), sum(network.now for network in networks)
     result = f"{wrong} not as written" if wrong else "all as written"
-    say(f"\n{len(verdicts)} commands on {hosts} simulated hosts, {result}; {passed:.0f} s passed there.\n{NEXT}")
+    say(f"\n{len(verdicts)} commands on {hosts} simulated hosts, {result}; {passed:.0f} s of simulated time.\n{NEXT}")
     return 0 if all(report.fine for report in reports) else 1
 
 

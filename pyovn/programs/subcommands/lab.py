@@ -19,15 +19,15 @@ OPTIONS = (
 USAGE = """\
 usage: pyovn lab [OPTION...]                      a prompt on a small network in this process
        pyovn lab [OPTION...] FILE.toml|FILE.yaml  a prompt on the network that a topology file describes
-       pyovn lab [OPTION...] PAGE...              play pages (Markdown, text, HTML; - is the standard input) and compare the output
+       pyovn lab [OPTION...] PAGE...              run the commands of pages (Markdown, text, HTML; - is standard input), compare the output
 
   -c LINE           run a line of the prompt instead of asking for lines; may be repeated. Lines may also come from the standard input
-  -q, --quiet       with pages: print only what is not as written, and the summary
-  --json            print results for programs: a list of pages, or an object for each line of the prompt
-  --example[=yaml]  print the topology file of the small network, to begin with
+  -q, --quiet       with pages: print only the commands that differ from the page, and the summary
+  --json            print JSON: a list of pages, or an object for each line of the prompt
+  --example[=yaml]  print the topology file of the default network
   --real            as root: start real daemons in namespaces of the kernel, which are removed at the end
   --real=path       the same with the programs found on PATH, such as Open vSwitch's and OVN's
-  -y, --yes         do not ask before that
+  -y, --yes         with --real: do not ask for confirmation
   -h, --help        display this help message
 
 The exit status is that of the last line. With pages, it is 0 if every command ran,

@@ -25,7 +25,10 @@ from pyovn.programs.subcommands.lab_terminal import agrees, has_color, progress,
 PAGES = ("two_switches", "dhcp", "gateway", "high_availability", "zones")
 LIMITS = 20.0, 1000
 """Seconds of processor time and megabytes for one command."""
-WARNING = "Files of this machine are read-only there, and packages and reboots are only acted.\nThis is no defense against a hostile page."
+WARNING = (
+    "Files of this machine are read-only there, and package installations and reboots are "
+    "stubs.\nThis does not protect you from a malicious page."
+)
 
 
 def load(name: str) -> bytes:

@@ -59,7 +59,7 @@ def agrees(commands: Iterable[tuple[str, str]], hosts: Iterable[str], *, uses_ow
     )
     sys.stderr.write(harmless(text))
     if not sys.stdin.isatty():
-        refuse("nobody is there to answer; --yes starts without asking")
+        refuse("cannot ask for confirmation; --yes starts without asking")
         return False
     print("Start? [y/N] ", end="", file=sys.stderr, flush=True)
     return sys.stdin.readline().strip().lower() in ("y", "yes")

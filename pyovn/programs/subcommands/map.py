@@ -63,7 +63,7 @@ MAX_QUESTIONS = 16
 def usage() -> str:
     """The help text."""
     lines = [f"  {shown(option):28}{option.help}" for option in (*OPTIONS, *TLS, *COMMON[:1])]
-    about = "Shows the network to browsers, and figures to Prometheus at /metrics."
+    about = "Shows the network in a browser, and serves Prometheus metrics at /metrics."
     return "\n".join([f"usage: {NAME} [OPTIONS]", "", about, "", *lines, ""])
 
 
@@ -100,7 +100,7 @@ class Questions:
         except ServerError as error:
             found = refusal(str(error.error))
         except Exception as error:
-            found = refusal(f"This question found a mistake in pyovn: {error!r}")
+            found = refusal(f"This question triggered a bug in pyovn: {error!r}")
             raise
         finally:
             self._loop.post(partial(self._finish, then, found))

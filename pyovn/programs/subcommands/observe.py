@@ -26,7 +26,7 @@ def main(words: list[str]) -> int:
             return 0
         with closing(observation):
             observation.poll()
-            sys.stderr.write("watching this host's switch; ^C ends it\n")
+            sys.stderr.write("watching this host's switch; press Ctrl-C to stop\n")
             poll_until_ended(observation.poll, INTERVAL_S)
     except CommandError as error:
         sys.stderr.write(f"pyovn observe: {error}\n")

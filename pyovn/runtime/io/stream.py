@@ -399,7 +399,7 @@ def open_stream(loop: Loop, remote: Remote, name: str, user: StreamUser, *, tls:
     stream = Stream(loop, None, name, user)
     if tls is not None and remote.scheme == "ssl" and tls.bootstrapping:
         # The connection that bootstraps the CA certificate is not verified; the next one is.
-        stream.on_handshake = lambda sock: tls.learn(sock) or "the certificate of the authority was kept; connecting anew"
+        stream.on_handshake = lambda sock: tls.learn(sock) or "saved the CA certificate; reconnecting"
     STREAMS.count += 1
     if loop.player is not None:
         loop.player.asked("dial", RemoteError)
