@@ -78,7 +78,7 @@ def json_text(value: Any, pretty: bool = False) -> str:
 
 
 def pretty_text(value: Any, break_: str) -> str:
-    """indent JSON output, with closing brackets after the last member."""
+    """JSON over several lines, with closing brackets after the last member."""
     if isinstance(value, dict) and value:
         members = [f"{text_of(key)}: {pretty_text(value[key], break_ + '  ')}" for key in sorted(value)]
         return "{" + break_ + ("," + break_).join(members) + "}"

@@ -29,43 +29,43 @@ ovn-ctl: starts, stops and watches the daemons of a central node or host
 usage: ovn-ctl [OPTIONS] COMMAND [-- DAEMON-OPTIONS]
 
 Commands: start_X, stop_X, restart_X and status_X, where X is
-  northd              the compiler, with the servers of both its databases
-  controller          the agent of a host; controller_vtep: that of a hardware VTEP
+  northd              ovn-northd and the servers of both its databases
+  controller          ovn-controller; controller_vtep: ovn-controller-vtep
   ovsdb               the servers of both databases; nb_ovsdb, sb_ovsdb: one of them
   sb_relay_ovsdb      a relay of the southbound database
   ic, ic_ovsdb        the same for interconnection; ic_nb_ovsdb, ic_sb_ovsdb
-run_X starts one server in the foreground, for containers. includes_X has status 0 if the options leave a daemon to start.
-  restore_X FILE      restart one server with a copy of a backup as its file; the old file is kept
-  join [REMOTE]       make this machine a host: start the switch and the agent, with the southbound database at REMOTE,
-                      and wait until the host is registered there
-  invite HOST         on the central node: print a token for one host, and take hosts by TLS in their RBAC role
-  join TOKEN          join as that host, with a key of its own and a certificate for it; - reads the token from the input
+run_X starts one server in the foreground, for containers. includes_X exits with 0 if start_X would start a daemon.
+  restore_X FILE      replace one server's database file with a backup, and restart it; the old file is kept
+  join [REMOTE]       make this machine a host: start the switch and ovn-controller, connect to the southbound
+                      database at REMOTE, and wait until the host is registered there
+  invite HOST         on the central node: enable TLS and RBAC for hosts, and print a one-time token for HOST
+  join TOKEN          join as that host, with a new key and certificate; - reads the token from standard input
   status_ovnnb        whether a server is active or a backup; also status_ovnsb, status_ic_nb, status_ic_sb
-  promote_ovnnb       make a backup active; demote_ovnnb: the other way round; also ..._ovnsb, ..._ic_nb, ..._ic_sb
+  promote_ovnnb       make a backup active; demote_ovnnb: the reverse; also ..._ovnsb, ..._ic_nb, ..._ic_sb
   install-units [DIR] write units for systemd (default: /etc/systemd/system)
 
 Options:
-  --enable                            start_northd, start_controller, join: let systemd start it, now and with the machine
+  --enable                            start_northd, start_controller, join: start it under systemd, now and at every boot
   --db-sb-create-insecure-remote=yes  let hosts connect by TCP without TLS (port 6642); also --db-nb-... (port 6641)
-  --db-nb-addr=IP, --db-nb-port=PORT  where to listen then; also --db-sb-...
-  --db-nb-sync-from-addr=IP           be a backup of the server there; also --db-sb-...
+  --db-nb-addr=IP, --db-nb-port=PORT  the address and port for that; also --db-sb-...
+  --db-nb-sync-from-addr=IP           be a backup of the server at this address; also --db-sb-...
   --db-nb-cluster-local-addr=IP       be a member of a cluster, run by Open vSwitch's own ovsdb-server
-  --db-nb-cluster-remote-addr=IP      a member that is already there; also --db-sb-...
+  --db-nb-cluster-remote-addr=IP      the address of an existing member; also --db-sb-...
   --cluster-server=FILE               Open vSwitch's ovsdb-server (default: /usr/sbin/ovsdb-server)
-  --no-db-cluster-schema-upgrade      a member leaves its cluster's schema as it is
-  --db-sb-relay-remote=REMOTES        the servers that a relay follows
-  --ovn-manage-ovsdb=no               start_northd and stop_northd leave the databases alone
-  --ovn-northd-nb-db=REMOTES          where the compiler finds its databases; also --ovn-northd-sb-db
+  --no-db-cluster-schema-upgrade      do not upgrade the schema of the cluster
+  --db-sb-relay-remote=REMOTES        the servers that a relay copies from
+  --ovn-manage-ovsdb=no               start_northd and stop_northd do not touch the database servers
+  --ovn-northd-nb-db=REMOTES          the northbound database for ovn-northd; also --ovn-northd-sb-db
   --ovn-controller-ssl-key=FILE       also -ssl-cert, -ssl-ca-cert; for the others --ovn-northd-..., --ovn-nb-db-...
-  --encap-ip=IP, --encap-type=TYPE    join: this host's address for tunnels, and their type (default: geneve)
+  --encap-ip=IP, --encap-type=TYPE    join: this host's tunnel endpoint, and the tunnel type (default: geneve)
   --timeout=SECONDS                   join: how long to wait for the registration (default: 30); 0 does not wait
-  --valid-for=SECONDS                 invite: when the token expires (default: 3600)
-  --invite-port=PORT                  invite: where hosts redeem tokens (default: 6649), at --db-sb-addr or by the default route
-  --invite-remote=REMOTES             invite: the servers that the host is to follow (default: this one)
-  --rotate[=SIZE[,FILES]]             begin a new log at this size, and keep so many old ones (default: 10M,5)
-  --no-monitor                        do not start a daemon again that has crashed
-  --ovn-user=USER[:GROUP]             run the daemons as this user, who is given their folders and files
-  --supervised=DAEMON                 for units: only this daemon, and systemd in the place of its monitor
+  --valid-for=SECONDS                 invite: how long the token is valid (default: 3600)
+  --invite-port=PORT                  invite: the port for redeeming tokens (default: 6649)
+  --invite-remote=REMOTES             invite: the southbound servers that the host will use (default: this one)
+  --rotate[=SIZE[,FILES]]             begin a new log at this size, and keep this many old ones (default: 10M,5)
+  --no-monitor                        do not restart a daemon that crashes
+  --ovn-user=USER[:GROUP]             run the daemons as this user, who becomes the owner of their files
+  --supervised=DAEMON                 for systemd units: only this daemon, without a monitor process
 """
 
 SERVERS = {"nb_ovsdb": "nb", "sb_ovsdb": "sb", "ic_nb_ovsdb": "ic-nb", "ic_sb_ovsdb": "ic-sb", "sb_relay_ovsdb": "sb-relay"}
@@ -199,7 +199,7 @@ class Control:
         except ServiceError:
             # ovn-northd is not running, or is the C implementation.
             return ""
-        return f"{len(found)} problem{'s' if len(found) > 1 else ''}: `ovn-nbctl problems` tells more\n" if found else ""
+        return f"{len(found)} problem{'s' if len(found) > 1 else ''}: `ovn-nbctl problems` lists them\n" if found else ""
 
     def promote(self, what: str) -> int:
         """Make a backup active."""
@@ -242,7 +242,7 @@ class Control:
         kind = self.settings["encap-type"] or before("ovn-encap-type") or "geneve"
         ids = {"ovn-remote": remote, "ovn-encap-type": kind, "ovn-encap-ip": address}
         self._vsctl("set", "Open_vSwitch", ".", *(f'external_ids:{key}="{value}"' for key, value in ids.items()))
-        say(f"This host follows {remote}, and tunnels come to {address}.")
+        say(f"This host uses the southbound database {remote}. Its tunnel endpoint is {address}.")
         if address == LOOPBACK and not self.settings["encap-ip"]:
             say("This host has no default route. Before other hosts join, name its address: ovn-ctl join --encap-ip=IP")
         self.start("controller")

@@ -30,27 +30,27 @@ ovs-ctl: starts, stops and watches the switch of a host and its database
 usage: ovs-ctl [OPTIONS] COMMAND
 
 Commands:
-  start      start ovsdb-server and ovs-vswitchd, and record who this host is
+  start      start ovsdb-server and ovs-vswitchd, and record this host's system-id
   stop       stop both
   restart    stop and start both; flows, groups, meters and established connections stay
   status     whether they run, and why not
   version    their versions
-  includes   status 0 if the options leave a daemon to start: for units
+  includes   for systemd units: exit with 0 if start would start a daemon
   save-flows [DIRECTORY]      save the flows of the running switch, also Open vSwitch's, for the next start or for DIRECTORY/restore
   delete-transient-ports      delete ports with other_config:transient=true
   record-hostname-if-not-set  record the host's name
   start-ovs-ipsec             start ovs-monitor-ipsec; also stop-, restart- and status-ovs-ipsec. Tunnels stay encrypted meanwhile
-  enable-protocol             let iptables accept --protocol=NAME (default: gre), perhaps only --dport=PORT or --sport=PORT
+  enable-protocol             let iptables accept --protocol=NAME (default: gre), optionally only --dport=PORT or --sport=PORT
 
 Options:
-  --system-id=ID             this host's name in the network (default: the last one, or else a random one)
+  --system-id=ID             this host's chassis name (default: the last one, or else a random one)
   --external-id=KEY=VALUE    set an external id of the host, such as ovn-remote; may be repeated
   --delete-bridges           delete all bridges before the switch starts
-  --no-ovsdb-server          leave the database alone
-  --no-ovs-vswitchd          leave the switch alone
-  --no-monitor               do not start a daemon again that has crashed
-  --supervised=DAEMON        for units: only this daemon, and systemd in the place of its monitor
-  --rotate[=SIZE[,FILES]]    begin a new log at this size, and keep so many old ones (default: 10M,5)
+  --no-ovsdb-server          do not start or stop ovsdb-server
+  --no-ovs-vswitchd          do not start or stop ovs-vswitchd
+  --no-monitor               do not restart a daemon that crashes
+  --supervised=DAEMON        for systemd units: only this daemon, without a monitor process
+  --rotate[=SIZE[,FILES]]    begin a new log at this size, and keep this many old ones (default: 10M,5)
   --db-file=FILE, --db-sock=SOCKET, --ovs-user=USER[:GROUP], --ovsdb-server-options=..., --ovs-vswitchd-options=...
 """
 

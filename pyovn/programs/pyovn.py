@@ -30,7 +30,7 @@ def usage() -> str:
     """The help text."""
     width = max(map(len, COMMANDS))
     lines = (f"  {name:{width}}  {text}" for name, (_, text) in COMMANDS.items())
-    return "\n".join([f"usage: {NAME} COMMAND [ARG...]", "", *lines, "", f"`{NAME} COMMAND --help` tells more.", ""])
+    return "\n".join([f"usage: {NAME} COMMAND [ARG...]", "", *lines, "", f"`{NAME} COMMAND --help` describes a command.", ""])
 
 
 def run(words: Sequence[str]) -> int:

@@ -61,7 +61,7 @@ def test_show_points_a_person_to_problems_and_a_script_to_nothing() -> None:
     assert bench.run("ovn-nbctl", "show") == plain
     out, err = StringIO(), Terminal()
     assert nbctl.run(["show"], {}, out=out, err=err, connect=bench.connect) == 0
-    assert (out.getvalue(), err.getvalue()) == (plain.out, "3 problems: `ovn-nbctl problems` tells more\n")
+    assert (out.getvalue(), err.getvalue()) == (plain.out, "3 problems: `ovn-nbctl problems` lists them\n")
 
 
 def test_hosts_are_looked_at_where_the_southbound_database_is_there() -> None:

@@ -22,7 +22,7 @@ COMPLETE = {
         (router(options=ODD), ["unknown dynamic-routing-redistribute option 'odd'"]),
         (router(router_port("out", MAC, options=ODD)), ["unknown dynamic-routing-redistribute option 'odd'"]),
         (router(options={"dynamic-routing-redistribute": "connected,static"}), []),
-        (switch(other_config={"dynamic-routing-vni": "16777216"}), ['dynamic-routing-vni "16777216" is no VNI']),
+        (switch(other_config={"dynamic-routing-vni": "16777216"}), ['dynamic-routing-vni "16777216" is not a VNI']),
         (
             switch(other_config={"dynamic-routing-vni": "7"}),
             [f"Missing dynamic-routing-{name}-ifname" for name in ("advertise", "bridge", "vxlan")],

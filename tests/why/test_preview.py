@@ -203,7 +203,12 @@ def test_a_check_is_repeated_if_somebody_commits_meanwhile(net, monkeypatch, mea
 
 
 def test_a_check_that_cannot_be_made_commits_nothing(net):
-    for words, said in (("--check=none", "none: open"), ("--check=-", "contains no expectations"), ("--json", "goes with"), ("--check=", "needs")):
+    for words, said in (
+        ("--check=none", "none: open"),
+        ("--check=-", "contains no expectations"),
+        ("--json", "goes with"),
+        ("--check=", "needs"),
+    ):
         outcome = net.sh("node1", f"true | ovn-nbctl {words} ls-add other")
         assert (outcome.status, said in outcome.err, outcome.err.count("\n")) == (1, True, 1), outcome.err
     assert "other" not in net.must("node1", "ovn-nbctl ls-list")

@@ -45,7 +45,7 @@ def pointer(nb: Rows) -> str:
     """A hint to run `ovn-nbctl problems`, if ovn-northd has found mistakes or hosts have reported problems."""
     ids: dict[str, str] = next((row["external_ids"] for row in nb.all("NB_Global", "external_ids")), {})
     count = int(ids.get("ovn-problem-count", "0")) + len(ids.get("ovn-problems", "").splitlines())
-    return f"{count} problem{'s' if count > 1 else ''}: `ovn-nbctl problems` tells more\n" if count else ""
+    return f"{count} problem{'s' if count > 1 else ''}: `ovn-nbctl problems` lists them\n" if count else ""
 
 
 def heading(kind: str, row: Row, alias: str) -> str:

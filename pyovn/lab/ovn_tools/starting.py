@@ -172,5 +172,5 @@ def _join(run: NodeRun, remote: str) -> int:
     run.node.start("ovn-controller")
     run.call("ovs-vsctl", "set", "Open_vSwitch", ".", *(f'external_ids:{key}="{value}"' for key, value in ids.items()))
     run.node.world.run(JOINING_S)
-    run.out.write(f"This host follows {remote}, and tunnels come to {address}.\nVMs can be added to br-int.\n")
+    run.out.write(f"This host uses the southbound database {remote}. Its tunnel endpoint is {address}.\nVMs can be added to br-int.\n")
     return 0

@@ -128,7 +128,7 @@ def enable(group: str, options: Sequence[str], daemons: Sequence[Daemon]) -> Non
         _systemctl("reload", group)
     # Also for an active group, this starts the units of its daemons that are inactive.
     _systemctl("start", group)
-    print(f"{group} starts with the machine.", flush=True)
+    print(f"{group} will start at boot.", flush=True)
     _warn_of_lost_options(daemons, before, file)
 
 
@@ -152,7 +152,7 @@ def install_units(folder: Path) -> list[Path]:
     found = dict(units(programs))
     others = [name for name in found if (folder / name).exists() and not _is_ours(folder / name)]
     if others:
-        raise ServiceError(f"{folder / others[0]} is not from here; remove it first")
+        raise ServiceError(f"{folder / others[0]} was not written by ovn-ctl; remove it first")
     folder.mkdir(parents=True, exist_ok=True)
     for name, text in found.items():
         (folder / name).write_text(text)
