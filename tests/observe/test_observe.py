@@ -106,7 +106,7 @@ def test_a_packet_that_is_too_long(net):
         "ovn-nbctl set logical_router_port $(ovn-nbctl --bare --columns=name list logical_router_port | grep db) options:gateway_mtu=1000",
     )
     (line,) = seen(net, f"ping -c 1 -s 1200 -M do {net.vms['db1'].address}", "--dropped")
-    assert line.startswith("vm1 → db1  icmp  dropped  longer than the MTU of 1000, says ")
+    assert line.startswith("vm1 → db1  icmp  dropped  longer than the MTU of 1000, reported by ")
 
 
 def test_a_full_zone(net):
