@@ -31,7 +31,7 @@ def open_provider(wanted: UseDatapath, around: Surroundings, present: Provider |
             Leftovers(around.loop.now()).remove()
         return module
     if wanted.provider == "module":
-        log.error("other_config:datapath-provider=module cannot be followed: %s", module)
+        log.error("other_config:datapath-provider=module cannot be used: %s", module)
     refusal = "TCP sequence numbers are checked" if around.switch.userspace.conntrack.checks_sequence else ""
     refusal = wanted.reason if wanted.provider == "python" else refusal
     if not isinstance(present, UserspaceProvider if refusal else EbpfProvider):
@@ -49,7 +49,7 @@ def _open_own(around: Surroundings, refusal: str) -> tuple[Provider, str]:
         try:
             return EbpfProvider(around, leftovers), ""
         except (OSError, NetdevError) as error:
-            refusal = f"the kernel takes no programs ({error})"
+            refusal = f"the kernel does not accept the eBPF programs ({error})"
     return UserspaceProvider(around, leftovers), refusal
 
 
@@ -66,7 +66,7 @@ def _module(wanted: UseDatapath, around: Surroundings, present: Provider | None)
         if not reason:
             return ModuleProvider(families, around)
     except OSError as error:
-        reason = f"the openvswitch module makes no datapath: {error.strerror}"
+        reason = f"the openvswitch module cannot create a datapath: {error.strerror}"
     families.channel.close()
     return reason
 

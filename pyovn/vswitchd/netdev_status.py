@@ -128,7 +128,7 @@ class Examiner:
             name = socket.if_indextoname(struct.unpack("=I", dict(attributes(answer.body[12:]))[_RTA_OIF])[0])
         except (OSError, KeyError) as error:
             reason = os.strerror(getattr(error, "errno", None) or errno.ENETUNREACH)
-            return Examined(error=f"there is no way to remote_ip {address} ({reason})")
+            return Examined(error=f"there is no route to remote_ip {address} ({reason})")
         link = read_link(name)
         carrier = "up" if link is not None and link.running else "down"
         return Examined({"tunnel_egress_iface": name, "tunnel_egress_iface_carrier": carrier})

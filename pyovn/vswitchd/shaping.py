@@ -72,7 +72,7 @@ def priority_of(queue: int) -> int:
 def shape(name: str, qos: Qos | None, mtu: int = 1500) -> str:
     """Configure exactly these queues on a device with packets of up to `mtu` bytes; returns the error, if any."""
     if qos is not None and qos.kind not in TYPES:
-        return f"{name}: QoS type {qos.kind} is none of {', '.join(TYPES)}"
+        return f"{name}: QoS type {qos.kind} is not one of {', '.join(TYPES)}"
     link = read_link(name)
     if link is None or (qos is not None and qos.kind == NOOP):
         return ""

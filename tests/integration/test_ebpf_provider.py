@@ -317,8 +317,8 @@ def test_a_daemon_that_may_not_load_programs_says_so_and_forwards(pair):
     pair.run("setpriv", "--bounding-set=-bpf,-sys_admin", "--inh-caps=-all", *our("ovs_vswitchd"), *options, host="a")
     pair.guest("a", "g3", "10.0.0.3")
     assert "3 received" in pair.ping("g1", "10.0.0.3")
-    assert "the kernel takes no programs" in ask(pair, "dpif/show-provider")
-    assert (folder / "alone.log").read_text().count("the kernel takes no programs") == 1
+    assert "the kernel does not accept the eBPF programs" in ask(pair, "dpif/show-provider")
+    assert (folder / "alone.log").read_text().count("the kernel does not accept the eBPF programs") == 1
     assert "ovs-uplink" not in pair.run("ip", "-brief", "link", host="a")
 
 

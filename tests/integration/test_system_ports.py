@@ -232,7 +232,7 @@ def test_ports_that_cannot_be_had_say_why_and_the_others_go_on(veths):
 
 def test_a_tunnel_to_nowhere_says_so(veths):
     veths.vsctl("a", "add-port", "br0", "tun", "--", "set", "interface", "tun", "type=geneve", "options:remote_ip=198.51.100.1")
-    eventually(lambda: "there is no way to remote_ip 198.51.100.1 (Network is unreachable)" in interface(veths, "tun", "error"))
+    eventually(lambda: "there is no route to remote_ip 198.51.100.1 (Network is unreachable)" in interface(veths, "tun", "error"))
     veths.run("ip", "route", "add", "198.51.100.0/24", "dev", "lo", host="a")
     eventually(lambda: "tunnel_egress_iface=lo" in interface(veths, "tun", "status"))
     assert interface(veths, "tun", "error") == "[]"

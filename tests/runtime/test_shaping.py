@@ -46,7 +46,7 @@ def test_a_device_has_the_queues_asked_for_and_no_others(device):
     assert (most * 8, list(queues)) == (10**11, [0, 2])
     assert queues[2][0]._replace(burst=0) == Class(5 * 10**10 // 8, 6 * 10**10 // 8, 0, 1)
     assert shape(device, Qos("linux-noop")) == "" and queues_of(device) is not None
-    assert shape(device, Qos("linux-hfsc")) == f"{device}: QoS type linux-hfsc is none of linux-htb, linux-noop"
+    assert shape(device, Qos("linux-hfsc")) == f"{device}: QoS type linux-hfsc is not one of linux-htb, linux-noop"
     assert shape(device, None) == "" and queues_of(device) is None
     assert shape(device, None) == ""
 

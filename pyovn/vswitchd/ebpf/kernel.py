@@ -73,7 +73,7 @@ class Kernel:
     def __init__(self, connection_slots: int, flow_slots: int) -> None:
         """The maps that are there already stay, unless their table of connections or of flows is smaller."""
         if platform.machine() not in ("x86_64", "aarch64"):
-            raise NetdevError(f"the order of memory accesses on {platform.machine()} is not provided for")
+            raise NetdevError(f"the memory ordering of {platform.machine()} is not supported")
         if "PREEMPT_RT" in platform.version() and RELEASE >= [6, 12]:
             # A processor's memory for the packet at hand would be shared (CONFIG_PREEMPT_RT_NEEDS_BH_LOCK).
             raise NetdevError("a real-time kernel may interrupt one packet for another")

@@ -76,7 +76,7 @@ class EbpfProvider:
                 queue = URGENT if upcall.reason is Reason.UPCALL_PROTOCOL else upcall.port
                 self._intake.put(queue, upcall.destination, upcall, self._serve)
         except NetdevError:
-            log.warning("%s was deleted, and is made again", UPLINK_NAME)
+            log.warning("%s was deleted; recreating it", UPLINK_NAME)
             self._intake.forget(self._kernel.uplink.fileno())
             self._kernel.renew_uplink()
             self._ports.follow_uplink()

@@ -131,7 +131,7 @@ class Tunnels:
                 with suppress(OSError, NetdevError, UdpError):
                     self._kernel.detach(self._devices[name])
                     self._make_device(name, kind, udp_port)
-                    log.warning("%s was deleted or set down, and has been made again", name)
+                    log.warning("%s was deleted or set down, and has been recreated", name)
 
     def _serve(self, datagram: Datagram, now: float) -> None:
         if (peer := self._receive(datagram)) is not None and datagram.port and not self._encrypted:

@@ -165,7 +165,7 @@ class ModuleProvider:
                 vports.delete_device(port.name)
         missing = [name for name in (NAME, *(port.name for port in tunnels if port.users)) if vports.find(self._families, name) is None]
         if missing:
-            log.warning("%s is gone; making it again", missing[0])
+            log.warning("%s was deleted; recreating it", missing[0])
             self._renew()
 
     def due(self) -> float:
