@@ -30,7 +30,7 @@ def test_a_topology_file_with_every_key_and_its_check_file(name):
 
 @pytest.mark.parametrize("stored", RESTART["connections"], ids=["translated tcp", "udp over ipv6"])
 def test_a_connection_survives_a_restart(stored):
-    ((_, found),) = unpack(pack([record.read_record(bytes.fromhex(stored["record"]), 0.0)]), 0.0)
+    (found,) = unpack(pack([record.read_record(bytes.fromhex(stored["record"]), 0.0)]), 0.0)
     assert (list(found.key), list(found.answer)) == (stored["original"], stored["reply"])
     assert (found.mark, found.label) == (stored["mark"], stored["label"])
 
