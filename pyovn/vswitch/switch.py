@@ -20,7 +20,7 @@ from pyovn.vswitch.config import addresses, bridges, collectors, ct_zones, fail_
 from pyovn.vswitch.config.applied import AppliedConfig
 from pyovn.vswitch.config.report import recount, report
 from pyovn.vswitch.config.wanted import wanted_datapath
-from pyovn.vswitch.datapath import revalidator
+from pyovn.vswitch.datapath import revalidator, rounds
 from pyovn.vswitch.datapath.counters import settle
 from pyovn.vswitch.datapath.interface import Datapath, DpPacket
 from pyovn.vswitch.datapath.upcalls import handle_upcall, send_own
@@ -57,6 +57,8 @@ COUNTERS_INTERVAL_S = 5.0
 """The interval at which changed interface counters are written to the database."""
 REPORT_PAUSE_S = 0.5
 """The time between reports to the database while many ports are being configured, and after a refused one."""
+EXPIRY_PAUSE_S = 0.5
+"""The least time between two rounds that expiring flows ask for."""
 
 _PACKETS = bytes, bytearray, DpPacket, OffloadedFrame, Outgoing, Datagram, Unsent
 
@@ -88,15 +90,14 @@ class Switch:
         self._pause_ends = 0.0
         self._is_refused = False
         self._macs_at = NEVER
+        self._expiry_round = 0
+        """The revalidator's round that expiring flows wait for."""
 
     def receive(self, port: str | None, data: Any, now: float) -> None:
         """Receive a frame, a datagram, or news of a device (see `effects`)."""
         if self.ofproto.awaits_flows and isinstance(data, _PACKETS):
             return
         try:
-            # News of devices come by the thousand, and each would translate the floods to all ports again.
-            if self.ofproto.changes.invalidated and isinstance(data, _PACKETS):
-                revalidator.revalidate(self.ofproto)
             if isinstance(data, DpPacket):
                 handle_upcall(self.ofproto, data, now)
             elif isinstance(data, OffloadedFrame):
@@ -168,7 +169,7 @@ class Switch:
             self._run_protocols(now)
         if agents.serve(self.agent, now):
             self._news = self.said = True
-        revalidator.revalidate(self.ofproto)
+        revalidator.advance(self.ofproto, now)
         self.userspace.tick(now)
         if self.ofproto.packet_ins:
             tell_packet_ins(self.agent)
@@ -216,7 +217,7 @@ class Switch:
         ofproto = self.ofproto
         revalidator.forget_points(ofproto)
         revalidator.revalidate(ofproto)
-        ofproto.rounds.dump = None
+        ofproto.rounds.steps = None
         interfaces.move_ports(self.applied, datapath)
         self.applied.ct_limits, self.applied.ct_timeouts = {}, None
         if self.leads:
@@ -237,12 +238,14 @@ class Switch:
     def due(self) -> float:
         """When flows, connections, addresses, links' protocols, controllers or counters need attention next."""
         ofproto = self.ofproto
-        if self.agent.is_behind or ofproto.changes.invalidated or self.applied.steps or (self.applied.is_outdated and self.store.synced):
+        is_sweeping = ofproto.changes.revalidated != ofproto.changes.version
+        if self.agent.is_behind or is_sweeping or self.applied.steps or (self.applied.is_outdated and self.store.synced):
             return 0.0
         protocols = () if ofproto.awaits_flows else (ofproto.liveness.at, ofproto.bonds.at, link_protocols.due(self.applied))
         parts = (self.userspace.due(), ofproto.rounds.at, *protocols)
+        rules_at = ofproto.rules_at if ofproto.rounds.counted >= self._expiry_round else NEVER
         exports = (exporter.due() for exporter in ofproto.exporters.values())
-        return min(ofproto.rules_at, self._macs_at, self._silence.at, self._counters_at, self._report_due(), *parts, *exports)
+        return min(rules_at, self._macs_at, self._silence.at, self._counters_at, self._report_due(), *parts, *exports)
 
     def _bond_changed(self, bond: Bond) -> None:
         """A bond changed its active member: update the database."""
@@ -265,6 +268,7 @@ class Switch:
         """The session ended; its flows stay, and the requests that have arrived are still carried out."""
         if session in self.agent.sessions:
             self.agent.sessions.remove(session)
+            session.is_blocked = None
             self.agent.ended += [session] if session.waiting else []
             follow_listeners(self.agent)
         self._news = True
@@ -276,16 +280,26 @@ class Switch:
         return theirs
 
     def _expire(self, now: float) -> None:
-        revalidator.tick(self.ofproto, now)
+        rounds.tick(self.ofproto, now)
         if now >= self.ofproto.rules_at and self.agent.request is None:
-            revalidator.refresh(self.ofproto, now)
-            expire_rules(self.ofproto, now)
+            self._expire_rules(now)
         self._expire_samples(now)
         self._macs_at = NEVER
         for bridge in self.ofproto.bridges.values():
             for gone_key in mac_learning.expire(bridge.macs, now):
                 invalidate(self.ofproto.changes, mac_of(bridge, *gone_key))
             self._macs_at = min(self._macs_at, mac_learning.next_expiry(bridge.macs))
+
+    def _expire_rules(self, now: float) -> None:
+        """Timeouts depend on packets that only the datapath knows of. With many megaflows, flows expire after the next round."""
+        ofproto = self.ofproto
+        if rounds.has_few_megaflows(ofproto):
+            rounds.refresh(ofproto, now)
+            expire_rules(ofproto, now)
+        elif ofproto.rounds.counted_at >= ofproto.rules_at:
+            expire_rules(ofproto, ofproto.rounds.counted_at)
+        elif ofproto.rounds.counted >= self._expiry_round:
+            self._expiry_round = rounds.request(ofproto, now, pause_s=EXPIRY_PAUSE_S)
 
     def _expire_samples(self, now: float) -> None:
         ofproto, observers = self.ofproto, self.ofproto.observers

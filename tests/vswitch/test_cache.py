@@ -176,7 +176,7 @@ def check(tables: list[FlowMod], steps: list[object]) -> None:
 
 
 def counts(board: Board) -> list[tuple[int, ...]]:
-    from pyovn.vswitch.datapath.revalidator import refresh
+    from pyovn.vswitch.datapath.rounds import refresh
     from pyovn.vswitch.model.bridge import every_rule
 
     refresh(board.switch.ofproto, board.now)

@@ -12,6 +12,7 @@ from pyovn.openflow.text.match_text import parse_match
 from pyovn.packet import slot
 from pyovn.packet.flow import empty_flow
 from pyovn.vswitch.model import classifier
+from pyovn.vswitch.model.bits import unpacked
 from pyovn.vswitch.model.classifier import Classifier
 from pyovn.vswitch.model.rule import Rule, conjunctions_of
 
@@ -29,13 +30,19 @@ def table(*rules: Rule) -> Classifier:
 
 def find(made: Classifier, packet: str) -> tuple[Rule | None, dict[int, int]]:
     """The rule for a packet, and the bits read."""
-    flow, wildcards = empty_flow(), [0] * slot.SLOTS
+    flow = empty_flow()
     for at, value, _ in parse_match(packet).terms:
         flow[at] = value
-    known = [0] * slot.SLOTS
-    known[slot.CONJ_ID] = -1
-    found = classifier.lookup(made, flow, known, wildcards)
-    return found, {at: mask for at, mask in enumerate(wildcards) if mask}
+    return look_up(made, flow)
+
+
+def look_up(made: Classifier, flow: list[int]) -> tuple[Rule | None, dict[int, int]]:
+    partition = classifier.partition_of(made, flow)
+    found, bits = classifier.lookup(partition, flow)
+    # The last searches are those of the generated code.
+    assert {partition.search(partition, flow) for _ in range(classifier.BUSY_SEARCHES + 1)} == {(found, bits)}
+    assert partition.search.__code__.co_filename == "<search>"
+    return found, dict(unpacked(bits))
 
 
 CASES = [
@@ -70,11 +77,36 @@ def test_a_failed_stage_reads_no_further() -> None:
     assert wildcards[slot.TP_DST] == 0xFFFF
 
 
-def test_what_the_pipeline_wrote_is_not_read_from_the_packet() -> None:
-    flow, known, wildcards = empty_flow(), [0] * slot.SLOTS, [0] * slot.SLOTS
-    known[slot.REG0] = -1
-    classifier.lookup(table(rule("reg0=5,in_port=1", 1)), flow, known, wildcards)
-    assert wildcards[slot.REG0] == 0 and wildcards[slot.IN_PORT] == 0xFFFF
+def test_pipeline_state_is_not_read_from_the_packet() -> None:
+    assert find(table(rule("reg0=5,in_port=1,pkt_mark=3", 1)), "reg0=5,in_port=1")[1] == {slot.PKT_MARK: 0xFFFFFFFF}
+
+
+PREFIXES = [
+    # the flows' addresses, the packet's, the length of the prefix that is read
+    (["10.0.0.1"], "192.0.2.1", 1),
+    (["10.0.0.1"], "10.0.0.0", 32),
+    (["10.0.0.1"], "10.0.0.1", 32),
+    (["10.0.0.1", "10.0.128.1", "172.16.0.1"], "10.0.192.9", 18),
+    (["10.0.0.0/8", "10.1.0.0/16", "10.1.1.0/24"], "10.1.128.1", 17),
+    (["10.0.0.0/8", "0.0.0.0/0"], "64.0.0.1", 2),
+    (["2001:db8::1", "2001:db8:1::/48"], "2001:db8:8000::1", 33),
+    (["2001:db8::1"], "fe80::1", 1),
+]
+
+
+@pytest.mark.parametrize(("addresses", "packet", "length"), PREFIXES)
+def test_only_the_deciding_prefix_of_an_address_is_read(addresses: list[str], packet: str, length: int) -> None:
+    head, at, width = ("ipv6,ipv6_dst", slot.IPV6_DST, 128) if ":" in packet else ("ip,ip_dst", slot.NW_DST, 32)
+    made = table(*(rule(f"{head}={each}", int(each.partition("/")[2] or width)) for each in addresses))
+    assert find(made, f"{head}={packet}")[1][at] == (1 << width) - (1 << width - length)
+
+
+def test_flows_of_other_networks_are_not_probed() -> None:
+    made = table(*(rule(f"ip,metadata={network},ip_dst=10.0.0.0/{network}", 1) for network in range(8, 33)), rule("arp", 2))
+    flow = empty_flow()
+    flow[slot.METADATA] = 9
+    look_up(made, flow)
+    assert len(classifier.partition_of(made, flow).order) == 2
 
 
 CONJUNCTIVE = [
@@ -140,13 +172,12 @@ def test_a_search_equals_a_scan(entries: list[tuple[Match, int]], values: list[i
     flow = empty_flow()
     for at, value in zip(SLOTS, values):
         flow[at] = value
-    wildcards = [0] * slot.SLOTS
-    found = classifier.lookup(made, flow, [0] * slot.SLOTS, wildcards)
+    found, read = look_up(made, flow)
     best = max((r.priority for r in unique.values() if r.match.matches(flow)), default=None)
     assert (found.priority if found else None) == best and (found is None or found.match.matches(flow))
     # A packet that agrees in what was read gets the same answer.
     other = flow.copy()
-    for at in SLOTS:
-        other[at] = flow[at] & wildcards[at] | data.draw(st.integers(0, 3)) & ~wildcards[at]
-    again = classifier.lookup(made, other, [0] * slot.SLOTS, [0] * slot.SLOTS)
+    for at in SLOTS[1:]:
+        other[at] = flow[at] & read.get(at, 0) | data.draw(st.integers(0, 3)) & ~read.get(at, 0)
+    again, _ = look_up(made, other)
     assert (again.priority if again else None) == best

@@ -10,10 +10,13 @@ from pyovn.openflow import message as of
 from pyovn.openflow.action import Output
 from pyovn.ovsdb.operation import EVERY, Insert, Mutate, Mutation, Named, Update
 from pyovn.schemas import vswitch as db
-from pyovn.vswitch.datapath.revalidator import MAX_RULES, MODIFIED, REMOVED, refresh
+from pyovn.vswitch.datapath import rounds
+from pyovn.vswitch.datapath.revalidator import MAX_RULES, MAX_SWEEP_S, MODIFIED, REMOVED
+from pyovn.vswitch.datapath.rounds import FEW_MEGAFLOWS, MAX_ROUND_S, MIN_LIMIT, refresh
 from pyovn.vswitch.effects import DeviceChanged
 from pyovn.vswitch.xlate.hash_prefixes import choose
-from tests.vswitch.board import make_board, udp
+from pyovn.vswitch.xlate.translate import TRANSLATIONS
+from tests.vswitch.board import make_board, parse_rule, udp
 
 FRAME = udp("10.0.0.1", "10.0.0.2", 1, 2)
 
@@ -121,3 +124,120 @@ def test_much_news_of_devices_translates_a_flood_once():
         board.switch.receive("p2", DeviceChanged(2, 1500, 7, is_up, is_up), board.now)
     assert board.send("p1", FRAME) == [("p2", FRAME)]
     assert MODIFIED.count + REMOVED.count - before == 1
+
+
+def board_with_megaflows(count):
+    """One for each source port of packets from p1, which leave by p2."""
+    board = make_board("p1", "p2", "p3")
+    board.add("in_port=1 actions=load:1->reg14,load:7->metadata,resubmit(,1)", "table=1,metadata=7,udp actions=move:udp_src->reg0[0..15],2")
+    for port in range(count):
+        board.send("p1", udp("10.0.0.1", "10.0.0.2", port, 2))
+    assert len(megaflows(board)) == count
+    return board
+
+
+UNRELATED = [
+    "in_port=3 actions=drop",
+    "table=1,metadata=8 actions=drop",
+    "table=1,metadata=7,reg14=2 actions=drop",
+    "table=1,metadata=7,arp actions=drop",
+    "table=1,metadata=7,udp,udp_src=60000 actions=drop",
+    "table=2 actions=drop",
+]
+
+
+@pytest.mark.parametrize("flow", UNRELATED)
+def test_an_unrelated_flow_costs_no_translation(flow):
+    board = board_with_megaflows(100)
+    before, translations = megaflows(board), TRANSLATIONS.count
+    board.add(flow)
+    assert megaflows(board) == before and TRANSLATIONS.count == translations
+
+
+def test_all_affected_megaflows_are_modified_and_none_misses():
+    board = board_with_megaflows(500)
+    board.add("table=1,priority=40000,metadata=7,reg14=1 actions=3")
+    misses = board.switch.ofproto.misses
+    assert {board.send("p1", udp("10.0.0.1", "10.0.0.2", port, 2))[0][0] for port in range(500)} == {"p3"}
+    assert board.switch.ofproto.misses == misses
+
+
+def test_a_barrier_waits_for_the_megaflows_but_other_sessions_do_not():
+    board = board_with_megaflows(500)
+    channel, other = board.channel(), board.switch.open_channel("br0")
+    board.settle()
+    channel.send(parse_rule("table=1,priority=40000,metadata=7 actions=drop"))
+    channel.send(of.BarrierRequest())
+    board.switch.tick(board.now)
+    other.send(of.BarrierRequest())
+    board.switch.tick(board.now)
+    assert of.BarrierReply() in [message for _, message in other.take()]
+    assert any(megaflow.actions for megaflow in megaflows(board))
+    assert not any(board.send("p1", udp("10.0.0.1", "10.0.0.2", port, 2)) for port in range(490, 500))
+    while not channel.take():
+        board.switch.tick(board.now)
+    assert not any(megaflow.actions for megaflow in megaflows(board))
+
+
+def test_a_long_sweep_deletes_the_rest():
+    board = board_with_megaflows(500)
+    board.channel().send(parse_rule("table=1,priority=40000,metadata=7 actions=3"))
+    board.switch.tick(board.now)
+    board.now += MAX_SWEEP_S
+    board.settle()
+    assert 0 < len(megaflows(board)) < 250
+    assert {megaflow.actions[0].port.name for megaflow in megaflows(board)} == {"p3"}
+
+
+def test_megaflows_that_send_to_a_deleted_port_go_at_once():
+    board = board_with_megaflows(2000)
+    port = next(row.uuid for row in board.store.rows(db.Port).values() if row.name == "p2")
+    assert board.store.transact([Mutate(db.Bridge, EVERY, [Mutation("ports", "delete", (port,))])]).error is None
+    while "p2" in board.switch.ofproto.by_device:
+        board.switch.tick(board.now)
+    assert not megaflows(board)
+
+
+def test_one_port_cannot_use_up_the_flow_limit():
+    board = make_board("p1", "p2", "p3")
+    board.transact(Update(db.OpenvSwitch, EVERY, {"other_config": {"flow-limit": "100"}}))
+    board.add("udp actions=move:udp_src->reg0[0..15],3")
+    for name, packets in (("p1", 200), ("p2", 10)):
+        for port in range(packets):
+            board.send(name, udp("10.0.0.1", "10.0.0.2", port, 2))
+    assert Counter(megaflow.origin.name for megaflow in megaflows(board)) == {"p1": 80, "p2": 10}
+
+
+def test_the_flow_limit_falls_after_slow_rounds_and_rises_again(monkeypatch):
+    board = board_with_megaflows(3)
+    ofproto = board.switch.ofproto
+    monkeypatch.setattr(ofproto.datapath, "dump", lambda now: iter((None,)))
+
+    def limit_after_a_round(seconds):
+        board.now = rounds.request(ofproto, board.now) and ofproto.rounds.at
+        rounds.tick(ofproto, board.now)
+        board.now += seconds
+        rounds.tick(ofproto, board.now)
+        return ofproto.rounds.limit
+
+    assert [limit_after_a_round(2 * MAX_ROUND_S) for _ in range(6)] == [100_000, 50_000, 25_000, 12_500, MIN_LIMIT, MIN_LIMIT]
+    assert [limit_after_a_round(0) for _ in range(20)][-1] == 200_000
+
+
+def test_expiring_flows_share_rounds(monkeypatch):
+    board = board_with_megaflows(2 * FEW_MEGAFLOWS)
+    datapath, dumps = board.switch.ofproto.datapath, []
+    monkeypatch.setattr(datapath, "dump", lambda now: dumps.append(now) or iter(()))
+    for step in range(400):
+        board.now = step / 100
+        board.add(*[f"table=5,reg0={step},hard_timeout=1 actions=drop"] * (step < 200))
+    assert not board.switch.ofproto.bridges["br0"].tables[5].count
+    assert len(dumps) < 10
+
+
+def test_counters_are_exact_with_many_megaflows():
+    board = board_with_megaflows(2 * FEW_MEGAFLOWS)
+    for _ in range(5):
+        board.send("p1", FRAME)
+    (reply,) = board.ask(of.FlowStatsRequest(table=1))
+    assert [flow.packets for flow in reply.flows] == [2 * FEW_MEGAFLOWS + 5]

@@ -16,9 +16,8 @@ from pyovn.openflow.text.action_text import parse_actions
 from pyovn.packet import slot
 from pyovn.packet.flow import Flow
 from pyovn.packet.packet import Packet
-from pyovn.vswitch.datapath.megaflow_cache import WIDTHS
 from pyovn.vswitch.datapath.recirc import RecircPoint
-from pyovn.vswitch.model.frozen_state import is_pipeline
+from pyovn.vswitch.model.bits import WIDTHS, is_pipeline
 from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.xlate.translate import translate
 from tests.packet.frames import FRAMES

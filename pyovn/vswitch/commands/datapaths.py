@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from pyovn.core.number import whole_number
 from pyovn.schemas.vswitch_settings import InterfaceOptions
 from pyovn.vswitch.commands.command import Command, CommandRefused, with_json
-from pyovn.vswitch.datapath.revalidator import in_effect, refresh
+from pyovn.vswitch.datapath.rounds import in_effect, refresh
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.dp_ports import datapath_name
 from pyovn.vswitch.model.ofproto import Ofproto

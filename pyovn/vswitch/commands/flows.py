@@ -11,7 +11,7 @@ from pyovn.vswitch.commands.command import Command, CommandRefused, bridge_of
 from pyovn.vswitch.commands.datapaths import asked_datapath, datapath_of
 from pyovn.vswitch.datapath import revalidator
 from pyovn.vswitch.datapath.megaflow import Megaflow
-from pyovn.vswitch.datapath.revalidator import in_effect, refresh
+from pyovn.vswitch.datapath.rounds import in_effect, refresh
 from pyovn.vswitch.model.bridge import every_rule
 from pyovn.vswitch.model.dp_ports import datapath_name
 from pyovn.vswitch.model.ofproto import Ofproto

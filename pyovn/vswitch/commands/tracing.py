@@ -21,9 +21,10 @@ from pyovn.vswitch.datapath.learning import learn
 from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.datapath.upcalls import execute_with_help
 from pyovn.vswitch.model.bfd_monitor import is_control
+from pyovn.vswitch.model.bits import PIPELINE_END, REGISTERS_END
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.dp_ports import datapath_name
-from pyovn.vswitch.model.frozen_state import FROM_THE_START, PIPELINE_END, REGISTERS_END, FrozenState, by_packet_out
+from pyovn.vswitch.model.frozen_state import FROM_THE_START, FrozenState, by_packet_out
 from pyovn.vswitch.model.ofproto import IngressPort, Ofproto
 from pyovn.vswitch.switch import Switch
 from pyovn.vswitch.text.datapath_actions import Words

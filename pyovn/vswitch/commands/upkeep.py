@@ -9,7 +9,7 @@ from pyovn.vswitch.commands.command import Command, bridge_of
 from pyovn.vswitch.commands.datapaths import datapath_of, datapaths
 from pyovn.vswitch.commands.flows import purge
 from pyovn.vswitch.config.addresses import reconnect_controllers
-from pyovn.vswitch.datapath.revalidator import in_effect
+from pyovn.vswitch.datapath.rounds import in_effect
 from pyovn.vswitch.switch import Switch
 
 

@@ -153,6 +153,7 @@ def changed(applied: AppliedConfig, interface: str, device: DeviceChanged) -> No
         note(applied, state, entry)
         if (port.mac, port.up, port.admin_up) != before:
             invalidate(applied.ofproto.changes, ports_of(state.bridge))
+            invalidate(applied.ofproto.changes, port_of(state.bridge, port.number))
             port_changed(applied.agent, state.bridge, port, PortReason.MODIFY)
 
 

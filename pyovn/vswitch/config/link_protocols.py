@@ -36,6 +36,8 @@ def tick(applied: AppliedConfig, now: float) -> None:
         to_send += [*aggregators.tick(applied, state, now), *spanning_trees.tick(applied, state, now)]
         machines = (*state.aggregators.values(), *([state.tree] if state.tree else ()))
         applied.links_at = min([applied.links_at, *(machine.due() for machine in machines)])
-    revalidate(ofproto)
+    if to_send and any(state.tree for state in applied.bridges.values()):
+        # A BPDU may tell a neighbor that our ports have stopped forwarding.
+        revalidate(ofproto)
     for port, frame in to_send:
         send_own(ofproto, now, port, frame, False)

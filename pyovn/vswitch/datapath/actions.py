@@ -25,6 +25,14 @@ class SetFields(NamedTuple):
         for at, keep, value in self.slots:
             flow[at] = flow[at] & keep | value
 
+    def then(self, later: SetFields) -> SetFields:
+        """One action with the effect of both."""
+        slots = {at: (keep, value) for at, keep, value in self.slots}
+        for at, keep, value in later.slots:
+            old_keep, old_value = slots.get(at, (-1, 0))
+            slots[at] = old_keep & keep, old_value & keep | value
+        return SetFields(tuple((at, *slots[at]) for at in sorted(slots)))
+
 
 class Output(NamedTuple):
     """Send the frame, or its first `max_len` bytes if that is not 0, by a port's device."""

@@ -1,39 +1,71 @@
-"""Counts packets for megaflows at once, and for the flows behind them when somebody asks."""
+"""Counts packets for megaflows at once, for ports, groups and mirrors soon, and for flows only when somebody asks.
+
+A megaflow of OVN has hit about a hundred flows, so updating their counters is the most expensive part of a round.
+"""
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from pyovn.vswitch.datapath.megaflow import Megaflow, hit
+from pyovn.vswitch.model.classifier import Partition
 from pyovn.vswitch.model.ofproto import Ofproto
 
-MAX_UNSETTLED = 10_000
+MAX_UNSETTLED = 1000
 
 
 def count(ofproto: Ofproto, megaflow: Megaflow, length: int, now: float) -> None:
-    """Count a packet of `length` bytes; the megaflow's flows count it when their statistics are requested."""
+    """Count a packet of `length` bytes."""
     if not megaflow.packets and len(ofproto.unsettled) > MAX_UNSETTLED:
         settle(ofproto)
     hit(ofproto.unsettled, megaflow, 1, length, now)
 
 
 def settle(ofproto: Ofproto) -> None:
-    """Add the hits of megaflows to the counters of their flows, tables, groups, mirrors and patch ports."""
+    """Add the hits of megaflows to the counters of their groups, mirrors and patch ports."""
+    uncredited, gone = ofproto.uncredited, []
     for megaflow in ofproto.unsettled:
+        packets, length = megaflow.packets, megaflow.bytes
+        for tally in megaflow.tallies:
+            tally.packets += packets
+            tally.bytes += length
+        for near, far in megaflow.patches:
+            near.tx_packets += packets
+            near.tx_bytes += length
+            far.rx_packets += packets
+            far.rx_bytes += length
+        uncredited.setdefault(megaflow, (megaflow.told_packets, megaflow.told_bytes))
+        megaflow.told_packets += packets
+        megaflow.told_bytes += length
+        megaflow.packets = megaflow.bytes = 0
+        if megaflow not in ofproto.changes.every:
+            gone.append(megaflow)
+    ofproto.unsettled.clear()
+    credit_flows(ofproto, gone)
+
+
+def credit_flows(ofproto: Ofproto, megaflows: Iterable[Megaflow]) -> None:
+    """Add the settled hits of these megaflows to the counters of their flows and tables."""
+    by_route: dict[tuple[Partition, ...], int] = {}
+    for megaflow in megaflows:
+        if (before := ofproto.uncredited.pop(megaflow, None)) is None:
+            continue
+        packets, length, used = megaflow.told_packets - before[0], megaflow.told_bytes - before[1], megaflow.used
+        by_route[megaflow.partitions] = by_route.get(megaflow.partitions, 0) + packets
         for first in megaflow.rules:
             rule = first
-            while rule.removed and rule.heir is not None:
+            while rule.heir is not None and rule.removed:
                 rule = rule.heir
-            rule.packets += megaflow.packets
-            rule.bytes += megaflow.bytes
-            rule.used = max(rule.used, megaflow.used)
-        for tally in megaflow.tallies:
-            tally.packets += megaflow.packets
-            tally.bytes += megaflow.bytes
-        for near, far in megaflow.patches:
-            near.tx_packets += megaflow.packets
-            near.tx_bytes += megaflow.bytes
-            far.rx_packets += megaflow.packets
-            far.rx_bytes += megaflow.bytes
-        megaflow.told_packets += megaflow.packets
-        megaflow.told_bytes += megaflow.bytes
-        megaflow.packets = megaflow.bytes = 0
-    ofproto.unsettled.clear()
+            rule.packets += packets
+            rule.bytes += length
+            if rule.used < used:
+                rule.used = used
+    for partitions, packets in by_route.items():
+        for partition in partitions:
+            partition.table.lookups += packets
+
+
+def credit_all(ofproto: Ofproto) -> None:
+    """Bring the counters of all flows up to date, as far as the datapath has reported."""
+    settle(ofproto)
+    credit_flows(ofproto, list(ofproto.uncredited))

@@ -7,12 +7,14 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple, TypeAlias
 
 from pyovn.openflow.message import FlowMod
+from pyovn.packet import slot
 from pyovn.packet.flow import Flow
 from pyovn.vswitch.datapath.actions import DpAction
 from pyovn.vswitch.datapath.recirc import RecircPoint
+from pyovn.vswitch.model.bits import REGISTERS_END, Terms
 from pyovn.vswitch.model.bridge import Bridge, Mirror
 from pyovn.vswitch.model.changes import Dependency
-from pyovn.vswitch.model.classifier import Terms
+from pyovn.vswitch.model.classifier import Partition
 from pyovn.vswitch.model.flow_table import Tally
 from pyovn.vswitch.model.meters import MeterState
 from pyovn.vswitch.model.port import BridgePort
@@ -51,6 +53,15 @@ Learning: TypeAlias = LearnRule | LearnAddress | ShortenTimeouts
 """What packets change in the switch. The datapath knows nothing of it: it is repeated whenever a megaflow has counted packets."""
 
 
+RECORDED_SLOTS = frozenset((
+    slot.IN_PORT, slot.METADATA, *range(slot.REG0, REGISTERS_END), slot.CT_STATE, slot.ETH_SRC, slot.ETH_DST, slot.ETH_TYPE, slot.NW_SRC,
+    slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST, slot.NW_PROTO, slot.TP_SRC, slot.TP_DST, slot.ND_TARGET,
+))  # fmt: skip
+"""The slots for which `Megaflow.writes` is complete. Translation may change them in no other way, except to clear them."""
+UNKNOWN = -1
+"""In `Megaflow.writes`, any value."""
+
+
 @dataclass(slots=True, eq=False)
 class Megaflow:
     """For the packets at `point` that equal `key` under `mask`."""
@@ -70,9 +81,17 @@ class Megaflow:
     rules: tuple[Rule, ...] = ()
     """The flows it hit, whose counters it updates; a flow that was hit twice is listed twice."""
     tallies: Sequence[Tally | Mirror] = ()
-    """The counters of the tables, groups, buckets and mirrors on the way."""
+    """The counters of the table misses, groups, buckets and mirrors on the way."""
     patches: Sequence[tuple[BridgePort, BridgePort]] = ()
     """The pairs of patch ports on the way."""
+    partitions: tuple[Partition, ...] = ()
+    """The parts of tables in which it was looked up."""
+    writes: tuple[int, ...] = ()
+    """The values that translation has put into slots: a slot, its value, the next slot, and so on."""
+    version: int = 0
+    """It agrees with the flows of this `Changes.version`."""
+    origin: BridgePort | None = None
+    """The port against whose share of the flow limit it counts."""
     packets: int = 0
     bytes: int = 0
     """Hits that these counters do not have yet."""

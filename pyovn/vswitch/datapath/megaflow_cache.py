@@ -11,26 +11,8 @@ from dataclasses import dataclass, field
 from operator import itemgetter
 from typing import Any, Generic, TypeAlias, TypeVar
 
-from pyovn.openflow.fields import ALL_FIELDS
-from pyovn.packet import slot
 from pyovn.packet.flow import Flow
-from pyovn.vswitch.model.classifier import Masks, Terms
-
-
-def _widths() -> list[int]:
-    """For each slot, all bits that belong to a field."""
-    widths = [0] * slot.SLOTS
-    for entry in ALL_FIELDS:
-        for at in range(entry.slot, entry.slot + entry.parts):
-            widths[at] |= entry.full << entry.shift if entry.parts == 1 else 0xFFFFFFFF
-    widths[slot.VLAN_TCI1] = widths[slot.VLAN_TCI]
-    widths[slot.MPLS_LSE1] = widths[slot.MPLS_LSE2] = widths[slot.MPLS_LSE]
-    return widths
-
-
-WIDTHS = _widths()
-"""The relevant bits by slot."""
-
+from pyovn.vswitch.model.bits import WIDTHS, Terms
 
 Result = TypeVar("Result")
 Extract: TypeAlias = Callable[[Flow], Any]
@@ -40,6 +22,7 @@ Extract: TypeAlias = Callable[[Flow], Any]
 class MegaflowTable(Generic[Result]):
     """The megaflows with the same masks."""
 
+    mask: Terms
     extract: Extract
     megaflows: dict[Any, Result] = field(default_factory=dict)
 
@@ -61,19 +44,15 @@ def find(cache: Cache[Result], flow: Flow) -> Result | None:
     return None
 
 
-def keep(cache: Cache[Result], flow: Flow, terms: Terms, megaflow: Result) -> None:
-    """Store the result for `flow`, which depends on the bits in `terms`."""
+def keep(cache: Cache[Result], flow: Flow, terms: Terms, megaflow: Result) -> Terms:
+    """Store the result for `flow`, which depends on the bits in `terms`. Returns equal terms that all such results share."""
     group = cache.groups.get(terms)
     if group is None:
-        group = cache.groups[terms] = MegaflowTable(_extractor(terms))
+        group = cache.groups[terms] = MegaflowTable(terms, _extractor(terms))
     key = group.extract(flow)
     cache.count += key not in group.megaflows
     group.megaflows[key] = megaflow
-
-
-def terms_of(wildcards: Masks) -> Terms:
-    """The slots of which bits were read, with these bits."""
-    return tuple((at, mask & WIDTHS[at]) for at, mask in enumerate(wildcards) if mask and mask & WIDTHS[at])
+    return group.mask
 
 
 def drop(cache: Cache[Result], flow: Flow, terms: Terms) -> None:

@@ -1,69 +1,93 @@
-"""Keeps megaflows in step with the tables, and the tables' counters in step with the datapath.
+"""Keeps megaflows in step with the tables.
 
-After a change, `revalidate` deals with exactly the megaflows that depended on it, before the change is reported as done and before the next
-upcall. About once a second, a round reads the datapath's statistics, which feed counters and learning, and removes idle megaflows.
+After a change, a *sweep* visits the megaflows that may depend on it, a slice in each turn. It passes over those that changed flows cannot
+affect (`overlap.py`), and translates the others again. A megaflow stays if its mask still has all bits that the translation reads, so its
+packets never miss. Changes that come during a sweep are collected for the next one.
+
+Until a sweep ends, a datapath in the kernel forwards some packets by outdated megaflows, as with Open vSwitch. So a barrier is answered
+only afterwards (`sessions/dispatch.py`). The daemon itself never uses an outdated megaflow: `find` checks it first.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
-from heapq import nlargest
-from itertools import islice
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain
 
 from pyovn.core.coverage import counter
-from pyovn.core.machine import NEVER
+from pyovn.packet.flow import Flow
 from pyovn.vswitch.datapath import megaflow_cache
-from pyovn.vswitch.datapath.actions import Controller, ids_in
-from pyovn.vswitch.datapath.counters import settle
+from pyovn.vswitch.datapath.actions import Controller
+from pyovn.vswitch.datapath.counters import credit_flows, settle
 from pyovn.vswitch.datapath.interface import Usage
 from pyovn.vswitch.datapath.learning import learn
 from pyovn.vswitch.datapath.megaflow import Megaflow, hit
+from pyovn.vswitch.datapath.overlap import may_affect
 from pyovn.vswitch.datapath.recirc import RecircPoint
-from pyovn.vswitch.model.changes import follow, invalidate_all, unfollow
-from pyovn.vswitch.model.ofproto import Ofproto
+from pyovn.vswitch.model.changes import Changes, FlowChanges, follow, invalidate_all, routes_through, unfollow
+from pyovn.vswitch.model.ofproto import Ofproto, forget_id
 from pyovn.vswitch.xlate.translate import translate
 
-MAX_TRANSLATIONS = 32
-"""After a change, so many of the busiest megaflows are translated again, and their packets never miss. The others are removed."""
+SLICE = 3000
+"""The work of one turn, in units of about one table look-up."""
+CHECK_COST, DELETE_COST, TRANSLATION_COST = 3, 15, 40
+"""In these units; a translation also costs its look-ups."""
+MAX_SWEEP_S = 2.0
+"""A sweep that has taken so long deletes affected megaflows instead of translating them, so that a change takes effect in time."""
 MAX_RULES = 250
-"""A megaflow that has hit more flows is removed, too: it floods to many ports, and its translation would hold up each change."""
-ROUND_S, MEGAFLOWS_PER_S = 1.0, 5000
-"""The time between rounds, and how it grows where there are many megaflows."""
-MAX_DELETIONS = 2000
-"""So many idle megaflows are removed in one turn."""
-SPARE_IDS = 10_000
-"""So many of the newest ids stay though no megaflow has them: packets may be on their way, or paused."""
+"""An affected megaflow that has hit more flows is deleted, too: it floods to many ports, and its translation would hold up each change."""
+PORT_SHARE = 4
+"""A port gets a megaflow only while it has less than so many times the room that is left. So one port can fill 80 % of the table."""
 
-MODIFIED, REMOVED, EXPIRED = counter("megaflow_modified"), counter("megaflow_invalidated"), counter("megaflow_expired")
+CHECKED, MODIFIED, REMOVED = counter("megaflow_revalidated"), counter("megaflow_modified"), counter("megaflow_invalidated")
 
 
 def install(ofproto: Ofproto, megaflow: Megaflow, now: float) -> bool:
-    """Keep a new megaflow, if there is room."""
-    if len(ofproto.changes.every) >= ofproto.rounds.flow_limit:
+    """Keep a new megaflow, if there is room for it and its port."""
+    rounds = ofproto.rounds
+    room = rounds.limit - len(ofproto.changes.every)
+    if rounds.by_port.get(megaflow.point.origin, 0) >= PORT_SHARE * room:
         return False
     _keep(ofproto, megaflow)
-    ofproto.rounds.at = min(ofproto.rounds.at, now + ROUND_S)
+    rounds.schedule(now + rounds.interval_s)
     return True
 
 
 def _keep(ofproto: Ofproto, megaflow: Megaflow) -> None:
-    megaflow_cache.keep(megaflow.point.cache, megaflow.key, megaflow.mask, megaflow)
-    follow(ofproto.changes, megaflow.dependencies, megaflow)
+    origin, by_port = megaflow.point.origin, ofproto.rounds.by_port
+    megaflow.mask = megaflow_cache.keep(megaflow.point.cache, megaflow.key, megaflow.mask, megaflow)
+    megaflow.partitions = follow(ofproto.changes, megaflow, megaflow.dependencies, megaflow.partitions).partitions
+    megaflow.origin, by_port[origin] = origin, by_port.get(origin, 0) + 1
+
+
+def _forget(ofproto: Ofproto, megaflow: Megaflow) -> None:
+    point, by_port = megaflow.point, ofproto.rounds.by_port
+    megaflow_cache.drop(point.cache, megaflow.key, megaflow.mask)
+    unfollow(ofproto.changes, megaflow, megaflow.dependencies, megaflow.partitions)
+    by_port[megaflow.origin] -= 1
+    if not by_port[megaflow.origin]:
+        del by_port[megaflow.origin]
+    if point.is_packet_out and not point.cache.count:
+        ofproto.packet_out_points.pop(point.state, None)
 
 
 def remove(ofproto: Ofproto, megaflows: Sequence[Megaflow]) -> None:
     """Delete megaflows, here and in the datapath."""
     for megaflow in megaflows:
         _forget(ofproto, megaflow)
-    _credit(ofproto, ofproto.datapath.delete(megaflows))
+    credit(ofproto, ofproto.datapath.delete(megaflows))
+    _credit_last_packets(ofproto, megaflows)
 
 
-def _forget(ofproto: Ofproto, megaflow: Megaflow) -> None:
-    point = megaflow.point
-    megaflow_cache.drop(point.cache, megaflow.key, megaflow.mask)
-    unfollow(ofproto.changes, megaflow.dependencies, megaflow)
-    if point.is_packet_out and not point.cache.count:
-        ofproto.packet_out_points.pop(point.state, None)
+def _credit_last_packets(ofproto: Ofproto, gone: Iterable[Megaflow]) -> None:
+    settle(ofproto)
+    credit_flows(ofproto, gone)
+
+
+def remove_obsolete(ofproto: Ofproto) -> None:
+    """Delete the megaflows that must not see another packet."""
+    if obsolete := list(ofproto.changes.obsolete):
+        REMOVED.count += len(obsolete)
+        remove(ofproto, obsolete)
 
 
 def purge(ofproto: Ofproto) -> None:
@@ -72,23 +96,96 @@ def purge(ofproto: Ofproto) -> None:
     revalidate(ofproto)
 
 
+def forget_points(ofproto: Ofproto, bridge: str | None = None) -> None:
+    """Remove all megaflows at the next revalidation, and forget the ids of a bridge, or of all."""
+    invalidate_all(ofproto.changes)
+    for number, meant in list(ofproto.by_id.items()):
+        if bridge is None or (isinstance(meant, RecircPoint | Controller) and meant.state.bridge == bridge):
+            forget_id(ofproto, number)
+
+
+def find(ofproto: Ofproto, point: RecircPoint, flow: Flow) -> Megaflow | None:
+    """The megaflow for a packet, if there is one that agrees with the tables."""
+    changes = ofproto.changes
+    if changes.revalidated == changes.version:
+        return megaflow_cache.find(point.cache, flow)
+    remove_obsolete(ofproto)
+    while (megaflow := megaflow_cache.find(point.cache, flow)) is not None and _is_affected(changes, megaflow):
+        _update(ofproto, iter((megaflow,)), translates=True)
+    return megaflow
+
+
 def revalidate(ofproto: Ofproto) -> None:
-    """Update or remove the megaflows that changes have affected."""
-    invalidated = ofproto.changes.invalidated
-    if not invalidated:
+    """Follow all changes without a pause."""
+    while ofproto.changes.revalidated != ofproto.changes.version:
+        advance(ofproto, ofproto.rounds.sweep_began)
+
+
+def advance(ofproto: Ofproto, now: float) -> None:
+    """Do one slice of a sweep, if there are changes to follow."""
+    changes, rounds = ofproto.changes, ofproto.rounds
+    if changes.revalidated == changes.version:
         return
-    worth = (old for old, must_go in invalidated.items() if not must_go and _is_worth_keeping(old))
-    again = ((old, translate(ofproto, old.point, old.key)[0]) for old in nlargest(MAX_TRANSLATIONS, worth, key=_traffic))
-    kept = [(old, new) for old, new in again if new.mask == old.mask]
-    for old, new in kept:
+    remove_obsolete(ofproto)
+    if rounds.sweep is None:
+        flows = changes.flows[0]
+        changes.flows.append(FlowChanges())
+        followers = (tuple(route.followers) for route in routes_through(changes, flows))
+        rounds.sweep = chain(tuple(changes.invalidated), chain.from_iterable(followers))
+        rounds.sweep_version, rounds.sweep_began = changes.version, now
+    if _update(ofproto, rounds.sweep, translates=now - rounds.sweep_began < MAX_SWEEP_S):
+        del changes.flows[0]
+        rounds.sweep, changes.revalidated = None, rounds.sweep_version
+
+
+def _is_affected(changes: Changes[Megaflow], megaflow: Megaflow) -> bool:
+    if megaflow in changes.invalidated:
+        return True
+    for flows in changes.flows:
+        if megaflow.version < flows.version and may_affect(flows, megaflow):
+            return True
+    megaflow.version = changes.version
+    return False
+
+
+def _update(ofproto: Ofproto, suspects: Iterator[Megaflow], *, translates: bool) -> bool:
+    """Keep, modify or delete megaflows for one slice; returns whether these were the last."""
+    changes, work = ofproto.changes, 0
+    modified: list[tuple[Megaflow, Megaflow]] = []
+    deleted: list[Megaflow] = []
+    while work < SLICE and (old := next(suspects, None)) is not None:
+        work += CHECK_COST
+        if old not in changes.every or not _is_affected(changes, old):
+            continue
+        new = translate(ofproto, old.point, old.key)[0] if translates and _is_worth_keeping(old) else None
+        work += DELETE_COST if new is None else TRANSLATION_COST + len(new.partitions)
+        is_unchanged = new is not None and old not in changes.invalidated and _has_same_effect(old, new)
         _forget(ofproto, old)
-        _keep(ofproto, new)
-    MODIFIED.count += len(kept)
-    REMOVED.count += len(invalidated)
-    remove(ofproto, list(invalidated))
-    _credit(ofproto, ofproto.datapath.modify(kept))
-    for old, new in kept:
-        new.told_packets, new.told_bytes = old.told_packets + old.packets, old.told_bytes + old.bytes
+        if new is None or not _reads_no_more(new, old):
+            deleted.append(old)
+        elif is_unchanged:
+            CHECKED.count += 1
+            old.dependencies, old.partitions, old.writes, old.version = new.dependencies, new.partitions, new.writes, new.version
+            _keep(ofproto, old)
+        else:
+            new.mask = old.mask
+            _keep(ofproto, new)
+            modified.append((old, new))
+    _tell_datapath(ofproto, modified, deleted)
+    return work < SLICE
+
+
+def _tell_datapath(ofproto: Ofproto, modified: list[tuple[Megaflow, Megaflow]], deleted: list[Megaflow]) -> None:
+    MODIFIED.count += len(modified)
+    REMOVED.count += len(deleted)
+    if deleted:
+        credit(ofproto, ofproto.datapath.delete(deleted))
+    if modified:
+        credit(ofproto, ofproto.datapath.modify(modified))
+    if deleted or modified:
+        _credit_last_packets(ofproto, (*deleted, *(old for old, _ in modified)))
+    for old, new in modified:
+        new.told_packets, new.told_bytes = old.told_packets, old.told_bytes
         new.used, new.first_bytes = old.used, old.first_bytes
 
 
@@ -98,83 +195,27 @@ def _is_worth_keeping(megaflow: Megaflow) -> bool:
     return not (is_stray or megaflow.point.is_packet_out or len(megaflow.rules) > MAX_RULES)
 
 
-def _traffic(megaflow: Megaflow) -> tuple[int, int]:
-    """Its second of last use, and then its bytes."""
-    return int(megaflow.used), megaflow.told_bytes + megaflow.bytes
+def _reads_no_more(new: Megaflow, old: Megaflow) -> bool:
+    """Whether the new translation holds for all packets of the old megaflow."""
+    matched = dict(old.mask)
+    return all(not bits & ~matched.get(at, 0) for at, bits in new.mask)
 
 
-def _credit(ofproto: Ofproto, usages: Iterable[Usage | None]) -> bool:
-    """Count packets that the datapath has forwarded, up to a pause; returns whether that came. Outdated megaflows teach nothing."""
-    changes = ofproto.changes
-    for usage in usages:
-        if usage is None:
-            return True
-        megaflow, packets, length, used = usage
+def _has_same_effect(old: Megaflow, new: Megaflow) -> bool:
+    counted = (old.rules, old.tallies, old.patches) == (new.rules, new.tallies, new.patches)
+    return counted and (old.actions, old.policers, old.is_slow, old.learning) == (new.actions, new.policers, new.is_slow, new.learning)
+
+
+def credit(ofproto: Ofproto, usages: Iterable[Usage]) -> None:
+    """Count packets that the datapath has forwarded."""
+    for megaflow, packets, length, used in usages:
         ofproto.hits += packets
         hit(ofproto.unsettled, megaflow, packets, length, used)
-        if megaflow.learning and megaflow in changes.every and megaflow not in changes.invalidated:
+        if megaflow.learning and is_current(ofproto, megaflow):
             learn(ofproto, megaflow, used)
-    return False
 
 
-def refresh(ofproto: Ofproto, now: float) -> None:
-    """Bring all counters up to date, for somebody who is about to read them."""
-    rounds = ofproto.rounds
-    if rounds.dump is not None:
-        _credit(ofproto, filter(None, rounds.dump))
-    _credit(ofproto, filter(None, ofproto.datapath.dump(now)))
-    settle(ofproto)
-    revalidate(ofproto)
-
-
-def in_effect(ofproto: Ofproto, now: float) -> list[Megaflow]:
-    """The datapath's megaflows, with current counters."""
-    refresh(ofproto, now)
-    oldest = now - ofproto.rounds.max_idle_s
-    return [megaflow for megaflow in ofproto.changes.every if megaflow.used >= oldest and not megaflow.point.is_packet_out]
-
-
-def tick(ofproto: Ofproto, now: float) -> None:
-    """Do the next step of a round, if one is due."""
-    rounds, every = ofproto.rounds, ofproto.changes.every
-    if now < rounds.at:
-        return
-    if rounds.dump is None:
-        rounds.dump, rounds.began = ofproto.datapath.dump(now), now
-    if _credit(ofproto, rounds.dump):
-        return
-    settle(ofproto)
-    # A table that is nearly full makes room sooner.
-    oldest = rounds.began - (rounds.max_idle_s if 2 * len(every) < rounds.flow_limit else min(rounds.max_idle_s, ROUND_S))
-    idle = list(islice((megaflow for megaflow in every if megaflow.used < oldest), MAX_DELETIONS))
-    EXPIRED.count += len(idle)
-    remove(ofproto, idle)
-    if len(idle) < MAX_DELETIONS:
-        _forget_ids(ofproto)
-        rounds.dump, rounds.at = None, now + ROUND_S + len(every) / MEGAFLOWS_PER_S if every else NEVER
-
-
-def _forget_ids(ofproto: Ofproto) -> None:
-    """Forget the old ids that no megaflow has, if there are many."""
-    by_id, every = ofproto.by_id, ofproto.changes.every
-    if len(by_id) < 2 * (SPARE_IDS + len(every)):
-        return
-    used = {number for megaflow in every for number in (megaflow.point.recirc_id, *ids_in(megaflow.actions))}
-    for number in [number for number in islice(by_id, len(by_id) - SPARE_IDS) if number not in used]:
-        _forget_id(ofproto, number)
-
-
-def _forget_id(ofproto: Ofproto, number: int) -> None:
-    meant = ofproto.by_id.pop(number)
-    if not isinstance(meant, RecircPoint):
-        del ofproto.userspace_actions[meant._replace(userdata=0)]
-    elif ofproto.recirc_points.get(meant.state) is meant:
-        del ofproto.recirc_points[meant.state]
-
-
-def forget_points(ofproto: Ofproto, bridge: str | None = None) -> None:
-    """Remove all megaflows at the next revalidation, and forget the ids of a bridge, or of all."""
-    invalidate_all(ofproto.changes)
-    for number, meant in list(ofproto.by_id.items()):
-        if bridge is None or (isinstance(meant, RecircPoint | Controller) and meant.state.bridge == bridge):
-            _forget_id(ofproto, number)
+def is_current(ofproto: Ofproto, megaflow: Megaflow) -> bool:
+    """Whether a megaflow is kept and agrees with the tables. Outdated megaflows must teach nothing."""
+    changes = ofproto.changes
+    return megaflow in changes.every and megaflow not in changes.obsolete and not _is_affected(changes, megaflow)

@@ -9,7 +9,6 @@ from pyovn.core.coverage import counter
 from pyovn.packet import slot
 from pyovn.packet.flow import Flow
 from pyovn.packet.packet import Packet
-from pyovn.vswitch.datapath import megaflow_cache
 from pyovn.vswitch.datapath.actions import (
     Clone,
     Controller,
@@ -32,7 +31,7 @@ from pyovn.vswitch.datapath.interface import DpPacket, TunnelKey
 from pyovn.vswitch.datapath.learning import learn
 from pyovn.vswitch.datapath.megaflow import Megaflow
 from pyovn.vswitch.datapath.recirc import RecircPoint
-from pyovn.vswitch.datapath.revalidator import install, revalidate
+from pyovn.vswitch.datapath.revalidator import find, install, remove_obsolete
 from pyovn.vswitch.model import liveness
 from pyovn.vswitch.model.dp_ports import datapath_name
 from pyovn.vswitch.model.frozen_state import FrozenState
@@ -54,7 +53,7 @@ MAX_LINK_FRAMES = 8
 
 def handle_upcall(ofproto: Ofproto, packet: DpPacket, now: float) -> None:
     """A miss gets a megaflow and its actions; the packet of a `Userspace` action goes where that says."""
-    revalidate(ofproto)
+    remove_obsolete(ofproto)
     ingress = _ingress(ofproto, packet)
     number = packet.userdata or packet.recirc_id
     found = ofproto.by_id.get(number) if number else None if ingress is None else ingress.point
@@ -88,7 +87,7 @@ def _write_tunnel(flow: Flow, tunnel: TunnelKey, ingress: IngressPort | None) ->
 
 def _handle_miss(ofproto: Ofproto, point: RecircPoint, packet: DpPacket, now: float) -> None:
     ofproto.misses += 1
-    megaflow = megaflow_cache.find(point.cache, packet.flow) or new_megaflow(ofproto, point, packet.flow, len(packet.frame), now)
+    megaflow = find(ofproto, point, packet.flow) or new_megaflow(ofproto, point, packet.flow, len(packet.frame), now)
     if megaflow in ofproto.changes.every and not megaflow.is_slow:
         ofproto.datapath.put(megaflow, packet)
     _follow(ofproto, megaflow, packet, now)
@@ -205,9 +204,8 @@ def packet_out(ofproto: Ofproto, state: FrozenState, packet: Packet, now: float)
     """Send a packet of a controller, or of the host, through the tables. Its megaflow is kept for others like it."""
     if state.bridge not in ofproto.bridges:
         return
-    revalidate(ofproto)
     point = ofproto.packet_out_points.get(state) or RecircPoint(state, 0, is_packet_out=True)
-    megaflow = megaflow_cache.find(point.cache, packet.flow) or new_megaflow(ofproto, point, packet.flow, packet.length, now)
+    megaflow = find(ofproto, point, packet.flow) or new_megaflow(ofproto, point, packet.flow, packet.length, now)
     _follow(ofproto, megaflow, DpPacket(packet.frame, packet.flow), now)
 
 
@@ -223,5 +221,4 @@ def send_own(ofproto: Ofproto, now: float, port: BridgePort, frame: bytes, oam: 
     elif port.peer in ofproto.patches and (peer := ofproto.ingress_ports[port.peer]).port.peer == port.name:
         port.tx_packets, port.tx_bytes = port.tx_packets + 1, port.tx_bytes + len(frame)
         peer.port.rx_packets, peer.port.rx_bytes = peer.port.rx_packets + 1, peer.port.rx_bytes + len(frame)
-        revalidate(ofproto)
         _follow(ofproto, translate(ofproto, peer.point, packet.flow)[0], packet, now)

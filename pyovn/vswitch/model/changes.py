@@ -1,80 +1,158 @@
-"""Tracks changes, so that megaflows are revalidated exactly when something that they depend on changes.
+"""Records what megaflows depend on, and the changes that the revalidator still has to follow.
 
-Flows are grouped by the metadata they match, so that a change in one logical network does not affect megaflows of others.
+There are two kinds of dependency. Ports, groups, meters and learned addresses have names, and a change of one *invalidates* all its
+followers. Flows are too many for that. A megaflow follows the partitions of tables in which it was looked up, its *route*, and a change
+of flows keeps their matches, so that the revalidator can pass over the megaflows that cannot match them (`datapath/overlap.py`).
+Many megaflows share a route.
 """
 
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable
 from dataclasses import dataclass, field
-from functools import lru_cache
-from typing import Generic, TypeAlias, TypeVar
+from typing import Any, Generic, TypeAlias, TypeVar
 
 from pyovn.openflow.match import Match
 from pyovn.packet import slot
+from pyovn.vswitch.model.bits import WIDTHS
+from pyovn.vswitch.model.classifier import Classifier, Partition
 
 Follower = TypeVar("Follower")
 
 Dependency: TypeAlias = Hashable
-"""The name of something that can change: a part of a table, a group, a port."""
+"""The name of something that can change: a group, a port."""
+Place: TypeAlias = tuple[Classifier, int | None]
+"""A table with a value of `metadata`. For a flow, None stands for all values."""
 
-_ALL_METADATA = 0xFFFFFFFFFFFFFFFF
+MAX_MATCHES = 256
+"""If more flows change in one place, every megaflow that was looked up there counts as affected."""
+
+
+@dataclass(slots=True, eq=False)
+class Route(Generic[Follower]):
+    """The megaflows that were looked up in the same partitions, in the same order."""
+
+    partitions: tuple[Partition, ...]
+    followers: dict[Follower, None] = field(default_factory=dict)
+
+
+@dataclass(slots=True, eq=False)
+class FlowChanges:
+    """The matches of flows that were added or removed."""
+
+    matches: dict[Classifier, dict[int | None, list[Match]]] = field(default_factory=dict)
+    """By table and `metadata`."""
+    version: int = 0
+    """`Changes.version` after the last of them."""
+    by_route: dict[Any, Any] = field(default_factory=dict)
+    """A cache for `datapath/overlap.py`."""
+
+    def add(self, place: Place, match: Match) -> None:
+        """Record the match of a flow."""
+        table, metadata = place
+        matches = self.matches.setdefault(table, {}).setdefault(metadata, [])
+        if len(matches) < MAX_MATCHES:
+            matches.append(match)
+        else:
+            matches[0] = Match(() if metadata is None else ((slot.METADATA, metadata, WIDTHS[slot.METADATA]),))
 
 
 @dataclass(slots=True, eq=False)
 class Changes(Generic[Follower]):
-    """Who depends on what. Dictionaries stand for sets, because they keep their order."""
+    """All megaflows with their dependencies. Dictionaries stand for sets, because they keep their order."""
 
     every: dict[Follower, None] = field(default_factory=dict)
     followers: dict[Dependency, dict[Follower, None]] = field(default_factory=dict)
-    invalidated: dict[Follower, bool] = field(default_factory=dict)
-    """Those that a change has affected, each with whether it must go: its key may mean something else now."""
+    routes: dict[tuple[Partition, ...], Route[Follower]] = field(default_factory=dict)
+    routes_by_table: dict[Classifier, dict[int | None, dict[Route[Follower], None]]] = field(default_factory=dict)
+    """By the table and `metadata` of each partition."""
+    invalidated: dict[Follower, None] = field(default_factory=dict)
+    """The megaflows that must be translated again."""
+    obsolete: dict[Follower, None] = field(default_factory=dict)
+    """The megaflows that must be deleted before the next packet, because their key or a port number may mean something else now."""
+    flows: list[FlowChanges] = field(default_factory=lambda: [FlowChanges()])
+    """The last one collects new changes. The revalidator works on the one before, if there is one."""
+    version: int = 0
+    """Grows with each change that concerns a megaflow."""
+    revalidated: int = 0
+    """All megaflows have followed the changes up to this version."""
 
 
 def invalidate(changes: Changes[Follower], what: Dependency, *, removes: bool = False) -> None:
     """Record a change of `what`; `removes`: its followers cannot be kept."""
-    for follower in changes.followers.pop(what, ()):
-        changes.invalidated[follower] = removes or changes.invalidated.get(follower, False)
+    # Followers stay listed, so that a later change can still make them obsolete.
+    if followers := changes.followers.get(what):
+        (changes.obsolete if removes else changes.invalidated).update(followers)
+        changes.version += 1
 
 
 def invalidate_all(changes: Changes[Follower]) -> None:
     """Record a change after which nothing can be kept."""
-    changes.invalidated |= dict.fromkeys(changes.every, True)
-    changes.followers.clear()
+    if changes.every:
+        changes.obsolete |= changes.every
+        changes.version += 1
 
 
-def follow(changes: Changes[Follower], dependencies: Iterable[Dependency], follower: Follower) -> None:
-    """Invalidate `follower` as soon as one of `dependencies` changes."""
+def flows_changed(changes: Changes[Follower], new: FlowChanges) -> None:
+    """Record flows that packets see, or no longer see, from now on."""
+    pending = changes.flows[-1]
+    for table, by_metadata in new.matches.items():
+        routes = changes.routes_by_table.get(table, ())
+        for metadata, matches in by_metadata.items() if routes else ():
+            if metadata is None or metadata in routes or None in routes:
+                for match in matches:
+                    pending.add((table, metadata), match)
+                pending.version = changes.version = changes.version + 1
+                pending.by_route.clear()
+
+
+def routes_through(changes: Changes[Follower], flows: FlowChanges) -> dict[Route[Follower], None]:
+    """The routes on which these flows could be found. A value of `metadata` may have had no partition of its own at the look-up."""
+    found: dict[Route[Follower], None] = {}
+    for table, matches in flows.matches.items():
+        routes = changes.routes_by_table.get(table, {})
+        for metadata in routes if None in matches else (None, *matches):
+            found |= routes.get(metadata, {})
+    return found
+
+
+def follow(
+    changes: Changes[Follower], follower: Follower, dependencies: Iterable[Dependency], partitions: tuple[Partition, ...]
+) -> Route[Follower]:
+    """Add a megaflow; returns its route."""
     changes.every[follower] = None
-    followers = changes.followers
     for what in dependencies:
-        if what in followers:
-            followers[what][follower] = None
-        else:
-            followers[what] = {follower: None}
+        changes.followers.setdefault(what, {})[follower] = None
+    route = changes.routes.get(partitions)
+    if route is None:
+        route = changes.routes[partitions] = Route(partitions)
+        for partition in dict.fromkeys(partitions):
+            changes.routes_by_table.setdefault(partition.table, {}).setdefault(partition.metadata, {})[route] = None
+    route.followers[follower] = None
+    return route
 
 
-def unfollow(changes: Changes[Follower], dependencies: Iterable[Dependency], follower: Follower) -> None:
-    """Forget `follower`."""
+def unfollow(changes: Changes[Follower], follower: Follower, dependencies: Iterable[Dependency], partitions: tuple[Partition, ...]) -> None:
+    """Forget a megaflow."""
     del changes.every[follower]
     changes.invalidated.pop(follower, None)
+    changes.obsolete.pop(follower, None)
     for what in dependencies:
-        followers = changes.followers.get(what)
-        if followers is not None:
-            followers.pop(follower, None)
-            if not followers:
-                del changes.followers[what]
+        unlist(changes.followers, what, follower)
+    route = changes.routes[partitions]
+    del route.followers[follower]
+    if route.followers:
+        return
+    del changes.routes[partitions]
+    for partition in set(partitions):
+        unlist(changes.routes_by_table[partition.table], partition.metadata, route)
+    for table in {partition.table for partition in partitions}:
+        if not changes.routes_by_table[table]:
+            del changes.routes_by_table[table]
 
 
-def rule_change(bridge: str, table: int, match: Match) -> Dependency:
-    """The dependencies affected by adding or removing a flow with this match."""
-    for at, value, mask in match.terms:
-        if at == slot.METADATA and mask == _ALL_METADATA:
-            return (bridge, table, value)
-    return (bridge, table)
-
-
-@lru_cache(maxsize=100_000)
-def lookup_dependencies(bridge: str, table: int, metadata: int) -> tuple[Dependency, Dependency]:
-    """The dependencies of a look-up."""
-    return ((bridge, table, metadata), (bridge, table))
+def unlist(index: dict[Any, dict[Any, None]], key: object, member: object) -> None:
+    """Remove a member from one of the sets in `index`, and the set with its last member."""
+    del index[key][member]
+    if not index[key]:
+        del index[key]

@@ -1,90 +1,52 @@
-"""Finds the flow with the highest priority that matches a packet: tuple-space search with staged look-ups and conjunctive matches.
+"""Finds the flow with the highest priority that matches a packet: tuple-space search with conjunctive matches.
 
-Flows with the same masks share a subtable, where one dictionary look-up finds them. Every bit that the result depends on is recorded, so
-that a megaflow can be made of it. Look-ups pass over the flows that are not visible (`tables/transaction.py`).
+Flows with the same masks share a subtable (`subtable.py`). A look-up probes the subtables by descending priority, and reports every bit
+of the packet that the result depends on, so that a megaflow can match exactly those. It passes over flows that are not visible
+(`tables/transaction.py`).
+
+Most of OVN's flows match one value of `metadata`, which names their logical switch or router. A look-up probes only the subtables that
+have flows for the packet's value, or for all values. The list of these subtables is a *partition*.
 """
 
 from __future__ import annotations
 
-from bisect import bisect, insort
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import chain
-from operator import itemgetter
 from typing import TypeAlias
 
 from pyovn.openflow.match import Match
 from pyovn.packet import slot
 from pyovn.packet.flow import Flow
+from pyovn.vswitch.model.bits import WIDTHS
 from pyovn.vswitch.model.rule import Rule
+from pyovn.vswitch.model.search_code import search_function
+from pyovn.vswitch.model.subtable import Key, Shape, Subtable
 
-Masks: TypeAlias = list[int]
-"""A mask for each slot of a `Flow`."""
+Found: TypeAlias = tuple[Rule | None, int]
+"""A flow, and the bits of the packet that this result depends on (`bits.unpacked`)."""
+Search: TypeAlias = Callable[["Partition", Flow], Found]
 
-Key: TypeAlias = tuple[int, ...]
-Terms: TypeAlias = tuple[tuple[int, int], ...]
-"""(slot, mask) pairs."""
-Shape: TypeAlias = tuple[Key, Key]
-"""The slots of a match, and their masks."""
-
-# A look-up that fails in an early stage has read only that stage's fields: metadata, then layer 2 and
-# connection tracking, then layer 3, then layer 4.
-_LAYER2 = range(slot.CT_STATE, slot.NW_SRC)
-_LAYER3 = frozenset((*range(slot.NW_SRC, slot.TP_SRC), slot.ND_TARGET))
-_LAYER4 = frozenset(range(slot.TP_SRC, slot.REG0)) - _LAYER3
+BUSY_SEARCHES = 20
+"""After so many look-ups in a partition, generating code for it is worth the time."""
+MAX_SUBTABLES, MAX_FUNCTIONS = 64, 256
+"""The limits of generated code, for one partition and for one table."""
 
 
 @dataclass(slots=True, eq=False)
-class Ports:
-    """The values of a transport port in a subtable's flows.
+class Partition:
+    """The part of a table that packets with one value of `metadata` can match."""
 
-    A packet with another port only needs to be distinguished from them. So a scan of all ports creates a few megaflows instead of one
-    for each port.
-    """
-
-    at: int
-    mask: int
-    place: int
-    """The position in the subtable's keys."""
-    values: list[int] = field(default_factory=list)
-    counts: dict[int, int] = field(default_factory=dict)
-
-    def count(self, value: int, step: int) -> None:
-        """A flow key with this value was added or deleted."""
-        before = self.counts.get(value, 0)
-        self.counts[value] = before + step
-        if not before:
-            insort(self.values, value)
-        elif not before + step:
-            del self.counts[value]
-            del self.values[bisect(self.values, value) - 1]
-
-    def bits_that_tell(self, port: int) -> int:
-        """The first 4, 8, 12 or 16 bits that distinguish a port from all values; 0 if it is one of them. Other numbers would create more
-        masks, and each mask costs a look-up."""
-        port &= self.mask
-        if port in self.counts:
-            return 0
-        place = bisect(self.values, port)
-        last = min((port ^ value).bit_length() for value in self.values[max(0, place - 1) : place + 1]) - 1 & ~3
-        return self.mask >> last << last
-
-
-@dataclass(slots=True, eq=False)
-class Subtable:
-    """The flows with the same masks."""
-
-    stages: tuple[Terms, ...]
-    key_of: Callable[[Key], Key]
-    """Puts the values of a match in the order of the stages."""
-    rules: dict[Key, list[Rule]] = field(default_factory=dict)
-    """By the values of all stages; each list has descending priorities, and at most one visible flow of each."""
-    early: tuple[tuple[Terms, dict[Key, int]], ...] = ()
-    """Each stage but the last, with the number of keys of `rules` that begin with these values."""
-    priorities: dict[int, int] = field(default_factory=dict)
-    """The number of flows by priority."""
-    max_priority: int = -1
-    ports: Ports | None = None
+    table: Classifier
+    metadata: int | None
+    """None stands for all values that no flow of the table names."""
+    counts: dict[Subtable, int] = field(default_factory=dict)
+    """The number of flows with exactly this `metadata`, by subtable."""
+    order: tuple[Subtable, ...] | None = None
+    """These subtables and those of the flows for all values, by descending `max_priority`; None until the next look-up."""
+    search: Search = field(default_factory=lambda: _search_until_busy)
+    """The fastest function that does the same as `lookup`."""
+    searches: int = 0
 
 
 @dataclass(slots=True, eq=False)
@@ -94,6 +56,26 @@ class Classifier:
     subtables: dict[Shape, Subtable] = field(default_factory=dict)
     order: list[Subtable] = field(default_factory=list)
     """By descending `max_priority`, so that a search can stop early."""
+    ordered: dict[Partition, None] = field(default_factory=dict)
+    """The partitions that have an `order`."""
+    generated: dict[tuple[Subtable, ...], Search] = field(default_factory=dict)
+    """The generated functions, by a partition's `order`."""
+    partitions: dict[int, Partition] = field(default_factory=dict)
+    common: Partition = field(init=False)
+    """The partition for other values of `metadata`."""
+    lookups: int = 0
+    """The number of packets that were looked up."""
+
+    def __post_init__(self) -> None:
+        self.common = Partition(self, None)
+
+
+def metadata_of(match: Match) -> int | None:
+    """The only value of `metadata` that a flow matches, if there is just one."""
+    for at, value, mask in match.terms:
+        if at >= slot.METADATA:
+            return value if at == slot.METADATA and mask == WIDTHS[at] else None
+    return None
 
 
 def insert(classifier: Classifier, rule: Rule) -> None:
@@ -101,40 +83,54 @@ def insert(classifier: Classifier, rule: Rule) -> None:
     shape, values = _split(rule.match)
     subtable = classifier.subtables.get(shape)
     if subtable is None:
-        subtable = classifier.subtables[shape] = _subtable(shape)
+        subtable = classifier.subtables[shape] = Subtable(shape)
         classifier.order.append(subtable)
-    key = subtable.key_of(values)
-    rules = subtable.rules.get(key)
-    if rules is None:
-        subtable.rules[key] = [rule]
-        _count_prefixes(subtable, key, 1)
-    else:
-        insort(rules, rule, key=_descending)
-    subtable.priorities[rule.priority] = subtable.priorities.get(rule.priority, 0) + 1
-    if rule.priority > subtable.max_priority:
-        subtable.max_priority = rule.priority
-        classifier.order.sort(key=_by_priority)
+    before = subtable.max_priority
+    subtable.add(subtable.key_of(values), rule)
+    if subtable.max_priority != before:
+        _sort(classifier)
+    metadata = metadata_of(rule.match)
+    if metadata is not None and metadata not in classifier.partitions:
+        classifier.partitions[metadata] = Partition(classifier, metadata)
+    _count(classifier.common if metadata is None else classifier.partitions[metadata], subtable, 1)
 
 
 def remove(classifier: Classifier, rule: Rule) -> None:
     """Remove a flow."""
     shape, values = _split(rule.match)
     subtable = classifier.subtables[shape]
-    key = subtable.key_of(values)
-    rules = subtable.rules[key]
-    rules.remove(rule)
-    subtable.priorities[rule.priority] -= 1
-    if not subtable.priorities[rule.priority]:
-        del subtable.priorities[rule.priority]
-    if not rules:
-        del subtable.rules[key]
-        _count_prefixes(subtable, key, -1)
+    before = subtable.max_priority
+    subtable.remove(subtable.key_of(values), rule)
     if not subtable.rules:
         del classifier.subtables[shape]
         classifier.order.remove(subtable)
-    elif rule.priority == subtable.max_priority and rule.priority not in subtable.priorities:
-        subtable.max_priority = max(subtable.priorities)
-        classifier.order.sort(key=_by_priority)
+    if subtable.max_priority != before:
+        _sort(classifier)
+    metadata = metadata_of(rule.match)
+    _count(classifier.common if metadata is None else classifier.partitions[metadata], subtable, -1)
+    if metadata is not None and not classifier.partitions[metadata].counts:
+        del classifier.partitions[metadata]
+
+
+def _sort(classifier: Classifier) -> None:
+    classifier.order.sort(key=_by_priority)
+    classifier.generated.clear()
+    for partition in list(classifier.ordered):
+        _forget_order(partition)
+
+
+def _forget_order(partition: Partition) -> None:
+    partition.table.ordered.pop(partition, None)
+    partition.order, partition.search, partition.searches = None, _search_until_busy, 0
+
+
+def _count(partition: Partition, subtable: Subtable, step: int) -> None:
+    before = partition.counts.get(subtable, 0)
+    partition.counts[subtable] = before + step
+    if not before + step:
+        del partition.counts[subtable]
+    if not (before and before + step):
+        _forget_order(partition)
 
 
 def find(classifier: Classifier, match: Match, priority: int) -> list[Rule]:
@@ -174,58 +170,70 @@ def overlap(one: Match, other: Match) -> bool:
     return not any((value ^ asked[at][0]) & mask & asked[at][1] for at, value, mask in one.terms if at in asked)
 
 
-def lookup(classifier: Classifier, flow: Flow, known: Masks, wildcards: Masks) -> Rule | None:
-    """The matching flow with the highest priority. Adds every bit that the result depends on to `wildcards`, except `known` ones, which the
-    pipeline itself set."""
-    hard: Rule | None = None
-    soft: list[Rule] = []
-    for subtable in classifier.order:
-        if hard is not None and subtable.max_priority <= hard.priority:
+def partition_of(classifier: Classifier, flow: Flow) -> Partition:
+    """The partition in which a packet is looked up."""
+    return classifier.partitions.get(flow[slot.METADATA], classifier.common)
+
+
+def lookup(partition: Partition, flow: Flow) -> Found:
+    """The matching flow with the highest priority."""
+    best, bits, clauses = _best(partition, flow)
+    return _with_conjunctions(partition, flow, clauses, best, bits) if clauses else (best, bits)
+
+
+def _search_until_busy(partition: Partition, flow: Flow) -> Found:
+    order, generated = _order_of(partition), partition.table.generated
+    partition.searches += 1
+    if order not in generated and partition.searches >= BUSY_SEARCHES and len(order) <= MAX_SUBTABLES:
+        if len(generated) >= MAX_FUNCTIONS:
+            del generated[next(iter(generated))]
+        generated[order] = search_function(order, _with_conjunctions)
+    partition.search = generated.get(order, _search_until_busy)
+    return lookup(partition, flow)
+
+
+def _order_of(partition: Partition) -> tuple[Subtable, ...]:
+    if partition.order is None:
+        table = partition.table
+        partition.order = tuple(each for each in table.order if each in partition.counts or each in table.common.counts)
+        table.ordered[partition] = None
+    return partition.order
+
+
+def _best(partition: Partition, flow: Flow) -> tuple[Rule | None, int, list[Rule]]:
+    """The best flow that matches by itself, the bits read, and the matching parts of conjunctive matches that may be better."""
+    best, floor, bits, clauses = None, -1, 0, []
+    for subtable in _order_of(partition):
+        if subtable.max_priority <= floor:
             break
-        for rule in _probe(subtable, flow, known, wildcards):
-            if hard is not None and rule.priority <= hard.priority:
+        found, read = subtable.probe(flow)
+        bits |= read
+        for rule in found:
+            if rule.priority <= floor:
                 break
             if not rule.visibility.is_visible:
                 continue
             if not rule.conjunctions:
-                hard = rule
+                best, floor = rule, rule.priority
                 break
-            soft.append(rule)
-    if not soft:
-        return hard
-    return _conjunctive(classifier, flow, known, wildcards, soft=soft, hard=hard)
+            clauses.append(rule)
+    return best, bits, clauses
 
 
-def _probe(subtable: Subtable, flow: Flow, known: Masks, wildcards: Masks) -> Iterable[Rule]:
-    """The flows that match `flow`; stops after the first stage that excludes them all."""
-    key: Key = ()
-    for terms, prefixes in subtable.early:
-        for at, mask in terms:
-            wildcards[at] |= mask & ~known[at]
-            key += (flow[at] & mask,)
-        if key not in prefixes:
-            return ()
-    ports = subtable.ports
-    if ports is not None and (bits := ports.bits_that_tell(flow[ports.at])):
-        wildcards[ports.at] |= bits & ~known[ports.at]
-        return ()
-    for at, mask in subtable.stages[-1]:
-        wildcards[at] |= mask & ~known[at]
-        key += (flow[at] & mask,)
-    return subtable.rules.get(key, ())
-
-
-def _conjunctive(classifier: Classifier, flow: Flow, known: Masks, wildcards: Masks, *, soft: list[Rule], hard: Rule | None) -> Rule | None:
-    """The flow of a conjunctive match whose parts are all in `soft`, if it has a higher priority than `hard`; else `hard`."""
-    floor = -1 if hard is None else hard.priority
-    for priority in sorted({rule.priority for rule in soft if rule.priority > floor}, reverse=True):
-        for conj_id in sorted(_complete(rule for rule in soft if rule.priority == priority)):
+def _with_conjunctions(partition: Partition, flow: Flow, clauses: Sequence[Rule], best: Rule | None, bits: int) -> Found:
+    """The flow of the best conjunctive match whose parts are all among `clauses`, if these have a higher priority than `best`."""
+    if len(clauses) < 2:
+        return best, bits
+    floor = -1 if best is None else best.priority
+    for priority in sorted({rule.priority for rule in clauses if rule.priority > floor}, reverse=True):
+        for conj_id in sorted(_complete(rule for rule in clauses if rule.priority == priority)):
             flow[slot.CONJ_ID] = conj_id
-            found = _hardest(classifier, flow, known, wildcards)
+            found, read, _ = _best(partition, flow)
             flow[slot.CONJ_ID] = 0
+            bits |= read
             if found is not None:
-                return found
-    return hard
+                return found, bits
+    return best, bits
 
 
 def _complete(rules: Iterable[Rule]) -> Iterator[int]:
@@ -237,19 +245,6 @@ def _complete(rules: Iterable[Rule]) -> Iterator[int]:
     return (conj_id for (conj_id, clauses), present in seen.items() if len(present) == clauses)
 
 
-def _hardest(classifier: Classifier, flow: Flow, known: Masks, wildcards: Masks) -> Rule | None:
-    """A look-up without conjunctive matches."""
-    best: Rule | None = None
-    for subtable in classifier.order:
-        if best is not None and subtable.max_priority <= best.priority:
-            break
-        rules = _probe(subtable, flow, known, wildcards)
-        found = next((rule for rule in rules if not rule.conjunctions and rule.visibility.is_visible), None)
-        if found is not None and (best is None or found.priority > best.priority):
-            best = found
-    return best
-
-
 def _agrees(match: Match, wider: Match) -> bool:
     values = {at: value for at, value, _ in match.terms}
     return all(values[at] & mask == value for at, value, mask in wider.terms)
@@ -258,51 +253,6 @@ def _agrees(match: Match, wider: Match) -> bool:
 def _split(match: Match) -> tuple[Shape, Key]:
     slots, values, masks = zip(*match.terms) if match.terms else ((), (), ())
     return (slots, masks), values
-
-
-def _subtable(shape: Shape) -> Subtable:
-    stages = _stages(tuple(zip(*shape)))
-    places = [shape[0].index(at) for stage in stages for at, _ in stage]
-    key_of: Callable[[Key], Key] = tuple if places == sorted(places) else itemgetter(*places)
-    return Subtable(stages, key_of, early=tuple((stage, {}) for stage in stages[:-1]), ports=_ports(stages))
-
-
-def _stages(terms: Terms) -> tuple[Terms, ...]:
-    stages: tuple[list[tuple[int, int]], ...] = ([], [], [], [])
-    for at, mask in terms:
-        stages[_stage_of(at)].append((at, mask))
-    return tuple(tuple(stage) for stage in stages if stage) or ((),)
-
-
-def _stage_of(at: int) -> int:
-    if at in _LAYER2:
-        return 1
-    if at in _LAYER3:
-        return 2
-    return 3 if at in _LAYER4 else 0
-
-
-def _ports(stages: tuple[Terms, ...]) -> Ports | None:
-    """For a subtable with a transport port, which is in the last stage."""
-    terms = [term for stage in stages for term in stage]
-    return next((Ports(at, mask, place) for place, (at, mask) in enumerate(terms) if at in (slot.TP_SRC, slot.TP_DST)), None)
-
-
-def _count_prefixes(subtable: Subtable, key: Key, step: int) -> None:
-    if subtable.ports is not None:
-        subtable.ports.count(key[subtable.ports.place], step)
-    length = 0
-    for stage, counts in subtable.early:
-        length += len(stage)
-        prefix = key[:length]
-        if count := counts.get(prefix, 0) + step:
-            counts[prefix] = count
-        else:
-            del counts[prefix]
-
-
-def _descending(rule: Rule) -> int:
-    return -rule.priority
 
 
 def _by_priority(subtable: Subtable) -> int:

@@ -49,7 +49,6 @@ class OpenFlowTable(Classifier):
     thresholds: tuple[int, int] | None = None
     """The free space, in percent, below and above which controllers get a vacancy event."""
     next_event: TableReason = TableReason.VACANCY_DOWN
-    matched: Tally = field(default_factory=Tally)
     missed: Tally = field(default_factory=Tally)
 
     @property

@@ -9,17 +9,8 @@ from pyovn.openflow.action import Actions, GotoTable
 from pyovn.openflow.message import NO_COOKIE, PacketInReason
 from pyovn.packet import slot
 from pyovn.packet.flow import Flow
+from pyovn.vswitch.model.bits import PIPELINE_END, REGISTERS_END
 from pyovn.vswitch.model.bridge import Bridge
-
-PIPELINE_END = slot.TUN_ID
-"""Slots below this, except `pkt_mark` and `dp_hash`, and the registers are the pipeline's: the datapath knows nothing of them."""
-
-REGISTERS_END = slot.REG0 + slot.REGISTERS
-
-
-def is_pipeline(at: int) -> bool:
-    """Whether the slot is pipeline state."""
-    return (at < PIPELINE_END and at not in (slot.PKT_MARK, slot.DP_HASH)) or slot.REG0 <= at < REGISTERS_END
 
 
 def is_tunnel(at: int) -> bool:

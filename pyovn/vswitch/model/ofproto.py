@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 
 from pyovn.core.machine import NEVER
 from pyovn.vswitch.datapath.actions import Userspace
-from pyovn.vswitch.datapath.interface import Datapath, Usage
+from pyovn.vswitch.datapath.interface import Datapath
 from pyovn.vswitch.datapath.megaflow import Megaflow
 from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.model.bonds import Bonds
@@ -37,14 +37,45 @@ class IngressPort:
 
 @dataclass(slots=True, eq=False)
 class Rounds:
-    """The revalidator's rounds, in which it reads the datapath's statistics and removes idle megaflows."""
+    """The state of the revalidator: its rounds (`datapath/rounds.py`), its sweep after changes, and the limit of megaflows."""
 
     at: float = NEVER
-    """When the next one begins, or the present one goes on."""
-    dump: Iterator[Usage | None] | None = None
+    """When the next round begins, or the present one goes on."""
+    steps: Iterator[None] | None = None
+    """The rest of the present round."""
+    number: int = 0
+    """The number of rounds that have begun."""
+    counted: int = 0
+    counted_at: float = -1.0
+    """The number and the beginning of the last round that has brought the counters of flows up to date."""
+    requested: int = 0
+    """The number of the round that a reader of counters waits for."""
     began: float = -1.0
+    ended: float = -1.0
+    duration_s: float = 0.0
+    interval_s: float = 1.0
+    sweep: Iterator[Megaflow] | None = None
+    """The megaflows that the present sweep has not visited yet."""
+    sweep_version: int = 0
+    sweep_began: float = 0.0
     max_idle_s: float = 10.0
     flow_limit: int = 200_000
+    """As configured."""
+    bearable: int = 1 << 32
+    """The number of megaflows that rounds can keep up with."""
+    most: int = 0
+    """The largest number of megaflows after any round."""
+    by_port: dict[BridgePort | None, int] = field(default_factory=dict)
+    """The number of megaflows by the port that receives their packets."""
+
+    @property
+    def limit(self) -> int:
+        """The present limit of megaflows."""
+        return min(self.flow_limit, self.bearable)
+
+    def schedule(self, at: float) -> None:
+        """Begin a round at this time, at the latest."""
+        self.at = min(self.at, at)
 
 
 @dataclass(slots=True, eq=False)
@@ -60,7 +91,9 @@ class Ofproto:
     """All megaflows, and what they depend on."""
     rounds: Rounds = field(default_factory=Rounds)
     unsettled: list[Megaflow] = field(default_factory=list)
-    """Megaflows with hits that their flows have not counted yet."""
+    """Megaflows with hits that no other counter has yet."""
+    uncredited: dict[Megaflow, tuple[int, int]] = field(default_factory=dict)
+    """Those with hits that their flows have not counted yet, each with the packets and bytes that these have."""
     recirc_points: dict[FrozenState, RecircPoint] = field(default_factory=dict)
     packet_out_points: dict[FrozenState, RecircPoint] = field(default_factory=dict)
     userspace_actions: dict[Userspace, Userspace] = field(default_factory=dict)
@@ -132,6 +165,15 @@ def with_userdata(ofproto: Ofproto, action: Userspace) -> Userspace:
     return numbered
 
 
+def forget_id(ofproto: Ofproto, number: int) -> None:
+    """Free a recirculation id or userdata."""
+    meant = ofproto.by_id.pop(number)
+    if not isinstance(meant, RecircPoint):
+        del ofproto.userspace_actions[meant._replace(userdata=0)]
+    elif ofproto.recirc_points.get(meant.state) is meant:
+        del ofproto.recirc_points[meant.state]
+
+
 def every_tunnel(ofproto: Ofproto) -> Iterator[BridgePort]:
     """All tunnel ports."""
     return (ingress.port for some in ofproto.tunnels.values() for ingress in some)
@@ -182,6 +224,8 @@ def remove_port(ofproto: Ofproto, bridge: Bridge, port: BridgePort) -> None:
         ofproto.tunnels[remote].remove(ingress)
         if not ofproto.tunnels[remote]:
             del ofproto.tunnels[remote]
+    # The datapath may give its number to the next port before a sweep has reached the megaflows that send to it.
+    invalidate(ofproto.changes, sent_by(port), removes=True)
     _invalidate_port(ofproto, bridge, port)
 
 
@@ -202,6 +246,11 @@ def _invalidate_port(ofproto: Ofproto, bridge: Bridge, port: BridgePort) -> None
 def received_by(port: BridgePort) -> Dependency:
     """The dependency of a first pass on its port."""
     return port
+
+
+def sent_by(port: BridgePort) -> Dependency:
+    """The dependency of an output action on the existence of its port."""
+    return (port,)
 
 
 PATCHES = ("", "patches")

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-from typing import NamedTuple, TypeAlias
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple, TypeAlias
 
 from pyovn.core.machine import NEVER
 from pyovn.openflow import ports
@@ -73,6 +73,8 @@ class Rule:
     conjunctions: tuple[Conjunction, ...] = ()
     """The conjunctive matches of which the flow is a part; such a flow does not match by itself."""
     uses: tuple[Use, ...] = ()
+    shortcut: Any = field(default=None, init=False)
+    """A cache for `xlate/shortcuts.py`."""
 
     @property
     def removed(self) -> bool:

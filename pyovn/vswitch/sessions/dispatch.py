@@ -10,6 +10,7 @@ from pyovn.core.failure import tell_left_out
 from pyovn.openflow import message as of
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import Message
+from pyovn.vswitch.datapath import rounds
 from pyovn.vswitch.sessions import bundles, monitors, option_table, packets, settings, statistics, tables
 from pyovn.vswitch.sessions.notices import flows_changed, follow_listeners, release_packet_ins
 from pyovn.vswitch.sessions.session import Agent, Call, Handlers, Session
@@ -25,6 +26,9 @@ MAX_PACKETS = 4
 """The number of a controller's packets that are sent in one turn."""
 COSTS: dict[type[object], int] = {of.PacketOut: MAX_STEPS // MAX_PACKETS, of.Resume: 20, statistics.RestOfDump: 200}
 """The messages that count as more than one step."""
+READ_COUNTERS = frozenset(
+    (of.FlowStatsRequest, of.AggregateRequest, of.PortStatsRequest, of.TableStatsRequest, of.GroupStatsRequest, of.MeterStatsRequest)
+)
 
 HANDLERS: Handlers = {
     **settings.HANDLERS, **bundles.HANDLERS, **packets.HANDLERS, **statistics.HANDLERS, **tables.HANDLERS, **monitors.HANDLERS,
@@ -56,12 +60,15 @@ def _attend(agent: Agent, session: Session, now: float) -> bool:
     if busy:
         settings.begin(session)
     for received in session.channel.take():
-        (session.resumed if agent.request and type(received[1]) is of.Resume else session.waiting).append(received)
+        kind = type(received[1])
+        if kind in READ_COUNTERS:
+            session.round = agent.ofproto.rounds.number + 1
+        (session.resumed if _may_overtake(agent, session, kind) else session.waiting).append(received)
     if now >= session.flow_mods.due:
         session.log_flow_mods(now)
     if session.monitors:
         busy |= monitors.pace(session)
-    has_messages = bool(session.waiting or session.resumed)
+    has_messages = bool(session.is_ready or session.resumed)
     if has_messages:
         _take_turn(agent, session)
     if (session.packet_ins and release_packet_ins(agent, session)) or has_messages:
@@ -69,9 +76,18 @@ def _attend(agent: Agent, session: Session, now: float) -> bool:
     return (bool(session.bundles) and bundles.expire_bundles(session, now - agent.bundle_idle_s)) or busy
 
 
+def _may_overtake(agent: Agent, session: Session, kind: type[object]) -> bool:
+    """Packets do not wait for long requests, unless these could change their way."""
+    if kind is of.Resume:
+        return bool(agent.request or session.is_blocked)
+    return kind is of.PacketOut and session.is_blocked is not None and all(type(each) in READ_COUNTERS for _, each in session.waiting)
+
+
 def _take_turn(agent: Agent, session: Session) -> None:
     bridge, taken = agent.ofproto.bridges.get(session.bridge), 0
     while taken < MAX_STEPS and (queue := agent.next_queue(session)):
+        if queue is session.waiting and _must_wait(agent, session):
+            return
         xid, message = queue.popleft()
         RECEIVED.count += 1
         if bridge is not None:
@@ -81,12 +97,30 @@ def _take_turn(agent: Agent, session: Session) -> None:
             taken += count + COSTS.get(type(message), 1)
 
 
+def _must_wait(agent: Agent, session: Session) -> bool:
+    """A barrier waits until the megaflows have followed the session's changes, and a request for counters until these are read.
+    Other sessions go on meanwhile."""
+    ofproto, kind = agent.ofproto, type(session.waiting[0][1])
+    if session.is_blocked is not None or session in agent.ended:
+        session.is_blocked = None
+    elif kind is of.BarrierRequest and ofproto.changes.revalidated < session.changed:
+        session.is_blocked = lambda: ofproto.changes.revalidated < session.changed
+    elif kind in READ_COUNTERS and rounds.has_few_megaflows(ofproto):
+        rounds.refresh(ofproto, agent.now)
+    elif kind in READ_COUNTERS and ofproto.rounds.counted < session.round:
+        number = rounds.request(ofproto, agent.now)
+        session.is_blocked = lambda: ofproto.rounds.counted < number
+    return session.is_blocked is not None
+
+
 def _advance(steps: Steps) -> int:
     """Take a turn's steps; returns their number, which is less than `MAX_STEPS` at the end."""
     return len(list(islice(steps, MAX_STEPS)))
 
 
 def _handle(call: Call, message: Message) -> Steps:
+    changes = call.ofproto.changes
+    before = changes.version
     try:
         if type(message) not in HANDLERS:
             raise OpenFlowError(Fault.OFPBRC_BAD_TYPE, f"{type(message).__name__} is not for a switch")
@@ -101,3 +135,5 @@ def _handle(call: Call, message: Message) -> Steps:
     except Exception as error:
         tell_left_out(f"a {type(message).__name__} for {call.bridge.name}", error)
         call.reply(of.Error.of(Fault.OFPBRC_EPERM))
+    if changes.version != before:
+        call.session.changed = changes.version

@@ -58,15 +58,26 @@ class Session:
     waiting: deque[tuple[int, Message]] = field(default_factory=deque)
     """Received messages that have not been processed yet."""
     resumed: deque[tuple[int, Message]] = field(default_factory=deque)
-    """Paused packets that have come back during a long request. Like packets from ports, they do not wait for it."""
+    """Packets that have come during a long request. Like packets from ports, they do not wait for it."""
     packet_ins: FairQueue[tuple[str | None, Punt, int]] = field(default_factory=lambda: FairQueue(MAX_PACKET_INS))
     """Those that wait while the peer is behind, each with its port and reason."""
     is_slow: Callable[[], bool] = bool
     """Whether the peer reads slower than the switch sends."""
     is_congested: Callable[[], bool] = bool
     """Whether it has not yet read the last few messages."""
+    changed: int = 0
+    """`Changes.version` after its last request that concerned megaflows."""
+    round: int = 0
+    """The first round of the revalidator after its last request for counters."""
+    is_blocked: Callable[[], bool] | None = None
+    """Whether the first waiting message still has to wait for the revalidator; None if it has not begun to."""
     peer: str = "local"
     flow_mods: FlowModLog = field(default_factory=FlowModLog)
+
+    @property
+    def is_ready(self) -> bool:
+        """Whether it has a waiting message that the revalidator does not hold up."""
+        return bool(self.waiting) and not (self.is_blocked and self.is_blocked())
 
     def log_flow_mods(self, now: float) -> None:
         """Log how many flows it has changed since the last time."""
@@ -100,12 +111,12 @@ class Agent:
     @property
     def is_behind(self) -> bool:
         """Whether messages are waiting to be processed."""
-        has_work = (each.waiting or each.resumed or (each.packet_ins and not each.is_congested()) for each in self.sessions)
+        has_work = (each.is_ready or each.resumed or (each.packet_ins and not each.is_congested()) for each in self.sessions)
         return bool(self.request or self.ended) or any(has_work)
 
     def next_queue(self, session: Session) -> deque[tuple[int, Message]] | None:
         """The queue whose first message may be processed now."""
-        if session.resumed or not session.waiting:
+        if session.resumed or not session.is_ready:
             return session.resumed or None
         if self.request is not None and self.request[0] is session:
             return None

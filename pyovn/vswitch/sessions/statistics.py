@@ -12,7 +12,6 @@ from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import ALL_GROUPS, ALL_METERS, ANY_GROUP, Message, MeterFlag
 from pyovn.openflow.messages.queues import ALL_QUEUES
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6
-from pyovn.vswitch.datapath.revalidator import refresh
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.model.rule import Rule, leads_to
@@ -42,7 +41,6 @@ class RestOfDump(Message, frozen=True):
 
 
 def _flows(call: Call, message: of.FlowStatsRequest) -> Steps:
-    refresh(call.ofproto, call.now)
     by_place: defaultdict[tuple[int, int], list[Rule]] = defaultdict(list)
     for rule in _selected(call.bridge, message):
         if rule is not None:
@@ -72,7 +70,6 @@ def flow_stats(rule: Rule, now: float) -> of.FlowStats:
 
 
 def _aggregate(call: Call, message: of.AggregateRequest) -> Steps:
-    refresh(call.ofproto, call.now)
     packets = length = flows = 0
     for rule in _selected(call.bridge, message):
         if rule is not None:
@@ -82,7 +79,6 @@ def _aggregate(call: Call, message: of.AggregateRequest) -> Steps:
 
 
 def _port_stats(call: Call, message: of.PortStatsRequest) -> Message:
-    refresh(call.ofproto, call.now)
     call.ofproto.datapath.count_ports()
     return of.PortStatsReply(tuple(_counters(call, port) for port in asked_ports(call.bridge, message.port)))
 
@@ -152,7 +148,6 @@ def _group_desc(call: Call, message: of.GroupDescRequest) -> Message:
 
 
 def _group_stats(call: Call, message: of.GroupStatsRequest) -> Message:
-    refresh(call.ofproto, call.now)
     told = []
     for number in _group_numbers(call.bridge, message.group_id):
         group = call.bridge.groups[number]
@@ -177,7 +172,6 @@ def _meter_config(call: Call, message: of.MeterConfigRequest) -> Message:
 
 
 def _meter_stats(call: Call, message: of.MeterStatsRequest) -> Message:
-    refresh(call.ofproto, call.now)
     told = []
     for number in _meter_numbers(call.bridge, message.meter_id):
         meter = call.bridge.meters[number]

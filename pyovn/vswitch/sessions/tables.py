@@ -8,7 +8,6 @@ from pyovn.openflow import message as of
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import ALL_TABLES, Message
 from pyovn.openflow.messages.tables import EVICTION, VACANCY_EVENTS
-from pyovn.vswitch.datapath.revalidator import refresh
 from pyovn.vswitch.model.bridge import TABLES, Bridge, table_of
 from pyovn.vswitch.model.changes import invalidate_all
 from pyovn.vswitch.model.flow_table import OpenFlowTable
@@ -56,10 +55,9 @@ def _configure(call: Call, message: of.TableMod) -> None:
 
 
 def _statistics(call: Call, message: object) -> Message:
-    refresh(call.ofproto, call.now)
     told = []
     for number, table in _every(call.bridge):
-        counts = table.count, table.matched.packets + table.missed.packets, table.matched.packets
+        counts = table.count, table.lookups, table.lookups - table.missed.packets
         told.append(of.TableStats(number, *counts, table.name, _size(table), table.miss or 0))
     return of.TableStatsReply(tuple(told))
 

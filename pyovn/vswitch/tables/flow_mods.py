@@ -12,7 +12,7 @@ from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.match import Match
 from pyovn.openflow.message import ALL_TABLES, FlowCommand, FlowEvent, FlowFlag, FlowMod, RemovedReason
 from pyovn.packet import slot
-from pyovn.vswitch.datapath.counters import settle
+from pyovn.vswitch.datapath.counters import credit_all
 from pyovn.vswitch.model import classifier
 from pyovn.vswitch.model.bridge import TABLES, Bridge, table_of
 from pyovn.vswitch.model.flow_table import TableSettings, to_evict
@@ -86,7 +86,6 @@ def _add(transaction: Transaction, command: FlowMod) -> None:
     old = next(filter(transaction.has, classifier.find(table, command.match, command.priority)), None)
     if old is not None:
         # A flow that replaces another keeps its counters (OpenFlow 1.3.5, 6.4).
-        settle(transaction.ofproto)
         rule.used = old.used
         transaction.remove(old, None if flags & _RESET_COUNTS else rule)
     elif table.settings.limit is not None and transaction.count(command.table) >= table.settings.limit:
@@ -97,7 +96,7 @@ def _add(transaction: Transaction, command: FlowMod) -> None:
 
 
 def _evict(transaction: Transaction, table: int) -> None:
-    settle(transaction.ofproto)
+    credit_all(transaction.ofproto)
     rule = to_evict(transaction.bridge.tables[table], transaction.has)
     if rule is None:
         raise OpenFlowError(Fault.OFPFMFC_TABLE_FULL, f"the table has {transaction.count(table)} flows")
@@ -132,7 +131,6 @@ def _modify_all(transaction: Transaction, command: FlowMod) -> Steps:
 
 
 def _modify(transaction: Transaction, old: Rule, command: FlowMod, uses: tuple[Use, ...]) -> None:
-    settle(transaction.ofproto)
     new = replace(
         old, actions=command.actions, conjunctions=conjunctions_of(command.actions), uses=uses, modified=transaction.now,
         cookie=old.cookie if command.new_cookie is None else command.new_cookie, packets=0, bytes=0, heir=None,

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Iterable, Iterator
-from typing import Any, TypeAlias, TypeVar
+from typing import TypeAlias, TypeVar
 
 from pyovn.vswitch.model import classifier
 from pyovn.vswitch.model.bridge import Bridge, GroupEntry, cookie_of, group_of, meter_of, table_of
-from pyovn.vswitch.model.changes import Dependency, invalidate, rule_change
+from pyovn.vswitch.model.changes import FlowChanges, flows_changed, invalidate, unlist
 from pyovn.vswitch.model.meters import MeterState
 from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.model.rule import GONE, FlowChange, LearnedFlows, Rule, Visibility
@@ -41,7 +41,7 @@ class Transaction:
         self._added: list[Rule] = []
         self._removed: list[Rule] = []
         self._growth: dict[int, int] = {}
-        self._touched: dict[Dependency, None] = {}
+        self._touched = FlowChanges()
         self._cookies: set[int] = set()
         self._unused: dict[LearnedFlows, None] = {}
 
@@ -92,7 +92,7 @@ class Transaction:
 
     def _touch(self, rule: Rule, growth: int) -> None:
         self._growth[rule.table] = self._growth.get(rule.table, 0) + growth
-        self._touched[rule_change(self.bridge.name, rule.table, rule.match)] = None
+        self._touched.add((self.bridge.tables[rule.table], classifier.metadata_of(rule.match)), rule.match)
         self._cookies.add(rule.cookie)
 
     # The end
@@ -126,8 +126,7 @@ class Transaction:
         self._coming.is_visible, self._going.is_visible = True, False
         for number, growth in self._growth.items():
             bridge.tables[number].count += growth
-        for what in self._touched:
-            invalidate(changes, what)
+        flows_changed(changes, self._touched)
         for cookie in self._cookies & bridge.counted_cookies:
             invalidate(changes, cookie_of(bridge, cookie))
         for number, group in self.groups.items():
@@ -157,16 +156,10 @@ def _place(table: dict[int, T], number: int, entry: T | None) -> None:
 def _discard(bridge: Bridge, rule: Rule) -> None:
     rule.visibility = GONE
     classifier.remove(bridge.tables[rule.table], rule)
-    _unlist(bridge.by_cookie, rule.cookie, rule)
+    unlist(bridge.by_cookie, rule.cookie, rule)
     for use in rule.uses:
-        _unlist(bridge.users, use, rule)
+        unlist(bridge.users, use, rule)
     bridge.timed.pop(rule, None)
-
-
-def _unlist(index: dict[Any, dict[Rule, None]], key: object, rule: Rule) -> None:
-    del index[key][rule]
-    if not index[key]:
-        del index[key]
 
 
 def _bequeath(rule: Rule) -> None:

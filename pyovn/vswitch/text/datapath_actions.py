@@ -32,8 +32,8 @@ from pyovn.vswitch.datapath.actions import (
     SlowPath,
     TunnelOutput,
 )
-from pyovn.vswitch.datapath.megaflow_cache import WIDTHS
 from pyovn.vswitch.datapath.recirc import RecircPoint
+from pyovn.vswitch.model.bits import WIDTHS
 from pyovn.vswitch.model.dp_ports import datapath_name
 from pyovn.vswitch.model.frozen_state import FROM_THE_START, fresh_state
 from pyovn.vswitch.model.meters import MeterState

@@ -20,8 +20,8 @@ from pyovn.vswitch.conntrack import table as ct
 from pyovn.vswitch.datapath.actions import CheckPktLen, Clone, Ct, DpAction, Output, Recirc, Reshape, SetFields
 from pyovn.vswitch.datapath.dp_hash import dp_hash
 from pyovn.vswitch.datapath.megaflow import Megaflow
-from pyovn.vswitch.datapath.megaflow_cache import terms_of
 from pyovn.vswitch.datapath.recirc import RecircPoint
+from pyovn.vswitch.model.bits import terms_of
 from pyovn.vswitch.model.frozen_state import FROM_THE_START, FrozenState, thaw
 from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.text.datapath_actions import Words, datapath_actions

@@ -26,6 +26,7 @@ from pyovn.vswitch.conntrack.table import Visits
 from pyovn.vswitch.datapath.actions import CheckPktLen, Ct, CtClear, Output, Recirc, Reshape, SetFields, TunnelOutput, flattened
 from pyovn.vswitch.datapath.learning import learn
 from pyovn.vswitch.datapath.megaflow import LearnAddress, Megaflow, hit
+from pyovn.vswitch.datapath.revalidator import is_current
 from pyovn.vswitch.effects import OffloadedFrame, make_transmit
 from pyovn.vswitch.model.frozen_state import is_header
 from pyovn.vswitch.model.ofproto import Ofproto
@@ -118,10 +119,10 @@ class ExactMatchCache:
         chain = self._chain_of(tuple(trail.passes)) if self.is_enabled and not visits.is_unique else None
         if chain is None or chain.exit is None:
             return
-        is_current, tracking = _is_current(tracker, visits, 0.0), repetition_of(visits) if chain.allows_patterns else None
-        if not (is_current or tracking) or (how := _rewriting_of(trail)) is None:
+        is_fresh, tracking = _has_same_connections(tracker, visits, 0.0), repetition_of(visits) if chain.allows_patterns else None
+        if not (is_fresh or tracking) or (how := _rewriting_of(trail)) is None:
             return
-        if is_current:
+        if is_fresh:
             self._keep(entries, trail.key, Entry(source, chain, visits, how))
         if tracking and how.protocol in (TCP, UDP):
             (sport, dport), masks = _read_ports(trail.key[-4:]), _port_masks(trail)
@@ -178,7 +179,10 @@ class ExactMatchCache:
         allowed = _PICKING_UP if visits.absent else visits.found and _CONTINUING
         if way is None or (how.tcp_at and allowed and segment[2] & _FLAGS not in allowed):
             return False
-        if (offload is not None and offload[:2] != how.offloaded) or not _is_current(tracker, visits, now):
+        changes = self._ofproto.changes
+        if changes.revalidated != changes.version and not all(is_current(self._ofproto, each) for each, _ in chain.passes):
+            return False
+        if (offload is not None and offload[:2] != how.offloaded) or not _has_same_connections(tracker, visits, now):
             return False
         if chain.longest and (len(frame) if offload is None else offloads.longest(frame, offload)) > chain.longest:
             return False
@@ -257,7 +261,7 @@ class ExactMatchCache:
             ofproto.hits += chain.packets * len(chain.passes)
             for megaflow, growth in chain.passes:
                 hit(ofproto.unsettled, megaflow, chain.packets, chain.bytes + growth * chain.packets, chain.used)
-                if chain.exit is not None and megaflow not in ofproto.changes.invalidated:
+                if chain.exit is not None and megaflow.learning and is_current(ofproto, megaflow):
                     learn(ofproto, megaflow, chain.used)
             chain.packets = chain.bytes = 0
 
@@ -279,7 +283,7 @@ def _rewriting_of(trail: Trail) -> Rewriting | None:
     return how if apply(how, trail.received, is_open=trail.offload is not None) == trail.sent else None
 
 
-def _is_current(tracker: Conntrack, visits: Visits, now: float) -> bool:
+def _has_same_connections(tracker: Conntrack, visits: Visits, now: float) -> bool:
     for connection, _, version in visits.found:
         if connection.version != version or connection.expires <= now:
             return False

@@ -14,7 +14,6 @@ from pyovn.packet.packet import MPLS_TYPES, Packet
 from pyovn.vswitch.conntrack import fragments
 from pyovn.vswitch.conntrack import table as conntrack
 from pyovn.vswitch.conntrack.entry import CommitError
-from pyovn.vswitch.datapath import megaflow_cache
 from pyovn.vswitch.datapath.actions import (
     CheckPktLen,
     Clone,
@@ -35,7 +34,7 @@ from pyovn.vswitch.datapath.counters import count
 from pyovn.vswitch.datapath.dp_hash import dp_hash
 from pyovn.vswitch.datapath.learning import learn
 from pyovn.vswitch.datapath.recirc import RecircPoint
-from pyovn.vswitch.datapath.revalidator import revalidate
+from pyovn.vswitch.datapath.revalidator import find
 from pyovn.vswitch.datapath.upcalls import is_drawn, new_megaflow, packet_out, reshape, to_userspace
 from pyovn.vswitch.effects import Datagram, OffloadedFrame, Transmit, make_transmit
 from pyovn.vswitch.model import liveness
@@ -174,8 +173,6 @@ def _by_megaflows(dp: DatapathState, ingress: PortCache, packet: Packet, key: by
     trail = dp.trail = Trail(key, packet.frame, packet.offload) if key else None
     enter(dp, ingress.point, packet, now)
     dp.trail = None
-    if dp.ofproto.changes.invalidated:
-        revalidate(dp.ofproto)
     if trail is not None and trail.sent:
         dp.cache.follow(dp.conntrack, ingress.port, ingress.entries, trail)
 
@@ -185,9 +182,7 @@ def enter(dp: DatapathState, point: RecircPoint, packet: Packet, now: float, dep
     if depth > MAX_RECIRC_DEPTH:
         return
     ofproto, length = dp.ofproto, packet.length
-    if ofproto.changes.invalidated:
-        revalidate(ofproto)
-    megaflow = megaflow_cache.find(point.cache, packet.flow)
+    megaflow = find(ofproto, point, packet.flow)
     if megaflow is not None:
         ofproto.hits += 1
     elif point.state.bridge in ofproto.bridges:

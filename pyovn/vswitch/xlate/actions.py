@@ -18,7 +18,7 @@ from pyovn.vswitch.model.action_set import in_order
 from pyovn.vswitch.model.bridge import meter_of
 from pyovn.vswitch.model.frozen_state import is_header
 from pyovn.vswitch.model.meters import CONTROLLER_METER
-from pyovn.vswitch.xlate import learning, output, sampling, selection, tags, tracking
+from pyovn.vswitch.xlate import learning, output, sampling, selection, shortcuts, tags, tracking
 from pyovn.vswitch.xlate.context import (
     MAX_PUSHES,
     ActionFrame,
@@ -108,6 +108,8 @@ def _resubmit(xlate: Xlate, action: act.Resubmit, frame: ActionFrame) -> None:
     table = frame.table if action.table == act.THIS_TABLE else action.table
     if action.ct:
         tracking.look_up_original(xlate, table, in_port, frame)
+    elif action.port == ports.IN_PORT:
+        shortcuts.resubmit(xlate, table, frame)
     else:
         look_up(xlate, table, in_port, frame)
 

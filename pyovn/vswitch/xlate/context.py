@@ -5,7 +5,7 @@ Every read of a field is recorded here, except for bits that the pipeline has wr
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from enum import Enum
@@ -22,20 +22,18 @@ from pyovn.vswitch.conntrack.table import TRACKED
 from pyovn.vswitch.datapath.actions import Clone, DpAction, Recirc, SetFields, Userspace, leaves_as_it_is, the_last_itself
 from pyovn.vswitch.datapath.megaflow import Learning
 from pyovn.vswitch.datapath.recirc import RecircPoint
+from pyovn.vswitch.model.bits import PIPELINE_END, REGISTERS_END, Masks, is_pipeline, unpacked
 from pyovn.vswitch.model.bridge import Bridge, Mirror
 from pyovn.vswitch.model.changes import Dependency
-from pyovn.vswitch.model.classifier import Masks
+from pyovn.vswitch.model.classifier import Partition
 from pyovn.vswitch.model.flow_table import Tally
 from pyovn.vswitch.model.frozen_state import (
-    PIPELINE_END,
-    REGISTERS_END,
     FrozenState,
     Todo,
     clear_tunnel,
     fresh_state,
     head_of,
     is_header,
-    is_pipeline,
     is_tunnel,
     thaw,
 )
@@ -45,7 +43,10 @@ from pyovn.vswitch.model.rule import Rule
 
 MAX_DEPTH = 64
 MAX_RESUBMITS = 4096
-"""Maximum depth and number of look-ups for one packet; it is dropped if it exceeds them."""
+"""Maximum depth and number of look-ups for one packet; it is dropped if it exceeds them. These limits are against loops."""
+WIDE, RESUBMITS_PER_COPY, MAX_COPIES = 32, 32, 8192
+"""A flow with more than `WIDE` actions, or a group with so many buckets, copies packets to many ports. The first time that a packet
+comes to it, each action or bucket allows more look-ups, up to a total of `MAX_COPIES` actions and buckets."""
 
 MAX_PUSHES = 65536 // 5
 """The number of registers that fit on Open vSwitch's stack."""
@@ -57,6 +58,10 @@ class Excess(Enum):
     DEPTH = "Recursion too deep", f"over max translation depth {MAX_DEPTH}"
     RESUBMITS = "Too many resubmits", f"over {MAX_RESUBMITS} resubmit actions"
     STACK = "Stack too deep", "resubmits yielded over 64 kB of stack"
+
+
+Step: TypeAlias = tuple[Callable[["Xlate", Any, "ActionFrame"], None], Any, int]
+"""A function, its argument, and the index of the action that follows it."""
 
 
 @dataclass(slots=True, eq=False)
@@ -72,6 +77,8 @@ class ActionFrame:
     reason: int = PacketInReason.ACTION
     rule: Rule | None = None
     """The flow that has these actions."""
+    steps: Sequence[Step] = ()
+    """The actions in their prepared form, if they have one (`shortcuts.py`)."""
 
     def nested(self, actions: Actions) -> ActionFrame:
         """The frame for an action list within one of these actions."""
@@ -130,6 +137,9 @@ class Xlate:
     learning: list[Learning] = field(default_factory=list)
     rules: list[Rule] = field(default_factory=list)
     dependencies: set[Dependency] = field(default_factory=set)
+    partitions: list[Partition] = field(default_factory=list)
+    writes: list[int] = field(default_factory=list)
+    """See `Megaflow`."""
     stack: list[tuple[int, int]] = field(default_factory=list)
     """The (value, bits) of `push`."""
     action_set: list[Action] = field(default_factory=list)
@@ -143,7 +153,12 @@ class Xlate:
     is_new: bool = False
     """See `FrozenState`."""
     is_slow: bool = False
-    resubmits: int = 0
+    budget: int = MAX_RESUBMITS
+    """The number of look-ups that are still allowed."""
+    copiers: dict[object, int] = field(default_factory=dict)
+    """The wide flows and groups that have added to the budget, with their numbers of copies."""
+    may_be_translated: bool = False
+    """Whether NAT in this pass may have given the packet other addresses and ports than `flow` has."""
     failed: Excess | None = None
     """The limit that was exceeded: the packet is dropped."""
     warning: str = ""
@@ -194,6 +209,13 @@ def consult(xlate: Xlate, at: int, mask: int) -> None:
     xlate.wildcards[at] |= mask & ~xlate.known[at]
 
 
+def consult_bits(xlate: Xlate, bits: int) -> None:
+    """Record that the classifier has read these bits."""
+    wildcards, known = xlate.wildcards, xlate.known
+    for at, mask in unpacked(bits):
+        wildcards[at] |= mask & ~known[at]
+
+
 def peek(xlate: Xlate, at: int) -> int:
     """Read a whole slot."""
     consult(xlate, at, -1)
@@ -216,17 +238,21 @@ def write(xlate: Xlate, target: Subfield, value: int) -> None:
 
 def put(xlate: Xlate, entry: Field, value: int, mask: int) -> None:
     """Set the bits of a field under `mask` to a constant."""
+    for at, part, bits in parts_of(entry, value, mask):
+        store(xlate, at, part, bits)
+    if entry.slot == slot.VLAN_TCI and entry.bits < 16:
+        store(xlate, slot.VLAN_TCI, slot.VLAN_PRESENT, slot.VLAN_PRESENT)
+
+
+def parts_of(entry: Field, value: int, mask: int) -> Iterable[tuple[int, int, int]]:
+    """The (slot, value, mask) for some bits of a field. A value may have further bits."""
     if entry.slot in _PORTS:
         value &= 0xFFFF
     mask &= entry.full
-    if entry.parts == 1 and mask:
-        store(xlate, entry.slot, value << entry.shift, mask << entry.shift)
-    for part in range(entry.parts) if entry.parts > 1 else ():
-        shift = 32 * (entry.parts - 1 - part)
-        if bits := mask >> shift & 0xFFFFFFFF:
-            store(xlate, entry.slot + part, value >> shift, bits)
-    if entry.slot == slot.VLAN_TCI and entry.bits < 16:
-        store(xlate, slot.VLAN_TCI, slot.VLAN_PRESENT, slot.VLAN_PRESENT)
+    if entry.parts == 1:
+        return ((entry.slot, value << entry.shift, mask << entry.shift),) if mask else ()
+    shifts = range(32 * (entry.parts - 1), -1, -32)
+    return [(at, value >> shift, bits) for at, shift in enumerate(shifts, entry.slot) if (bits := mask >> shift & 0xFFFFFFFF)]
 
 
 def store(xlate: Xlate, at: int, value: int, mask: int) -> None:
@@ -235,6 +261,7 @@ def store(xlate: Xlate, at: int, value: int, mask: int) -> None:
         consult(xlate, at, mask)
     xlate.flow[at] = xlate.flow[at] & ~mask | value & mask
     xlate.known[at] |= mask
+    xlate.writes += at, xlate.flow[at]
     if at in _TUNNEL_SLOTS:
         xlate.tunnel[at] = xlate.tunnel.get(at, 0) | mask
     elif at not in _PIPELINE_SLOTS:
@@ -326,8 +353,36 @@ def on_a_copy(xlate: Xlate) -> Iterator[None]:
     xlate.tracked, xlate.tunnelled, xlate.bridge, xlate.is_unparsed = kept
     if all(map(leaves_as_it_is, inner)):
         xlate.actions.extend(inner)
+    elif all(leaves_as_it_is(action) or _is_reversible(xlate, action) for action in inner):
+        _add_and_undo(xlate, inner)
     else:
         xlate.actions.append(Clone(the_last_itself(inner)))
+
+
+def _is_reversible(xlate: Xlate, action: DpAction) -> bool:
+    """Removing a VLAN tag is not, because its Ethernet type is no field."""
+    if not isinstance(action, SetFields) or xlate.may_be_translated:
+        return False
+    return not xlate.flow[slot.VLAN_TCI] or all(at != slot.VLAN_TCI for at, _, _ in action.slots)
+
+
+def _add_and_undo(xlate: Xlate, actions: list[DpAction]) -> None:
+    """Change the packet itself, and change it back before the next action. Linux can defer only nine clones of one packet, and has to
+    defer them after three recirculations."""
+    for action in actions:
+        for at, keep, _ in action.slots if isinstance(action, SetFields) else ():
+            consult(xlate, at, ~keep)
+            xlate.pending[at] = xlate.pending.get(at, 0) | ~keep
+    if xlate.actions and isinstance(xlate.actions[-1], SetFields) and isinstance(actions[0], SetFields):
+        actions[0] = xlate.actions.pop().then(actions[0])  # type: ignore[union-attr]
+    xlate.actions += actions
+
+
+def allow_copies(xlate: Xlate, copier: object, copies: int) -> None:
+    """Add to the budget of look-ups for a flow or group that makes so many copies of the packet."""
+    if copies > WIDE and copier not in xlate.copiers:
+        xlate.copiers[copier] = min(copies, MAX_COPIES - sum(xlate.copiers.values()))
+        xlate.budget += RESUBMITS_PER_COPY * xlate.copiers[copier]
 
 
 def remark(xlate: Xlate, text: str, sign: str = "->") -> None:
@@ -357,21 +412,22 @@ def is_tracked(xlate: Xlate) -> bool:
 
 def forget_connection(xlate: Xlate) -> None:
     """Clear the connection tracking state."""
-    xlate.flow[slot.CT_STATE : slot.CT_TP_DST + 1] = [0] * (slot.CT_TP_DST + 1 - slot.CT_STATE)
-    _know(xlate.known, range(slot.CT_STATE, slot.CT_TP_DST + 1))
+    xlate.flow[_CONNECTION], xlate.known[_CONNECTION] = _NO_CONNECTION, _KNOWN_CONNECTION
     xlate.tracked = False
 
 
 def cross_to(xlate: Xlate, bridge: Bridge, in_port: int) -> None:
     """Enter another bridge, with cleared registers; the frame, its mark and its queue are kept."""
     clear_tunnel(xlate.flow)
-    _know(xlate.known, _TUNNEL_SLOTS)
+    if xlate.tunnelled:
+        _know(xlate.known, _TUNNEL_SLOTS)
     xlate.tunnelled, xlate.tunnel = False, {}
     xlate.bridge = bridge
     kept = {at: xlate.flow[at] for at in (slot.PKT_MARK, slot.DP_HASH, slot.SKB_PRIORITY)}
     xlate.flow[:PIPELINE_END] = fresh_state(bridge, in_port, ()).head
     for at, value in kept.items():
         xlate.flow[at] = value
+    xlate.writes += slot.IN_PORT, in_port
     xlate.flow[slot.REG0 : REGISTERS_END] = [0] * (REGISTERS_END - slot.REG0)
     xlate.stack.clear()
     xlate.mirrored = set()
@@ -388,5 +444,7 @@ def _know(known: Masks, slots: Iterable[int]) -> None:
 
 _PORTS = (slot.IN_PORT, slot.ACTSET_OUTPUT)
 """Slots that hold port numbers of 16 bits, also for fields of 32."""
+_CONNECTION = slice(slot.CT_STATE, slot.CT_TP_DST + 1)
+_NO_CONNECTION, _KNOWN_CONNECTION = ((bits,) * (_CONNECTION.stop - _CONNECTION.start) for bits in (0, -1))
 
 _TUNNEL_SLOTS, _HEADER_SLOTS, _PIPELINE_SLOTS = (frozenset(filter(kind, range(slot.SLOTS))) for kind in (is_tunnel, is_header, is_pipeline))

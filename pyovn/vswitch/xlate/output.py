@@ -14,7 +14,7 @@ from pyovn.vswitch.datapath.actions import Output, Recirc, TunnelOutput
 from pyovn.vswitch.model.bonds import Mode, enabled_ports
 from pyovn.vswitch.model.bridge import Bridge, Mirror, port_of, ports_of
 from pyovn.vswitch.model.frozen_state import FROM_THE_START, Todo
-from pyovn.vswitch.model.ofproto import PATCHES, TUNNELS
+from pyovn.vswitch.model.ofproto import PATCHES, TUNNELS, sent_by
 from pyovn.vswitch.model.port import BridgePort, Kind, TunnelConfig, VlanConfig
 from pyovn.vswitch.tunnel.encap import ECN
 from pyovn.vswitch.xlate import normal, tags, tracking
@@ -79,6 +79,7 @@ def _leave(xlate: Xlate, port: BridgePort, max_len: int = 0) -> None:
     if port.is_blocked:
         caution(xlate, f"{xlate.bridge.spanning_tree} not in forwarding state, skipping output")
         return
+    depend(xlate, sent_by(port))
     mark = port.marks.get(peek(xlate, slot.SKB_PRIORITY)) if port.marks else None
     tos = _mark(xlate, mark) if mark is not None else None
     if port.kind is Kind.PATCH:
@@ -187,7 +188,8 @@ def _through_patch(xlate: Xlate, port: BridgePort) -> None:
         if not is_discarded(xlate, peer):
             arrive(xlate)
             run_apart(xlate, ActionFrame(FROM_THE_START[0].actions, depth=depth, explain_depth=xlate.explain_depth + 1))
-    xlate.mirrored = mirrored
+    # A limit that the peer's bridge has exceeded ends only its own actions, as in Open vSwitch.
+    xlate.mirrored, xlate.failed = mirrored, None
 
 
 def _through_tunnel(xlate: Xlate, port: BridgePort, config: TunnelConfig, max_len: int = 0) -> None:

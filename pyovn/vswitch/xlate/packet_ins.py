@@ -10,9 +10,9 @@ from pyovn.packet import slot
 from pyovn.packet.flow import Flow
 from pyovn.packet.packet import Packet
 from pyovn.vswitch.datapath.actions import Controller
-from pyovn.vswitch.datapath.megaflow_cache import WIDTHS
 from pyovn.vswitch.datapath.recirc import RecircPoint
-from pyovn.vswitch.model.frozen_state import PIPELINE_END, REGISTERS_END, FrozenState, head_of, is_pipeline, is_tunnel, thaw
+from pyovn.vswitch.model.bits import PIPELINE_END, REGISTERS_END, WIDTHS, is_pipeline
+from pyovn.vswitch.model.frozen_state import FrozenState, head_of, is_tunnel, thaw
 from pyovn.vswitch.model.ofproto import Ofproto
 
 _CONTINUATION = bytes.fromhex("8100 0010 00000000")

@@ -16,13 +16,12 @@ from pyovn.vswitch.datapath.actions import IMPLICIT_MISS
 from pyovn.vswitch.model import classifier
 from pyovn.vswitch.model.action_set import in_order
 from pyovn.vswitch.model.bridge import TABLES, FragmentMode, table_of
-from pyovn.vswitch.model.changes import lookup_dependencies
 from pyovn.vswitch.model.flow_table import OpenFlowTable
 from pyovn.vswitch.model.frozen_state import FROM_THE_START, NO_FLOW
 from pyovn.vswitch.model.rule import Rule
 from pyovn.vswitch.xlate.context import (
     MAX_DEPTH,
-    MAX_RESUBMITS,
+    WIDE,
     ActionFrame,
     Branch,
     Did,
@@ -30,6 +29,8 @@ from pyovn.vswitch.xlate.context import (
     Hit,
     Remark,
     Xlate,
+    allow_copies,
+    consult_bits,
     exceed,
     recirculate,
 )
@@ -55,22 +56,25 @@ def run(xlate: Xlate) -> None:
     """Carry out the action lists on `walk.frames`, and then the action set."""
     if not xlate.frames and xlate.action_set:
         _run_action_set(xlate, ActionFrame(()))
-    is_traced = xlate.events is not None
-    while xlate.frames and not xlate.failed:
-        frame = xlate.frames[-1]
-        if frame.at < len(frame.actions):
+    frames = xlate.frames
+    while frames and not xlate.failed:
+        frame = frames[-1]
+        if frame.at >= len(frame.actions):
+            frames.pop()
+            if not frames and xlate.action_set:
+                _run_action_set(xlate, frame)
+        elif xlate.is_unparsed and needs_headers(xlate, frame.actions[frame.at]):
+            recirculate(xlate)
+            return
+        elif frame.steps:
+            perform, argument, frame.at = frame.steps[frame.at]
+            perform(xlate, argument, frame)
+        else:
             action = frame.actions[frame.at]
-            if xlate.is_unparsed and needs_headers(xlate, action):
-                recirculate(xlate)
-                return
             frame.at += 1
-            if is_traced:
+            if xlate.events is not None:
                 _explain(xlate, action, frame)
             PERFORM[type(action)](xlate, action, frame)
-            continue
-        xlate.frames.pop()
-        if not xlate.frames and xlate.action_set:
-            _run_action_set(xlate, frame)
 
 
 def _explain(xlate: Xlate, action: Action, frame: ActionFrame) -> None:
@@ -97,10 +101,10 @@ def run_apart(xlate: Xlate, frame: ActionFrame) -> None:
 
 def look_up(xlate: Xlate, number: int, in_port: int, frame: ActionFrame) -> bool:
     """Look up the packet in a table with input port `in_port`, and carry out the flow's actions next; False if no flow matches."""
-    if frame.depth >= MAX_DEPTH or xlate.resubmits >= MAX_RESUBMITS:
+    if frame.depth >= MAX_DEPTH or xlate.budget <= 0:
         exceed(xlate, Excess.DEPTH if frame.depth >= MAX_DEPTH else Excess.RESUBMITS)
         return True
-    xlate.resubmits += 1
+    xlate.budget -= 1
     flow, bridge = xlate.flow, xlate.bridge
     if flow[slot.NW_FRAG] and bridge.fragments is FragmentMode.DROP:
         if xlate.events is not None:
@@ -109,27 +113,37 @@ def look_up(xlate: Xlate, number: int, in_port: int, frame: ActionFrame) -> bool
             )
         return True
     table = bridge.tables.get(number) or table_of(bridge, number)
-    xlate.dependencies.update(lookup_dependencies(bridge.name, number, flow[slot.METADATA]))
+    partition = classifier.partition_of(table, flow)
+    xlate.partitions.append(partition)
     if in_port != flow[slot.IN_PORT] or flow[slot.NW_FRAG]:
         flow = _as_tables_see(xlate, in_port)
-    rule = ALONE if bridge.is_alone and number == 0 else classifier.lookup(table, flow, xlate.known, xlate.wildcards)
+    search = partition.search if xlate.events is None else classifier.lookup
+    rule, bits = (ALONE, 0) if bridge.is_alone and number == 0 else search(partition, flow)
+    consult_bits(xlate, bits)
     if xlate.events is not None:
         xlate.events.append(Hit(xlate.explain_depth, number, rule))
         xlate.events += (Remark(xlate.explain_depth + 1, f" -> conj. {text}") for text in _clauses(table, rule, flow))
     if rule is None:
         xlate.tallies.append(table.missed)
         return False
-    xlate.tallies.append(table.matched)
     xlate.rules.append(rule)
     # goto_table always ends, so it does not count towards the limit (ovs-actions(7), resubmit).
     deeper = frame.depth + (number <= frame.table or frame.depth == NO_FLOW)
-    xlate.frames.append(ActionFrame(rule.actions, 0, number, rule.cookie, deeper, xlate.explain_depth + 1, frame.reason, rule))
+    begin_flow(xlate, ActionFrame(rule.actions, 0, number, rule.cookie, deeper, xlate.explain_depth + 1, frame.reason, rule))
     return True
+
+
+def begin_flow(xlate: Xlate, frame: ActionFrame) -> None:
+    """Carry out the actions of a flow next."""
+    xlate.frames.append(frame)
+    if len(frame.actions) > WIDE:
+        allow_copies(xlate, frame.rule, len(frame.actions))
 
 
 def _as_tables_see(xlate: Xlate, in_port: int) -> Flow:
     flow = xlate.flow.copy()
     flow[slot.IN_PORT] = in_port
+    xlate.writes += slot.IN_PORT, in_port
     if flow[slot.NW_FRAG] and xlate.bridge.fragments is FragmentMode.NORMAL and not xlate.was_tracked:
         flow[slot.TP_SRC] = flow[slot.TP_DST] = 0
     return flow

@@ -14,16 +14,16 @@ from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6
 from pyovn.vswitch.datapath.actions import Choice, Recirc
 from pyovn.vswitch.model.action_set import in_order
-from pyovn.vswitch.model.bridge import group_of, ports_of
+from pyovn.vswitch.model.bridge import group_of, port_of
 from pyovn.vswitch.model.frozen_state import Todo
 from pyovn.vswitch.model.rendezvous import score
 from pyovn.vswitch.xlate.context import (
     MAX_DEPTH,
-    MAX_RESUBMITS,
     ActionFrame,
     Branch,
     Excess,
     Xlate,
+    allow_copies,
     caution,
     consult,
     depend,
@@ -53,8 +53,8 @@ def run_group(xlate: Xlate, group_id: int, frame: ActionFrame) -> None:
     if group is None:
         caution(xlate, f"no such group {group_id}")
         return
-    xlate.resubmits += 1
-    if frame.depth >= MAX_DEPTH or xlate.resubmits > MAX_RESUBMITS:
+    xlate.budget -= 1
+    if frame.depth >= MAX_DEPTH or xlate.budget < 0:
         exceed(xlate, Excess.DEPTH if frame.depth >= MAX_DEPTH else Excess.RESUBMITS)
         return
     choice = _datapath_choice(xlate, group.config)
@@ -69,6 +69,7 @@ def run_group(xlate: Xlate, group_id: int, frame: ActionFrame) -> None:
     buckets = _chosen(xlate, group.config)
     if group.config.type in (GroupType.SELECT, GroupType.FAST_FAILOVER):
         remark(xlate, f"using bucket {buckets[0].bucket_id}" if buckets else "no live bucket")
+    allow_copies(xlate, group, len(buckets))
     for bucket in buckets:
         xlate.tallies.append(group.buckets[bucket.bucket_id])
         if xlate.events is not None:
@@ -160,5 +161,5 @@ def live_member(xlate: Xlate, action: Bundle) -> int:
 
 
 def _is_up(xlate: Xlate, number: int) -> bool:
-    depend(xlate, ports_of(xlate.bridge))
+    depend(xlate, port_of(xlate.bridge, number))
     return number in xlate.bridge.ports and xlate.bridge.ports[number].is_live

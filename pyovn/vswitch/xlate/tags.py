@@ -9,6 +9,7 @@ from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ETH_QINQ, ETH_VLAN, LABELS, TAGS, Flow, labels_of
 from pyovn.packet.packet import BOTTOM, DEFAULT_TTL, MPLS_TYPES, new_label
 from pyovn.vswitch.datapath.actions import Reshape, Shape
+from pyovn.vswitch.datapath.megaflow import UNKNOWN
 from pyovn.vswitch.xlate.context import Xlate, commit, consult, peek, store
 
 VLAN_TYPES = (ETH_VLAN, ETH_QINQ)
@@ -31,6 +32,7 @@ def _reshape(xlate: Xlate, op: Reshape) -> None:
     xlate.actions.append(op)
     for at, value in reshaped(xlate.flow, op).items():
         xlate.flow[at], xlate.known[at] = value, -1
+        xlate.writes += at, UNKNOWN
 
 
 def count_tags(xlate: Xlate) -> int:

@@ -10,6 +10,7 @@ from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4
 from pyovn.vswitch.conntrack.table import NEW
 from pyovn.vswitch.datapath.actions import Ct, CtClear, Nat
+from pyovn.vswitch.datapath.megaflow import UNKNOWN
 from pyovn.vswitch.model.frozen_state import from_table
 from pyovn.vswitch.xlate.context import ActionFrame, Xlate, commit, consult, forget_connection, freeze, is_tracked, peek, read
 from pyovn.vswitch.xlate.pipeline import look_up
@@ -35,6 +36,7 @@ def through_tracker(xlate: Xlate, action: act.Ct) -> None:
     if action.table != act.THIS_TABLE:
         then = freeze(xlate, from_table(action.table), tracked=True, was_committed=is_observed)
     nat = next((translation_of(part) for part in action.actions if isinstance(part, act.Nat)), None)
+    xlate.may_be_translated |= nat is not None
     xlate.actions.append(Ct(zone & 0xFFFF, action.commit, action.force, mark, label, nat, then, helper=_HELPERS.get(action.alg, "")))
     forget_connection(xlate)
 
@@ -88,6 +90,7 @@ def look_up_original(xlate: Xlate, table: int, in_port: int, frame: ActionFrame)
     for own, original in swapped:
         consult(xlate, original, -1)
         xlate.flow[own], xlate.known[own] = xlate.flow[original], -1
+        xlate.writes += own, UNKNOWN
     look_up(xlate, table, in_port, frame)
     for own, value, known in kept:
         xlate.flow[own], xlate.known[own] = value, known

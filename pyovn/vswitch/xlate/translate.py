@@ -6,8 +6,8 @@ from pyovn.core.coverage import counter
 from pyovn.packet.flow import Flow
 from pyovn.vswitch.datapath.actions import the_last_itself
 from pyovn.vswitch.datapath.megaflow import Megaflow
-from pyovn.vswitch.datapath.megaflow_cache import terms_of
 from pyovn.vswitch.datapath.recirc import RecircPoint
+from pyovn.vswitch.model.bits import terms_of
 from pyovn.vswitch.model.frozen_state import FROM_THE_START
 from pyovn.vswitch.model.ofproto import Ofproto, received_by
 from pyovn.vswitch.xlate import actions
@@ -48,10 +48,13 @@ def translate(ofproto: Ofproto, point: RecircPoint, flow: Flow, *, explain: bool
         () if xlate.failed else the_last_itself(xlate.actions),
         () if port is None else port.policers,
         xlate.is_slow,
-        () if xlate.failed else xlate.learning,
+        () if xlate.failed else tuple(xlate.learning),
         tuple(xlate.dependencies),
         tuple(xlate.rules),
-        xlate.tallies,
-        xlate.patches,
+        tuple(xlate.tallies),
+        tuple(xlate.patches),
+        tuple(xlate.partitions),
+        tuple(xlate.writes),
+        ofproto.changes.version,
     )
     return megaflow, xlate

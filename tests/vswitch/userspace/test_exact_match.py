@@ -141,4 +141,5 @@ def test_machines_that_come_leave_the_ways_of_others():
         board.send("p3", there[:6] + number.to_bytes(6, "big") + b"\x88\xb5" + bytes(46))
     assert all(chain.exit for chain in kept)
     board.send("p3", back)
+    board.settle()
     assert not any(chain.exit for chain in kept), "one that moves takes its ways along"

@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from pyovn.vswitch.conntrack.entry import connections
-from pyovn.vswitch.datapath.revalidator import refresh
+from pyovn.vswitch.datapath.rounds import refresh
 from pyovn.vswitch.userspace import exact_match, forward
 from tests.vswitch.board import Board, ipv6, make_board, parse_rule, tcp, udp
 from tests.vswitch.userspace.test_exact_match import counters, make_pair

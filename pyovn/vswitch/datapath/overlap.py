@@ -1,0 +1,103 @@
+"""Decides, without a translation, that changed flows cannot affect a megaflow.
+
+A flow affects a megaflow only if some packet of the megaflow matches it at a look-up in its table. Translation changes fields between
+look-ups, so the test uses all values that a slot has had: its first one, those in `Megaflow.writes`, and 0, which clearing leaves. If
+none of them agrees with one of the flow's terms, no packet matched. The test errs only towards "affected", which costs a translation.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from itertools import chain
+from typing import TypeAlias
+
+from pyovn.openflow.match import Match
+from pyovn.packet import slot
+from pyovn.vswitch.datapath.megaflow import RECORDED_SLOTS, Megaflow
+from pyovn.vswitch.model.bits import PIPELINE_END, is_pipeline
+from pyovn.vswitch.model.changes import FlowChanges
+
+_Term: TypeAlias = tuple[int, int, int]
+Candidates: TypeAlias = dict[tuple[int, int], dict[int, list[Match]]]
+"""Matches by the slot and mask, and then the value, of the term that few megaflows are likely to agree with."""
+
+_PIPELINE = frozenset(filter(is_pipeline, range(slot.SLOTS)))
+_ANY: _Term = (slot.IN_PORT, 0, 0)
+_PORT_BITS = 15
+"""A register term with so many bits is taken for the number of a logical port."""
+
+
+def may_affect(flows: FlowChanges, megaflow: Megaflow) -> bool:
+    """False if a translation would find the same flows as before."""
+    # The tuple belongs to the route, which the cache must keep alive.
+    known = flows.by_route.get(id(megaflow.partitions))
+    if known is None:
+        known = flows.by_route[id(megaflow.partitions)] = _candidates(flows, megaflow), megaflow.partitions
+    candidates: Candidates = known[0]
+    if not candidates:
+        return False
+    history = _History(megaflow)
+    for (at, mask), by_value in candidates.items():
+        values = history.values(at)
+        is_certain = values is not None and history.certain(at) & mask == mask
+        lists = [by_value.get(value & mask, ()) for value in values or ()] if is_certain else by_value.values()
+        if any(map(history.may_match, chain.from_iterable(lists))):
+            return True
+    return False
+
+
+class _History:
+    """The values that a megaflow's packets have had in the pipeline."""
+
+    def __init__(self, megaflow: Megaflow) -> None:
+        self._megaflow = megaflow
+        self._slots = megaflow.writes[::2]
+
+    def values(self, at: int) -> list[int] | None:
+        """None if the slot may have had any value."""
+        if at not in RECORDED_SLOTS:
+            return None
+        megaflow, state = self._megaflow, self._megaflow.point.state
+        first = megaflow.key[at] if at not in _PIPELINE else state.head[at] if at < PIPELINE_END else state.registers[at - slot.REG0]
+        if at not in self._slots:
+            return [first, 0]
+        written = [value for where, value in zip(self._slots, megaflow.writes[1::2]) if where == at]
+        return None if min(written) < 0 else [first, 0, *written]
+
+    def certain(self, at: int) -> int:
+        """The bits of a slot in which all packets of the megaflow agree."""
+        if at in _PIPELINE:
+            return -1
+        for where, mask in self._megaflow.mask:
+            if where == at:
+                return mask
+        return 0
+
+    def may_match(self, match: Match) -> bool:
+        for at, wanted, mask in match.terms:
+            values, bits = self.values(at), mask & self.certain(at)
+            if values is not None and all((value ^ wanted) & bits for value in values):
+                return False
+        return True
+
+
+def _candidates(flows: FlowChanges, megaflow: Megaflow) -> Candidates:
+    found: Candidates = {}
+    for (at, value, mask), match in _on_route(flows, megaflow):
+        found.setdefault((at, mask), {}).setdefault(value, []).append(match)
+    return found
+
+
+def _on_route(flows: FlowChanges, megaflow: Megaflow) -> Iterator[tuple[_Term, Match]]:
+    """The changed matches in the partitions of a megaflow's route, each with its most selective term."""
+    for partition in dict.fromkeys(megaflow.partitions):
+        for metadata, matches in flows.matches.get(partition.table, {}).items():
+            if metadata in (None, partition.metadata):
+                yield from ((_most_selective(match.terms), match) for match in matches)
+            elif partition.metadata is None:
+                yield from ((next(term for term in match.terms if term[0] == slot.METADATA), match) for match in matches)
+
+
+def _most_selective(terms: Iterable[_Term]) -> _Term:
+    usable = (term for term in terms if term[0] in RECORDED_SLOTS and term[0] != slot.METADATA)
+    return max(usable, key=lambda term: (term[0] in _PIPELINE and term[2].bit_count() >= _PORT_BITS, term[2].bit_count()), default=_ANY)

@@ -1,0 +1,152 @@
+"""The revalidator's rounds: they read the datapath's statistics, which feed counters and learning, and remove idle megaflows.
+
+A round begins about once a second, less often with many megaflows, and takes a slice in each turn. A reader of counters asks for a
+round with `request`, and waits for it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from itertools import islice
+
+from pyovn.core.coverage import counter
+from pyovn.core.machine import NEVER
+from pyovn.vswitch.datapath.actions import ids_in
+from pyovn.vswitch.datapath.counters import credit_all, credit_flows, settle
+from pyovn.vswitch.datapath.megaflow import Megaflow
+from pyovn.vswitch.datapath.revalidator import credit, remove, revalidate
+from pyovn.vswitch.model.ofproto import Ofproto, forget_id
+from pyovn.vswitch.tables.transaction import Steps, finish
+
+ROUND_S, MEGAFLOWS_PER_S = 1.0, 5000
+"""The time between rounds, and how it grows where there are many megaflows."""
+PER_TURN = 1000
+"""So many megaflows are counted in one turn. Ten times as many are checked for idleness."""
+FLOWS_PER_TURN = 200
+"""So many are deleted in one turn, or added to the counters of their flows."""
+FEW_MEGAFLOWS = 256
+"""So many can be counted at any time, without a round."""
+MAX_ROUND_S, MIN_LIMIT = 5.0, 10_000
+"""If a round takes longer, the limit of megaflows falls, but not below this. It rises again after shorter rounds."""
+SPARE_IDS = 10_000
+"""So many of the newest ids stay though no megaflow has them: packets may be on their way, or paused."""
+
+EXPIRED = counter("megaflow_expired")
+
+
+def tick(ofproto: Ofproto, now: float) -> None:
+    """Do the next slice of a round, if one is due."""
+    rounds = ofproto.rounds
+    if now < rounds.at:
+        return
+    if rounds.steps is None:
+        rounds.number += 1
+        rounds.steps, rounds.began = _round(ofproto, now), now
+    if next(rounds.steps, True):
+        _end_round(ofproto, now)
+
+
+def request(ofproto: Ofproto, now: float, *, pause_s: float = 0.0) -> int:
+    """Ask for a round that begins after this moment. Counters are up to date once `Rounds.counted` has reached the returned number.
+    The pause before it lasts as long as the last round did, so readers cannot take more than half of the daemon's time."""
+    rounds = ofproto.rounds
+    rounds.requested = rounds.number + 1
+    rounds.schedule(max(now, rounds.ended + max(pause_s, rounds.duration_s)))
+    return rounds.requested
+
+
+def has_few_megaflows(ofproto: Ofproto) -> bool:
+    """Whether `refresh` is cheap."""
+    return len(ofproto.changes.every) <= FEW_MEGAFLOWS
+
+
+def refresh(ofproto: Ofproto, now: float) -> None:
+    """Bring all counters and megaflows up to date without a pause."""
+    if ofproto.rounds.steps is not None:
+        finish(ofproto.rounds.steps)
+    finish(_count(ofproto, now))
+    credit_all(ofproto)
+    revalidate(ofproto)
+
+
+def in_effect(ofproto: Ofproto, now: float) -> list[Megaflow]:
+    """The datapath's megaflows, with current counters."""
+    refresh(ofproto, now)
+    oldest = now - ofproto.rounds.max_idle_s
+    return [megaflow for megaflow in ofproto.changes.every if megaflow.used >= oldest and not megaflow.point.is_packet_out]
+
+
+def _round(ofproto: Ofproto, now: float) -> Steps:
+    rounds, every = ofproto.rounds, ofproto.changes.every
+    yield from _count(ofproto, now)
+    if rounds.requested >= rounds.number:
+        uncredited = list(ofproto.uncredited)
+        for start in range(0, len(uncredited), FLOWS_PER_TURN):
+            credit_flows(ofproto, uncredited[start : start + FLOWS_PER_TURN])
+            yield
+        rounds.counted, rounds.counted_at = rounds.number, now
+    # A table that is nearly full makes room sooner.
+    oldest = now - (rounds.max_idle_s if 2 * len(every) < rounds.limit else min(rounds.max_idle_s, ROUND_S))
+    left = list(every)
+    while left:
+        idle, checked = [], 0
+        while left and len(idle) < FLOWS_PER_TURN and checked < 10 * PER_TURN:
+            megaflow, checked = left.pop(), checked + 1
+            if megaflow.used < oldest and megaflow in every:
+                idle.append(megaflow)
+        EXPIRED.count += len(idle)
+        remove(ofproto, idle)
+        if left:
+            yield
+    yield from _forget_ids(ofproto)
+
+
+def _count(ofproto: Ofproto, now: float) -> Steps:
+    counted = 0
+    for usage in ofproto.datapath.dump(now):
+        if usage is not None:
+            credit(ofproto, (usage,))
+            counted += 1
+        if usage is None or counted == PER_TURN:
+            settle(ofproto)
+            counted = 0
+            yield
+    settle(ofproto)
+
+
+def _end_round(ofproto: Ofproto, now: float) -> None:
+    rounds, megaflows = ofproto.rounds, len(ofproto.changes.every)
+    rounds.steps, rounds.ended, rounds.duration_s = None, now, now - rounds.began
+    rounds.most = max(rounds.most, megaflows)
+    rounds.interval_s = ROUND_S + megaflows / MEGAFLOWS_PER_S
+    rounds.at = now + rounds.interval_s if megaflows else NEVER
+    if rounds.requested > rounds.counted:
+        rounds.schedule(now + min(rounds.duration_s, MAX_ROUND_S))
+    if rounds.duration_s > MAX_ROUND_S:
+        rounds.bearable = max(MIN_LIMIT, rounds.limit // 2, int(megaflows * MAX_ROUND_S / rounds.duration_s))
+    elif 2 * rounds.duration_s < MAX_ROUND_S:
+        rounds.bearable = min(rounds.bearable * 5 // 4, 1 << 32)
+
+
+def _forget_ids(ofproto: Ofproto) -> Steps:
+    """Forget the old ids that no megaflow has, if there are many. Megaflows that are made meanwhile can use any of them again."""
+    by_id, every = ofproto.by_id, ofproto.changes.every
+    if len(by_id) < 2 * (SPARE_IDS + len(every)):
+        return
+    old, megaflows, used = list(islice(by_id, len(by_id) - SPARE_IDS)), list(every), set[int]()
+    seen = set(megaflows)
+    for start in range(0, len(megaflows), PER_TURN):
+        used.update(_ids_of(megaflows[start : start + PER_TURN]))
+        yield
+    for start in range(0, len(old), PER_TURN):
+        new = every.keys() - seen
+        seen |= new
+        used.update(_ids_of(new))
+        for number in old[start : start + PER_TURN]:
+            if number not in used and number in by_id:
+                forget_id(ofproto, number)
+        yield
+
+
+def _ids_of(megaflows: Iterable[Megaflow]) -> Iterator[int]:
+    return (number for megaflow in megaflows for number in (megaflow.point.recirc_id, *ids_in(megaflow.actions)))

@@ -1,0 +1,69 @@
+"""Sets of a packet's bits: those that a look-up has read, and so those that a megaflow must match.
+
+A set has three forms. `Masks` is a list with a mask for each slot. `Terms` names only the slots that have bits. The classifier uses one
+integer, in which each slot has a fixed place, because it joins many sets for each packet.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from functools import lru_cache
+from itertools import accumulate, compress
+from typing import TypeAlias
+
+from pyovn.openflow.fields import ALL_FIELDS
+from pyovn.packet import slot
+
+Masks: TypeAlias = list[int]
+"""A mask for each slot of a `Flow`."""
+Terms: TypeAlias = tuple[tuple[int, int], ...]
+"""(slot, mask) pairs."""
+
+PIPELINE_END = slot.TUN_ID
+"""Slots below this, except `pkt_mark` and `dp_hash`, and the registers are the pipeline's: the datapath knows nothing of them."""
+
+REGISTERS_END = slot.REG0 + slot.REGISTERS
+
+
+def is_pipeline(at: int) -> bool:
+    """Whether the slot is pipeline state."""
+    return (at < PIPELINE_END and at not in (slot.PKT_MARK, slot.DP_HASH)) or slot.REG0 <= at < REGISTERS_END
+
+
+def _widths() -> list[int]:
+    widths = [0] * slot.SLOTS
+    for entry in ALL_FIELDS:
+        for at in range(entry.slot, entry.slot + entry.parts):
+            widths[at] |= entry.full << entry.shift if entry.parts == 1 else 0xFFFFFFFF
+    widths[slot.VLAN_TCI1] = widths[slot.VLAN_TCI]
+    widths[slot.MPLS_LSE1] = widths[slot.MPLS_LSE2] = widths[slot.MPLS_LSE]
+    return widths
+
+
+WIDTHS = _widths()
+"""For each slot, all bits that belong to a field."""
+
+# The slots that are read most often come first, which keeps the integers short. Pipeline state is no part of a packet.
+_FIRST = (slot.ETH_TYPE, slot.CT_STATE, slot.NW_PROTO, slot.ETH_SRC, slot.ETH_DST, slot.NW_SRC, slot.NW_DST, slot.TP_SRC, slot.TP_DST)
+_PACKED = [at for at in dict.fromkeys((*_FIRST, *range(slot.CT_STATE, slot.REG0), *range(slot.SLOTS))) if not is_pipeline(at)]
+SHIFTS = dict(zip(_PACKED, accumulate((WIDTHS[at].bit_length() for at in _PACKED), initial=0)))
+"""The place of each slot in the integer form."""
+
+_SLOTS = range(slot.SLOTS)
+
+
+def packed(terms: Iterable[tuple[int, int]]) -> int:
+    """The integer form, without pipeline state."""
+    return sum((mask & WIDTHS[at]) << SHIFTS[at] for at, mask in terms if at in SHIFTS)
+
+
+@lru_cache(maxsize=8192)
+def unpacked(bits: int) -> Terms:
+    """The terms of the integer form."""
+    length = bits.bit_length()
+    return tuple((at, mask) for at, shift in SHIFTS.items() if shift < length and (mask := bits >> shift & WIDTHS[at]))
+
+
+def terms_of(masks: Masks) -> Terms:
+    """The slots that have bits, with these bits."""
+    return tuple([(at, mask) for at in compress(_SLOTS, masks) if (mask := masks[at] & WIDTHS[at])])

@@ -1,0 +1,83 @@
+"""Generates the code that searches a list of subtables, for partitions with many look-ups.
+
+It does the same as `classifier.lookup` and `Subtable.probe`, with the loops over subtables, stages and terms written out. That takes
+less than half of the time. The text depends only on masks and priorities, so logical datapaths with similar flows share it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import lru_cache
+from types import CodeType
+from typing import Any
+
+from pyovn.vswitch.model.bits import SHIFTS, WIDTHS, Terms, is_pipeline
+from pyovn.vswitch.model.subtable import Stage, Subtable
+
+_CHOOSE = """\
+for rule in found:
+    if rule.priority <= floor:
+        break
+    if rule.visibility.is_visible:
+        if not rule.conjunctions:
+            best, floor = rule, rule.priority
+            break
+        clauses += (rule,)""".splitlines()
+
+
+def search_function(subtables: Sequence[Subtable], with_conjunctions: Callable[..., Any]) -> Any:
+    """A function of a partition and a flow. It holds until the subtables' order or their highest priorities change."""
+    names: dict[str, Any] = {"with_conjunctions": with_conjunctions}
+    for number, subtable in enumerate(subtables):
+        names[f"rules{number}"] = subtable.rules
+        names |= {f"stage{number}_{place}": keys for place, keys in enumerate(subtable.stage_keys)}
+        for at, prefixes in subtable.prefixes.items():
+            names[f"values{number}_{at}"], names[f"prefix{number}_{at}"] = prefixes.counts, prefixes.distinguishing_bits
+    # The text consists of this module's words and of numbers.
+    exec(_code(tuple((subtable.stages, subtable.max_priority) for subtable in subtables)), names)
+    search = names.pop("search")
+    # Python adapts code to the globals that it meets, so each function needs a copy of its own.
+    search.__code__ = search.__code__.replace()
+    return search
+
+
+@lru_cache(maxsize=1024)
+def _code(subtables: tuple[tuple[tuple[Stage, ...], int], ...]) -> CodeType:
+    probes: list[str] = []
+    for number, (stages, priority) in enumerate(subtables):
+        probes += [f"if floor >= {priority}:", "    break"] if number else []
+        probes += _probe(number, stages)
+    body = [
+        "best, floor, bits, clauses = None, -1, 0, ()",
+        "while True:",
+        *_indented((*probes, "break")),
+        "return with_conjunctions(partition, flow, clauses, best, bits) if clauses else (best, bits)",
+    ]
+    return compile("\n".join(("def search(partition, flow):", *_indented(body))), "<search>", "exec")
+
+
+def _probe(number: int, stages: Sequence[Stage]) -> Iterator[str]:
+    """One chain of conditions, each of which excludes the packet; the last branch has the matching flows."""
+    keyword, bits = "if", 0
+    terms: Terms = ()
+    for place, stage in enumerate(stages):
+        for at, mask in stage.tracked:
+            yield f"{keyword} {_value(at, mask)} not in values{number}_{at}:"
+            yield f"    bits |= {bits:#x} | prefix{number}_{at}({_value(at, mask)}) << {SHIFTS[at]}"
+            keyword = "elif"
+        terms, bits = terms + stage.terms, stage.bits
+        key = f"({''.join(_value(at, mask) + ', ' for at, mask in terms)})"
+        is_last = place == len(stages) - 1
+        yield f"{keyword} (found := rules{number}.get({key})) is None:" if is_last else f"{keyword} {key} not in stage{number}_{place}:"
+        yield f"    bits |= {bits:#x}" if bits else "    pass"
+        keyword = "elif"
+    yield "else:"
+    yield from _indented([f"bits |= {bits:#x}"] * bool(bits) + _CHOOSE)
+
+
+def _value(at: int, mask: int) -> str:
+    return f"flow[{at}]" if mask == WIDTHS[at] and is_pipeline(at) else f"flow[{at}] & {mask:#x}"
+
+
+def _indented(lines: Iterable[str]) -> Iterator[str]:
+    return ("    " + line for line in lines)

@@ -1,0 +1,159 @@
+"""The flows of one table that have the same masks, and the probe that finds a packet among them.
+
+A probe reads as few bits of the packet as it can, because the megaflow must match each bit that was read:
+
+- It has four stages: metadata; layer 2 and connection tracking; layer 3; layer 4. It ends after the first stage that excludes all flows.
+- Before it reads a whole IP address or transport port, it checks whether any flow has that value. If none has, it reads only the
+  leading bits that show this. So a few megaflows cover all addresses of the internet, and a scan of all ports.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect, insort
+from collections.abc import Callable, Sequence
+from functools import lru_cache
+from operator import itemgetter
+from typing import NamedTuple, TypeAlias
+
+from pyovn.packet import slot
+from pyovn.packet.flow import Flow
+from pyovn.vswitch.model.bits import SHIFTS, Terms, packed
+from pyovn.vswitch.model.rule import Rule
+
+Key: TypeAlias = tuple[int, ...]
+Shape: TypeAlias = tuple[Key, Key]
+"""The slots of a match, and their masks."""
+
+_LAYER2 = range(slot.CT_STATE, slot.NW_SRC)
+_LAYER3 = frozenset((*range(slot.NW_SRC, slot.TP_SRC), slot.ND_TARGET))
+_LAYER4 = frozenset(range(slot.TP_SRC, slot.REG0)) - _LAYER3
+
+_PREFIX_STEPS = {slot.NW_DST: 1, slot.IPV6_DST: 1, slot.NW_SRC: 1, slot.IPV6_SRC: 1, slot.TP_DST: 4, slot.TP_SRC: 4}
+"""The slots whose prefixes are tracked, in the order of the checks, each with the number of bits by which a prefix grows. Ports have
+few prefix lengths, because each combination with the lengths of the addresses is one more mask in the datapath."""
+
+
+class Prefixes:
+    """The values that a subtable's flows have in one slot."""
+
+    __slots__ = ("_mask", "_sorted", "_step", "counts")
+
+    def __init__(self, mask: int, step: int) -> None:
+        self._mask, self._step = mask, step
+        self._sorted: list[int] = []
+        self.counts: dict[int, int] = {}
+
+    def count(self, value: int, step: int) -> None:
+        """A key with this value was added (1) or deleted (-1)."""
+        before = self.counts.get(value, 0)
+        self.counts[value] = before + step
+        if not before:
+            insort(self._sorted, value)
+        elif not before + step:
+            del self.counts[value]
+            del self._sorted[bisect(self._sorted, value) - 1]
+
+    def distinguishing_bits(self, absent: int) -> int:
+        """The shortest prefix of the mask in which a value differs from all others. Its neighbors share the longest prefix with it."""
+        values = self._sorted
+        place = bisect(values, absent)
+        first_difference = min(absent ^ values[place - 1], absent ^ values[place % len(values)]).bit_length() - 1
+        unread = first_difference - first_difference % self._step
+        return self._mask >> unread << unread
+
+
+class Stage(NamedTuple):
+    """One step of a probe."""
+
+    terms: Terms
+    tracked: Terms
+    """Those whose prefixes are tracked, in the order of the checks."""
+    bits: int
+    """The bits of this stage and all earlier ones, as an integer."""
+    end: int
+    """The length of a key after this stage."""
+
+
+class Subtable:
+    """The flows with the same masks."""
+
+    __slots__ = ("_places", "key_of", "max_priority", "prefixes", "priorities", "rules", "stage_keys", "stages")
+
+    def __init__(self, shape: Shape) -> None:
+        self.stages, self.key_of, self._places = _layout_of(shape)
+        self.rules: dict[Key, list[Rule]] = {}
+        """By the values of all stages. Each list has descending priorities, and at most one visible flow of each."""
+        self.priorities: dict[int, int] = {}
+        """The number of flows by priority."""
+        self.max_priority = -1
+        self.stage_keys: list[dict[Key, int]] = [{} for _ in self.stages[:-1]]
+        """For each stage but the last, the number of keys that begin with these values."""
+        self.prefixes = {at: Prefixes(mask, _PREFIX_STEPS[at]) for stage in self.stages for at, mask in stage.tracked}
+
+    def probe(self, flow: Flow) -> tuple[Sequence[Rule], int]:
+        """The flows that match a packet, and the bits that were read."""
+        key: Key = ()
+        bits = 0
+        for stage, keys in zip(self.stages, (*self.stage_keys, self.rules)):
+            for at, mask in stage.tracked:
+                if flow[at] & mask not in self.prefixes[at].counts:
+                    return (), bits | self.prefixes[at].distinguishing_bits(flow[at] & mask) << SHIFTS[at]
+            for at, mask in stage.terms:
+                key += (flow[at] & mask,)
+            bits = stage.bits
+            if key not in keys:
+                return (), bits
+        return self.rules[key], bits
+
+    def add(self, key: Key, rule: Rule) -> None:
+        """Add a flow."""
+        rules = self.rules.get(key)
+        if rules is None:
+            self.rules[key] = [rule]
+            self._count_key(key, 1)
+        else:
+            insort(rules, rule, key=_descending)
+        self.priorities[rule.priority] = self.priorities.get(rule.priority, 0) + 1
+        self.max_priority = max(self.max_priority, rule.priority)
+
+    def remove(self, key: Key, rule: Rule) -> None:
+        """Remove a flow."""
+        rules = self.rules[key]
+        rules.remove(rule)
+        if not rules:
+            del self.rules[key]
+            self._count_key(key, -1)
+        self.priorities[rule.priority] -= 1
+        if not self.priorities[rule.priority]:
+            del self.priorities[rule.priority]
+            if rule.priority == self.max_priority:
+                self.max_priority = max(self.priorities, default=-1)
+
+    def _count_key(self, key: Key, step: int) -> None:
+        for at, prefixes in self.prefixes.items():
+            prefixes.count(key[self._places[at]], step)
+        for stage, counts in zip(self.stages, self.stage_keys):
+            start = key[: stage.end]
+            if count := counts.get(start, 0) + step:
+                counts[start] = count
+            else:
+                del counts[start]
+
+
+def _descending(rule: Rule) -> int:
+    return -rule.priority
+
+
+@lru_cache(maxsize=4096)
+def _layout_of(shape: Shape) -> tuple[tuple[Stage, ...], Callable[[Key], Key], dict[int, int]]:
+    """The stages, a function that puts the values of a match in their order, and the place of each slot in that order."""
+    by_stage: tuple[dict[int, int], ...] = ({}, {}, {}, {})
+    for at, mask in zip(*shape):
+        by_stage[1 if at in _LAYER2 else 2 if at in _LAYER3 else 3 if at in _LAYER4 else 0][at] = mask
+    stages, read = [], dict[int, int]()
+    for masks in [masks for masks in by_stage if masks] or [{}]:
+        read |= masks
+        tracked = tuple((at, masks[at]) for at in _PREFIX_STEPS if at in masks)
+        stages.append(Stage(tuple(masks.items()), tracked, packed(read.items()), len(read)))
+    places = [shape[0].index(at) for at in read]
+    return tuple(stages), tuple if places == sorted(places) else itemgetter(*places), {at: place for place, at in enumerate(read)}
