@@ -97,13 +97,13 @@ def flows_changed(changes: Changes[Follower], new: FlowChanges) -> None:
     """Record flows that packets see, or no longer see, from now on."""
     pending = changes.flows[-1]
     for table, by_metadata in new.matches.items():
-        routes = changes.routes_by_table.get(table, ())
-        for metadata, matches in by_metadata.items() if routes else ():
-            if metadata is None or metadata in routes or None in routes:
-                for match in matches:
-                    pending.add((table, metadata), match)
-                pending.version = changes.version = changes.version + 1
-                pending.by_route.clear()
+        routes = changes.routes_by_table.get(table, {})
+        followed = [each for each in by_metadata if routes and (each is None or each in routes or None in routes)]
+        for metadata in followed:
+            for match in by_metadata[metadata]:
+                pending.add((table, metadata), match)
+            pending.version = changes.version = changes.version + 1
+            pending.by_route.clear()
 
 
 def routes_through(changes: Changes[Follower], flows: FlowChanges) -> dict[Route[Follower], None]:

@@ -1,0 +1,185 @@
+"""A busy hypervisor's slow path, with our ovs-vswitchd and, if `PYOVN_REFERENCE` names its directory, with Open vSwitch's.
+
+    python bench/busy_host.py [--vms 100] [--clients 10000] [--seconds 30] [--provider-ports 300] [--of ours|reference] [--kernel] [--json]
+
+The host has VMs of 20 tenants, each with a router, a security group, floating IPs and a load balancer, on one provider network. It is
+the gateway, with BFD to two standby hosts. All other programs are ours in both runs.
+
+By default the devices are dummies. Then each switch also forwards cached packets itself, which counts as its CPU time. With `--kernel`,
+as root, they are veth pairs in a network namespace of the benchmark, and there are no other hosts. Open vSwitch then needs Linux's
+openvswitch module. In Debian's kernel: tests/kernels/run.sh 6.1 .venv/bin/python bench/busy_host.py --kernel --vms 20 --clients 500 …
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import re
+import resource
+import sys
+import time
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from random import Random
+from tempfile import TemporaryDirectory
+
+from host import OURS
+from hypervisor.network import TENANTS, Packets, between_vms, from_clients, provider_port, vm_commands
+from hypervisor.site import Site, running
+from reference import resident_megabytes
+
+CLIENTS_PER_S, PAIRS_PER_S = 100, 100
+"""In the steady state: new outside clients of each address family, and new exchanges between VMs."""
+UNCHANGED_FLOWS = 4000
+
+
+class Usage:
+    """The switch's CPU time in seconds and its misses during a `with` block."""
+
+    cpu_s = misses = 0
+
+
+@contextmanager
+def measured(site: Site) -> Iterator[Usage]:
+    """Measure a block, and the work that it leaves to the switch."""
+    usage, misses = Usage(), site.misses()
+    began = site.cpu_s()
+    yield usage
+    site.await_idle()
+    usage.cpu_s, usage.misses = site.cpu_s() - began, site.misses() - misses
+
+
+def masks(megaflows: Iterable[str]) -> int:
+    """The number of different sets of bits that lines of `dpctl/dump-flows` match."""
+    flags = (re.sub(r"[+-](?=[a-z]{3})", "?", line.partition(", packets:")[0]) for line in megaflows)
+    return len({re.sub(r"(?<=[=(])[^,()/=?]+(?=[,)/])", "", key) for key in flags})
+
+
+def first_packets(site: Site, asked: argparse.Namespace) -> dict[str, float]:
+    """All traffic once, and again as new connections that the megaflows cover. The difference is the cost of the misses."""
+
+    def traffic(port: int) -> Packets:
+        return [*between_vms(asked.vms, port), *from_clients(asked.vms, range(asked.clients), port)]
+
+    packets, before = traffic(40000), site.transmitted()
+    with measured(site) as cold:
+        site.send(packets)
+    megaflows, delivered = site.megaflows(), (site.transmitted() - before) / len(packets)
+    packets = traffic(40001)
+    with measured(site) as warm:
+        site.send(packets)
+    return {
+        "packets delivered, %": 100 * delivered,
+        "megaflows": len(megaflows),
+        "masks": masks(megaflows),
+        "misses": cold.misses,
+        "CPU for a miss, µs": 1e6 * (cold.cpu_s - warm.cpu_s) / (cold.misses - warm.misses),
+    }
+
+
+def unrelated_port(site: Site) -> dict[str, float]:
+    """A VM starts in a network without traffic."""
+    site.nbctl("ls-add other", "lsp-add other first", "lsp-add other second")
+    site.plug(["first"])
+    before = set(map(_key, site.megaflows()))
+    with measured(site) as usage:
+        site.plug(["second"])
+    return {
+        "megaflows lost to an unrelated port": len(before - set(map(_key, site.megaflows()))),
+        "CPU for that port, ms": 1e3 * usage.cpu_s,
+    }
+
+
+def _key(megaflow: str) -> str:
+    return megaflow.partition(", packets:")[0]
+
+
+def steady_state(site: Site, asked: argparse.Namespace) -> dict[str, float]:
+    """New clients and exchanges all the time, with the default idle time of megaflows, and a VM that starts or stops each second."""
+    site.host.vsctl("remove", "Open_vSwitch", ".", "other_config", "max-idle")
+    site.appctl("revalidator/purge")
+    random, memory = Random(1), []
+    with measured(site) as usage:
+        began = time.monotonic()
+        for second in range(asked.seconds):
+            vm = asked.vms + second // 2 % TENANTS
+            if second % 2:
+                site.unplug(f"vm{vm}")
+                site.nbctl(f"lsp-del vm{vm}")
+            else:
+                site.nbctl(*vm_commands(vm, joins=True))
+                site.plug([f"vm{vm}"])
+            clients = range(asked.clients + second * CLIENTS_PER_S, asked.clients + (second + 1) * CLIENTS_PER_S)
+            site.send([*random.sample(between_vms(asked.vms, 41000 + second), PAIRS_PER_S), *from_clients(asked.vms, clients, 41000)])
+            memory.append(resident_megabytes(site.pid))
+            time.sleep(max(0.0, began + second + 1 - time.monotonic()))
+    return {
+        "steady state: CPU, s": usage.cpu_s,
+        "steady state: misses": usage.misses,
+        "memory halfway, MB": memory[len(memory) // 2],
+        "memory at its end, MB": memory[-1],
+    }
+
+
+def provider_ports(site: Site, count: int) -> dict[str, float]:
+    """Ports on the provider network come up at once, and ovn-controller announces their addresses."""
+    site.nbctl(*map(provider_port, range(count)))
+    site.nbctl()
+    with measured(site) as usage:
+        site.plug([f"public{number}" for number in range(count)])
+        # The announcements come after 0, 1, 3, 7 and 15 seconds.
+        time.sleep(17)
+    return {"provider ports come up: CPU, s": usage.cpu_s}
+
+
+def unchanged_flows(site: Site) -> dict[str, float]:
+    """`ovs-ofctl replace-flows` of the same maker as the switch; the CPU time is that of both."""
+    path = site.host.path / "flows"
+    flow = "cookie={0},priority=110,tcp,in_port=1,nw_dst=172.30.{1}.{2},tp_dst=80,actions=ct(commit,zone=9,nat(dst=10.1.{1}.{2}),table=6)\n"
+    path.write_text("".join(flow.format(number, *divmod(number, 256)) for number in range(UNCHANGED_FLOWS)))
+    site.host.vsctl("add-br", "br-flows")
+    words = "-O", "OpenFlow13", "--bundle", "replace-flows", "br-flows", path
+    site.ofctl(*words)
+    with measured(site) as usage:
+        before = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+        site.ofctl(*words)
+        client_s = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
+    return {"unchanged replace-flows: CPU, ms": 1e3 * (usage.cpu_s + client_s)}
+
+
+def results(programs: Path, asked: argparse.Namespace) -> dict[str, float]:
+    """All results of one switch."""
+    with TemporaryDirectory(prefix="busy") as work, running(Path(work), programs, asked.vms, is_dummy=not asked.kernel) as site:
+        found = first_packets(site, asked) | unrelated_port(site)
+        found |= steady_state(site, asked) if asked.seconds else {}
+        found |= provider_ports(site, asked.provider_ports) if asked.provider_ports else {}
+        return found | unchanged_flows(site) | {"BFD flaps": site.bfd_flaps()}
+
+
+def main() -> None:
+    """Measure each switch, and print a table."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    for name, default in (("vms", 100), ("clients", 10_000), ("seconds", 30), ("provider-ports", 300)):
+        parser.add_argument(f"--{name}", type=int, default=default)
+    parser.add_argument("--of", choices=("ours", "reference"))
+    parser.add_argument("--kernel", action="store_true")
+    parser.add_argument("--json", action="store_true")
+    asked = parser.parse_args()
+    if asked.kernel and os.getpid() != 1:
+        os.execvp("unshare", ["unshare", "--net", "--pid", "--mount-proc", "--kill-child", sys.executable, *sys.argv])
+    switches = {"ours": OURS} | ({"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {})
+    found = {name: results(programs, asked) for name, programs in switches.items() if asked.of in (None, name)}
+    if asked.json:
+        print(json.dumps(found))
+        return
+    print(f"{'':40}" + "".join(f"{name:>12}" for name in found) + f"{'ratio':>8}" * (len(found) == 2))
+    for row in next(iter(found.values())):
+        values = [each[row] for each in found.values()]
+        ratio = f"{values[0] / values[1]:8.2f}" if len(values) == 2 and values[1] else ""
+        print(f"{row:40}" + "".join(f"{value:12,.{1 if isinstance(value, float) else 0}f}" for value in values) + ratio)
+
+
+if __name__ == "__main__":
+    main()

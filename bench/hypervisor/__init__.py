@@ -1,0 +1,1 @@
+"""The host of `busy_host.py`: its network, its traffic and its daemons."""

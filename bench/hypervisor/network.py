@@ -1,0 +1,134 @@
+"""The logical network of a busy host, and its traffic.
+
+VM number n belongs to tenant n % TENANTS, and to the first or second network of that tenant in turn. It has a floating IPv4 address and
+a routed IPv6 address. Its security group admits port 80 from everywhere, and everything from the tenant's other VMs.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from ipaddress import ip_address
+from random import Random
+from struct import pack
+
+from pyovn.packet.checksum import checksum
+
+TENANTS = 20
+OUTSIDE = "0a:ff:00:00:00:01"
+"""The MAC address of the provider network's router, behind the port `out`."""
+
+Packets = list[tuple[str, bytes]]
+"""Frames with the ports that receive them."""
+
+
+def _place(vm: int) -> tuple[int, int, int]:
+    """A VM's tenant, network and host number."""
+    return vm % TENANTS, vm // TENANTS % 2, 10 + vm // TENANTS
+
+
+def _addresses(tenant: int, network: int, host: int) -> tuple[str, str, str]:
+    return f"0a:00:00:{tenant:02x}:{network:02x}:{host:02x}", f"10.{tenant}.{network}.{host}", f"2001:db8:{tenant + 1}:{network}::{host}"
+
+
+def _floating_ip(vm: int) -> str:
+    return f"198.18.{1 + vm // 250}.{1 + vm % 250}"
+
+
+def _gateway_mac(tenant: int) -> str:
+    return f"0a:fe:00:00:00:{tenant:02x}"
+
+
+def vm_commands(vm: int, *, joins: bool = False) -> list[str]:
+    """For `ovn-nbctl`, with ~ for a space within a word. A VM that `joins` later is added to its security group."""
+    tenant, network, host = _place(vm)
+    addresses = "~".join(_addresses(tenant, network, host))
+    if joins:
+        port = f'--id=@port create Logical_Switch_Port name=vm{vm} addresses="{addresses}" port_security="{addresses}"'
+        return [port, f"add Logical_Switch net{tenant}-{network} ports @port", f"add Port_Group group{tenant} ports @port"]
+    port = [f"lsp-add net{tenant}-{network} vm{vm}", f"lsp-set-addresses vm{vm} {addresses}", f"lsp-set-port-security vm{vm} {addresses}"]
+    return [*port, f"lr-nat-add router{tenant} dnat_and_snat {_floating_ip(vm)} {addresses.split('~')[1]}"]
+
+
+def provider_port(number: int) -> str:
+    """The commands for a VM on the provider network."""
+    high, low = divmod(number, 250)
+    return (
+        f"lsp-add public public{number} -- lsp-set-addresses public{number} 0a:fd:00:00:{high:02x}:{low:02x}~198.18.{100 + high}.{low + 1}"
+    )
+
+
+def network_commands(vms: int, gateways: list[str]) -> Iterator[str]:
+    """The commands for the whole network."""
+    yield from ("ls-add public", "lsp-add-localnet-port public physical physnet")
+    for tenant in range(TENANTS):
+        yield from _router_commands(tenant, gateways)
+        members = range(tenant, vms, TENANTS)
+        yield from (command for vm in members for command in vm_commands(vm))
+        group = f"group{tenant}"
+        yield f"pg-add {group} " + " ".join(f"vm{vm}" for vm in members)
+        yield from (f"acl-add {group} {way}-lport 1001 {port}==@{group}&&ip drop" for way, port in (("from", "inport"), ("to", "outport")))
+        yield f"acl-add {group} from-lport 1002 inport==@{group}&&ip allow-related"
+        for match in ("udp.dst==80", "tcp.dst=={22,80,443}", f"ip4.src==${group}_ip4", f"ip6.src==${group}_ip6"):
+            yield f"acl-add {group} to-lport 1002 outport==@{group}&&{match} allow-related"
+        backends = ",".join(f"{_addresses(*_place(vm))[1]}:80" for vm in members)
+        yield f"lb-add balancer{tenant} 172.30.0.{tenant + 1}:80 {backends} udp"
+        yield from (f"ls-lb-add net{tenant}-{network} balancer{tenant}" for network in (0, 1))
+
+
+def _router_commands(tenant: int, gateways: list[str]) -> Iterator[str]:
+    router, uplink = f"router{tenant}", f"uplink{tenant}"
+    yield from (
+        f"lr-add {router}",
+        f"lrp-add {router} {uplink} {_gateway_mac(tenant)} 198.18.0.{10 + tenant}/16 2001:db8::{10 + tenant}/64",
+    )
+    yield f"lsp-add-router-port public {uplink}-peer {uplink}"
+    yield from (f"lrp-set-gateway-chassis {uplink} {name} {100 - rank}" for rank, name in enumerate(gateways))
+    yield f"lr-nat-add {router} snat 198.18.0.{10 + tenant} 10.{tenant}.0.0/16"
+    for everything, hop in (("0.0.0.0/0", "198.18.0.1"), ("::/0", "2001:db8::1")):
+        yield from (f"lr-route-add {router} {everything} {hop}", f"static-mac-binding-add {uplink} {hop} {OUTSIDE}")
+    for network in (0, 1):
+        name, (mac, ipv4, ipv6) = f"net{tenant}-{network}", _addresses(tenant, network, 1)
+        yield from (f"ls-add {name}", f"lrp-add {router} to-{name} {mac} {ipv4}/24 {ipv6}/64")
+        yield f"lsp-add-router-port {name} from-{name} to-{name}"
+
+
+def between_vms(vms: int, port: int) -> Packets:
+    """From each VM to each other one of its tenant in both families, and to the tenant's load balancer."""
+    packets = []
+    for vm in range(vms):
+        tenant, network, _ = _place(vm)
+        own, router = _addresses(*_place(vm)), _addresses(tenant, network, 1)[0]
+        packets.append((f"vm{vm}", _datagram(own[0], router, (own[1], f"172.30.0.{tenant + 1}"), (port, 80))))
+        for peer in (_place(other) for other in range(tenant, vms, TENANTS) if other != vm):
+            other = _addresses(*peer)
+            hop = other[0] if peer[1] == network else router
+            packets += [(f"vm{vm}", _datagram(own[0], hop, (own[family], other[family]), (port, 5000))) for family in (1, 2)]
+    return packets
+
+
+def from_clients(vms: int, clients: Iterable[int], port: int) -> Packets:
+    """For each client, a request to a VM in each family; then the replies. The clients' addresses are scattered like the internet's."""
+    requests, replies = [], []
+    for client in clients:
+        random, vm = Random(client), client % vms
+        tenant, network, host = _place(vm)
+        (mac, ipv4, ipv6), router = _addresses(tenant, network, host), _addresses(tenant, network, 1)[0]
+        stranger4 = ip_address(random.choice(_FIRST_BYTES) << 24 | random.getrandbits(24))
+        stranger6 = ip_address(random.randrange(0x2400, 0x2C10) << 112 | random.getrandbits(112))
+        for stranger, public, own in ((str(stranger4), _floating_ip(vm), ipv4), (str(stranger6), ipv6, ipv6)):
+            requests.append(("out", _datagram(OUTSIDE, _gateway_mac(tenant), (stranger, public), (port, 80))))
+            replies.append((f"vm{vm}", _datagram(mac, router, (own, stranger), (80, port))))
+    return requests + replies
+
+
+_FIRST_BYTES = [byte for byte in range(1, 224) if byte not in (10, 127, 172, 198)]
+
+
+def _datagram(source_mac: str, target_mac: str, ends: tuple[str, str], ports: tuple[int, int]) -> bytes:
+    macs, addresses = bytes.fromhex((target_mac + source_mac).replace(":", "")), b"".join(ip_address(end).packed for end in ends)
+    udp = pack(">4H", *ports, 26, 0) + bytes(18)
+    udp = udp[:6] + pack(">H", checksum(addresses + pack(">HH", 17, len(udp)) + udp) or 0xFFFF) + udp[8:]
+    if len(addresses) > 8:
+        return macs + pack(">HIHBB", 0x86DD, 6 << 28, len(udp), 17, 64) + addresses + udp
+    header = pack(">BBHIBBH", 0x45, 0, 20 + len(udp), 0, 64, 17, 0) + addresses
+    return macs + b"\x08\x00" + header[:10] + pack(">H", checksum(header)) + addresses + udp

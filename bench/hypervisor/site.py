@@ -1,0 +1,195 @@
+"""The daemons of a busy host, and the ways to send it packets and to read its counters."""
+
+from __future__ import annotations
+
+import json
+import re
+import socket
+import subprocess
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from itertools import groupby
+from pathlib import Path
+
+from host import OURS, await_file
+from startup import found
+from tenants import QUIET, Central, Host
+
+from hypervisor.network import Packets, network_commands
+from pyovn.schemas import vswitch
+
+BATCH = 30
+"""So many frames fit into a dummy device's queue, and into the queue of a port's upcalls."""
+IDLE_S, IDLE_SHARE = 0.3, 0.25
+"""The switch is idle once it uses less than this share of a core for so long."""
+
+
+class Site:
+    """A central node, the measured host, and its standby gateways."""
+
+    def __init__(self, work: Path, programs: Path, stack: ExitStack, *, is_dummy: bool) -> None:
+        self._programs, self._is_dummy, self._stack = programs, is_dummy, stack
+        self._sockets: dict[str, socket.socket] = {}
+        self.central = Central(work / "central", OURS)
+        self.hosts = [Host(work / f"host{number}", OURS) for number in range(3 if is_dummy else 1)]
+        self.host = self.hosts[0]
+        for node in (self.central, *self.hosts):
+            stack.callback(node.close)
+
+    def start(self, vms: int) -> None:
+        """Start all daemons, and wait until the VMs have their flows."""
+        self.central.begin()
+        self.central.compile()
+        self.nbctl(*network_commands(vms, [host.path.name for host in self.hosts]))
+        for number, host in enumerate(self.hosts):
+            self._start_host(number, host)
+        self.pid = self.host.running["switch"].pid
+        self._control = self._stack.enter_context(socket.socket(socket.AF_UNIX))
+        self._control.connect(str(self.host.path / "switch.ctl"))
+        self._add_devices("br-ex", ["out"])
+        self.plug([f"vm{vm}" for vm in range(vms)])
+        deadline = time.monotonic() + 60
+        while self.appctl("bfd/show").count("Forwarding: true") < len(self.hosts) - 1:
+            assert time.monotonic() < deadline, "BFD does not come up"
+            time.sleep(0.5)
+        self.nbctl()
+        # The routers announce their addresses for 15 seconds.
+        time.sleep(16)
+        self._flaps = self._all_flaps()
+
+    def _start_host(self, number: int, host: Host) -> None:
+        host.create("db", vswitch)
+        host.serve("db")
+        host.db = host.client("db")
+        ids = {"system-id": host.path.name, "ovn-encap-type": "geneve", "ovn-encap-ip": f"192.0.2.{number + 1}"}
+        ids["ovn-bridge-mappings"] = "physnet:br-ex"
+        settings = [*(f"external_ids:{key}={value}" for key, value in ids.items()), "other_config:max-idle=3600000"]
+        host.vsctl("--no-wait", "init", "--", "set", "Open_vSwitch", ".", *settings, "other_config:min-revalidate-pps=0")
+        host.point_to(self.central.remote("sb"))
+        options = [*QUIET, f"--unixctl={host.path}/switch.ctl", f"--log-file={host.path}/switch.log", host.remote("db")]
+        options += ["--enable-dummy=system", "--disable-system"] * self._is_dummy
+        host.start("switch", found(self._programs, "ovs-vswitchd"), *options)
+        await_file(host.path / "switch.ctl")
+        host.vsctl(*["add-br", "br-int", "--", "set", "Bridge", "br-int", "fail_mode=secure", "--", "add-br", "br-ex"])
+        if self._is_dummy:
+            self._connect_underlay(number, host)
+        host.daemon("controller", "ovn-controller", host.remote("db"))
+
+    def _connect_underlay(self, number: int, host: Host) -> None:
+        """The measured host has a cable to each other one."""
+        host.vsctl("add-br", "br-phys")
+        for cable in range(1, len(self.hosts)) if not number else (number,):
+            end = f"stream=unix:{self.host.path}/cable{cable}" if number else f"pstream=punix:{host.path}/cable{cable}"
+            host.vsctl("add-port", "br-phys", f"cable{cable}", "--", "set", "Interface", f"cable{cable}", "type=dummy", f"options:{end}")
+        host.run("ovs-appctl", "-t", host.path / "switch.ctl", "netdev-dummy/ip4addr", "br-phys", f"192.0.2.{number + 1}/24")
+
+    def nbctl(self, *commands: str) -> None:
+        """Run commands of `ovn-nbctl` in which ~ stands for a space within a word. Without any, wait for the hosts."""
+        words = [word.replace("~", " ") for word in " -- ".join(commands).split()]
+        self.central.nbctl("--", *words) if commands else self.central.nbctl("--wait=hv", "sync")
+
+    def ofctl(self, *words: str | Path) -> None:
+        """Run the `ovs-ofctl` of the switch's maker."""
+        subprocess.run([found(self._programs, "ovs-ofctl"), *words], check=True, env={"OVS_RUNDIR": str(self.host.path)})
+
+    def appctl(self, command: str, *words: str) -> str:
+        """A management command, without the cost of a process."""
+        self._control.sendall(json.dumps({"method": command, "params": words, "id": 0}).encode())
+        data = bytearray()
+        while part := self._control.recv(1 << 22):
+            data += part
+            if data.rstrip().endswith(b"}") and (reply := _decoded(data)):
+                assert not reply.get("error"), reply
+                return reply["result"]
+        raise ConnectionError("the switch has ended")
+
+    def plug(self, ports: Sequence[str]) -> None:
+        """Start VMs."""
+        self._add_devices("br-int", ports)
+        for port in ports:
+            self.host.await_installed(port)
+
+    def unplug(self, port: str) -> None:
+        """Stop a VM."""
+        self.host.vsctl("del-port", port)
+        if not self._is_dummy:
+            self._sockets.pop(port).close()
+            subprocess.run(["ip", "link", "del", port], check=True)
+
+    def _add_devices(self, bridge: str, ports: Sequence[str]) -> None:
+        if not self._is_dummy:
+            Path("/proc/sys/net/ipv6/conf/default/disable_ipv6").write_text("1")
+            lines = "".join(f"link add {port} up type veth peer name {port}-in\nlink set {port}-in up\n" for port in ports)
+            subprocess.run(["ip", "-batch", "-"], input=lines, text=True, check=True)
+            for port in ports:
+                self._sockets[port] = self._stack.enter_context(socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0))
+                self._sockets[port].bind((f"{port}-in", 0))
+        each = f"-- add-port {bridge} {{0}} -- set Interface {{0}} external_ids:iface-id={{0}}" + " type=dummy" * self._is_dummy
+        self.host.vsctl(*(word for port in ports for word in each.format(port).split()))
+
+    def send(self, packets: Packets) -> None:
+        """Let ports receive frames, no faster than the switch takes them. Those from outside go first."""
+        for port, group in groupby(sorted(packets, key=lambda packet: packet[0]), key=lambda packet: packet[0]):
+            frames = [frame for _, frame in group]
+            for start in range(0, len(frames), BATCH):
+                self._send_batch(port, frames[start : start + BATCH])
+
+    def _send_batch(self, port: str, frames: list[bytes]) -> None:
+        if self._is_dummy:
+            self.appctl("netdev-dummy/receive", port, *(frame.hex() for frame in frames))
+        else:
+            for frame in frames:
+                self._sockets[port].send(frame)
+            time.sleep(0.002)
+        self.appctl("version")
+
+    def transmitted(self) -> int:
+        """The number of frames that the switch has sent to VMs and to the outside."""
+        words = [found(OURS, "ovs-ofctl"), "--names", "dump-ports"]
+        text = "".join(subprocess.check_output([*words, f"unix:{self.host.path}/{name}.mgmt"], text=True) for name in ("br-int", "br-ex"))
+        return sum(map(int, re.findall(r'port +"?(?:vm\d+|out)"?:.*\n +tx pkts=(\d+)', text)))
+
+    def megaflows(self) -> list[str]:
+        """The lines of `dpctl/dump-flows`."""
+        return [line for line in self.appctl("dpctl/dump-flows").splitlines() if "actions:" in line]
+
+    def misses(self) -> int:
+        """The datapath's counter."""
+        return sum(map(int, re.findall(r"missed:(\d+)", self.appctl("dpctl/show"))))
+
+    def bfd_flaps(self) -> int:
+        """The changes of BFD sessions since the start."""
+        return self._all_flaps() - self._flaps
+
+    def _all_flaps(self) -> int:
+        words = [found(OURS, "ovs-vsctl"), f"--db={self.host.remote('db')}", "--columns=bfd_status", "list", "Interface"]
+        return sum(map(int, re.findall(r'flap_count="(\d+)"', subprocess.check_output(words, text=True))))
+
+    def cpu_s(self) -> float:
+        """The CPU time of all threads of the switch."""
+        return self.host.cpu_s("switch")
+
+    def await_idle(self) -> None:
+        """Return once the switch has finished its work, or after two minutes."""
+        for _ in range(int(120 / IDLE_S)):
+            before = self.cpu_s()
+            time.sleep(IDLE_S)
+            if self.cpu_s() - before < IDLE_SHARE * IDLE_S:
+                return
+
+
+def _decoded(data: bytearray) -> dict[str, str] | None:
+    try:
+        return json.loads(data)
+    except ValueError:
+        return None
+
+
+@contextmanager
+def running(work: Path, programs: Path, vms: int, *, is_dummy: bool) -> Iterator[Site]:
+    """A site with the switch from `programs`, whose daemons end with the block."""
+    with ExitStack() as stack:
+        site = Site(work, programs, stack, is_dummy=is_dummy)
+        site.start(vms)
+        yield site
