@@ -133,16 +133,18 @@ class Site:
         for port, group in groupby(sorted(packets, key=lambda packet: packet[0]), key=lambda packet: packet[0]):
             frames = [frame for _, frame in group]
             for start in range(0, len(frames), BATCH):
-                self._send_batch(port, frames[start : start + BATCH])
+                self._send_batch(port, frames[start : start + BATCH], follows_another=bool(start))
 
-    def _send_batch(self, port: str, frames: list[bytes]) -> None:
+    def _send_batch(self, port: str, frames: list[bytes], *, follows_another: bool) -> None:
         if self._is_dummy:
             self.appctl("netdev-dummy/receive", port, *(frame.hex() for frame in frames))
         else:
             for frame in frames:
                 self._sockets[port].send(frame)
             time.sleep(0.002)
-        self.appctl("version")
+        # Open vSwitch takes up to ten commands in one iteration of its loop, but only one batch from a dummy's queue.
+        for _ in range(9 if follows_another and self._is_dummy else 1):
+            self.appctl("version")
 
     def transmitted(self) -> int:
         """The number of frames that the switch has sent to VMs and to the outside."""

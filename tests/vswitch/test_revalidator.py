@@ -217,7 +217,8 @@ def test_the_flow_limit_falls_after_slow_rounds_and_rises_again(monkeypatch):
         board.now = rounds.request(ofproto, board.now) and ofproto.rounds.at
         rounds.tick(ofproto, board.now)
         board.now += seconds
-        rounds.tick(ofproto, board.now)
+        while ofproto.rounds.steps is not None:
+            rounds.tick(ofproto, board.now)
         return ofproto.rounds.limit
 
     assert [limit_after_a_round(2 * MAX_ROUND_S) for _ in range(6)] == [100_000, 50_000, 25_000, 12_500, MIN_LIMIT, MIN_LIMIT]

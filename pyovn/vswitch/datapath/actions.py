@@ -25,7 +25,7 @@ class SetFields(NamedTuple):
         for at, keep, value in self.slots:
             flow[at] = flow[at] & keep | value
 
-    def then(self, later: SetFields) -> SetFields:
+    def followed_by(self, later: SetFields) -> SetFields:
         """One action with the effect of both."""
         slots = {at: (keep, value) for at, keep, value in self.slots}
         for at, keep, value in later.slots:

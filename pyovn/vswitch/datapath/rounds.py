@@ -89,7 +89,7 @@ def _round(ofproto: Ofproto, now: float) -> Steps:
     oldest = now - (rounds.max_idle_s if 2 * len(every) < rounds.limit else min(rounds.max_idle_s, ROUND_S))
     left = list(every)
     while left:
-        idle, checked = [], 0
+        idle, checked = list[Megaflow](), 0
         while left and len(idle) < FLOWS_PER_TURN and checked < 10 * PER_TURN:
             megaflow, checked = left.pop(), checked + 1
             if megaflow.used < oldest and megaflow in every:

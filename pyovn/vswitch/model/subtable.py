@@ -10,7 +10,7 @@ A probe reads as few bits of the packet as it can, because the megaflow must mat
 from __future__ import annotations
 
 from bisect import bisect, insort
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Container, Sequence
 from functools import lru_cache
 from operator import itemgetter
 from typing import NamedTuple, TypeAlias
@@ -94,7 +94,8 @@ class Subtable:
         """The flows that match a packet, and the bits that were read."""
         key: Key = ()
         bits = 0
-        for stage, keys in zip(self.stages, (*self.stage_keys, self.rules)):
+        known: tuple[Container[Key], ...] = (*self.stage_keys, self.rules)
+        for stage, keys in zip(self.stages, known):
             for at, mask in stage.tracked:
                 if flow[at] & mask not in self.prefixes[at].counts:
                     return (), bits | self.prefixes[at].distinguishing_bits(flow[at] & mask) << SHIFTS[at]

@@ -373,8 +373,9 @@ def _add_and_undo(xlate: Xlate, actions: list[DpAction]) -> None:
         for at, keep, _ in action.slots if isinstance(action, SetFields) else ():
             consult(xlate, at, ~keep)
             xlate.pending[at] = xlate.pending.get(at, 0) | ~keep
-    if xlate.actions and isinstance(xlate.actions[-1], SetFields) and isinstance(actions[0], SetFields):
-        actions[0] = xlate.actions.pop().then(actions[0])  # type: ignore[union-attr]
+    if xlate.actions and isinstance(last := xlate.actions[-1], SetFields) and isinstance(actions[0], SetFields):
+        actions[0] = last.followed_by(actions[0])
+        xlate.actions.pop()
     xlate.actions += actions
 
 
