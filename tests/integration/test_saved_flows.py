@@ -44,8 +44,8 @@ class Host(Machine):
         return [sorted(line for line in self.ofctl(dump).splitlines() if "xid=" not in line) for dump in dumps]
 
     def assert_complete(self):
-        assert "flow" not in self.vsctl("get Open_vSwitch . other_config external_ids:rundir").replace(str(self.folder), "")
-        assert "restores" not in self.vsctl("get Open_vSwitch . external_ids").replace(str(self.folder), "")
+        keys = "other_config:flow-restore-wait external_ids:ovs-ctl-restores-flows"
+        assert self.vsctl(f"--if-exists get Open_vSwitch . {keys}").split() == []
 
 
 @pytest.fixture
