@@ -15,10 +15,9 @@ from pyovn.vswitch.model.bits import REGISTERS_END, Terms
 from pyovn.vswitch.model.bridge import Bridge, Mirror
 from pyovn.vswitch.model.changes import Dependency
 from pyovn.vswitch.model.classifier import Partition
-from pyovn.vswitch.model.flow_table import Tally
 from pyovn.vswitch.model.meters import MeterState
 from pyovn.vswitch.model.port import BridgePort
-from pyovn.vswitch.model.rule import Rule
+from pyovn.vswitch.model.rule import Rule, Tally
 
 
 class LearnRule(NamedTuple):

@@ -8,11 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from operator import itemgetter
 from typing import Any, Generic, TypeAlias, TypeVar
 
 from pyovn.packet.flow import Flow
-from pyovn.vswitch.model.bits import WIDTHS, Terms
+from pyovn.vswitch.model.bits import Terms, extractor
 
 Result = TypeVar("Result")
 Extract: TypeAlias = Callable[[Flow], Any]
@@ -48,7 +47,7 @@ def keep(cache: Cache[Result], flow: Flow, terms: Terms, megaflow: Result) -> Te
     """Store the result for `flow`, which depends on the bits in `terms`. Returns equal terms that all such results share."""
     group = cache.groups.get(terms)
     if group is None:
-        group = cache.groups[terms] = MegaflowTable(terms, _extractor(terms))
+        group = cache.groups[terms] = MegaflowTable(terms, extractor(terms))
     key = group.extract(flow)
     cache.count += key not in group.megaflows
     group.megaflows[key] = megaflow
@@ -62,33 +61,3 @@ def drop(cache: Cache[Result], flow: Flow, terms: Terms) -> None:
     cache.count -= 1
     if not group.megaflows:
         del cache.groups[terms]
-
-
-def _extractor(terms: tuple[tuple[int, int], ...]) -> Extract:
-    """A function that extracts the values of `terms` from a flow."""
-    if not terms:
-        return lambda flow: ()
-    get = itemgetter(*(at for at, _ in terms))
-    if all(mask == WIDTHS[at] for at, mask in terms):
-        return get
-    if len(terms) == 1:
-        only = terms[0][1]
-        return lambda flow: get(flow) & only
-    return _masked(terms)
-
-
-def _masked(terms: tuple[tuple[int, int], ...]) -> Extract:
-    """Whole slots are read together, others one by one with their masks."""
-    whole = [at for at, mask in terms if mask == WIDTHS[at]]
-    parts = [(at, mask) for at, mask in terms if mask != WIDTHS[at]]
-    if len(whole) < 2:
-        pairs = tuple(terms)
-        return lambda flow: tuple([flow[at] & mask for at, mask in pairs])
-    get = itemgetter(*whole)
-    if len(parts) == 1:
-        at, mask = parts[0]
-        return lambda flow: (get(flow), flow[at] & mask)
-    if len(parts) == 2:
-        (at, mask), (other_at, other_mask) = parts
-        return lambda flow: (get(flow), flow[at] & mask, flow[other_at] & other_mask)
-    return lambda flow: (get(flow), *[flow[at] & mask for at, mask in parts])

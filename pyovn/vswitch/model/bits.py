@@ -6,13 +6,14 @@ integer, in which each slot has a fixed place, because it joins many sets for ea
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from functools import lru_cache
 from itertools import accumulate, compress
 from typing import TypeAlias
 
 from pyovn.openflow.fields import ALL_FIELDS
 from pyovn.packet import slot
+from pyovn.packet.flow import Flow
 
 Masks: TypeAlias = list[int]
 """A mask for each slot of a `Flow`."""
@@ -67,3 +68,11 @@ def unpacked(bits: int) -> Terms:
 def terms_of(masks: Masks) -> Terms:
     """The slots that have bits, with these bits."""
     return tuple([(at, mask) for at in compress(_SLOTS, masks) if (mask := masks[at] & WIDTHS[at])])
+
+
+@lru_cache(maxsize=4096)
+def extractor(terms: Terms) -> Callable[[Flow], tuple[int, ...]]:
+    """A function that returns a packet's values under these masks."""
+    values = "".join(f"flow[{at}] & {mask:#x}, " for at, mask in terms)
+    function: Callable[[Flow], tuple[int, ...]] = eval(f"lambda flow: ({values})", {})
+    return function

@@ -11,11 +11,11 @@ from pyovn.openflow.match import Match
 from pyovn.openflow.message import GroupMod, TlvMapping
 from pyovn.vswitch.model import classifier
 from pyovn.vswitch.model.bonds import Bond
-from pyovn.vswitch.model.flow_table import OpenFlowTable, Tally
+from pyovn.vswitch.model.flow_table import OpenFlowTable
 from pyovn.vswitch.model.mac_learning import MacTable
 from pyovn.vswitch.model.meters import MeterState
 from pyovn.vswitch.model.port import BridgePort
-from pyovn.vswitch.model.rule import FlowChange, LearnedFlows, Rule, Use
+from pyovn.vswitch.model.rule import FlowChange, LearnedFlows, Rule, Tally, Use
 
 TABLES = 254
 """The number of flow tables."""

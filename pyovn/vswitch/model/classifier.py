@@ -12,14 +12,15 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
+from functools import lru_cache
 from itertools import chain
 from typing import TypeAlias
 
 from pyovn.openflow.match import Match
 from pyovn.packet import slot
 from pyovn.packet.flow import Flow
-from pyovn.vswitch.model.bits import WIDTHS
-from pyovn.vswitch.model.rule import Rule
+from pyovn.vswitch.model.bits import WIDTHS, Terms, is_pipeline
+from pyovn.vswitch.model.rule import Rule, Tally
 from pyovn.vswitch.model.search_code import search_function
 from pyovn.vswitch.model.subtable import Key, Shape, Subtable
 
@@ -65,6 +66,7 @@ class Classifier:
     """The partition for other values of `metadata`."""
     lookups: int = 0
     """The number of packets that were looked up."""
+    missed: Tally = field(default_factory=Tally)
 
     def __post_init__(self) -> None:
         self.common = Partition(self, None)
@@ -190,6 +192,19 @@ def _search_until_busy(partition: Partition, flow: Flow) -> Found:
         generated[order] = search_function(order, _with_conjunctions)
     partition.search = generated.get(order, _search_until_busy)
     return lookup(partition, flow)
+
+
+def pipeline_terms(partition: Partition) -> Terms:
+    """The bits of the pipeline's state, except `metadata`, that a look-up may read."""
+    return _pipeline_terms(tuple([subtable.stages[0].terms for subtable in _order_of(partition)]))
+
+
+@lru_cache(maxsize=1024)
+def _pipeline_terms(stages: tuple[Terms, ...]) -> Terms:
+    masks: dict[int, int] = {}
+    for at, mask in chain.from_iterable(stages):
+        masks[at] = masks.get(at, 0) | mask
+    return tuple((at, mask) for at, mask in masks.items() if is_pipeline(at) and at != slot.METADATA)
 
 
 def _order_of(partition: Partition) -> tuple[Subtable, ...]:

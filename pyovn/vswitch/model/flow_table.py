@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import NamedTuple
 
 from pyovn.core.machine import NEVER
@@ -12,14 +12,6 @@ from pyovn.openflow.match import Match
 from pyovn.openflow.message import TableMiss, TableReason
 from pyovn.vswitch.model.classifier import Classifier, within
 from pyovn.vswitch.model.rule import Rule
-
-
-@dataclass(slots=True, eq=False)
-class Tally:
-    """A count of packets."""
-
-    packets: int = 0
-    bytes: int = 0
 
 
 class TableSettings(NamedTuple):
@@ -49,7 +41,6 @@ class OpenFlowTable(Classifier):
     thresholds: tuple[int, int] | None = None
     """The free space, in percent, below and above which controllers get a vacancy event."""
     next_event: TableReason = TableReason.VACANCY_DOWN
-    missed: Tally = field(default_factory=Tally)
 
     @property
     def name(self) -> str:

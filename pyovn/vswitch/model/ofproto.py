@@ -18,6 +18,7 @@ from pyovn.vswitch.model.dp_ports import DatapathPorts
 from pyovn.vswitch.model.frozen_state import FROM_THE_START, FrozenState, fresh_state
 from pyovn.vswitch.model.liveness import Liveness
 from pyovn.vswitch.model.port import BridgePort, Kind
+from pyovn.vswitch.model.segments import SegmentCache
 from pyovn.vswitch.model.underlay import Underlay
 from pyovn.vswitch.sampling.ipfix import Exporter
 from pyovn.vswitch.sampling.observers import Observers
@@ -89,6 +90,7 @@ class Ofproto:
     bonds: Bonds = field(default_factory=Bonds)
     changes: Changes[Megaflow] = field(default_factory=Changes)
     """All megaflows, and what they depend on."""
+    segments: SegmentCache = field(default_factory=SegmentCache)
     rounds: Rounds = field(default_factory=Rounds)
     unsettled: list[Megaflow] = field(default_factory=list)
     """Megaflows with hits that no other counter has yet."""

@@ -27,6 +27,14 @@ from pyovn.openflow.message import ANY_GROUP, FlowEvent, RemovedReason
 from pyovn.openflow.references import nested
 
 
+@dataclass(slots=True, eq=False)
+class Tally:
+    """A count of packets."""
+
+    packets: int = 0
+    bytes: int = 0
+
+
 class LearnedFlows(NamedTuple):
     """The flows that are deleted with the last `learn(delete_learned)` action that makes them."""
 

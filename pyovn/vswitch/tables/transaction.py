@@ -127,6 +127,7 @@ class Transaction:
         for number, growth in self._growth.items():
             bridge.tables[number].count += growth
         flows_changed(changes, self._touched)
+        self.ofproto.segments.forget(self._touched)
         for cookie in self._cookies & bridge.counted_cookies:
             invalidate(changes, cookie_of(bridge, cookie))
         for number, group in self.groups.items():

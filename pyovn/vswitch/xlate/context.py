@@ -26,7 +26,6 @@ from pyovn.vswitch.model.bits import PIPELINE_END, REGISTERS_END, Masks, is_pipe
 from pyovn.vswitch.model.bridge import Bridge, Mirror
 from pyovn.vswitch.model.changes import Dependency
 from pyovn.vswitch.model.classifier import Partition
-from pyovn.vswitch.model.flow_table import Tally
 from pyovn.vswitch.model.frozen_state import (
     FrozenState,
     Todo,
@@ -39,7 +38,7 @@ from pyovn.vswitch.model.frozen_state import (
 )
 from pyovn.vswitch.model.ofproto import Ofproto, recirc_point, with_userdata
 from pyovn.vswitch.model.port import BridgePort
-from pyovn.vswitch.model.rule import Rule
+from pyovn.vswitch.model.rule import Rule, Tally
 
 MAX_DEPTH = 64
 MAX_RESUBMITS = 4096

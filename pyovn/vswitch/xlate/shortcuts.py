@@ -6,6 +6,7 @@ tests compare them with. Most flows only load registers and go on to the next ta
 
 from __future__ import annotations
 
+from itertools import starmap
 from typing import NamedTuple, TypeAlias
 
 from pyovn.openflow import action as act
@@ -14,14 +15,23 @@ from pyovn.openflow.action import Action, Actions
 from pyovn.openflow.fields import Subfield
 from pyovn.packet import slot
 from pyovn.vswitch.datapath.megaflow import UNKNOWN
-from pyovn.vswitch.model.bits import REGISTERS_END, WIDTHS
+from pyovn.vswitch.model.bits import REGISTERS_END, WIDTHS, packed, unpacked
 from pyovn.vswitch.model.bridge import table_of
+from pyovn.vswitch.model.classifier import Partition, partition_of, pipeline_terms
 from pyovn.vswitch.model.frozen_state import NO_FLOW
 from pyovn.vswitch.model.rule import Rule
 from pyovn.vswitch.xlate.context import MAX_DEPTH, ActionFrame, Step, Xlate, consult_bits, on_a_copy, parts_of, slots_of
 from pyovn.vswitch.xlate.pipeline import PERFORM, begin_flow, look_up, run_apart
 
 _REGISTERS = frozenset((slot.METADATA, *range(slot.REG0, REGISTERS_END)))
+_PORT_REGISTERS = (slot.REG0 + 14, slot.REG0 + 15)
+"""OVN keeps its logical ports in these."""
+_VARIED_SLOTS = (
+    slot.ETH_SRC, slot.NW_SRC, slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST, slot.TP_SRC, slot.TP_DST, slot.ARP_SHA, slot.ARP_THA,
+    slot.ND_TARGET, *range(slot.CT_NW_SRC, slot.CT_TP_DST + 1),
+)  # fmt: skip
+_VARIED_BITS = packed((at, ~(1 << 40) if at == slot.ETH_SRC else -1) for at in _VARIED_SLOTS)
+"""Packets differ too much in these bits for a cache, so a look-up that reads one ends a segment. The multicast bit is not among them."""
 _MAX_CHAIN = 256
 """A chain goes only to later tables, so it is never longer."""
 
@@ -35,8 +45,21 @@ class Loads(NamedTuple):
     """The same for `Megaflow.writes`."""
 
 
-Shortcut: TypeAlias = int | tuple[Loads, int] | list[Step]
-"""`Rule.shortcut`: a later table to go on to, with or without loads; or any other actions."""
+Shortcut: TypeAlias = tuple[Loads | None, int] | list[Step]
+"""`Rule.shortcut`: loads and a later table to go on to, or any other actions."""
+
+
+class Segment(NamedTuple):
+    """The result of some look-ups in a row (`model/segments.py`)."""
+
+    partitions: tuple[Partition, ...]
+    rules: tuple[Rule, ...]
+    loads: Loads | None
+    bits: int
+    following: Partition
+    """The next look-up, which is not cached."""
+    last: Rule | None
+    """The last of the flows, if it has other actions; then no look-up follows."""
 
 
 def resubmit(xlate: Xlate, number: int, frame: ActionFrame) -> None:
@@ -47,31 +70,83 @@ def resubmit(xlate: Xlate, number: int, frame: ActionFrame) -> None:
     if not is_usual or frame.depth == NO_FLOW or depth >= MAX_DEPTH or xlate.budget < _MAX_CHAIN:
         look_up(xlate, number, flow[slot.IN_PORT], frame)
         return
-    tables, partitions, rules = bridge.tables, xlate.partitions, xlate.rules
-    metadata, bits, before = flow[slot.METADATA], 0, len(partitions)
+    before = len(xlate.partitions)
+    rule, bits = _follow_chain(xlate, number)
+    xlate.budget -= len(xlate.partitions) - before
+    if bits:
+        consult_bits(xlate, bits)
+    if rule is not None:
+        begin_flow(xlate, ActionFrame(rule.actions, 0, rule.table, rule.cookie, depth, 0, frame.reason, rule, rule.shortcut))
+
+
+def _follow_chain(xlate: Xlate, number: int) -> tuple[Rule | None, int]:
+    """The first flow that does more than load registers and go on, and the bits read. Segments and single look-ups alternate."""
+    flow, bridge, by_start = xlate.flow, xlate.bridge, xlate.ofproto.segments.by_start
+    tables, partitions, rules, bits = bridge.tables, xlate.partitions, xlate.rules, 0
     while True:
         table = tables[number] if number in tables else table_of(bridge, number)
-        partition = table.partitions.get(metadata, table.common)
+        partition = table.partitions.get(flow[slot.METADATA], table.common)
+        segments = by_start.get(partition)
+        passed, hit, loads, read, partition, last = (segments and segments.known.get(segments.key_of(flow))) or _record(xlate, partition)
+        if passed:
+            partitions += passed
+            rules += hit
+            bits |= read
+            if loads:
+                _load(xlate, loads)
+            if last:
+                return last, bits
         partitions.append(partition)
         rule, read = partition.search(partition, flow)
         bits |= read
         if rule is None:
-            xlate.tallies.append(table.missed)
-            break
+            xlate.tallies.append(partition.table.missed)
+            return None, bits
         rules.append(rule)
         shortcut = rule.shortcut or _prepare(rule)
-        if type(shortcut) is int:
-            number = shortcut
-        elif type(shortcut) is tuple:
-            loads, number = shortcut
-            _load(xlate, loads, frame)
-            metadata = flow[slot.METADATA]
-        else:
-            begin_flow(xlate, ActionFrame(rule.actions, 0, number, rule.cookie, depth, 0, frame.reason, rule, shortcut))  # type: ignore[arg-type]
+        if isinstance(shortcut, list):
+            return rule, bits
+        loads, number = shortcut
+        if loads:
+            _load(xlate, loads)
+
+
+def _record(xlate: Xlate, start: Partition) -> Segment:
+    """Find the segment of a packet, without changing the packet. Only values of `metadata` that flows name get segments."""
+    if start.metadata is None:
+        return Segment((), (), None, 0, start, None)
+    flow, partition, last, bits = xlate.flow.copy(), start, None, 0
+    passed: dict[Partition, Rule] = {}
+    loaded: dict[int, tuple[int, int]] = {}
+    depends: dict[int, int] = {}
+    while last is None:
+        rule, read = partition.search(partition, flow)
+        if rule is None or read & _VARIED_BITS:
             break
-    xlate.budget -= len(partitions) - before
-    if bits:
-        consult_bits(xlate, bits)
+        registers = [(at, mask & ~loaded[at][1] if at in loaded else mask) for at, mask in pipeline_terms(partition)]
+        if any(starmap(_may_hold_address, registers)):
+            break
+        shortcut = rule.shortcut or _prepare(rule)
+        loads = shortcut[0].slots if isinstance(shortcut, tuple) and shortcut[0] else ()
+        if any(at == slot.METADATA for at, _, _ in loads):
+            break
+        passed[partition], bits = rule, bits | read
+        for at, mask in (*registers, *unpacked(read)):
+            depends[at] = depends.get(at, 0) | mask
+        for at, keep, value in loads:
+            flow[at] = flow[at] & keep | value
+            _add_load(loaded, at, value, ~keep)
+        if isinstance(shortcut, tuple):
+            partition = partition_of(table_of(xlate.bridge, shortcut[1]), flow)
+        else:
+            last = rule
+    segment = Segment(tuple(passed), tuple(passed.values()), _as_loads(loaded) if loaded else None, bits, partition, last)
+    xlate.ofproto.segments.add(start, xlate.flow, depends, (each.table for each in (*passed, partition)), segment)
+    return segment
+
+
+def _may_hold_address(at: int, mask: int) -> bool:
+    return mask.bit_count() > 16 and at not in _PORT_REGISTERS
 
 
 def _prepare(rule: Rule) -> Shortcut:
@@ -79,7 +154,7 @@ def _prepare(rule: Rule) -> Shortcut:
     loads = steps[0][1] if steps and steps[0][0] is _load else None
     rest = steps[steps[0][2] :] if loads else steps
     if len(rest) == 1 and rest[0][0] is resubmit and rest[0][1] > rule.table:
-        rule.shortcut = (loads, rest[0][1]) if loads else rest[0][1]
+        rule.shortcut = loads, rest[0][1]
     else:
         rule.shortcut = steps
     shortcut: Shortcut = rule.shortcut
@@ -119,8 +194,16 @@ def _loads(actions: Actions) -> Loads:
     for action in actions:
         assert isinstance(action, act.SetField)
         for at, value, mask in parts_of(action.field, action.value, action.mask):
-            old_value, old_mask = slots.get(at, (0, 0))
-            slots[at] = old_value & ~mask | value & mask, old_mask | mask
+            _add_load(slots, at, value, mask)
+    return _as_loads(slots)
+
+
+def _add_load(slots: dict[int, tuple[int, int]], at: int, value: int, mask: int) -> None:
+    old_value, old_mask = slots.get(at, (0, 0))
+    slots[at] = old_value & ~mask | value & mask, old_mask | mask
+
+
+def _as_loads(slots: dict[int, tuple[int, int]]) -> Loads:
     # A cleared register needs no record.
     writes = [(at, value if mask == WIDTHS[at] else UNKNOWN) for at, (value, mask) in slots.items() if value or mask != WIDTHS[at]]
     return Loads(tuple((at, ~mask, value) for at, (value, mask) in slots.items()), tuple(word for write in writes for word in write))
@@ -132,7 +215,7 @@ def _in_one_register(bits: Subfield) -> tuple[int, int, int] | None:
     return (at, mask, (mask & -mask).bit_length() - 1) if at in _REGISTERS and not others else None
 
 
-def _load(xlate: Xlate, loads: Loads, frame: ActionFrame) -> None:
+def _load(xlate: Xlate, loads: Loads, frame: ActionFrame | None = None) -> None:
     flow, (slots, writes) = xlate.flow, loads
     xlate.writes += writes
     for at, keep, value in slots:
