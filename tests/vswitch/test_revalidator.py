@@ -8,15 +8,19 @@ import pytest
 
 from pyovn.openflow import message as of
 from pyovn.openflow.action import Output
+from pyovn.openflow.text.match_text import parse_match
 from pyovn.ovsdb.operation import EVERY, Insert, Mutate, Mutation, Named, Update
 from pyovn.schemas import vswitch as db
 from pyovn.vswitch.datapath import rounds
+from pyovn.vswitch.datapath.overlap import may_affect
 from pyovn.vswitch.datapath.revalidator import MAX_RULES, MAX_SWEEP_S, MODIFIED, REMOVED
 from pyovn.vswitch.datapath.rounds import FEW_MEGAFLOWS, MAX_ROUND_S, MIN_LIMIT, refresh
 from pyovn.vswitch.effects import DeviceChanged
+from pyovn.vswitch.model.changes import FlowChanges
 from pyovn.vswitch.xlate.hash_prefixes import choose
 from pyovn.vswitch.xlate.translate import TRANSLATIONS
 from tests.vswitch.board import make_board, parse_rule, udp
+from tests.work import lines_run
 
 FRAME = udp("10.0.0.1", "10.0.0.2", 1, 2)
 
@@ -242,3 +246,20 @@ def test_counters_are_exact_with_many_megaflows():
         board.send("p1", FRAME)
     (reply,) = board.ask(of.FlowStatsRequest(table=1))
     assert [flow.packets for flow in reply.flows] == [2 * FEW_MEGAFLOWS + 5]
+
+
+def test_the_addresses_that_one_port_learns_are_not_tried_for_each_megaflow():
+    def work(flows):
+        board = make_board("p1", "p2")
+        board.add(
+            "actions=set_field:1->reg14,resubmit(,1)", "table=1,priority=1 actions=2", "table=1,reg14=1,dl_src=0:0:0:0:ff:ff actions=drop"
+        )
+        board.send("p1", FRAME)
+        (megaflow,) = megaflows(board)
+        learned = [parse_match(f"reg14=1,dl_src=02:01:00:00:00:{at:02x}") for at in range(flows)]
+        changed = FlowChanges({megaflow.partitions[-1].table: {None: learned}})
+        assert not may_affect(changed, megaflow)
+        assert may_affect(FlowChanges({megaflow.partitions[-1].table: {None: [*learned, parse_match("reg14=1")]}}), megaflow)
+        return lines_run(lambda: may_affect(changed, megaflow))
+
+    assert work(200) == work(2)

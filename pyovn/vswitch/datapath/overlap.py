@@ -8,7 +8,6 @@ none of them agrees with one of the flow's terms, no packet matched. The test er
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from itertools import chain
 from typing import TypeAlias
 
 from pyovn.openflow.match import Match
@@ -18,8 +17,9 @@ from pyovn.vswitch.model.bits import PIPELINE_END, is_pipeline
 from pyovn.vswitch.model.changes import FlowChanges
 
 _Term: TypeAlias = tuple[int, int, int]
-Candidates: TypeAlias = dict[tuple[int, int], dict[int, list[Match]]]
-"""Matches by the slot and mask, and then the value, of the term that few megaflows are likely to agree with."""
+Candidates: TypeAlias = dict[tuple[int, int], dict[int, "list[Match] | Candidates"]]
+"""Matches by the slot and mask, and then the value, of the term that few megaflows are likely to agree with. Matches that share this
+term, such as the learned addresses of one port, are divided again by their next one."""
 
 _PIPELINE = frozenset(filter(is_pipeline, range(slot.SLOTS)))
 _ANY: _Term = (slot.IN_PORT, 0, 0)
@@ -32,18 +32,9 @@ def may_affect(flows: FlowChanges, megaflow: Megaflow) -> bool:
     # The tuple belongs to the route, which the cache must keep alive.
     known = flows.by_route.get(id(megaflow.partitions))
     if known is None:
-        known = flows.by_route[id(megaflow.partitions)] = _candidates(flows, megaflow), megaflow.partitions
+        known = flows.by_route[id(megaflow.partitions)] = _candidates(_on_route(flows, megaflow)), megaflow.partitions
     candidates: Candidates = known[0]
-    if not candidates:
-        return False
-    history = _History(megaflow)
-    for (at, mask), by_value in candidates.items():
-        values = history.values(at)
-        is_certain = values is not None and history.certain(at) & mask == mask
-        lists = [by_value.get(value & mask, ()) for value in values or ()] if is_certain else by_value.values()
-        if any(map(history.may_match, chain.from_iterable(lists))):
-            return True
-    return False
+    return bool(candidates) and _History(megaflow).may_match_any(candidates)
 
 
 class _History:
@@ -73,6 +64,17 @@ class _History:
                 return mask
         return 0
 
+    def may_match_any(self, candidates: list[Match] | Candidates) -> bool:
+        if isinstance(candidates, list):
+            return any(map(self.may_match, candidates))
+        for (at, mask), by_value in candidates.items():
+            values = self.values(at)
+            is_certain = values is not None and self.certain(at) & mask == mask
+            parts = [by_value.get(value & mask, []) for value in values or ()] if is_certain else by_value.values()
+            if any(map(self.may_match_any, parts)):
+                return True
+        return False
+
     def may_match(self, match: Match) -> bool:
         for at, wanted, mask in match.terms:
             values, bits = self.values(at), mask & self.certain(at)
@@ -81,10 +83,16 @@ class _History:
         return True
 
 
-def _candidates(flows: FlowChanges, megaflow: Megaflow) -> Candidates:
+def _candidates(matches: Iterable[tuple[_Term, Match]], used: frozenset[_Term] = frozenset()) -> Candidates:
+    by_term: dict[_Term, list[Match]] = {}
+    for term, match in matches:
+        by_term.setdefault(term, []).append(match)
     found: Candidates = {}
-    for (at, value, mask), match in _on_route(flows, megaflow):
-        found.setdefault((at, mask), {}).setdefault(value, []).append(match)
+    for term, some in by_term.items():
+        at, value, mask = term
+        known = used | {term}
+        further = ((_most_selective(other for other in match.terms if other not in known), match) for match in some)
+        found.setdefault((at, mask), {})[value] = some if len(some) == 1 or term == _ANY else _candidates(further, known)
     return found
 
 

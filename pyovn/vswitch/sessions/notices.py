@@ -106,7 +106,7 @@ def _release(session: Session, count: int) -> None:
 
 
 def _has_room(agent: Agent, session: Session) -> bool:
-    return len(session.resumed if agent.request else session.waiting) < MAX_WAITING and not session.is_congested()
+    return len(session.resumed if agent.request or session.is_blocked else session.waiting) < MAX_WAITING and not session.is_congested()
 
 
 def port_changed(agent: Agent, bridge: Bridge, port: BridgePort, reason: of.PortReason) -> None:
