@@ -1,0 +1,118 @@
+"""The guides about installations work as they are written, under systemd, with the Debian package and with pipx."""
+
+import shutil
+
+import pytest
+
+from pyovn import __version__
+from tests.clients.roots import APT, Layer
+from tests.docs.pages import ROOT, blocks
+
+LAYER = Layer(
+    "guides",
+    f"""
+    {APT} pipx man-db openssl python3-yaml
+    {APT} --download-only ovn-central ovn-host
+    echo 'APT::Get::Assume-Yes "true"; APT::Install-Recommends "false";' >/etc/apt/apt.conf.d/unattended
+    printf '[global]\\nno-index = true\\nfind-links = /opt/wheels\\n' >/etc/pip.conf
+    mkdir /etc/uv; printf 'no-index = true\\nfind-links = ["/opt/wheels"]\\n' >/etc/uv/uv.toml
+    python3 -m zipfile -e /opt/wheels/uv-*.whl /tmp/uv; install /tmp/uv/*.data/scripts/uv /usr/bin; rm -r /tmp/uv
+    """,
+    "/usr/bin/python3 -m pip download -q --dest wheels pip setuptools wheel msgspec h11 PyYAML uv",
+)
+INSTALL, BACKUP, UPGRADE = "docs/guides/install.md", "docs/guides/backup.md", "docs/guides/upgrade.md"
+MIGRATE, UNINSTALL = "docs/guides/migrate.md", "docs/guides/uninstall.md"
+SOURCES = ("pyovn", "launchers", "debian", "setup.py", "pyproject.toml", "README.md", "LICENSE", "NOTICE")
+SWITCH = "ovn-nbctl get Logical_Switch sw0 _uuid"
+PROCESSES = "systemctl show --value --property=MainPID ovs-vswitchd ovn-controller ovn-northd ovn-ovsdb-server-nb"
+OLDER = "sed -i '/^Package: pyovn$/,/^$/s/^Version: .*/Version: 26.3.0/' /var/lib/dpkg/status"
+"""Makes apt take the installed package for an earlier release."""
+
+
+@pytest.fixture
+def checkout(machine, package):
+    """A machine whose /root is a checkout, with the package that `make deb` would build in it."""
+    machine.sh("mkdir dist")
+    shutil.copy(package, machine.path("/root/dist"))
+    for name in SOURCES:
+        if (ROOT / name).is_dir():
+            shutil.copytree(ROOT / name, machine.path(f"/root/{name}"), ignore=shutil.ignore_patterns("__pycache__", "*.so"))
+        else:
+            shutil.copy(ROOT / name, machine.path("/root"))
+    return machine
+
+
+def type_in(machine, code):
+    """The fixture `package` has run the build, so apt only resolves its dependencies."""
+    return machine.sh("".join(code).replace("apt-get build-dep", "apt-get --simulate build-dep").replace("make deb\n", ""))
+
+
+def follow(machine, page, *headings):
+    return type_in(machine, blocks(page, *headings))
+
+
+def back_up_and_restore(machine):
+    machine.sh("ovn-nbctl ls-add sw0")
+    uuid = machine.sh(SWITCH)
+    follow(machine, BACKUP, "Take a backup")
+    machine.sh("ovn-nbctl ls-del sw0")
+    follow(machine, BACKUP, "Restore into the running database")
+    assert machine.sh(SWITCH) != uuid
+    follow(machine, BACKUP, "Restore with the original UUIDs")
+    assert machine.sh(SWITCH) == uuid
+
+
+def upgrade(machine, installation):
+    before = set(machine.sh(PROCESSES).split())
+    follow(machine, UPGRADE, installation, "Check the result")
+    assert not (before | {"0"}) & set(machine.sh(PROCESSES).split())
+
+
+def uninstall(machine, installation):
+    follow(machine, UNINSTALL, "Release the network devices", installation, "Delete the data")
+    left = "pgrep -l '^ov[ns]'; type -p ovn-ctl; ls -A /sys/class/net | grep -E '^(br-|ovs)'; find /etc/systemd -name 'ov[ns]*'"
+    assert machine.run(f"set +e; {left}").stdout == ""
+
+
+def test_the_debian_package(checkout):
+    follow(checkout, INSTALL, "The Debian package")
+    follow(checkout, "README.md", "Run hosts on pyovn")
+    back_up_and_restore(checkout)
+    checkout.sh(OLDER)
+    upgrade(checkout, "Debian package")
+
+    checkout.sh("ovn-ctl --enable join $(ovn-ctl invite --db-sb-addr=127.0.0.1 $(cat /etc/openvswitch/system-id.conf))")
+    follow(checkout, "docs/guides/ipsec.md", "Enable IPsec")
+    checkout.until("ovs-ctl status-ovs-ipsec && ovn-nbctl --wait=hv --timeout=5 sync && ! ovn-nbctl problems | grep -i encrypted")
+    uninstall(checkout, "Debian package")
+
+
+def test_pipx(checkout):
+    with_pipx, _, man = blocks(INSTALL, "With pipx or uv")
+    assert with_pipx.strip() in (ROOT / "README.md").read_text()
+    assert "lsp-add" in type_in(checkout, [with_pipx, man])
+    checkout.sh("ip link add eth0 up type veth peer eth1; ip address add 192.0.2.1/24 dev eth0")
+    follow(checkout, "docs/tutorials/getting-started.md", "Start the central node", "Make the machine a host", "Start at boot")
+    back_up_and_restore(checkout)
+    upgrade(checkout, "pipx or uv")
+    uninstall(checkout, "pipx or uv")
+
+
+def test_a_virtual_environment_and_uv(checkout):
+    assert f"(pyovn {__version__}" in follow(checkout, INSTALL, "In a virtual environment")
+    assert checkout.run("type ovn-nbctl").returncode
+    _, with_uv, _ = blocks(INSTALL, "With pipx or uv")
+    assert "lsp-add" in type_in(checkout, [with_uv, "MANPATH=/opt/uv/pyovn/share/man man ovn-nbctl; ovn-nbctl --version"])
+
+
+def test_a_central_node_migrates_from_debians_ovn_and_back(checkout):
+    checkout.sh(f"{APT} ovn-central ovn-host")
+    checkout.until("ovn-nbctl --may-exist --wait=sb --timeout=5 ls-add sw0")
+    uuid = checkout.sh(SWITCH)
+    follow(checkout, MIGRATE, "Before you start", "From OVN to pyovn")
+    assert "pyovn" in checkout.sh("ovn-appctl -t ovn-northd version")
+    checkout.sh("ovn-nbctl --wait=sb lsp-add sw0 vm1; ovs-appctl exit --cleanup")
+
+    assert "port vm1" in follow(checkout, MIGRATE, "From pyovn back to OVN")
+    checkout.until("ovn-nbctl --may-exist --wait=sb --timeout=5 lsp-add sw0 vm2")
+    assert ("pyovn" in checkout.sh("ovn-appctl -t ovn-northd version"), checkout.sh(SWITCH)) == (False, uuid)

@@ -1,0 +1,27 @@
+"""Every command block of the README, the tutorials and the guides belongs to a test that runs it."""
+
+import pytest
+
+from tests.docs.pages import PAGES, ROOT, sections
+
+RUN_WHOLE = {
+    "docs/tutorials/lab.md": "tests/lab/test_docs.py",
+    "docs/guides/testing.md": "tests/lab/test_docs.py",
+    "docs/guides/clusters.md": "tests/integration/test_clusters_page.py",
+    "docs/guides/firewall.md": "tests/integration/test_guides.py",
+    "docs/guides/provider-network.md": "tests/integration/test_guides.py",
+    "docs/guides/troubleshooting.md": "tests/docs/test_examples.py",
+}
+"""Pages of which one test runs every block. The tests of other pages name the headings whose blocks they run."""
+BY_HEADING = ("tests/docs/test_examples.py", "tests/clients/*.py", "tests/integration/readers.py", "tests/integration/test_g*.py")
+WITH_COMMANDS = [str(page.relative_to(ROOT)) for page in PAGES if page.parent in (ROOT, ROOT / "docs/tutorials", ROOT / "docs/guides")]
+
+
+@pytest.mark.parametrize("page", WITH_COMMANDS)
+def test_a_test_runs_each_block(page):
+    if page in RUN_WHOLE:
+        assert page in (ROOT / RUN_WHOLE[page]).read_text()
+        return
+    tests = "".join(file.read_text() for pattern in BY_HEADING for file in ROOT.glob(pattern))
+    assert f'"{page}"' in tests
+    assert [heading for heading, _, _ in sections(page) if f'"{heading}"' not in tests and f"'{heading}'" not in tests] == []
