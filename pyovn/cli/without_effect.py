@@ -52,9 +52,7 @@ TABLE = (
     NoEffect(AGENT, ("--enable-dummy-vif-plug",), "ovn-controller does not plug VIFs"),
     NoEffect(SWITCH, ("--dpdk[=ARG]", "--dummy-numa=ARG", "--hw-rawio-access"), NO_DPDK),
     NoEffect(SWITCH, ("--mlockall",), NO_MLOCK),
-    NoEffect(
-        SWITCH, ("revalidator/pause", "revalidator/resume"), "the revalidator is not a thread; a change updates its megaflows immediately"
-    ),
+    NoEffect(SWITCH, ("revalidator/pause", "revalidator/resume"), "the revalidator is not a thread; it follows every change"),
     NoEffect(SWITCH, ("bridge/dump-flows --offload-stats", "dpctl/dump-flows pmd=ARG"), "there is no hardware offload, and no PMD thread"),
     NoEffect(SWITCH, ("dpctl/ipf-get-status --more",), "waiting fragments are counted, but not listed"),
     NoEffect(("ovs-monitor-ipsec",), ("--no-restart-ike-daemon",), "strongSwan is a service of its own, and is never restarted"),

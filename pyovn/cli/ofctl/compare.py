@@ -42,10 +42,23 @@ def _details(flow: FlowMod, names: Names) -> str:
     return f"{text} actions={format_actions(flow.actions, names)}"
 
 
-def _on_switch(client: OpenFlowClient, chosen: int) -> FlowSet:
+def _on_switch(client: OpenFlowClient, chosen: int) -> list[FlowMod]:
     replies = client.ask(FlowStatsRequest(is_plain=bool(chosen & PLAIN)), FlowStatsReply)
     kept = ("match", "actions", "table", "priority", "cookie", "idle_timeout", "hard_timeout", "importance")
-    return _flow_set((FlowMod(**{name: getattr(flow, name) for name in kept}) for reply in replies for flow in reply.flows), None)
+    return [FlowMod(**{name: getattr(flow, name) for name in kept}) for reply in replies for flow in reply.flows]
+
+
+def _without_equals(wanted: list[FlowMod], here: list[FlowMod]) -> tuple[list[FlowMod], list[FlowMod]]:
+    """Leave out the flows that are equal as values, which is much faster than comparing their texts. Of several wanted flows for one
+    place, the last counts."""
+    places = [{(each.table % ALL_TABLES, each.priority, each.match): each for each in flows} for flows in (wanted, here)]
+    equal = {place for place, flow in places[0].items() if place in places[1] and _compared(flow) == _compared(places[1][place])}
+    left, right = ([flow for place, flow in flows.items() if place not in equal] for flows in places)
+    return left, right
+
+
+def _compared(flow: FlowMod) -> tuple[object, ...]:
+    return flow.cookie, flow.idle_timeout, flow.hard_timeout, flow.importance, flow.actions
 
 
 def diff_flows(call: OfctlCall) -> int:
@@ -56,7 +69,7 @@ def diff_flows(call: OfctlCall) -> int:
     sides, version = {}, None
     for call.switch in switches:
         client, chosen = call.connect_for_flows(next((usable for _, usable in files.values()), ANY_FORMAT), dumping=True)
-        sides[call.switch], version = _on_switch(client, chosen), client.version
+        sides[call.switch], version = _flow_set(_on_switch(client, chosen), None), client.version
     left, right = (sides[source] if source in sides else _flow_set(files[source][0], version) for source in call.words)
     different = [key for key in sorted(left.keys() | right.keys()) if key not in left or key not in right or left[key][0] != right[key][0]]
     for key in different:
@@ -71,7 +84,10 @@ def replace_flows(call: OfctlCall) -> None:
     flows, usable = flows_to_send(call, FlowCommand.ADD)
     bundled = "bundle" in call.options
     client, chosen = call.connect_for_flows(usable & (formats_since(OF13) if bundled else WITH_TABLES), dumping=True)
-    wanted, here = _flow_set(flows, client.version), _on_switch(client, chosen)
+    present = _on_switch(client, chosen)
+    if "readd" not in call.options:
+        flows, present = _without_equals(flows, present)
+    wanted, here = _flow_set(flows, client.version), _flow_set(present, None)
     changes = [
         replace(flow, command=FlowCommand.DELETE_STRICT, actions=(), importance=0) for key, (_, flow) in here.items() if key not in wanted
     ]

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from pyovn.core.number import whole_number
 from pyovn.schemas.vswitch_settings import InterfaceOptions
 from pyovn.vswitch.commands.command import Command, CommandRefused, with_json
-from pyovn.vswitch.datapath.rounds import in_effect, refresh
+from pyovn.vswitch.datapath.rounds import in_effect, refresh_if_cheap
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.dp_ports import datapath_name
 from pyovn.vswitch.model.ofproto import Ofproto
@@ -50,7 +50,7 @@ def _type(ofproto: Ofproto, port: BridgePort) -> str:
 def show_dpif(switch: Switch, words: list[str], now: float) -> str:
     """`dpif/show`."""
     ofproto, lines = switch.ofproto, []
-    refresh(ofproto, now)
+    refresh_if_cheap(ofproto, now)
     for name in datapaths(switch):
         lines.append(f"{name}: hit:{ofproto.hits} missed:{ofproto.misses}")
         for bridge in sorted(ofproto.bridges.values(), key=lambda bridge: bridge.name):
@@ -85,7 +85,7 @@ def _options(switch: Switch, bridge: Bridge, port: BridgePort) -> dict[str, str]
 def dpif_as_json(switch: Switch, words: list[str], now: float) -> object:
     """`dpif/show` with `--format json`."""
     ofproto = switch.ofproto
-    refresh(ofproto, now)
+    refresh_if_cheap(ofproto, now)
 
     def describe(bridge: Bridge, port: BridgePort) -> dict[str, object]:
         config = _options(switch, bridge, port)
@@ -115,10 +115,18 @@ def list_bridges(switch: Switch, words: list[str], now: float) -> str:
     return "".join(sorted(f"{bridge.datapath_type}@{name}\n" for name, bridge in switch.ofproto.bridges.items()))
 
 
+def megaflows_by_datapath(ofproto: Ofproto, now: float) -> Counter[str]:
+    """The number of megaflows in each datapath."""
+    held = Counter[str]()
+    for bridge, count in Counter([each.point.state.bridge for each in in_effect(ofproto, now)]).items():
+        held[datapath_of(ofproto.bridges[bridge])] += count
+    return held
+
+
 def show_datapath(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/show [-s] [DATAPATH]…`."""
     ofproto, lines = switch.ofproto, []
-    held = Counter(datapath_of(ofproto.bridges[each.point.state.bridge]) for each in in_effect(ofproto, now))
+    held = megaflows_by_datapath(ofproto, now)
     ofproto.datapath.count_ports()
     for name in [asked_datapath(switch, [word]) for word in words if not word.startswith("-")] or datapaths(switch):
         lines += [f"{name}:", f"  lookups: hit:{ofproto.hits} missed:{ofproto.misses} lost:{ofproto.lost}", f"  flows: {held[name]}"]

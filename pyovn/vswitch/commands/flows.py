@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain, islice
 
 from pyovn.openflow.text.action_text import format_actions
 from pyovn.openflow.text.match_text import format_match, parse_match
@@ -11,7 +12,7 @@ from pyovn.vswitch.commands.command import Command, CommandRefused, bridge_of
 from pyovn.vswitch.commands.datapaths import asked_datapath, datapath_of
 from pyovn.vswitch.datapath import revalidator
 from pyovn.vswitch.datapath.megaflow import Megaflow
-from pyovn.vswitch.datapath.rounds import in_effect, refresh
+from pyovn.vswitch.datapath.rounds import in_effect, refresh_in_slices
 from pyovn.vswitch.model.bridge import every_rule
 from pyovn.vswitch.model.dp_ports import datapath_name
 from pyovn.vswitch.model.ofproto import Ofproto
@@ -20,31 +21,45 @@ from pyovn.vswitch.switch import Switch
 from pyovn.vswitch.text.datapath_actions import Words
 from pyovn.vswitch.text.megaflows import match_text, megaflow_text, ufid
 
+LINES_PER_TURN = 100
 
-def dump_rules(switch: Switch, words: list[str], now: float) -> str:
+
+def dump_rules(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`bridge/dump-flows BRIDGE`."""
     bridge = bridge_of(switch, words[-1], "Unknown bridge")
-    refresh(switch.ofproto, now)
-    lines = []
-    for rule in sorted(every_rule(bridge), key=lambda rule: (rule.table, -rule.priority)):
-        head = [f"table_id={rule.table}"] if rule.table else []
-        head += [f"cookie={rule.cookie:#x}"] if rule.cookie else []
-        head += [f"duration={int(now - rule.created)}s", f"n_packets={rule.packets}", f"n_bytes={rule.bytes}"]
-        match = format_match(rule.match, rule.priority)
-        lines.append(", ".join([*head, *([match] if match else [])]) + f",actions={format_actions(rule.actions)}")
-    return "\n".join(lines) + "\n"
+
+    def lines() -> Iterator[str]:
+        rules = sorted(every_rule(bridge), key=lambda rule: (rule.table, -rule.priority))
+        for rule in rules:
+            head = [f"table_id={rule.table}"] if rule.table else []
+            head += [f"cookie={rule.cookie:#x}"] if rule.cookie else []
+            head += [f"duration={int(now - rule.created)}s", f"n_packets={rule.packets}", f"n_bytes={rule.bytes}"]
+            match = format_match(rule.match, rule.priority)
+            yield ", ".join([*head, *([match] if match else [])]) + f",actions={format_actions(rule.actions)}\n"
+        yield "" if rules else "\n"
+
+    return _in_slices(switch.ofproto, lines(), now)
 
 
-def dump_bridge_cache(switch: Switch, words: list[str], now: float) -> str:
+def _in_slices(ofproto: Ofproto, lines: Iterator[str], now: float) -> Iterator[str]:
+    """Bring the counters up to date, and only then make the lines."""
+    yield from ("" for _ in refresh_in_slices(ofproto, now))
+    while some := list(islice(lines, LINES_PER_TURN)):
+        yield "".join(some)
+
+
+def dump_bridge_cache(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`dpif/dump-flows [-m] [--names | --no-names] BRIDGE`."""
-    bridge = bridge_of(switch, words[-1])
-    return _dump(switch, [each for each in in_effect(switch.ofproto, now) if each.point.state.bridge == bridge.name], words, now, " ")
+    ofproto, name = switch.ofproto, bridge_of(switch, words[-1]).name
+    found = [each for each in in_effect(ofproto, now) if each.point.state.bridge == name]
+    return _in_slices(ofproto, _lines(switch, found, words, now, " "), now)
 
 
-def dump_cache(switch: Switch, words: list[str], now: float) -> str:
+def dump_cache(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`dpctl/dump-flows [-m] [--names | --no-names] [DATAPATH] [filter=MATCH] [type=TYPE,…]`."""
     ofproto, name = switch.ofproto, asked_datapath(switch, [word for word in words if not word.startswith("-") and "=" not in word])
-    found = [each for each in in_effect(ofproto, now) if datapath_of(ofproto.bridges[each.point.state.bridge]) == name]
+    bridges = {bridge.name for bridge in ofproto.bridges.values() if datapath_of(bridge) == name}
+    found = [each for each in in_effect(ofproto, now) if each.point.state.bridge in bridges]
     for key, _, value in (word.partition("=") for word in words if "=" in word):
         if key == "filter":
             found = _filtered(ofproto, found, value)
@@ -53,7 +68,7 @@ def dump_cache(switch: Switch, words: list[str], now: float) -> str:
         elif key != "pmd":
             raise CommandRefused(f"Failed to parse {key} ({value}) (Invalid argument)")
     heading = "flow-dump from the main thread:\n" if found and not name.startswith("system@") else ""
-    return heading + _dump(switch, found, words, now, ", ")
+    return _in_slices(ofproto, chain((heading,), _lines(switch, found, words, now, ", ")), now)
 
 
 _OWN_TYPES = {"ovs", "non-offloaded", "all"}
@@ -73,13 +88,12 @@ def _filtered(ofproto: Ofproto, megaflows: Iterable[Megaflow], text: str) -> lis
     return [each for each in megaflows if match.matches([place(each.point.origin), *each.key[1:]])]
 
 
-def _dump(switch: Switch, megaflows: Iterable[Megaflow], options: Sequence[str], now: float, separator: str) -> str:
-    """`separator` follows the identifier."""
+def _lines(switch: Switch, megaflows: Iterable[Megaflow], options: Sequence[str], now: float, separator: str) -> Iterator[str]:
+    """`separator` follows the identifier. Megaflows that are removed during a long dump are left out."""
     more = bool({"-m", "--more"} & set(options))
     words = Words(switch.ofproto, "--names" in options or (more and "--no-names" not in options))
-    return "".join(
-        f"{f'ufid:{ufid(each)}{separator}' if more else ''}{megaflow_text(each, words, now, whole=more)}\n" for each in megaflows
-    )
+    for each in filter(switch.ofproto.changes.every.__contains__, megaflows):
+        yield f"{f'ufid:{ufid(each)}{separator}' if more else ''}{megaflow_text(each, words, max(now, each.used), whole=more)}\n"
 
 
 def _named(switch: Switch, words: Sequence[str], now: float) -> Megaflow:
@@ -94,7 +108,7 @@ def _named(switch: Switch, words: Sequence[str], now: float) -> Megaflow:
 
 def show_megaflow(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/get-flow [-m] [DATAPATH] ufid:UFID`."""
-    return _dump(switch, [_named(switch, words, now)], words, now, ", ")
+    return "".join(_lines(switch, [_named(switch, words, now)], words, now, ", "))
 
 
 def delete_megaflow(switch: Switch, words: list[str], now: float) -> str:

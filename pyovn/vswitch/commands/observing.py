@@ -29,7 +29,7 @@ def read(switch: Switch, words: list[str], now: float) -> str:
     has_limits = bool(default) or any(each.limit for each in limits)
     if not observers.by_name or has_limits != observers.has_zone_limits:
         observers.has_zone_limits = has_limits
-        invalidate_all(ofproto.changes)
+        invalidate_all(ofproto.changes, removes=True)
     left_out = observers.left_out
     last = observers.by_name.get(words[0], Observer(now, left_out))
     observers.by_name[words[0]] = Observer(now + LEASE_S, left_out)

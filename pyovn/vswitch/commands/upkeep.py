@@ -2,27 +2,30 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from functools import partial
 
 from pyovn.vswitch.commands.command import Command, bridge_of
-from pyovn.vswitch.commands.datapaths import datapath_of, datapaths
+from pyovn.vswitch.commands.datapaths import datapaths, megaflows_by_datapath
 from pyovn.vswitch.commands.flows import purge
 from pyovn.vswitch.config.addresses import reconnect_controllers
-from pyovn.vswitch.datapath.rounds import in_effect
+from pyovn.vswitch.datapath.rounds import refresh
 from pyovn.vswitch.switch import Switch
 
 
 def revalidate(switch: Switch, words: list[str], now: float) -> str:
     """`revalidator/wait`: brings all megaflows up to date now."""
-    in_effect(switch.ofproto, now)
+    refresh(switch.ofproto, now)
     return ""
 
 
 def show_upcalls(switch: Switch, words: list[str], now: float) -> str:
-    """`upcall/show`. Without a revalidator's rounds, there is no average, maximum or duration to print."""
-    held = Counter(datapath_of(switch.ofproto.bridges[each.point.state.bridge]) for each in in_effect(switch.ofproto, now))
-    return "".join(f"{name}:\n  flows         : (current {held[name]})\n  ufid enabled : true\n\n" for name in datapaths(switch))
+    """`upcall/show`: the number of megaflows, and how long the revalidator's last round took. Datapaths share the other numbers."""
+    held, rounds = megaflows_by_datapath(switch.ofproto, now), switch.ofproto.rounds
+    return "".join(
+        f"{name}:\n  flows         : (current {held[name]}) (avg {rounds.average}) (max {max(rounds.most, held[name])})"
+        f" (limit {rounds.limit})\n  dump duration : {round(1000 * rounds.duration_s)}ms\n  ufid enabled : true\n\n"
+        for name in datapaths(switch)
+    )
 
 
 def show_memory(switch: Switch, words: list[str], now: float) -> str:

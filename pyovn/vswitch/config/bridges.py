@@ -49,7 +49,7 @@ def apply_settings(applied: AppliedConfig, config: Mapping[str, str]) -> None:
     applied.agent.bundle_idle_s = SwitchSettings.bundle_idle_timeout(config)
     if vlan_limit != ofproto.vlan_limit:
         ofproto.vlan_limit = vlan_limit
-        invalidate_all(ofproto.changes)
+        invalidate_all(ofproto.changes, removes=True)
     awaits_flows = ofproto.awaits_flows is not False and SwitchSettings.flow_restore_wait(config)
     if awaits_flows != bool(ofproto.awaits_flows):
         log.info("handling no packets until other_config:flow-restore-wait is removed" if awaits_flows else "flows have been restored")

@@ -28,5 +28,5 @@ def configure(applied: AppliedConfig, store: Store) -> None:
     applied.ct_limits = limits
     if policies != applied.ct_timeouts:
         connections.set_timeouts(policies)
-        invalidate_all(applied.ofproto.changes)
+        invalidate_all(applied.ofproto.changes, removes=True)
         applied.ct_timeouts = dict(policies)

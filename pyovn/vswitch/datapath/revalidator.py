@@ -92,13 +92,13 @@ def remove_obsolete(ofproto: Ofproto) -> None:
 
 def purge(ofproto: Ofproto) -> None:
     """Delete all megaflows."""
-    invalidate_all(ofproto.changes)
+    invalidate_all(ofproto.changes, removes=True)
     revalidate(ofproto)
 
 
 def forget_points(ofproto: Ofproto, bridge: str | None = None) -> None:
     """Remove all megaflows at the next revalidation, and forget the ids of a bridge, or of all."""
-    invalidate_all(ofproto.changes)
+    invalidate_all(ofproto.changes, removes=True)
     for number, meant in list(ofproto.by_id.items()):
         if bridge is None or (isinstance(meant, RecircPoint | Controller) and meant.state.bridge == bridge):
             forget_id(ofproto, number)

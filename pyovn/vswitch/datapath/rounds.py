@@ -36,9 +36,12 @@ EXPIRED = counter("megaflow_expired")
 
 def tick(ofproto: Ofproto, now: float) -> None:
     """Do the next slice of a round, if one is due."""
+    if now >= ofproto.rounds.at:
+        _advance(ofproto, now)
+
+
+def _advance(ofproto: Ofproto, now: float) -> None:
     rounds = ofproto.rounds
-    if now < rounds.at:
-        return
     if rounds.steps is None:
         rounds.number += 1
         rounds.steps, rounds.began = _round(ofproto, now), now
@@ -69,10 +72,25 @@ def refresh(ofproto: Ofproto, now: float) -> None:
     revalidate(ofproto)
 
 
+def refresh_if_cheap(ofproto: Ofproto, now: float) -> None:
+    """With many megaflows, counters stay as the last round has left them."""
+    if has_few_megaflows(ofproto):
+        refresh(ofproto, now)
+
+
+def refresh_in_slices(ofproto: Ofproto, now: float) -> Steps:
+    """Like `refresh`, for a caller that pauses."""
+    refresh_if_cheap(ofproto, now)
+    number = 0 if has_few_megaflows(ofproto) else request(ofproto, now)
+    while ofproto.rounds.counted < number:
+        _advance(ofproto, now)
+        yield
+
+
 def in_effect(ofproto: Ofproto, now: float) -> list[Megaflow]:
-    """The datapath's megaflows, with current counters."""
-    refresh(ofproto, now)
-    oldest = now - ofproto.rounds.max_idle_s
+    """The datapath's megaflows. Few are counted first, and those that the next round would remove are left out."""
+    refresh_if_cheap(ofproto, now)
+    oldest = now - ofproto.rounds.max_idle_s if has_few_megaflows(ofproto) else -NEVER
     return [megaflow for megaflow in ofproto.changes.every if megaflow.used >= oldest and not megaflow.point.is_packet_out]
 
 
@@ -116,8 +134,8 @@ def _count(ofproto: Ofproto, now: float) -> Steps:
 
 def _end_round(ofproto: Ofproto, now: float) -> None:
     rounds, megaflows = ofproto.rounds, len(ofproto.changes.every)
-    rounds.steps, rounds.ended, rounds.duration_s = None, now, now - rounds.began
-    rounds.most = max(rounds.most, megaflows)
+    rounds.steps, rounds.ended, rounds.duration_s = None, now, max(0.0, now - rounds.began)
+    rounds.most, rounds.average = max(rounds.most, megaflows), (rounds.average + megaflows) // 2
     rounds.interval_s = ROUND_S + megaflows / MEGAFLOWS_PER_S
     rounds.at = now + rounds.interval_s if megaflows else NEVER
     if rounds.requested > rounds.counted:

@@ -86,10 +86,10 @@ def invalidate(changes: Changes[Follower], what: Dependency, *, removes: bool = 
         changes.version += 1
 
 
-def invalidate_all(changes: Changes[Follower]) -> None:
-    """Record a change after which nothing can be kept."""
+def invalidate_all(changes: Changes[Follower], *, removes: bool = False) -> None:
+    """Record a change that any megaflow may depend on; `removes`: none can be kept."""
     if changes.every:
-        changes.obsolete |= changes.every
+        (changes.obsolete if removes else changes.invalidated).update(changes.every)
         changes.version += 1
 
 

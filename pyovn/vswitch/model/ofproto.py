@@ -65,7 +65,8 @@ class Rounds:
     bearable: int = 1 << 32
     """The number of megaflows that rounds can keep up with."""
     most: int = 0
-    """The largest number of megaflows after any round."""
+    average: int = 0
+    """The largest number of megaflows after any round, and its moving average."""
     by_port: dict[BridgePort | None, int] = field(default_factory=dict)
     """The number of megaflows by the port that receives their packets."""
 

@@ -11,7 +11,7 @@ from pyovn.openflow.versions import OF10, OF11, OF13, OF14
 from pyovn.packet import slot
 from pyovn.packet.destination import destination_of
 from pyovn.vswitch.datapath.actions import EXPLICIT_MISS, IMPLICIT_MISS
-from pyovn.vswitch.datapath.rounds import has_few_megaflows, refresh
+from pyovn.vswitch.datapath.rounds import refresh_if_cheap
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.changes import invalidate_all
 from pyovn.vswitch.model.ofproto import count_lost
@@ -149,8 +149,8 @@ def flows_changed(agent: Agent, bridge: Bridge, cause: Call | None = None) -> St
 
 def _tell_changes(agent: Agent, bridge: Bridge, changes: list[FlowChange], cause: Call | None) -> None:
     removed = [each for each in changes if each.event is of.FlowEvent.DELETED and each.rule.flags & of.FlowFlag.SEND_FLOW_REM]
-    if removed and has_few_megaflows(agent.ofproto):
-        refresh(agent.ofproto, agent.now)
+    if removed:
+        refresh_if_cheap(agent.ofproto, agent.now)
     for session in agent.sessions_of(bridge):
         monitors.report(session, changes, cause.xid if cause and cause.session is session else None)
         for change in removed:

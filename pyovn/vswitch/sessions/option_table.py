@@ -26,7 +26,7 @@ def _change(call: Call, message: of.TlvTableMod) -> None:
     if removed and any(index in removed for rule in every_rule(bridge) for index, _ in options_of(rule.match, rule.actions)):
         raise OpenFlowError(Fault.NXTTMFC_INVALID_TLV_DEL, "a flow uses the option")
     bridge.tlv = dict(sorted(table.items()))
-    invalidate_all(call.ofproto.changes)
+    invalidate_all(call.ofproto.changes, removes=True)
 
 
 def _add(table: dict[int, of.TlvMapping], new: of.TlvMapping) -> None:
