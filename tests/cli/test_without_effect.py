@@ -98,7 +98,7 @@ def test_a_daemon_says_so_and_prints_no_number_that_it_was_told(tmp_path):
     assert 0 < now <= most
     place.end()
     log = (tmp_path / "ovn-northd.log").read_text()
-    assert "|--n-threads has no effect: the compiler" in log and "|parallel-build/set-n-threads has no effect: the compiler" in log
+    assert "|--n-threads has no effect: ovn-northd" in log and "|parallel-build/set-n-threads has no effect: ovn-northd" in log
 
 
 def test_the_manual_prints_the_table():
