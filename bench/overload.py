@@ -23,7 +23,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -188,11 +188,30 @@ def receive_until(sock: socket.socket, is_answer: Callable[[bytes], bool]) -> No
             raise TimeoutError
 
 
+@cache
+def quiet_wire(net: Network, eth_type: int) -> socket.socket:
+    """The quiet VM's socket. It is kept, because opening and closing one can take longer than a request."""
+    sock = wire(net, f"vm{QUIET}", eth_type)
+    if eth_type == ARP:
+        # Other guests' broadcasts would fill it, so it takes only replies.
+        attach_filter(sock, [(LOAD_HALF, 0, 0, 20), (IF_EQUAL, 0, 1, 2), (RETURN, 0, 0, 0xFFFF), (RETURN, 0, 0, 0)])
+    return sock
+
+
+def exchange(sock: socket.socket, request: bytes, is_answer: Callable[[bytes], bool]) -> None:
+    """Send a frame and wait for its answer. Late answers to earlier requests do not count."""
+    sock.setblocking(False)
+    with suppress(BlockingIOError):
+        while sock.recv(2000):
+            pass
+    sock.send(request)
+    receive_until(sock, is_answer)
+
+
 def ask_dhcp(net: Network, number: int) -> None:
     """Wait for an offer."""
-    with wire(net, f"vm{QUIET}", IPV4) as sock:
-        sock.send(dhcp_request(QUIET, number))
-        receive_until(sock, lambda frame: frame[34:38] == b"\0\x43\0\x44" and frame[46:50] == number.to_bytes(4))
+    offer = b"\0\x43\0\x44", number.to_bytes(4)
+    exchange(quiet_wire(net, IPV4), dhcp_request(QUIET, number), lambda frame: (frame[34:38], frame[46:50]) == offer)
 
 
 def ask_dns(net: Network, number: int) -> None:
@@ -205,11 +224,7 @@ def ask_dns(net: Network, number: int) -> None:
 def ask_arp(net: Network, number: int) -> None:
     """Wait for the Ethernet address of the router or of another VM."""
     target = NET + (1, NOISY, NEIGHBOR, REMOTE)[number % 4]
-    with wire(net, f"vm{QUIET}", ARP) as sock:
-        # Other guests' broadcasts would fill the socket: a classic BPF program takes only replies.
-        attach_filter(sock, [(LOAD_HALF, 0, 0, 20), (IF_EQUAL, 0, 1, 2), (RETURN, 0, 0, 0xFFFF), (RETURN, 0, 0, 0)])
-        sock.send(arp_request(QUIET, target))
-        receive_until(sock, lambda frame: frame[20:22] == b"\0\2" and frame[28:32] == target.to_bytes(4))
+    exchange(quiet_wire(net, ARP), arp_request(QUIET, target), lambda frame: frame[28:32] == target.to_bytes(4))
 
 
 def connect(net: Network, number: int) -> None:
@@ -224,6 +239,8 @@ PROBES = {"DHCP": ask_dhcp, "DNS": ask_dns, "ARP": ask_arp, "TCP": connect}
 def probe(net: Network, ask: Callable[[Network, int], None], going: Going) -> list[bool]:
     """For each request, whether it was answered in time."""
     results = []
+    for eth_type in {ask_dhcp: (IPV4,), ask_arp: (ARP,)}.get(ask, ()):
+        quiet_wire(net, eth_type)
     with inside(net.namespace(f"vm{QUIET}")):
         for number in itertools.takewhile(lambda _: going(), itertools.count(os.getpid() << 8)):
             began = time.monotonic()
