@@ -1,10 +1,12 @@
 """The longest turn of each daemon's loop with a large host, the cost of one more port, and that of an idle switch.
 
     python bench/turns.py [PORTS [TUNNELS [FLOWS]]]
+    python bench/turns.py --megaflows COUNT
     unshare --net python bench/turns.py --veth [PORTS [TUNNELS [FLOWS]]]
 
 The host has so many VMs on switches of 50, and so many tunnels; ACLs on a set of 5,000 addresses then add so many flows. All times are
 processor time; a turn is one iteration of a loop. The devices are dummies, or with `--veth` the kernel's, which needs root.
+With `--megaflows`, the host has no OVN, but a bridge on which each source address needs a megaflow.
 """
 
 from __future__ import annotations
@@ -21,13 +23,17 @@ import sys
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing
+from functools import partial
+from ipaddress import ip_address
 from itertools import pairwise
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from cloud import rest
 from host import OURS
-from reference import transact
+from hypervisor.network import OUTSIDE, datagram
+from reference import resident_megabytes, transact
+from startup import reached
 from tenants import Central, Host, Node, addresses
 
 from pyovn.ovsdb.operation import Insert, Named
@@ -142,6 +148,46 @@ def phases(central: Central, host: Host, asked: argparse.Namespace) -> Iterator[
     yield f"{asked.flows} flows less"
 
 
+def megaflow_phases(host: Host, count: int) -> Iterator[str]:
+    """Like `phases`, for the work of the revalidator."""
+    host.begin(0, "", ["p1", "p2", "p3"])
+    host.vsctl("set", "Open_vSwitch", ".", "other_config:max-idle=3600000")
+    appctl = partial(host.run, "ovs-appctl", "-t", host.path / "switch.ctl")
+    add_flow = partial(host.run, "ovs-ofctl", "add-flow", "br-int")
+    # As many look-ups as an OVN packet has.
+    for table in range(1, 50):
+        add_flow(f"table={table},metadata=1,actions=load:{table}->reg0,resubmit(,{table + 1})")
+    add_flow("table=50,actions=output:p2")
+    add_flow("ip,actions=move:ip_src->reg1,load:1->metadata,resubmit(,1)")
+    with closing(reached(f"unix:{host.path}/switch.ctl")) as control:
+        for start in range(0, count, 20):
+            frames = (
+                datagram(OUTSIDE, OUTSIDE, (str(ip_address(1 << 24 | each)), "192.0.2.1"), (1, 2)) for each in range(start, start + 20)
+            )
+            control.call("netdev-dummy/receive", ["p1", *(frame.hex() for frame in frames)])
+    yield f"{count} megaflows"
+    host.run("ovs-ofctl", "dump-flows", "br-int")
+    yield "ovs-ofctl dump-flows"
+    for command in ("dpctl/dump-flows", "dpctl/show"):
+        appctl(command)
+        yield command
+    add_flow("in_port=p3,priority=40000,actions=drop")
+    yield "an unrelated flow"
+    add_flow("table=50,actions=output:p3")
+    yield "a flow for all of them"
+    host.vsctl("remove", "Open_vSwitch", ".", "other_config", "max-idle")
+    time.sleep(40)
+    yield "the rest expires"
+
+
+def revalidator(count: int) -> None:
+    """Print the switch's longest turns with many megaflows."""
+    with TemporaryDirectory(prefix="turns") as work, closing(DummyHost(Path(work, "host"), OURS)) as host:
+        for name in megaflow_phases(host, count):
+            rest(lambda: host.cpu_s("switch"))
+            print(f"{name:24}", *host.take_turns(), f"{resident_megabytes(host.running['switch'].pid)} MB", sep="  ", flush=True)
+
+
 def one_more_port(host: Host) -> float:
     """What a port that nothing is bound to costs the switch, in seconds."""
     spent = [rest(lambda: host.cpu_s("switch"))]
@@ -155,6 +201,7 @@ def main() -> None:
     """Measure, and print."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--veth", action="store_true")
+    parser.add_argument("--megaflows", type=int, default=0, metavar="COUNT")
     for name, default in (("ports", 1000), ("tunnels", 1000), ("flows", 200_000)):
         parser.add_argument(name, type=int, nargs="?", default=default)
     asked = parser.parse_args()
@@ -162,6 +209,9 @@ def main() -> None:
         parser.error("--veth needs root, and a network namespace of its own")
     if not inspect.isfunction(Loop._dispatch):
         parser.error("the turns of a compiled loop cannot be timed: run `make pure` first")
+    if asked.megaflows:
+        revalidator(asked.megaflows)
+        return
     with TemporaryDirectory(prefix="turns") as work, ExitStack() as nodes:
         central = nodes.enter_context(closing(WatchedCentral(Path(work, "central"), OURS)))
         host = nodes.enter_context(closing((VethHost if asked.veth else DummyHost)(Path(work, "host"), OURS)))

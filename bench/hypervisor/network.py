@@ -98,11 +98,11 @@ def between_vms(vms: int, port: int) -> Packets:
     for vm in range(vms):
         tenant, network, _ = _place(vm)
         own, router = _addresses(*_place(vm)), _addresses(tenant, network, 1)[0]
-        packets.append((f"vm{vm}", _datagram(own[0], router, (own[1], f"172.30.0.{tenant + 1}"), (port, 80))))
+        packets.append((f"vm{vm}", datagram(own[0], router, (own[1], f"172.30.0.{tenant + 1}"), (port, 80))))
         for peer in (_place(other) for other in range(tenant, vms, TENANTS) if other != vm):
             other = _addresses(*peer)
             hop = other[0] if peer[1] == network else router
-            packets += [(f"vm{vm}", _datagram(own[0], hop, (own[family], other[family]), (port, 5000))) for family in (1, 2)]
+            packets += [(f"vm{vm}", datagram(own[0], hop, (own[family], other[family]), (port, 5000))) for family in (1, 2)]
     return packets
 
 
@@ -116,15 +116,16 @@ def from_clients(vms: int, clients: Iterable[int], port: int) -> Packets:
         stranger4 = ip_address(random.choice(_FIRST_BYTES) << 24 | random.getrandbits(24))
         stranger6 = ip_address(random.randrange(0x2400, 0x2C10) << 112 | random.getrandbits(112))
         for stranger, public, own in ((str(stranger4), _floating_ip(vm), ipv4), (str(stranger6), ipv6, ipv6)):
-            requests.append(("out", _datagram(OUTSIDE, _gateway_mac(tenant), (stranger, public), (port, 80))))
-            replies.append((f"vm{vm}", _datagram(mac, router, (own, stranger), (80, port))))
+            requests.append(("out", datagram(OUTSIDE, _gateway_mac(tenant), (stranger, public), (port, 80))))
+            replies.append((f"vm{vm}", datagram(mac, router, (own, stranger), (80, port))))
     return requests + replies
 
 
 _FIRST_BYTES = [byte for byte in range(1, 224) if byte not in (10, 127, 172, 198)]
 
 
-def _datagram(source_mac: str, target_mac: str, ends: tuple[str, str], ports: tuple[int, int]) -> bytes:
+def datagram(source_mac: str, target_mac: str, ends: tuple[str, str], ports: tuple[int, int]) -> bytes:
+    """A UDP packet of either family."""
     macs, addresses = bytes.fromhex((target_mac + source_mac).replace(":", "")), b"".join(ip_address(end).packed for end in ends)
     udp = pack(">4H", *ports, 26, 0) + bytes(18)
     udp = udp[:6] + pack(">H", checksum(addresses + pack(">HH", 17, len(udp)) + udp) or 0xFFFF) + udp[8:]

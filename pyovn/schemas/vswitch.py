@@ -333,7 +333,7 @@ class FlowTable(Table, table="Flow_Table"):
     """The fields by which flows are grouped for eviction."""
 
     prefixes: Annotated[tuple[str, ...], Size(0, 4)]
-    """The fields that are looked up by prefix."""
+    """Without effect: the switch always looks up IP addresses and transport ports by prefix."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""

@@ -24,6 +24,7 @@ from pyovn.vswitch.config.wanted import WantedBridge, WantedPort, wanted_bridges
 from pyovn.vswitch.datapath.counters import settle
 from pyovn.vswitch.datapath.revalidator import forget_points
 from pyovn.vswitch.effects import CloseBridge, Connect, Disconnect, OpenBridge
+from pyovn.vswitch.model import classifier
 from pyovn.vswitch.model.bridge import Bridge, Mirror
 from pyovn.vswitch.model.changes import invalidate_all
 from pyovn.vswitch.model.flow_table import NO_SETTINGS
@@ -135,6 +136,9 @@ def _remove_bridge(applied: AppliedConfig, state: BridgeState) -> None:
     for sessions in (applied.agent.sessions, applied.agent.ended):
         sessions[:] = [session for session in sessions if session.bridge != state.bridge.name]
     forget_points(applied.ofproto, state.bridge.name)
+    applied.ofproto.segments.clear()
+    for table in state.bridge.tables.values():
+        classifier.clear(table)
 
 
 def _cost(port: WantedPort) -> int:

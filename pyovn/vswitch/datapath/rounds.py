@@ -104,7 +104,7 @@ def _round(ofproto: Ofproto, now: float) -> Steps:
             yield
         rounds.counted, rounds.counted_at = rounds.number, now
     # A table that is nearly full makes room sooner.
-    oldest = now - (rounds.max_idle_s if 2 * len(every) < rounds.limit else min(rounds.max_idle_s, ROUND_S))
+    oldest = now - (rounds.max_idle_s if 4 * len(every) < 3 * rounds.limit else min(rounds.max_idle_s, ROUND_S))
     left = list(every)
     while left:
         idle, checked = list[Megaflow](), 0

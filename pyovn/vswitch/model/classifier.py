@@ -114,6 +114,13 @@ def remove(classifier: Classifier, rule: Rule) -> None:
         del classifier.partitions[metadata]
 
 
+def clear(classifier: Classifier) -> None:
+    """Let go of the flows of a deleted bridge. A table and its partitions refer to each other, so Python may never free them."""
+    for collection in (classifier.subtables, classifier.order, classifier.partitions, classifier.common.counts):
+        collection.clear()
+    _sort(classifier)
+
+
 def _sort(classifier: Classifier) -> None:
     classifier.order.sort(key=_by_priority)
     classifier.generated.clear()

@@ -47,9 +47,7 @@ class SegmentCache:
     def add(self, partition: Partition, flow: Flow, read: Mapping[int, int], tables: Iterable[Classifier], segment: object) -> None:
         """Keep the segment of a packet, which depends on the bits in `read` and on the flows of these tables."""
         if self.count >= MAX_SEGMENTS:
-            self.by_start.clear()
-            self.by_table.clear()
-            self.count = 0
+            self.clear()
         segments = self.by_start.get(partition) or self.by_start.setdefault(partition, Segments(partition))
         if any(bits & ~segments.read.get(at, 0) for at, bits in read.items()):
             segments.read |= {at: bits | segments.read.get(at, 0) for at, bits in read.items()}
@@ -61,6 +59,12 @@ class SegmentCache:
             self.by_table.setdefault(table, {}).setdefault(partition.metadata, {})[segments] = None
         segments.known[segments.key_of(flow)] = segment
         self.count += 1
+
+    def clear(self) -> None:
+        """Forget all segments."""
+        self.by_start.clear()
+        self.by_table.clear()
+        self.count = 0
 
     def forget(self, changed: FlowChanges) -> None:
         """Forget the segments that these flows may change."""
