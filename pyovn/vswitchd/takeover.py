@@ -2,30 +2,61 @@
 
 They keep packets going while the bridges wait for their controllers. But nothing ties them to the tables, so they must go as soon as
 these have flows again. `flow-restore-wait` says when that is. Without it, the wait ends when the first bridge gets flows, since some
-may never get any.
+may never get any. Then their successors are made (`vswitch/datapath/inheritance.py`), for a limited time, during which barriers wait.
 """
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable
+from itertools import islice
+
+from pyovn.vswitch.datapath.inheritance import InheritedFlow, inherit
 from pyovn.vswitch.model.bridge import has_rules
 from pyovn.vswitch.model.ofproto import Ofproto
+from pyovn.vswitch.tables.transaction import Steps
 
 MAX_WAIT_S = 15.0
+MAX_RENEWAL_S, STEPS = 2.0, 20
+"""How long successors are made, and how many in a turn."""
 
 
 class Takeover:
     """The wait of a new process for OpenFlow flows."""
 
-    def __init__(self, ofproto: Ofproto, now: float) -> None:
-        self._ofproto, self._until = ofproto, now + MAX_WAIT_S
+    def __init__(self, ofproto: Ofproto, now: float, flows: Callable[[], Iterable[InheritedFlow]] | None) -> None:
+        """`flows` reads the inherited flows; None if there are none."""
+        self._ofproto, self._until, self._flows = ofproto, now + MAX_WAIT_S, flows
+        self._now = now
+        self._steps: Steps | None = None
+        self._renews_until = now
+        ofproto.is_taking_over = self.is_renewing
         self._were_empty: set[str] | None = None
 
     def configured(self) -> None:
         """The bridges are there, with their ports."""
         self._were_empty = self._empty_bridges()
 
-    def is_over(self, now: float) -> bool:
-        """Whether the inherited flows have to go."""
+    def is_renewing(self) -> bool:
+        """Whether the wait is over, but the inherited flows are still there."""
+        return self._flows is not None and (self._steps is not None or self._has_waited(self._now))
+
+    def turn(self, now: float) -> bool:
+        """Make some successors if it is time. Returns True once, when the inherited flows have to go."""
+        self._now = now
+        if self._flows is None or not self.is_renewing():
+            return False
+        if self._steps is None:
+            self._steps, self._renews_until = inherit(self._ofproto, self._flows(), now), now + MAX_RENEWAL_S
+        if now < self._renews_until and len(list(islice(self._steps, STEPS))) == STEPS:
+            return False
+        self.close()
+        return True
+
+    def close(self) -> None:
+        """Hold up no barrier any more."""
+        self._flows = self._steps = None
+
+    def _has_waited(self, now: float) -> bool:
         if self._ofproto.has_awaited_flows:
             return not self._ofproto.awaits_flows
         return now >= self._until or self._were_empty == set() or not self._empty_bridges() >= (self._were_empty or set())

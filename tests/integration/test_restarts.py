@@ -13,7 +13,7 @@ from pyovn.vswitchd.devices import open_packet
 from tests.integration import traffic
 from tests.integration.test_system_ports import send_bulk
 from tests.integration.test_system_ports import veths as veths
-from tests.integration.two_switches import FRAME, exchange, ip, need_fast_path, passes, silent_port, start_with, stop_switch
+from tests.integration.two_switches import FRAME, appctl, exchange, ip, need_fast_path, passes, silent_port, start_with, stop_switch
 from tests.waiting import PATIENCE_S, eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
@@ -99,3 +99,37 @@ def test_old_connections_last_until_there_are_flows_and_then_obey_them(veths, co
 def test_old_connections_end_if_no_flows_come(veths, connection):
     start_waiting(veths, 0.5)
     eventually(lambda: not passes(*connection))
+
+
+STATEFUL = (
+    "arp,actions=normal",
+    "ip,actions=ct(table=1,zone=9)",
+    "table=1,ct_state=+trk-inv,ip,actions=ct(commit,zone=9),check_pkt_larger(1000)->reg0[0],resubmit(,2)",
+    "table=2,in_port=g1,actions=g2",
+    "table=2,in_port=g2,actions=g1",
+)
+
+
+@pytest.mark.parametrize("is_allowed", [True, False])
+def test_inherited_megaflows_are_checked_and_kept(veths, tmp_path, is_allowed):
+    def install(*flows):
+        (tmp_path / "flows").write_text("\n".join(flows))
+        veths.program("ovs_ofctl", "-OOpenFlow15", "--bundle", "replace-flows", "br0", str(tmp_path / "flows"), host="a")
+
+    def ip_megaflows():
+        return appctl(veths, "a", "dpctl/dump-flows").count("eth_type(0x0800)")
+
+    need_fast_path(veths)
+    veths.guest("a", "g1", "10.0.0.1")
+    veths.guest("a", "g2", "10.0.0.2")
+    veths.vsctl("a", *["set-fail-mode", "br0", "secure", "--", "set", "Open_vSwitch", ".", "other_config:max-idle=3600000"])
+    install(*STATEFUL)
+    with exchange(veths, "g1", "g2", "10.0.0.2") as ends:
+        assert passes(*ends)
+        stop_switch(veths, "a")
+        start_with(veths, f"import {takeover.__name__} as module; module.MAX_WAIT_S = module.MAX_RENEWAL_S = 3600")
+        install(*STATEFUL, *["table=2,priority=40000,actions=drop"] * (not is_allowed))
+        # Each direction has three passes.
+        assert (before := ip_megaflows()) >= 6
+        assert passes(*ends) == is_allowed
+        assert ip_megaflows() == before

@@ -369,6 +369,28 @@ case_swap_under_traffic() {
     eventually has '^1$' bash -c "ip netns exec g2 ss -Htni state all sport = 80 dport = $port | grep -o 'bytes_received:[0-9]*' | cut -d: -f2"
 }
 
+ip_flows() { kernel_flows a | grep -c 'eth_type(0x0800)'; }
+case_megaflows_are_kept_over_a_restart() {
+    rules=('arp,actions=normal' 'ip,actions=ct(table=1,zone=9)' 'table=1,ip,ct_state=+new,actions=ct(commit,zone=9,table=2)'
+        'table=1,ct_state=+est,actions=check_pkt_larger(1000)->reg0[0],resubmit(,2)' 'table=2,in_port=1,actions=2' 'table=2,in_port=2,actions=1')
+    vsctl a set Open_vSwitch . other_config:max-idle=600000
+    flows a "${rules[@]}"
+    reaches g1 10.0.0.2
+    for switch in ours theirs; do
+        [ $switch = ours ] || { stop a; theirs a; flows a "${rules[@]}"; }
+        for _ in 1 2; do on g1 ping -c3 -i0.2 -W2 10.0.0.2 >/dev/null; done
+        stop a
+        ours a
+        flows a "${rules[@]}"
+        has 'megaflow_inherited .*total: ([5-9]|[1-9][0-9])' appctl a coverage/show
+        before=$(ip_flows)
+        on g1 ping -c3 -i0.2 -W2 10.0.0.2 >/dev/null
+        # Open vSwitch has the branches of check_pkt_len in one flow, so their keys are unknown.
+        [ $switch = theirs ] || [ "$(ip_flows)" = "$before" ]
+    done
+    vsctl a remove Open_vSwitch . other_config max-idle
+}
+
 case_a_deleted_datapath_comes_back() {
     tunnel geneve
     on a ovs-dpctl del-dp ovs-system

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from itertools import repeat
+
+from pyovn.openflow.message import BarrierReply, BarrierRequest
 from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.operation import EVERY, Insert, Named, Update
 from pyovn.schemas import vswitch as db
+from pyovn.vswitch.datapath.inheritance import InheritedFlow
 from pyovn.vswitch.effects import Connect, Transmit
 from pyovn.vswitch.switch import Switch
-from pyovn.vswitchd.takeover import MAX_WAIT_S, Takeover
-from tests.vswitch.board import make_board, udp
+from pyovn.vswitchd.takeover import MAX_RENEWAL_S, MAX_WAIT_S, Takeover
+from tests.vswitch.board import make_board, parse_rule, udp
 
 FRAME = udp("10.0.0.1", "10.0.0.2", 1, 2)
 
@@ -51,9 +55,26 @@ def test_controllers_and_link_protocols_wait_and_flows_stay():
 def test_inherited_flows_stay_exactly_as_long_as_the_wait():
     board = make_board("p1")
     restart_with_wait(board)
-    takeover = Takeover(board.switch.ofproto, 0.0)
+    takeover = Takeover(board.switch.ofproto, 0.0, tuple)
     takeover.configured()
     board.add("actions=drop")
-    assert not takeover.is_over(10 * MAX_WAIT_S)
+    assert not takeover.turn(10 * MAX_WAIT_S)
     set_wait(board, "false")
-    assert takeover.is_over(0.0)
+    assert takeover.turn(0.0)
+
+
+def test_barriers_wait_for_inherited_flows_but_not_for_long():
+    board = make_board("p1")
+    endless = repeat(InheritedFlow(7, (), -100.0, list))
+    takeover = Takeover(board.switch.ofproto, 0.0, lambda: endless)
+    takeover.configured()
+    channel = board.channel()
+    channel.send(parse_rule("actions=drop"))
+    channel.send(BarrierRequest())
+    board.settle()
+    assert not takeover.turn(0.0) and not takeover.turn(MAX_RENEWAL_S / 2)
+    board.settle()
+    assert not channel.take()
+    assert takeover.turn(MAX_RENEWAL_S)
+    board.settle()
+    assert [message for _, message in channel.take()] == [BarrierReply()]

@@ -54,12 +54,12 @@ MAX_LINK_FRAMES = 8
 def handle_upcall(ofproto: Ofproto, packet: DpPacket, now: float) -> None:
     """A miss gets a megaflow and its actions; the packet of a `Userspace` action goes where that says."""
     remove_obsolete(ofproto)
-    ingress = _ingress(ofproto, packet)
+    ingress = ingress_of(ofproto, packet)
     number = packet.userdata or packet.recirc_id
     found = ofproto.by_id.get(number) if number else None if ingress is None else ingress.point
     if found is None:
         (NO_ID if number else NO_PORT).count += 1
-    elif packet.tunnel is not None and not _write_tunnel(packet.flow, packet.tunnel, ingress):
+    elif packet.tunnel is not None and not write_tunnel(packet.flow, packet.tunnel, ingress):
         UNKNOWN_OPTION.count += 1
     elif isinstance(found, RecircPoint):
         _handle_miss(ofproto, found, packet, now)
@@ -67,7 +67,7 @@ def handle_upcall(ofproto: Ofproto, packet: DpPacket, now: float) -> None:
         to_userspace(ofproto, found, packet.flow, [packet.frame], now)
 
 
-def _ingress(ofproto: Ofproto, packet: DpPacket) -> IngressPort | None:
+def ingress_of(ofproto: Ofproto, packet: DpPacket) -> IngressPort | None:
     """The OpenFlow port that received a packet. Of tunnel ports, the most specific one."""
     tunnel = packet.tunnel
     if tunnel is None:
@@ -77,7 +77,7 @@ def _ingress(ofproto: Ofproto, packet: DpPacket) -> IngressPort | None:
     return max(fits, key=fits.__getitem__, default=None)
 
 
-def _write_tunnel(flow: Flow, tunnel: TunnelKey, ingress: IngressPort | None) -> bool:
+def write_tunnel(flow: Flow, tunnel: TunnelKey, ingress: IngressPort | None) -> bool:
     """False if the packet must be dropped."""
     got = encap.Decapsulated(tunnel.key, b"", tunnel.options, tunnel.oam)
     encap.write_fields(flow, got, family=tunnel.family, remote=tunnel.remote, local=tunnel.local)

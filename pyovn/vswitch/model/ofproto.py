@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
 from pyovn.core.machine import NEVER
@@ -91,6 +91,8 @@ class Ofproto:
     bonds: Bonds = field(default_factory=Bonds)
     changes: Changes[Megaflow] = field(default_factory=Changes)
     """All megaflows, and what they depend on."""
+    is_taking_over: Callable[[], bool] = bool
+    """Whether the datapath still has flows of a previous process, which the tables may contradict, and is about to delete them."""
     segments: SegmentCache = field(default_factory=SegmentCache)
     rounds: Rounds = field(default_factory=Rounds)
     unsettled: list[Megaflow] = field(default_factory=list)

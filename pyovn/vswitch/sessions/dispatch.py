@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+from functools import partial
 from itertools import islice
 
 from pyovn.core.coverage import counter
@@ -11,6 +12,7 @@ from pyovn.openflow import message as of
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import Message
 from pyovn.vswitch.datapath import rounds
+from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.sessions import bundles, monitors, option_table, packets, settings, statistics, tables
 from pyovn.vswitch.sessions.notices import flows_changed, follow_listeners, release_packet_ins
 from pyovn.vswitch.sessions.session import Agent, Call, Handlers, Session
@@ -103,14 +105,18 @@ def _must_wait(agent: Agent, session: Session) -> bool:
     ofproto, kind = agent.ofproto, type(session.waiting[0][1])
     if session.is_blocked is not None or session in agent.ended:
         session.is_blocked = None
-    elif kind is of.BarrierRequest and ofproto.changes.revalidated < session.changed:
-        session.is_blocked = lambda: ofproto.changes.revalidated < session.changed
+    elif kind is of.BarrierRequest and _has_outdated_megaflows(ofproto, session):
+        session.is_blocked = partial(_has_outdated_megaflows, ofproto, session)
     elif kind in READ_COUNTERS and rounds.has_few_megaflows(ofproto):
         rounds.refresh(ofproto, agent.now)
     elif kind in READ_COUNTERS and ofproto.rounds.counted < session.round:
         number = rounds.request(ofproto, agent.now)
         session.is_blocked = lambda: ofproto.rounds.counted < number
     return session.is_blocked is not None
+
+
+def _has_outdated_megaflows(ofproto: Ofproto, session: Session) -> bool:
+    return ofproto.changes.revalidated < session.changed or ofproto.is_taking_over()
 
 
 def _advance(steps: Steps) -> int:

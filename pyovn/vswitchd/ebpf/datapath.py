@@ -8,17 +8,19 @@ import time
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
 from typing import NamedTuple
 
 from pyovn.core.coverage import counter
 from pyovn.kernel_datapath.counters import Reason
 from pyovn.openflow.message import MeterFlag
 from pyovn.packet import slot
-from pyovn.packet.flow import SCTP
+from pyovn.packet.flow import SCTP, empty_flow
 from pyovn.packet.fragmentation import fragment
 from pyovn.packet.offload import whole_frames
 from pyovn.packet.packet import Packet
 from pyovn.vswitch.datapath.actions import DpAction, Meter, Output, TunnelOutput, flattened
+from pyovn.vswitch.datapath.inheritance import InheritedFlow
 from pyovn.vswitch.datapath.interface import DpPacket, Usage
 from pyovn.vswitch.datapath.megaflow import Megaflow
 from pyovn.vswitch.model.meters import MeterState
@@ -78,6 +80,22 @@ class EbpfDatapath:
         settings.generation = settings.generation % 0xFFFF + 1
         self._generation = settings.generation << keys.GENERATION.shift
 
+    def inherited_flows(self) -> Iterator[InheritedFlow]:
+        """Those that packets still follow."""
+        for flow in self.inherited:
+            key, first_action = self._flows.read(flow)
+            if keys.GENERATION.of(key) == self._kernel.settings.inherited_generation:
+                ids, used = tuple(self._actions.recirc_ids(first_action)), self._flows.take_usage(flow)[2]
+                yield InheritedFlow(keys.RECIRC_ID.of(key), ids, used, partial(self._packet_of, key))
+
+    def _packet_of(self, key: int) -> DpPacket:
+        key = key & ~keys.GENERATION.bits | self._generation
+        flow = empty_flow()
+        for at, place in keys.fields_for(keys.ETH_TYPE.of(key)).items():
+            flow[at] = place.of(key)
+        tunnel = keys.read_metadata(key, flow)
+        return DpPacket(b"", flow, self._kernel.names.get(keys.IN_PORT.of(key), ""), 0, 0, tunnel, _Handle(key, 0))
+
     def delete_inherited(self) -> Iterator[None]:
         """From now on, only this process's flows count. The steps that are returned free the others."""
         self._kernel.settings.inherited_generation = 0
@@ -116,8 +134,8 @@ class EbpfDatapath:
 
     def put(self, megaflow: Megaflow, packet: DpPacket) -> None:
         """See `Datapath`."""
-        _count_received(megaflow, 1, len(packet.frame))
-        key = packet.handle.key
+        _count_received(megaflow, bool(packet.frame), len(packet.frame))
+        key = packet.handle.key & ~keys.RECIRC_ID.bits | megaflow.point.recirc_id << keys.RECIRC_ID.shift
         mask = keys.mask_of(megaflow.mask, key)
         installed = self._installed.setdefault(megaflow, _Installed())
         if key & mask in installed.flows:

@@ -63,7 +63,9 @@ class EbpfProvider:
         self._turn_at = self._paths_at = self._loop.now()
         self._chores: deque[Iterator[object]] = deque()
         """The rest of work that takes many turns."""
-        self._takeover = Takeover(self._switch.ofproto, self._loop.now())
+        self._takeover = Takeover(
+            self._switch.ofproto, self._loop.now(), self.datapath.inherited_flows if self.datapath.inherited else None
+        )
         self._intake.watch(kernel.uplink.fileno(), self._read)
 
     def _flow_slots(self) -> int:
@@ -106,8 +108,6 @@ class EbpfProvider:
 
     def carry_out(self, effects: list[Effect]) -> list[Effect]:
         """See `Provider`."""
-        if self._kernel.settings.inherited_generation and self._takeover.is_over(self._loop.now()):
-            self._chores.append(self.datapath.delete_inherited())
         return effects
 
     def forget_strangers(self) -> None:
@@ -129,6 +129,8 @@ class EbpfProvider:
         settings.shortest_fragments[:], settings.max_fragments = (fragments.min_size[4], fragments.min_size[6]), fragments.max_waiting
         settings.gathered_families = sum(1 << version for version, is_enabled in fragments.enabled.items() if is_enabled)
         self._tunnels.close_unused()
+        if self._takeover.turn(now):
+            self._chores.append(self.datapath.delete_inherited())
         if now >= self._turn_at:
             self._turn_at = now + TURN_S
             self.datapath.tidy()
@@ -172,11 +174,12 @@ class EbpfProvider:
 
     def due(self) -> float:
         """See `Provider`."""
-        return 0.0 if self._chores else self._turn_at
+        return 0.0 if self._chores or self._takeover.is_renewing() else self._turn_at
 
     def close(self, *, is_final: bool) -> None:
         """See `Provider`."""
         self._tracker.default_max, self._tracker.fragments.in_kernel = entry.MAX_CONNECTIONS, 0
+        self._takeover.close()
         self._tracker.limits.clear()
         _copy_limits(self.datapath.connections, self._switch.userspace.connections)
         self._intake.forget(self._kernel.uplink.fileno())

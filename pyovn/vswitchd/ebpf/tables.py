@@ -17,6 +17,7 @@ from pyovn.kernel_datapath import flow_table
 from pyovn.kernel_datapath.actions import ACTIONS, Kind
 from pyovn.kernel_datapath.flow_table import DELETED, MAX_LISTED_MASKS, SHARDS, list_of
 from pyovn.kernel_datapath.index import ENTRIES, NUMBER, entry_of, mix, scaled
+from pyovn.kernel_datapath.key import WORDS
 from pyovn.kernel_datapath.meter import METERS, Band, Meter
 from pyovn.openflow.message import MeterFlag
 from pyovn.runtime.linux.bpf_loader import Maps, fence
@@ -152,6 +153,16 @@ class ActionTable:
             for number in numbers.inherited:
                 numbers.give_back(number)
 
+    def recirc_ids(self, at: int) -> Iterator[int]:
+        """The recirculation ids in a list of actions. Clones and longer packets come first."""
+        while at:
+            action = self.array[at]
+            if action.kind in (Kind.CLONE, Kind.CHECK_PKT_LEN):
+                yield from self.recirc_ids(action.other)
+            elif action.kind == Kind.RECIRC:
+                yield action.number
+            at = action.next
+
     def inherit(self, at: int) -> None:
         """Keep the actions of a previous process's flow."""
         while at and at not in self._numbers.inherited:
@@ -229,6 +240,14 @@ class FlowTable:
             masks.count += 1
         self._count(flow)
         return flow
+
+    def read(self, flow: KernelFlow) -> tuple[int, int]:
+        """The masked key and the first action of a flow."""
+        stored, words = self.array[flow.number], [0] * WORDS
+        mask = self._masks[stored.mask]
+        for part, value in zip(mask.words[: mask.count], stored.values):
+            words[part.word] = value
+        return int.from_bytes(pack(f"={WORDS}q", *words)), stored.first_action
 
     def set_actions(self, flow: KernelFlow, first_action: int) -> None:
         """Each packet has either the old ones or these."""

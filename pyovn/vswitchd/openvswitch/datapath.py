@@ -16,8 +16,9 @@ from pyovn.core.failure import LeftOut
 from pyovn.kernel_datapath.upcall import has_room
 from pyovn.packet import slot
 from pyovn.packet.flow import parse_flow
-from pyovn.runtime.linux.netlink import attribute
+from pyovn.runtime.linux.netlink import attribute, attributes
 from pyovn.vswitch.datapath.actions import Controller, DpAction, Meter, TunnelOutput, flattened
+from pyovn.vswitch.datapath.inheritance import InheritedFlow
 from pyovn.vswitch.datapath.interface import DatapathError, DpPacket, Usage
 from pyovn.vswitch.datapath.megaflow import Megaflow
 from pyovn.vswitch.datapath.upcalls import execute_slowly
@@ -220,12 +221,25 @@ class ModuleDatapath:
         return (keys.mask_for(key, bits, is_first_pass=not megaflow.point.recirc_id), actions) if keys.is_matchable(key, bits) else None
 
     def put(self, megaflow: Megaflow, packet: DpPacket) -> None:
-        """Beside flows of a previous process none is put: it might hide them, and the tables are still empty."""
-        if self.table.inherited or len(self.table.flows) >= self._ofproto.rounds.flow_limit:
+        """While the tables are still empty, none is put beside the flows of a previous process, because it might hide them."""
+        if (self.table.inherited and not self._ofproto.is_taking_over()) or len(self.table.flows) >= self._ofproto.rounds.flow_limit:
             return
+        if packet.recirc_id != megaflow.point.recirc_id:
+            packet = packet._replace(handle=packet.handle._replace(key=keys.with_recirc_id(packet.handle.key, megaflow.point.recirc_id)))
         if (encoded := self._encode(megaflow, packet)) is not None:
             first = packet._replace(frame=b"")
-            self.table.put(KernelFlow(megaflow, first, encoded[0], megaflow.used), packet.handle.key, encoded[1])
+            self.table.put(KernelFlow(megaflow, first, encoded[0], megaflow.used, not packet.frame), packet.handle.key, encoded[1])
+
+    def inherited_flows(self) -> Iterator[InheritedFlow]:
+        """The flows of the previous process, which may have been Open vSwitch."""
+        with suppress(OSError):
+            for named, key, ids, used in self.table.inherited_uses():
+                recirc_id = number_in(dict(attributes(key)).get(Key.RECIRC_ID, bytes(4)))
+                yield InheritedFlow(recirc_id, ids, used, partial(self._packet_of, key), partial(self.table.delete_at_flush, named))
+
+    def _packet_of(self, key: bytes) -> DpPacket:
+        flow, in_port, recirc_id, tunnel = keys.parse_key(key, self._ofproto.vlan_limit)
+        return DpPacket(b"", flow, self._names.get(in_port, ""), recirc_id, 0, tunnel, Received(key, flow[slot.PKT_MARK], b""))
 
     def modify(self, changes: Sequence[tuple[Megaflow, Megaflow]]) -> Iterable[Usage]:
         """See `Datapath`."""
@@ -289,9 +303,9 @@ class ModuleDatapath:
         while self.table.waiting:
             packets, self._packets = self._packets, {}
             for at, with_flow in self.table.flush().items():
-                if with_flow:
+                if at in packets and with_flow:
                     execute_slowly(self._ofproto, *packets[at])
-                else:
+                elif at in packets:
                     UNSENT.count += 1
 
     def close(self) -> None:

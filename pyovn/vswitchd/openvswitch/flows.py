@@ -39,6 +39,8 @@ class KernelFlow:
     """The miss that it was made for, without the frame."""
     mask: bytes
     used: float
+    is_successor: bool = False
+    """Whether its key is that of an inherited flow, not of a packet."""
     packets: int = 0
     bytes: int = 0
 
@@ -54,8 +56,8 @@ class FlowTable:
         self._puts: dict[int, bytes] = {}
         """The flows among them, by their place."""
         self._logged: set[int | None] = set()
-        self.inherited: list[bytes] = []
-        """What names each flow of a previous process."""
+        self.inherited: dict[bytes, None] = {}
+        """The attributes that name the flows of a previous process."""
         self.inherited_meters: set[int] = set()
         self.inherited_ports: set[int] = set()
         self._undeleted: list[bytes] = []
@@ -63,7 +65,7 @@ class FlowTable:
         generations = {0}
         for found in families.dump(families.flow):
             ufid = found.get(FlowAttr.UFID)
-            self.inherited.append(attribute(FlowAttr.KEY, found[FlowAttr.KEY]) if ufid is None else attribute(FlowAttr.UFID, ufid))
+            self.inherited[_name(found)] = None
             self.inherited_meters.update(_arguments(found.get(FlowAttr.ACTIONS, b""), Action.METER))
             self.inherited_ports.update(_arguments(found.get(FlowAttr.ACTIONS, b""), Action.OUTPUT))
             self.inherited_ports.update(number_in(data) for kind, data in attributes(found[FlowAttr.KEY]) if kind == uapi.Key.IN_PORT)
@@ -78,7 +80,8 @@ class FlowTable:
         if ufid in self.flows and self.flows[ufid].megaflow is not megaflow:
             return
         megaflow.handle = megaflow.handle or {}
-        megaflow.handle[ufid] = self.flows.setdefault(ufid, flow)
+        megaflow.handle[ufid] = known = self.flows.setdefault(ufid, flow)
+        known.first, known.is_successor = flow.first, flow.is_successor
         self._puts[len(self.waiting)] = ufid
         self.waiting.append(self._flow(Cmd.NEW, ufid, _match(key, flow.mask, actions), CREATE))
 
@@ -92,7 +95,7 @@ class FlowTable:
         errors = {at: error for at, error in replies if isinstance(error, OSError) and not isinstance(error, FileExistsError)}
         for at in errors.keys() & puts.keys():
             REFUSED.count += 1
-            if _is_temporary(errors[at]):
+            if _is_temporary(errors[at]) or self.flows[puts[at]].is_successor:
                 # The next packet misses, and puts the flow again.
                 continue
             self.flows[puts[at]].megaflow.is_slow = True
@@ -132,16 +135,32 @@ class FlowTable:
                     flow.packets, flow.bytes, flow.used = packets, length, max(used, flow.used)
                     yield Usage(flow.megaflow, packets - old[0], length - old[1], used)
 
+    def inherited_uses(self) -> Iterator[tuple[bytes, bytes, tuple[int, ...], float]]:
+        """The name, masked key, recirculation ids in the actions, and last use of each inherited flow."""
+        for found in self._families.dump(self._families.flow):
+            if (named := _name(found)) in self.inherited and FlowAttr.USED in found:
+                ids = tuple(_arguments(found.get(FlowAttr.ACTIONS, b""), Action.RECIRC))
+                yield named, found[FlowAttr.KEY], ids, _USED.unpack(found[FlowAttr.USED])[0] / 1000
+
+    def delete_at_flush(self, named: bytes) -> None:
+        """Delete an inherited flow just before its successor is put. `delete_inherited` makes sure of it."""
+        self.waiting.append(self._families.message(self._families.flow, Cmd.DEL, named))
+
     def delete_inherited(self) -> None:
         """Delete the flows of the previous process."""
         self._undeleted += self.inherited
-        self.inherited = []
+        self.inherited = {}
         self.delete_again()
 
     def delete_again(self) -> None:
         """Delete the flows that should be gone. One that has been put again meanwhile returns with its next packet."""
         replies = self._families.channel.send([self._families.message(self._families.flow, Cmd.DEL, named) for named in self._undeleted])
         self._undeleted = [named for at, named in enumerate(self._undeleted) if _is_temporary(replies.get(at))]
+
+
+def _name(found: dict[int, bytes]) -> bytes:
+    kind = FlowAttr.UFID if FlowAttr.UFID in found else FlowAttr.KEY
+    return attribute(kind, found[kind])
 
 
 def _is_temporary(reply: bytes | OSError | None) -> bool:
@@ -171,3 +190,7 @@ def _arguments(actions: bytes, wanted: int) -> Iterator[int]:
             yield number_in(data)
         elif kind == Action.CLONE:
             yield from _arguments(data, wanted)
+        elif kind == Action.CHECK_PKT_LEN:
+            ways = dict(attributes(data))
+            for way in (uapi.CHECK_PKT_LEN_ATTR_IF_GREATER, uapi.CHECK_PKT_LEN_ATTR_IF_LESS_EQUAL):
+                yield from _arguments(ways.get(way, b""), wanted)

@@ -112,6 +112,12 @@ def _options(data: bytes) -> Iterator[tuple[int, int, bytes]]:
         data = data[end:]
 
 
+def with_recirc_id(key: bytes, number: int) -> bytes:
+    """The same key in another pass."""
+    others = (attribute(kind, data) for kind, data in attributes(key) if kind != Key.RECIRC_ID)
+    return attribute(Key.RECIRC_ID, number.to_bytes(4, _NATIVE)) + b"".join(others)
+
+
 def mask_for(key: bytes, bits: Mapping[int, int], *, is_first_pass: bool) -> bytes:
     """A mask with these bits of slots, and those that the kernel needs with them. Tags, labels and tunnels are matched whole."""
     wanted = {**bits, slot.NW_FRAG: -1, slot.CT_STATE: bits.get(slot.CT_STATE, 0) & _CT_STATES}

@@ -79,7 +79,8 @@ class ModuleProvider:
         self._dispatch(_BY_PORT)
         self._taps: set[str] = set()
         self._links: dict[str, LinkState] = {}
-        self._takeover = Takeover(around.switch.ofproto, around.loop.now())
+        inherited = self.datapath.inherited_flows if self.datapath.table.inherited else None
+        self._takeover = Takeover(around.switch.ofproto, around.loop.now(), inherited)
         self._check_at = 0.0
         self._renew = around.renew
 
@@ -145,7 +146,9 @@ class ModuleProvider:
     def turn(self, now: float) -> None:
         """See `Provider`."""
         table = self.datapath.table
-        if table.inherited and self._takeover.is_over(now):
+        has_renewed = self._takeover.turn(now)
+        self.datapath.flush()
+        if has_renewed:
             log.info("deleting the %d datapath flows of the previous process", len(table.inherited))
             table.delete_inherited()
             for number in table.inherited_meters:
@@ -170,10 +173,11 @@ class ModuleProvider:
 
     def due(self) -> float:
         """See `Provider`."""
-        return self._check_at
+        return 0.0 if self._takeover.is_renewing() else self._check_at
 
     def close(self, *, is_final: bool) -> None:
         """See `Provider`."""
+        self._takeover.close()
         self.datapath.flush()
         self.datapath.close()
         if is_final:

@@ -1,0 +1,90 @@
+"""Turns the datapath flows of a previous process into megaflows of this one, so that their packets do not miss after a restart.
+
+An inherited flow cannot stay as it is: its recirculation ids stand for states that the previous process has taken with it. But its key
+describes packets that were flowing. So the key of each first pass is translated like a miss. The new actions recirculate in the same
+order as the old ones, which shows where the keys of the later passes belong.
+
+Every new megaflow is a fresh translation. If the tables have changed and a key ends up in the wrong place, its megaflow is merely unused.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from typing import NamedTuple
+
+from pyovn.core.coverage import counter
+from pyovn.core.failure import LeftOut
+from pyovn.packet import slot
+from pyovn.vswitch.datapath.actions import Controller, continuations, flattened
+from pyovn.vswitch.datapath.interface import DpPacket
+from pyovn.vswitch.datapath.megaflow import Megaflow
+from pyovn.vswitch.datapath.recirc import RecircPoint
+from pyovn.vswitch.datapath.revalidator import find, install
+from pyovn.vswitch.datapath.upcalls import ingress_of, write_tunnel
+from pyovn.vswitch.model.frozen_state import is_tunnel
+from pyovn.vswitch.model.ofproto import Ofproto
+from pyovn.vswitch.tables.transaction import Steps
+from pyovn.vswitch.xlate.translate import translate
+
+READ_AT_ONCE = 30
+"""Reading so many inherited flows takes about as long as one translation."""
+
+KEPT = counter("megaflow_inherited")
+
+
+class InheritedFlow(NamedTuple):
+    """A datapath flow of a previous process."""
+
+    recirc_id: int
+    continuations: tuple[int, ...]
+    """The recirculation ids in its actions, in the order of `actions.continuations`."""
+    used: float
+    packet: Callable[[], DpPacket]
+    """Makes a packet that matches it, without a frame."""
+    make_room: Callable[[], object] = bool
+    """Called before its successor is put."""
+
+
+def inherit(ofproto: Ofproto, flows: Iterable[InheritedFlow], now: float) -> Steps:
+    """Make megaflows for the flows that are in use, the most recently used first. Each step is about one translation."""
+    by_id: dict[int, list[InheritedFlow]] = {}
+    for count, flow in enumerate(flows, 1):
+        if flow.used >= now - ofproto.rounds.max_idle_s:
+            by_id.setdefault(flow.recirc_id, []).append(flow)
+        if not count % READ_AT_ONCE:
+            yield
+    first = sorted(by_id.pop(0, ()), key=lambda flow: flow.used)
+    waiting: list[tuple[RecircPoint | None, InheritedFlow]] = [(None, flow) for flow in first]
+    while waiting:
+        with LeftOut(lambda: "a datapath flow of the previous process"):
+            for number, point in _renew(ofproto, *waiting.pop(), now):
+                waiting += [(point, flow) for flow in by_id.pop(number, ())]
+        yield
+
+
+def _renew(ofproto: Ofproto, point: RecircPoint | None, flow: InheritedFlow, now: float) -> Iterator[tuple[int, RecircPoint]]:
+    """Put the successor of one flow; yields the points that the old ids in its actions stand for."""
+    packet = flow.packet()
+    ingress = ingress_of(ofproto, packet)
+    point = point or (ingress.point if ingress else None)
+    if point is None or point.state.bridge not in ofproto.bridges:
+        return
+    if packet.tunnel is not None and not write_tunnel(packet.flow, packet.tunnel, ingress):
+        return
+    megaflow = find(ofproto, point, packet.flow) or translate(ofproto, point, packet.flow)[0]
+    if _can_be_put(megaflow, packet) and (megaflow in ofproto.changes.every or install(ofproto, megaflow, now)):
+        megaflow.used = max(megaflow.used, now)
+        flow.make_room()
+        ofproto.datapath.put(megaflow, packet)
+        KEPT.count += 1
+    points = list(continuations(action for action in flattened(megaflow.actions) if not isinstance(action, Controller)))
+    if len(points) == len(flow.continuations):
+        yield from zip(flow.continuations, points)
+
+
+def _can_be_put(megaflow: Megaflow, packet: DpPacket) -> bool:
+    """Only a real packet may teach an address or a flow. And a masked key can lack the tunnel or the connection's original tuple, which
+    its packets have; the datapath would then not match on these."""
+    lacks_tuple = not packet.flow[slot.CT_NW_PROTO] and any(slot.CT_NW_PROTO <= at <= slot.CT_TP_DST for at, _ in megaflow.mask)
+    lacks_tunnel = packet.tunnel is None and any(is_tunnel(at) for at, _ in megaflow.mask)
+    return not (megaflow.learning or megaflow.is_slow or lacks_tuple or lacks_tunnel)
