@@ -17,9 +17,14 @@ from pyovn.picture.text import text
 NAME = "pyovn graph"
 PARTS = ("network", "hosts", "all")
 OPTIONS = (
-    Option("nb", "required", help="remotes of the northbound database, or its file"),
-    Option("sb", "required", help="remotes of the southbound database, or its file; with --nb=FILE alone, no hosts are drawn"),
-    Option("output", "required", short="o", help="write an SVG image to a file; - is standard output"),
+    Option("nb", "required", metavar="REMOTE|FILE", help="remotes of the northbound database, or its file"),
+    Option(
+        "sb",
+        "required",
+        metavar="REMOTE|FILE",
+        help="remotes of the southbound database, or its file; with --nb=FILE alone, no hosts are drawn",
+    ),
+    Option("output", "required", metavar="FILE", short="o", help="write an SVG image to a file; - is standard output"),
 )
 
 

@@ -12,12 +12,13 @@ if TYPE_CHECKING:
 
 
 class Option(Value, frozen=True):
-    """An option: `--name`, its short form, whether it takes an argument, and its description for `--help`."""
+    """An option: `--name`, its short form, whether it takes an argument, and its description and argument's name for `--help`."""
 
     name: str
     argument: Literal["no", "required", "optional"] = "no"
     short: str = ""
     help: str = ""
+    metavar: str = "ARG"
 
 
 class Options(Value, frozen=True):
@@ -42,30 +43,41 @@ COMMON = (Option("help", short="h", help="display this help message"), Option("v
 DAEMON = (
     Option("detach", help="run in the background; the command returns when the daemon is ready"),
     Option("no-chdir", help="do not change the working directory to /"),
-    Option("pidfile", "optional", help="write the process id to a file, which also prevents a second instance"),
+    Option("pidfile", "optional", metavar="FILE", help="write the process id to a file, which also prevents a second instance"),
     Option("overwrite-pidfile", help="start even if the pid file is in use"),
     Option("monitor", help="restart the daemon if it crashes"),
-    Option("user", "required", help="run as USER[:GROUP]"),
+    Option("user", "required", metavar="USER", help="run as USER[:GROUP]"),
     Option("no-self-confinement", help="has no effect: sockets and pid files may be in any directory"),
-    Option("unixctl", "required", help="name of the control socket, for ovs-appctl and ovn-appctl"),
+    Option("unixctl", "required", metavar="SOCKET", help="name of the control socket, for ovs-appctl and ovn-appctl"),
 )
 LOGGING = (
-    Option("verbose", "optional", short="v", help="set log levels: [MODULE][:DESTINATION][:LEVEL], or PATTERN:DESTINATION:FORMAT"),
-    Option("log-file", "optional", help="log to a file, too"),
+    Option(
+        "verbose",
+        "optional",
+        metavar="SPEC",
+        short="v",
+        help="set log levels: [MODULE][:DESTINATION][:LEVEL], or PATTERN:DESTINATION:FORMAT",
+    ),
+    Option("log-file", "optional", metavar="FILE", help="log to a file, too"),
     Option("rotate", "optional", help="SIZE[,FILES]: begin a new log file at this size, and keep this many old ones (default: 10M,5)"),
-    Option("syslog-method", "required", help="how to reach syslog: libc, unix:FILE, udp:IP:PORT or null"),
-    Option("syslog-target", "required", help="send log messages to IP:PORT by UDP, too"),
+    Option("syslog-method", "required", metavar="METHOD", help="how to reach syslog: libc, unix:FILE, udp:IP:PORT or null"),
+    Option("syslog-target", "required", metavar="IP:PORT", help="send log messages to IP:PORT by UDP, too"),
 )
 TLS = (
-    Option("private-key", "required", short="p", help="file with the private key"),
-    Option("certificate", "required", short="c", help="file with the certificate"),
-    Option("ca-cert", "required", short="C", help="file with the certificate of the CA that signs the peers' certificates"),
-    Option("bootstrap-ca-cert", "required", help="the same, but if the file is missing, trust the first peer's CA and save it there"),
-    Option("peer-ca-cert", "required", help="file with a CA certificate to send to clients"),
-    Option("ssl-protocols", "required", help="versions of TLS to allow, such as TLSv1.2,TLSv1.3"),
-    Option("ssl-ciphers", "required", help="ciphers to allow for TLS 1.2"),
-    Option("ssl-ciphersuites", "required", help="cipher suites to allow for TLS 1.3"),
-    Option("ssl-server-name", "required", help="the name to ask a server for (SNI)"),
+    Option("private-key", "required", metavar="FILE", short="p", help="file with the private key"),
+    Option("certificate", "required", metavar="FILE", short="c", help="file with the certificate"),
+    Option("ca-cert", "required", metavar="FILE", short="C", help="file with the certificate of the CA that signs the peers' certificates"),
+    Option(
+        "bootstrap-ca-cert",
+        "required",
+        metavar="FILE",
+        help="the same, but if the file is missing, trust the first peer's CA and save it there",
+    ),
+    Option("peer-ca-cert", "required", metavar="FILE", help="file with a CA certificate to send to clients"),
+    Option("ssl-protocols", "required", metavar="LIST", help="versions of TLS to allow, such as TLSv1.2,TLSv1.3"),
+    Option("ssl-ciphers", "required", metavar="LIST", help="ciphers to allow for TLS 1.2"),
+    Option("ssl-ciphersuites", "required", metavar="LIST", help="cipher suites to allow for TLS 1.3"),
+    Option("ssl-server-name", "required", metavar="NAME", help="the name to ask a server for (SNI)"),
 )
 
 

@@ -33,14 +33,14 @@ NAMED = ("Logical_Switch", "Logical_Router", "Load_Balancer")
 """The tables whose rows commands find by name, but in which names need not be unique."""
 OPTIONS = (
     Option("dry-run", short="n", help="show the changes without committing them"),
-    Option("all", help=f"list all commits, not only the latest {LISTED}"),
-    Option("json", help="list the commits as JSON"),
-    Option("file", "required", help="the northbound database file; in a cluster, that of any member"),
-    Option("db", "required", help="remotes of its server"),
+    Option("all", help=f"list all transactions, not only the latest {LISTED}"),
+    Option("json", help="list the transactions as JSON"),
+    Option("file", "required", metavar="FILE", help="the northbound database file; in a cluster, that of any member"),
+    Option("db", "required", metavar="REMOTES", help="remotes of the northbound database's server"),
 )
 DESCRIPTION = """\
-Lists the latest commits of the northbound database, or reverts the given ones. Later commits are kept.
-COMMIT is a name from the list, NAME.. for that commit and all later ones, or `last`."""
+Lists the latest transactions of the northbound database, or reverts the given ones. Later transactions are kept.
+TRANSACTION is an id from the list, ID.. for that transaction and all later ones, or `last`."""
 
 
 def carry_out(options: Options, copy: Database, contents: Contents, connect: Connect, default_remote: str) -> list[str]:
@@ -51,22 +51,22 @@ def carry_out(options: Options, copy: Database, contents: Contents, connect: Con
     chosen = named(commits, options.operands)
     operations, changes = plan(copy, commits, chosen)
     if not changes:
-        return ["These commits cancel each other, so nothing changes."]
+        return ["These transactions cancel each other, so nothing changes."]
     lines = [*map(summary, chosen), "", *change_lines(changes), ""]
     if "dry-run" in options:
         return [*lines, "Nothing was changed."]
     tls = {option.name: options.last(option.name, "") for option in TLS if option.name in options}
     with closing(connect(Target(options.last("db", default_remote), copy.schema.name, tls=tls))) as client:
         send(client, copy.schema.name, operations)
-    return [*lines, "Reverted. This is a new commit, which you can also undo."]
+    return [*lines, "Reverted. This is a new transaction, which you can also undo."]
 
 
 def _listing(commits: Sequence[PastCommit], *, as_json: bool) -> list[str]:
     if as_json:
         return [json.dumps([commit._asdict() | {"changes": list(change_lines(commit.changes))} for commit in commits])]
     if not commits:
-        return ["There are no commits since the file was last compacted."]
-    return [*map(summary, commits), "", f"`{NAME} NAME...` reverts commits; --dry-run only shows the changes."]
+        return ["There are no transactions since the file was last compacted."]
+    return [*map(summary, commits), "", f"`{NAME} ID...` reverts transactions; --dry-run only shows the changes."]
 
 
 def configuring(commits: Sequence[PastCommit]) -> list[PastCommit]:
@@ -105,7 +105,7 @@ def named(commits: Sequence[PastCommit], words: Sequence[str]) -> list[PastCommi
         fitting = [at for at, commit in enumerate(commits) if len(name) >= MIN_NAME and commit.name.startswith(name)]
         fitting = [len(commits) - 1] if name == LAST and commits else fitting
         if len(fitting) != 1:
-            fact = "matches several commits" if fitting else "is not a commit since the file was last compacted"
+            fact = "matches several transactions" if fitting else "is not a transaction since the file was last compacted"
             raise CommandError(f"'{printable(name)}' {fact}; `{NAME}` lists them")
         chosen.update(fitting if name == word else range(fitting[0], len(commits)))
     return [commits[at] for at in sorted(chosen)]
@@ -124,10 +124,10 @@ def plan(copy: Database, commits: Sequence[PastCommit], chosen: Sequence[PastCom
     copy.listeners.append(done.append)
     outcome = copy.transact(operations)
     if outcome is not None and outcome.error is not None:
-        raise CommandError(f"later commits conflict: {printable(outcome.error.details or str(outcome.error))}")
+        raise CommandError(f"later transactions conflict: {printable(outcome.error.details or str(outcome.error))}")
     changes = done[0].changes if done else ()
     if taken := next(_given_away(copy, changes, chosen), ""):
-        raise CommandError(f"later commits conflict: {printable(taken)}")
+        raise CommandError(f"later transactions conflict: {printable(taken)}")
     return [*is_same_database, *operations, comment, Commit(durable=True)], changes
 
 

@@ -27,7 +27,9 @@ from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.vswitch_settings import HostIds
 
-OPTIONS = (Option("chassis", "required", "n", help="the chassis' name, instead of the file system-id-override or external_ids:system-id"),)
+OPTIONS = (
+    Option("chassis", "required", "n", help="the chassis name, overriding system-id-override and external_ids:system-id", metavar="NAME"),
+)
 LOOK_AGAIN_S = 5.0
 MOVING = frozenset({"statistics", "rstp_statistics", "rstp_status", "duplex"})
 """Columns of the host's database that change often and are not needed here."""

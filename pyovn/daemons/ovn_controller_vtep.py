@@ -17,8 +17,8 @@ from pyovn.schemas import sb, vtep
 from pyovn.vtep.gateway import TABLES, Gateway
 
 OPTIONS = (
-    Option("vtep-db", "required", "D", help="remotes of the VTEP's database, separated by commas"),
-    Option("ovnsb-db", "required", "d", help="remotes of the southbound database"),
+    Option("vtep-db", "required", "D", help="remotes of the VTEP's database, separated by commas", metavar="REMOTES"),
+    Option("ovnsb-db", "required", "d", help="remotes of the southbound database", metavar="REMOTES"),
 )
 
 log = logging.getLogger("main")

@@ -19,10 +19,10 @@ from pyovn.ovsdb.client.replica import Replica
 from pyovn.schemas import ic_nb, ic_sb, nb, sb
 
 OPTIONS = (
-    Option("ovnnb-db", "required", "D", help="remotes of the zone's northbound database, separated by commas"),
-    Option("ovnsb-db", "required", "d", help="remotes of its southbound database"),
-    Option("ic-nb-db", "required", "I", help="remotes of the interconnection's northbound database"),
-    Option("ic-sb-db", "required", "i", help="remotes of its southbound database"),
+    Option("ovnnb-db", "required", "D", help="remotes of the zone's northbound database, separated by commas", metavar="REMOTES"),
+    Option("ovnsb-db", "required", "d", help="remotes of its southbound database", metavar="REMOTES"),
+    Option("ic-nb-db", "required", "I", help="remotes of the interconnection's northbound database", metavar="REMOTES"),
+    Option("ic-sb-db", "required", "i", help="remotes of its southbound database", metavar="REMOTES"),
 )
 
 GlobalTable = type[nb.NBGlobal] | type[ic_nb.ICNBGlobal]

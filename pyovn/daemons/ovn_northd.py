@@ -25,8 +25,8 @@ from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import GlobalOptions
 
 OPTIONS = (
-    Option("ovnnb-db", "required", help="remotes of the northbound database, separated by commas"),
-    Option("ovnsb-db", "required", help="remotes of the southbound database"),
+    Option("ovnnb-db", "required", metavar="REMOTES", help="remotes of the northbound database, separated by commas"),
+    Option("ovnsb-db", "required", metavar="REMOTES", help="remotes of the southbound database"),
     Option("dry-run", help="start paused, and write nothing until the command resume"),
 )
 

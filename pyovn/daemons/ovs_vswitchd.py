@@ -65,7 +65,7 @@ class Starting:
         self._is_locked_out = is_locked_out
         if self._ends is not NEVER and (is_locked_out or self._switch.is_settled or now >= self._ends):
             if now >= self._ends:
-                log.warning("not everything that the database asks for is there after %g s; going on in the background", PATIENCE_S)
+                log.warning("the configuration is not fully applied after %g s; continuing in the background", PATIENCE_S)
             self._ends = NEVER
             self._process.ready()
         return False

@@ -11,11 +11,11 @@ from pyovn.ovsdb.serving.configuration import Configuration, DatabaseConfig, exc
 from pyovn.ovsdb.serving.remotes import PLAIN, RemoteSpecError
 
 OPTIONS = (
-    Option("remote", "required", help="serve clients at this remote, or at those in the column db:DATABASE,TABLE,COLUMN"),
+    Option("remote", "required", metavar="REMOTE", help="serve clients at this remote, or at those in the column db:DATABASE,TABLE,COLUMN"),
     Option("no-dbs", help="start without a database; databases can be added later"),
-    Option("config-file", "required", help="read databases and remotes from a JSON file, again on ovsdb-server/reload"),
-    Option("sync-from", "required", help="be a backup of the server at this remote"),
-    Option("sync-exclude-tables", "required", help="tables that a backup server does not replicate, as DATABASE:TABLE,..."),
+    Option("config-file", "required", metavar="FILE", help="read databases and remotes from a JSON file, again on ovsdb-server/reload"),
+    Option("sync-from", "required", metavar="REMOTE", help="be a backup of the server at this remote"),
+    Option("sync-exclude-tables", "required", metavar="LIST", help="tables that a backup server does not replicate, as DATABASE:TABLE,..."),
     Option("active", help="start as the active server despite --sync-from"),
     Option("keep-history", help="keep recent changes, so that reconnecting clients receive only those that they missed"),
 )

@@ -88,7 +88,7 @@ def _setting(word: str) -> tuple[str, float | bool]:
     found = re.fullmatch(r"(\d+(?:\.\d+)?)([a-z%]*)", text.lower())
     unit = UNITS.get(name, {}).get(found[2]) if found else None
     if found is None or unit is None or (name == "loss" and float(found[1]) * unit > 1):
-        raise Mistake(f"{word}: not a setting of a cable; there are loss=5%, delay=20ms, jitter=5ms, rate=10mbit, mtu=1400, up and down")
+        raise Mistake(f"{word}: not a valid cable setting; use loss=5%, delay=20ms, jitter=5ms, rate=10mbit, mtu=1400, up or down")
     return name, int(found[1]) if name == "mtu" else float(found[1]) * unit
 
 

@@ -83,7 +83,7 @@ class Prompt:
             return COMMANDS[first].run(self, _words(rest))
         if is_ovn_program(first):
             return self._run_on(names[0], f"{first} {rest}")
-        fact = f"{first}: neither a host, a VM nor a command; there are {', '.join(names)}; `help` lists the commands"
+        fact = f"{first}: not a host, VM or command; the hosts and VMs are {', '.join(names)}; `help` lists the commands"
         return Outcome(err=f"{fact}\n", status=NO_SUCH_PROGRAM)
 
     def _run_on(self, name: str, command: str) -> Outcome:
@@ -134,7 +134,7 @@ def show(prompt: Prompt, words: list[str]) -> Outcome:
         on = f"the machine {name} ({switch.numbered(1)[0]})" if name == OUTSIDE else ""
         on += ", ".join(vm.name for vm in cloud.vms.values() if vm.switch is switch)
         lines.append(f"switch {' '.join([name, *map(str, switch.subnets)])}: {on or 'no VMs'}")
-    lines += (f"router {name}{gateway and f', connected to the outside by {gateway}'}" for name, gateway in cloud.routers.items())
+    lines += (f"router {name}{gateway and f', with its gateway on {gateway}'}" for name, gateway in cloud.routers.items())
     return _printed(lines)
 
 
@@ -223,7 +223,7 @@ def wait(prompt: Prompt, words: list[str]) -> Outcome:
 def _host_and_daemon(prompt: Prompt, words: list[str]) -> tuple[str, str]:
     hosts = prompt.cloud.hosts()
     if not words or words[0] not in hosts or len(words) > 2:
-        raise Mistake(f"name a host ({', '.join(hosts)}), and perhaps one of its daemons")
+        raise Mistake(f"expected a host, optionally followed by one of its daemons; the hosts are {', '.join(hosts)}")
     return words[0], words[1] if len(words) == 2 else ""
 
 

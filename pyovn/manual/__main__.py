@@ -1,4 +1,4 @@
-"""`python -m pyovn.manual FOLDER`: write the manual, man pages below `man/` and HTML below `html/`."""
+"""`python -m pyovn.manual DIRECTORY`: write the manual, man pages below `man/` and HTML below `html/`."""
 
 from __future__ import annotations
 
@@ -31,5 +31,5 @@ def write(folder: Path) -> list[Path]:
 
 if __name__ == "__main__":
     if len(sys.argv) != 2 or sys.argv[1].startswith("-"):
-        sys.exit(f"usage: python -m pyovn.manual FOLDER\n\n{__doc__}")
+        sys.exit(f"usage: python -m pyovn.manual DIRECTORY\n\n{__doc__}")
     print(f"{len(write(Path(sys.argv[1])))} pages in {sys.argv[1]}/man and {sys.argv[1]}/html")

@@ -29,8 +29,8 @@ DATABASES = (
         "ovn-nb",
         "nb",
         "the northbound database: the desired logical network",
-        """People and cloud systems write here, with ovn-nbctl(8) or over OVSDB. ovn-northd(8) compiles it into the southbound, ovn-sb(5),
-        which every host reads. `ovn-nbctl problems` lists invalid rows.""",
+        """Administrators and cloud systems write this database, with ovn-nbctl(8) or over OVSDB. ovn-northd(8) compiles it into the
+        southbound database, ovn-sb(5), which every host reads. `ovn-nbctl problems` lists invalid rows.""",
     ),
     Database(
         "ovn-sb",

@@ -38,40 +38,43 @@ from pyovn.programs import (
 
 DAEMONS: Mapping[Program, str] = {
     ovn_northd.PROGRAM: """
-        It translates the northbound database, ovn-nb(5), into the southbound database, ovn-sb(5). It processes each change
+        ovn-northd translates the northbound database, ovn-nb(5), into the southbound database, ovn-sb(5). It processes each change
         incrementally. Several instances may run: one is active, and another takes over when it exits.
         `ovn-appctl -t ovn-northd status` shows whether an instance is active.
     """,
     ovn_central.PROGRAM: """
-        It runs a whole central node in one process. It creates or opens both database files, serves them like two instances
+        ovn-central runs a whole central node in one process. It creates or opens both database files, serves them like two instances
         of ovsdb-server(1), and does the work of ovn-northd(8).
         `ovn-appctl -t ovn-central` takes the commands of ovsdb-server(1) and ovn-northd(8).
     """,
     ovn_controller.PROGRAM: """
-        It runs on every host: binds logical ports to the interfaces that have their `external_ids:iface-id`, builds tunnels to other hosts,
-        turns logical flows into OpenFlow for the integration bridge, and answers ARP, ND, DHCP and DNS. Its settings are
+        ovn-controller runs on every host. It binds each logical port to the interface that names it in `external_ids:iface-id`, and
+        creates tunnels to other hosts. It translates logical flows into OpenFlow flows for the integration bridge, and answers ARP, ND,
+        DHCP and DNS requests. Its settings are in
         `Open_vSwitch.external_ids`, see ovs-vswitchd.conf.db(5); it needs at least `ovn-remote`, `ovn-encap-type` and `ovn-encap-ip`.
     """,
     ovn_ic.PROGRAM: """
-        One runs in each availability zone. Together they make transit switches and routers, and exchange routes, through ovn-ic-nb(5) and
-        ovn-ic-sb(5).
+        One ovn-ic runs in each availability zone. The instances create transit switches and routers and exchange routes, through the
+        databases ovn-ic-nb(5) and ovn-ic-sb(5).
     """,
     ovn_controller_vtep.PROGRAM: """
-        It connects the logical switches of a hardware VTEP, see vtep(5), to logical networks: a port of type `vtep` names the physical
-        switch and the VTEP's logical switch in its `options`. `ovn-appctl -t ovn-controller-vtep exit` removes what it has written.
+        ovn-controller-vtep connects the logical switches of a hardware VTEP, see vtep(5), to logical networks. A port of type `vtep`
+        names the physical switch and the VTEP's logical switch in its `options`. `ovn-appctl -t ovn-controller-vtep exit` removes the
+        rows that the daemon has written.
     """,
     ovs_vswitchd.program(): """
-        It applies the configuration in ovs-vswitchd.conf.db(5), and forwards packets according to the OpenFlow flows. Where possible,
+        ovs-vswitchd applies the configuration in ovs-vswitchd.conf.db(5), and forwards packets by the OpenFlow flows. Where possible,
         the openvswitch kernel module or an eBPF program forwards packets by cached flows, even while the daemon restarts.
         `ovs-appctl dpif/show-provider` shows the datapath in use. `ovs-appctl exit --cleanup` removes it and its devices.
     """,
     ovs_monitor_ipsec.PROGRAM: """
-        It runs on every host whose tunnels have `options:psk`, `remote_cert` or `remote_name`, and loads a connection for each into
-        strongSwan. `ovs-appctl -t ovs-monitor-ipsec tunnels/show` has their state. `exit` removes them, `exit --no-cleanup` does not.
+        ovs-monitor-ipsec loads a connection into strongSwan for each tunnel of the host that has `options:psk`, `remote_cert` or
+        `remote_name`. `ovs-appctl -t ovs-monitor-ipsec tunnels/show` prints their state. `exit` removes the connections, and
+        `exit --no-cleanup` keeps them.
     """,
     ovsdb_server.PROGRAM: """
-        It serves databases, by default `conf.db`, to any number of clients, by the protocol of RFC 7047. `ovsdb-tool create` makes a file.
-        It relays and backs up other servers, clusters included; it cannot be a member of a cluster itself.
+        ovsdb-server serves databases, by default `conf.db`, with the protocol of RFC 7047. `ovsdb-tool create` creates a database file.
+        The server can be a relay or a backup of another server or of a cluster, but it cannot be a member of a cluster.
     """,
 }
 """The daemons, with what they do."""
@@ -132,8 +135,8 @@ def _daemon(program: Program, text: str) -> Page:
 
 
 def _ctl(program: CtlProgram) -> Page:
-    text = f"""Commands joined by `--` are one transaction of the database {program.database}: all of them happen, or none. In bash, Tab
-        completes commands, options, tables, columns, keys and names."""
+    text = f"""{program.name} reads and changes the database {program.database}. Commands joined by `--` run as one atomic
+        transaction. In bash, Tab completes commands, options, tables, columns, keys and names."""
     parts = [*_opening(f"{program.name} [OPTIONS] -- [COMMAND-OPTIONS] COMMAND [ARG...] [-- ...]", text), Heading("COMMANDS")]
     heading = ""
     for family in program.all_families():
@@ -152,14 +155,14 @@ def _ctl(program: CtlProgram) -> Page:
 
 
 def _tool() -> Page:
-    text = "It creates, converts and reads database files that no server has open. DB and SCHEMA default to the host's own database."
+    text = "ovsdb-tool creates, converts and reads database files that no server has open. DB and SCHEMA default to the host's database."
     entries = (Entry(f"{name} {command.usage}".rstrip(), _sentence(command.help)) for name, command in ovsdb_tool.COMMANDS.items())
     parts = (*_opening("ovsdb-tool [OPTIONS] COMMAND [ARG...]", text), Heading("COMMANDS"), *entries)
     return Page("ovsdb-tool", 1, "makes, converts and shows database files", parts)
 
 
 def _client() -> Page:
-    text = """It sends requests to a server, using the protocol of RFC 7047. SERVER is a remote such as `unix:FILE` or
+    text = """ovsdb-client sends requests to a server, using the protocol of RFC 7047. SERVER is a remote such as `unix:FILE` or
         `tcp:IP:PORT`. The default is the host's own database."""
     opening = _opening("ovsdb-client [OPTIONS] COMMAND [SERVER] [DATABASE] [ARG...]", text)
     commands = (Entry(f"{name} {takes}".rstrip(), _sentence(text)) for name, (takes, text) in CLIENT_COMMANDS.items())
@@ -175,7 +178,7 @@ def _appctl() -> Iterator[Page]:
 
 
 def _trace() -> Page:
-    text = """It traces one packet through the logical flows of ovn-sb(5), without sending it. MICROFLOW describes the packet in the
+    text = """ovn-trace traces one packet through the logical flows of ovn-sb(5), without sending it. MICROFLOW describes the packet in the
         language of ovn-logical-flows(7)."""
     example = "ovn-trace --summary sw0 'inport == \"vm1\" && eth.src == 02:00:00:00:00:01 && ip4.dst == 10.0.0.2 && tcp.dst == 80'"
     usage = trace.USAGE.format(bridge="the integration bridge", default="the southbound database")
@@ -184,7 +187,7 @@ def _trace() -> Page:
 
 
 def _ofctl() -> Page:
-    text = """It shows and changes the flows of an OpenFlow switch. SWITCH is the name of a bridge on this host, or a remote such as
+    text = """ovs-ofctl shows and changes the flows of an OpenFlow switch. SWITCH is a bridge on this host, or a remote such as
         `unix:FILE` or `tcp:IP:PORT`. Flows are written as they are printed. A file of flows with a wrong line changes nothing."""
     example = "ovs-ofctl add-flow br0 'priority=10,tcp,tp_dst=80 actions=output:2'"
     commands = (Entry(usage, _sentence(text)) for usage, text in map(ofctl.usage_of, ofctl.COMMANDS))

@@ -125,7 +125,7 @@ def _request(event: h11.Request) -> Request:
         parts = urlsplit(event.target.decode("latin-1"))
         query = parse_qs(parts.query, keep_blank_values=True, max_num_fields=10)
     except ValueError:
-        raise BadRequest(400, "the address is not understood") from None
+        raise BadRequest(400, "the address is not valid") from None
     if parts.scheme:
         # The target's host takes the place of the field (RFC 9112, section 3.2.2).
         headers["host"] = parts.netloc

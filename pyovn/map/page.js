@@ -68,7 +68,7 @@ function showCounts() {
 function showProblems() {
   const mistakes = state.problems.filter(problem => !problem.idle), idle = state.problems.filter(problem => problem.idle);
   byId("problems").querySelector("h2").textContent = mistakes.length ? `Problems: ${mistakes.length}` : "No problems";
-  byId("idle").querySelector("h2").textContent = `Does nothing yet: ${idle.length}`;
+  byId("idle").querySelector("h2").textContent = `Rows without effect: ${idle.length}`;
   byId("idle").hidden = !idle.length;
   listProblems(byId("problems"), mistakes);
   listProblems(byId("idle"), idle);
@@ -268,12 +268,12 @@ function showAnswer(found) {
   verdict.className = "verdict";
   const steps = found.way.map(hop => element("li", hop.kind === "port" ? hop.title : `${hop.kind} ${hop.title}`, soft(hop.host ? ` on ${hop.host}` : "")));
   answer.replaceChildren(verdict, element("ol", "", ...steps));
-  if (found.row) answer.append(element("p", `The row: ${found.row}`));
-  if (found.owner.length) answer.append(element("p", `Its owner: ${found.owner[0]}`), ...found.owner.slice(1).map(text => element("pre", text)));
+  if (found.row) answer.append(element("p", `Row: ${found.row}`));
+  if (found.owner.length) answer.append(element("p", `Owner: ${found.owner[0]}`), ...found.owner.slice(1).map(text => element("pre", text)));
   if (found.remedy.length) {
-    answer.append(element("p", "To change it:"), element("pre", found.remedy.join("\n")), element("p", `Effect: ${found.effect || "not tried"}`));
+    answer.append(element("p", "Fix:"), element("pre", found.remedy.join("\n")), element("p", `Effect: ${found.effect || "not tested"}`));
   }
-  for (const kind of ["opens", "closes"]) answer.append(...found[kind].map(text => element("p", `It also ${kind} ${text}`)));
+  for (const kind of ["opens", "closes"]) answer.append(...found[kind].map(text => element("p", `The fix also ${kind} ${text}`)));
   for (const text of [...found.depends, ...found.notes]) answer.append(element("p", text));
   way = found;
   showWay();

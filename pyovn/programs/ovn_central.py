@@ -27,7 +27,7 @@ from pyovn.schemas import nb, sb
 OPTIONS = (
     Option("db-nb-file", "required", help="file of the northbound database"),
     Option("db-sb-file", "required", help="file of the southbound database"),
-    Option("remote", "required", help="another remote where both databases are served"),
+    Option("remote", "required", metavar="REMOTE", help="another remote where both databases are served"),
     Option("dry-run", help="start paused, and compile nothing until the command resume"),
     *replay_options.OPTIONS,
 )  # fmt: skip

@@ -34,29 +34,33 @@ Commands: start_X, stop_X, restart_X and status_X, where X is
   ovsdb               the servers of both databases; nb_ovsdb, sb_ovsdb: one of them
   sb_relay_ovsdb      a relay of the southbound database
   ic, ic_ovsdb        the same for interconnection; ic_nb_ovsdb, ic_sb_ovsdb
-run_X starts one server in the foreground, for containers. includes_X exits with 0 if start_X would start a daemon.
+
+Other commands:
+  run_X               run one server in the foreground, for containers
+  includes_X          for systemd units: exit with 0 if start_X would start a daemon
   restore_X FILE      replace one server's database file with a backup, and restart it; the old file is kept
   join [REMOTE]       make this machine a host: start the switch and ovn-controller, connect to the southbound
                       database at REMOTE, and wait until the host is registered there
   invite HOST         on the central node: enable TLS and RBAC for hosts, and print a one-time token for HOST
   join TOKEN          join as that host, with a new key and certificate; - reads the token from standard input
-  status_ovnnb        whether a server is active or a backup; also status_ovnsb, status_ic_nb, status_ic_sb
+  status_ovnnb        show whether a server is active or a backup; also status_ovnsb, status_ic_nb, status_ic_sb
   promote_ovnnb       make a backup active; demote_ovnnb: the reverse; also ..._ovnsb, ..._ic_nb, ..._ic_sb
   install-units [DIR] write units for systemd (default: /etc/systemd/system)
 
 Options:
   --enable                            start_northd, start_controller, join: start it under systemd, now and at every boot
   --db-sb-create-insecure-remote=yes  let hosts connect by TCP without TLS (port 6642); also --db-nb-... (port 6641)
-  --db-nb-addr=IP, --db-nb-port=PORT  the address and port for that; also --db-sb-...
-  --db-nb-sync-from-addr=IP           be a backup of the server at this address; also --db-sb-...
-  --db-nb-cluster-local-addr=IP       be a member of a cluster, run by Open vSwitch's own ovsdb-server
+  --db-nb-addr=IP, --db-nb-port=PORT  the address and port on which the server then listens; also --db-sb-...
+  --db-nb-sync-from-addr=IP           run as a backup of the server at this address; also --db-sb-...
+  --db-nb-cluster-local-addr=IP       run as a cluster member with this address; needs Open vSwitch's own ovsdb-server
   --db-nb-cluster-remote-addr=IP      the address of an existing member; also --db-sb-...
   --cluster-server=FILE               Open vSwitch's ovsdb-server (default: /usr/sbin/ovsdb-server)
   --no-db-cluster-schema-upgrade      do not upgrade the schema of the cluster
   --db-sb-relay-remote=REMOTES        the servers that a relay copies from
   --ovn-manage-ovsdb=no               start_northd and stop_northd do not touch the database servers
   --ovn-northd-nb-db=REMOTES          the northbound database for ovn-northd; also --ovn-northd-sb-db
-  --ovn-controller-ssl-key=FILE       also -ssl-cert, -ssl-ca-cert; for the others --ovn-northd-..., --ovn-nb-db-...
+  --ovn-controller-ssl-key=FILE       the private key; also ...-ssl-cert and ...-ssl-ca-cert, and the same
+                                      with --ovn-northd-... and --ovn-nb-db-...
   --encap-ip=IP, --encap-type=TYPE    join: this host's tunnel endpoint, and the tunnel type (default: geneve)
   --timeout=SECONDS                   join: how long to wait for the registration (default: 30); 0 does not wait
   --valid-for=SECONDS                 invite: how long the token is valid (default: 3600)

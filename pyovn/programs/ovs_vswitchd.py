@@ -25,7 +25,7 @@ def program() -> Program:
     from pyovn.runtime.process.privileges import CAP_NET_ADMIN, CAP_NET_BIND_SERVICE, CAP_NET_RAW, CAP_SYS_ADMIN
 
     options = (
-        Option("enable-dummy", "optional", help="devices are made up, so that no right is needed: for tests"),
+        Option("enable-dummy", "optional", help="simulate all network devices, for tests without root privileges"),
         Option("disable-system", help="do not use Linux's openvswitch module"),
         Option("disable-system-route", help="do not use the host's routes; only with --enable-dummy, which implies it"),
     )

@@ -15,7 +15,7 @@ from pyovn.runtime.process.restart_state import Memory
 
 OPTIONS = (
     *ovsdb_server.OPTIONS,
-    Option("run", "required", help="run a command once the server listens, and exit when it ends"),
+    Option("run", "required", metavar="COMMAND", help="run a command once the server listens, and exit when it ends"),
     *replay_options.OPTIONS,
 )
 

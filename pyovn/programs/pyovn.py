@@ -19,7 +19,7 @@ COMMANDS = {
         "pyovn.programs.subcommands.observe:main",
         "print this host's drops, with the row that caused each, and its new connections",
     ),
-    "undo": ("pyovn.programs.subcommands.undo:main", "list the latest commits of the northbound database, and revert some of them"),
+    "undo": ("pyovn.programs.subcommands.undo:main", "list the latest transactions of the northbound database, and revert some of them"),
     "map": ("pyovn.programs.subcommands.map:main", "show a live map of the network in a browser, and serve Prometheus metrics"),
     "graph": ("pyovn.programs.subcommands.graph:main", "draw the logical network and the hosts as text or SVG"),
 }

@@ -56,7 +56,7 @@ class GlobalOptions(Settings, of="NB_Global.options"):
     """No effect: flows that are alike in several datapaths always share a row."""
 
     use_parallel_build = Flag("use_parallel_build", readers=())
-    """No effect. In the C implementation, it makes ovn-northd compile flows in several threads."""
+    """No effect. In upstream OVN, it makes ovn-northd compile flows in several threads."""
 
     ignore_lsp_down = Flag("ignore_lsp_down", True)
     """Answer ARP and ND for a VM even while its port is down."""
@@ -315,7 +315,7 @@ class SwitchPortOptions(Settings, of="Logical_Switch_Port.options"):
     """With the address `unknown`: learn MAC addresses behind the port."""
 
     lsp_learn_mac = Flag("lsp_learn_mac", True, readers=())
-    """No effect; use `lsp_learn_fdb`. The manual of OVN in C gives this name, but its code does not read it either."""
+    """No effect; use `lsp_learn_fdb`. Upstream OVN's manual gives this name, but its code does not read it either."""
 
     receive_multicast = Flag("receive_multicast", True)
     """Send multicast to this port."""
@@ -327,7 +327,7 @@ class SwitchPortOptions(Settings, of="Logical_Switch_Port.options"):
     """The other port of the network function."""
 
     vif_plug_type = Text("vif-plug-type", readers=())
-    """No effect: plugging of VIFs by ovn-controller needs a provider in the C implementation."""
+    """No effect: pyovn's ovn-controller does not plug VIFs."""
 
     vif_plug_mtu_request = Text("vif-plug-mtu-request", readers=())
     """No effect, as `vif-plug-type`."""

@@ -42,14 +42,14 @@ class GlobalOptions(Settings, of="SB_Global.options"):
     """No effect: ovn-sbctl sends no inactivity probes."""
 
     arp_ns_explicit_output = Flag("arp_ns_explicit_output", readers=())
-    """Tells the C implementation's ovn-controller that logical flows with `arp` and `nd_ns` end in `output` themselves."""
+    """Tells the upstream ovn-controller that logical flows with `arp` and `nd_ns` end in `output` themselves."""
 
     retired_tunid = Number("retired_tunid", 0, (1 << 24) - 1, readers=(), only_here=True)
     """The highest tunnel key of a deleted switch or router. New ones get higher keys as long as there are any, because a host that
     has not applied the deletion may still use the old ones. ovn-northd sets it."""
 
     register_consolidation = Flag("register_consolidation", readers=())
-    """Tells the C implementation's ovn-controller which registers the logical flows of load balancers use."""
+    """Tells the upstream ovn-controller which registers the logical flows of load balancers use."""
 
 
 class ChassisConfig(Settings, of="Chassis.other_config"):

@@ -16,9 +16,9 @@ class HostIds(Settings, of="Open_vSwitch.external_ids"):
     """The chassis' name."""
 
     hostname = Text("hostname", "a host name", readers=(AGENT,))
-    """The host name that the southbound shows."""
+    """The host name that the southbound database shows."""
 
-    rundir = Text("rundir", "a folder", readers=())
+    rundir = Text("rundir", "a directory", readers=())
     """Written by the switch: the directory with its sockets."""
 
     ovn_remote = Text("ovn-remote", "remotes, separated by commas", readers=(AGENT,))
@@ -92,7 +92,7 @@ class HostIds(Settings, of="Open_vSwitch.external_ids"):
     """Written by older releases that set `flow-restore-wait`. If it is found, both keys are removed."""
 
     ovs_ctl_restores_flows = Flag("ovs-ctl-restores-flows", readers=(AGENT,), only_here=True)
-    """Set by `ovs-ctl` while it restores saved flows. The agent connects to the switch afterwards."""
+    """Set by `ovs-ctl` while it restores saved flows. ovn-controller connects to the switch afterwards."""
 
     ct_zone_range = Text("ct-zone-range", "`FIRST-LAST`", readers=(AGENT,))
     """The conntrack zones that `ovn-controller` may use."""
@@ -155,7 +155,7 @@ class SwitchSettings(Settings, of="Open_vSwitch.other_config"):
     """Milliseconds after which an unused megaflow is removed."""
 
     flow_limit = Number("flow-limit", 0, _UINT32, 200_000, readers=(SWITCH,))
-    """The maximum number of megaflows. Beyond it, each packet without one is translated."""
+    """The maximum number of megaflows. Beyond it, packets that match none stay on the slow path."""
 
     bundle_idle_timeout = Number("bundle-idle-timeout", 1, _UINT32, 10, readers=(SWITCH,))
     """Seconds after which an OpenFlow bundle without new messages is discarded."""
@@ -217,10 +217,10 @@ class BridgeConfig(Settings, of="Bridge.other_config"):
     """STP, as the root: the seconds between BPDUs."""
 
     stp_max_age = Number("stp-max-age", 6, 40, 20, readers=(SWITCH,))
-    """STP, as the root: the seconds for which a BPDU holds. At least two more than twice the hello time are taken."""
+    """STP, as the root: the lifetime of a BPDU, in seconds. A value below 2 * (hello time + 1) is raised to that."""
 
     stp_forward_delay = Number("stp-forward-delay", 4, 30, 15, readers=(SWITCH,))
-    """STP, as the root: the seconds for which a port listens, and then learns. At least one more than half the maximum age are taken."""
+    """STP, as the root: the seconds for which a port listens, and then learns. A value below maximum age / 2 + 1 is raised to that."""
 
     rstp_address = Text("rstp-address", _MAC, readers=(SWITCH,))
     """RSTP: the address in the bridge's identifier; by default the bridge's own."""
@@ -238,7 +238,7 @@ class BridgeConfig(Settings, of="Bridge.other_config"):
     """RSTP, as the root: the number of bridges that a BPDU may pass; for bridges with STP, its lifetime in seconds."""
 
     rstp_forward_delay = Number("rstp-forward-delay", 4, 30, 15, readers=(SWITCH,))
-    """RSTP, as the root: the forward delay on links with STP. At least one more than half the maximum age are taken."""
+    """RSTP, as the root: the forward delay on links with STP. A value below maximum age / 2 + 1 is raised to that."""
 
     rstp_transmit_hold_count = Number("rstp-transmit-hold-count", 1, 10, 6, readers=(SWITCH,))
     """RSTP: the number of BPDUs that a port may send at once; then it sends one each second."""

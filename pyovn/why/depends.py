@@ -20,7 +20,7 @@ TOLD = {
     "Load_Balancer": "load balancer {name}",
     "Logical_Router_Policy": "routing policy {priority} of router {router}: {match}",
     "Logical_Router_Static_Route": "route {ip_prefix} via {nexthop} of router {router}",
-    "NAT": "{type} of router {router}: {logical_ip} is {external_ip} outside",
+    "NAT": "{type} of router {router}: {logical_ip} has the external address {external_ip}",
 }
 """How a row of each table is told."""
 
@@ -48,7 +48,7 @@ def depends(question: Question) -> Iterator[str]:
         yield from _of_exit(question, leg, leg.departed) if leg.departed else ()
     for pair in (pair for leg in question.legs for pair in tunnels(question, leg)):
         names, mtu = sorted(host_name(question, host) for host in pair), machine_mtu(question)
-        yield f"the tunnel {' – '.join(names)}: a network with an MTU of {mtu + overhead(question, max(pair))}, if the VMs use {mtu}"
+        yield f"the tunnel {' – '.join(names)}, which needs an MTU of {mtu + overhead(question, max(pair))} if the VMs use {mtu}"
 
 
 def _of_exit(question: Question, leg: Leg, port: LogicalPort) -> Iterator[str]:

@@ -97,7 +97,7 @@ def test_a_name_that_is_in_use_again_is_refused(central):
     central.commit("pg-add servers")
     deleted = central.commit("pg-del servers")
     central.commit("pg-add servers")
-    assert "later commits conflict" in central.undo(deleted, status=1)
+    assert "later transactions conflict" in central.undo(deleted, status=1)
 
 
 @pytest.mark.parametrize(

@@ -42,7 +42,7 @@ def test_a_name_without_a_name_server(prompt):
 
 
 def test_what_is_not_there_is_named(prompt):
-    assert prompt.run("vm9 ping vm1").err.startswith("vm9: neither a host, a VM nor a command; there are node1, node2, outside, vm1")
+    assert prompt.run("vm9 ping vm1").err.startswith("vm9: not a host, VM or command; the hosts and VMs are node1, node2, outside, vm1")
     assert prompt.run("vm1").err == "vm1: a command is required, for example `vm1 ip addr`\n"
     assert prompt.run("wait long").err == "wait takes a number of seconds, at most a day\n"
 
@@ -57,7 +57,7 @@ def test_hosts_and_cables_fail(prompt):
     prompt.run("start node2")
     assert "1 received" in prompt.run("db1 ping -c 1 db2").out
     assert prompt.run("stop node2 sendmail").err.startswith("sendmail: not a daemon")
-    assert prompt.run("links db2 loss=200%").err.startswith("loss=200%: not a setting of a cable; there are loss=5%")
+    assert prompt.run("links db2 loss=200%").err.startswith("loss=200%: not a valid cable setting; use loss=5%")
 
 
 def test_tab(prompt):

@@ -58,7 +58,7 @@ MISTAKES = {
     WEB + "  db: {vms: [a]}": "line 3: VM a is on switch web already",
     WEB + "  web:": "line 3: web is set in line 2 already",
     WEB + "  db: {subnet: 10.0.0.0/16}\nrouter: {r: {switches: [web, db]}}": "line 4: router r cannot tell web from db",
-    WEB + "cable: {a: loss=many}": "line 3: loss=many: not a setting of a cable",
+    WEB + "cable: {a: loss=many}": "line 3: loss=many: not a valid cable setting",
     WEB + "\tdb:": "line 3: found character",
     "- hosts": "line 1: the file: expected a table, got a list",
     "hosts: &a [*a]": "line 1: lists or tables are nested too deeply",

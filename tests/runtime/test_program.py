@@ -127,7 +127,7 @@ def test_with_run_it_ends_with_the_command(place: Place, command: str, status: i
 
 
 def test_help_and_version(place: Place) -> None:
-    assert "--remote=ARG" in place.run("ovsdb-server", "--help").stdout
+    assert "--remote=REMOTE" in place.run("ovsdb-server", "--help").stdout
     assert place.run("ovsdb-server", "-V").stdout.startswith("ovsdb-server (Open vSwitch) 3.7.0")
 
 

@@ -70,7 +70,7 @@ def test_a_database_that_is_away_holds_up_nobody_for_ever(tmp_path: Path) -> Non
     assert started.returncode == 0
     host.started.append(f"{tmp_path}/other.ctl")
     host.end()
-    assert "not everything that the database asks for is there after 0.5 s; going on in the background" in started.stderr
+    assert "the configuration is not fully applied after 0.5 s; continuing in the background" in started.stderr
 
 
 def test_the_start_that_open_vswitchs_suites_use_logs_only_what_they_expect(host: Host) -> None:

@@ -18,7 +18,7 @@ OPTIONS = (
     Option("data", "required", short="d", help="string, bare or json cells"),
     Option("no-headings", help="omit the headings of tables"), Option("pretty", help="indent JSON output"),
     Option("bare", help="print bare values as lists, without headings"), Option("timestamp", help="monitor: print the time of each change"),
-    Option("timeout", "required", short="t", help="give up after this many seconds"),
+    Option("timeout", "required", metavar="SECS", short="t", help="give up after this many seconds"),
     Option("force", help="restore: accept a backup that has another schema version or no data"),
     Option("leader-only", help="connect only to the leader of a cluster (default)"),
     Option("no-leader-only", help="accept any cluster member, not just the leader"),

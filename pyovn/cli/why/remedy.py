@@ -57,8 +57,8 @@ def tried(found: Answer, preview: Preview, source: str, destination: str, *, tho
     is_opening = {each: not each.change.startswith(("lost", "only")) for each in others}
     opens, closes = (tuple(_lines([each for each in others if is_opening[each] == wanted])) for wanted in (True, False))
     effect = "the traffic passes in a test copy of the network" if after.reached else f"not enough; in a test copy, {after.sentence}"
-    limits = changes.left_out or (() if thoroughly else ("--preview also checks forged and unusual packets",))
-    effect = "; ".join((effect, *(() if opens else ["no other traffic was found to open"]), *limits))
+    limits = changes.left_out or (() if thoroughly else ("--preview also tests forged packets and fragments",))
+    effect = "; ".join((effect, *(() if opens else ["the test found no other traffic that the fix allows"]), *limits))
     needs = tuple(f"{each.table} {each.row}: {each.sentence}" for each in changes.dependencies)
     return replace(found, remedy=tuple(commands), effect=effect, opens=opens, closes=closes, depends=needs)
 

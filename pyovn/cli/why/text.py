@@ -56,11 +56,11 @@ def _details(found: Answer) -> Iterator[str]:
         "row": [f"{found.row.table} {found.row.name}, column {found.row.column}"] if found.row else [],
         "packet": [found.packet],
         "owner": found.owner,
+        "passes": [found.passes],
         "fix": found.remedy,
         "effect": [found.effect or (NOT_TRIED if is_complete(found.remedy) else "")],
         "opens": found.opens,
         "closes": found.closes,
-        "passes": [found.passes],
         "depends": found.depends,
         "note": found.notes,
     }

@@ -274,7 +274,7 @@ class Switch:
             return self._replace(None)
         elif self.phase is Phase.SURVEY and self._survey is not None:
             if self._survey.has_failed or self.channel.skipped != self._skipped:
-                log.info("cannot read all that the switch has")
+                log.info("cannot read all flows from the switch; replacing them")
                 self._survey = self._survey if self._survey.asked else None
                 return self._replace(None)
             return None if self._survey.asked else self._replace(self._survey)
@@ -359,7 +359,9 @@ class Switch:
             clear = FlowMod(command=FlowCommand.DELETE, table=ALL_TABLES), GroupMod(GroupCommand.DELETE, ALL_GROUPS)
             return self._commit(clear, wanted, lambda change: True)
         log.debug("sending the differences instead of clearing all flows")
-        log.info("the switch lacks %d of %d flows, and has %d others", len(found.missing), len(self.desired.rules), len(found.surplus))
+        log.info(
+            "%d of %d flows are missing in the switch, and %d are obsolete", len(found.missing), len(self.desired.rules), len(found.surplus)
+        )
         self._survey, self._limiting = None, set(found.meters)
         # Deletions come first: the switch may report a wanted match in another form.
         changes: Iterable[Difference] = chain(((place, None, None) for place in found.surplus), wanted)

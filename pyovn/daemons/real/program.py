@@ -367,7 +367,7 @@ def _line(option: Option) -> str:
 
 def shown(option: Option) -> str:
     """An option as it is typed on the command line."""
-    argument = {"no": "", "required": "=ARG", "optional": "[=ARG]"}[option.argument]
+    argument = {"no": "", "required": f"={option.metavar}", "optional": f"[={option.metavar}]"}[option.argument]
     short = f"-{option.short}, " if option.short else ""
     return f"{short}--{option.name}{argument}"
 

@@ -6,8 +6,8 @@ from pyovn.cli.options import Option, Options
 from pyovn.runtime.io.replay import Player, Recorder, TapeError
 
 OPTIONS = (
-    Option("record", "optional", help="record all input from connections in a directory, for --replay"),
-    Option("replay", "optional", help="replay the input that --record has saved, without opening sockets"),
+    Option("record", "optional", metavar="DIR", help="record all input from connections in a directory, for --replay"),
+    Option("replay", "optional", metavar="DIR", help="replay the input that --record has saved, without opening sockets"),
 )
 
 

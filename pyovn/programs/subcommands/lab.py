@@ -21,17 +21,17 @@ usage: pyovn lab [OPTION...]                      a prompt on a small network in
        pyovn lab [OPTION...] FILE.toml|FILE.yaml  a prompt on the network that a topology file describes
        pyovn lab [OPTION...] PAGE...              run the commands of pages (Markdown, text, HTML; - is standard input), compare the output
 
-  -c LINE           run a line of the prompt instead of asking for lines; may be repeated. Lines may also come from the standard input
+  -c LINE           run LINE instead of opening the prompt; may be repeated. Lines may also come from standard input
   -q, --quiet       with pages: print only the commands that differ from the page, and the summary
   --json            print JSON: a list of pages, or an object for each line of the prompt
   --example[=yaml]  print the topology file of the default network
-  --real            as root: start real daemons in namespaces of the kernel, which are removed at the end
+  --real            as root: start real daemons in Linux namespaces, which are removed at the end
   --real=path       the same with the programs found on PATH, such as Open vSwitch's and OVN's
   -y, --yes         with --real: do not ask for confirmation
   -h, --help        display this help message
 
-The exit status is that of the last line. With pages, it is 0 if every command ran,
-and its output is the same or differs for a known reason.
+The exit status is that of the last line. With pages, it is 0 if every command ran
+and printed the page's output. Additional columns in the output are allowed.
 """
 
 

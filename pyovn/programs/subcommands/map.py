@@ -49,12 +49,16 @@ from pyovn.why.words import is_complete
 NAME = "pyovn map"
 PORT, LOOPBACK = "8642", "127.0.0.1"
 OPTIONS = (
-    Option("nb", "required", help="remotes of the northbound database, or its file"),
-    Option("sb", "required", help="remotes of the southbound database, or its file"),
-    Option("ovs", "required", help="the host's database, for its traffic in /metrics"),
-    Option("port", "required", help=f"the TCP port to listen on (default: {PORT})"),
-    Option("listen", "required", help=f"the address to listen on (default: {LOOPBACK}, for browsers on this machine only)"),
-    Option("name", "required", help="a host name in the page's address, such as ovn.example.org; can be given several times"),
+    Option("nb", "required", metavar="REMOTE|FILE", help="remotes of the northbound database, or its file"),
+    Option("sb", "required", metavar="REMOTE|FILE", help="remotes of the southbound database, or its file"),
+    Option("ovs", "required", metavar="REMOTE", help="the host's database, for its traffic in /metrics"),
+    Option("port", "required", metavar="PORT", help=f"the TCP port to listen on (default: {PORT})"),
+    Option(
+        "listen", "required", metavar="ADDRESS", help=f"the address to listen on (default: {LOOPBACK}, for browsers on this machine only)"
+    ),
+    Option(
+        "name", "required", metavar="NAME", help="a host name in the page's address, such as ovn.example.org; can be given several times"
+    ),
 )
 MAX_QUESTIONS = 16
 """How many questions may wait."""

@@ -20,7 +20,7 @@ from pyovn.schemas import nb
 def usage() -> str:
     """The help text."""
     lines = [f"  {shown(option):28}{option.help}" for option in (*OPTIONS, *TLS[:3], *COMMON[:1])]
-    return "\n".join([f"usage: {NAME} [OPTIONS] [COMMIT...]", "", DESCRIPTION, "", *lines, ""])
+    return "\n".join([f"usage: {NAME} [OPTIONS] [TRANSACTION...]", "", DESCRIPTION, "", *lines, ""])
 
 
 def main(words: Sequence[str]) -> int:

@@ -50,7 +50,7 @@ class Barrier:
         except OSError as error:
             if not self._is_refused:
                 reason = os.strerror(error.errno or errno.EIO)
-                log.warning("the host's own network stack hears every frame that arrives at a port, for nftables stops none (%s)", reason)
+                log.warning("cannot set up nftables (%s), so the host's network stack also receives the ports' frames", reason)
             self._is_refused = True
 
     def forward(self, name: str, tags: Iterable[int], ifindex: int) -> bool:

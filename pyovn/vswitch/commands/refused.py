@@ -15,10 +15,10 @@ SENTENCES = {
         "dpif-netdev/pmd-stats-show dpif-netdev/pmd-stats-clear dpif-netdev/pmd-rxq-show dpif-netdev/pmd-perf-show "
         "dpif-netdev/pmd-perf-log-set dpif-netdev/pmd-rxq-rebalance dpif-netdev/pmd-sleep-show"
     ),
-    "hardware offload is not supported: dpif/show-provider tells what the kernel carries": "dpctl/offload-stats-show dpif/offload/show",
+    "hardware offload is not supported: dpif/show-provider shows the datapath in use": "dpctl/offload-stats-show dpif/offload/show",
     "datapaths and their ports follow the database: use ovs-vsctl": "dpctl/add-dp dpctl/del-dp dpctl/add-if dpctl/del-if dpctl/set-if",
     "megaflows are made from the flow tables only: use ovs-ofctl": "dpctl/add-flow dpctl/mod-flow dpctl/add-flows dpctl/mod-flows",
-    "ALGs are not supported, so no connections are expected": "dpctl/dump-conntrack-exp",
+    "conntrack expectations cannot be listed: with the kernel module, use conntrack -L expect": "dpctl/dump-conntrack-exp",
     "flows always have identifiers": "upcall/enable-ufid upcall/disable-ufid",
     "set other_config:flow-limit in Open_vSwitch": "upcall/set-flow-limit",
     "the switch has no routing rules of its own: see ip-rule(8)": "ovs/route/rule/add ovs/route/rule/del ovs/route/rule/show",

@@ -143,7 +143,7 @@ class EbpfProvider:
 
     def _repair(self, now: float) -> None:
         if (state := netdev.read_link(UPLINK_NAME)) is not None and not state.up:
-            log.warning("%s was set down, and is set up again", UPLINK_NAME)
+            log.warning("%s was set down; bringing it up again", UPLINK_NAME)
             netdev.set_up(UPLINK_NAME)
         self._tunnels.repair()
         self._ports.check_some()
@@ -157,7 +157,7 @@ class EbpfProvider:
         for reason in Reason:
             ours = counter(f"ebpf_{reason.name.lower()}")
             if reason is Reason.DROP_CONNTRACK_FULL and reason in news and not ours.count:
-                log.warning("the table of connections is full, and new ones are dropped; dpctl/ct-set-maxconns enlarges it")
+                log.warning("the conntrack table is full, so new connections are dropped; dpctl/ct-set-maxconns enlarges it")
             ours.count += self._counted[reason] - before[reason]
         ofproto, kernel = self._switch.ofproto, self._kernel
         kernel.fragments.count(self._tracker.fragments)
