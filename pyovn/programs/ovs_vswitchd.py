@@ -31,7 +31,9 @@ def program() -> Program:
     )
     # Finding the eBPF programs of an earlier process, by their ids, takes CAP_SYS_ADMIN.
     kept = (CAP_NET_BIND_SERVICE, CAP_NET_ADMIN, CAP_NET_RAW, CAP_SYS_ADMIN)
-    return Program("ovs-vswitchd", "the switch", _set_up, options, "[DATABASE]", 1, ready_after_setup=False, capabilities=kept)
+    return Program(
+        "ovs-vswitchd", "the switch", _set_up, options, "[DATABASE]", 1, ready_after_setup=False, forwards_packets=True, capabilities=kept
+    )
 
 
 def _set_up(process: Process) -> None:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from pyovn.runtime.process.collector import MAX_SCANNED, MAX_TURNS, YOUNG, Collector, limit_collections
+from pyovn.runtime.process.collector import MAX_SCANNED, MAX_TURNS, YOUNG, Collector, Pacer, limit_collections
 
 
 class Ring:
@@ -59,3 +59,12 @@ def test_a_full_collection_freezes_its_survivors_only_if_they_are_many() -> None
         assert gone() is None and len(gc.get_objects(2)) < len(many) // 10
     finally:
         gc.callbacks.pop()
+
+
+def test_objects_that_replace_others_do_not_pile_up_unscanned():
+    pacer, objects = Pacer(), [[number] for number in range(100_000)]
+    gc.collect()
+    for start in range(0, len(objects), 100):
+        objects[start : start + 100] = [[number] for number in range(100)]
+        pacer.turn(0.0)
+    assert len(gc.get_objects(0)) + len(gc.get_objects(1)) < 10_000

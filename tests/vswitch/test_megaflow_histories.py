@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 from ipaddress import ip_address, ip_network
+from itertools import product
 from random import Random
 
 import pytest
@@ -27,6 +28,7 @@ SEEDS = range(int(os.environ.get("PYOVN_SEEDS", "6")))
 LAST_TABLE = 5
 ADDRESSES = {4: ("10.0.0.1", "10.0.0.130", "10.0.64.7", "192.0.2.9"), 6: ("2001:db8::1", "2001:db8:0:1::8000", "fe80::5")}
 LENGTHS = {4: (1, 8, 17, 24, 25, 31, 32, 32), 6: (3, 32, 63, 64, 112, 127, 128, 128)}
+PORTS = ("p1", "p2", "p3", "q1")
 L4_PORTS = (53, 80, 81, 8080)
 VARIED = (slot.ETH_DST, slot.NW_SRC, slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST, slot.TP_SRC, slot.TP_DST)
 
@@ -36,9 +38,9 @@ def random_match(random: Random) -> str:
     terms += random.sample(
         [f"in_port={random.randint(1, 4)}", f"reg14={random.randint(0, 2)}", f"reg15={random.randint(0, 2)}", "reg0=1/1",
          f"eth_dst=00:00:00:00:00:0{random.randint(4, 5)}", "ct_state=+trk"],
-        random.choice((0, 0, 1, 1, 2)),
+        random.choice((0, 1, 1, 2)),
     )  # fmt: skip
-    if random.random() < 0.7:
+    if random.random() < 0.6:
         family, has_port = random.choice((4, 6)), random.random() < 0.3
         terms.append(("udp" if family == 4 else "udp6") if has_port else ("ip" if family == 4 else "ipv6"))
         terms += [f"udp_{random.choice(('src', 'dst'))}={random.choice(L4_PORTS)}"] * has_port
@@ -67,7 +69,7 @@ def random_flow(random: Random) -> FlowMod:
     table, match, kind = random.randint(0, LAST_TABLE), random_match(random), random.random()
     if kind < 0.15:
         return parse_rule(f"table={table},priority=40000,{match} actions=conjunction(1,{random.randint(1, 2)}/2)")
-    return parse_rule(f"table={table},priority={random.randrange(2, 65000)},{match} actions={random_actions(random, table, match)}")
+    return parse_rule(f"table={table},priority={random.randrange(4, 65000)},{match} actions={random_actions(random, table, match)}")
 
 
 def near_a_boundary(random: Random, family: int) -> str:
@@ -83,14 +85,18 @@ def random_frame(random: Random) -> bytes:
     return (ipv4 if family == 4 else ipv6)(near_a_boundary(random, family), near_a_boundary(random, family), 17, datagram)
 
 
-def two_bridges() -> Board:
+def two_bridges(random: Random) -> Board:
     board = make_board("p1", "p2", "p3", ("there", "patch", {"peer": "back"}))
     ports = [(name, "dummy", {}) for name in ("q1", "q2", "q3")]
     board.transact(*bridge_operations("br1", [*ports, ("back", "patch", {"peer": "there"})], fail_mode="secure"))
-    for bridge in ("br0", "br1"):
+    for bridge, last in (("br0", f"1,2,{board.numbers()['there']}"), ("br1", "1,2")):
         for table in range(LAST_TABLE + 1):
-            board.add(f"table={table},priority=1 actions={f'resubmit(,{table + 1})' if table < LAST_TABLE else '1,2'}", bridge=bridge)
+            board.add(f"table={table},priority=1 actions={f'resubmit(,{table + 1})' if table < LAST_TABLE else last}", bridge=bridge)
             board.add(f"table={table},priority=65500,conj_id=1 actions=3", bridge=bridge)
+        for table, metadata in product(range(LAST_TABLE), range(3)):
+            change = random.choice(("", "load:0->reg0[0],", "move:in_port[0..1]->reg14[0..1],", "mod_dl_dst:00:00:00:00:00:05,"))
+            flows = [f"priority=2 actions={change}", f"priority=3,reg14={random.randint(1, 2)} actions=load:1->reg15,"]
+            board.add(*(f"table={table},metadata={metadata},{each}resubmit(,{table + 1})" for each in flows), bridge=bridge)
     return board
 
 
@@ -123,23 +129,24 @@ class ScannedClassifier:
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_cached_megaflows_agree_with_the_tables(seed, monkeypatch):
-    random, board = Random(seed), two_bridges()
+    random = Random(seed)
+    board = two_bridges(random)
     monkeypatch.setattr(pipeline, "classifier", ScannedClassifier())
     monkeypatch.setattr(classifier, "BUSY_SEARCHES", random.choice((1, 1, 20)))
     monkeypatch.setattr(revalidator, "SLICE", random.choice((10, 100, 3000)))
     added: list[tuple[str, FlowMod]] = []
-    for step in range(40):
-        for _ in range(30 if not step else random.choice((1, 1, 3))):
-            if step and random.random() < 0.4:
+    for step in range(60):
+        for _ in range(10 if not step else random.choice((1, 1, 3))):
+            if added and random.random() < 0.5:
                 bridge, flow = added.pop(random.randrange(len(added)))
                 flow = replace(flow, command=FlowCommand.DELETE_STRICT, actions=())
             else:
-                added.append((random.choice(("br0", "br0", "br1")), random_flow(random)))
+                added.append((random.choice(("br0", "br1")), random_flow(random)))
                 bridge, flow = added[-1]
             # Packets and further changes come while the revalidator is at work.
             board.channel(bridge).send(flow)
             board.switch.tick(board.now)
-            frame, port = random_frame(random), f"p{random.randint(1, 3)}"
+            frame, port = random_frame(random), random.choice(PORTS)
             sent = board.send(port, frame)
             if random.random() < 0.3:
                 board.settle()
@@ -147,5 +154,5 @@ def test_cached_megaflows_agree_with_the_tables(seed, monkeypatch):
         assert board.ask(bridge="br0") == board.ask(bridge="br1") == []
         check_megaflows(board, random)
         for _ in range(4):
-            board.send(f"p{random.randint(1, 3)}", random_frame(random))
+            board.send(random.choice(PORTS), random_frame(random))
         refresh(board.switch.ofproto, board.now)

@@ -46,7 +46,7 @@ from pyovn.runtime.io.replay import TapeError
 from pyovn.runtime.io.storage import disk_world, seed_uuids
 from pyovn.runtime.io.tls import Tls
 from pyovn.runtime.process import daemonize as daemons
-from pyovn.runtime.process.collector import limit_collections, trim
+from pyovn.runtime.process.collector import Pacer, limit_collections, trim
 from pyovn.runtime.process.notify import Watchdog, notify, watchdog_s
 from pyovn.runtime.process.pidfile import DaemonError
 from pyovn.runtime.process.privileges import CAP_NET_BIND_SERVICE, ids_of
@@ -77,6 +77,8 @@ class Program:
     max_operands: int = 0
     ready_after_setup: bool = True
     """Whether the daemon is ready when `setup` returns; otherwise `process.ready()` is called later."""
+    forwards_packets: bool = False
+    """Whether pauses of the garbage collector must be especially short."""
     capabilities: tuple[int, ...] = (CAP_NET_BIND_SERVICE,)
     """What it keeps with `--user`."""
     versions: str = ""
@@ -96,6 +98,7 @@ class Process(DaemonProcess):
         self.daemon = daemons.Daemon()
         self.status = 0
         self.is_ready = False
+        self.after_start: Callable[[], None] = lambda: None
 
     def absolute(self, path: str) -> str:
         """See `DaemonProcess`."""
@@ -163,6 +166,8 @@ class Process(DaemonProcess):
         """Tell whoever has started the daemon that it is ready; does nothing if called again."""
         if not self.is_ready and not self.daemon.detach:
             notify(self.env, "READY=1")
+        if not self.is_ready:
+            self.loop.post(self.after_start)
         self.is_ready = True
         if self.daemon.startup_fd >= 0:
             daemons.complete(self.daemon)
@@ -245,16 +250,18 @@ def _run(program: Program, options: Options, env: Mapping[str, str]) -> int:
     network = Network(loop, ovs_paths(env).rundir, Tls(settings_from(options)), OVSDB_PORT)
     process = Process(program.name, options, env, network, log)
     process.daemon = daemon
+    # Console output of a daemon that has not detached yet is taken for an error.
+    process.after_start = lambda: _tell_without_effect(program, options)
     try:
         _serve_commands(process)
         program.setup(process)
-        # Only once the loop runs: console output during start-up is taken for an error.
-        loop.post(lambda: _tell_without_effect(program, options))
         if program.ready_after_setup:
             process.ready()
         if watchdog_s(env):
             loop.add(Watchdog(env))
-        limit_collections()
+        if program.forwards_packets:
+            loop.add(Pacer())
+        limit_collections(is_urgent=program.forwards_packets)
         loop.run()
     except ProgramError:
         raise

@@ -9,6 +9,7 @@ The agent, which makes no lasting cycles, scans each object only once (`Collecto
 from __future__ import annotations
 
 import gc
+from functools import partial
 
 from pyovn.core.machine import NEVER
 
@@ -22,15 +23,40 @@ MAX_SCANNED = 50_000
 """If a full collection leaves more objects than this, they are frozen."""
 
 
-def limit_collections() -> None:
-    """Freeze what exists, and from now on whatever makes full collections long."""
+def limit_collections(*, is_urgent: bool = False) -> None:
+    """Freeze what exists, and from now on whatever makes full collections long. `is_urgent` makes them a third as long, for a daemon
+    that packets wait for."""
     gc.freeze()
-    gc.callbacks.append(_freeze_survivors)
+    gc.callbacks.append(partial(_freeze_survivors, MAX_SCANNED // 3 if is_urgent else MAX_SCANNED))
+    if is_urgent:
+        gc.set_threshold(YOUNG, 10, 2)
 
 
-def _freeze_survivors(phase: str, info: dict[str, int]) -> None:
-    if phase == "stop" and info["generation"] == 2 and len(gc.get_objects(2)) > MAX_SCANNED:
+def _freeze_survivors(most: int, phase: str, info: dict[str, int]) -> None:
+    if phase == "stop" and info["generation"] == 2 and len(gc.get_objects(2)) > most:
         gc.freeze()
+
+
+class Pacer:
+    """A task that starts collections which Python would put off. A daemon that replaces its objects one by one never seems to have new
+    ones, and would at last scan all replacements at once."""
+
+    def __init__(self) -> None:
+        self._turns = self._unscanned = 0
+
+    def turn(self, now: float) -> bool:
+        """See `Task`."""
+        self._turns += 1
+        if not self._turns % MAX_TURNS and (new := len(gc.get_objects(0))) > YOUNG:
+            self._unscanned += new
+            is_full = self._unscanned > MAX_SCANNED // 3
+            gc.collect(2 if is_full else 1)
+            self._unscanned *= not is_full
+        return False
+
+    def due(self) -> float:
+        """See `Task`."""
+        return NEVER
 
 
 class Collector:

@@ -24,6 +24,7 @@ from pyovn.vswitch.datapath.megaflow import Megaflow, hit
 from pyovn.vswitch.datapath.overlap import may_affect
 from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.model.changes import Changes, FlowChanges, follow, invalidate_all, routes_through, unfollow
+from pyovn.vswitch.model.classifier import taken
 from pyovn.vswitch.model.ofproto import Ofproto, forget_id
 from pyovn.vswitch.xlate.translate import translate
 
@@ -130,8 +131,8 @@ def advance(ofproto: Ofproto, now: float) -> None:
     if rounds.sweep is None:
         flows = changes.flows[0]
         changes.flows.append(FlowChanges())
-        followers = (tuple(route.followers) for route in routes_through(changes, flows))
-        rounds.sweep = chain(tuple(changes.invalidated), chain.from_iterable(followers))
+        followers = (taken(list(route.followers)) for route in routes_through(changes, flows))
+        rounds.sweep = chain(taken(list(changes.invalidated)), chain.from_iterable(followers))
         rounds.sweep_version, rounds.sweep_began = changes.version, now
     if _update(ofproto, rounds.sweep, translates=now - rounds.sweep_began < MAX_SWEEP_S):
         del changes.flows[0]

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import lru_cache
 from itertools import chain
-from typing import TypeAlias
+from typing import TypeAlias, TypeVar
 
 from pyovn.openflow.match import Match
 from pyovn.packet import slot
@@ -23,6 +23,8 @@ from pyovn.vswitch.model.bits import WIDTHS, Terms, is_pipeline
 from pyovn.vswitch.model.rule import Rule, Tally
 from pyovn.vswitch.model.search_code import search_function
 from pyovn.vswitch.model.subtable import Key, Shape, Subtable
+
+T = TypeVar("T")
 
 Found: TypeAlias = tuple[Rule | None, int]
 """A flow, and the bits of the packet that this result depends on (`bits.unpacked`)."""
@@ -162,15 +164,15 @@ def within(classifier: Classifier, match: Match) -> Iterator[Rule | None]:
     for shape, subtable in list(classifier.subtables.items()):
         masks = dict(zip(*shape))
         if all(masks.get(at, 0) & mask == mask for at, _, mask in match.terms):
-            for rule in _taken(list(chain.from_iterable(subtable.rules.values()))):
+            for rule in taken(list(chain.from_iterable(subtable.rules.values()))):
                 yield rule if not match.terms or _agrees(rule.match, match) else None
 
 
-def _taken(rules: list[Rule]) -> Iterator[Rule]:
+def taken(items: list[T]) -> Iterator[T]:
     """Empties the list on the way, because freeing a long one at its end takes long."""
-    rules.reverse()
-    while rules:
-        yield rules.pop()
+    items.reverse()
+    while items:
+        yield items.pop()
 
 
 def overlap(one: Match, other: Match) -> bool:
