@@ -146,7 +146,7 @@ def _record(xlate: Xlate, start: Partition) -> Segment:
 
 
 def _may_hold_address(at: int, mask: int) -> bool:
-    return mask.bit_count() > 16 and at not in _PORT_REGISTERS
+    return at >= slot.REG0 and mask.bit_count() > 16 and at not in _PORT_REGISTERS
 
 
 def _prepare(rule: Rule) -> Shortcut:
