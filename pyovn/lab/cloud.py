@@ -66,7 +66,7 @@ class Cloud(LabSite):
 
     def _check_name(self, name: str) -> None:
         if not NAME.fullmatch(name) or name in RESERVED:
-            raise Mistake(f'"{name}" cannot be a name here; take another, of up to 13 letters, digits, "-" and "_"')
+            raise Mistake(f'"{name}" cannot be a name here; use up to 13 letters, digits, "-" and "_"')
         if any(name in taken for taken in (self.switches, self.routers, self.vms, self.addresses)):
             raise Mistake(f"{name} exists already; choose another name")
 

@@ -243,7 +243,7 @@ def links(prompt: Prompt, words: list[str]) -> Outcome:
     """The cables with their faults; or change one."""
     names = [*prompt.cloud.hosts(), *prompt.cloud.vms]
     if words and words[0] not in names:
-        raise Mistake(f"{words[0]}: no such cable; there are those of {', '.join(names)}")
+        raise Mistake(f"{words[0]}: no such cable; the names are {', '.join(names)}")
     cables = {name: prompt.cloud.cable(name, *words[1:]) for name in words[:1] or names}
     return _printed([f"{name}: {describe(each)}" + f" ({each.dropped} frames lost)" * bool(each.dropped) for name, each in cables.items()])
 
@@ -293,7 +293,7 @@ COMMANDS = {
     "why": PromptCommand("VM VM [tcp/PORT]", "show the path between two VMs, or the row that blocks it", on_central_node("why")),
     "tcpdump": PromptCommand("NAME [FILTER]", "show the packets of a VM or host after each line, until `tcpdump off`", tcpdump),
     "links": PromptCommand("[NAME SETTING...]", "the cables of hosts and VMs, and their faults: `links vm1 loss=5%`", links),
-    "stop": PromptCommand("HOST [DAEMON]", "cut a host off and stop its daemons, or one of them", stop),
+    "stop": PromptCommand("HOST [DAEMON]", "power a host off, or stop one of its daemons", stop),
     "start": PromptCommand("HOST [DAEMON]", "start it again", start),
     "wait": PromptCommand("SECONDS", "let time pass; in a simulated network that takes no time", wait),
     "copy": PromptCommand("HOST:FILE [FILE]", "copy a file out of the lab, such as a capture for Wireshark", copy),

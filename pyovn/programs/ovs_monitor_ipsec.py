@@ -1,4 +1,4 @@
-"""`ovs-monitor-ipsec`: has strongSwan encrypt the tunnels that ask for it."""
+"""`ovs-monitor-ipsec`: configures strongSwan to encrypt tunnels."""
 
 from __future__ import annotations
 
@@ -181,7 +181,7 @@ def _refusing(answer: Callable[[list[str]], str]) -> Callable[[list[str]], str]:
     return command
 
 
-PROGRAM = Program("ovs-monitor-ipsec", "has strongSwan encrypt the tunnels that ask for it", setup, OPTIONS, "[DATABASE]", 1)
+PROGRAM = Program("ovs-monitor-ipsec", "configures strongSwan to encrypt tunnels", setup, OPTIONS, "[DATABASE]", 1)
 
 
 def main(argv: Sequence[str] | None = None) -> int:

@@ -72,7 +72,7 @@ def _bits(options: Options) -> int:
     if not text.isdecimal() or int(text) < MIN_BITS:
         raise PkiError(f"argument to -B or --bits must be at least {MIN_BITS}")
     if options.last("key", "rsa") != "rsa":
-        raise PkiError("only RSA keys are made here: TLS 1.3 has no DSA")
+        raise PkiError("only RSA keys are supported, because TLS 1.3 has no DSA")
     return int(text)
 
 

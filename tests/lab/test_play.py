@@ -192,7 +192,7 @@ def test_encodings_that_nothing_declares(text, encodings):
 @pytest.mark.parametrize(
     ("line", "limits", "why"),
     [
-        ("while :; do ping -f -c 60000 127.0.0.1 > /dev/null; done", (1.5, 1000), "it did not end within 1.5 s of computing"),
+        ("while :; do ping -f -c 60000 127.0.0.1 > /dev/null; done", (1.5, 1000), "it did not end within 1.5 s of CPU time"),
         ("x=a; for n in $(seq 19); do x=$x$x; done; echo ${x//a/$x}", (20, 200), "it needs more than 200 MB of memory"),
     ],
 )

@@ -97,7 +97,7 @@ class Causes:
         given |= {address for each in self.done if "dhclient" in each.command for address in ADDRESS.findall(" ".join(each.expected))}
         for address in ADDRESS.findall(step.command):
             if address not in (*given, *self.cast.hosts.values()):
-                return f"no command before this line gives anything the address {address}"
+                return f"no command before this line assigns the address {address}"
         return ""
 
 

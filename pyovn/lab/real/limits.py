@@ -22,7 +22,7 @@ def limited(seconds: float, megabytes: int) -> Iterator[None]:
         return
 
     def interrupt(number: int, frame: object) -> None:
-        raise Exhausted(f"it did not end within {seconds:g} s of computing")
+        raise Exhausted(f"it did not end within {seconds:g} s of CPU time")
 
     before = resource.getrlimit(resource.RLIMIT_DATA)
     used = int(Path("/proc/self/statm").read_text().split()[5]) * resource.getpagesize()

@@ -27,7 +27,7 @@ STAY = "echo ready; cat > /dev/null; exit"
 def check_machine() -> None:
     """`Failed` unless namespaces can be made here."""
     if os.geteuid():
-        raise Failed("a real network needs root; without --real the lab does not")
+        raise Failed("a real network needs root; leave out --real to simulate it")
     if missing := [name for name in NEEDED if shutil.which(name) is None]:
         raise Failed(f"{', '.join(missing)}: not found; install util-linux and iproute2")
 

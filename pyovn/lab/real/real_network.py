@@ -60,7 +60,7 @@ def search_path(*, uses_own: bool) -> str:
     own = Path(sysconfig.get_path("scripts"))
     own = own if (own / "ovn-ctl").exists() else Path(sys.executable).parent
     if uses_own and not (own / "ovn-ctl").exists():
-        raise Failed(f"{own}: the programs of this package are not there; install it, or take others with --real=path")
+        raise Failed(f"{own}: pyovn's programs are not installed there; install pyovn, or use --real=path for those on PATH")
     folders = [*([str(own)] if uses_own else []), *os.get_exec_path(), "/usr/sbin", "/sbin"]
     return ":".join(f"{folder}{beside}" for folder in folders for beside in ("", "/../share/openvswitch/scripts", "/../share/ovn/scripts"))
 

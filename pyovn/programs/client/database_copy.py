@@ -78,7 +78,7 @@ def read_records(name: str, path: str) -> tuple[Database, Contents]:
     try:
         contents = _contents(world, world.storage.read(path), path)
         if len(contents.records) < 2 and contents.warning:
-            raise CopyError(f"{path}: the file is cut off before its first rows are whole")
+            raise CopyError(f"{path}: the file is cut off in its first record of rows")
         found = database_of(world, contents, path)
         if found.schema.name != name:
             raise CopyError(f"{path} is a database {found.schema.name}; {name} is needed here")

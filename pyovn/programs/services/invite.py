@@ -94,7 +94,7 @@ class Southbound:
             except ServiceError as error:
                 raise ServiceError(f"{error}; hosts need a port with TLS and RBAC, so choose another by --db-sb-port") from None
         for target in sorted(target for target, role in with_tls.items() if not role):
-            sys.stderr.write(f"Warning: at {target}, which has no role, the hosts' certificates may write everything.\n")
+            sys.stderr.write(f"Warning: {target} has no RBAC role, so a host that connects there can write every row.\n")
         return port, not ports
 
     def identity(self, authorities: Path) -> tuple[str, str]:

@@ -51,7 +51,7 @@ def apply(token: Token, request: str) -> Welcome:
             send(stream, Application(token.secret, request))
             answer = receive(stream)
     except ConnectionRefusedError:
-        raise ServiceError(f"no invitation is open at {where}: the token has been used, or has expired") from None
+        raise ServiceError(f"there is no unused invitation at {where}: the token has been used, or has expired") from None
     except OSError as error:
         raise ServiceError(f"{where}: {error.strerror or error}") from None
     if (welcome := decode(answer, Welcome)) is None:

@@ -68,7 +68,7 @@ class Ports:
         if not is_forwarded:
             self._devices.barrier.open_at(io.name)
         if has_filters and not is_forwarded and not had_filters:
-            log.warning("the tc filters and programs at the ingress of %s see no packets: that needs Linux 6.9 and nftables", io.name)
+            log.warning("tc ingress filters and programs on %s see no packets; they need Linux 6.9 and nftables", io.name)
         for tag in old_tags - tags:
             kernel.devices.remove(Device(link.ifindex, tag))
 

@@ -101,7 +101,7 @@ class FlowTable:
             self.flows[puts[at]].megaflow.is_slow = True
             if errors[at].errno not in self._logged:
                 self._logged.add(errors[at].errno)
-                log.warning("the kernel refuses a flow (%s), so the daemon forwards its packets; dmesg may say why", errors[at].strerror)
+                log.warning("the kernel refuses a flow (%s), so its packets take the slow path; dmesg may say why", errors[at].strerror)
         return {at: at - 1 in puts and at - 1 in errors for at in errors if at not in puts}
 
     def change(self, modified: Sequence[tuple[bytes, bytes, bytes]], deleted: Sequence[bytes]) -> list[Usage]:
