@@ -166,7 +166,7 @@ def test_the_first_server_met_is_trusted_from_then_on(loop: Loop, tmp_path: Path
     client = Tls(replace(identity, ca_cert="", bootstrap_ca_cert=str(learned)))
     assert client.bootstrapping and client.server() is None
     near, _, _ = connect(loop, Tls(identity), client)
-    assert not near.up and "kept" in str(near.reason)
+    assert not near.up and "saved the CA certificate" in str(near.reason)
     assert learned.read_text().strip() == Path(identity.certificate).read_text().strip()
     assert meets(loop, Tls(identity), client)
     assert not meets(loop, Tls(replace(stranger, ca_cert="none")), client)

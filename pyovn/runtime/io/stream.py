@@ -382,7 +382,7 @@ class Listener:
                 name = f"{'ssl' if self.tls else 'tcp'}:{format_address(address[0], address[1])}"
             context = self.tls.server() if self.tls is not None else None
             if self.tls is not None and context is None:
-                tls_log.warning("%s: rejecting a connection, because no private key and certificate are loaded", name)
+                tls_log.warning("%s: rejecting a connection, because the key or a certificate is not loaded yet", name)
                 sock.close()
                 continue
             ACCEPTED.count += 1
