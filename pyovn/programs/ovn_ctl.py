@@ -14,7 +14,7 @@ from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, ovn_defaults, ovs_defaults
 from pyovn.core.number import whole_number
 from pyovn.programs.services import commands, invite, service, systemd
-from pyovn.programs.services.command_line import folders, own_folders, run_command, say, start, stop
+from pyovn.programs.services.command_line import check_restart, folders, own_folders, run_command, say, start, stop
 from pyovn.programs.services.commands import ServiceError
 from pyovn.programs.services.database_files import check_backup, replace_file
 from pyovn.programs.services.invitation import parse_token
@@ -149,7 +149,7 @@ class Control:
 
     def restart(self, what: str) -> int:
         """Stop daemons and start them again."""
-        systemd.check_restart(self.daemons(what), self.settings)
+        check_restart(self.daemons(what), self.settings)
         self._stop_for_restart(what)
         return self.start(what)
 
@@ -159,7 +159,7 @@ class Control:
         if server is None or server.file is None or len(self.settings.words) != 2:
             raise ServiceError("usage: restore_nb_ovsdb FILE; also restore_sb_ovsdb, restore_ic_nb_ovsdb and restore_ic_sb_ovsdb")
         check_backup(server.file, self.settings.words[1])
-        systemd.check_restart([server], self.settings)
+        check_restart([server], self.settings)
         self.stop(what)
         try:
             replace_file(server.file, self.settings.words[1], say)

@@ -15,8 +15,8 @@ from pyovn.cli.services import ovs
 from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, ovs_defaults
 from pyovn.cli.version import OVS_VERSION, version_text
-from pyovn.programs.services import commands, service, systemd
-from pyovn.programs.services.command_line import folders, run_command, say, start, stop
+from pyovn.programs.services import commands, service
+from pyovn.programs.services.command_line import check_restart, folders, run_command, say, start, stop
 from pyovn.programs.services.commands import ServiceError
 from pyovn.programs.services.firewall import enable_protocol
 from pyovn.schemas.vswitch_settings import HostIds, SwitchSettings
@@ -93,19 +93,24 @@ class Control:
                 is_restoring = self._is_restoring()
         try:
             start(switch, self.settings, self.place)
-            problems = self._restore_flows() if is_restoring and self._saved.exists() else ""
+            problems = self._restore_flows(switch) if is_restoring and self._saved.exists() else ""
         finally:
             if is_restoring:
                 removals = (word for key in (WAIT, RESTORING) for word in ("--", "remove", "Open_vSwitch", ".", *key.split(":")))
                 self._vsctl(VSCTL_TIMEOUT, *removals)
         sys.stderr.write(problems)
 
-    def _restore_flows(self) -> str:
+    def _restore_flows(self, switch: Daemon) -> str:
         """Returns warnings. They are no failure, since a service manager would then stop the switch."""
         from pyovn.programs.services import saved_flows
 
         say("Restoring saved flows.")
         problems = saved_flows.restore(self.place.run, self._saved)
+        try:
+            # Upstream's ovn-controller and that of earlier releases do not wait for the restore, which may have replaced their flows.
+            service.ask(switch, "bridge/reconnect", patience_s=saved_flows.PATIENCE_S)
+        except ServiceError as error:
+            problems.append(f"the flows of controllers ({error})")
         kept = self._saved.with_suffix(".failed")
         shutil.rmtree(kept, ignore_errors=True)
         if not problems:
@@ -129,6 +134,8 @@ class Control:
 
     def restart(self) -> None:
         """Stop and start the daemons, and keep the flows. A switch that does not answer is restarted without them."""
+        check_restart(filter(None, (self.server, self.switch)), self.settings)
+        self._external_ids()
         if self.switch and service.pid_of(self.switch) and not self.settings.is_on("delete-bridges"):
             try:
                 # After an interrupted start, the switch still lacks the flows that were saved before.
@@ -153,11 +160,17 @@ class Control:
         yield f'external-ids:system-id="{self._system_id()}"'
         if self.settings.is_on("record-hostname"):
             yield f'external-ids:hostname="{self._hostname()}"'
+        yield from self._external_ids()
+
+    def _external_ids(self) -> list[str]:
+        """The columns that `--external-id` sets; `ServiceError` for a malformed one."""
+        columns = []
         for pair in self.settings.given.get("external-id", ()):
             key, equals, value = pair.partition("=")
             if not equals:
                 raise ServiceError(f"--external-id={pair}: not of the form KEY=VALUE")
-            yield f'external-ids:{key}="{value.strip(chr(34))}"'
+            columns.append(f'external-ids:{key}="{value.strip(chr(34))}"')
+        return columns
 
     def _system_id(self) -> str:
         """The id given, or the one kept for this host, which is made at the first start."""
@@ -194,7 +207,7 @@ class Control:
         """Start, stop or watch the daemon for IPsec."""
         daemon = ovs.ipsec_monitor(self.settings, self.place)
         if verb == "restart":
-            systemd.check_restart([daemon], self.settings)
+            check_restart([daemon], self.settings)
         if verb in ("stop", "restart"):
             stop(daemon, self.settings, "--no-cleanup")
         if verb in ("start", "restart"):
@@ -203,7 +216,15 @@ class Control:
 
     def status(self) -> int:
         """Print whether the daemons run."""
-        return service.report(filter(None, (self.server, self.switch)), say)
+        status = service.report(filter(None, (self.server, self.switch)), say)
+        if self.switch and service.pid_of(self.switch):
+            with suppress(ServiceError):
+                waits, restores = self._vsctl("--timeout=5", "--if-exists", "get", "Open_vSwitch", ".", WAIT, RESTORING).splitlines()
+                if restores:
+                    say("  it handles no packets until its flows are restored; `ovs-ctl start` completes an interrupted restore")
+                elif waits.strip('"').lower() == "true":
+                    say(f"  {WAIT} is set; a switch that starts with it handles no packets until it is removed")
+        return status
 
 
 def _os_release() -> dict[str, str]:
@@ -230,8 +251,6 @@ def command(control: Control, words: Sequence[str]) -> int:
     if control.settings["supervised"] and tuple(words) in (("start",), ("start-ovs-ipsec",)):
         # A daemon that was started outside its unit has a monitor of its own, and does not report to systemd's watchdog.
         words = (f"re{words[0]}",)
-    if tuple(words) == ("restart",):
-        systemd.check_restart(filter(None, (control.server, control.switch)), control.settings)
     match words:
         case ("start",):
             control.start()

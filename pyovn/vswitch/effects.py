@@ -139,6 +139,12 @@ class Disconnect(NamedTuple):
     target: str
 
 
+class DisconnectClients(NamedTuple):
+    """Close the sessions that a bridge has accepted, such as that of ovn-controller."""
+
+    bridge: str
+
+
 Effect: TypeAlias = (
     Transmit
     | Udp
@@ -154,6 +160,7 @@ Effect: TypeAlias = (
     | CloseBridge
     | Connect
     | Disconnect
+    | DisconnectClients
 )
 
 

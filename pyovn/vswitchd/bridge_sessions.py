@@ -108,9 +108,13 @@ class Sessions:
         self.disconnect(bridge, SNOOP)
         self._snoopers.pop(bridge, None)
         # Sessions with a deleted bridge are closed, or their clients would wait for ever.
+        self.disconnect_clients(bridge, keep_snoopers=False)
+
+    def disconnect_clients(self, bridge: str, *, keep_snoopers: bool = True) -> None:
         for link, end in list(self._served.get(bridge, {}).items()):
-            link.close()
-            end()
+            if not (keep_snoopers and isinstance(link.machine, SnoopConnection)):
+                link.close()
+                end()
 
     def connect(self, wanted: Connect) -> None:
         try:

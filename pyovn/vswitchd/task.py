@@ -27,6 +27,7 @@ from pyovn.vswitch.effects import (
     DeviceSet,
     DeviceShaped,
     Disconnect,
+    DisconnectClients,
     Effect,
     Export,
     OpenBridge,
@@ -169,6 +170,8 @@ class SwitchTask:
                 self._sessions.connect(effect)
             case Disconnect(bridge, target):
                 self._sessions.disconnect(bridge, target)
+            case DisconnectClients(bridge):
+                self._sessions.disconnect_clients(bridge)
 
     # Providers
 

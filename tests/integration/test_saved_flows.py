@@ -2,6 +2,8 @@
 
 import os
 import shlex
+import socket
+import sys
 
 import pytest
 
@@ -71,6 +73,56 @@ def test_restart_keeps_all_tables(host):
     assert host.tables() == before
     host.assert_complete()
     assert not (host.folder / "saved-flows").exists()
+
+
+def test_restart_keeps_the_meaning_of_openflow_1_0_actions(host):
+    flows = "table=5,send_flow_rem,actions=mod_vlan_vid:5,LOCAL\ntable=6,actions=strip_vlan,mod_nw_tos:4,enqueue:1:2\n"
+    assert host.run("ovs-ofctl", "add-flows", "br0", "-", text=flows).returncode == 0
+    host.ofctl("add-flow br0 table=7,actions=push_vlan:0x8100,set_field:4101->vlan_vid")
+    host.ofctl("add-flow br0 table=8,reset_counts,actions=push_vlan:0x88a8,goto_table:9")
+
+    def results():
+        return host.tables(), host.appctl("ofproto/trace", "br0", "in_port=1,dl_vlan=3,arp", target="ovs-vswitchd")
+
+    host.ofctl("add-flow br0 priority=901,arp,actions=goto_table:5")
+    before = results()
+    assert host.ctl("save-flows", "kept").returncode == 0
+    assert host.ctl("restart").stderr == ""
+    assert results() == before
+    assert host.ctl("stop").returncode == host.ctl("start").returncode == 0
+    assert host.program(["env", f"PATH={os.path.dirname(sys.executable)}:/usr/bin:/bin", "sh", "kept/restore"]).stderr == ""
+    assert results() == before
+
+
+def test_overlapping_flows_are_restored(host):
+    for table, first, second in ((10, "ip", "in_port=1"), (11, "in_port=1", "ip")):
+        host.ofctl("add-flows br0 -", f"table={table},check_overlap,{first},actions=drop\ntable={table},{second},actions=drop\n")
+    assert host.ctl("save-flows").returncode == host.ctl("stop").returncode == 0
+    file = host.folder / "saved-flows/br0.flows"
+    file.write_text("".join(reversed(file.read_text().splitlines(keepends=True))))
+    assert host.ctl("start").stderr == ""
+
+
+def test_controller_that_connected_before_the_restore_is_disconnected(host):
+    """It would otherwise believe that the switch still has its flows."""
+    assert host.ctl("save-flows").returncode == host.ctl("--no-ovsdb-server", "stop").returncode == 0
+    host.vsctl("--no-wait set Open_vSwitch . other_config:flow-restore-wait=true external_ids:ovs-ctl-restores-flows=true")
+    assert host.start("ovs-vswitchd", *DUMMY).returncode == 0
+    assert "`ovs-ctl start` completes" in host.ctl("status").stdout
+    with socket.socket(socket.AF_UNIX) as controller:
+        controller.settimeout(PATIENCE_S)
+        controller.connect(str(host.folder / "br0.mgmt"))
+        assert controller.recv(100)
+        controller.sendall(bytes.fromhex("0600000800000001"))
+        assert host.ctl("start").stderr == ""
+        assert controller.recv(100) == b""
+    assert "flow-restore-wait" not in host.ctl("status").stdout
+
+
+def test_restart_with_a_bad_option_stops_nothing(host):
+    for option in ("--ovs-user=no-such-user", "--ovs-vswitchd-umask=9", "--external-id=key"):
+        done = host.ctl("restart", option)
+        assert (done.returncode, done.stdout, done.stderr.count("\n")) == (1, "", 1)
 
 
 def test_tables_move_to_open_vswitch_and_back(host):

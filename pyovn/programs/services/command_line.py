@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from pyovn.cli import without_effect
 from pyovn.cli.services.daemon import Daemon
@@ -45,6 +45,13 @@ def stop(daemon: Daemon, settings: Settings, *words: str) -> None:
     service.stop(daemon, say, *words)
     if unit:
         systemd.stop_unit(unit)
+
+
+def check_restart(daemons: Iterable[Daemon], settings: Settings) -> None:
+    """Refuse a restart before anything is stopped, if a daemon could not start again with these options."""
+    for daemon in daemons:
+        service.check_start(daemon)
+        systemd.check_restart([daemon], settings)
 
 
 def own_folders(daemon: Daemon, place: Folders) -> None:

@@ -8,13 +8,13 @@ from __future__ import annotations
 import os
 import shutil
 import tempfile
-from collections.abc import Callable, Iterator
-from contextlib import closing
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing, suppress
 from pathlib import Path
 from shlex import quote
 
 from pyovn.cli.client import CommandError, Unreachable
-from pyovn.cli.ofctl.client import ERROR_TYPE, OpenFlowClient, Refusal
+from pyovn.cli.ofctl.client import ERROR_TYPE, NoCommonVersion, OpenFlowClient, Refusal
 from pyovn.cli.ofctl.extensions import parse_mappings
 from pyovn.core.value import replace
 from pyovn.openflow import message as of
@@ -34,7 +34,12 @@ PATIENCE_S = 60.0
 """How long a switch may be silent."""
 BATCH = 100
 _ADD_OR_MODIFY = "add_or_mod "
+_FLOWS, _FLOWS_10 = "flows", "flows10"
+"""The suffixes of the files with the flows to restore in the bridge's highest version, and in OpenFlow 1.0."""
+_ADDED_MEANWHILE = "NXTTMFC_ALREADY_MAPPED", "OFPMMFC_METER_EXISTS"
+"""The errors for entries that a controller has added during the restore."""
 _FAILURES = Unreachable, Refusal, OpenFlowError, OSError
+_BAD_LINE = ValueError, OpenFlowError, CommandError
 
 SCRIPT = """\
 #!/bin/sh
@@ -48,6 +53,8 @@ restore() {
     ofctl add-groups "$1" "./$1.groups"
     ofctl del-flows "$1"
     ofctl add-flows "$1" "./$1.flows"
+    version=OpenFlow10
+    [ ! -s "./$1.flows10" ] || ofctl add-flows "$1" "./$1.flows10"
 }
 
 if [ "${1-}" = wait ]; then
@@ -56,7 +63,8 @@ if [ "${1-}" = wait ]; then
 fi
 cd "$(dirname "$0")" || exit
 status=0
-%s
+%s# A controller that has connected meanwhile must install its flows again.
+ovs-appctl --timeout=60 bridge/reconnect || status=1
 vsctl remove Open_vSwitch . other_config flow-restore-wait && exit $status
 """
 
@@ -79,11 +87,45 @@ def _save_bridge(rundir: str, bridge: str, directory: Path) -> str:
         if (client := _connect(rundir, bridge)) is None:
             return ""
         with closing(client):
-            for suffix, (dump, _) in _PARTS.items():
-                (directory / f"{bridge}.{suffix}").write_text("".join(f"{line}\n" for line in dump(client)))
+            files = {suffix: list(dump(client)) for suffix, (dump, _) in _PARTS.items()}
+        originals = _originals(rundir, bridge, files[_FLOWS], client.version)
+        files[_FLOWS], files[_FLOWS_10] = [line for line in files[_FLOWS] if line not in originals], list(originals.values())
+        for suffix, lines in files.items():
+            (directory / f"{bridge}.{suffix}").write_text("".join(f"{line}\n" for line in lines))
     except _FAILURES as error:
         raise ServiceError(f"could not save the flows of {bridge} ({error})") from None
     return f"restore {quote(bridge)} {VERSION_NAMES[client.version]}\n"
+
+
+def _originals(rundir: str, bridge: str, lines: list[str], version: int) -> dict[str, str]:
+    """The OpenFlow 1.0 form of each line whose flow was added in that version, if its actions differ.
+
+    Later versions cannot express these actions exactly. For example, `mod_vlan_vid` adds a tag only to a frame that has none.
+    The switch gives such flows the flag `reset_counts`.
+    """
+    candidates = {line for line in lines if "reset_counts" in line} if version > OF10 else set()
+    try:
+        if not candidates or (client := _connect(rundir, bridge, (OF10,))) is None:
+            return {}
+    except NoCommonVersion:
+        return {}
+    printer, found = FlowPrinter(version, None, stats=False), {}
+    with closing(client):
+        for original in _dump_flows(client):
+            for line, flagged in _converted(original, printer, version):
+                if line in candidates and line.partition("actions=")[2] != original.partition("actions=")[2]:
+                    found[line] = flagged
+    return found
+
+
+def _converted(original: str, printer: FlowPrinter, version: int) -> Iterator[tuple[str, str]]:
+    """A flow's line in a later version, with its line in OpenFlow 1.0. A dump in 1.0 has no flags, so each possible one is tried."""
+    with suppress(*_BAD_LINE):
+        mod = _parse_flow(original)
+        flow = of.FlowStats(mod.match, mod.actions, mod.table, mod.priority, mod.cookie, 0, 0, mod.idle_timeout, mod.hard_timeout)
+        for flag, word in ((0, ""), (of.FlowFlag.SEND_FLOW_REM, "send_flow_rem ")):
+            reply = of.FlowStatsReply((replace(flow, flags=of.FlowFlag.RESET_COUNTS | flag),))
+            yield printer.lines(encode(reply, version, 0)).strip(), word + original
 
 
 def restore(rundir: str, directory: Path) -> list[str]:
@@ -99,19 +141,27 @@ def _restore_bridge(rundir: str, bridge: str, directory: Path) -> Iterator[str]:
         with closing(client):
             _clear(client)
             for suffix, (_, parse) in _PARTS.items():
-                yield from _send(client, (directory / f"{bridge}.{suffix}").read_text(errors="replace").splitlines(), parse)
+                yield from _send(client, _lines(directory / f"{bridge}.{suffix}"), parse)
+        file = directory / f"{bridge}.{_FLOWS_10}"
+        if file.exists() and (lines := _lines(file)) and (client := _connect(rundir, bridge, (OF10,))):
+            with closing(client):
+                yield from _send(client, lines, _parse_flow)
     except _FAILURES as error:
         yield str(error)
 
 
-def _connect(rundir: str, bridge: str) -> OpenFlowClient | None:
-    """A session in the bridge's highest version; None if no switch listens on its socket."""
+def _lines(file: Path) -> list[str]:
+    return file.read_text(errors="replace").splitlines()
+
+
+def _connect(rundir: str, bridge: str, versions: Sequence[int] = VERSIONS) -> OpenFlowClient | None:
+    """A session in the highest of these versions that the bridge has; None if no switch listens on its socket."""
     try:
         stream = dial(f"unix:{os.path.join(rundir, bridge)}.mgmt", default_port=0)
     except ConnectError:
         return None
     stream.settimeout(PATIENCE_S)
-    client = OpenFlowClient(stream, bridge, VERSIONS)
+    client = OpenFlowClient(stream, bridge, versions)
     if client.version == OF10:
         client.tell(SetFlowFormat(2), FlowModTableId(True))
     return client
@@ -131,11 +181,13 @@ def _send(client: OpenFlowClient, lines: list[str], parse: Callable[[str], Messa
             try:
                 messages.append(client.encode(parse(line)))
                 sent[messages[-1][4:8]] = line
-            except (ValueError, OpenFlowError, CommandError) as error:
+            except _BAD_LINE as error:
                 yield f"{line} ({error})"
         client.send(*messages)
         client.ask(of.BarrierRequest(), of.BarrierReply)
-        yield from (f"{sent.get(data[4:8])} ({Refusal(data)})" for data in client.take_errors())
+        for data in client.take_errors():
+            if (reason := str(Refusal(data))) not in _ADDED_MEANWHILE:
+                yield f"{sent.get(data[4:8])} ({reason})"
 
 
 def _dump_tlv(client: OpenFlowClient) -> Iterator[str]:
@@ -160,7 +212,8 @@ def _dump_flows(client: OpenFlowClient) -> Iterator[str]:
     for data in client.replies(of.FlowStatsRequest()):
         if data[1] == ERROR_TYPE:
             raise Refusal(data)
-        yield from map(str.strip, printer.lines(data).splitlines())
+        # With `check_overlap`, the switch would refuse a flow that overlaps one that was added after it.
+        yield from map(str.strip, printer.lines(data).replace(" check_overlap ", " ").splitlines())
 
 
 def _parse_flow(line: str) -> of.FlowMod:
@@ -177,6 +230,6 @@ _PARTS: dict[str, tuple[Callable[[OpenFlowClient], Iterator[str]], Callable[[str
     "tlv": (_dump_tlv, lambda line: of.TlvTableMod(of.TlvCommand.ADD, parse_mappings(line))),
     "meters": (_dump_meters, parse_meter),
     "groups": (_dump_groups, lambda line: parse_group(line.removeprefix(_ADD_OR_MODIFY), of.GroupCommand.ADD_OR_MODIFY)[0]),
-    "flows": (_dump_flows, _parse_flow),
+    _FLOWS: (_dump_flows, _parse_flow),
 }
 """How each file is written and parsed, by its suffix. Entries may refer to those of earlier files."""

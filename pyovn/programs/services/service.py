@@ -52,6 +52,14 @@ def hand_over(user: str, *paths: str) -> None:
         os.lchown(path, uid, gid)
 
 
+def check_start(daemon: Daemon) -> None:
+    """Refuse a daemon whose program or user does not exist, or whose umask is malformed."""
+    if "/" in daemon.command[0] and not os.path.exists(daemon.command[0]):
+        raise ServiceError(f"{daemon.command[0]} is missing: clusters need Open vSwitch's own ovsdb-server")
+    hand_over(daemon.user)
+    _umask(daemon.umask)
+
+
 def start_supervised(daemon: Daemon, say: Callable[[str], object]) -> None:
     """Start a daemon for its unit, and tell systemd its process."""
     # The watchdog is for the daemon and not for this process; a reload is not told its time.
@@ -126,8 +134,7 @@ def become(daemon: Daemon, say: Callable[[str], object]) -> None:
 
 def _prepare(daemon: Daemon, say: Callable[[str], object]) -> None:
     """Create missing folders and the database file, or convert the file to the current schema."""
-    if "/" in daemon.command[0] and not os.path.exists(daemon.command[0]):
-        raise ServiceError(f"{daemon.command[0]} is missing: clusters need Open vSwitch's own ovsdb-server")
+    check_start(daemon)
     make_folders(os.path.dirname(daemon.pidfile), os.path.dirname(daemon.log))
     if file := daemon.file:
         prepare_file(file, say)

@@ -9,6 +9,7 @@ from pyovn.vswitch.commands.datapaths import datapaths, megaflows_by_datapath
 from pyovn.vswitch.commands.flows import purge
 from pyovn.vswitch.config.addresses import reconnect_controllers
 from pyovn.vswitch.datapath.rounds import refresh
+from pyovn.vswitch.effects import DisconnectClients
 from pyovn.vswitch.switch import Switch
 
 
@@ -43,10 +44,11 @@ def set_wildcards(enabled: bool, switch: Switch, words: list[str], now: float) -
 
 
 def reconnect(switch: Switch, words: list[str], now: float) -> str:
-    """`bridge/reconnect [BRIDGE]`: closes and reopens the sessions with controllers."""
+    """`bridge/reconnect [BRIDGE]`: closes all OpenFlow sessions, and reopens those with the configured controllers."""
     names = [bridge_of(switch, words[0], "Unknown bridge").name] if words else list(switch.applied.bridges)
     for name in names:
         reconnect_controllers(switch.applied, switch.applied.bridges[name])
+        switch.ofproto.effects.append(DisconnectClients(name))
     return ""
 
 
