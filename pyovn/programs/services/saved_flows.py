@@ -109,13 +109,14 @@ def _originals(rundir: str, bridge: str, lines: list[str], version: int) -> dict
             return {}
     except NoCommonVersion:
         return {}
-    printer, found = FlowPrinter(version, None, stats=False), {}
+    printer = FlowPrinter(version, None, stats=False)
     with closing(client):
-        for original in _dump_flows(client):
-            for line, flagged in _converted(original, printer, version):
-                if line in candidates and line.partition("actions=")[2] != original.partition("actions=")[2]:
-                    found[line] = flagged
-    return found
+        return {
+            line: flagged
+            for original in _dump_flows(client)
+            for line, flagged in _converted(original, printer, version)
+            if line in candidates and line.partition("actions=")[2] != original.partition("actions=")[2]
+        }
 
 
 def _converted(original: str, printer: FlowPrinter, version: int) -> Iterator[tuple[str, str]]:
