@@ -1,13 +1,14 @@
 """A busy hypervisor's slow path, with our ovs-vswitchd and, if `PYOVN_REFERENCE` names its directory, with Open vSwitch's.
 
-    python bench/busy_host.py [--vms 100] [--clients 10000] [--seconds 30] [--provider-ports 300] [--of ours|reference] [--kernel] [--json]
+    python bench/busy_host.py [--vms 100] [--clients 10000] [--seconds 30] [--provider-ports 300] [--rounds 1]
+                              [--of ours|reference] [--kernel] [--json]
 
 The host has VMs of 20 tenants, each with a router, a security group, floating IPs and a load balancer, on one provider network. It is
 the gateway, with BFD to two standby hosts. All other programs are ours in both runs.
 
 By default the devices are dummies. Then each switch also forwards cached packets itself, which counts as its CPU time. With `--kernel`,
 as root, they are veth pairs in a network namespace of the benchmark, and there are no other hosts. Open vSwitch then needs Linux's
-openvswitch module. In Debian's kernel: tests/kernels/run.sh 6.1 .venv/bin/python bench/busy_host.py --kernel --vms 20 --clients 500 …
+openvswitch module. In Debian's kernel: tests/kernels/run.sh 6.1 .venv/bin/python bench/busy_host.py --kernel --vms 40 --clients 500 …
 """
 
 from __future__ import annotations
@@ -23,6 +24,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from random import Random
+from statistics import median
 from tempfile import TemporaryDirectory
 
 from host import OURS
@@ -112,7 +114,7 @@ def steady_state(site: Site, asked: argparse.Namespace) -> dict[str, float]:
                 site.nbctl(*vm_commands(vm, joins=True))
                 site.plug([f"vm{vm}"])
             clients = range(asked.clients + second * CLIENTS_PER_S, asked.clients + (second + 1) * CLIENTS_PER_S)
-            site.send([*random.sample(between_vms(asked.vms, 41000 + second), PAIRS_PER_S), *from_clients(asked.vms, clients, 41000)])
+            site.send([*random.choices(between_vms(asked.vms, 41000 + second), k=PAIRS_PER_S), *from_clients(asked.vms, clients, 41000)])
             memory.append(resident_megabytes(site.pid))
             time.sleep(max(0.0, began + second + 1 - time.monotonic()))
     return {
@@ -158,10 +160,21 @@ def results(programs: Path, asked: argparse.Namespace) -> dict[str, float]:
         return found | unchanged_flows(site) | {"BFD flaps": site.bfd_flaps()}
 
 
+def table(found: dict[str, list[dict[str, float]]]) -> Iterator[str]:
+    """For each result and switch, the median and range of the rounds."""
+    yield f"{'':40}" + "".join(f"{name:>32}" for name in found) + f"{'ratio':>8}" * (len(found) == 2)
+    for row in next(iter(found.values()))[0]:
+        columns = [[each[row] for each in rounds] for rounds in found.values()]
+        medians = [median(values) for values in columns]
+        cells = (f"{median(values):,.1f}" + f" ({min(values):,.1f} to {max(values):,.1f})" * (len(values) > 1) for values in columns)
+        ratio = f"{medians[0] / medians[1]:8.2f}" if len(medians) == 2 and medians[1] else ""
+        yield f"{row:40}" + "".join(f"{cell:>32}" for cell in cells) + ratio
+
+
 def main() -> None:
     """Measure each switch, and print a table."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    for name, default in (("vms", 100), ("clients", 10_000), ("seconds", 30), ("provider-ports", 300)):
+    for name, default in (("vms", 100), ("clients", 10_000), ("seconds", 30), ("provider-ports", 300), ("rounds", 1)):
         parser.add_argument(f"--{name}", type=int, default=default)
     parser.add_argument("--of", choices=("ours", "reference"))
     parser.add_argument("--kernel", action="store_true")
@@ -170,15 +183,11 @@ def main() -> None:
     if asked.kernel and os.getpid() != 1:
         os.execvp("unshare", ["unshare", "--net", "--pid", "--mount-proc", "--kill-child", sys.executable, *sys.argv])
     switches = {"ours": OURS} | ({"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {})
-    found = {name: results(programs, asked) for name, programs in switches.items() if asked.of in (None, name)}
-    if asked.json:
-        print(json.dumps(found))
-        return
-    print(f"{'':40}" + "".join(f"{name:>12}" for name in found) + f"{'ratio':>8}" * (len(found) == 2))
-    for row in next(iter(found.values())):
-        values = [each[row] for each in found.values()]
-        ratio = f"{values[0] / values[1]:8.2f}" if len(values) == 2 and values[1] else ""
-        print(f"{row:40}" + "".join(f"{value:12,.{1 if isinstance(value, float) else 0}f}" for value in values) + ratio)
+    found: dict[str, list[dict[str, float]]] = {name: [] for name in switches if asked.of in (None, name)}
+    for _ in range(asked.rounds):
+        for name, rounds in found.items():
+            rounds.append(results(switches[name], asked))
+    print(json.dumps(found) if asked.json else "\n".join(table(found)))
 
 
 if __name__ == "__main__":

@@ -136,14 +136,14 @@ class Site:
                 self._send_batch(port, frames[start : start + BATCH], follows_another=bool(start))
 
     def _send_batch(self, port: str, frames: list[bytes], *, follows_another: bool) -> None:
-        if self._is_dummy:
-            self.appctl("netdev-dummy/receive", port, *(frame.hex() for frame in frames))
-        else:
+        if not self._is_dummy:
             for frame in frames:
                 self._sockets[port].send(frame)
-            time.sleep(0.002)
+            self.await_idle(0.003)
+            return
+        self.appctl("netdev-dummy/receive", port, *(frame.hex() for frame in frames))
         # Open vSwitch takes up to ten commands in one iteration of its loop, but only one batch from a dummy's queue.
-        for _ in range(9 if follows_another and self._is_dummy else 1):
+        for _ in range(9 if follows_another else 1):
             self.appctl("version")
 
     def transmitted(self) -> int:
@@ -172,13 +172,20 @@ class Site:
         """The CPU time of all threads of the switch."""
         return self.host.cpu_s("switch")
 
-    def await_idle(self) -> None:
+    def await_idle(self, seconds: float = IDLE_S) -> None:
         """Return once the switch has finished its work, or after two minutes."""
-        for _ in range(int(120 / IDLE_S)):
-            before = self.cpu_s()
-            time.sleep(IDLE_S)
-            if self.cpu_s() - before < IDLE_SHARE * IDLE_S:
+        for _ in range(int(120 / seconds)):
+            before = self._runnable_s()
+            time.sleep(seconds)
+            if self._runnable_s() - before < IDLE_SHARE * seconds and not self._is_runnable():
                 return
+
+    def _runnable_s(self) -> float:
+        """The time for which the switch has run, or has waited for a CPU."""
+        return sum(sum(map(int, path.read_text().split()[:2])) for path in Path(f"/proc/{self.pid}/task").glob("*/schedstat")) / 1e9
+
+    def _is_runnable(self) -> bool:
+        return any(path.read_text().rpartition(") ")[2][0] == "R" for path in Path(f"/proc/{self.pid}/task").glob("*/stat"))
 
 
 def _decoded(data: bytearray) -> dict[str, str] | None:

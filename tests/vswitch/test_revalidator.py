@@ -263,3 +263,14 @@ def test_the_addresses_that_one_port_learns_are_not_tried_for_each_megaflow():
         return lines_run(lambda: may_affect(changed, megaflow))
 
     assert work(200) == work(2)
+
+
+def test_a_table_counts_a_miss_together_with_its_lookup():
+    board = make_board("p1", "p2")
+    board.add("actions=resubmit(,1),2")
+    for board.now in range(3):
+        board.send("p1", FRAME)
+        board.settle()
+        table = board.switch.ofproto.bridges["br0"].tables[1]
+        assert table.misses == table.lookups
+    assert board.ask(of.TableStatsRequest())[0].tables[1].lookups == table.misses == 3

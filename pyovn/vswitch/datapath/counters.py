@@ -52,6 +52,8 @@ def credit_flows(ofproto: Ofproto, megaflows: Iterable[Megaflow]) -> None:
             continue
         packets, length, used = megaflow.told_packets - before[0], megaflow.told_bytes - before[1], megaflow.used
         by_route[megaflow.partitions] = by_route.get(megaflow.partitions, 0) + packets
+        for table in megaflow.missed:
+            table.misses += packets
         for first in megaflow.rules:
             rule = first
             while rule.heir is not None and rule.removed:

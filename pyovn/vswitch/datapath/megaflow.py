@@ -14,7 +14,7 @@ from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.model.bits import REGISTERS_END, Terms
 from pyovn.vswitch.model.bridge import Bridge, Mirror
 from pyovn.vswitch.model.changes import Dependency
-from pyovn.vswitch.model.classifier import Partition
+from pyovn.vswitch.model.classifier import Classifier, Partition
 from pyovn.vswitch.model.meters import MeterState
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.model.rule import Rule, Tally
@@ -80,11 +80,13 @@ class Megaflow:
     rules: tuple[Rule, ...] = ()
     """The flows it hit, whose counters it updates; a flow that was hit twice is listed twice."""
     tallies: Sequence[Tally | Mirror] = ()
-    """The counters of the table misses, groups, buckets and mirrors on the way."""
+    """The counters of the groups, buckets and mirrors on the way."""
     patches: Sequence[tuple[BridgePort, BridgePort]] = ()
     """The pairs of patch ports on the way."""
     partitions: tuple[Partition, ...] = ()
     """The parts of tables in which it was looked up."""
+    missed: tuple[Classifier, ...] = ()
+    """The tables in which it matched no flow."""
     writes: tuple[int, ...] = ()
     """The values that translation has put into slots: a slot, its value, the next slot, and so on."""
     version: int = 0

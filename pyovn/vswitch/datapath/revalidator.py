@@ -203,7 +203,7 @@ def _reads_no_more(new: Megaflow, old: Megaflow) -> bool:
 
 
 def _has_same_effect(old: Megaflow, new: Megaflow) -> bool:
-    counted = (old.rules, old.tallies, old.patches) == (new.rules, new.tallies, new.patches)
+    counted = (old.rules, old.missed, old.tallies, old.patches) == (new.rules, new.missed, new.tallies, new.patches)
     return counted and (old.actions, old.policers, old.is_slow, old.learning) == (new.actions, new.policers, new.is_slow, new.learning)
 
 

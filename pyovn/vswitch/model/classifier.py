@@ -20,7 +20,7 @@ from pyovn.openflow.match import Match
 from pyovn.packet import slot
 from pyovn.packet.flow import Flow
 from pyovn.vswitch.model.bits import WIDTHS, Terms, is_pipeline
-from pyovn.vswitch.model.rule import Rule, Tally
+from pyovn.vswitch.model.rule import Rule
 from pyovn.vswitch.model.search_code import search_function
 from pyovn.vswitch.model.subtable import Key, Shape, Subtable
 
@@ -67,8 +67,8 @@ class Classifier:
     common: Partition = field(init=False)
     """The partition for other values of `metadata`."""
     lookups: int = 0
-    """The number of packets that were looked up."""
-    missed: Tally = field(default_factory=Tally)
+    misses: int = 0
+    """The number of packets that were looked up, and of those that matched no flow."""
 
     def __post_init__(self) -> None:
         self.common = Partition(self, None)

@@ -57,7 +57,7 @@ def _configure(call: Call, message: of.TableMod) -> None:
 def _statistics(call: Call, message: object) -> Message:
     told = []
     for number, table in _every(call.bridge):
-        counts = table.count, table.lookups, table.lookups - table.missed.packets
+        counts = table.count, table.lookups, table.lookups - table.misses
         told.append(of.TableStats(number, *counts, table.name, _size(table), table.miss or 0))
     return of.TableStatsReply(tuple(told))
 

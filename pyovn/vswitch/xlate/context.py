@@ -25,7 +25,7 @@ from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.model.bits import PIPELINE_END, REGISTERS_END, Masks, is_pipeline, unpacked
 from pyovn.vswitch.model.bridge import Bridge, Mirror
 from pyovn.vswitch.model.changes import Dependency
-from pyovn.vswitch.model.classifier import Partition
+from pyovn.vswitch.model.classifier import Classifier, Partition
 from pyovn.vswitch.model.frozen_state import (
     FrozenState,
     Todo,
@@ -137,6 +137,7 @@ class Xlate:
     rules: list[Rule] = field(default_factory=list)
     dependencies: set[Dependency] = field(default_factory=set)
     partitions: list[Partition] = field(default_factory=list)
+    missed: list[Classifier] = field(default_factory=list)
     writes: list[int] = field(default_factory=list)
     """See `Megaflow`."""
     stack: list[tuple[int, int]] = field(default_factory=list)

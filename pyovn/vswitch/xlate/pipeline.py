@@ -124,7 +124,7 @@ def look_up(xlate: Xlate, number: int, in_port: int, frame: ActionFrame) -> bool
         xlate.events.append(Hit(xlate.explain_depth, number, rule))
         xlate.events += (Remark(xlate.explain_depth + 1, f" -> conj. {text}") for text in _clauses(table, rule, flow))
     if rule is None:
-        xlate.tallies.append(table.missed)
+        xlate.missed.append(table)
         return False
     xlate.rules.append(rule)
     # goto_table always ends, so it does not count towards the limit (ovs-actions(7), resubmit).

@@ -100,7 +100,7 @@ def _follow_chain(xlate: Xlate, number: int) -> tuple[Rule | None, int]:
         rule, read = partition.search(partition, flow)
         bits |= read
         if rule is None:
-            xlate.tallies.append(partition.table.missed)
+            xlate.missed.append(partition.table)
             return None, bits
         rules.append(rule)
         shortcut = rule.shortcut or _prepare(rule)

@@ -54,6 +54,7 @@ def translate(ofproto: Ofproto, point: RecircPoint, flow: Flow, *, explain: bool
         tuple(xlate.tallies),
         tuple(xlate.patches),
         tuple(xlate.partitions),
+        tuple(xlate.missed),
         tuple(xlate.writes),
         ofproto.changes.version,
     )
