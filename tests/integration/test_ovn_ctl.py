@@ -250,11 +250,12 @@ def test_restore_keeps_uuids_and_refuses_bad_backups(place):
     place.run("ovn-nbctl", "ls-add", "kept")
     listed = place.run("ovn-nbctl", "ls-list").stdout
     backups = {name: place.run("ovsdb-client", "backup", f"unix:ovn{name}_db.sock").stdout for name in ("nb", "sb")}
+    backups["schema"] = "".join(backups["nb"].splitlines(keepends=True)[:2])
     for name, text in {**backups, "cut": backups["nb"][:-9], "damaged": backups["nb"].replace("kept", "kelp"), "empty": ""}.items():
         (place.folder / name).write_text(text)
     place.run("ovn-nbctl", "ls-del", "kept")
     pid = (place.folder / "ovnnb_db.pid").read_text()
-    for name in ("sb", "cut", "damaged", "empty", "missing"):
+    for name in ("sb", "schema", "cut", "damaged", "empty", "missing"):
         refused = place.run("ovn-ctl", "restore_nb_ovsdb", name)
         assert (refused.returncode, refused.stdout, refused.stderr.count("\n")) == (1, "", 1), refused
     assert (place.folder / "ovnnb_db.pid").read_text() == pid

@@ -39,12 +39,16 @@ def check_backup(file: File, backup: str) -> None:
     if name != wanted or not _is(backup, "standalone"):
         raise ServiceError(f"{backup} is no standalone backup of {wanted}")
     # A server would drop a record that is cut off, which in a backup holds all rows.
+    records = 0
     with open(backup, "rb") as stream:
         for header in iter(stream.readline, b""):
+            records += 1
             words = header.split()
             data = stream.read(whole_number(words[2].decode(errors="replace"))) if len(words) == 4 else b""
             if words[3:] != [sha1(data, usedforsecurity=False).hexdigest().encode()]:
                 raise ServiceError(f"{backup} is cut off or damaged")
+    if records < 2:
+        raise ServiceError(f"{backup} ends after its schema, so it may be cut off")
 
 
 def replace_file(file: File, backup: str, say: Callable[[str], object]) -> None:
