@@ -38,8 +38,12 @@ def _failure(db: Engine) -> str:
     for problem in tunnel_problems(db):
         return problem.text
     peers = (db.get(sb.Chassis, ref) for ref in db.every(sb.Chassis) if is_neighbor(db, ref))
-    for loopback in filter(is_loopback, encap_ips(db)):
-        for encap in (db.get(sb.Encap, ref) for peer in peers if peer for ref in peer.encaps):
-            if encap and not is_loopback(encap.ip):
-                return f"chassis {encap.chassis_name} cannot reach the tunnel endpoint {loopback}"
+    encaps = (db.get(sb.Encap, ref) for peer in peers if peer for ref in peer.encaps)
+    others, own = [encap for encap in encaps if encap and not is_loopback(encap.ip)], encap_ips(db)
+    if not others or not own:
+        return ""
+    for loopback in filter(is_loopback, own):
+        return f"chassis {others[0].chassis_name} cannot reach the tunnel endpoint {loopback}"
+    if {":" in ip for ip in own}.isdisjoint(":" in encap.ip for encap in others):
+        return f"no other chassis has a tunnel endpoint of the same IP version as {own[0]}"
     return ""

@@ -5,11 +5,14 @@ Words are separated by blanks or commas. Parsing stops at the first word that is
 
 from __future__ import annotations
 
+import re
 from functools import lru_cache
 
 from pyovn.core.number import whole_number
 from pyovn.core.value import Value
 from pyovn.packet.address import format_ipv4, format_ipv6, parse_ipv4, parse_ipv6, parse_mac
+
+_LEADING_ZEROS = re.compile(r"\b0+(?=[0-9])")
 
 
 class IpAddress(Value, frozen=True):
@@ -71,16 +74,27 @@ def is_loopback(word: str) -> bool:
     return ip is not None and (ip.number >> 24 == 127 if ip.version == 4 else ip.number == 1)
 
 
+def is_unicast(word: str) -> bool:
+    """Whether a word is an IP address that a host can have: not the unspecified one, nor a multicast or the broadcast address."""
+    ip = parse_ip(word)
+    if ip is None or not ip.number:
+        return False
+    return ip.number >> 28 != 0xE and ip.number != 0xFFFFFFFF if ip.version == 4 else ip.number >> 120 != 0xFF
+
+
 @lru_cache(maxsize=4096)
 def parse_address_list(text: str) -> AddressList | None:
-    """Parse `MAC [IP[/LENGTH]…]`; None unless it begins with a MAC address. As in OVN, only the last two digits of a longer octet count."""
+    """Parse `MAC [IP[/LENGTH]…]`; None unless it begins with a MAC address.
+
+    As in OVN, only the last two digits of a longer octet of the MAC address count, and IPv4 octets may have leading zeros.
+    """
     words = split_words(text)
     mac = parse_mac(words[0], long_groups=True) if words else None
     if mac is None:
         return None
     ips: list[IpAddress] = []
     for word in words[1:]:
-        ip = parse_ip(word)
+        ip = parse_ip(word) or (None if ":" in word else parse_ip(_LEADING_ZEROS.sub("", word)))
         if ip is None:
             break
         ips.append(ip)

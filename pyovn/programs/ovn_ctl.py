@@ -19,7 +19,7 @@ from pyovn.programs.services.commands import ServiceError
 from pyovn.programs.services.database_files import check_backup, replace_file
 from pyovn.programs.services.invitation import parse_token
 from pyovn.programs.services.join import Membership, redeem
-from pyovn.programs.services.tunnel_endpoint import LOOPBACK, check_options, choose_endpoint
+from pyovn.programs.services.tunnel_endpoint import LOOPBACK, check_options, check_own, choose_endpoint
 from pyovn.runtime.io.folders import make_folders
 
 NAME = "ovn-ctl"
@@ -253,6 +253,7 @@ class Control:
         if timeout_s:
             bridge = before("ovn-bridge") or "br-int"
             service.await_chassis(ovn.controller(self.settings, self.ovn), timeout_s)
+            check_own(address)
             self._vsctl(f"--timeout={timeout_s}", "wait-until", "bridge", bridge)
             say(f"VMs can be added to {bridge}.")
         return 0

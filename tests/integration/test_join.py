@@ -38,8 +38,13 @@ def test_join_fails_until_the_host_is_usable(hosts):
     assert sorted(run(hosts, FIRST, ENDPOINTS).split()) == ["192.0.2.1", "192.0.2.2"]
     assert run(hosts, FIRST, "ovn-nbctl problems") == ""
 
+    assert "192.0.2.77 is not one of its addresses" in refusal(hosts, SECOND, "--encap-ip=192.0.2.77")
+    assert "of the same IP version as fd00::2" in refusal(hosts, SECOND, "--encap-ip=fd00::2")
 
-@pytest.mark.parametrize("word", ["192.0.2.1:6642", "ptcp:6642", "--encap-ip=eth0", "--encap-type=gre", "--timeout=soon"])
+
+@pytest.mark.parametrize(
+    "word", ["192.0.2.1:6642", "ptcp:6642", "--encap-ip=eth0", "--encap-ip=0.0.0.0", "--encap-type=gre", "--timeout=soon"]
+)
 def test_bad_argument_starts_nothing(tmp_path, word):
     done = Place(tmp_path).run("ovn-ctl", "join", word)
     assert (done.returncode, done.stderr.count("\n")) == (1, 1) and not list(tmp_path.iterdir())

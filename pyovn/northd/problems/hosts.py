@@ -11,7 +11,7 @@ from shlex import quote
 from typing import Any
 
 from pyovn.northd.flow import Problem, nbctl
-from pyovn.packet.address_list import is_loopback
+from pyovn.packet.address_list import is_loopback, is_unicast
 from pyovn.query import Engine, index, query, some
 from pyovn.schemas import sb
 from pyovn.schemas.nb import GatewayChassis, HAChassis, HAChassisGroup, LogicalRouter, LogicalRouterPort, LogicalSwitchPort
@@ -163,6 +163,8 @@ def endpoints(db: Engine, ref: str) -> Iterator[Problem]:
         sharing = {encap.chassis_name for each in db.find(sb.Encap, "ip", ip) if (encap := db.get(sb.Encap, each))} - {row.name}
         if sharing:
             yield Problem("Chassis", row.name, f"tunnel endpoint {ip} is also that of chassis {min(sharing)}", remedy, ref)
+        elif not is_unicast(ip):
+            yield Problem("Chassis", row.name, f"tunnel endpoint {ip} is not a unicast IP address", remedy, ref)
         elif is_loopback(ip) and set(_routed_chassis(db)) - {row.name}:
             yield Problem("Chassis", row.name, f"tunnel endpoint {ip} is a loopback address, which other hosts cannot reach", remedy, ref)
 

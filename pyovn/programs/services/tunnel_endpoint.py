@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import socket
+from itertools import filterfalse
 
-from pyovn.packet.address_list import is_loopback, parse_ip
+from pyovn.packet.address_list import is_loopback, is_unicast, parse_ip
 from pyovn.programs.services.commands import ServiceError
 
 LOOPBACK = "127.0.0.1"
@@ -21,9 +22,21 @@ def check_options(remotes: str, addresses: str, types: str) -> None:
     for address in _listed(addresses):
         if "/" in address or parse_ip(address) is None:
             raise ServiceError(f"--encap-ip: {address} is not an IP address")
+        if not is_unicast(address):
+            raise ServiceError(f"--encap-ip: {address} is not a unicast address")
     for kind in _listed(types):
         if kind not in ("geneve", "vxlan"):
             raise ServiceError(f"--encap-type: {kind} is neither geneve nor vxlan")
+
+
+def check_own(addresses: str) -> None:
+    """Refuse tunnel endpoints that are not addresses of this host, because it could not send from them."""
+    for address in filterfalse(is_loopback, _listed(addresses)):
+        try:
+            with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM) as probe:
+                probe.bind((address, 0))
+        except OSError:
+            raise ServiceError(f"this host is unusable: the tunnel endpoint {address} is not one of its addresses") from None
 
 
 def _listed(text: str) -> list[str]:
