@@ -183,6 +183,17 @@ def test_a_barrier_waits_for_the_megaflows_but_other_sessions_do_not():
     assert not any(megaflow.actions for megaflow in megaflows(board))
 
 
+def test_the_reply_to_a_bundle_waits_for_the_megaflows():
+    board = board_with_megaflows(500)
+    channel = board.channel()
+    channel.send(of.BundleAdd(1, parse_rule("table=1,priority=40000,metadata=7 actions=drop")))
+    channel.send(of.BundleControl(1, of.BundleKind.COMMIT_REQUEST), 77)
+    while not (replies := channel.take()):
+        board.switch.tick(board.now)
+    assert replies == [(77, of.BundleControl(1, of.BundleKind.COMMIT_REPLY, 0))]
+    assert not any(megaflow.actions for megaflow in megaflows(board))
+
+
 def test_a_long_sweep_deletes_the_rest():
     board = board_with_megaflows(500)
     board.channel().send(parse_rule("table=1,priority=40000,metadata=7 actions=3"))
@@ -212,6 +223,18 @@ def test_one_port_cannot_use_up_the_flow_limit():
     assert Counter(megaflow.origin.name for megaflow in megaflows(board)) == {"p1": 80, "p2": 10}
 
 
+def test_a_port_that_fills_the_table_does_not_shorten_the_idle_time_of_others():
+    board = make_board("p1", "p2", "p3")
+    board.transact(Update(db.OpenvSwitch, EVERY, {"other_config": {"flow-limit": "100"}}))
+    board.add("udp actions=move:udp_src->reg0[0..15],3")
+    for name, packets in (("p2", 10), ("p1", 200)):
+        for port in range(packets):
+            board.send(name, udp("10.0.0.1", "10.0.0.2", port, 2))
+    board.now += 3
+    board.settle()
+    assert Counter(megaflow.origin.name for megaflow in megaflows(board)) == {"p2": 10}
+
+
 def test_the_flow_limit_falls_after_slow_rounds_and_rises_again(monkeypatch):
     board = board_with_megaflows(3)
     ofproto = board.switch.ofproto
@@ -227,6 +250,17 @@ def test_the_flow_limit_falls_after_slow_rounds_and_rises_again(monkeypatch):
 
     assert [limit_after_a_round(2 * MAX_ROUND_S) for _ in range(6)] == [100_000, 50_000, 25_000, 12_500, MIN_LIMIT, MIN_LIMIT]
     assert [limit_after_a_round(0) for _ in range(20)][-1] == 200_000
+
+
+def test_megaflows_do_not_promise_more_learned_flows_than_the_limit():
+    board = make_board("p1", "p2")
+    board.add("udp actions=learn(table=2,limit=3,result_dst=reg0[0],eth_type=0x800,ip_src),resubmit(,1)", "table=1,reg0=1 actions=2")
+    for host in (*range(10), *range(10)):
+        board.send("p1", udp(f"10.0.0.{host}", "10.0.1.2", 1, 2))
+    refresh(board.switch.ofproto, board.now)
+    assert sum(bool(megaflow.actions) for megaflow in megaflows(board)) == 3
+    board.ask(of.FlowMod(command=of.FlowCommand.DELETE, table=2))
+    assert not any(megaflow.actions for megaflow in megaflows(board))
 
 
 def test_expiring_flows_share_rounds(monkeypatch):

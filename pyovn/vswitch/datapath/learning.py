@@ -7,7 +7,7 @@ from pyovn.vswitch.model import mac_learning
 from pyovn.vswitch.model.bridge import mac_of
 from pyovn.vswitch.model.changes import invalidate
 from pyovn.vswitch.model.ofproto import Ofproto
-from pyovn.vswitch.tables.lifetimes import learn_rule, shorten_timeouts
+from pyovn.vswitch.tables.lifetimes import is_learned, learn_rule, may_learn, shorten_timeouts
 
 
 def learn(ofproto: Ofproto, megaflow: Megaflow, now: float) -> None:
@@ -19,6 +19,12 @@ def learn(ofproto: Ofproto, megaflow: Megaflow, now: float) -> None:
             learn_rule(ofproto, each.bridge, each.rule, limit=each.limit, now=now)
         else:
             shorten_timeouts(ofproto, each)
+
+
+def needs_room(megaflow: Megaflow) -> bool:
+    """Whether its next packet would add a flow that counts towards the limit of a `learn` action."""
+    limited = (each for each in megaflow.learning if isinstance(each, LearnRule) and each.limit)
+    return any(not is_learned(bridge, rule) and may_learn(bridge, rule, limit) for bridge, rule, limit in limited)
 
 
 def _learn_address(ofproto: Ofproto, seen: LearnAddress, now: float) -> None:

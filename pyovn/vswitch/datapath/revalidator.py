@@ -19,7 +19,7 @@ from pyovn.vswitch.datapath import megaflow_cache
 from pyovn.vswitch.datapath.actions import Controller
 from pyovn.vswitch.datapath.counters import credit_flows, settle
 from pyovn.vswitch.datapath.interface import Usage
-from pyovn.vswitch.datapath.learning import learn
+from pyovn.vswitch.datapath.learning import learn, needs_room
 from pyovn.vswitch.datapath.megaflow import Megaflow, hit
 from pyovn.vswitch.datapath.overlap import may_affect
 from pyovn.vswitch.datapath.recirc import RecircPoint
@@ -162,7 +162,8 @@ def _update(ofproto: Ofproto, suspects: Iterator[Megaflow], *, translates: bool)
         work += DELETE_COST if new is None else TRANSLATION_COST + len(new.partitions)
         is_unchanged = new is not None and old not in changes.invalidated and _has_same_effect(old, new)
         _forget(ofproto, old)
-        if new is None or not _reads_no_more(new, old):
+        # Only a miss can take the room for a learned flow, which all megaflows would otherwise count on.
+        if new is None or not _reads_no_more(new, old) or needs_room(new):
             deleted.append(old)
         elif is_unchanged:
             CHECKED.count += 1

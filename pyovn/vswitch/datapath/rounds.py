@@ -103,14 +103,16 @@ def _round(ofproto: Ofproto, now: float) -> Steps:
             credit_flows(ofproto, uncredited[start : start + FLOWS_PER_TURN])
             yield
         rounds.counted, rounds.counted_at = rounds.number, now
-    # A table that is nearly full makes room sooner.
-    oldest = now - (rounds.max_idle_s if 4 * len(every) < 3 * rounds.limit else min(rounds.max_idle_s, ROUND_S))
+    # In a table that is nearly full, the ports that have at least an equal share make room sooner.
+    is_full = 4 * len(every) >= 3 * rounds.limit
+    crowding = {port for port, count in rounds.by_port.items() if is_full and count * len(rounds.by_port) >= len(every)}
+    oldest, oldest_crowding = now - rounds.max_idle_s, now - min(rounds.max_idle_s, ROUND_S)
     left = list(every)
     while left:
         idle, checked = list[Megaflow](), 0
         while left and len(idle) < FLOWS_PER_TURN and checked < 10 * PER_TURN:
             megaflow, checked = left.pop(), checked + 1
-            if megaflow.used < oldest and megaflow in every:
+            if megaflow.used < (oldest_crowding if megaflow.origin in crowding else oldest) and megaflow in every:
                 idle.append(megaflow)
         EXPIRED.count += len(idle)
         remove(ofproto, idle)

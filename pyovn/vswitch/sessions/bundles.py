@@ -9,7 +9,7 @@ from pyovn.core.value import replace
 from pyovn.openflow import message as of
 from pyovn.openflow.actions.check import check_actions
 from pyovn.openflow.error import Fault, OpenFlowError
-from pyovn.openflow.message import FlowMod
+from pyovn.openflow.message import FlowMod, Message
 from pyovn.openflow.references import check_option, options_of
 from pyovn.openflow.versions import OF12
 from pyovn.vswitch.effects import SetDevice
@@ -22,6 +22,12 @@ from pyovn.vswitch.sessions.session import Call, Handlers, OpenBundle, Session
 from pyovn.vswitch.tables.flow_mods import check_table, flow_mod
 from pyovn.vswitch.tables.group_mods import group_mod, meter_mod
 from pyovn.vswitch.tables.transaction import Steps, Transaction, finish
+
+
+class Committed(Message, frozen=True):
+    """Stands first among a session's requests after a commit, whose reply waits for the megaflows as a barrier does."""
+
+    bundle_id: int
 
 
 def _change(call: Call, message: Any) -> Steps:
@@ -98,7 +104,14 @@ def _control(call: Call, message: of.BundleControl) -> Steps:
     elif kind is of.BundleKind.COMMIT_REQUEST:
         _check_flags(bundle, message.flags)
         yield from _commit(call, bundle)
+        if call.is_awaited:
+            call.session.waiting.appendleft((call.xid, Committed(number)))
+        return
     call.reply(of.BundleControl(number, of.BundleKind(kind + 1), 0))
+
+
+def _confirm(call: Call, message: Committed) -> Message:
+    return of.BundleControl(message.bundle_id, of.BundleKind.COMMIT_REPLY, 0)
 
 
 def _add(call: Call, message: of.BundleAdd) -> None:
@@ -161,4 +174,5 @@ HANDLERS: Handlers = {
     **dict.fromkeys((FlowMod, of.GroupMod, of.MeterMod, of.PortMod), _change),
     of.BundleControl: _control,
     of.BundleAdd: _add,
+    Committed: _confirm,
 }

@@ -100,12 +100,12 @@ def _take_turn(agent: Agent, session: Session) -> None:
 
 
 def _must_wait(agent: Agent, session: Session) -> bool:
-    """A barrier waits until the megaflows have followed the session's changes, and a request for counters until these are read.
-    Other sessions go on meanwhile."""
+    """A barrier and the reply to a commit wait until the megaflows have followed the session's changes. A request for counters waits
+    until these are read. Other sessions go on meanwhile."""
     ofproto, kind = agent.ofproto, type(session.waiting[0][1])
     if session.is_blocked is not None or session in agent.ended:
         session.is_blocked = None
-    elif kind is of.BarrierRequest and _has_outdated_megaflows(ofproto, session):
+    elif kind in (of.BarrierRequest, bundles.Committed) and _has_outdated_megaflows(ofproto, session):
         session.is_blocked = partial(_has_outdated_megaflows, ofproto, session)
     elif kind in READ_COUNTERS and rounds.has_few_megaflows(ofproto):
         rounds.refresh(ofproto, agent.now)

@@ -29,9 +29,14 @@ def learn_rule(ofproto: Ofproto, bridge: Bridge, command: FlowMod, *, limit: int
 
 def may_learn(bridge: Bridge, command: FlowMod, limit: int) -> bool:
     """Whether the flow replaces another, or its table has fewer than `limit` flows with its cookie."""
-    if not limit or any(rule.visibility.is_visible for rule in _alike(bridge, command)):
+    if not limit or is_learned(bridge, command):
         return True
     return sum(rule.table == command.table and rule.visibility.is_visible for rule in bridge.by_cookie.get(command.cookie, ())) < limit
+
+
+def is_learned(bridge: Bridge, command: FlowMod) -> bool:
+    """Whether the table has a flow with this match and priority."""
+    return any(rule.visibility.is_visible for rule in _alike(bridge, command))
 
 
 def _alike(bridge: Bridge, command: FlowMod) -> list[Rule]:
