@@ -41,7 +41,7 @@ class Lab:
 
     def known(self) -> list[str]:
         """What node1's switch does with packets to the other VM."""
-        flows = dump_rules(self.net.nodes["node1"].switch, ["br-int"], 0.0).splitlines()
+        flows = "".join(dump_rules(self.net.nodes["node1"].switch, ["br-int"], 0.0)).splitlines()
         return [flow.partition("actions=")[2] for flow in flows if "table_id=87," in flow and "dl_dst=02:00:00:00:00:02" in flow]
 
     def tables(self, number: int) -> set[Table]:
