@@ -14,6 +14,7 @@ openvswitch module. In Debian's kernel: tests/kernels/run.sh 6.1 .venv/bin/pytho
 from __future__ import annotations
 
 import argparse
+import ctypes
 import json
 import os
 import re
@@ -35,6 +36,7 @@ from reference import resident_megabytes
 CLIENTS_PER_S, PAIRS_PER_S = 100, 100
 """In the steady state: new outside clients of each address family, and new exchanges between VMs."""
 UNCHANGED_FLOWS = 4000
+CLONE_NEWNET = 0x40000000
 
 
 class Usage:
@@ -153,6 +155,8 @@ def unchanged_flows(site: Site) -> dict[str, float]:
 
 def results(programs: Path, asked: argparse.Namespace) -> dict[str, float]:
     """All results of one switch."""
+    if asked.kernel and ctypes.CDLL(None).unshare(CLONE_NEWNET):
+        raise SystemExit("--kernel needs root")
     with TemporaryDirectory(prefix="busy") as work, running(Path(work), programs, asked.vms, is_dummy=not asked.kernel) as site:
         found = first_packets(site, asked) | unrelated_port(site)
         found |= steady_state(site, asked) if asked.seconds else {}
@@ -180,13 +184,12 @@ def main() -> None:
     parser.add_argument("--kernel", action="store_true")
     parser.add_argument("--json", action="store_true")
     asked = parser.parse_args()
-    if asked.kernel and os.getpid() != 1:
-        os.execvp("unshare", ["unshare", "--net", "--pid", "--mount-proc", "--kill-child", sys.executable, *sys.argv])
     switches = {"ours": OURS} | ({"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {})
     found: dict[str, list[dict[str, float]]] = {name: [] for name in switches if asked.of in (None, name)}
     for _ in range(asked.rounds):
         for name, rounds in found.items():
             rounds.append(results(switches[name], asked))
+            print(f"round {len(rounds)} of {name}: {json.dumps(rounds[-1])}", file=sys.stderr, flush=True)
     print(json.dumps(found) if asked.json else "\n".join(table(found)))
 
 
