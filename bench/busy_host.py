@@ -71,6 +71,7 @@ def first_packets(site: Site, asked: argparse.Namespace) -> dict[str, float]:
     with measured(site) as cold:
         site.send(packets)
     megaflows, delivered = site.megaflows(), (site.transmitted() - before) / len(packets)
+    assert delivered > 0.99, f"only {delivered:.0%} of the packets were delivered, so the switches would not do the same work"
     packets = traffic(40001)
     with measured(site) as warm:
         site.send(packets)

@@ -133,18 +133,18 @@ class Site:
         for port, group in groupby(sorted(packets, key=lambda packet: packet[0]), key=lambda packet: packet[0]):
             frames = [frame for _, frame in group]
             for start in range(0, len(frames), BATCH):
-                self._send_batch(port, frames[start : start + BATCH], follows_another=bool(start))
+                self._send_batch(port, frames[start : start + BATCH])
 
-    def _send_batch(self, port: str, frames: list[bytes], *, follows_another: bool) -> None:
+    def _send_batch(self, port: str, frames: list[bytes]) -> None:
         if not self._is_dummy:
             for frame in frames:
                 self._sockets[port].send(frame)
             self.await_idle(0.003)
             return
         self.appctl("netdev-dummy/receive", port, *(frame.hex() for frame in frames))
-        # Open vSwitch takes up to ten commands in one iteration of its loop, but only one batch from a dummy's queue.
-        for _ in range(9 if follows_another else 1):
-            self.appctl("version")
+        # Open vSwitch can take many commands before it empties a dummy's queue, but it does that before it sleeps.
+        while _is_running(Path(f"/proc/{self.pid}/stat")):
+            time.sleep(0.0005)
 
     def transmitted(self) -> int:
         """The number of frames that the switch has sent to VMs and to the outside."""
@@ -185,7 +185,11 @@ class Site:
         return sum(sum(map(int, path.read_text().split()[:2])) for path in Path(f"/proc/{self.pid}/task").glob("*/schedstat")) / 1e9
 
     def _is_runnable(self) -> bool:
-        return any(path.read_text().rpartition(") ")[2][0] == "R" for path in Path(f"/proc/{self.pid}/task").glob("*/stat"))
+        return any(map(_is_running, Path(f"/proc/{self.pid}/task").glob("*/stat")))
+
+
+def _is_running(stat: Path) -> bool:
+    return stat.read_text().rpartition(") ")[2][0] == "R"
 
 
 def _decoded(data: bytearray) -> dict[str, str] | None:
