@@ -8,7 +8,7 @@ the gateway, with BFD to two standby hosts. All other programs are ours in both 
 
 By default the devices are dummies. Then each switch also forwards cached packets itself, which counts as its CPU time. With `--kernel`,
 as root, they are veth pairs in a network namespace of the benchmark, and there are no other hosts. Open vSwitch then needs Linux's
-openvswitch module. In Debian's kernel: tests/kernels/run.sh 6.1 .venv/bin/python bench/busy_host.py --kernel --vms 40 --clients 500 …
+openvswitch module. `tests/kernels/guest.sh` has a kernel with it; use about 40 VMs and 200 clients there.
 """
 
 from __future__ import annotations
