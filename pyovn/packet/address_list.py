@@ -5,14 +5,11 @@ Words are separated by blanks or commas. Parsing stops at the first word that is
 
 from __future__ import annotations
 
-import re
 from functools import lru_cache
 
 from pyovn.core.number import whole_number
 from pyovn.core.value import Value
 from pyovn.packet.address import format_ipv4, format_ipv6, parse_ipv4, parse_ipv6, parse_mac
-
-_LEADING_ZEROS = re.compile(r"\b0+(?=[0-9])")
 
 
 class IpAddress(Value, frozen=True):
@@ -82,6 +79,10 @@ def is_unicast(word: str) -> bool:
     return ip.number >> 28 != 0xE and ip.number != 0xFFFFFFFF if ip.version == 4 else ip.number >> 120 != 0xFF
 
 
+def _without_leading_zeros(word: str) -> str:
+    return "/".join(".".join(number.lstrip("0") or number[:1] for number in part.split(".")) for part in word.split("/"))
+
+
 @lru_cache(maxsize=4096)
 def parse_address_list(text: str) -> AddressList | None:
     """Parse `MAC [IP[/LENGTH]…]`; None unless it begins with a MAC address.
@@ -94,7 +95,7 @@ def parse_address_list(text: str) -> AddressList | None:
         return None
     ips: list[IpAddress] = []
     for word in words[1:]:
-        ip = parse_ip(word) or (None if ":" in word else parse_ip(_LEADING_ZEROS.sub("", word)))
+        ip = parse_ip(word) or (None if ":" in word else parse_ip(_without_leading_zeros(word)))
         if ip is None:
             break
         ips.append(ip)
