@@ -251,9 +251,9 @@ case_actions_that_the_module_lacks() {
 }
 
 case_a_flow_that_the_kernel_refuses() {
-    # Linux takes 16 nested actions.
+    # Linux takes 16 nested actions. A clone without ct would be undone instead of nested.
     actions=2
-    for n in {1..20}; do actions="clone(set_field:$n->pkt_mark,$actions),output:LOCAL"; done
+    for n in {1..20}; do actions="clone(set_field:$n->pkt_mark,$actions,ct(zone=9)),output:LOCAL"; done
     flows a 'priority=1,actions=normal' "icmp,in_port=1,actions=$actions"
     reaches g1 10.0.0.2
     has ' 5 received' on g1 ping -c 5 -i 0.2 -W 20 10.0.0.2
