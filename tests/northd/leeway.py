@@ -159,7 +159,7 @@ def used_key(theirs: Row, ours: Row, past: Past) -> bool:
 
 
 def released(row: Row, past: Past) -> Row | None:
-    """A flow of ours as the reference's release 26.03.2 has it, where that is wrong (it is mended in later ones); None if it lacks it."""
+    """A flow of ours as the reference's release 26.03.2 has it, where that is wrong (later ones correct it); None if it lacks it."""
     stage, (match, actions) = dict(row["external_ids"]).get("stage-name"), (row["match"], row["actions"])
     if stage == "lr_in_lookup_neighbor" and "nd.tll == 0" in match:
         # An advertisement without a link-layer address does not refresh its MAC binding.
@@ -218,7 +218,7 @@ def _inport_rewrites(past: Past) -> Iterator[Row]:
             }  # fmt: skip
 
 
-MENDED = re.compile(
+CORRECTED = re.compile(
     r'Logical_Flow .*(Time exceeded|DHCP_RELAY_REQ|"ip && ct\.est && ct_mark\.blocked == 1|nd\.tll == 0|"flags\[1\] == 0 && '
     r'|"eth\.mcast && \(arp|inport = \\"|(dhcp_options|dhcp_response|external_port).*is_chassis_resident)'
 )
@@ -227,20 +227,20 @@ MENDED = re.compile(
 
 def as_released(lines: Iterable[str], past: Past) -> Iterator[str]:
     """Our normal rows, with the faults of the reference's release."""
-    others, mended, flows = [], list(_inport_rewrites(past)), dict[str, set[str]]()
+    others, corrected, flows = [], list(_inport_rewrites(past)), dict[str, set[str]]()
     vacated = set()
     for line in lines:
-        if not MENDED.match(line):
+        if not CORRECTED.match(line):
             others.append(line)
         elif flow := released(ours := json.loads(line.partition(" ")[2]), past):
-            mended.append(flow)
+            corrected.append(flow)
         elif ours["logical_dp_group"]:
             vacated.add(ours["logical_dp_group"])
-    for flow in mended:
+    for flow in corrected:
         where = flow.pop("logical_datapath") or flow.pop("logical_dp_group").removeprefix("group:")
         flows.setdefault(json.dumps({**flow, "logical_dp_group": []}, sort_keys=True), set()).update(where.split(","))
     for text, places in flows.items():
-        # Flows that differ in what is mended alone are one there, for all their datapaths.
+        # Flows that differ only in the corrected part are one flow there, for all their datapaths.
         several = f"group:{','.join(sorted(places))}" if len(places) > 1 else []
         flow = {**json.loads(text), "logical_datapath": [] if several else min(places), "logical_dp_group": several}
         others.append(f"Logical_Flow {json.dumps(flow, sort_keys=True)}")
