@@ -34,6 +34,7 @@ class ValueKind(type):
         space["__match_args__"] = space["__struct_fields__"] = inherited + names
         if not options.get("eq", True):
             space["__eq__"], space["__hash__"] = object.__eq__, object.__hash__
+        space["__contents__"] = staticmethod(attrgetter(*inherited, *names) if inherited or names else lambda value: ())
         space["__made__"] = 0
         return super().__new__(kind, name, bases, space)
 
@@ -45,6 +46,7 @@ class Value(metaclass=ValueKind):
     """The base of value classes."""
 
     __struct_fields__: tuple[str, ...]
+    __contents__: Any
 
     def __init__(self, *values: Any, **named: Any) -> None:
         """Set the fields. After `FEW` instances, a class gets a generated constructor, which is faster but takes time to compile."""
@@ -90,8 +92,7 @@ def constructor(cls: type[Value]) -> Any:
 
 def contents(value: Value) -> Any:
     """The fields' values; for a class with a single field, just that value."""
-    names = value.__struct_fields__
-    return attrgetter(*names)(value) if names else ()
+    return value.__contents__(value)
 
 
 def replace(value: Any, /, **changes: Any) -> Any:

@@ -66,7 +66,10 @@ class Match(Value, frozen=True, gc=False):
 
     def at(self, slot_number: int) -> int:
         """The value of a slot, 0 if it is not matched."""
-        return next((value for at, value, _ in self.terms if at == slot_number), 0)
+        for at, value, _ in self.terms:
+            if at == slot_number:
+                return value
+        return 0
 
     def matches(self, flow: Flow) -> bool:
         """Whether a packet with this flow matches."""
@@ -100,7 +103,7 @@ def ask_field(slots: dict[int, tuple[int, int]], field: Field, value: int, mask:
 
 def from_slots(slots: Mapping[int, tuple[int, int]]) -> Match:
     """The match for values and masks by slot; values have no bits outside their masks."""
-    return Match(tuple((at, *slots[at]) for at in sorted(slots) if slots[at][1]))
+    return Match(tuple([(at, value, mask) for at, (value, mask) in sorted(slots.items()) if mask]))
 
 
 def _fields(*names: str) -> tuple[Field, ...]:
@@ -143,17 +146,14 @@ def _names(match: Match) -> Mapping[int, tuple[Field, ...]]:
     return _BY_PROTOCOL.get((eth_type, match.at(slot.NW_PROTO)), _NONE)
 
 
-_IS = {
-    Need.ARP: ((slot.ETH_TYPE, ETH_ARP),),
-    Need.IPV4: ((slot.ETH_TYPE, ETH_IPV4),),
-    Need.IPV6: ((slot.ETH_TYPE, ETH_IPV6),),
-    Need.ICMPV4: ((slot.ETH_TYPE, ETH_IPV4), (slot.NW_PROTO, 1)),
-    Need.ICMPV6: ((slot.ETH_TYPE, ETH_IPV6), (slot.NW_PROTO, 58)),
-    Need.TCP: ((slot.NW_PROTO, 6),),
-    Need.UDP: ((slot.NW_PROTO, 17),),
-    Need.SCTP: ((slot.NW_PROTO, 132),),
-}
-
+_IP = (ETH_IPV4, ETH_IPV6)
+_PACKET_TYPES: dict[Need, tuple[tuple[int, ...], int | None]] = {
+    Need.ARP: ((ETH_ARP, ETH_RARP), None), Need.MPLS: ((0x8847, 0x8848), None), Need.IP: (_IP, None), Need.IPV4: ((ETH_IPV4,), None),
+    Need.IPV6: ((ETH_IPV6,), None), Need.ICMPV4: ((ETH_IPV4,), 1), Need.ICMPV6: ((ETH_IPV6,), 58), Need.TCP: (_IP, 6), Need.UDP: (_IP, 17),
+    Need.SCTP: (_IP, 132),
+}  # fmt: skip
+"""The Ethernet types and the IP protocol that a prerequisite asks for."""
+_ND_TYPES = {Need.ND: (135, 136), Need.ND_SOLICIT: (135,), Need.ND_ADVERT: (136,)}
 
 PREREQUISITE_SLOTS = frozenset((slot.CT_STATE, slot.VLAN_TCI, slot.ETH_TYPE, slot.NW_PROTO, slot.TP_SRC, slot.TP_DST))
 """The slots that `meets` reads."""
@@ -167,23 +167,15 @@ def is_tracked(state: int) -> bool:
 
 def meets(match: Match, need: Need) -> bool:
     """Whether the match satisfies a field's prerequisite."""
-    asked = {at: value for at, value, _ in match.terms}
-    eth_type = asked.get(slot.ETH_TYPE)
+    if packet_type := _PACKET_TYPES.get(need):
+        eth_types, protocol = packet_type
+        return match.at(slot.ETH_TYPE) in eth_types and (protocol is None or match.at(slot.NW_PROTO) == protocol)
     if need is Need.CT:
         state, mask = match.get(FIELDS["ct_state"])
         return is_tracked(state | ~mask & CT_INVALID)
-    if need in (Need.NONE, Need.VLAN):
-        return need is not Need.VLAN or bool(asked.get(slot.VLAN_TCI, 0) & slot.VLAN_PRESENT)
-    if need is Need.ARP:
-        return eth_type in (ETH_ARP, ETH_RARP)
-    if need is Need.MPLS:
-        return eth_type in (0x8847, 0x8848)
-    if need in (Need.ND, Need.ND_SOLICIT, Need.ND_ADVERT):
-        kinds = {Need.ND: (135, 136), Need.ND_SOLICIT: (135,), Need.ND_ADVERT: (136,)}[need]
-        return meets(match, Need.ICMPV6) and asked.get(slot.TP_SRC) in kinds and not asked.get(slot.TP_DST)
-    if need in (Need.IP, Need.TCP, Need.UDP, Need.SCTP) and eth_type not in (ETH_IPV4, ETH_IPV6):
-        return False
-    return all(asked.get(at) == value for at, value in _IS.get(need, ()))
+    if need in _ND_TYPES:
+        return meets(match, Need.ICMPV6) and match.at(slot.TP_SRC) in _ND_TYPES[need] and not match.at(slot.TP_DST)
+    return need is not Need.VLAN or bool(match.at(slot.VLAN_TCI) & slot.VLAN_PRESENT)
 
 
 _TRANSPORT = (Need.TCP, Need.UDP, Need.SCTP, Need.ICMPV4, Need.ICMPV6)
@@ -199,4 +191,9 @@ _NEEDS = {
 
 def normalized(match: Match) -> Match:
     """The match without conditions on headers that it does not require."""
-    return Match(tuple(term for term in match.terms if term[0] not in _NEEDS or any(meets(match, need) for need in _NEEDS[term[0]])))
+    kept = [term for term in match.terms if term[0] not in _NEEDS or _meets_any(match, _NEEDS[term[0]])]
+    return match if len(kept) == len(match.terms) else Match(tuple(kept))
+
+
+def _meets_any(match: Match, needs: tuple[Need, ...]) -> bool:
+    return meets(match, needs[0]) or any(meets(match, need) for need in needs[1:])

@@ -19,7 +19,7 @@ def flow_of(call: OfctlCall, text: str, command: FlowCommand | None) -> tuple[Fl
         text, command = first_word(text, flow_parse.FLOW_COMMANDS, FlowCommand.ADD)
     flow, formats = flow_parse.parse_flow(text, command, call.names)
     match = normalized_aloud(flow.match, call.log)
-    return flow if match == flow.match else replace(flow, match=match), formats
+    return flow if match is flow.match else replace(flow, match=match), formats
 
 
 def _from_file(call: OfctlCall, command: FlowCommand) -> None:

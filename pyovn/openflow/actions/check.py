@@ -40,7 +40,7 @@ def _word(action: Action) -> str:
 
 def check_structure(actions: Actions, version: int = OF15, *, instructions: bool = True, outer: type | None = None) -> None:
     """OpenFlowError unless instructions are allowed and in order, and every action may stand where it does."""
-    if any(type(action) is act.Conjunction for action in actions):
+    if act.Conjunction in map(type, actions):
         if other := next((action for action in actions if type(action) not in (act.Conjunction, act.Note)), None):
             fact = f'may be used along with "note" but not any other kind of action (such as the "{_word(other)}" action used here)'
             _refuse(Fault.NXBAC_BAD_CONJUNCTION, f'"conjunction" actions {fact}')
@@ -103,10 +103,14 @@ class Consistency:
             raise OpenFlowError(Fault.OFPBAC_BAD_SET_ARGUMENT, f"destination field {bits.field.name} is not writable", "meta_flow")
 
     def _step(self, action: Action) -> Action:
-        self._use(getattr(action, "source", None), "source")
-        self._use(getattr(action, "target", None), "destination")
-        self.is_strict &= self._has(_EXPECTS.get(type(action), Need.NONE))
+        if hasattr(action, "source") or hasattr(action, "target"):
+            self._use(getattr(action, "source", None), "source")
+            self._use(getattr(action, "target", None), "destination")
+        if type(action) in _EXPECTS:
+            self.is_strict &= self._has(_EXPECTS[type(action)])
         match action:
+            case act.Ct() | act.Clone() | act.WriteActions():
+                return self._nested(action)
             case act.ModField():
                 return self._modify(action)
             case act.SetField(field, value, mask):
@@ -126,8 +130,6 @@ class Consistency:
                 self._match = self._match.with_fields({"eth_type": eth_type, "nw_proto": 0})
             case act.Encap(packet_type) | act.Decap(packet_type) if packet_type & act.BY_ETH_TYPE:
                 self._match = self._match.with_fields({"eth_type": packet_type & 0xFFFF, "nw_proto": 0})
-            case act.Clone() | act.WriteActions() | act.Ct():
-                return self._nested(action)
             case act.Learn():
                 self._learn(action)
             case _:
@@ -175,7 +177,7 @@ class Consistency:
         before = self._match, self._tags, self.is_strict
         inside = self.checked(action.actions)
         self._match, self._tags, self.is_strict = before
-        return replace(action, actions=inside)
+        return action if inside is action.actions else replace(action, actions=inside)
 
     def _learn(self, action: act.Learn) -> None:
         learned = ANY

@@ -124,7 +124,7 @@ def _encode(m: FlowMod, version: int, xid: int) -> bytes:
 def normalized_aloud(match: Match, log: Callable[[str, str, str], object] | None) -> Match:
     """The match without fields whose protocol it does not require; the log says if there were any."""
     normal = normalized(match)
-    if log and normal != match:
+    if log and normal is not match:
         for line in ("normalization changed ofp_match, details:", f" pre: {format_match(match)}", f"post: {format_match(normal)}"):
             log("ofp_match", "INFO", line)
     return normal

@@ -94,7 +94,7 @@ class Keywords:
             require(word in self.by_word, self._error.format(word))
             keyword = self.by_word[word]
             found[keyword.attribute] = keyword.parse(text, names) if keyword.parse else found.get(keyword.attribute, False) | keyword.bit
-        return replace(self._usual, **found)
+        return replace(self._usual, **found) if found else self._usual
 
 
 def format_actions(actions: Actions, names: Names = None) -> str:

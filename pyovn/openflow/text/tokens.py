@@ -6,7 +6,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-_SEPARATORS = ", \t\r\n"
+_BLANKS = str.maketrans(",\t\r\n", "    ")
 
 
 class PlacedError(ValueError):
@@ -20,13 +20,13 @@ class PlacedError(ValueError):
 def split_list(text: str) -> list[tuple[int, str]]:
     """The parts between commas and spaces, with their offsets. Parentheses and quotation marks keep a part together."""
     parts, start, at, depth, is_quoted = [], 0, 0, 0, False
-    blanked = text
-    for separator in _SEPARATORS:
-        blanked = blanked.replace(separator, " ")
-    for word in blanked.split(" "):
+    blanked = text.replace(",", " ")
+    for word in (blanked if blanked.isprintable() else blanked.translate(_BLANKS)).split(" "):
         at += len(word) + 1
-        depth += word.count("(") - word.count(")")
-        is_quoted ^= bool((word.count('"') - word.count('\\"')) & 1)
+        if "(" in word or ")" in word:
+            depth += word.count("(") - word.count(")")
+        if '"' in word:
+            is_quoted ^= bool((word.count('"') - word.count('\\"')) & 1)
         if (depth <= 0 and not is_quoted) or at > len(text):
             if at - 1 > start:
                 parts.append((start, text[start : at - 1]))
@@ -36,7 +36,10 @@ def split_list(text: str) -> list[tuple[int, str]]:
 
 def split_pair(part: str) -> tuple[str, str]:
     """Key and value of `key=value`, `key:value`, `key(value)` or `key`. Text after the parentheses stays in the value."""
-    key = part.partition("=")[0].partition(":")[0].partition("(")[0]
+    key, _, value = part.partition("=")
+    if ":" not in key and "(" not in key:
+        return key, value
+    key = key.partition(":")[0].partition("(")[0]
     value = part[len(key) + 1 :]
     is_closed = part.startswith("(", len(key)) and value.endswith(")") and value.count(")") > value.count("(")
     return key, value[:-1] if is_closed else value

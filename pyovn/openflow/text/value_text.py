@@ -113,6 +113,8 @@ def parse_mac(text: str) -> int:
 
 def parse_ipv4(text: str) -> int:
     """Dotted decimal, also with leading zeros; ValueError otherwise."""
+    if (number := address.parse_ipv4(text)) is not None:
+        return number
     unpadded = ".".join(part.lstrip("0") or "0" if 1 < len(part) <= 3 else part for part in text.split("."))
     return _valid(address.parse_ipv4(unpadded), f"{text}: invalid IP address")
 
@@ -139,6 +141,8 @@ def _parse_address(text: str, bits: int, address: Callable[[str], int]) -> tuple
 
 
 def _parse_numbers(text: str, field: Field) -> tuple[int, int]:
+    if (plain := integer(text)) is not None and not plain >> field.bits:
+        return plain, field.full
     found = []
     for part, what in zip(text.split("/", 1), ("value", "mask")):
         number = (1 << 8 * field.size) - 1 if part == "-1" else integer(part)
@@ -186,8 +190,8 @@ _ADDRESSES = {Format.MAC: parse_mac, Format.IPV4: parse_ipv4, Format.IPV6: parse
 
 def parse_value(field: Field, text: str, names: Names = None) -> tuple[int, int]:
     """The inverse of `format_value`; ValueError names the part that is wrong."""
-    if field.format in _ADDRESSES:
-        return _parse_address(text, field.bits, _ADDRESSES[field.format])
+    if parse_address := _ADDRESSES.get(field.format):
+        return _parse_address(text, field.bits, parse_address)
     if field.format in _FLAGS:
         return _parse_flags(text, *_FLAGS[field.format])
     if field.format is Format.FRAG:
