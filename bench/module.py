@@ -21,7 +21,7 @@ from pyovn.packet import slot
 from pyovn.packet.flow import TCP, Flow
 from pyovn.runtime.linux.netlink import attribute
 from pyovn.vswitch.xlate.translate import translate
-from pyovn.vswitchd.openvswitch import keys
+from pyovn.vswitchd.openvswitch import key_shapes, keys
 from pyovn.vswitchd.openvswitch.actions import Encoder, Kernel
 from pyovn.vswitchd.openvswitch.uapi import Key
 
@@ -74,10 +74,10 @@ def misses(net: Network) -> list[float]:
     for old in [megaflow for megaflow in ofproto.changes.every if megaflow.key[slot.NW_PROTO] == TCP]:
         key, began = kernel_key(old.key), time.process_time()
         for _ in range(ROUNDS):
-            flow = keys.parse_key(key, 1).flow
+            flow = key_shapes.parse_key(key, 1).flow
             new = translate(ofproto, old.point, flow)[0]
             Encoder(kernel, flow.copy(), 1).encode(new.actions)
-            keys.mask_for(key, dict(new.mask), is_first_pass=not old.point.recirc_id)
+            key_shapes.kernel_mask(key_shapes.shape_of(key, 1), new.mask, is_first_pass=not old.point.recirc_id).apply(key)
         found.append((time.process_time() - began) / ROUNDS)
     return found
 

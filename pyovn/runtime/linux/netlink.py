@@ -51,6 +51,13 @@ def attributes(data: bytes) -> Iterator[tuple[int, bytes]]:
         at += size + 3 & ~3
 
 
+def attribute_spans(data: bytes, at: int, end: int) -> Iterator[tuple[int, int, int]]:
+    """Like `attributes` for a part of the data, with the start and end of each value instead of a copy."""
+    for kind, value in attributes(data[at:end]):
+        yield kind, at + 4, at + 4 + len(value)
+        at += len(value) + 7 & ~3
+
+
 def messages_in(data: bytes) -> Iterator[tuple[int, Reply]]:
     """The messages in one datagram, each with the sequence number of its request."""
     at = 0

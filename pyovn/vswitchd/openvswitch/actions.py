@@ -5,6 +5,8 @@ from __future__ import annotations
 import struct
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
+from functools import lru_cache
+from typing import TypeAlias
 
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ETH_VLAN, SCTP, TCP, UDP, Flow
@@ -26,6 +28,9 @@ _READ_ONLY = frozenset((slot.NW_PROTO, slot.NW_FRAG))
 _EVENTS = 1 << 0 | 1 << 1 | 1 << 2 | 1 << 7 | 1 << 10
 """The conntrack events that listeners get: new, related, destroy, mark and label."""
 MAX_LENGTH = 0xFFF0
+
+_Slots: TypeAlias = tuple[tuple[int, int, int], ...]
+_Masked: TypeAlias = tuple[int, int] | None
 
 
 class Unsupported(Exception):
@@ -98,22 +103,16 @@ class Encoder:
 
     def _set(self, action: dp.SetFields) -> Iterator[bytes]:
         flow, tag = self.flow, self.flow[slot.VLAN_TCI]
-        masks = {at: ~keep for at, keep, _ in action.slots}
-        changed = {at for at, keep, value in action.slots if flow[at] & ~keep != value}
+        encoded, sets_ports, others = _set_masked(action.slots, flow[slot.ETH_TYPE], flow[slot.NW_PROTO])
+        changed = {at for at, keep, value in others if flow[at] & ~keep != value}
         action.apply(flow)
-        kinds = [Key.SKB_MARK, Key.ETHERNET]
-        if flow[slot.ETH_TYPE] in _NETWORK:
-            kinds += filter(None, (_NETWORK[flow[slot.ETH_TYPE]], _TRANSPORT.get(flow[slot.NW_PROTO])))
-        for kind in kinds:
-            layout = LAYOUTS[kind]
-            if bits := {at: masks.pop(at) for at, _, _ in layout.fields if at in masks and at not in _READ_ONLY}:
-                self.needs |= {slot.NW_PROTO: -1} if kind in _TRANSPORT.values() else {}
-                values = {at: flow[at] & mask for at, mask in bits.items()}
-                yield attribute(Action.SET_MASKED, attribute(kind, layout.pack(values) + layout.pack(bits)))
-        if masks.pop(slot.VLAN_TCI, 0) and slot.VLAN_TCI in changed:
+        if sets_ports:
+            self.needs[slot.NW_PROTO] = -1
+        yield encoded
+        if slot.VLAN_TCI in changed:
             yield attribute(Action.POP_VLAN, b"") if tag else b""
             yield attribute(Action.PUSH_VLAN, struct.pack(">HH", ETH_VLAN, flow[slot.VLAN_TCI])) if flow[slot.VLAN_TCI] else b""
-        if not changed.isdisjoint(masks) or (tag != flow[slot.VLAN_TCI] and flow[slot.VLAN_TCI1]):
+        if changed - {slot.VLAN_TCI} or (tag != flow[slot.VLAN_TCI] and flow[slot.VLAN_TCI1]):
             raise Unsupported
 
     def _reshape(self, action: dp.Reshape) -> bytes:
@@ -161,16 +160,34 @@ class Encoder:
             if (policy := self.kernel.timeout_policy(action.zone, self.flow)) is not None:
                 self.needs[slot.NW_PROTO] = -1
                 yield attribute(CtAttr.TIMEOUT, policy + b"\0") if policy else b""
-        for kind, key, at, given in (
-            (CtAttr.MARK, Key.CT_MARK, slot.CT_MARK, action.mark),
-            (CtAttr.LABELS, Key.CT_LABELS, slot.CT_LABEL, action.label),
-        ):
-            if given is not None and given[1]:
-                yield attribute(kind, b"".join(LAYOUTS[key].pack({at: part}) for part in given))
-        if action.helper:
-            yield attribute(CtAttr.HELPER, action.helper.encode() + b"\0")
-        if action.nat is not None:
-            yield attribute(CtAttr.NAT, b"".join(_nat(action.nat, 4 if self.flow[slot.ETH_TYPE] == ETH_IPV4 else 16)))
+        yield _ct_changes(action.mark, action.label, action.helper, action.nat, 4 if self.flow[slot.ETH_TYPE] == ETH_IPV4 else 16)
+
+
+@lru_cache(maxsize=4096)
+def _set_masked(slots: _Slots, eth_type: int, protocol: int) -> tuple[bytes, bool, _Slots]:
+    """The actions that set fields, whether they set a transport port, and the fields for which the module has no such action."""
+    left = {at: (keep, value) for at, keep, value in slots}
+    kinds, encoded, sets_ports = [Key.SKB_MARK, Key.ETHERNET], b"", False
+    if eth_type in _NETWORK:
+        kinds += filter(None, (_NETWORK[eth_type], _TRANSPORT.get(protocol)))
+    for kind in kinds:
+        layout = LAYOUTS[kind]
+        if fields := {at: left.pop(at) for at, _, _ in layout.fields if at in left and at not in _READ_ONLY}:
+            sets_ports |= kind in _TRANSPORT.values()
+            values, masks = {at: value for at, (_, value) in fields.items()}, {at: ~keep for at, (keep, _) in fields.items()}
+            encoded += attribute(Action.SET_MASKED, attribute(kind, layout.pack(values) + layout.pack(masks)))
+    return encoded, sets_ports, tuple((at, *change) for at, change in left.items())
+
+
+@lru_cache(maxsize=4096)
+def _ct_changes(mark: _Masked, label: _Masked, helper: str, nat: dp.Nat | None, address_size: int) -> bytes:
+    encoded = b""
+    for kind, key, at, given in ((CtAttr.MARK, Key.CT_MARK, slot.CT_MARK, mark), (CtAttr.LABELS, Key.CT_LABELS, slot.CT_LABEL, label)):
+        if given is not None and given[1]:
+            encoded += attribute(kind, b"".join(LAYOUTS[key].pack({at: part}) for part in given))
+    if helper:
+        encoded += attribute(CtAttr.HELPER, helper.encode() + b"\0")
+    return encoded if nat is None else encoded + attribute(CtAttr.NAT, b"".join(_nat(nat, address_size)))
 
 
 def _nat(nat: dp.Nat, size: int) -> Iterator[bytes]:

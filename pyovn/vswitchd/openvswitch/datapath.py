@@ -31,6 +31,7 @@ from pyovn.vswitchd.openvswitch.actions import Encoder, Kernel, Unsupported
 from pyovn.vswitchd.openvswitch.conntrack import KernelConnections
 from pyovn.vswitchd.openvswitch.families import Families, number_in, parsed, u32
 from pyovn.vswitchd.openvswitch.flows import IN_A_TURN, FlowTable, KernelFlow
+from pyovn.vswitchd.openvswitch.key_shapes import KernelMask, kernel_mask, parse_key, shape_of
 from pyovn.vswitchd.openvswitch.meters import Meters
 from pyovn.vswitchd.openvswitch.uapi import Action, Key, PacketAttr, Vport
 from pyovn.vswitchd.openvswitch.upcalls import UpcallSocket, classify
@@ -193,7 +194,7 @@ class ModuleDatapath:
     def _upcall(self, message: bytes) -> DpPacket:
         found = parsed(message)
         key, frame = found[PacketAttr.KEY], found[PacketAttr.PACKET]
-        flow, in_port, recirc_id, tunnel = keys.parse_key(key, self._ofproto.vlan_limit)
+        flow, in_port, recirc_id, tunnel = parse_key(key, self._ofproto.vlan_limit)
         if flow[slot.ND_TARGET]:
             # The kernel's key lacks these.
             flow[slot.ND_RESERVED : slot.REG0] = parse_flow(frame, 0, self._ofproto.vlan_limit)[slot.ND_RESERVED : slot.REG0]
@@ -207,7 +208,7 @@ class ModuleDatapath:
         upcalls = self.ports[packet.port].upcalls if packet.port in self.ports else self._own
         return Encoder(self._kernel, packet.flow.copy(), upcalls.pid)
 
-    def _encode(self, megaflow: Megaflow, packet: DpPacket) -> tuple[bytes, bytes] | None:
+    def _encode(self, megaflow: Megaflow, packet: DpPacket) -> tuple[KernelMask, bytes] | None:
         """The mask and actions of a flow; None if the kernel cannot have it."""
         encoder, key = self._encoder(packet), packet.handle.key
         if megaflow.point.recirc_id and any(isinstance(action, Controller) for action in flattened(megaflow.actions)):
@@ -217,8 +218,9 @@ class ModuleDatapath:
             actions = encoder.encode((*map(Meter, megaflow.policers), *megaflow.actions))
         except Unsupported:
             return None
-        bits = dict(megaflow.mask) | encoder.needs
-        return (keys.mask_for(key, bits, is_first_pass=not megaflow.point.recirc_id), actions) if keys.is_matchable(key, bits) else None
+        bits = (*megaflow.mask, *encoder.needs.items())
+        mask = kernel_mask(shape_of(key, self._ofproto.vlan_limit), bits, is_first_pass=not megaflow.point.recirc_id)
+        return None if mask is None else (mask, actions)
 
     def put(self, megaflow: Megaflow, packet: DpPacket) -> None:
         """While the tables are still empty, none is put beside the flows of a previous process, because it might hide them."""
@@ -238,7 +240,7 @@ class ModuleDatapath:
                 yield InheritedFlow(recirc_id, ids, used, partial(self._packet_of, key), partial(self.table.delete_at_flush, named))
 
     def _packet_of(self, key: bytes) -> DpPacket:
-        flow, in_port, recirc_id, tunnel = keys.parse_key(key, self._ofproto.vlan_limit)
+        flow, in_port, recirc_id, tunnel = parse_key(key, self._ofproto.vlan_limit)
         return DpPacket(b"", flow, self._names.get(in_port, ""), recirc_id, 0, tunnel, Received(key, flow[slot.PKT_MARK], b""))
 
     def modify(self, changes: Sequence[tuple[Megaflow, Megaflow]]) -> Iterable[Usage]:
@@ -248,7 +250,7 @@ class ModuleDatapath:
         for old, new in changes:
             for ufid, flow in (old.handle or {}).items():
                 encoded = None if new.is_slow else self._encode(new, flow.first)
-                if encoded is not None and encoded[0] == flow.mask:
+                if encoded is not None and encoded[0].attributes == flow.mask.attributes:
                     modified.append((ufid, flow.first.handle.key, encoded[1]))
                 else:
                     deleted.append(ufid)

@@ -16,6 +16,7 @@ from pyovn.vswitch.datapath.interface import DpPacket, Usage
 from pyovn.vswitch.datapath.megaflow import Megaflow
 from pyovn.vswitchd.openvswitch import uapi
 from pyovn.vswitchd.openvswitch.families import Families, number_in, parsed, u32
+from pyovn.vswitchd.openvswitch.key_shapes import KernelMask
 from pyovn.vswitchd.openvswitch.uapi import Action, Cmd, FlowAttr
 
 log = logging.getLogger("dpif_netlink")
@@ -37,7 +38,7 @@ class KernelFlow:
     megaflow: Megaflow
     first: DpPacket
     """The miss that it was made for, without the frame."""
-    mask: bytes
+    mask: KernelMask
     used: float
     is_successor: bool = False
     """Whether its key is that of an inherited flow, not of a packet."""
@@ -75,7 +76,7 @@ class FlowTable:
     def put(self, flow: KernelFlow, key: bytes, actions: bytes) -> None:
         """Add a flow at the next `flush`. The kernel may have it already, if its packets were waiting or somebody has deleted it."""
         megaflow = flow.megaflow
-        masked = blake2b(flow.mask + _masked(key, flow.mask), digest_size=12).digest()
+        masked = blake2b(flow.mask.attributes + flow.mask.apply(key), digest_size=12).digest()
         ufid = _MAGIC + bytes((self.generation,)) + masked
         if ufid in self.flows and self.flows[ufid].megaflow is not megaflow:
             return
@@ -167,20 +168,8 @@ def _is_temporary(reply: bytes | OSError | None) -> bool:
     return isinstance(reply, OSError) and reply.errno in _TEMPORARY
 
 
-def _match(key: bytes, mask: bytes, actions: bytes) -> bytes:
-    return attribute(FlowAttr.KEY, key) + attribute(FlowAttr.MASK, mask) + attribute(FlowAttr.ACTIONS, actions)
-
-
-def _masked(key: bytes, mask: bytes, nested: Sequence[int] = (uapi.Key.ENCAP, uapi.Key.TUNNEL)) -> bytes:
-    """What all packets of a flow have in common."""
-    values, parts = dict(attributes(key)), []
-    for kind, bits in attributes(mask):
-        value = values.get(kind)
-        if value is not None and kind in nested:
-            parts.append(_masked(value, bits, nested if kind == uapi.Key.ENCAP else ()))
-        elif value is not None:
-            parts.append(b"%d:%x" % (kind, int.from_bytes(value, "big") & int.from_bytes(bits, "big")))
-    return b",".join(parts)
+def _match(key: bytes, mask: KernelMask, actions: bytes) -> bytes:
+    return attribute(FlowAttr.KEY, key) + attribute(FlowAttr.MASK, mask.attributes) + attribute(FlowAttr.ACTIONS, actions)
 
 
 def _arguments(actions: bytes, wanted: int) -> Iterator[int]:

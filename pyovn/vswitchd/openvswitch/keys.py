@@ -1,19 +1,20 @@
-"""Flow keys: from the kernel's attributes to slots, and from the bits that were read to a mask for the same attributes."""
+"""The attributes of the kernel's flow keys, and the masks that the kernel accepts for them."""
 
 from __future__ import annotations
 
 import sys
 from collections.abc import Iterator, Mapping
+from functools import lru_cache
 from typing import Final, NamedTuple
 
 from pyovn.packet import slot
-from pyovn.packet.flow import ETH_NONE, LABELS, TAGS, Flow, empty_flow
+from pyovn.packet.flow import Flow
 from pyovn.runtime.linux.netlink import attribute, attributes
 from pyovn.vswitch.datapath.interface import TunnelKey
 from pyovn.vswitch.model.frozen_state import is_tunnel
 from pyovn.vswitchd.openvswitch.uapi import Key, Tunnel
 
-_NATIVE: Final = sys.byteorder
+NATIVE: Final = sys.byteorder
 _NETWORK: Final = "big"
 
 
@@ -26,7 +27,7 @@ class Layout(NamedTuple):
 
     def pack(self, values: Mapping[int, int]) -> bytes:
         """The structure with these slots, and zeros for the others."""
-        data, order = bytearray(self.size), _NATIVE if self.is_native else _NETWORK
+        data, order = bytearray(self.size), NATIVE if self.is_native else _NETWORK
         for at, start, end in self.fields:
             if value := values.get(at):
                 data[start:end] = (value % (1 << 8 * (end - start))).to_bytes(end - start, order)
@@ -59,47 +60,14 @@ LAYOUTS = {
     Key.CT_ORIG_TUPLE_IPV6: _layout((slot.CT_IPV6_SRC, 16), (slot.CT_IPV6_DST, 16), *_CT, padding=3),
 }
 _TRANSPORT = frozenset((slot.TP_SRC, slot.TP_DST, slot.TCP_FLAGS, slot.ND_TARGET, slot.ARP_SHA, slot.ARP_THA))
-_FRAGMENTS = (0, slot.FRAG_ANY, slot.FRAG_ANY | slot.FRAG_LATER)
-"""NW_FRAG by enum ovs_frag_type."""
 _CT_STATES = 0xFF
 _ORIGINAL_TUPLE = frozenset(range(slot.CT_NW_PROTO, slot.CT_TP_DST + 1))
 
 
-class ParsedKey(NamedTuple):
-    """What a key says."""
-
-    flow: Flow
-    in_port: int
-    recirc_id: int
-    tunnel: TunnelKey | None
-
-
-def parse_key(key: bytes, vlan_limit: int) -> ParsedKey:
-    """Of more VLAN tags than `vlan_limit`, the next one is the Ethernet type."""
-    flow, found = empty_flow(), dict(attributes(key))
-    inner = found
-    for at in (*TAGS[:vlan_limit], None):
-        _read(inner, flow)
-        flow[slot.ETH_TYPE] = int.from_bytes(inner[Key.ETHERTYPE], "big") if Key.ETHERTYPE in inner else ETH_NONE
-        if at is None or not any(inner.get(Key.VLAN, b"")):
-            break
-        flow[at], inner = int.from_bytes(inner[Key.VLAN], "big"), dict(attributes(inner[Key.ENCAP]))
-    flow[slot.NW_FRAG] = _FRAGMENTS[flow[slot.NW_FRAG]]
-    in_port, recirc_id = (int.from_bytes(found.get(kind, b""), sys.byteorder) for kind in (Key.IN_PORT, Key.RECIRC_ID))
-    return ParsedKey(flow, in_port, recirc_id, _tunnel(dict(attributes(found[Key.TUNNEL]))) if Key.TUNNEL in found else None)
-
-
-def _read(found: Mapping[int, bytes], flow: Flow) -> None:
-    for kind, data in found.items():
-        if (layout := LAYOUTS.get(kind)) is not None:
-            for at, start, end in layout.fields:
-                flow[at] = int.from_bytes(data[start:end], _NATIVE if layout.is_native else _NETWORK)
-        elif kind == Key.MPLS:
-            for at, start in zip(LABELS, range(0, len(data), 4)):
-                flow[at] = int.from_bytes(data[start : start + 4], "big")
-
-
-def _tunnel(found: Mapping[int, bytes]) -> TunnelKey:
+@lru_cache(maxsize=4096)
+def parse_tunnel(data: bytes) -> TunnelKey:
+    """Read the tunnel attribute of a key."""
+    found = dict(attributes(data))
     family, ends = (6, (Tunnel.IPV6_SRC, Tunnel.IPV6_DST)) if Tunnel.IPV6_DST in found else (4, (Tunnel.IPV4_SRC, Tunnel.IPV4_DST))
     remote, local, key, tos, ttl = (int.from_bytes(found.get(kind, b""), "big") for kind in (*ends, Tunnel.ID, Tunnel.TOS, Tunnel.TTL))
     return TunnelKey(family, remote, local, key, tos, ttl, Tunnel.OAM in found, tuple(_options(found.get(Tunnel.GENEVE_OPTS, b""))))
@@ -115,7 +83,7 @@ def _options(data: bytes) -> Iterator[tuple[int, int, bytes]]:
 def with_recirc_id(key: bytes, number: int) -> bytes:
     """The same key in another pass."""
     others = (attribute(kind, data) for kind, data in attributes(key) if kind != Key.RECIRC_ID)
-    return attribute(Key.RECIRC_ID, number.to_bytes(4, _NATIVE)) + b"".join(others)
+    return attribute(Key.RECIRC_ID, number.to_bytes(4, NATIVE)) + b"".join(others)
 
 
 def mask_for(key: bytes, bits: Mapping[int, int], *, is_first_pass: bool) -> bytes:

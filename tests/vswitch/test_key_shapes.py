@@ -1,0 +1,81 @@
+"""The kernel module's flow keys are read and masked by their cached shapes."""
+
+import random
+import sys
+
+import pytest
+
+from pyovn.packet import slot
+from pyovn.runtime.linux.netlink import attribute
+from pyovn.vswitchd.openvswitch import key_shapes
+from pyovn.vswitchd.openvswitch.key_shapes import kernel_mask, parse_key, shape_of
+from pyovn.vswitchd.openvswitch.uapi import Key, Tunnel
+
+TAG = b"\x81\x00"
+
+
+def key_of(*, port=3, source=1, target_port=80, transport=Key.TCP, tags=(), tunnel=None):
+    """An IPv4 packet's key, in the kernel's order."""
+    protocol = {Key.TCP: 6, Key.UDP: 17}[transport]
+    headers = attribute(Key.ETHERTYPE, b"\x08\x00")
+    headers += attribute(Key.IPV4, source.to_bytes(4) + bytes((10, 0, 0, 9, protocol, 0, 64, 0)))
+    headers += attribute(transport, (1234).to_bytes(2) + target_port.to_bytes(2))
+    for tag in reversed(tags):
+        headers = attribute(Key.ETHERTYPE, TAG) + attribute(Key.VLAN, tag.to_bytes(2)) + attribute(Key.ENCAP, headers if tag else b"")
+    start = attribute(Key.RECIRC_ID, (7).to_bytes(4, sys.byteorder)) + (attribute(Key.TUNNEL, tunnel) if tunnel else b"")
+    return start + attribute(Key.IN_PORT, port.to_bytes(4, sys.byteorder)) + attribute(Key.ETHERNET, bytes(range(12))) + headers
+
+
+def tunnel_of(remote, flag):
+    return attribute(Tunnel.IPV4_SRC, remote.to_bytes(4)) + attribute(Tunnel.IPV4_DST, bytes((1, 1, 1, 1))) + attribute(flag, b"")
+
+
+def masked(key, bits, *, is_first_pass=True):
+    mask = kernel_mask(shape_of(key, 1), tuple(bits.items()), is_first_pass=is_first_pass)
+    return mask.attributes, mask.apply(key)
+
+
+def test_keys_of_one_length_are_read_by_their_own_attributes():
+    chance = random.Random(1)
+    for _ in range(200):
+        port, source, target_port, remote = (chance.randrange(1, 1 << 16) for _ in range(4))
+        transport, flag = chance.choice((Key.TCP, Key.UDP)), chance.choice((Tunnel.OAM, Tunnel.CSUM))
+        key = key_of(port=port, source=source, target_port=target_port, transport=transport, tunnel=tunnel_of(remote, flag))
+        flow, in_port, recirc_id, tunnel = parse_key(key, 1)
+        assert (in_port, recirc_id, flow[slot.NW_SRC], flow[slot.TP_DST], flow[slot.ETH_TYPE]) == (port, 7, source, target_port, 0x800)
+        assert (tunnel.remote, tunnel.oam) == (remote, flag == Tunnel.OAM)
+
+
+@pytest.mark.parametrize(
+    ("tags", "limit", "expected"),
+    [
+        ((0x1005,), 1, (0x1005, 0, 0x800, 80)),
+        ((0x1005, 0x1006), 2, (0x1005, 0x1006, 0x800, 80)),
+        ((0x1005, 0x1006), 1, (0x1005, 0, 0x8100, 0)),
+        ((0,), 1, (0, 0, 0x8100, 0)),
+    ],
+)
+def test_tags_are_read_up_to_the_limit(tags, limit, expected):
+    flow = parse_key(key_of(tags=tags), limit).flow
+    assert (flow[slot.VLAN_TCI], flow[slot.VLAN_TCI1], flow[slot.ETH_TYPE], flow[slot.TP_DST]) == expected
+
+
+@pytest.mark.parametrize("tags", [(), (0x1005,)])
+def test_masked_keys_differ_only_in_matched_bits(tags):
+    bits = {slot.NW_SRC: 0xFFFFFF00}
+    first = masked(key_of(source=0x101, tags=tags), bits)
+    assert masked(key_of(source=0x1FE, target_port=81, tags=tags), bits) == first
+    assert masked(key_of(source=0x201, tags=tags), bits) != first
+    assert masked(key_of(source=0x101, port=4, tags=tags), bits) != first
+
+
+def test_tunnel_is_matched_only_in_the_first_pass():
+    plain, data, control = (key_of(tunnel=tunnel) for tunnel in (None, tunnel_of(5, Tunnel.CSUM), tunnel_of(5, Tunnel.OAM)))
+    assert masked(data, {}) != masked(control, {})
+    assert masked(data, {}, is_first_pass=False) == masked(plain, {}, is_first_pass=False)
+
+
+def test_cache_of_shapes_is_bounded():
+    keys = [attribute(100 + number, b"") + key_of(port=number) for number in range(3 * key_shapes.MAX_SHAPES)]
+    assert [parse_key(key, 1).in_port for key in keys] == list(range(len(keys)))
+    assert len(key_shapes._shapes[len(keys[0]), 1]) == key_shapes.MAX_SHAPES
