@@ -217,7 +217,7 @@ class Switch:
         ofproto = self.ofproto
         revalidator.forget_points(ofproto)
         revalidator.revalidate(ofproto)
-        ofproto.rounds.steps = None
+        ofproto.rounds.steps = ofproto.rounds.new_megaflows = None
         interfaces.move_ports(self.applied, datapath)
         self.applied.ct_limits, self.applied.ct_timeouts = {}, None
         if self.leads:

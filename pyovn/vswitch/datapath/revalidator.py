@@ -33,11 +33,11 @@ SLICE = 3000
 CHECK_COST, DELETE_COST, TRANSLATION_COST = 3, 15, 40
 """In these units; a translation also costs its look-ups."""
 MAX_SWEEP_S = 2.0
-"""A sweep that has taken so long deletes affected megaflows instead of translating them, so that a change takes effect in time."""
+"""After this time, a sweep deletes affected megaflows instead of translating them, so that a change takes effect in time."""
 MAX_RULES = 250
 """An affected megaflow that has hit more flows is deleted, too: it floods to many ports, and its translation would hold up each change."""
 PORT_SHARE = 4
-"""A port gets a megaflow only while it has less than so many times the room that is left. So one port can fill 80 % of the table."""
+"""A port may have this many megaflows for each free place in the table, so one port can fill at most 80 % of it."""
 
 CHECKED, MODIFIED, REMOVED = counter("megaflow_revalidated"), counter("megaflow_modified"), counter("megaflow_invalidated")
 
@@ -58,6 +58,8 @@ def _keep(ofproto: Ofproto, megaflow: Megaflow) -> None:
     megaflow.mask = megaflow_cache.keep(megaflow.point.cache, megaflow.key, megaflow.mask, megaflow)
     megaflow.partitions = follow(ofproto.changes, megaflow, megaflow.dependencies, megaflow.partitions).partitions
     megaflow.origin, by_port[origin] = origin, by_port.get(origin, 0) + 1
+    if ofproto.rounds.new_megaflows is not None:
+        ofproto.rounds.new_megaflows.append(megaflow)
 
 
 def _forget(ofproto: Ofproto, megaflow: Megaflow) -> None:

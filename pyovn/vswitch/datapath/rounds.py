@@ -21,15 +21,15 @@ from pyovn.vswitch.tables.transaction import Steps, finish
 ROUND_S, MEGAFLOWS_PER_S = 1.0, 5000
 """The time between rounds, and how it grows where there are many megaflows."""
 PER_TURN = 1000
-"""So many megaflows are counted in one turn. Ten times as many are checked for idleness."""
+"""The number of megaflows that one turn counts. It checks ten times as many for idleness."""
 FLOWS_PER_TURN = 200
-"""So many are deleted in one turn, or added to the counters of their flows."""
+"""The number of megaflows that one turn deletes, or adds to the counters of their flows."""
 FEW_MEGAFLOWS = 256
-"""So many can be counted at any time, without a round."""
+"""Up to this number, megaflows are counted on demand, without a round."""
 MAX_ROUND_S, MIN_LIMIT = 5.0, 10_000
 """If a round takes longer, the limit of megaflows falls, but not below this. It rises again after shorter rounds."""
 SPARE_IDS = 10_000
-"""So many of the newest ids stay though no megaflow has them: packets may be on their way, or paused."""
+"""The number of recent ids that stay although no megaflow has them: their packets may be in flight, or paused."""
 
 EXPIRED = counter("megaflow_expired")
 
@@ -136,7 +136,7 @@ def _count(ofproto: Ofproto, now: float) -> Steps:
 
 def _end_round(ofproto: Ofproto, now: float) -> None:
     rounds, megaflows = ofproto.rounds, len(ofproto.changes.every)
-    rounds.steps, rounds.ended, rounds.duration_s = None, now, max(0.0, now - rounds.began)
+    rounds.steps, rounds.ended, rounds.duration_s, rounds.new_megaflows = None, now, max(0.0, now - rounds.began), None
     rounds.most, rounds.average = max(rounds.most, megaflows), (rounds.average + megaflows) // 2
     rounds.interval_s = ROUND_S + megaflows / MEGAFLOWS_PER_S
     rounds.at = now + rounds.interval_s if megaflows else NEVER
@@ -154,14 +154,13 @@ def _forget_ids(ofproto: Ofproto) -> Steps:
     if len(by_id) < 2 * (SPARE_IDS + len(every)):
         return
     old, megaflows, used = list(islice(by_id, len(by_id) - SPARE_IDS)), list(every), set[int]()
-    seen = set(megaflows)
+    new = ofproto.rounds.new_megaflows = []
     for start in range(0, len(megaflows), PER_TURN):
         used.update(_ids_of(megaflows[start : start + PER_TURN]))
         yield
     for start in range(0, len(old), PER_TURN):
-        new = every.keys() - seen
-        seen |= new
         used.update(_ids_of(new))
+        new.clear()
         for number in old[start : start + PER_TURN]:
             if number not in used and number in by_id:
                 forget_id(ofproto, number)

@@ -55,6 +55,8 @@ class Rounds:
     ended: float = -1.0
     duration_s: float = 0.0
     interval_s: float = 1.0
+    new_megaflows: list[Megaflow] | None = None
+    """While a round looks for unused ids: the megaflows that have been added since its last slice."""
     sweep: Iterator[Megaflow] | None = None
     """The megaflows that the present sweep has not visited yet."""
     sweep_version: int = 0

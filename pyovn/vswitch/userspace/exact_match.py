@@ -38,7 +38,9 @@ from pyovn.vswitch.userspace.rewriting import Rewriting, apply, compare
 MAX_PATTERNS = 32
 """For one direction between two hosts."""
 MAX_ENTRIES, LIFE_S = 8192, 10.0
-"""A port's entries are dropped when there are so many, and all at this interval. The next packet makes an entry again."""
+"""A port's entries are dropped when it has this many, and all are dropped at this interval. The next packet makes an entry again."""
+MAX_CHAINS = 2 * MAX_ENTRIES
+"""The whole cache is cleared at this size, which bounds the time that clearing takes."""
 
 _FLAGS = FIN | SYN | RST | ACK
 _CONTINUING, _PICKING_UP = frozenset((ACK, FIN | ACK, RST, RST | ACK)), frozenset((ACK,))
@@ -165,6 +167,8 @@ class ExactMatchCache:
         """None if a megaflow was not kept. Each megaflow's `handle` has its chains."""
         chain = self._chains.get(passes)
         if chain is None and all(megaflow in self._ofproto.changes.every for megaflow, _ in passes):
+            if len(self._chains) >= MAX_CHAINS:
+                self._clear()
             chain = self._chains[passes] = _analysed(passes)
             for megaflow, _ in passes:
                 megaflow.handle = megaflow.handle or []
