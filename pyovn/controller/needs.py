@@ -56,7 +56,7 @@ OF_DATAPATH = (
 SMALL_ROWS = (sb.AddressSet, sb.PortGroup, sb.HAChassis, sb.HAChassisGroup, sb.DatapathBinding)
 """Tables with a condition for each row, where a row costs little more than its condition."""
 
-WHOLE = (sb.SBGlobal, sb.Chassis, sb.Encap, sb.Meter, sb.MeterBand, sb.Mirror, sb.BFD, sb.ACLID)
+WHOLE = (sb.SBGlobal, sb.Chassis, sb.Encap, sb.Meter, sb.MeterBand, sb.Mirror, sb.BFD, sb.ACLID, sb.DHCPOptions, sb.DHCPv6Options)
 """The tables that every host copies."""
 
 PARTICULAR = tuple(table for table in tables_of(sb).values() if table not in WHOLE)

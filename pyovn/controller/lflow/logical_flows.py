@@ -17,6 +17,7 @@ from pyovn.controller.facts import Allocators, allocators
 from pyovn.controller.host.interfaces import TUNNELS_TO
 from pyovn.controller.host.settings import has_capability
 from pyovn.controller.lflow.address_sets import SET_NAMES, RulePattern, member_rule, patterns, set_members, stand_ins, whole_rules
+from pyovn.controller.lflow.dhcp_options import published_options
 from pyovn.controller.lflow.names import (
     FIRST_GROUP,
     PORTS_BY_KEY,
@@ -35,7 +36,7 @@ from pyovn.controller.tables import INPORT, OUTPORT, OFTable
 from pyovn.core.coverage import counter
 from pyovn.core.value import replace
 from pyovn.logical.actions.environment import DNAT_ZONE, SNAT_ZONE, EncodeEnvironment, GroupSpec
-from pyovn.logical.actions.statements import encode_statements, read_statements
+from pyovn.logical.actions.statements import Statements, encode_statements, read_statements, read_with_options
 from pyovn.logical.annotate import annotate
 from pyovn.logical.compile import Compiled, Lookups, Term, compile_match, number_rule, parse_match
 from pyovn.logical.compile import Rule as Matched
@@ -211,6 +212,13 @@ def _with_terms(compiled: Compiled, besides: tuple[Term, ...]) -> Compiled:
     return Compiled(tuple(rules), compiled.conjunctions)
 
 
+def _statements(db: Engine, row: sb.LogicalFlow) -> Statements:
+    text, pipeline = expanded(db, row.actions), _PIPELINES[row.pipeline]
+    if "put_dhcp" in text and any(published := published_options(db)):
+        return read_with_options(text, pipeline, row.table_id, published)
+    return read_statements(text, pipeline, row.table_id)
+
+
 def _compile(db: Engine, row: sb.LogicalFlow, where: LocalDatapath, besides: tuple[Term, ...]) -> tuple[Sequence[Rule], Sequence[Gap]]:
     """The OpenFlow flows of a logical flow, with the conditions `besides`, and their gaps. Raises LogicalError."""
     match = expanded(db, row.match)
@@ -228,7 +236,7 @@ def _compile(db: Engine, row: sb.LogicalFlow, where: LocalDatapath, besides: tup
         return found
 
     scope = _TRACKED if row.tags.get("acl_ct_translation") == "true" else NO_SCOPE
-    statements = read_statements(expanded(db, row.actions), pipeline, row.table_id)
+    statements = _statements(db, row)
     lookups = Lookups(key_of, partial(is_resident, db), scope)
     gaps: Sequence[Gap] = ()
     compiled = compile_alike(match, statements.needs, lookups, besides) if scope is NO_SCOPE else None

@@ -1,5 +1,9 @@
 """BFD sessions of router ports (RFC 5880, 5881), run by the chassis that has the port; their states are written to the southbound
-database."""
+database.
+
+A new session starts in the state Down, but its row may say `up` from before a restart or a failover. The row then stays so for one
+detection time, so that a live peer's routes are not withdrawn. After that the row follows the session, whoever else has changed it.
+"""
 
 from __future__ import annotations
 
@@ -10,6 +14,7 @@ from typing import NamedTuple
 from pyovn.controller.addresses import first_mac, ip_number
 from pyovn.controller.binding.local_datapaths import datapath_key, peer_of, port_ref
 from pyovn.controller.binding.ports import is_here
+from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.physical.ports import L3GATEWAY
 from pyovn.controller.pinctrl.frame import IPV4, IPV6, UDP, ethernet, ipv4, ipv6, parse_ip
 from pyovn.controller.pinctrl.request import METADATA, Request, enter
@@ -18,7 +23,7 @@ from pyovn.openflow.message import PacketOut
 from pyovn.ovsdb.operation import Operation, Update, by_uuid
 from pyovn.packet import bfd, udp
 from pyovn.packet.address_list import parse_address_lists
-from pyovn.packet.bfd_session import STATES, Session, Terms
+from pyovn.packet.bfd_session import SLOW_US, STATES, Session, Terms
 from pyovn.packet.malformed import Malformed
 from pyovn.packet.udp import Udp
 from pyovn.query import Engine, each
@@ -28,6 +33,8 @@ BROADCAST = b"\xff" * 6
 """The destination MAC address, which the router's pipeline replaces by the next hop's."""
 HOPS = 255
 """The TTL of packets that have not crossed a router (RFC 5881 5)."""
+MIN_SETTLING_S = 3.0
+"""The time for the three-way handshake."""
 
 
 class Watch(NamedTuple):
@@ -43,6 +50,9 @@ class Watch(NamedTuple):
     src_port: int
     discriminator: int
     terms: Terms
+    status: str
+    is_claimed_elsewhere: bool
+    """Whether another gateway has bound the port. Only one of them may write the status, or they would overwrite each other without end."""
 
 
 def _watched(db: Engine, ref: str) -> Iterator[Watch]:
@@ -52,18 +62,19 @@ def _watched(db: Engine, ref: str) -> Iterator[Watch]:
     binding = port_ref(db, row.logical_port)
     port = db.get(sb.PortBinding, binding) if binding else None
     destination = ip_number(row.dst_ip)
-    if port is None or binding is None or destination is None or peer_of(db, binding) is None or not _has(db, port):
+    if port is None or binding is None or destination is None or peer_of(db, binding) is None or not (gateway := _local_gateway(db, port)):
         return
     key, mac, source = datapath_key(db, port.datapath), first_mac(port.mac), _source(port, destination[0])
     if key is not None and mac is not None and source is not None:
         terms = Terms(row.min_tx * 1000, row.min_rx * 1000, row.detect_mult)
-        yield Watch(ref, key, port.tunnel_key, mac, *destination[:1], source, destination[1], row.src_port, row.disc, terms)
+        headers = mac, destination[0], source, destination[1], row.src_port
+        yield Watch(ref, key, port.tunnel_key, *headers, row.disc, terms, row.status, gateway.chassis not in (None, chassis_ref(db)))
 
 
-def _has(db: Engine, port: sb.PortBinding) -> bool:
-    """Whether the port, or its gateway, is on this chassis."""
+def _local_gateway(db: Engine, port: sb.PortBinding) -> sb.PortBinding | None:
+    """The port or its `chassisredirect` port, if that is on this chassis."""
     place = port.uuid if port.type == L3GATEWAY else port_ref(db, f"cr-{port.logical_port}")
-    return place is not None and is_here(db, place)
+    return db.get(sb.PortBinding, place) if place is not None and is_here(db, place) else None
 
 
 def _source(port: sb.PortBinding, version: int) -> int | None:
@@ -81,6 +92,8 @@ class Running:
 
     watch: Watch
     session: Session
+    settles_at: float = NEVER
+    """Until then, the row keeps the status `up` that it had when the session started."""
 
 
 @dataclass(slots=True, eq=False)
@@ -90,7 +103,7 @@ class Sessions:
     db: Engine
     running: dict[str, Running] = field(default_factory=dict)
     """The sessions by row."""
-    untold: dict[str, None] = field(default_factory=dict)
+    to_write: dict[str, None] = field(default_factory=dict)
     """Rows whose state must be updated."""
 
     def hear(self, request: Request, now: float) -> bool:
@@ -121,6 +134,9 @@ class Sessions:
             self._run(watch, now)
         for running in self.running.values():
             running.session.tick(now)
+            if running.settles_at < NEVER and (now >= running.settles_at or running.session.state == bfd.UP):
+                running.settles_at = NEVER
+                self.to_write[running.watch.row] = None
             for packet in running.session.take():
                 yield enter(_frame(running.watch, packet), running.watch.datapath, running.watch.port)
 
@@ -128,27 +144,30 @@ class Sessions:
         running = self.running.get(watch.row)
         if running is None:
             session = Session(watch.discriminator, watch.terms, next_at=now)
-            session.on_change = lambda: self.untold.__setitem__(watch.row, None)
-            self.running[watch.row] = Running(watch, session)
+            session.on_change = lambda: self.to_write.__setitem__(watch.row, None)
+            # The peer sends at most one packet a second to a session that is not up.
+            detection_s = watch.terms.multiplier * max(watch.terms.min_rx_us, SLOW_US) / 1e6
+            self.running[watch.row] = Running(watch, session, now + max(detection_s, MIN_SETTLING_S) if watch.status == "up" else NEVER)
         else:
             running.watch = watch
             running.session.offer(watch.terms, now)
+        self.to_write[watch.row] = None
 
     def due(self) -> float:
         """When a session needs attention next."""
-        return min((running.session.due() for running in self.running.values()), default=NEVER)
+        return min((min(running.session.due(), running.settles_at) for running in self.running.values()), default=NEVER)
 
     def operations(self) -> Iterator[Operation]:
         """The operations that update the sessions' states."""
-        for ref in self.untold:
-            running, row = self.running.get(ref), self.db.get(sb.BFD, ref)
-            if running is not None and row is not None and row.status != STATES[running.session.state]:
-                yield Update(sb.BFD, by_uuid(ref), {"status": STATES[running.session.state]})
-        self.untold.clear()
+        for running in filter(None, map(self.running.get, self.to_write)):
+            row, status = self.db.get(sb.BFD, running.watch.row), STATES[running.session.state]
+            if row is not None and row.status != status and running.settles_at == NEVER and not running.watch.is_claimed_elsewhere:
+                yield Update(sb.BFD, by_uuid(row.uuid), {"status": status})
+        self.to_write.clear()
 
     def repeat(self) -> None:
         """Let the next operations update all sessions."""
-        self.untold.update(dict.fromkeys(self.running))
+        self.to_write.update(dict.fromkeys(self.running))
 
 
 def _frame(watch: Watch, packet: bfd.Bfd) -> bytes:

@@ -3,6 +3,9 @@ location.
 
 Sent at once, then after 1, 2, 4 and 8 seconds; with `garp-max-timeout-sec`, repeated for ever with at most that interval.
 
+While gateways cannot hear each other, a backup also announces the router's addresses, and the physical switches follow it. So the
+announcements start again when a *rival* goes: another chassis that may have announced the same address.
+
 An announcement is a broadcast, which costs the switch a copy for each local port. If all these ports announce themselves at once, as after
 a reboot, the work would be quadratic. So announcements beyond a rate go only to the physical network.
 """
@@ -14,8 +17,10 @@ from collections.abc import Iterator
 from ipaddress import IPv4Address
 from typing import NamedTuple
 
+from pyovn.controller.binding.ha import is_alive, members_of
 from pyovn.controller.binding.local_datapaths import datapath_key, is_local, peer_of, port_ref
 from pyovn.controller.binding.ports import is_here, is_main
+from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.settings import setting
 from pyovn.controller.physical.neighbors import routers_of
 from pyovn.controller.physical.ports import L3GATEWAY, PATCH, VIF, localnet_of
@@ -53,6 +58,8 @@ class Garp(NamedTuple):
     mac: int
     ip: int | None
     """None: a MAC address without a known IPv4 address."""
+    resident: str = ""
+    """The Port_Binding whose chassis has the address."""
 
 
 def _announced(db: Engine, ref: str) -> Iterator[Garp]:
@@ -62,9 +69,9 @@ def _announced(db: Engine, ref: str) -> Iterator[Garp]:
     key = datapath_key(db, row.datapath)
     if key is None or _is_disabled(db, row):
         return
-    for mac, ips in _machine(db, row) if row.type == VIF else _translated(db, row):
+    for resident, (mac, ips) in _machine(db, row) if row.type == VIF else _translated(db, row):
         for ip in ips or (None,):
-            yield Garp(key, row.tunnel_key, mac, ip)
+            yield Garp(key, row.tunnel_key, mac, ip, resident)
 
 
 def _is_disabled(db: Engine, row: sb.PortBinding) -> bool:
@@ -76,6 +83,19 @@ def _is_disabled(db: Engine, row: sb.PortBinding) -> bool:
 
 ANNOUNCED = each((sb.PortBinding, _announced))
 """All announcements of this host."""
+
+
+def _rivals(db: Engine, of: Garp) -> Iterator[tuple[Garp, str, bool]]:
+    """The chassis that has claimed the port from this one (True), and backups that this one cannot hear (False)."""
+    row, ours = db.get(sb.PortBinding, of.resident), chassis_ref(db)
+    if row is not None and row.chassis is not None and row.chassis != ours:
+        yield of, row.chassis, True
+    for member in members_of(db, row.ha_chassis_group) if row is not None and row.ha_chassis_group else ():
+        if member.chassis != ours and not is_alive(db, member.chassis):
+            yield of, member.chassis, False
+
+
+RIVALS = each((ANNOUNCED, _rivals))
 
 
 def _learned(db: Engine, of: Garp) -> Iterator[Neighbor]:
@@ -92,14 +112,14 @@ LEARNED = each((ANNOUNCED, _learned))
 Addresses = tuple[int, tuple[int, ...]]
 
 
-def _machine(db: Engine, row: sb.PortBinding) -> Iterator[Addresses]:
+def _machine(db: Engine, row: sb.PortBinding) -> Iterator[tuple[str, Addresses]]:
     """The first address of a VM that is bound here, except during a migration to here."""
     found = next((addresses for addresses in map(parse_addresses, row.mac) if addresses), None)
     if found is not None and is_main(db, row.uuid):
-        yield found[0], found[1][:1]
+        yield row.uuid, (found[0], found[1][:1])
 
 
-def _translated(db: Engine, row: sb.PortBinding) -> Iterator[Addresses]:
+def _translated(db: Engine, row: sb.PortBinding) -> Iterator[tuple[str, Addresses]]:
     """The external addresses of NAT rules, on the chassis of the gateway or of the rule's port."""
     if row.type != PATCH and not (row.type == L3GATEWAY and is_here(db, row.uuid)):
         return
@@ -108,8 +128,8 @@ def _translated(db: Engine, row: sb.PortBinding) -> Iterator[Addresses]:
         resident = port_ref(db, named[1]) if named else row.uuid
         addresses = parse_addresses(RESIDENT.sub("", text))
         at_home = resident is not None and (row.type == L3GATEWAY if named is None else is_here(db, resident))
-        if addresses and at_home:
-            yield addresses
+        if addresses and resident and at_home:
+            yield resident, addresses
 
 
 def parse_addresses(text: str) -> Addresses | None:
@@ -143,6 +163,8 @@ class GarpSender:
 
     def tick(self, now: float) -> Iterator[PacketOut]:
         """The announcements that are due."""
+        for of, _, _ in self._db.take(RIVALS).lost:
+            self._timers.start_again(of, now)
         for of, times in self._timers.ripe(now):
             yield announcement(of, floods=self._may_flood(now))
             limit, for_ever = longest_wait(self._db)

@@ -39,6 +39,12 @@ class Timers(Generic[Key]):
         self._queue.forget(key)
         self._queue.plan(key, until)
 
+    def start_again(self, key: Key, now: float) -> None:
+        """Treat an element as new, unless it is gone or has only just started."""
+        if self._times.get(key, 0) > 1:
+            self._times[key] = 0
+            self.put_off(key, now)
+
     def due(self) -> float:
         """When the next one is due."""
         return self._queue.earliest()

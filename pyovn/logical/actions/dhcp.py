@@ -114,11 +114,11 @@ def encode_option(code: int, value: bytes) -> bytes:
     return b"".join(bytes([code, len(part)]) + part for part in (value[at : at + MAX_OPTION] for at in starts))
 
 
-_V4_KINDS: Mapping[str, Callable[[Setting], bytes]] = {
+DHCPV4_ENCODERS: Mapping[str, Callable[[Setting], bytes]] = {
     "bool": _first_integer(1), "uint8": _first_integer(1), "uint16": _first_integer(2), "uint32": _first_integer(4),
     "ipv4": _integers(4), "static_routes": _routes, "str": _text, "host_id": _host, "domains": _domains,
 }  # fmt: skip
-_V6_KINDS: Mapping[str, Callable[[Setting], bytes]] = {
+DHCPV6_ENCODERS: Mapping[str, Callable[[Setting], bytes]] = {
     "ipv6": _integers(16), "mac": _integers(6), "str": _text, "domain": lambda setting: encode_domain(_text(setting).decode()),
 }  # fmt: skip
 _FIRST = ("bootfile_name", "bootfile_name_alt", "next_server")
@@ -145,7 +145,7 @@ class PutDhcpOptions(Value, frozen=True):
         rest = [s for s in self.settings if s is not offer]
         first = [s for name in _FIRST for s in rest if s.option.name == name]
         for setting in (*first, *(s for s in rest if s.option.name not in _FIRST)):
-            value = _V4_KINDS[setting.option.kind](setting)
+            value = DHCPV4_ENCODERS[setting.option.kind](setting)
             payload += encode_option(setting.option.code, value)
         return [controller(Opcode.PUT_DHCP_OPTS, environment, payload, pause=True)]
 
@@ -164,7 +164,7 @@ class PutDhcpv6Options(Value, frozen=True):
         """A packet-in for which processing pauses: result field, then code and length with 16 bits each and value."""
         payload = result_bit(subfield_of(self.target))
         for setting in self.settings:
-            value = _V6_KINDS[setting.option.kind](setting)
+            value = DHCPV6_ENCODERS[setting.option.kind](setting)
             payload += setting.option.code.to_bytes(2, "big") + len(value).to_bytes(2, "big") + value
         return [controller(Opcode.PUT_DHCPV6_OPTS, environment, payload, pause=True)]
 

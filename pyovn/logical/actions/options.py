@@ -1,4 +1,7 @@
-"""The DHCP options by name (ovn-nb(5), DHCP_Options)."""
+"""The DHCP options by name (ovn-nb(5), DHCP_Options), with their codes (RFC 2132, RFC 8415 and others) and types.
+
+`ovn-northd` publishes this list in the southbound database. The codes 0, 253 and 254 stand for fields of the DHCP header.
+"""
 
 from __future__ import annotations
 
@@ -12,6 +15,13 @@ class Option(NamedTuple):
     code: int
     kind: str
     """DHCPv4: bool, uint8, uint16, uint32, ipv4, static_routes, str, host_id or domains; DHCPv6: ipv6, str, mac or domain."""
+
+
+class PublishedOptions(NamedTuple):
+    """Options in the southbound database that are not in this list, or differ from it. A newer `ovn-northd` may publish them."""
+
+    dhcpv4: tuple[Option, ...] = ()
+    dhcpv6: tuple[Option, ...] = ()
 
 
 _DHCPV4 = """

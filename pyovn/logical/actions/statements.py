@@ -12,6 +12,7 @@ from typing import Any
 from pyovn.core.value import Value
 from pyovn.logical.actions.environment import Action, EncodeEnvironment, encode_all
 from pyovn.logical.actions.fields import Load
+from pyovn.logical.actions.options import DHCPV4_OPTIONS, DHCPV6_OPTIONS, PublishedOptions
 from pyovn.logical.actions.read import Parsed, parse_actions
 from pyovn.logical.actions.reader import ActionContext, subfield_of
 from pyovn.logical.expression import Expression, conjoin
@@ -133,6 +134,14 @@ def read_statements(text: str, pipeline: Pipeline, table: int) -> Statements:
             pass
     whole = parse_whole(text, pipeline, table)
     return Statements((Statement(whole.needs, text, whole.actions),), whole.needs)
+
+
+def read_with_options(text: str, pipeline: Pipeline, table: int, published: PublishedOptions) -> Statements:
+    """Like `read_statements`, for actions that may use further DHCP options."""
+    dhcpv4, dhcpv6 = ({option.name: option for option in options} for options in published)
+    context = ActionContext(pipeline, table, dhcpv4_options=DHCPV4_OPTIONS | dhcpv4, dhcpv6_options=DHCPV6_OPTIONS | dhcpv6)
+    parsed = parse_actions(text, context)
+    return Statements((Statement(_one(parsed.needs), text, parsed.actions),), _one(parsed.needs))
 
 
 @lru_cache(maxsize=_KEPT)

@@ -15,7 +15,7 @@ from pyovn.packet import bfd, udp
 from pyovn.packet.bfd import DOWN, INIT, UP, Bfd
 from pyovn.query import Engine
 from pyovn.schemas import sb
-from tests.controller.rows import feed, host, uuid
+from tests.controller.rows import OURS, feed, host, uuid
 
 ROUTER, SWITCH, PORT, PEER, ROW = (uuid(number) for number in (0x50, 0x51, 0x52, 0x53, 0x54))
 PEER_IP = 0x0A000002
@@ -121,3 +121,43 @@ def test_a_session_that_is_no_longer_wanted_is_silent() -> None:
     feed(db, sb.BFD, ROW, **{**row_columns(db), "status": "admin_down"})
     assert not list(sessions.tick(5.0))
     assert sessions.due() == float("inf")
+
+
+def written(sessions: Sessions, now: float) -> list[str]:
+    list(sessions.tick(now))
+    return [operation.row["status"] for operation in sessions.operations()]
+
+
+def test_status_from_before_a_restart_ends_after_one_detection_time() -> None:
+    sessions = Sessions(gateway(status="up"))
+    assert written(sessions, 0.0) == written(sessions, 2.9) == []
+    assert sessions.due() == 3.0
+    assert written(sessions, 3.0) == ["down"]
+
+
+def test_status_stays_up_over_a_restart_if_the_peer_is_alive() -> None:
+    sessions = Sessions(gateway(status="up"))
+    statuses = written(sessions, 0.0)
+    for now, state in ((0.1, DOWN), (1.0, INIT), (2.0, UP), (3.0, UP)):
+        assert sessions.hear(heard(Bfd(state, 3, 9, 77, 1_000_000, 300_000)), now)
+        statuses += written(sessions, now)
+    assert statuses == []
+
+
+def test_status_from_a_restored_database_is_corrected() -> None:
+    db = gateway()
+    sessions = Sessions(db)
+    assert written(sessions, 0.0) == []
+    feed(db, sb.BFD, ROW, **{**row_columns(db), "status": "up"})
+    assert written(sessions, 10.0) == ["down"]
+
+
+def test_only_the_gateway_that_has_bound_the_port_writes_the_status() -> None:
+    db = gateway(status="init")
+    port = db.get(sb.PortBinding, PORT)
+    columns = {name: getattr(port, name) for name in ("logical_port", "type", "datapath", "tunnel_key", "mac", "options")}
+    sessions = Sessions(db)
+    feed(db, sb.PortBinding, PORT, chassis=uuid(0x99), **columns)
+    assert written(sessions, 0.0) == []
+    feed(db, sb.PortBinding, PORT, chassis=OURS, **columns)
+    assert written(sessions, 0.1) == ["down"]

@@ -9,7 +9,7 @@ from pyovn.controller.pinctrl.learning import Neighbor
 from pyovn.core.machine import NEVER
 from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch
-from tests.controller.rows import BRIDGE, OURS, feed, host, uuid
+from tests.controller.rows import BRIDGE, OURS, chassis, feed, host, tunnel, uuid
 
 SWITCH, PATCH, MACHINE, GATEWAY, WIRE = (uuid(number) for number in (0x51, 0x52, 0x53, 0x54, 0x55))
 MAC, IP = 0x000020201213, 0xAC180401
@@ -48,7 +48,7 @@ def machine(db: Engine, *mac: str, **options: str) -> None:
 
 def check(db: Engine, expected: set[tuple[int, int, int | None]]) -> None:
     """These (port, MAC, IP) are announced."""
-    assert {tuple(of[1:]) for of in db.items(ANNOUNCED)} == expected
+    assert {tuple(of[1:4]) for of in db.items(ANNOUNCED)} == expected
 
 
 def test_a_gateway_announces_its_router_s_addresses() -> None:
@@ -127,6 +127,36 @@ def test_what_went_and_came_back_is_announced_anew() -> None:
     assert announcer.due() == NEVER
     feed(db, sb.HAChassis, uuid(0x61), chassis=OURS, priority=1)
     assert len(list(announcer.tick(5))) == 1
+
+
+def finished(db: Engine) -> GarpSender:
+    """A sender that has sent all its announcements."""
+    announcer = GarpSender(db)
+    assert sum(len(list(announcer.tick(now))) for now in range(20)) == 5
+    return announcer
+
+
+def test_gateway_announces_again_when_it_claims_its_port_back() -> None:
+    db = physical()
+    announcer = finished(db)
+    columns = {"logical_port": "cr", "type": "chassisredirect", "datapath": SWITCH, "tunnel_key": 3, "ha_chassis_group": uuid(0x60)}
+    feed(db, sb.PortBinding, GATEWAY, chassis=uuid(0x99), **columns)
+    assert not list(announcer.tick(30))
+    feed(db, sb.PortBinding, GATEWAY, chassis=OURS, **columns)
+    assert [now for now in range(31, 60) for _ in announcer.tick(now)] == [31, 32, 34, 38, 46]
+
+
+def test_gateway_announces_again_when_it_hears_its_backup_again() -> None:
+    """This needs no southbound database."""
+    db = physical()
+    backup, compute = chassis(db, 0x10, "hv2", "192.0.2.2"), chassis(db, 0x20, "hv3", "192.0.2.3")
+    tunnel(db, 0x110, "hv2", "192.0.2.2", 20, state="down")
+    tunnel(db, 0x120, "hv3", "192.0.2.3", 21, state="up")
+    feed(db, sb.HAChassis, uuid(0x62), chassis=backup, priority=0)
+    feed(db, sb.HAChassisGroup, uuid(0x60), name="cr", ha_chassis=(uuid(0x61), uuid(0x62)), ref_chassis=(compute,))
+    announcer = finished(db)
+    tunnel(db, 0x110, "hv2", "192.0.2.2", 20, state="up")
+    assert len(list(announcer.tick(30))) == 1
 
 
 def test_frames() -> None:
