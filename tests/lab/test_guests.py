@@ -99,3 +99,21 @@ def test_an_address_by_dhcpv6() -> None:
     guest.up = False
     assert str(guest.dhcp6()) == "fd00:1::1/128"
     assert guest.ping("fd00:2::1").received == 1
+
+
+def test_dhcp_option_of_a_newer_northd_is_served() -> None:
+    net, _, _ = routed()
+
+    def userdata() -> str:
+        net.wait(1)
+        return net.must("node1", "ovs-ofctl -O OpenFlow15 dump-flows br-int")
+
+    options = 'options:server_id=10.0.1.254 options:server_mac=02:00:00:00:01:01 options:lease_time=60 options:example=\'"\\"abc\\""\''
+    net.must(
+        "node1", f"ovn-nbctl --wait=sb --id=@o create DHCP_Options cidr=0.0.0.0/0 {options} -- set Logical_Switch_Port p1 dhcpv4_options=@o"
+    )
+    net.stop("node1", "ovn-northd")
+    row = net.must("node1", "ovn-sbctl create DHCP_Options name=example code=224 type=str").strip()
+    assert "e0.03.61.62.63" in userdata()
+    net.must("node1", f"ovn-sbctl set DHCP_Options {row} code=225")
+    assert "e1.03.61.62.63" in userdata()
