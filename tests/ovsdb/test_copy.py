@@ -35,7 +35,6 @@ STEPS: list[tuple[str, Any, Any]] = [
     ("update", {"old": {"name": "b"}, "new": {"name": "c", "other_config": ["map", []]}}, ("c", {})),
     ("update3", {"delete": None}, None),
     ("update3", {"delete": None}, None),
-    ("update3", {"modify": {"name": "z"}}, None),
     ("update", {"new": {"name": "d", "unheard_of": ["set", []]}}, ("d", {})),
     ("update", {"old": {"name": "d"}}, None),
 ]

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from typing import Any
-from unittest.mock import Mock
+from unittest.mock import Mock, patch
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from pyovn.ovsdb.client.copy import Interest
+from pyovn.ovsdb.client.copy import Copy, Interest
 from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.operation import EVERY, Condition, Delete, Insert, Mutate, Mutation, Named, Operation, Update, by_uuid
@@ -225,6 +225,46 @@ def test_conditions_that_change_while_away_hold_on_return() -> None:
     wire.cut()
     wire.run(seconds=20)
     assert [row.name for row in wire.replica.rows(SWITCH).values()] == ["b"]
+
+
+@pytest.mark.parametrize("is_update_in_flight", [False, True])
+def test_a_client_does_not_resume_from_a_transaction_under_other_conditions(is_update_in_flight: bool) -> None:
+    database = empty_database()
+    same_row = Insert(SWITCH, {"name": "b"}, uuid="00000000-0000-4000-8000-00000000000b")
+    names = [Condition("name", "==", name) for name in "ab"]
+    wire = pair(database, remembers=True, tables={SWITCH: Interest(where=(names[0],))})
+    commit(database, Insert(SWITCH, {"name": "a"}), same_row)
+    if not is_update_in_flight:
+        wire.run()
+    commit(database, Delete(SWITCH, [names[1]]))
+    wire.replica.set_conditions(SWITCH, names)
+    wire.run()
+    wire.cut()
+    commit(database, same_row)
+    wire.run(seconds=20)
+    assert sorted(row.name for row in wire.replica.rows(SWITCH).values()) == ["a", "b"]
+
+
+def test_a_client_resumes_from_the_update_that_its_new_conditions_brought() -> None:
+    database = empty_database()
+    wire = pair(database, remembers=True, tables={SWITCH: Interest(where=())})
+    commit(database, Insert(SWITCH, {"name": "a"}))
+    wire.replica.set_conditions(SWITCH, None)
+    wire.run()
+    wire.cut()
+    with patch.object(Copy, "replace_all") as fetched_all:
+        wire.run(seconds=20)
+    assert wire.replica.connected and not fetched_all.called
+
+
+def test_a_client_fetches_all_rows_when_an_unknown_one_is_modified() -> None:
+    database = empty_database()
+    wire = pair(database, remembers=True)
+    commit(database, Insert(SWITCH, {"name": "a"}))
+    wire.servers["unix:a"].take()
+    commit(database, Update(SWITCH, EVERY, {"name": "b"}))
+    wire.run(seconds=20)
+    assert same(wire.replica, database)
 
 
 def test_columns_not_asked_for_hold_their_defaults() -> None:

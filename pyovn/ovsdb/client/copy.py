@@ -20,6 +20,7 @@ from pyovn.ovsdb.data.difference import diff_type, patched
 from pyovn.ovsdb.data.schema import BaseType, DatabaseSchema, TableSchema, Type
 from pyovn.ovsdb.data.value import AS_IS, PYTHON_TYPES, Reader, from_json, reader, sharing
 from pyovn.ovsdb.engine.tabledata import TableData, tables_data
+from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Condition, InsertRows
 from pyovn.ovsdb.protocol.own_rows import omitted_rows
 from pyovn.ovsdb.protocol.wire import condition_to_json
@@ -163,7 +164,8 @@ class Copy:
         return InitialRows(data.table, how)
 
     def apply(self, updates: Updates, *, form: str, transaction_id: str = "") -> list[Change]:
-        """Apply an `update` or `update2`. Where it contradicts the copy, the server is right."""
+        """Apply an `update` or `update2`. Where it contradicts the copy, the server is right; a difference to an unknown row is an
+        error."""
         return self._all_or_none(self._applying(updates, form))
 
     def apply_encoded(self, updates: msgspec.Raw, inserting: Sequence[InsertRows]) -> list[Change]:
@@ -209,7 +211,9 @@ class Copy:
         if "delete" in update:
             return () if known is None else (_put(data, uuid, None),)
         if "modify" in update:
-            return () if known is None else (_put(data, uuid, self._modified(name, known, update["modify"])),)
+            if known is None:
+                raise OvsdbError("inconsistent update", f"the server has modified row {uuid} of {name}, which the copy lacks")
+            return (_put(data, uuid, self._modified(name, known, update["modify"])),)
         row = update["insert"] if "insert" in update else update["initial"]
         return (_put(data, uuid, self._read_row[name](uuid, row)),)
 

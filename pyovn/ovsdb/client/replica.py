@@ -67,7 +67,9 @@ class Replica:
     ) -> None:  # fmt: skip
         self._copy: Copying = _copy_of(schema, tables) if isinstance(schema, ModuleType) else schema
         self.name = self._copy.name
-        self._monitor = ["monid", self.name]
+        self._monitor: list[Any] = ["monid", self.name]
+        self._former_monitor: list[Any] | None = None
+        """Each change of conditions renames the monitor. This is its old id, until the first update under the new conditions."""
         self.refusal = ""
         self.synced = False
         self.lock = lock
@@ -84,6 +86,7 @@ class Replica:
         self._schema: DatabaseSchema | None = None
         self._method = 0
         self._last_transaction = NO_TRANSACTION
+        """From where to resume: the copy has exactly the rows that met the server's present conditions after this transaction."""
         self._watching = False
         self._known_index = 0
         self._offers: dict[str, dict[str, Any]] = {}
@@ -261,6 +264,7 @@ class Replica:
         self._framer = Framer()
         self._replies.clear()
         self._offers.clear()
+        self._monitor, self._former_monitor = ["monid", self.name], None
         if self._not_server:
             self._ask("get_server_id", [], self._on_server_id)
         self._ask("monitor_cond", ["_Server", SERVER_MONITOR, {"Database": [{"columns": SERVER_COLUMNS}]}], self._on_server)
@@ -455,12 +459,17 @@ class Replica:
         if message.method in ("update", "update2", "update3"):
             if params[0] == SERVER_MONITOR:
                 self._hear_of_servers(params[-1])
-            elif params[0] == self._monitor:
+            elif self._is_our_monitor(params[0]):
+                if params[0] == self._monitor:
+                    self._former_monitor = None
                 self._update(message.method, params, params[1] if message.method == "update3" else NO_TRANSACTION)
         elif message.method in ("locked", "stolen") and params == [self.lock]:
             self._owns_lock = message.method == "locked"
-        elif message.method == "monitor_canceled" and params == [self._monitor]:
+        elif message.method == "monitor_canceled" and any(map(self._is_our_monitor, params)):
             self._hang_up("the server has canceled the monitor")
+
+    def _is_our_monitor(self, ident: Any) -> bool:
+        return ident is not None and ident in (self._monitor, self._former_monitor)
 
     def _update(self, form: str, params: Sequence[Any], transaction_id: str) -> None:
         if isinstance(self._copy, Copy) and form != "update" and (isinstance(params, Undecoded) or self._omitting in self._under_way):
@@ -482,10 +491,14 @@ class Replica:
         if wanted:
             changed = {name: [{"where": [True] if where is None else self._copy.conditions(name, where)}] for name, where in wanted.items()}
             self._conditions_under_way = True
-            self._ask("monitor_cond_change", [self._monitor, self._monitor, changed], self._on_conditions)
+            self._former_monitor, self._monitor = self._monitor, ["monid", self.name, self._next_id]
+            self._ask("monitor_cond_change", [self._former_monitor, self._monitor, changed], self._on_conditions)
 
     def _on_conditions(self, reply: Reply) -> None:
         if reply.error is None:
+            if self._former_monitor is not None:
+                # No update says from which transaction on the new conditions hold. Before, they may have matched other rows.
+                self._last_transaction, self._former_monitor = NO_TRANSACTION, None
             self._conditions_under_way = False
         else:
             # Rows would be missing. The next connection asks for them at its start, or for all rows if that is refused too.
