@@ -4,7 +4,7 @@ It is one machine (`controller.py`) between the southbound database, the host's 
 result of queries (`pyovn.query`). When a VM is plugged in:
 
     binding/                its interface names a logical port, which the host claims; its datapath and those behind it become local
-    needs.py                so the host needs more southbound rows; `monitor_conditions.py` holds changes back until all have come
+    needs.py                so the host needs more southbound rows; `monitor_conditions.py` lets the datapaths be used when these have come
     lflow/                  their logical flows are compiled to OpenFlow
     physical/               flows are added between interfaces, tunnels and the logical pipelines; `rules.py` lists all that make flows
     ofctrl/                 the switch gets the difference in one bundle

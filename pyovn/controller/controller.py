@@ -49,11 +49,10 @@ from pyovn.core.failure import LeftOut
 from pyovn.core.machine import NEVER
 from pyovn.edits.writer import OPERATIONS, Unit, Writer
 from pyovn.openflow.connection import Channel
-from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.data.schema import DatabaseSchema
 from pyovn.ovsdb.operation import Mutate, Mutation, Operation, by_uuid
 from pyovn.ovsdb.store import Store
-from pyovn.query import Engine
+from pyovn.query import Change, Engine
 from pyovn.query.declared import Declared
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import GlobalOptions
@@ -170,7 +169,7 @@ class Controller:
         if self._is_computing or self.desk.is_behind:
             return self._now
         desk = self.desk.due() if self.switch.connected else NEVER
-        others = (self.progress, self._claims, self.sb, self.ovs)
+        others = (self.progress, self._claims, self.zones, self.sb, self.ovs)
         return min(self.switch.due(), desk, *(other.due(self._now) for other in others))
 
     def take(self) -> list[object]:
@@ -219,7 +218,7 @@ class Controller:
 
     def _feed(self) -> None:
         host_changes = self.ovs.store.take_changes()
-        self._apply([*self.interest.take_changes(host_changes), *host_changes], is_complete=self.interest.is_complete)
+        self._apply([*self.interest.take_changes(host_changes, self._now), *host_changes], is_complete=self.interest.is_complete)
 
     def _apply(self, changes: list[Change], *, is_complete: bool) -> None:
         self.db.feed(changes)
@@ -248,7 +247,7 @@ class Controller:
         host_changes = self.ovs.store.take_changes()
         if len(host_changes) > CHANGES_A_TURN:
             yield
-        changes, is_complete = [*self.interest.take_changes(host_changes), *host_changes], self.interest.is_complete
+        changes, is_complete = [*self.interest.take_changes(host_changes, self._now), *host_changes], self.interest.is_complete
         if len(changes) > CHANGES_A_TURN:
             yield
         self._apply(changes, is_complete=is_complete)
@@ -327,7 +326,7 @@ class Controller:
             ref = integration_bridge(self.db)
             bridge = self.db.get(vswitch.Bridge, ref) if ref else None
             self.zones.restore(bridge.external_ids if bridge else {})
-        self.switch.empty(self.zones.follow())
+        self.switch.empty(self.zones.follow(self._now))
         self._vteps.follow()
 
     def _program(self, now: float) -> None:
@@ -343,9 +342,8 @@ class Controller:
             # What has changed while the switch was busy is computed next.
             self._is_computing = self.switch.is_sending or (was_busy and not self.switch.is_busy)
             if not was_busy:
-                self.progress.follow(*self.db.take(CLAIMED), self.sb.store.connected and self.interest.is_complete)
-                if self.interest.met and not self._awaits_ports():
-                    wanted = next((row.nb_cfg for row in self.sb.store.rows(sb.SBGlobal).values()), 0)
+                self.progress.follow(*self.db.take(CLAIMED), self.interest.is_current)
+                wanted = None if self._awaits_ports() else self.interest.nb_cfg
         if self.switch.connected:
             self.progress.confirm(wanted, now)
 
@@ -373,7 +371,9 @@ class Controller:
         self._has_gained = False
         adjusted = {said.name for said in chain(*self.db.take(METERS))}
         self.switch.adjust(self.allocators.meters.of[name] for name in adjusted & self.allocators.meters.of.keys())
-        self.switch.end(self.db.take(LET_THROUGH).lost + self.db.take(BY_NEXT_HOP).lost)
+        if not self.zones.spared:
+            # Otherwise the balancers and next hops of a gateway may come back.
+            self.switch.end(self.db.take(LET_THROUGH).lost + self.db.take(BY_NEXT_HOP).lost)
         return True
 
     def _serve(self, now: float) -> None:
@@ -384,7 +384,7 @@ class Controller:
             self.switch.send(message)
 
     def _may_write_network(self, now: float) -> bool:
-        """While changes are held back, the queries do not see what has been written, and would write it again."""
+        """While all changes are held back, the queries do not see what has been written, and would write it again."""
         return self.sb.ready(now) and self.interest.is_complete
 
     def _write_network(self, now: float) -> None:

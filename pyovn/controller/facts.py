@@ -44,6 +44,21 @@ class HostDatabase(NamedTuple):
 HOST_DATABASE = "database"
 
 
+class Conditional(NamedTuple):
+    """The host copies only some datapaths of the southbound database: those with the fact `Copied`."""
+
+    is_on: bool = True
+
+
+CONDITIONAL = "conditional"
+
+
+class Copied(NamedTuple):
+    """The copy has a datapath's ports, its flows and their sets; the reference is the datapath's."""
+
+    datapath: str
+
+
 class CtZone(NamedTuple):
     """The conntrack zone of a port or router; the reference is its name."""
 
@@ -106,6 +121,11 @@ def process(db: Engine) -> Process:
     found = db.get(Process, PROCESS)
     assert found is not None
     return found
+
+
+def is_copied(db: Engine, datapath: str) -> bool:
+    """Whether the copy has the rows of the datapath, without which it must not be used."""
+    return db.get(Copied, datapath) is not None or db.get(Conditional, CONDITIONAL) is None
 
 
 def zone_number(db: Engine, name: str) -> int | None:

@@ -1,141 +1,212 @@
 """Conditional monitoring of the southbound database: a host copies what it needs (`needs.py`), or everything with `ovn-monitor-all`.
 
-Rows that lead to others come some round trips before these. Meanwhile their changes are held back, so the agent only ever sees complete
-states: no flow without its address sets, no port without its ACLs. The needs follow from the newest rows, in an engine of their own.
+Rows that lead to others come some round trips before these. The needs follow from the newest rows, in an engine of their own. The agent's
+other queries get the rows with these invariants:
+
+- A datapath is in use only when the copy has its ports and flows, and the sets that these name (the fact `Copied`). So no port is claimed,
+  forwards packets or is reported as installed before its ACLs. Nothing else waits for a new datapath.
+- A datapath in use always has a state that the database once had. If a change makes it need further rows, its changes are held until these
+  have come (`held_changes.py`). Claims, failover, BFD, MAC bindings and health checks go on meanwhile.
+- Every wait ends after a bounded number of round trips, however fast the database changes. If each answer only leads to further needs, the
+  host asks for a while for all rows of that kind, such as all address sets; then none can be missing. A new datapath waits only briefly for
+  the new datapaths behind it. The start and `nb_cfg` wait only as long as it can take to get the rows that existed at the time.
+
+Without a connection no wait ends, and the datapaths keep their flows.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections import deque
 
-from pyovn.controller.facts import PROCESS, Fact, Process
+from pyovn.controller.binding.local_datapaths import LOCAL, NEIGHBORS, local_levels
+from pyovn.controller.facts import CONDITIONAL, PROCESS, Conditional, Copied, Fact, Process
+from pyovn.controller.held_changes import HeldChanges
 from pyovn.controller.host.settings import is_on, open_vswitch
-from pyovn.controller.needs import NEEDS, PARTICULAR, READ, SMALL_ROWS, Clause, Need, Step, names_sets
+from pyovn.controller.needs import HOST, NEEDS, NOBODY, PARTICULAR, READ, Clause, all_rows, names_sets, wider
+from pyovn.controller.subscription import Subscription
 from pyovn.ovsdb.change import Change
-from pyovn.ovsdb.engine.history import NetChanges, add_to
-from pyovn.ovsdb.operation import Condition
-from pyovn.ovsdb.row import Table, table_schema
 from pyovn.ovsdb.store import Store
+from pyovn.query import Change as AnyChange
 from pyovn.query import Engine
 from pyovn.schemas import sb
 from pyovn.schemas.vswitch_settings import HostIds
 
-MAX_CLAUSES = 500
-"""A host that needs more of a table of small rows copies all of it, because each change of a table's conditions repeats them all."""
+NARROW_ANSWERS = 2
+"""If a datapath still waits after so many answers, the host asks for all rows of the missing kinds. A group's flows and their sets take
+two."""
+WIDE_S = 300.0
+"""How long it then copies these."""
+NEIGHBOR_ANSWERS = 8
+"""For so many answers a new datapath that has its rows waits for those behind it."""
+ANSWERS_A_LINK = 3
+"""A link leads to the peer port, that to its gateway, and that to the next datapath's ports."""
+OTHER_ANSWERS = 12 + NEIGHBOR_ANSWERS
+"""Enough for the way from the chassis to its ports, and from the last datapath to its sets."""
+
+EVERYTHING = tuple((HOST, all_rows(table)) for table in PARTICULAR)
 
 
 class MonitorConditions:
     """Keeps the store's conditions in line with the needs, and passes on its changes."""
 
     def __init__(self, store: Store, process: Process) -> None:
-        self.asked = 0
-        """How often the conditions changed."""
         self._store = store
         self._db = Engine()
         self._db.feed([Fact(Process, PROCESS, None, process)])
+        self._subscription = Subscription(store)
+        self._held = HeldChanges(self._db)
         self._everything = False
-        self._clauses: dict[type[Table], dict[Clause, Condition]] = {table: {} for table in PARTICULAR}
-        """What the store has been asked for."""
-        self._missing: dict[Need, None] = {}
-        """Needed, and not asked for."""
-        self._surplus: dict[Clause, None] = {}
-        """Asked for, and perhaps not needed."""
-        self._awaited: Step | None = None
-        """The earliest step of what has been asked for and has not come."""
-        self._held: NetChanges = {}
-        self._has_begun = False
-        self._apply(PARTICULAR)
+        self._wide_until: dict[Clause, float] = {}
+        self._has_host_rows = False
+        self._is_conditional = False
+        """Whether the agent has the fact `Conditional`."""
+        self._facts: list[Fact] = []
+        self._copied: set[str] = set()
+        self._loading: dict[str, int | None] = {}
+        """The datapaths that are needed and not in use yet, each with the answer that completed its own rows."""
+        self._waiting_since: dict[str, int] = {}
+        """The datapaths that are held, or lack rows of a kind that can be asked for as a whole; each with the number of answers then."""
+        self._configurations: deque[tuple[int, int]] = deque()
+        """The values of `nb_cfg` for which rows may be missing, each with the number of answers when it came."""
+        self._nb_cfg: int | None = None
+
+    @property
+    def asked(self) -> int:
+        """How often the conditions changed."""
+        return self._subscription.requests
 
     @property
     def is_complete(self) -> bool:
-        """Whether the copy has all that its rows lead to. The ports of new interfaces may be missing, except at the start."""
-        return self._has_begun and self._awaited in (None, Step.PLUGGED) and all(step is Step.PLUGGED for step, _ in self._missing)
+        """Whether the agent has got its first complete state, and the rows that name this host."""
+        return self._nb_cfg is not None and self._has_host_rows
 
     @property
     def met(self) -> bool:
         """Whether all needed rows are there, and up to date."""
-        return self._has_begun and self._store.connected and self._awaited is None and not self._missing
+        return self.is_complete and self._store.connected and not self._subscription.missing
 
-    def take_changes(self, host_changes: Iterable[Change]) -> Iterable[Change]:
-        """Given the changes of the host's database, ask for what is missing. Returns the changes up to the copy's state, if complete."""
-        changes = self._store.take_changes()
+    @property
+    def nb_cfg(self) -> int | None:
+        """The latest configuration whose rows the agent has; None without a connection."""
+        return self._nb_cfg if self._store.connected else None
+
+    def is_current(self, datapath: str) -> bool:
+        """Whether the agent has the datapath's newest rows."""
+        return self._store.connected and self.is_complete and datapath not in self._held.subjects
+
+    def take_changes(self, host_changes: list[Change], now: float) -> list[AnyChange]:
+        """Given the changes of the host's database, ask for what is missing. Returns the changes of rows and facts for the agent."""
+        changes, is_answered = self._store.take_changes(), self._subscription.take_answer()
         self._db.feed(host_changes)
         self._db.feed(change for change in changes if _may_lead_on(change))
-        if open_vswitch(self._db) is not None:
-            self._follow()
-        if self.is_complete and not self._held:
-            return changes
-        add_to(self._held, changes)
-        if not self.is_complete:
-            return ()
-        held, self._held = self._held, {}
-        return held.values()
+        if open_vswitch(self._db) is None:
+            self._held.hold(changes)
+            return []
+        is_news = self._follow_needs()
+        self._follow_waits(now)
+        # A database in this process answers at once.
+        if self._subscription.ask() and self._subscription.take_answer():
+            is_answered = True
+        if not (changes or is_answered or is_news):
+            return []
+        released = self._release(changes)
+        facts, self._facts = self._facts, []
+        return [*released, *facts]
 
-    def _follow(self) -> None:
-        if self._everything is not is_on(self._db, HostIds.ovn_monitor_all):
+    def _follow_needs(self) -> bool:
+        """Update the needs and the needed datapaths; returns whether any have changed."""
+        is_switched = self._everything is not is_on(self._db, HostIds.ovn_monitor_all)
+        if is_switched:
             self._everything = not self._everything
-            self._begin_anew()
-        if not self._everything:
-            self._note(*self._db.take(NEEDS))
-        # One request at a time, whose answer may make later steps needless. Before the connection, all go along with the first one.
-        while self._store.conditions_applied or not self._store.connected:
-            if self._store.conditions_applied:
-                self._awaited = None
-            if not self._missing:
-                break
-            self._ask(min(step for step, _ in self._missing))
-        if self._store.conditions_applied:
-            self._has_begun = True
-            self._drop_surplus()
+            self._subscription.note(*((EVERYTHING, ()) if self._everything else ((), EVERYTHING)))
+        if self._everything:
+            return is_switched
+        needs, local = self._db.take(NEEDS), self._db.take(LOCAL)
+        self._subscription.note(*needs)
+        self._loading.update((datapath, None) for datapath, _ in local.gained)
+        for datapath, _ in local.lost:
+            self._loading.pop(datapath, None)
+            if datapath in self._copied:
+                self._copied.remove(datapath)
+                self._facts.append(Fact(Copied, datapath, Copied(datapath), None))
+        return is_switched or any(needs)
 
-    def _begin_anew(self) -> None:
-        """`ovn-monitor-all` has changed. Without it, the copy has all rows so far, so all needs are known and can be asked for at once."""
-        needs = () if self._everything else self._db.items(NEEDS)
-        self._clauses = {table: {} for table in PARTICULAR}
-        for _, clause in needs:
-            self._clauses[clause.table][clause] = _condition(clause)
-        self._missing, self._surplus, self._awaited = {}, {}, Step.LINKS
-        self._apply(PARTICULAR)
+    def _follow_waits(self, now: float) -> None:
+        """Need all rows of the missing kinds if a wait has lasted too long, and stop that later."""
+        for clause in [clause for clause, until in self._wide_until.items() if until <= now]:
+            del self._wide_until[clause]
+            self._subscription.note((), [(NOBODY, clause)])
+        answers, missing = self._subscription.answers, self._subscription.missing
+        kinds = [(reason.datapath, wide) for reason, clause in missing if reason.is_essential and (wide := wider(clause))]
+        waiting = {datapath for datapath, _ in kinds} | (self._held.subjects if kinds else set())
+        self._waiting_since = {datapath: self._waiting_since.get(datapath, answers) for datapath in waiting}
+        if kinds and (answers >= min(self._waiting_since.values()) + NARROW_ANSWERS or self._is_overdue()):
+            for clause in dict.fromkeys(wide for _, wide in kinds if wide not in self._wide_until):
+                self._wide_until[clause] = now + WIDE_S
+                self._subscription.note([(NOBODY, clause)], ())
 
-    def _note(self, gained: Iterable[Need], lost: Iterable[Need]) -> None:
-        for need in lost:
-            self._missing.pop(need, None)
-            self._surplus[need[1]] = None
-        self._missing.update((need, None) for need in gained if need[1] not in self._clauses[need[1].table])
+    def _release(self, changes: list[Change]) -> list[Change]:
+        """The changes that the agent may see. New datapaths whose rows are among them come into use."""
+        reasons = {reason for reason, _ in self._subscription.missing}
+        lacking = {reason.datapath for reason in reasons if reason.is_essential}
+        self._has_host_rows = HOST not in reasons
+        self._follow_configuration(is_consistent=self._has_host_rows and lacking.isdisjoint(self._copied))
+        if self._nb_cfg is None or not self._has_host_rows:
+            # The agent gets nothing before its first complete state. Nor after a new name, or while all rows are on their way.
+            self._held.hold(changes)
+            released = []
+        else:
+            released = self._held.release(changes, lacking & self._copied)
+            self._tell_mode()
+        if self._has_host_rows:
+            self._admit(lacking | self._held.subjects, {reason.datapath for reason in reasons})
+        return released
 
-    def _ask(self, step: Step) -> None:
-        clauses = [clause for of, clause in self._missing if of is step]
-        for clause in clauses:
-            self._clauses[clause.table][clause] = _condition(clause)
-        self._missing = {need: None for need in self._missing if need[1] not in self._clauses[need[1].table]}
-        self._awaited = step if self._awaited is None else min(step, self._awaited)
-        self._apply({clause.table: None for clause in clauses})
+    def _tell_mode(self) -> None:
+        if self._is_conditional is self._everything:
+            self._is_conditional, fact = not self._everything, Conditional()
+            self._facts.append(Fact(Conditional, CONDITIONAL, *((None, fact) if self._is_conditional else (fact, None))))
 
-    def _drop_surplus(self) -> None:
-        """Only when nothing is missing: a row that one clause has brought may be about to be needed by another."""
-        if not self._surplus:
+    def _admit(self, incomplete: set[str], unexplored: set[str]) -> None:
+        """Put the new datapaths to use that have their rows. They wait a little for their links and for the datapaths behind these."""
+        answers = self._subscription.answers
+        for datapath, since in self._loading.items():
+            if since is None and datapath not in incomplete:
+                self._loading[datapath] = answers
+        before: dict[str, list[str]] = {}
+        for datapath in self._loading:
+            for neighbor in NEIGHBORS(self._db, datapath):
+                before.setdefault(neighbor, []).append(datapath)
+        delayed, unvisited = set(), [datapath for datapath in self._loading if datapath in incomplete or datapath in unexplored]
+        while unvisited:
+            delayed.add(datapath := unvisited.pop())
+            unvisited += before.pop(datapath, ())
+        for datapath, since in list(self._loading.items()):
+            if since is not None and datapath not in incomplete and (datapath not in delayed or answers >= since + NEIGHBOR_ANSWERS):
+                del self._loading[datapath]
+                self._copied.add(datapath)
+                self._facts.append(Fact(Copied, datapath, None, Copied(datapath)))
+
+    def _follow_configuration(self, *, is_consistent: bool) -> None:
+        """Advance `nb_cfg`, whose first value ends the start."""
+        if not self._store.synced:
             return
-        needs = self._db.items(NEEDS)
-        surplus = [clause for clause in self._surplus if not any((step, clause) in needs for step in Step)]
-        self._surplus = {}
-        self._apply({clause.table: None for clause in surplus if self._clauses[clause.table].pop(clause, None)})
+        newest, queue = next((row.nb_cfg for row in self._store.rows(sb.SBGlobal).values()), 0), self._configurations
+        if not self._subscription.missing:
+            self._nb_cfg = newest
+            queue.clear()
+        elif newest != (queue[-1][0] if queue else self._nb_cfg):
+            queue.append((newest, self._subscription.answers))
+        while is_consistent and self._is_overdue():
+            self._nb_cfg, _ = queue.popleft()
 
-    def _apply(self, tables: Iterable[type[Table]]) -> None:
-        for table in tables:
-            clauses = self._clauses[table]
-            is_whole = self._everything or (table in SMALL_ROWS and len(clauses) > MAX_CLAUSES)
-            self._store.set_conditions(table, None if is_whole else tuple(clauses.values()))
-            self.asked += 1
+    def _is_overdue(self) -> bool:
+        """Whether all rows of the oldest awaited configuration must have come, so that only those of later changes are missing."""
+        spare = self._subscription.answers - self._configurations[0][1] - OTHER_ANSWERS if self._configurations else 0
+        return spare > 0 and spare > ANSWERS_A_LINK * sum(1 for _ in local_levels(self._db))
 
 
 def _may_lead_on(change: Change) -> bool:
     if change.table is sb.LogicalFlow:
         return any(isinstance(row, sb.LogicalFlow) and names_sets(row) for row in (change.old, change.new))
     return change.table in READ
-
-
-def _condition(clause: Clause) -> Condition:
-    table, column, function, value = clause
-    if function == "==":
-        return Condition(column, function, value)
-    return Condition(column, function, dict([value]) if table_schema(table).columns[column].type.is_map else (value,))  # type: ignore[list-item]

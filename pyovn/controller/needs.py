@@ -7,10 +7,11 @@ flows, and flows to address sets and port groups.
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterator
-from enum import IntEnum
+from functools import cache
+from itertools import repeat
 from typing import NamedTuple
 
-from pyovn.controller.binding.local_datapaths import LOCAL, datapath_key, is_local, is_peered, local_members, port_ref
+from pyovn.controller.binding.local_datapaths import LOCAL, PEERED, datapath_key, is_local, is_peered, local_members, peer_of
 from pyovn.controller.binding.ports import PINNED, VIF, is_here
 from pyovn.controller.facts import Process
 from pyovn.controller.host.chassis import chassis_ref
@@ -20,20 +21,22 @@ from pyovn.controller.lflow.address_sets import SET_NAMES
 from pyovn.controller.lflow.names import PORT_GROUP_NAMES
 from pyovn.controller.lflow.variables import expanded
 from pyovn.ovsdb.row import Table, tables_of
-from pyovn.query import Engine, each, some
+from pyovn.query import Engine, each, index, some
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import PortOptions
 
 
-class Step(IntEnum):
-    """The order in which rows are asked for. Those of one step decide what the later ones need."""
+class Reason(NamedTuple):
+    """The datapath that needs some rows, and whether its flows would be wrong without them."""
 
-    LINKS = 0
-    """What says whether a datapath is in use here: peers, gateways and their groups."""
-    DATAPATHS = 1
-    CONTENTS = 2
-    PLUGGED = 3
-    """The ports of interfaces. They come last, so that VMs that start one after another cannot keep the copy incomplete."""
+    datapath: str
+    is_essential: bool
+
+
+HOST = Reason("", True)
+"""For the rows that name this host, without which the agent does nothing."""
+NOBODY = Reason("", False)
+"""For rows that no datapath waits for."""
 
 
 class Clause(NamedTuple):
@@ -45,7 +48,7 @@ class Clause(NamedTuple):
     value: Hashable
 
 
-Need = tuple[Step, Clause]
+Need = tuple[Reason, Clause]
 
 OF_DATAPATH = (
     sb.MACBinding, sb.StaticMACBinding, sb.MulticastGroup, sb.IGMPGroup, sb.IPMulticast, sb.ECMPNexthop, sb.AdvertisedRoute,
@@ -53,11 +56,14 @@ OF_DATAPATH = (
 )  # fmt: skip
 """Tables whose rows belong to the datapath in their column `datapath`."""
 
-SMALL_ROWS = (sb.AddressSet, sb.PortGroup, sb.HAChassis, sb.HAChassisGroup, sb.DatapathBinding)
+SMALL_ROWS = (sb.AddressSet, sb.PortGroup, sb.DatapathBinding)
 """Tables with a condition for each row, where a row costs little more than its condition."""
 
-WHOLE = (sb.SBGlobal, sb.Chassis, sb.Encap, sb.Meter, sb.MeterBand, sb.Mirror, sb.BFD, sb.ACLID, sb.DHCPOptions, sb.DHCPv6Options)
-"""The tables that every host copies."""
+WHOLE = (
+    sb.SBGlobal, sb.Chassis, sb.Encap, sb.Meter, sb.MeterBand, sb.Mirror, sb.BFD, sb.ACLID, sb.DHCPOptions, sb.DHCPv6Options,
+    sb.HAChassis, sb.HAChassisGroup,
+)  # fmt: skip
+"""The tables that every host copies. With all gateway groups, a failover never waits for a row."""
 
 PARTICULAR = tuple(table for table in tables_of(sb).values() if table not in WHOLE)
 """The tables of which a host copies only what it needs, which of some is nothing."""
@@ -68,92 +74,118 @@ READ: frozenset[type] = frozenset((
 ))  # fmt: skip
 """The southbound tables from which needs follow."""
 
+MANY_LINKS = 32
+"""A datapath with more links, such as a provider network with the routers of all tenants, does not get a condition for each."""
 
-def _equal(step: Step, table: type[Table], column: str, value: Hashable) -> Need:
-    return step, Clause(table, column, "==", value)
+LINK_TYPES = (*PEERED, "chassisredirect", "remote")
+"""The types of the ports that links lead to."""
+
+BALANCER_GROUPS = ("datapath_group", "ls_datapath_group", "lr_datapath_group")
+
+OF_ANY_GROUP = Clause(sb.LogicalFlow, "logical_dp_group", "!=", None)
 
 
-def _including(step: Step, table: type[Table], column: str, element: Hashable) -> Need:
-    return step, Clause(table, column, "includes", element)
+@cache
+def all_rows(table: type[Table]) -> Clause:
+    """The clause that every row meets."""
+    return Clause(table, "", "true", None)
+
+
+def wider(clause: Clause) -> Clause | None:
+    """The clause that includes this one and all of its kind; None for a kind of which a datapath needs only a fixed number."""
+    if clause.table in (sb.AddressSet, sb.PortGroup) or clause.column in BALANCER_GROUPS:
+        return all_rows(clause.table)
+    return OF_ANY_GROUP if clause.column == OF_ANY_GROUP.column else None
+
+
+def _equal(reason: Reason, table: type[Table], column: str, value: Hashable) -> Need:
+    return reason, Clause(table, column, "==", value)
+
+
+def _including(reason: Reason, table: type[Table], column: str, element: Hashable) -> Need:
+    return reason, Clause(table, column, "includes", element)
 
 
 def _of_host(db: Engine, _: str) -> Iterator[Need]:
     name, ours = chassis_name(db), chassis_ref(db)
     # A mirror port is on the mirrored port's switch, and belongs to the host of its target.
-    yield _equal(Step.LINKS, sb.PortBinding, "type", "mirror")
-    yield _equal(Step.LINKS, sb.ServiceMonitor, "chassis_name", "")
+    yield _equal(HOST, sb.PortBinding, "type", "mirror")
+    yield _equal(HOST, sb.ServiceMonitor, "chassis_name", "")
     if name:
-        yield _equal(Step.LINKS, sb.ChassisPrivate, "name", name)
-        yield _equal(Step.LINKS, sb.ChassisTemplateVar, "chassis", name)
-        yield _equal(Step.LINKS, sb.ServiceMonitor, "chassis_name", name)
-        yield from (_including(Step.LINKS, sb.PortBinding, "options", (str(option), name)) for option in PINNED.values())
+        yield _equal(HOST, sb.ChassisPrivate, "name", name)
+        yield _equal(HOST, sb.ChassisTemplateVar, "chassis", name)
+        yield _equal(HOST, sb.ServiceMonitor, "chassis_name", name)
+        yield from (_including(HOST, sb.PortBinding, "options", (str(option), name)) for option in PINNED.values())
     if ours:
-        yield from (_equal(Step.LINKS, table, "chassis", ours) for table in (sb.PortBinding, sb.HAChassis, sb.ControllerEvent))
-        yield _including(Step.LINKS, sb.PortBinding, "additional_chassis", ours)
-        yield _including(Step.LINKS, sb.HAChassisGroup, "ref_chassis", ours)
+        yield from (_equal(NOBODY, table, "chassis", ours) for table in (sb.PortBinding, sb.ControllerEvent, sb.IGMPGroup))
+        yield _including(NOBODY, sb.PortBinding, "additional_chassis", ours)
 
 
 def _of_interface(_: Engine, name: str) -> Iterator[Need]:
-    yield _equal(Step.PLUGGED, sb.PortBinding, "logical_port", name)
-    yield _equal(Step.PLUGGED, sb.PortBinding, "parent_port", name)
+    yield _equal(NOBODY, sb.PortBinding, "logical_port", name)
+    yield _equal(NOBODY, sb.PortBinding, "parent_port", name)
 
 
 def _of_nested(db: Engine, ref: str) -> Iterator[Need]:
     row = db.get(sb.PortBinding, ref)
     if row and row.type == VIF and is_here(db, ref):
-        yield _equal(Step.PLUGGED, sb.PortBinding, "parent_port", row.logical_port)
+        yield _equal(NOBODY, sb.PortBinding, "parent_port", row.logical_port)
 
 
-def _of_member(db: Engine, ref: str) -> Iterator[Need]:
-    row = db.get(sb.HAChassis, ref)
-    if row and row.chassis is not None and row.chassis == chassis_ref(db):
-        yield _including(Step.LINKS, sb.HAChassisGroup, "ha_chassis", ref)
+def _of_host_gateways(db: Engine, _: str) -> Iterator[Need]:
+    """The gateway ports that this host may serve."""
+    for member in db.find(sb.HAChassis, "chassis", ours) if (ours := chassis_ref(db)) else ():
+        yield from (_equal(NOBODY, sb.PortBinding, "ha_chassis_group", ref) for ref in db.find(sb.HAChassisGroup, "ha_chassis", member))
 
 
-def _of_ha_group(db: Engine, ref: str) -> Iterator[Need]:
-    row, ours = db.get(sb.HAChassisGroup, ref), chassis_ref(db)
-    members = row.ha_chassis if row else ()
-    yield from (_equal(Step.LINKS, sb.HAChassis, "_uuid", member) for member in members)
-    if ours and any((found := db.get(sb.HAChassis, member)) and found.chassis == ours for member in members):
-        yield _equal(Step.LINKS, sb.PortBinding, "ha_chassis_group", ref)
+def _link(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
+    if row := db.get(sb.PortBinding, ref):
+        yield row.datapath, ref
 
 
-def _of_gateway(db: Engine, ref: str) -> Iterator[Need]:
-    row = db.get(sb.PortBinding, ref)
-    if row and is_local(db, row.datapath):
-        yield _equal(Step.CONTENTS, sb.HAChassisGroup, "_uuid", row.ha_chassis_group)
+LINKS = index((some(sb.PortBinding, is_peered), _link))
+"""The ports that link datapaths, by datapath."""
 
 
-def _of_link(db: Engine, ref: str) -> Iterator[Need]:
-    """The other ends of the links of datapaths in use here. Of a peer elsewhere, only its datapath's row and its gateway matter."""
-    row = db.get(sb.PortBinding, ref)
-    if row is None:
+def _crowded(db: Engine, datapath: str) -> Iterator[tuple[str, bool]]:
+    if len(LINKS(db, datapath)) > MANY_LINKS:
+        yield "", True
+
+
+CROWDED = index((LOCAL, _crowded))
+"""Under the key "", whether a datapath in use here has many links. The host then copies the links of all datapaths."""
+
+
+def _of_links(db: Engine, datapath: str) -> Iterator[Need]:
+    """The other ends of a datapath's links. Of a peer elsewhere, only its datapath's row and its gateway matter."""
+    reason = Reason(datapath, False)
+    if CROWDED(db, ""):
+        yield from (_equal(reason, sb.PortBinding, "type", kind) for kind in LINK_TYPES)
+        yield reason, all_rows(sb.DatapathBinding)
         return
-    is_ours = is_local(db, row.datapath)
-    if not is_ours:
-        yield _equal(Step.CONTENTS, sb.DatapathBinding, "_uuid", row.datapath)
-    for name in filter(None, (row.options.get(PortOptions.chassis_redirect_port), row.options.get(PortOptions.peer) if is_ours else None)):
-        other = db.get(sb.PortBinding, port_ref(db, name) or "")
-        if other is None or not is_local(db, other.datapath):
-            yield _equal(Step.LINKS, sb.PortBinding, "logical_port", name)
+    for row in filter(None, (db.get(sb.PortBinding, ref) for ref in LINKS(db, datapath))):
+        peer = db.get(sb.PortBinding, peer_of(db, row.uuid) or "")
+        if peer is None or not is_local(db, peer.datapath):
+            names = (row.options.get(PortOptions.peer), peer and peer.options.get(PortOptions.chassis_redirect_port))
+            yield from (_equal(reason, sb.PortBinding, "logical_port", name) for name in names if name)
+            yield from [_equal(reason, sb.DatapathBinding, "_uuid", peer.datapath)] if peer else ()
 
 
 def _of_datapath(db: Engine, ref: str) -> Iterator[Need]:
-    yield _equal(Step.DATAPATHS, sb.DatapathBinding, "_uuid", ref)
-    yield _equal(Step.DATAPATHS, sb.PortBinding, "datapath", ref)
-    yield _including(Step.DATAPATHS, sb.LogicalDPGroup, "datapaths", ref)
-    yield _equal(Step.CONTENTS, sb.LogicalFlow, "logical_datapath", ref)
-    yield from (_equal(Step.CONTENTS, table, "datapath", ref) for table in OF_DATAPATH)
-    yield from (_including(Step.CONTENTS, table, "datapaths", ref) for table in (sb.DNS, sb.LoadBalancer))
+    reason = Reason(ref, True)
+    yield _equal(reason, sb.DatapathBinding, "_uuid", ref)
+    yield _equal(reason, sb.LogicalFlow, "logical_datapath", ref)
+    yield from (_equal(reason, table, "datapath", ref) for table in (sb.PortBinding, *OF_DATAPATH))
+    yield from (_including(reason, table, "datapaths", ref) for table in (sb.LogicalDPGroup, sb.DNS, sb.LoadBalancer))
     if (key := datapath_key(db, ref)) is not None:
-        yield _equal(Step.CONTENTS, sb.FDB, "dp_key", key)
+        yield _equal(reason, sb.FDB, "dp_key", key)
 
 
 def _of_group(db: Engine, ref: str) -> Iterator[Need]:
-    if local_members(db, ref):
-        yield _equal(Step.CONTENTS, sb.LogicalFlow, "logical_dp_group", ref)
-        for column in ("datapath_group", "ls_datapath_group", "lr_datapath_group"):
-            yield _equal(Step.CONTENTS, sb.LoadBalancer, column, ref)
+    clauses = [Clause(sb.LoadBalancer, column, "==", ref) for column in BALANCER_GROUPS]
+    clauses.append(Clause(sb.LogicalFlow, "logical_dp_group", "==", ref))
+    for datapath in local_members(db, ref):
+        yield from zip(repeat(Reason(datapath, True)), clauses)
 
 
 def names_sets(row: sb.LogicalFlow) -> bool:
@@ -161,50 +193,57 @@ def names_sets(row: sb.LogicalFlow) -> bool:
     return "$" in row.match or "@" in row.match or "^" in row.match
 
 
-def _of_flow(db: Engine, ref: str) -> Iterator[Need]:
-    row = db.get(sb.LogicalFlow, ref)
-    for name in SET_NAMES.findall(expanded(db, row.match)) if row else ():
-        yield _equal(Step.CONTENTS, sb.AddressSet, "name", name)
+class Mention(NamedTuple):
+    """An address set or port group in the flows of a datapath, or of a datapath group."""
+
+    table: type[Table]
+    name: str
+    datapath: str | None
+    group: str | None
 
 
-def _named_groups(db: Engine, ref: str) -> Iterator[tuple[str, str | None, str | None]]:
-    row = db.get(sb.LogicalFlow, ref)
-    if row:
-        yield from ((name, row.logical_datapath, row.logical_dp_group) for name in PORT_GROUP_NAMES.findall(expanded(db, row.match)))
+def _mentions(db: Engine, ref: str) -> Iterator[Mention]:
+    if row := db.get(sb.LogicalFlow, ref):
+        match = expanded(db, row.match)
+        for table, names in ((sb.AddressSet, SET_NAMES), (sb.PortGroup, PORT_GROUP_NAMES)):
+            yield from (Mention(table, name, row.logical_datapath, row.logical_dp_group) for name in names.findall(match))
 
 
-NAMING = some(sb.LogicalFlow, names_sets)
-NAMED_GROUPS = each((NAMING, _named_groups))
-"""The port groups in flows, each with the flow's datapath and datapath group."""
+def _users(db: Engine, mention: Mention) -> Iterator[tuple[Clause, str]]:
+    table, name, own, group = mention
+    for datapath in local_members(db, group) if group else (own,) if own and is_local(db, own) else ():
+        yield Clause(table, "name", "==", name), datapath
+        if table is sb.PortGroup and (key := datapath_key(db, datapath)) is not None:
+            yield Clause(table, "name", "==", f"{key}_{name}"), datapath
 
 
-def _of_port_group(db: Engine, named: tuple[str, str | None, str | None]) -> Iterator[Need]:
-    name, datapath, group = named
-    yield _equal(Step.CONTENTS, sb.PortGroup, "name", name)
-    for member in (datapath,) if datapath else local_members(db, group or ""):
-        if (key := datapath_key(db, member)) is not None:
-            yield _equal(Step.CONTENTS, sb.PortGroup, "name", f"{key}_{name}")
+SET_USERS = index((each((some(sb.LogicalFlow, names_sets), _mentions)), _users))
+"""For the clause of each address set and port group, the datapaths in use here whose flows name it."""
+
+
+def _of_set(db: Engine, clause: Clause) -> Iterator[Need]:
+    return ((Reason(datapath, True), clause) for datapath in SET_USERS(db, clause))
 
 
 def _of_route(db: Engine, ref: str) -> Iterator[Need]:
     row = db.get(sb.AdvertisedRoute, ref)
     tracked = db.get(sb.PortBinding, row.tracked_port) if row and row.tracked_port else None
-    if row and row.tracked_port and not (tracked and is_local(db, tracked.datapath)):
-        yield _equal(Step.CONTENTS, sb.PortBinding, "_uuid", row.tracked_port)
+    if row and row.tracked_port and is_local(db, row.datapath) and not (tracked and is_local(db, tracked.datapath)):
+        reason = Reason(row.datapath, False)
+        yield _equal(reason, sb.PortBinding, "_uuid", row.tracked_port)
+        if tracked and (gateway := tracked.options.get(PortOptions.chassis_redirect_port)):
+            yield _equal(reason, sb.PortBinding, "logical_port", gateway)
 
 
 NEEDS = each(
     (Process, _of_host),
     (INTERFACES, _of_interface),
     (some(sb.PortBinding, lambda row: bool(row.parent_port)), _of_nested),
-    (sb.HAChassis, _of_member),
-    (sb.HAChassisGroup, _of_ha_group),
-    (some(sb.PortBinding, lambda row: row.ha_chassis_group is not None), _of_gateway),
-    (some(sb.PortBinding, is_peered), _of_link),
+    (Process, _of_host_gateways),
+    (LOCAL, _of_links),
     (LOCAL, _of_datapath),
     (sb.LogicalDPGroup, _of_group),
-    (NAMING, _of_flow),
-    (NAMED_GROUPS, _of_port_group),
+    (SET_USERS, _of_set),
     (sb.AdvertisedRoute, _of_route),
 )
 """All that the host needs, as far as its rows tell."""

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from pyovn.controller.binding.ha import UNHEARD, sessions_of
 from pyovn.controller.binding.local_datapaths import datapath_name, is_local, port_ref
-from pyovn.controller.binding.ports import VIF, is_here
+from pyovn.controller.binding.ports import VIF, is_here, place_here
 from pyovn.controller.evpn.switches import SWITCHES, config_of, local_address, parse_local_address
 from pyovn.controller.evpn.tunnels import udp_port
 from pyovn.controller.evpn.vteps import UDP_PORTS, Vtep
@@ -198,7 +198,7 @@ def _of_interface(db: Engine, ref: str) -> Iterator[Problem]:
         yield Problem("binding", logging.INFO, fact, f"ovs-vsctl set Interface {ref} external_ids:iface-id-ver={quote(wanted)}")
     port = port_ref(db, name) if name and interface_of(db, name) == ref else None
     binding = db.get(sb.PortBinding, port) if port else None
-    if port and binding and binding.type == VIF and chassis_ref(db) and not is_here(db, port):
+    if port and binding and binding.type == VIF and chassis_ref(db) and place_here(db, port) is None:
         asked = binding.options.get(PortOptions.requested_chassis)
         fact = f"Not claiming lport {name}, chassis {chassis_name(db)} requested-chassis {asked}"
         yield Problem("binding", logging.INFO, fact, _port_option(binding.logical_port, f"requested-chassis={chassis_name(db)}"))

@@ -90,10 +90,10 @@ def test_a_gateway_router_has_the_zone_that_it_asks_for_and_an_old_bridge_is_und
          chassis=OURS, tunnel_key=1)  # fmt: skip
     zones = CtZones(db)
     zones.restore({f"ct-zone-{router}_dnat": "9", "ct-zone-lrp": "3"})
-    assert zones.follow() == set()
+    assert zones.follow(0.0) == set()
     assert zones.of == {"lr_dnat": 9, "lrp": 3, "lr_snat": 0}
     assert [zone_number(db, name) for name in ("lr_dnat", "lr_snat")] == [9, 0]
     feed(db, sb.DatapathBinding, router, tunnel_key=1, external_ids={"name": "lr", "snat-ct-zone": "9"})
-    assert zones.follow() == {1, 9}
+    assert zones.follow(0.0) == {1, 9}
     assert zones.of == {"lr_dnat": 1, "lrp": 3, "lr_snat": 9}
     assert User("lr_snat", 9) in db.items(USERS)

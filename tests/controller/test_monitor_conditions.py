@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
+from itertools import count
 from random import Random
 
 import pytest
@@ -16,14 +17,17 @@ from pyovn.controller.controller import Controller
 from pyovn.controller.evpn import neighbors
 from pyovn.controller.facts import ALLOCATORS, PROCESS, Allocators, CtZone, Fact, Process
 from pyovn.controller.host import ct_zones, mirrors, patch, qos
-from pyovn.controller.monitor_conditions import MAX_CLAUSES
+from pyovn.controller.monitor_conditions import WIDE_S
+from pyovn.controller.needs import MANY_LINKS
 from pyovn.controller.ofctrl.desired import every_flow
 from pyovn.controller.pinctrl import advertiser, bfd, garp, mcast_snooping, next_hops, prefix_delegation, service_monitor
 from pyovn.controller.rules import take_rules
+from pyovn.controller.subscription import MAX_CLAUSES
+from pyovn.controller.tables import OFTable
 from pyovn.openflow.connection import channel_pair
 from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.client.replica import Replica
-from pyovn.ovsdb.operation import Delete, Insert, Named, Update, by_uuid
+from pyovn.ovsdb.operation import Condition, Delete, Insert, Named, Update, by_uuid
 from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch
 from tests.controller.host import STARTUP_MS, FakeSwitch, Host, database
@@ -70,6 +74,7 @@ class Far(Remote):
 
     def __init__(self) -> None:
         super().__init__(database(sb, 1))
+        self.numbers = count(10)
         for key, name in ((1, "a"), (2, "b")):
             flow = {"logical_datapath": Named("dp"), "pipeline": "ingress", "match": "1", "actions": "next;", "priority": key}
             self.sb.transact([
@@ -208,6 +213,171 @@ def test_ports_that_are_plugged_in_without_a_pause_do_not_delay_changes(far):
     for key, _ in enumerate(far.turns(10), 10):
         far.near.plug(f"tap{key}", f"vm{key}", key)
     assert guarded(far) == 1
+
+
+def flow(datapath, priority, match="1"):
+    column = "logical_dp_group" if datapath == Named("g") else "logical_datapath"
+    return Insert(sb.LogicalFlow, {column: datapath, "pipeline": "ingress", "match": match, "actions": "drop;", "priority": priority})
+
+
+def binding_of(far, name):
+    (row,) = far.sb.find(sb.PortBinding, "logical_port", name)
+    return row
+
+
+def commit(far, *operations):
+    assert far.sb.transact(operations).error is None
+
+
+def has_flow(far, priority):
+    return any(place[1] == priority and place[0] == OFTable.INGRESS for place in far.switch.rules)
+
+
+def new_set(far, number):
+    return guard(far, "vm-a", f"s{number}", (f"10.0.0.{number % 250}",))
+
+
+def new_group(far, number):
+    datapaths = (binding_of(far, "vm-a").datapath,)
+    return [Insert(sb.LogicalDPGroup, {"datapaths": datapaths}, uuid_name="g"), flow(Named("g"), 77, f"tcp.dst == {number}")]
+
+
+def new_router(far, number, *, has_gateway=False):
+    """A router on the switch of vm-a, which hosts of that switch need unless it has a gateway elsewhere."""
+    own = {"type": "patch", "datapath": Named("r"), "tunnel_key": 1, "logical_port": f"r{number}", "options": {"peer": f"a{number}"}}
+    theirs = {"datapath": binding_of(far, "vm-a").datapath, "tunnel_key": number, "logical_port": f"a{number}"}
+    operations = [Insert(sb.DatapathBinding, {"tunnel_key": number}, uuid_name="r"), flow(Named("r"), 5)]
+    if has_gateway:
+        operations.append(Insert(sb.PortBinding, own | {"type": "chassisredirect", "logical_port": f"cr{number}", "tunnel_key": 2}))
+        own = own | {"options": {"peer": f"a{number}", "chassis-redirect-port": f"cr{number}"}}
+    return [*operations, Insert(sb.PortBinding, own), Insert(sb.PortBinding, own | theirs | {"options": {"peer": f"r{number}"}})]
+
+
+def foreign_router(far, number):
+    return new_router(far, number, has_gateway=True)
+
+
+def busy_turns(far, change, count):
+    """Round trips, in each of which the network changes in a way that needs further rows."""
+    for _ in far.turns(count):
+        commit(far, *change(far, next(far.numbers)))
+        yield
+
+
+CHANGES = [new_set, new_group, new_router, foreign_router]
+
+
+@pytest.mark.parametrize("change", CHANGES)
+def test_an_acl_and_a_port_take_effect_while_changes_go_on(far, change):
+    far.near.plug("tap1", "vm-a", 5)
+    far.run()
+    list(busy_turns(far, change, 5))
+    commit(far, flow(binding_of(far, "vm-a").datapath, 88))
+    far.near.plug("tap2", "vm-b", 6)
+    list(busy_turns(far, change, 7))
+    assert has_flow(far, 88) and binding_of(far, "vm-b").up
+
+
+@pytest.mark.parametrize("change", CHANGES)
+def test_an_agent_starts_and_acknowledges_while_changes_go_on(far, change):
+    far.near.plug("tap1", "vm-a", 5)
+    far.start()
+    commit(far, Update(sb.SBGlobal, [], {"nb_cfg": 8}))
+    list(busy_turns(far, change, 35))
+    assert has_flow(far, 1) and binding_of(far, "vm-a").up and far.acknowledged == 8
+
+
+def test_a_start_amid_changes_waits_for_the_end_of_a_long_chain(far):
+    last = binding_of(far, "vm-a").datapath
+    for key in range(1000, 1014):
+        ends = ((last, f"to{key}", f"from{key}", 1000), (Named("r"), f"from{key}", f"to{key}", 1))
+        ports = [{"datapath": at, "logical_port": own, "options": {"peer": peer}, "tunnel_key": port} for at, own, peer, port in ends]
+        commit(far, Insert(sb.DatapathBinding, {"tunnel_key": key}, uuid_name="r"), flow(Named("r"), key),
+               *(Insert(sb.PortBinding, {**port, "type": "patch"}) for port in ports))  # fmt: skip
+        last = binding_of(far, f"from{key}").datapath
+    far.near.plug("tap1", "vm-a", 5)
+    far.start()
+    assert {(has_flow(far, 1), has_flow(far, 1013)) for _ in busy_turns(far, new_router, 90)} == {(False, False), (True, True)}
+
+
+def test_a_port_is_installed_with_the_flows_of_its_router(far):
+    commit(far, *new_router(far, 9))
+    far.near.plug("tap1", "vm-a", 5)
+    assert {(has_flow(far, 1), has_flow(far, 5)) for _ in far.turns()} == {(False, False), (True, True)}
+
+
+def stall(far, *operations):
+    """Commit, and let the host get the update but no answer to its request."""
+    commit(far, *operations)
+    far.wire.run(0.1)
+    far.agent.tick(far.wire.now)
+    far.switch.run()
+
+
+@pytest.fixture
+def both(far):
+    far.near.plug("tap1", "vm-a", 5)
+    far.near.plug("tap2", "vm-b", 6)
+    far.run()
+    return far
+
+
+def test_other_datapaths_and_claims_do_not_wait_for_a_set(both):
+    a, b = (binding_of(both, name) for name in ("vm-a", "vm-b"))
+    written = both.agent.sb.count
+    stall(both, *new_set(both, 1), flow(a.datapath, 88), flow(b.datapath, 99), Update(sb.PortBinding, by_uuid(a.uuid), {"chassis": None}))
+    assert (has_flow(both, 88), has_flow(both, 99), both.agent.sb.count) == (False, True, written + 1)
+
+
+def test_a_datapath_waits_with_one_that_shares_its_new_flow(both):
+    a, b = (binding_of(both, name).datapath for name in ("vm-a", "vm-b"))
+    commit(both, Insert(sb.LogicalDPGroup, {"datapaths": (a, b)}, uuid_name="g"), flow(Named("g"), 50), flow(b, 88))
+    both.run()
+    (group,) = both.sb.rows(sb.LogicalDPGroup)
+    moved = Update(sb.LogicalFlow, [Condition("priority", "==", 88)], {"logical_datapath": None, "logical_dp_group": group})
+    stall(both, *new_set(both, 1), moved, flow(b, 99))
+    assert (sum(place[1] == 88 for place in both.switch.rules), has_flow(both, 99)) == (1, False)
+
+
+def test_a_new_port_gets_no_flows_before_the_set_of_its_acl(both):
+    both.near.plug("tap3", "new", 7)
+    both.run()
+    before = both.switch.bundled
+    stall(
+        both,
+        *new_set(both, 1),
+        Insert(sb.PortBinding, {"logical_port": "new", "datapath": binding_of(both, "vm-a").datapath, "tunnel_key": 9}),
+    )
+    assert both.switch.bundled == before
+    both.run()
+    assert binding_of(both, "new").up and guarded(both)
+
+
+def test_a_host_stops_copying_all_sets_when_the_changes_have_ended(both):
+    commit(both, Insert(sb.AddressSet, {"name": "foreign"}))
+    list(busy_turns(both, new_set, 6))
+    assert list(both.replica.find(sb.AddressSet, "name", "foreign"))
+    both.wire.run(WIDE_S)
+    assert {guarded(both) for _ in both.turns()} == {6}
+    assert not list(both.replica.find(sb.AddressSet, "name", "foreign"))
+
+
+def test_conditions_do_not_grow_with_foreign_routers(both):
+    list(busy_turns(both, foreign_router, MANY_LINKS + 1))
+    both.run()
+    asked = both.agent.interest.asked
+    list(busy_turns(both, foreign_router, 5))
+    both.run()
+    assert both.agent.interest.asked == asked and 5 not in both.copied
+    assert set(every_flow(both.agent.switch.desired)) == set(take_rules(omniscient(both)).gained)
+
+
+def test_a_host_copies_its_igmp_groups_on_any_datapath(far):
+    (chassis,) = far.sb.rows(sb.Chassis)
+    commit(far, Insert(sb.IGMPGroup, {"address": "239.0.0.1", "chassis": chassis, "datapath": binding_of(far, "vm-a").datapath}))
+    far.start()
+    far.run()
+    assert not far.sb.rows(sb.IGMPGroup)
 
 
 def test_a_host_that_needs_very_many_sets_copies_all(far):

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from itertools import chain
 
 from pyovn.controller.binding.ports import VIF, is_seed, serves
-from pyovn.controller.facts import Process
+from pyovn.controller.facts import Process, is_copied
 from pyovn.controller.host.interfaces import INTERFACES
 from pyovn.query import Engine, index, query, some
 from pyovn.schemas import sb
@@ -64,19 +65,13 @@ def leads_on(db: Engine, ref: str) -> bool:
         return is_seed(db, ref)
     if other.type != "patch":
         return False
-    own, theirs = _redirect(db, row), _redirect(db, other)
-    if theirs is not None:
-        # Only the gateway's host sends packets from the external network into the router.
-        return serves(db, theirs.uuid)
-    # If all outgoing packets go to a gateway, only its host needs the external network.
-    return own is None or not PortOptions.always_redirect(own.options) or serves(db, own.uuid)
-
-
-def _redirect(db: Engine, row: sb.PortBinding) -> sb.PortBinding | None:
-    """The chassisredirect port by which packets from a distributed router's port reach its gateway."""
-    name = row.options.get(PortOptions.chassis_redirect_port)
-    ref = port_ref(db, name) if name else None
-    return db.get(sb.PortBinding, ref) if ref else None
+    own, theirs = row.options.get(PortOptions.chassis_redirect_port), other.options.get(PortOptions.chassis_redirect_port)
+    if not (own or theirs):
+        return True
+    gateway = db.get(sb.PortBinding, port_ref(db, theirs or own or "") or "")
+    # Only the gateway's host sends packets from the external network into the router. And if all outgoing packets go to the gateway,
+    # only its host needs the external network.
+    return gateway is not None and (not (theirs or PortOptions.always_redirect(gateway.options)) or serves(db, gateway.uuid))
 
 
 def gateway_of(db: Engine, row: sb.PortBinding) -> str | None:
@@ -95,17 +90,20 @@ NEIGHBORS = index((some(sb.PortBinding, is_peered), _neighbors))
 """Datapaths by neighboring datapath."""
 
 
+def local_levels(db: Engine) -> Iterator[list[str]]:
+    """The datapaths in use here by their distance: those with a port here, then their neighbors, and so on."""
+    reached: set[str] = set()
+    found: Iterable[str] = SEEDS(db, "here")
+    while level := [datapath for datapath in found if datapath not in reached and is_copied(db, datapath)]:
+        yield level
+        reached.update(level)
+        found = dict.fromkeys(neighbor for datapath in level for neighbor in NEIGHBORS(db, datapath))
+
+
 @query
 def local_datapaths(db: Engine) -> frozenset[str]:
     """The datapaths in use here."""
-    reached: set[str] = set()
-    waiting = list(SEEDS(db, "here"))
-    while waiting:
-        datapath = waiting.pop()
-        if datapath not in reached:
-            reached.add(datapath)
-            waiting.extend(NEIGHBORS(db, datapath))
-    return frozenset(reached)
+    return frozenset(chain.from_iterable(local_levels(db)))
 
 
 def _local(db: Engine, _: str) -> list[tuple[str, bool]]:

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.controller.binding.ha import leads
-from pyovn.controller.facts import Ready
-from pyovn.controller.host.chassis import chassis_ref
+from pyovn.controller.facts import Ready, is_copied
+from pyovn.controller.host.chassis import chassis_ref, hostname
 from pyovn.controller.host.interfaces import interface_of
 from pyovn.controller.host.settings import TUNNEL_TYPES, chassis_name
 from pyovn.ovsdb.operation import Condition, Operation, Update, by_uuid
@@ -41,9 +41,9 @@ def place_here(db: Engine, ref: str) -> int | None:
     names = requested(row) if row else ()
     if row is None or not names:
         return None if row is None else 0
-    ours = chassis_ref(db)
-    chassis = db.get(sb.Chassis, ours) if ours else None
-    return next((place for place, name in enumerate(names) if chassis and name in (chassis.name, chassis.hostname)), None)
+    # Not the names in the Chassis row: a port stays here while that is missing.
+    ours = (chassis_name(db), hostname(db))
+    return next((place for place, name in enumerate(names) if name in ours), None)
 
 
 def has_port(row: sb.PortBinding, chassis: str) -> bool:
@@ -79,8 +79,10 @@ def outermost_of(db: Engine, ref: str) -> str | None:
 
 @query
 def is_here(db: Engine, ref: str) -> bool:
-    """Whether the port belongs on this chassis: its interface is here, or it is assigned to this chassis."""
-    outermost = outermost_of(db, ref)
+    """Whether the port belongs on this chassis: its interface is here, or it is assigned to this chassis. Not before its datapath's
+    rows have come."""
+    own = db.get(sb.PortBinding, ref)
+    outermost = outermost_of(db, ref) if own and is_copied(db, own.datapath) else None
     row = db.get(sb.PortBinding, outermost) if outermost else None
     if row is None or outermost is None:
         return False

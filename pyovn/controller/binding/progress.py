@@ -49,12 +49,12 @@ class Progress:
         if known != away:
             self.db.feed([Fact(SwitchAway, SWITCH, known, away)])
 
-    def follow(self, claimed: Iterable[Claim], released: Iterable[Claim], whole: bool) -> None:
-        """Interfaces were added or removed. Their flows are in the latest update only if the southbound copy is `whole`."""
+    def follow(self, claimed: Iterable[Claim], released: Iterable[Claim], is_current: Callable[[str], bool]) -> None:
+        """Interfaces were added or removed. Their flows are in the latest update only if the copy of their datapath `is_current`."""
         self._claimed |= dict.fromkeys(claimed)
-        if whole:
-            self._updates |= dict.fromkeys(self._claimed, self.switch.mark())
-            self._claimed.clear()
+        for claim in [claim for claim in self._claimed if is_current(claim.port[0])]:
+            self._updates[claim] = self.switch.mark()
+            del self._claimed[claim]
         for claim in released:
             self._updates.pop(claim, None)
             self._claimed.pop(claim, None)

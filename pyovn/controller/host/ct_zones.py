@@ -2,21 +2,27 @@
 restarts.
 
 A zone is flushed before a new user gets it, and stored only after that.
+
+While the Chassis row is missing, and until northd has put the new one into the gateway groups, the host is nobody's gateway. That passes,
+so the zones of that time are kept for a while.
 """
 
 from __future__ import annotations
 
 import logging
 from collections.abc import Collection, Iterable, Iterator, Mapping
+from itertools import starmap
 from typing import NamedTuple
 
 from pyovn.controller.binding.local_datapaths import datapath_name, is_local
 from pyovn.controller.binding.ports import is_seed
 from pyovn.controller.facts import CtZone, Fact, zone_number
+from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.interfaces import interface_of
 from pyovn.controller.host.settings import datapath_row, setting
 from pyovn.controller.lflow.variables import expanded
 from pyovn.controller.physical.hairpin import PROTOCOLS, is_balanced_here, parse_address
+from pyovn.core.machine import NEVER
 from pyovn.core.number import whole_number
 from pyovn.logical.symbols import CT_LABEL_BITS
 from pyovn.openflow.message import CtFlush, CtTuple
@@ -37,6 +43,8 @@ FIRST, LAST = 1, 65535
 ZONED = ("", "external", "l2gateway", "l3gateway")
 """The types of ports with a conntrack zone of their own on the host they are bound to. A localnet port has one wherever its switch is in
 use, a localport where it is plugged in."""
+GRACE_S = 10.0
+"""How long zones wait for their users after the Chassis row is back."""
 
 
 class User(NamedTuple):
@@ -123,11 +131,15 @@ class CtZones:
         self._stored: dict[str, str] = {}
         """The bridge's `external_ids` when they last had exactly these zones; empty if that is unknown."""
         self._span: tuple[int, int] | None = None
+        self.spared: dict[str, int] = {}
+        """The zones whose users have been gone since the Chassis row was missing."""
+        self._spared_until = NEVER
+        self._chassis: str | None = None
 
     def restore(self, external_ids: Mapping[str, str]) -> None:
         """Restore the zones that the bridge stored."""
         self.of = {self._renamed(name, number): number for name, number in restore(external_ids).items()}
-        self.restored = True
+        self.restored, self._chassis = True, chassis_ref(self._db)
         self._db.feed(Fact(CtZone, name, None, CtZone(name, number)) for name, number in self.of.items())
 
     def _renamed(self, name: str, number: int) -> str:
@@ -139,13 +151,27 @@ class CtZones:
         log.debug("ct zone %d replace uuid name '%s' with '%s'", number, name, new)
         return new
 
-    def follow(self) -> set[int]:
+    def due(self, now: float) -> float:
+        """When the spared zones are released."""
+        return self._spared_until if self.spared and self._spared_until > now else NEVER
+
+    def follow(self, now: float) -> set[int]:
         """Assign and release zones as datapaths and ports change; returns the zones to flush."""
+        chassis = chassis_ref(self._db)
+        if chassis is None:
+            return set()
+        if chassis != self._chassis:
+            self._chassis, self.spared, self._spared_until, self._span = chassis, self.of, now + GRACE_S, None
+        if self.spared and now >= self._spared_until:
+            self.spared, self._span = {}, None
         changed, span = self._db.take(USERS), zone_range(self._db)
         if span == self._span and not any(changed):
             return set()
-        before, self._span = self.of, span
-        self.of = arrange(before, self._db.items(USERS), span)
+        before, self._span, users = self.of, span, self._db.items(USERS)
+        if self.spared:
+            present = {user.name for user in users}
+            self.spared = {name: number for name, number in self.spared.items() if name not in present}
+        self.of = arrange(before, (*users, *starmap(User, self.spared.items())), span)
         self._stored = {}
         for name in sorted({name for name, _ in before.items() ^ self.of.items()}):
             old, new = (CtZone(name, zones[name]) if name in zones else None for zones in (before, self.of))

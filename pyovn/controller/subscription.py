@@ -1,0 +1,102 @@
+"""The conditions that the southbound server has been asked for, and the needs that they do not meet yet."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from pyovn.controller.needs import OF_ANY_GROUP, PARTICULAR, SMALL_ROWS, Clause, Need, all_rows, wider
+from pyovn.ovsdb.operation import Condition
+from pyovn.ovsdb.row import Table, table_schema
+from pyovn.ovsdb.store import Store
+
+MAX_CLAUSES = 500
+"""A host that needs more of a table of small rows copies all of it, because each change of a table's conditions repeats them all."""
+
+
+class Subscription:
+    """Keeps the store's conditions equal to the needs, with one request at a time.
+
+    Each request adds and removes clauses at once, so a row that passes from one clause to another stays in the copy.
+    """
+
+    def __init__(self, store: Store) -> None:
+        self.requests = 0
+        self.answers = 0
+        self.missing: dict[Need, None] = {}
+        """The needs whose rows are not in the copy."""
+        self._store = store
+        self._needed: dict[type[Table], dict[Clause, int]] = {table: {} for table in PARTICULAR}
+        """The number of needs for each clause."""
+        self._asked: dict[type[Table], dict[Clause, None]] = {table: {} for table in PARTICULAR}
+        self._awaited: set[Clause] = set()
+        """The clauses that were asked for, and whose rows have not come."""
+        self._is_asking = True
+        self._changed: dict[type[Table], None] = {}
+        """The tables whose needs have changed since the last request."""
+        for table in PARTICULAR:
+            store.set_conditions(table, ())
+
+    def note(self, gained: Iterable[Need], lost: Iterable[Need]) -> None:
+        """Record new needs, and those that have ended."""
+        for need in gained:
+            clause = need[1]
+            counts = self._needed[clause.table]
+            counts[clause] = counts.get(clause, 0) + 1
+            if counts[clause] == 1:
+                self._changed[clause.table] = None
+            if not self.has(clause):
+                self.missing[need] = None
+        for need in lost:
+            clause = need[1]
+            counts = self._needed[clause.table]
+            counts[clause] -= 1
+            if not counts[clause]:
+                del counts[clause]
+                self._changed[clause.table] = None
+            self.missing.pop(need, None)
+
+    def has(self, clause: Clause) -> bool:
+        """Whether the copy has all rows that meet the clause."""
+        asked = self._asked[clause.table]
+        return any(each in asked and each not in self._awaited for each in (clause, wider(clause), all_rows(clause.table)))
+
+    def take_answer(self) -> bool:
+        """Whether the server has answered since the last call."""
+        if not (self._is_asking and self._store.conditions_applied):
+            return False
+        self._is_asking = False
+        self.answers += 1
+        self._awaited.clear()
+        self.missing = {need: None for need in self.missing if not self.has(need[1])}
+        return True
+
+    def ask(self) -> bool:
+        """Send the changed conditions, unless a request is in progress. Without a connection, they go with the next monitor request."""
+        if not self._changed or (self._is_asking and self._store.connected):
+            return False
+        changed, self._changed = self._changed, {}
+        for table in changed:
+            clauses = self._clauses(table)
+            if clauses.keys() != self._asked[table].keys():
+                self._awaited.update([clause for clause in clauses if clause not in self._asked[table] and not self.has(clause)])
+                self._asked[table] = clauses
+                self._store.set_conditions(table, None if all_rows(table) in clauses else tuple(map(_condition, clauses)))
+                self._is_asking = True
+                self.requests += 1
+        return self._is_asking
+
+    def _clauses(self, table: type[Table]) -> dict[Clause, None]:
+        """The needed clauses, without those that a wider one includes."""
+        needed = self._needed[table]
+        if all_rows(table) in needed or (table in SMALL_ROWS and len(needed) > MAX_CLAUSES):
+            return {all_rows(table): None}
+        if OF_ANY_GROUP in needed:
+            return dict.fromkeys(wider(clause) or clause for clause in needed)
+        return dict.fromkeys(needed)
+
+
+def _condition(clause: Clause) -> Condition:
+    table, column, function, value = clause
+    if function != "includes":
+        return Condition(column, function, value)
+    return Condition(column, function, dict([value]) if table_schema(table).columns[column].type.is_map else (value,))  # type: ignore[list-item]
