@@ -1,4 +1,4 @@
-"""A physical network segment: a frame sent by one end reaches all others after a delay."""
+"""A physical network segment: a frame sent by one end reaches the others after a delay."""
 
 from __future__ import annotations
 
@@ -17,6 +17,8 @@ class Lan:
 
     world: World
     ends: dict[tuple[str, str], Hear] = field(default_factory=dict)
+    learned: dict[bytes, tuple[str, str]] | None = None
+    """None makes the segment a hub. With a dictionary it is a switch that learns the end of each MAC address, and never forgets it."""
 
     def plug(self, end: tuple[str, str], hear: Hear) -> Hear:
         """Connect an end; returns the function that sends its frames."""
@@ -28,8 +30,12 @@ class Lan:
         self.ends.pop(end, None)
 
     def _send(self, sender: tuple[str, str], frame: bytes) -> None:
+        only = None
+        if self.learned is not None:
+            self.learned[frame[6:12]] = sender
+            only = None if frame[0] & 1 else self.learned.get(frame[:6])
         for end in self.ends:
-            if end != sender:
+            if end != sender and only in (None, end):
                 self.world.after(LATENCY_S, lambda end=end: self._deliver(end, frame))  # type: ignore[misc]
 
     def _deliver(self, end: tuple[str, str], frame: bytes) -> None:

@@ -2,12 +2,13 @@
 
     python -m tests.histories.cloud 0:500
 
-`cloud_rules.py` has what must hold always. After healing, ports are up where they are plugged, packets agree with `cloud_model.py`, the
-databases go quiet, and daemons that start afresh change no row and no flow.
+`cloud_rules.py` has the invariants, and `cloud_scenarios.py` checks deadlines and open connections. After healing, ports are up where
+they are plugged, packets agree with `cloud_model.py`, the databases go quiet, and daemons that start afresh change no row and no flow.
 """
 
 from __future__ import annotations
 
+import re
 from functools import cache
 from hashlib import sha256
 from random import Random
@@ -17,6 +18,7 @@ from tests.histories.cloud_flows import Tables
 from tests.histories.cloud_model import expected
 from tests.histories.cloud_plan import CENTRAL, HEALTHY, HOSTS, STANDBY, VMS, draw, exists
 from tests.histories.cloud_rules import Rules
+from tests.histories.cloud_scenarios import check_connections, check_deadlines
 from tests.histories.cloud_site import Site
 from tests.histories.seeds import Histories, forked
 
@@ -73,6 +75,22 @@ class History:
     def del_flows(self, host):
         self._run(f"ovs-vswitchd {host}", "ovs-appctl dpctl/del-flows")
 
+    def slow_server(self, seconds):
+        if self.site.is_serving(SERVER):
+            self.site.delay_server(seconds)
+
+    def exit(self, host):
+        """Stop ovn-controller so that it removes its chassis, and start it again."""
+        self._run(f"ovn-controller {host}", "ovn-appctl -t ovn-controller exit")
+        self.net.wait(2)
+        self.site.follow()
+
+    def busy_cloud(self, vm_and_host):
+        check_deadlines(self, *vm_and_host.split())
+
+    def accident(self, kind_and_host):
+        check_connections(self, *kind_and_host.split(":"))
+
     def compact(self, host):
         server, target = (SERVER, "ovnnb_db") if host == CENTRAL else (f"ovsdb-server {host}", "ovsdb-server")
         self._run(server, f"ovs-appctl -t {target} ovsdb-server/compact")
@@ -118,19 +136,26 @@ class History:
 
     # After healing
 
-    def heal(self, _):
-        """End all faults, and check the network."""
+    def recover(self, _):
+        """End all faults, and wait until the network is at rest."""
         plan, site = self.plan, self.site
         plan.update(HEALTHY)
+        site.delay_server(0.0)
         site.follow()
         self._arrives("sb", "a compiler that is well takes over")
         # VMs get their dynamic addresses.
         site.follow()
         self._settle()
+
+    def heal(self, _):
+        """End all faults, and check the network."""
+        plan = self.plan
+        self.recover("")
         ports = {row.name: row for row in self.net.rows(nb.LogicalSwitchPort)}
         for vm in (vm for vm in VMS if exists(plan, vm) and not plan[f"disabled {vm}"]):
             self.require("ports are up where they are plugged", bool(ports[vm].up) == bool(plan[f"host {vm}"]), vm)
         self.rules.healed()
+        self._check_physical_switch()
         self._check_packets()
 
     def _settle(self):
@@ -146,6 +171,15 @@ class History:
             if len(commits) <= 4 and all(change.table is sb.MACBinding for _, change in commits):
                 return
         self.require("the databases go quiet", False, commits[-2:])
+
+    def _check_physical_switch(self):
+        """Check this before the probes, whose frames would correct the switch."""
+        learned, names = self.net.lans["outside"].learned, {row.uuid: row.name for row in self.net.rows(sb.Chassis)}
+        for row in self.net.rows(sb.PortBinding):
+            if re.fullmatch(r"(cr-)?r[ab]x", row.logical_port) and row.chassis:
+                host, _ = learned.get(bytes.fromhex(row.mac[0][:17].replace(":", "")), (names[row.chassis], ""))
+                detail = f"{row.logical_port} is on {names[row.chassis]}, not on {host}"
+                self.require("the physical switch knows where each gateway is", host == names[row.chassis], detail)
 
     def _check_packets(self):
         # A port that was created again has another MAC address.

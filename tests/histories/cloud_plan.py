@@ -53,6 +53,9 @@ EVENTS = {
 }  # fmt: skip
 """What happens at one moment, each a method of the history, with its arguments."""
 
+ACCIDENTS = ("kill ovn-controller", "freeze ovn-controller", "kill ovsdb-server", "chassis-del", "exit", "reset")
+"""Faults of a host's control plane, which no connection between VMs may notice."""
+
 START = {
     **dict.fromkeys(CHANGES, ""), **HEALTHY,
     **{f"{kind} {vm}": value for n, vm in enumerate(VMS) for kind, value in {
@@ -90,7 +93,38 @@ def draw(random, length=100):
             active.clear()
         else:
             steps.append(["traffic", random.choice(VMS)] if dice < 0.78 else ["wait", random.choice(PAUSES_S)])
-    return steps
+    for _ in range(2):
+        at = random.randrange(len(steps))
+        steps.insert(at, ["slow-server", random.choice((0.0, 0.05, 0.3))])
+    return [*steps, ["recover", ""], *random.choice(SCENARIOS)(random)]
+
+
+def _split_gateways(random):
+    first, second = random.sample(HOSTS, 2)
+    cut = "cut " + " ".join(sorted((first, second)))
+    return [[f"gateways {random.choice(TENANTS)}", f"{first} {second}"], ["wait", 20], [cut, "on"], ["wait", random.choice((5, 20))]]
+
+
+def port_returns_while_disconnected(random):
+    vm, host = random.choice(VMS), random.choice(HOSTS)
+    # The host monitors nothing of the tenant, so its latest transaction is older than the port's deletion.
+    other = next(each for each in HOSTS if each != host)
+    away = [*([f"host {each}", other] for each in VMS), *([f"gateways {tenant}", other] for tenant in TENANTS), [f"monitor-all {host}", ""]]
+    deleted = [[f"port {vm}", "1"], ["wait", 20], [f"port {vm}", ""], ["wait", 1], [f"host {vm}", host], ["wait", 1]]
+    return [*away, *deleted, [f"filter {host} 6642", "on"], ["reset", host], [f"port {vm}", "1"], ["wait", 1]]
+
+
+def _busy_cloud(random):
+    return [["busy-cloud", f"{random.choice(VMS)} {random.choice(HOSTS)}"]]
+
+
+def _accidents(random):
+    pinned = [[f"pinned {vm}", "on"] for vm in VMS if random.random() < 0.5]
+    return [*pinned, *(["accident", f"{random.choice(ACCIDENTS)}:{random.choice(HOSTS)}"] for _ in range(2))]
+
+
+SCENARIOS = (_split_gateways, port_returns_while_disconnected, _busy_cloud, _accidents)
+"""Sequences that random steps would rarely form. One of them ends each history, in whatever network the other steps have built."""
 
 
 def _some(random, things):

@@ -81,7 +81,7 @@ class Rules:
                 self._guarded.pop(vm, None)
 
     def restored(self):
-        """The northbound database has acknowledged a backup."""
+        """The northbound database has acknowledged a backup, or other rows that are not from the plan."""
         self._acknowledged = self._northbound()
 
     def healed(self):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from ipaddress import ip_address
 from itertools import cycle
 from random import Random
@@ -39,10 +40,11 @@ class Site:
         for number, host in enumerate(HOSTS, 1):
             net.node(host, f"192.168.0.{number}")
         net.connect_outside(f"{OUTSIDE}/24")
+        net.lans["outside"].learned = {}
         self.central = net.node(CENTRAL, "192.168.0.9", central=True).central
         # Remotes in rows would have their status written every few seconds.
         self.central.databases.stop()
-        self.central.databases.words += ["--remote=ptcp:6641", "--remote=ptcp:6642"]
+        self.central.databases.words += ["--remote=ptcp:6641", "--remote=ptcp:6642", "--keep-history"]
         self.central.databases.start()
         for daemon in ("ovn-controller", "ovs-vswitchd"):
             net.stop(CENTRAL, daemon)
@@ -58,6 +60,7 @@ class Site:
         """The configuration that the northbound database has acknowledged, and how many changes it has seen."""
         self._monitors_all = dict.fromkeys(HOSTS, "")
         self._ports = cycle(range(10000, 60000))
+        self.server_delay_s = 0.0
 
     def _daemon(self, name, host):
         node = self.net.nodes[host]
@@ -66,6 +69,12 @@ class Site:
     def is_serving(self, name):
         """Whether a daemon runs and is not frozen."""
         return self.daemons[name].running and not self.plan[f"freeze {name}"]
+
+    def delay_server(self, seconds):
+        """Delay the central server's messages on the connections that it has now."""
+        self.server_delay_s = seconds
+        for stream in self.central.databases.process.loop.streams if seconds else ():
+            stream.way = replace(stream.way, latency=lambda: self.server_delay_s or self.net.underlay.latency())
 
     def follow(self):
         """Make the network like the plan. What needs a server that does not serve waits for it."""
@@ -114,11 +123,15 @@ class Site:
             else:
                 self.plan.pop(f"assigned {row.name}", None)
 
+    def changed_by_hand(self):
+        """The northbound database has acknowledged changes that are not in the plan."""
+        self.make_durable(self.central.databases, nb.SCHEMA)
+        self.observer.restored()
+
     def restored(self, backup):
         """The northbound database has been restored from a backup with these pieces."""
-        self.make_durable(self.central.databases, nb.SCHEMA)
         self.pieces = backup
-        self.observer.restored()
+        self.changed_by_hand()
 
     def make_durable(self, server, database):
         """Have a database's file synced, as a client that relies on its changes does."""
@@ -159,6 +172,10 @@ class Site:
         # Not the ports of an earlier guest, which peers may still know.
         guest.stack.tcp.opened = int(self.net.now) * 10
         return _serving(vm, guest)
+
+    def guest(self, name):
+        """A VM that is in one place, or the machine outside."""
+        return self.outside if name == "outside" else next(guest for place, guest in self.guests.items() if place.vm == name)
 
     def send(self, probes, seconds):
         """Send probes at once; returns the answers that have come after some time."""

@@ -13,6 +13,7 @@ from pyovn.controller import controller
 from pyovn.vswitch.config import bridges
 from pyovn.vswitch.sessions import dispatch
 from tests.histories.cloud import HISTORIES, draw, play, start
+from tests.histories.cloud_plan import port_returns_while_disconnected
 from tests.histories.seeds import seeds
 
 
@@ -27,6 +28,10 @@ FOUND = {
     "a port is created again while its interface is reported": (209, draw(Random(209))),
     "a problem expires while the compiler restarts": (276, draw(Random(276))),
     "zones are stored as soon as the host's database is back": (324, draw(Random(324))),
+    "gateways lose each other for a while": (1, [["wait", 20], ["cut node2 node3", "on"], ["wait", 20]]),
+    "a port returns while its host is disconnected": (1, port_returns_while_disconnected(Random(1))),
+    "other tenants keep the server busy": (1, [["busy-cloud", "a1 node2"]]),
+    "a host is without its chassis": (1, [["pinned a0", "on"], ["accident", "chassis-del:node1"], ["accident", "exit:node1"]]),
 }
 """What seeds have found."""
 
