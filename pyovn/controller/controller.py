@@ -45,6 +45,7 @@ from pyovn.controller.pinctrl.garp import ANNOUNCED
 from pyovn.controller.problems import PROBLEMS, complain, problem_operations
 from pyovn.controller.routing import route_operations
 from pyovn.controller.rules import take_some_rules
+from pyovn.core.caches import clear_caches
 from pyovn.core.failure import LeftOut
 from pyovn.core.machine import NEVER
 from pyovn.edits.writer import OPERATIONS, Unit, Writer
@@ -73,6 +74,9 @@ CHANGES_A_TURN = 500
 """So many units of other collections than flows are computed in one tick; more changed rows than this get ticks of their own."""
 MAX_CATCH_UPS = 3
 """How often in a row the agent takes in very many changes before it acts on them."""
+MIN_REMOVED = 5000
+"""The caches of parsed addresses are cleared when so many more flows have been removed than there are, so they grow with the network and
+not with its age."""
 
 HOST_QUERIES: tuple[Callable[[Engine], Iterable[Operation]], ...] = (
     flow_table_operations, tunnel_operations, evpn_tunnel_operations, patch_operations, mirror_operations, qos_operations,
@@ -113,6 +117,8 @@ class Controller:
         """The remaining ticks for very many changes."""
         self._has_gained = False
         """Whether flows were added since the last update."""
+        self._removed = 0
+        """How many flows were removed since the caches were cleared."""
         self._now = 0.0
         self.db.feed([Fact(Process, PROCESS, None, process), Fact(Allocators, ALLOCATORS, None, self.allocators)])
 
@@ -363,6 +369,10 @@ class Controller:
         """Compute a turn's share of the flows; returns whether that was all, and the next update is ready."""
         rules, is_all = take_some_rules(self.db, UNITS_A_TURN)
         self.switch.want(*rules)
+        self._removed += len(rules.lost)
+        if self._removed > len(self.switch.desired.rules) + MIN_REMOVED:
+            self._removed = 0
+            clear_caches()
         self._is_computing, self._has_gained = not is_all, self._has_gained or bool(rules.gained)
         if not is_all:
             return False

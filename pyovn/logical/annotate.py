@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from functools import cache, lru_cache
+from functools import cache
 
+from pyovn.core.caches import clearable_cache
 from pyovn.logical.expression import JOINTS, And, Compare, Expression, Or, conjoin, disjoin, negate
 from pyovn.logical.lexer import LogicalError
 from pyovn.logical.parser import NO_SCOPE, Scope, parse
@@ -75,7 +76,7 @@ def _only_symbol(expression: Expression) -> Symbol | None:
     return symbol if all(_only_symbol(part) is symbol for part in expression.parts) else None
 
 
-@lru_cache(maxsize=1 << 15)
+@clearable_cache(1 << 15)
 def _expand_common(compare: Compare) -> Expression:
     """Expand a comparison of a standard symbol, cached because many flows contain it."""
     return _expand(compare.symbol, compare, NO_SCOPE, ())

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator
-from functools import lru_cache
 from itertools import chain
 from operator import attrgetter
 from typing import NamedTuple, TypeAlias
 
+from pyovn.core.caches import clearable_cache
 from pyovn.core.value import Value
 from pyovn.logical.annotate import annotate
 from pyovn.logical.expression import Expression
@@ -64,7 +64,7 @@ _CROWDED = (slot.TP_SRC, slot.TP_DST, slot.VLAN_TCI)
 """Slots that several fields share."""
 
 
-@lru_cache(maxsize=1 << 14)
+@clearable_cache(1 << 14)
 def _spread(source: Field, cube: Cube) -> tuple[Term, ...]:
     """The same for a field that shares its slot, or occupies several."""
     return Match.of({source: cube}).terms
@@ -181,7 +181,7 @@ _DEPENDENT = re.compile(r"[$@]|is_chassis_resident")
 """Whatever makes a match depend on its datapath or host."""
 
 
-@lru_cache(maxsize=1 << 14)
+@clearable_cache(1 << 14)
 def _everywhere(text: str) -> tuple[list[Clause], Compiled | None]:
     """The normal form of a match that does not depend on datapath or host, and its OpenFlow matches if it names no port; cached because
     many datapaths share it."""

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import json
 import re
-from functools import lru_cache
 from typing import NamedTuple
 
+from pyovn.core.caches import clearable_cache
 from pyovn.logical.constants import BadConstant, Constant, format_constant, parse_constant
 
 
@@ -88,7 +88,7 @@ def _other(text: str) -> Token:
     return Token("error", text, f"Invalid character `{text}' in input.")
 
 
-@lru_cache(maxsize=1 << 15)
+@clearable_cache(1 << 15)
 def classify(text: str) -> Token:
     """The meaning of one token; cached, because flows repeat themselves."""
     if text in _PUNCTUATION:

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from functools import lru_cache
 from types import MappingProxyType
 from typing import NamedTuple
 
+from pyovn.core.caches import clearable_cache
 from pyovn.core.number import whole_number
 from pyovn.core.value import Value
 from pyovn.logical.constants import BadConstant, Constant, parse_constant
@@ -115,7 +115,7 @@ def _set_members(cursor: Cursor, scope: Scope) -> ConstantSet:
     return ConstantSet(tuple(filter(None, map(parse_member, texts))), False, False)
 
 
-@lru_cache(maxsize=1 << 16)
+@clearable_cache(1 << 16)
 def parse_member(text: str) -> Constant | None:
     """A member of an address set; None for an invalid one, which matches nothing and does not affect the others."""
     try:
@@ -229,7 +229,7 @@ def make_comparison(ref: FieldRef, operator: str, constants: ConstantSet, negate
     return join([_compare(ref, operator, constant) for constant in constants.values])
 
 
-@lru_cache(maxsize=1 << 15)
+@clearable_cache(1 << 15)
 def _common(name: str, operator: str, text: str) -> Compare | None:
     """A comparison `FIELD == CONSTANT` of a standard symbol, cached because many flows contain it; None for anything else."""
     symbol, constant = SYMBOLS.get(name), classify(text) if text else END

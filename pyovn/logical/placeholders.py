@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterator
-from functools import lru_cache
 from typing import NamedTuple
 
+from pyovn.core.caches import clearable_cache
 from pyovn.logical.compile import Compiled, Term, terms_of
 from pyovn.logical.constants import Constant, Format, format_number
 from pyovn.logical.expression import JOINTS, And, Compare, Expression
@@ -49,7 +49,7 @@ def stand_in(name: str, form: Format, number: int) -> StandIn:
     return StandIn(name, form, _FIRST[form] + 2 * number)
 
 
-@lru_cache(maxsize=1 << 16)
+@clearable_cache(1 << 16)
 def _width(text: str) -> int:
     """The bits of an address or network; 0 for other members, and for the network of all addresses."""
     member = parse_member(text)

@@ -49,6 +49,7 @@ IDLE = float("inf")
 
 PAIRS_A_UNIT = 16
 """About so many pairs of a cross product take as long as a unit."""
+MIN_ASKED = 100
 
 
 class Change(Protocol):
@@ -145,6 +146,9 @@ class Engine:
         """Projections of rows that have changed."""
         self._unread: list[Cell] = []
         """Cells that lost a reader, perhaps their last one."""
+        self._asked: list[Cell] = []
+        """Cells of queries with arguments that were first asked from outside the engine."""
+        self._max_asked = MIN_ASKED
         self.on_run: Callable[[Callable[..., Any], tuple[Any, ...]], None] | None = None
         """Called for every query that runs, with its arguments: for tests and statistics."""
         self.on_loss: Callable[[Callable[..., Any]], None] | None = None
@@ -302,6 +306,8 @@ class Engine:
         cell = self.cells.get(key)
         if cell is None:
             cell = self.cells[key] = Cell(key, DIRTY)
+            if self.reading is None and args:
+                self._note_asked(cell)
         if self.reading is not None:
             self.reading[cell] = None
         if cell.state > CLEAN:
@@ -310,6 +316,14 @@ class Engine:
             # Queries that read a failed one fail, too, up to the unit that is left out.
             raise cell.value.with_traceback(None)
         return cell.value
+
+    def _note_asked(self, cell: Cell) -> None:
+        """Now and then, drops the outdated answers to callers outside the engine: they may be about rows that are gone."""
+        if len(self._asked) >= self._max_asked:
+            self._unread += [each for each in self._asked if each.state > CLEAN]
+            self._asked = [each for each in self._asked if each.state in (CLEAN, FAILED)]
+            self._max_asked = 2 * len(self._asked) + MIN_ASKED
+        self._asked.append(cell)
 
     # Computing
 
@@ -381,7 +395,7 @@ class Engine:
         cell.reads = ()
 
     def collect(self) -> None:
-        """Drops the cells that have lost their last reader; cells that were only read from outside the engine stay."""
+        """Drops the cells that have lost their last reader; cells that were only read from outside the engine stay while valid."""
         while self._unread:
             cell = self._unread.pop()
             if not cell.readers and cell.state != DEAD:

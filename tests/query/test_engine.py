@@ -190,3 +190,13 @@ def test_who_asks_from_outside_is_told_and_asks_again_for_nothing(left_out):
     assert ran == ["mtu_of", "twice_the_mtu"]
     db.feed(changed(with_mtu(A, "x"), with_mtu(A, "7")))
     assert twice_the_mtu(db, "a") == 14
+
+
+def test_answers_about_deleted_rows_are_dropped() -> None:
+    db = Engine()
+    for number in range(1000):
+        port = Port(f"p{number}", "name", {})
+        db.feed(appeared(port))
+        assert port_name(db, f"p{number}") == "name"
+        db.feed(gone(port))
+    assert len(db.cells) < 300

@@ -1,0 +1,28 @@
+"""Caches of pure functions of addresses and names. A daemon clears them when many of these have left the network."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import lru_cache
+from typing import Any, TypeVar, cast
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+_clearers: list[Callable[[], None]] = []
+
+
+def clearable_cache(size: int) -> Callable[[F], F]:
+    """Like `lru_cache`, and subject to `clear_caches`."""
+
+    def decorate(function: F) -> F:
+        cached = lru_cache(size)(function)
+        _clearers.append(cached.cache_clear)
+        return cast("F", cached)
+
+    return decorate
+
+
+def clear_caches() -> None:
+    """Forget all results."""
+    for clear in _clearers:
+        clear()

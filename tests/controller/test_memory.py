@@ -1,0 +1,25 @@
+"""The agent's memory follows the size of the network, not its age."""
+
+import pytest
+
+from pyovn.logical.parser import parse_member
+from pyovn.ovsdb.operation import EVERY, Delete, Insert
+from pyovn.schemas import sb
+from tests.controller.host import Host
+from tests.controller.test_controller import network, port
+
+
+def test_parsed_addresses_are_forgotten_when_their_flows_are_gone(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("pyovn.controller.controller.MIN_REMOVED", 0)
+    host = Host()
+    network(host)
+    host.run()
+    host.plug("tap1", "p1", 1)
+    addresses = tuple(f"10.9.{number // 250}.{number % 250}" for number in range(1000))
+    flow = {"logical_datapath": port(host).datapath, "pipeline": "ingress", "match": "ip4.src == $s", "actions": "drop;"}
+    host.network(Insert(sb.AddressSet, {"name": "s", "addresses": addresses}), Insert(sb.LogicalFlow, flow))
+    host.run()
+    assert parse_member.cache_info().currsize >= 1000
+    host.network(Delete(sb.LogicalFlow, EVERY))
+    host.run()
+    assert parse_member.cache_info().currsize < 1000
