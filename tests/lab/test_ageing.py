@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pyovn.lab.lan import physical_mac
 from tests.lab.provider import answers, listen, provider_network, settle
 
 AGE_S = 40
@@ -49,7 +50,7 @@ def test_a_neighbor_that_is_only_sent_to_is_asked():
         net.nodes["node1"].inject("vm1", datagram)
         net.world.run(AGE_S / 4)
         assert known(net) == {"192.0.2.1"}
-    assert asked and all(frame[:6] == b"\xff" * 6 for frame in asked)
+    assert asked and all(frame[:6] == physical_mac("out", "eth0").to_bytes(6, "big") for frame in asked)
 
 
 def test_a_station_in_use_is_known_and_one_that_is_silent_is_forgotten():

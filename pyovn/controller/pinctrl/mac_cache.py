@@ -13,7 +13,7 @@ from typing import NamedTuple
 from pyovn.controller.addresses import ip_number
 from pyovn.controller.binding.local_datapaths import datapath_key, gateway_of, is_local, port_ref
 from pyovn.controller.binding.ports import is_here
-from pyovn.controller.pinctrl.neighbors import ask
+from pyovn.controller.pinctrl.neighbors import ask, ask_directly
 from pyovn.controller.rule import cookie_of, put, resubmit
 from pyovn.controller.tables import INPORT, OUTPORT, OFTable
 from pyovn.core.machine import NEVER
@@ -21,6 +21,7 @@ from pyovn.core.number import whole_number
 from pyovn.openflow.message import FlowStats, FlowStatsRequest, Message, PacketOut
 from pyovn.openflow.ports import CONTROLLER
 from pyovn.ovsdb.operation import Operation, Update, by_uuid
+from pyovn.packet.address import parse_mac
 from pyovn.packet.address_list import parse_address_lists
 from pyovn.query import Engine, each, index
 from pyovn.schemas import sb
@@ -31,6 +32,9 @@ log = logging.getLogger("mac_cache")
 SHARE = 3 / 16
 """The interval of statistics requests, and the age up to which a time stamp is recent enough, as fractions of the allowed age. Together
 they are less than half of it."""
+UNICAST_SHARE = 3 * SHARE
+"""Up to this fraction of the allowed age, a neighbor is asked by unicast. If two such requests have had no reply, its MAC address may have
+changed, and the following ones are broadcasts."""
 HEARD, SENT_TO, STATIONS = OFTable.MAC_CACHE_USE, OFTable.MAC_BINDING, OFTable.LOOKUP_FDB
 """The tables that count packets from neighbors, packets to neighbors, and packets from MAC addresses on switches."""
 
@@ -117,11 +121,11 @@ class Refresher:
             if table != SENT_TO:
                 yield Update(ageing.table, by_uuid(row.uuid), {"timestamp": wall_ms})
             elif isinstance(row, sb.MACBinding) and (HEARD, ageing) not in used:
-                self._questions.extend(question(self._db, row))
+                self._questions.extend(question(self._db, row, unicast=wall_ms - row.timestamp < 1000 * UNICAST_SHARE * ageing.age_s))
 
 
-def question(db: Engine, row: sb.MACBinding) -> Iterator[PacketOut]:
-    """An ARP or ND request for a neighbor from the router port: a broadcast, because its MAC address may have changed."""
+def question(db: Engine, row: sb.MACBinding, *, unicast: bool) -> Iterator[PacketOut]:
+    """An ARP or ND request for a neighbor from the router port."""
     port = db.get(sb.PortBinding, port_ref(db, row.logical_port) or "")
     key, address = datapath_key(db, row.datapath), ip_number(row.ip)
     if port is None or key is None or address is None:
@@ -132,7 +136,8 @@ def question(db: Engine, row: sb.MACBinding) -> Iterator[PacketOut]:
         return
     actions = (put("metadata", key), put(INPORT, 0), put(OUTPORT, port.tunnel_key), resubmit(OFTable.LOCAL_OUTPUT))
     log.debug("Sending ARP/ND request for active MAC binding (port: %s, ip: %s, mac: %s)", row.logical_port, row.ip, row.mac)
-    yield PacketOut(ask(*own, address), actions, CONTROLLER)
+    mac = parse_mac(row.mac) if unicast else None
+    yield PacketOut(ask(*own, address) if mac is None else ask_directly(*own, address, mac), actions, CONTROLLER)
 
 
 def own_address(port: sb.PortBinding, neighbor: tuple[int, int]) -> tuple[int, tuple[int, int]] | None:

@@ -24,10 +24,10 @@ def arp_request(frame: bytes) -> bytes | None:
     return arp_question(frame[0:6], frame[6:12], src, dst)
 
 
-def arp_question(to: bytes, mac: bytes, source: int, target: int) -> bytes:
+def arp_question(to: bytes, mac: bytes, source: int, target: int, target_mac: bytes = bytes(6)) -> bytes:
     """An ARP request for `target` from `mac` with address `source`."""
     fixed = b"\0\x01\x08\0\x06\x04" + REQUEST.to_bytes(2, "big")
-    return ethernet(to, mac, ARP, fixed + mac + source.to_bytes(4, "big") + bytes(6) + target.to_bytes(4, "big"))
+    return ethernet(to, mac, ARP, fixed + mac + source.to_bytes(4, "big") + target_mac + target.to_bytes(4, "big"))
 
 
 def _mac_of_multicast(address: int) -> bytes:
@@ -57,6 +57,14 @@ def ask(mac: int, source: tuple[int, int], target: tuple[int, int]) -> bytes:
     if target[0] == 4:
         return arp_question(BROADCAST.to_bytes(6, "big"), own, source[1], target[1])
     return _solicitation(own, source[1], target[1])
+
+
+def ask_directly(mac: int, source: tuple[int, int], target: tuple[int, int], target_mac: int) -> bytes:
+    """Like `ask`, but a unicast to the known MAC address (RFC 1122 2.3.2.1, RFC 4861 7.3.3)."""
+    own, to = mac.to_bytes(6, "big"), target_mac.to_bytes(6, "big")
+    if target[0] == 4:
+        return arp_question(to, own, source[1], target[1], to)
+    return ethernet(to, own, IPV6, icmpv6(source[1], target[1], _solicit(own, target[1])))
 
 
 def solicited_target(frame: bytes) -> int | None:

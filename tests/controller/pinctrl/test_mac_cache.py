@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from pyovn.controller.pinctrl.frame import parse_ip
 from pyovn.controller.pinctrl.mac_cache import HEARD, SENT_TO, SHARE, STATIONS, Refresher, own_address
+from pyovn.controller.pinctrl.neighbors import solicited_target
 from pyovn.controller.rule import cookie_of
 from pyovn.openflow.match import ANY
 from pyovn.openflow.message import FlowStats, FlowStatsRequest, PacketOut
@@ -74,13 +76,27 @@ def test_what_is_in_use_gets_a_new_stamp(flow, wall_ms, row):
 
 
 @pytest.mark.parametrize("packets", [0, 5])
-def test_who_is_only_sent_to_is_asked(packets):
+@pytest.mark.parametrize(
+    ("wall_ms", "to", "target_mac"), [(LATER, "020000000009", "020000000009"), (4 * LATER, "ff" * 6, "00" * 6)], ids=["first", "unanswered"]
+)
+def test_a_neighbor_that_only_receives_is_asked_by_unicast_and_then_by_broadcast(packets, wall_ms, to, target_mac):
     refresher = Refresher(network())
     refresher.hear([seen(SENT_TO, NEIGHBOR, packets=packets)])
-    assert not list(refresher.operations(LATER))
+    assert not list(refresher.operations(wall_ms))
     (question,) = refresher.tick(0.0)
     assert isinstance(question, PacketOut)
-    assert question.data.hex() == "ffffffffffff020000000001080600010800060400010200000000010a000001" + "00" * 6 + "0a000009"
+    assert question.data.hex() == f"{to}020000000001080600010800060400010200000000010a000001{target_mac}0a000009"
+
+
+def test_an_ipv6_neighbor_is_asked_at_its_own_addresses():
+    db = network()
+    feed(db, sb.MACBinding, NEIGHBOR, logical_port="r-s", ip="fd00::9", mac="02:00:00:00:00:09", datapath=ROUTER, timestamp=1000)
+    refresher = Refresher(db)
+    refresher.hear([seen(SENT_TO, NEIGHBOR)])
+    assert not list(refresher.operations(LATER))
+    (question,) = refresher.tick(0.0)
+    neighbor = 0xFD << 120 | 9
+    assert (question.data[:6].hex(), parse_ip(question.data).dst, solicited_target(question.data)) == ("020000000009", neighbor, neighbor)
 
 
 def test_a_port_asks_from_its_address_in_the_neighbor_s_network():
