@@ -186,7 +186,8 @@ class SwitchConfig(Settings, of="Logical_Switch.other_config"):
     """EVPN: prefer the router's own MAC bindings to neighbors learned from remote VTEPs."""
 
     dynamic_routing_redistribute = Choice("dynamic-routing-redistribute", "fdb", "ip", many=True)
-    """EVPN: advertise the MAC addresses (`fdb`) and the IP addresses (`ip`) of local VMs."""
+    """EVPN: advertise the MAC addresses (`fdb`) and the IP addresses (`ip`) of local VMs. `fdb` includes the MAC addresses that
+    the switch has learned on those VMs' ports and on localnet ports."""
 
     mcast_snoop = Flag("mcast_snoop")
     """Enable IGMP and MLD snooping: send a multicast group's packets only to the ports that have joined it."""
@@ -315,7 +316,7 @@ class SwitchPortOptions(Settings, of="Logical_Switch_Port.options"):
     """With the address `unknown`: learn MAC addresses behind the port."""
 
     lsp_learn_mac = Flag("lsp_learn_mac", True, readers=())
-    """No effect; use `lsp_learn_fdb`. Upstream OVN's manual gives this name, but its code does not read it either."""
+    """No effect; use `lsp_learn_fdb`. The manual of OVN 26.03.2 gives this name, but its code does not read it either."""
 
     receive_multicast = Flag("receive_multicast", True)
     """Send multicast to this port."""

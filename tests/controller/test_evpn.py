@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pyovn.controller.evpn import dumps
 from pyovn.controller.evpn.flows import broadcast_rules
-from pyovn.controller.evpn.neighbors import FLOOD, Family, Neighbor
+from pyovn.controller.evpn.neighbors import FLOOD, TABLES, Family, Neighbor
 from pyovn.controller.evpn.switches import local_address
 from pyovn.controller.evpn.tunnels import evpn_tunnel_operations
 from pyovn.controller.evpn.vteps import PortKeys
@@ -114,6 +114,24 @@ def test_a_vtep_that_cannot_be_reached_is_a_problem() -> None:
         "ovn-evpn-local-ip has no IPv4 address for VNI 10, which VTEP 192.0.2.10 needs",
         "ovn-evpn-vxlan-ports does not have UDP port 4790 of VTEP 192.0.2.10",
     ]
+
+
+def test_addresses_learned_on_local_vms_and_localnet_ports_are_advertised() -> None:
+    db = fabric()
+    ids = db.get(sb.DatapathBinding, SWITCH).external_ids | {"dynamic-routing-redistribute": "fdb"}
+    feed(db, sb.DatapathBinding, SWITCH, tunnel_key=7, external_ids=ids)
+    feed(db, sb.PortBinding, uuid(0x52), datapath=SWITCH, tunnel_key=2, logical_port="elsewhere")
+    feed(db, sb.PortBinding, uuid(0x53), datapath=SWITCH, tunnel_key=3, logical_port="wire", type="localnet")
+    for key in (1, 2, 3, 4):
+        feed(db, sb.FDB, uuid(0x90 + key), mac=f"02:00:00:00:01:0{key}", dp_key=7, port_key=key)
+    feed(db, sb.FDB, uuid(0x99), mac="02:00:00:00:01:09", dp_key=8, port_key=1)
+
+    def advertised() -> list[str]:
+        return [address.mac for table in db.items(TABLES) for address in table.addresses]
+
+    assert advertised() == ["02:00:00:00:01:01", "02:00:00:00:01:03"]
+    feed(db, sb.FDB, uuid(0x91), mac="02:00:00:00:01:01", dp_key=7, port_key=2)
+    assert advertised() == ["02:00:00:00:01:03"]
 
 
 def test_what_the_management_commands_show() -> None:

@@ -12,8 +12,8 @@ from ipaddress import ip_address
 from typing import NamedTuple
 
 from pyovn.controller.addresses import ip_number
-from pyovn.controller.binding.local_datapaths import PEERED, gateway_of, peer_of
-from pyovn.controller.binding.ports import is_main
+from pyovn.controller.binding.local_datapaths import PEERED, datapath_key, gateway_of, peer_of
+from pyovn.controller.binding.ports import VIF, is_main
 from pyovn.controller.evpn.switches import SWITCHES, config_of, switch_of
 from pyovn.controller.host.settings import listed
 from pyovn.packet.address import format_mac, parse_mac
@@ -110,6 +110,25 @@ def _macs(db: Engine, vni: int) -> Iterator[tuple[tuple[int, Family], Address]]:
             yield (vni, Family.FDB), Address(format_mac(parsed.mac))
 
 
+def _learned_macs(db: Engine, vni: int) -> Iterator[tuple[tuple[int, Family], Address]]:
+    """The MAC addresses that the switch has learned on VMs of this host, or on a localnet port."""
+    switch = switch_of(db, vni)
+    key = datapath_key(db, switch) if switch else None
+    if switch is None or key is None:
+        return
+    for row in filter(None, (db.get(sb.FDB, ref) for ref in db.find(sb.FDB, "dp_key", key))):
+        if (mac := parse_mac(row.mac)) is not None and _is_local_source(db, switch, row.port_key):
+            yield (vni, Family.FDB), Address(format_mac(mac))
+
+
+@query
+def _is_local_source(db: Engine, switch: str, key: int) -> bool:
+    """Whether the switch's port with this key is a VM on this host, or a localnet port."""
+    ports = (db.get(sb.PortBinding, ref) for ref in db.find(sb.PortBinding, "tunnel_key", key))
+    port = next((port for port in ports if port and port.datapath == switch), None)
+    return port is not None and (port.type == "localnet" or (port.type == VIF and not port.parent_port and is_main(db, port.uuid)))
+
+
 def _ips(db: Engine, ref: str) -> Iterator[tuple[tuple[int, Family], Address]]:
     """An IP address with its MAC address."""
     row = db.get(sb.AdvertisedMACBinding, ref)
@@ -121,7 +140,7 @@ def _ips(db: Engine, ref: str) -> Iterator[tuple[tuple[int, Family], Address]]:
             yield (vni, Family.IPV4 if ip[0] == 4 else Family.IPV6), Address(format_mac(mac), str(ip_address(row.ip)))
 
 
-ADVERTISED = index((SWITCHES, _macs), (sb.AdvertisedMACBinding, _ips))
+ADVERTISED = index((SWITCHES, _macs), (SWITCHES, _learned_macs), (sb.AdvertisedMACBinding, _ips))
 """The addresses of local ports by VNI and table."""
 
 
