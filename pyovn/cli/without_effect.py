@@ -18,7 +18,7 @@ log = logging.getLogger("main")
 
 
 class NoEffect(NamedTuple):
-    """Options (`--name`, `--name=ARG`, `--name[=ARG]`) and commands (`name`, `name ARG`) of some programs, with the reason."""
+    """Options (`--name`, `--name=ARG`, `--name[=ARG]`) and commands (`name`, `name ARG`, `name [ARG]`) of programs, with the reason."""
 
     programs: tuple[str, ...]
     usages: tuple[str, ...]
@@ -48,6 +48,11 @@ TABLE = (
     NoEffect(("ovn-northd",), ("--n-threads=ARG", "--dummy-numa=ARG"), ONE_THREAD),
     NoEffect(COMPILERS, ("parallel-build/set-n-threads N_THREADS",), ONE_THREAD),
     NoEffect(COMPILERS, ("inc-engine/compute-log-timeout MSECS",), "slow computations are not logged; see `stopwatch/show`"),
+    NoEffect(
+        (*COMPILERS, *AGENT),
+        ("inc-engine/enable-stopwatch [NODE]", "inc-engine/disable-stopwatch [NODE]"),
+        "single queries are not timed; see `stopwatch/show`",
+    ),
     NoEffect(AGENT, ("lflow-cache/flush", "flush-lflow-cache"), "there is no such cache: only logical flows that change are compiled"),
     NoEffect(AGENT, ("--enable-dummy-vif-plug",), "ovn-controller does not plug VIFs"),
     NoEffect(SWITCH, ("--dpdk[=ARG]", "--dummy-numa=ARG", "--hw-rawio-access"), NO_DPDK),
@@ -118,10 +123,8 @@ def offer_without_effect(commands: Commands, program: str) -> None:
     for usage, reason in usages(program):
         name, *arguments = usage.split()
         if not name.startswith("--"):
-            count = len(arguments)
-            commands.register(
-                name, partial(_nothing, name, reason), usage=" ".join((*arguments, "(no effect)")), min_args=count, max_args=count
-            )
+            shown, required = " ".join((*arguments, "(no effect)")), sum(not argument.startswith("[") for argument in arguments)
+            commands.register(name, partial(_nothing, name, reason), usage=shown, min_args=required, max_args=len(arguments))
 
 
 def _nothing(name: str, reason: str, _words: list[str]) -> str:

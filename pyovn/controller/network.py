@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.controller.host.settings import is_on
-from pyovn.logical.version import INTERNAL_VERSION
+from pyovn.logical.version import MATCHING_VERSIONS
 from pyovn.query import Engine, index, query
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import GlobalOptions
@@ -48,4 +48,4 @@ def foreign_version(db: Engine) -> str | None:
     if not is_on(db, HostIds.ovn_match_northd_version) or not db.every(sb.SBGlobal):
         return None
     version = network_option(db, GlobalOptions.northd_internal_version) or ""
-    return None if version == INTERNAL_VERSION else version
+    return None if version in MATCHING_VERSIONS else version

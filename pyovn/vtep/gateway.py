@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator
 
 from pyovn.edits.editor import Editor, Fed
 from pyovn.edits.values import Edit, Put, Remove
-from pyovn.logical.version import INTERNAL_VERSION
+from pyovn.logical.version import INTERNAL_VERSION, MATCHING_VERSIONS
 from pyovn.ovsdb.store import Store
 from pyovn.query import each, some
 from pyovn.schemas import sb, vtep
@@ -63,7 +63,7 @@ class Gateway(Editor):
             return ""
         rows = [self.db.get(sb.SBGlobal, ref) for ref in self.db.every(sb.SBGlobal)]
         version = next((GlobalOptions.northd_internal_version(row.options) for row in rows if row), "")
-        if version == INTERNAL_VERSION:
+        if version in MATCHING_VERSIONS:
             return ""
         return f"controller-vtep version - {INTERNAL_VERSION} mismatch with northd version - {version}"
 

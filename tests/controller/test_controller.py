@@ -192,7 +192,8 @@ def test_a_configuration_is_acknowledged_when_the_switch_has_it() -> None:
     assert private(host).nb_cfg == 3
 
 
-def test_a_host_may_insist_on_its_compilers_version(caplog):
+@pytest.mark.parametrize("version", [INTERNAL_VERSION, INTERNAL_VERSION.replace("26.03.2", "26.03.3")])
+def test_a_host_may_insist_on_its_compilers_version(caplog, version):
     host = Host()
     host.network(Insert(sb.SBGlobal, {"options": {"northd_internal_version": INTERNAL_VERSION}}))
     (row,) = host.ovs.rows(vswitch.OpenvSwitch).values()
@@ -210,7 +211,7 @@ def test_a_host_may_insist_on_its_compilers_version(caplog):
     host.switch.channel.send(packet(Opcode.PUT_DHCP_OPTS, dhcp(1), OFFER, b"later"))
     host.run()
     assert [said.packet.data[58:62] for said in host.switch.heard if isinstance(said, Resume)] == [bytes((10, 0, 0, 11))]
-    host.network(Update(sb.SBGlobal, EVERY, {"options": {"northd_internal_version": INTERNAL_VERSION}}))
+    host.network(Update(sb.SBGlobal, EVERY, {"options": {"northd_internal_version": version}}))
     host.run()
     assert port(host).chassis is not None
 
