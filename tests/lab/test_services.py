@@ -38,18 +38,35 @@ def test_an_acl_writes_a_line_for_each_packet(caplog: pytest.LogCaptureFixture) 
     assert lines[0].endswith("icmp_type=8,icmp_code=0")
 
 
-def speak_for(net: Network, number: int) -> None:
+def speak_for(net: Network, number: int, wait_s: float = 1.5) -> None:
     """A machine says that it has the virtual address now."""
     mac = 0x020000000000 | number
     claim = arp.build(arp.Arp(arp.REQUEST, mac, 0x0A000064, 0, 0x0A000064))
     net.nodes[f"node{number}"].inject(f"vm{number}", ethernet.build(ethernet.Ethernet(ethernet.BROADCAST, mac, ethernet.TYPE_ARP, claim)))
-    net.world.run(1.5)
+    net.world.run(wait_s)
 
 
-def test_a_virtual_port_is_where_somebody_speaks_for_it() -> None:
+def with_virtual_port() -> Network:
+    """`two_machines`, which may both have 10.0.0.100."""
     net = two_machines()
     net.must("node1", "ovn-nbctl lsp-add net0 vip -- lsp-set-type vip virtual -- lsp-set-addresses vip '02:00:00:00:00:64 10.0.0.100'")
     net.must("node1", "ovn-nbctl --wait=hv lsp-set-options vip virtual-ip=10.0.0.100 virtual-parents=p1,p2")
+    return net
+
+
+@pytest.mark.parametrize(("holder", "parent"), [(1, "p1"), (2, "p2")], ids=["kept", "given up"])
+def test_postponed_claim_is_retried_if_the_vm_still_has_the_address(holder: int, parent: str) -> None:
+    net = with_virtual_port()
+    net.must(f"node{holder}", f"ip netns exec vm{holder} ip addr add 10.0.0.100/24 dev vm{holder}")
+    speak_for(net, 2, 0.6)
+    speak_for(net, 1, 0.6)
+    assert net.must("node1", "ovn-sbctl get Port_Binding vip virtual_parent") == "p2\n"
+    net.world.run(5)
+    assert net.must("node1", "ovn-sbctl get Port_Binding vip virtual_parent") == f"{parent}\n"
+
+
+def test_a_virtual_port_is_where_somebody_speaks_for_it() -> None:
+    net = with_virtual_port()
 
     def place() -> list[str]:
         return net.must("node1", "ovn-sbctl --bare --columns=virtual_parent,up list Port_Binding vip").split()

@@ -41,6 +41,7 @@ from pyovn.controller.pinctrl.request import (
 from pyovn.controller.pinctrl.reset import refusal, sctp_abort, tcp_reset
 from pyovn.controller.pinctrl.router_advertisement import advertise, is_for_other_gateway
 from pyovn.controller.pinctrl.service_monitor import Prober
+from pyovn.controller.pinctrl.virtual_ports import PostponedClaims
 from pyovn.controller.tables import LogicalFlag
 from pyovn.core.coverage import counter
 from pyovn.core.failure import LeftOut
@@ -93,6 +94,7 @@ class Dispatcher:
         self._activations = Activations(db)
         self._refresher = Refresher(db)
         self._delegations = Delegations(db)
+        self._claims = PostponedClaims(db)
         self._hearers: dict[Opcode, Callable[[Request, float], bool]] = {
             Opcode.BFD_MSG: self._sessions.hear,
             Opcode.IGMP: self._snooper.hear,
@@ -174,7 +176,7 @@ class Dispatcher:
 
     def _talkers(self) -> tuple[PeriodicService, ...]:
         speakers = (self._announcer, self._asker, self._sessions, self._prober, self._advertiser, self._snooper)
-        return (*speakers, self._refresher, self._delegations)
+        return (*speakers, self._refresher, self._delegations, self._claims)
 
     def messages(self) -> list[Message]:
         """The messages to the switch."""
@@ -184,7 +186,7 @@ class Dispatcher:
     def operations(self, wall_ms: int) -> list[Operation]:
         """The operations for everything learned since the last call."""
         self._written, self._learned = self._learned, {}
-        found = list(learning_operations(self._db, self._written | dict.fromkeys(self._announcer.learned()), wall_ms))
+        found = list(learning_operations(self._db, self._written | dict.fromkeys(self._announcer.learned()), wall_ms, self._claims.add))
         for talker in (self._sessions, self._prober, self._snooper, self._events, self._activations, self._delegations):
             with _talk_left_out(talker):
                 found += talker.operations()

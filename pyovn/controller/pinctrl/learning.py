@@ -4,7 +4,7 @@ number."""
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from ipaddress import IPv4Address, IPv6Address
 from typing import NamedTuple
 
@@ -55,6 +55,9 @@ Thing = Neighbor | Station | Moved
 
 BACKOFF_MS, MAX_BACKOFF_MS = 1000, 10_000
 """A virtual port can be claimed again only after a delay, which grows with each claim."""
+
+Postpone = Callable[[Moved, float], None]
+"""Takes a claim that came too early, and the seconds until it is allowed."""
 
 
 def neighbor4(request: Request) -> Neighbor | None:
@@ -109,7 +112,7 @@ def port_by_key(db: Engine, datapath: int, key: int) -> sb.PortBinding | None:
     return None
 
 
-def learning_operations(db: Engine, waiting: Iterable[Thing], wall_ms: int) -> Iterator[Operation]:
+def learning_operations(db: Engine, waiting: Iterable[Thing], wall_ms: int, postpone: Postpone) -> Iterator[Operation]:
     """The operations for learned entries; none for rows that exist already."""
     for thing in waiting:
         if isinstance(thing, Neighbor):
@@ -117,7 +120,7 @@ def learning_operations(db: Engine, waiting: Iterable[Thing], wall_ms: int) -> I
         elif isinstance(thing, Station):
             yield from _station_row(db, thing, wall_ms)
         else:
-            yield from _virtual_row(db, thing, wall_ms)
+            yield from _virtual_row(db, thing, wall_ms, postpone)
 
 
 def find_neighbor(db: Engine, logical_port: str, ip: str) -> sb.MACBinding | None:
@@ -160,13 +163,13 @@ def _moved_station(db: Engine, learned: Station, row: sb.FDB, wall_ms: int) -> I
         yield Update(sb.FDB, [*by_uuid(row.uuid), *unchanged], {"port_key": learned.port, "timestamp": wall_ms})
 
 
-def _virtual_row(db: Engine, learned: Moved, wall_ms: int) -> Iterator[Operation]:
+def _virtual_row(db: Engine, learned: Moved, wall_ms: int, postpone: Postpone) -> Iterator[Operation]:
     row, parent = port_by_key(db, learned.datapath, learned.port), port_by_key(db, learned.datapath, learned.parent)
     ours = chassis_ref(db)
     if row is None or parent is None or row.type != "virtual" or (row.chassis == ours and row.virtual_parent == parent.logical_port):
         return
-    backoff = _number(row.options, PortOptions.vport_backoff)
-    if wall_ms >= _number(row.options, PortOptions.vport_last_claim) + backoff:
+    last, backoff = _number(row.options, PortOptions.vport_last_claim), _number(row.options, PortOptions.vport_backoff)
+    if wall_ms >= last + backoff:
         log.info("Claiming virtual lport %s for this chassis with the virtual parent %s", row.logical_port, parent.logical_port)
         yield Update(sb.PortBinding, by_uuid(row.uuid), {"chassis": ours, "virtual_parent": parent.logical_port})
         options: dict[str, str] = {PortOptions.vport_last_claim: str(wall_ms), PortOptions.vport_backoff: str(BACKOFF_MS)}
@@ -174,6 +177,8 @@ def _virtual_row(db: Engine, learned: Moved, wall_ms: int) -> Iterator[Operation
         longer = min(backoff + BACKOFF_MS, MAX_BACKOFF_MS)
         log.info("Postponing virtual lport %s claim by %d ms", row.logical_port, longer)
         options = {PortOptions.vport_backoff: str(longer)}
+        # The clock of the host that made the last claim may be ahead.
+        postpone(learned, min(last + longer - wall_ms + 1, MAX_BACKOFF_MS) / 1000)
     # The other keys are the compiler's.
     yield set_keys(sb.PortBinding, row.uuid, "options", row.options, options)
 
