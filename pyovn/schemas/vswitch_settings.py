@@ -509,8 +509,8 @@ class BridgeIds(Settings, of="Bridge.external_ids"):
 class PortIds(Settings, of="Port.external_ids"):
     """The marks on ports that programs have added."""
 
-    ovn_chassis_id = Text("ovn-chassis-id", "`CHASSIS@REMOTE-IP%LOCAL-IP`", readers=(AGENT,))
-    """The port is the tunnel to this chassis."""
+    ovn_chassis_id = Text("ovn-chassis-id", "`CHASSIS@REMOTE-IP%LOCAL-IP`", readers=(AGENT, SWITCH))
+    """The port is the tunnel to this chassis. Its BFD session stays down while the bridge has no flows."""
 
     ovn_tunnel_type = Text("ovn-tunnel-type", "a tunnel type", readers=(AGENT,))
     """The type of a flow-based tunnel port, which serves all chassis."""

@@ -36,6 +36,14 @@ def provider_network() -> Network:
     return net
 
 
+def add_gateway_host(net: Network) -> None:
+    """`node3` is on the physical network and has no VM."""
+    net.node("node3", "192.168.0.3")
+    net.join("node3")
+    net.nodes["node3"].plug("ens9", net.lans["prov"])
+    net.must("node3", "ovs-vsctl add-br br-ex -- add-port br-ex ens9 -- set open . external_ids:ovn-bridge-mappings=prov:br-ex")
+
+
 def settle(net: Network) -> None:
     """Until every host has followed."""
     net.must("node1", "ovn-nbctl --wait=hv sync")

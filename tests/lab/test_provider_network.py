@@ -8,7 +8,7 @@ from pyovn.controller.pinctrl.garp import FLOOD_BURST, FLOODS_A_SECOND
 from pyovn.controller.pinctrl.neighbors import advertisement
 from pyovn.lab.lan import physical_mac
 from pyovn.packet.ethernet import TYPE_ARP
-from tests.lab.provider import answers, listen, provider_network, settle
+from tests.lab.provider import add_gateway_host, answers, listen, provider_network, settle
 
 UDP4 = bytes.fromhex("08004500001c00010000401100000a000001c63364011111222200080000")
 UDP6 = bytes.fromhex("86dd6000000000081140fd00000000000000000000000000000120010db80009000000000000000000011111222200080001")
@@ -134,3 +134,28 @@ def test_announcements_beyond_the_rate_reach_only_the_physical_network():
     net.world.run(20)
     assert len(outside) == 5 * len(ports)
     assert FLOOD_BURST - 1 <= len(beside) <= FLOOD_BURST + 15 * FLOODS_A_SECOND
+
+
+def test_gateway_attracts_no_traffic_until_it_has_flows():
+    net = provider_network()
+    add_gateway_host(net)
+    net.must("node1", "ovn-nbctl lrp-set-gateway-chassis r1-up node1 10 -- lrp-set-gateway-chassis r1-up node3 20")
+
+    def gateway() -> str:
+        net.world.run(10)
+        heard = {node: listen(net, node, "ens9", lambda frame: frame[:6] == OUT and frame[23] == 1) for node in ("node1", "node3")}
+        assert answers(net, "node2", "192.0.2.1") == 3
+        return " ".join(node for node, pings in heard.items() if pings)
+
+    assert gateway() == "node3"
+    net.stop("node3", "ovn-controller")
+    net.stop("node3", "ovs-vswitchd")
+    assert gateway() == "node1"
+    net.start("node3", "ovs-vswitchd")
+    assert gateway() == "node1"
+    remote = net.must("node3", "ovs-vsctl get open . external_ids:ovn-remote").strip()
+    net.must("node3", "ovs-vsctl set open . external_ids:ovn-remote=tcp:192.168.0.1:1")
+    net.start("node3", "ovn-controller")
+    assert gateway() == "node1"
+    net.must("node3", f"ovs-vsctl set open . external_ids:ovn-remote={remote}")
+    assert gateway() == "node3"

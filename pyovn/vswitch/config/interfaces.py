@@ -8,6 +8,7 @@ from itertools import product
 
 from pyovn.openflow import ports as of
 from pyovn.openflow.message import PortReason
+from pyovn.schemas.vswitch_settings import PortIds
 from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState, is_in_tree, note, note_links
 from pyovn.vswitch.config.wanted import WantedPort
 from pyovn.vswitch.datapath.interface import Datapath, DatapathError
@@ -221,6 +222,9 @@ def _configure_monitor(applied: AppliedConfig, bridge: Bridge, port: BridgePort,
         note_links(applied, applied.bridges[bridge.name])
 
     liveness.configure(applied.ofproto.liveness, port, wanted.row.bfd, turned, now)
+    if port.monitor is not None and PortIds.ovn_chassis_id in wanted.owner.external_ids:
+        # Other hosts send their traffic to an OVN gateway as soon as BFD is up, and a bridge without flows would drop it.
+        port.monitor.is_held = lambda: 0 not in bridge.tables or not bridge.tables[0].count
     invalidate(applied.ofproto.changes, received_by(port))
     invalidate(applied.ofproto.changes, port_of(bridge, port.number))
 

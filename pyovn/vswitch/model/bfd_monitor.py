@@ -87,6 +87,8 @@ class Monitor:
     on_change: Callable[[], object]
     on_turn: Callable[[], None]
     """Called when the port becomes usable or unusable."""
+    is_held: Callable[[], bool] | None = None
+    """Whether the session must be down. If so, the peer's packets are ignored."""
     forwarding: bool = False
     flaps: int = 0
     override: bool | None = None

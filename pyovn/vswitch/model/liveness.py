@@ -115,6 +115,8 @@ def hear(liveness: Liveness, monitor: Monitor, frame: bytes, tunnel_key: int, no
     flow[slot.TUN_ID] = tunnel_key
     if not is_control(config, flow.__getitem__):
         return False
+    if monitor.is_held is not None and monitor.is_held():
+        return True
     if flow[slot.NW_TTL] != HOPS:
         # Only a neighbor's packet has the maximum TTL (RFC 5881, 5).
         return True
