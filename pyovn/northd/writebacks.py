@@ -17,7 +17,7 @@ from pyovn.northd.faults import Write, by_subject
 from pyovn.northd.function_health import active
 from pyovn.northd.ipam import is_dynamic
 from pyovn.northd.problems.hosts import REPORTED
-from pyovn.northd.router.advertisements import delegated_prefixes
+from pyovn.northd.router.advertisements import leased_prefixes
 from pyovn.northd.southbound.bfd import northbound_state
 from pyovn.northd.southbound.global_rows import completed_options, southbound_cfg
 from pyovn.northd.southbound.port_options import binding_state, chassis_of, is_remote
@@ -27,7 +27,7 @@ from pyovn.ovsdb.operation import EVERY, Insert, Operation, Update
 from pyovn.ovsdb.row import Table
 from pyovn.query import Engine, each, index, query
 from pyovn.schemas import nb, sb
-from pyovn.schemas.nb_settings import GlobalIds, RouterPortOptions
+from pyovn.schemas.nb_settings import GlobalIds
 
 MAX_REPORTED = 100
 """How many rows that are left out are named in NB_Global."""
@@ -68,10 +68,10 @@ def switch_port(db: Engine, ref: str) -> Iterator[WriteBack]:
 def router_port(db: Engine, ref: str) -> Iterator[WriteBack]:
     """A router port's `status:hosting-chassis` and `ipv6_prefix`."""
     row, port = db.get(nb.LogicalRouterPort, ref), topology.router_port(db, ref)
-    if row is not None and port is not None and RouterPortOptions.prefix(port.options):
-        number, _, prefix = delegated_prefixes(db, port.name).partition(":")
-        if whole_number(number, -1) >= 0 and prefix:
-            yield from _differing(row, ipv6_prefix=(prefix.split()[0],))
+    if row is not None and port is not None:
+        number, colon, prefix = leased_prefixes(db, port).partition(":")
+        if whole_number(number, -1) >= 0 and colon:
+            yield from _differing(row, ipv6_prefix=tuple(prefix.split()[:1]))
     if row is not None and port is not None and port.redirect:
         chassis = chassis_of(db, port.redirect)
         status = {name: value for name, value in row.status.items() if name != "hosting-chassis"}

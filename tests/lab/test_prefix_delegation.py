@@ -79,3 +79,23 @@ def test_a_gateway_that_takes_over_asks_for_the_same():
     servers["node2"].run(5)
     assert [kind for kind, _ in servers["node2"].asked] == [1, 3]
     assert net.must("node1", "ovn-sbctl get Port_Binding r1-up options:ipv6_ra_pd_list") == before
+
+
+def test_prefix_is_withdrawn_when_its_lease_ends_and_returns_with_the_server():
+    net = provider_network()
+    server = Server(net, "node1")
+    net.must("node1", "ovn-nbctl set logical_router_port r1-up options:prefix_delegation=true")
+    net.must("node1", "ovn-nbctl set logical_router_port r1-net options:prefix=true ipv6_ra_configs:address_mode=slaac")
+    net.must("node1", "ovn-nbctl set logical_router_port r1-net ipv6_ra_configs:send_periodic=true")
+
+    def uses() -> list[bool]:
+        advertised = net.must("node1", "ovn-sbctl get Port_Binding r1-net options:ipv6_ra_prefixes")
+        return ["2001:db8:1::/64" in text for text in (prefix(net, "r1-net"), advertised)]
+
+    server.run(5)
+    net.world.run(90)
+    assert uses() == [True, True]
+    net.world.run(10)
+    assert uses() == [False, False]
+    server.run(10)
+    assert uses() == [True, True]

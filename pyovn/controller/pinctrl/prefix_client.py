@@ -23,6 +23,7 @@ from pyovn.controller.pinctrl.dhcp6 import (
     format_option,
     parse_options,
 )
+from pyovn.core.machine import NEVER
 
 ELAPSED, PREFIXES, PREFIX = 8, 25, 26
 """Options: elapsed time, IA_PD and IA prefix."""
@@ -69,6 +70,7 @@ class PrefixClient:
     mac: int
     number: int
     prefix: Prefix | None = None
+    """The prefix that it asks for."""
     state: State = State.ASKING
     due: float = 0.0
     """When it sends next."""
@@ -79,6 +81,9 @@ class PrefixClient:
     """When it started."""
     given: float = 0.0
     grant: Grant | None = None
+    """The lease, while it is valid."""
+    has_lost: bool = False
+    """Whether a lease has ended. If not, a prefix from before the client's start may still be valid."""
 
     def speak(self, now: float) -> bytes | None:
         """The message that is due; None if there is none."""
@@ -87,7 +92,7 @@ class PrefixClient:
             return None
         self.began = self.began if self.tries else now
         self.tries += 1
-        self.due = now + min(FIRST_S * 2 ** min(self.tries - 1, 9), MAX_S)
+        self.due = min(now + min(FIRST_S * 2 ** min(self.tries - 1, 9), MAX_S), self._expiry())
         self.transaction = crc32(f"{self.mac} {self.number} {now} {self.tries}".encode()).to_bytes(4, "big")[1:]
         said = format_option(CLIENT_ID, LINK_LAYER_DUID + self.mac.to_bytes(6, "big"))
         said += format_option(SERVER_ID, self.server) if self.server else b""
@@ -103,18 +108,23 @@ class PrefixClient:
 
     def _go_on(self, now: float) -> None:
         """Change the state when a timer expires."""
+        if now >= self._expiry():
+            self.grant, self.has_lost = None, True
+            self._turn(State.ASKING, now, b"")
         if self.grant is not None and self.state is not State.ASKING:
-            if now >= self.given + self.grant.valid_s:
-                self._turn(State.ASKING, now, b"")
-            elif now >= self.given + self.grant.rebind_s and self.state is not State.REBINDING:
+            if now >= self.given + self.grant.rebind_s and self.state is not State.REBINDING:
                 self._turn(State.REBINDING, now, b"")
             elif now >= self.given + self.grant.renew_s and self.state is State.HAVING:
                 self._turn(State.RENEWING, now, self.server)
         if self.state is State.ACCEPTING and self.tries >= MAX_REQUESTS:
             self._turn(State.ASKING, now, b"")
 
+    def _expiry(self) -> float:
+        """The end of the lease's valid lifetime (RFC 8415 18.2.5)."""
+        return self.given + self.grant.valid_s if self.grant else NEVER
+
     def _turn(self, state: State, due: float, server: bytes) -> None:
-        self.state, self.due, self.server, self.tries = state, due, server, 0
+        self.state, self.due, self.server, self.tries = state, min(due, self._expiry()), server, 0
 
     def hear(self, message: Message, now: float) -> bool:
         """Receive a message; returns whether it answers the latest request."""
@@ -126,7 +136,9 @@ class PrefixClient:
             self._turn(State.ACCEPTING, now, message.options[SERVER_ID])
         elif message.kind == REPLY and self.state not in (State.ASKING, State.HAVING):
             if grant is None:
-                # The server no longer knows the prefix.
+                # The server no longer knows the prefix. The lease runs out, unless the server ends it now (RFC 8415 18.2.10.1).
+                if self.grant is None or is_revoked(message.options.get(PREFIXES, b"")):
+                    self.grant, self.has_lost = None, True
                 self._turn(State.ASKING, now + FIRST_S, b"")
             else:
                 self.prefix, self.grant, self.given = grant.prefix, grant, now
@@ -150,6 +162,11 @@ def read_grant(option: bytes, number: int) -> Grant | None:
     # A server may leave the renewal times to the client (RFC 8415 14.2).
     renew_s, rebind_s = _seconds(renew) or _seconds(preferred) * 0.5, _seconds(rebind) or _seconds(preferred) * 0.8
     return Grant(Prefix(int.from_bytes(value[9:25], "big"), value[8]), max(renew_s, FIRST_S), max(rebind_s, FIRST_S), _seconds(valid))
+
+
+def is_revoked(option: bytes) -> bool:
+    """Whether a server's IA_PD option has a prefix with a valid lifetime of 0."""
+    return any(kind == PREFIX and value[4:8] == bytes(4) for kind, value in parse_options(option[12:]) or ())
 
 
 def _seconds(number: int) -> float:

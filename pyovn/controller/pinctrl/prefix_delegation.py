@@ -1,7 +1,7 @@
 """IPv6 prefix delegation: the gateway's chassis requests prefixes from a DHCPv6 server on the physical network (RFC 8415 6.3).
 
 Requests are sent from ports with `prefix_delegation`; ports with `prefix` get one prefix each. The result is stored in Port_Binding as
-`ipv6_ra_pd_list=NUMBER:PREFIX`, so that a new gateway chassis requests the same prefix.
+`ipv6_ra_pd_list=NUMBER:PREFIX`, so that a new gateway chassis requests the same prefix. When the lease ends, only `NUMBER:` is left.
 """
 
 from __future__ import annotations
@@ -110,14 +110,14 @@ class Delegations:
         return False
 
     def operations(self) -> Iterator[Operation]:
-        """The operations that store delegated prefixes."""
+        """The operations that store delegated prefixes, and withdraw them."""
         wishes = self._db.items(WISHES)
         for wish in [wish for wish in self._clients if wish not in wishes]:
             del self._clients[wish]
         for wish, client in self._clients.items():
             row = self._db.get(sb.PortBinding, wish.port)
-            text = f"{client.number}:{client.prefix}"
-            if row is not None and client.prefix is not None and row.options.get(GIVEN) != text:
+            text = f"{client.number}:{client.grant.prefix if client.grant else ''}"
+            if row is not None and (client.grant or client.has_lost) and row.options.get(GIVEN) != text:
                 yield set_keys(sb.PortBinding, wish.port, "options", row.options, {GIVEN: text})
 
 

@@ -11,8 +11,8 @@ from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import RA_RESULT
 from pyovn.northd.router.own_addresses import INPUT, SEND_BACK
 from pyovn.northd.settings import clamped, integer
-from pyovn.northd.topology import RouterPort
-from pyovn.query import Engine, query
+from pyovn.northd.topology import RouterPort, router_port
+from pyovn.query import Engine, index, query, some
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import RouterAdvertisements, RouterPortOptions
 from pyovn.schemas.sb_settings import PortOptions
@@ -71,7 +71,7 @@ def _parts(port: RouterPort, said: dict[str, str], prefixes: tuple[Network, ...]
 def binding_options(db: Engine, row: nb.LogicalRouterPort, port: RouterPort) -> dict[str, str]:
     """What a port's chassis needs to know: whether to ask for prefixes, and what to advertise periodically."""
     options: dict[str, str] = {}
-    delegated = delegated_prefixes(db, port.name)
+    delegated = leased_prefixes(db, port)
     if delegated:
         options[PortOptions.ipv6_ra_pd_list] = delegated
     if row.peer or port.peer is None:
@@ -114,6 +114,24 @@ def delegated_prefixes(db: Engine, name: str) -> str:
     """The prefixes delegated to a port, as its chassis reports them: `NUMBER:PREFIX…`."""
     found = (db.get(sb.PortBinding, ref) for ref in db.find(sb.PortBinding, "logical_port", name))
     return next((PortOptions.ipv6_ra_pd_list(row.options) for row in found if row is not None), "")
+
+
+def _asking(db: Engine, ref: str) -> Iterator[tuple[str, bool]]:
+    port = router_port(db, ref)
+    if port is not None:
+        yield port.router, True
+
+
+_ASKING = index((some(nb.LogicalRouterPort, lambda row: RouterPortOptions.prefix_delegation(row.options)), _asking))
+"""Whether a router has a port with `prefix_delegation`."""
+
+
+def leased_prefixes(db: Engine, port: RouterPort) -> str:
+    """Like `delegated_prefixes`, but only `NUMBER:` if the options that make a chassis renew the lease have been removed."""
+    reported = delegated_prefixes(db, port.name)
+    if not reported or (RouterPortOptions.prefix(port.options) and _ASKING(db, port.router)):
+        return reported
+    return "".join(reported.partition(":")[:2])
 
 
 def requests(db: Engine, port: RouterPort) -> Iterator[Flow]:

@@ -84,12 +84,16 @@ def test_chassis_advertise_by_themselves(intervals: dict[str, str], expected: tu
     assert (options["ipv6_ra_src_addr"], options["ipv6_ra_prf"]) == (OWN, "MEDIUM")
 
 
-def test_the_northbound_is_told_which_prefix_was_delegated() -> None:
+@pytest.mark.parametrize("left", ["prefix", "prefix_delegation"])
+def test_the_northbound_has_the_delegated_prefix_until_an_option_is_removed(left: str) -> None:
     pair = Pair()
-    pair.load([nb.NBGlobal("global"), *rows({}, options={"prefix": "true"})])
+    pair.load([nb.NBGlobal("global"), *rows({}, options={"prefix": "true", "prefix_delegation": "true"})])
     binding = next(row for row in pair.southbound(sb.PortBinding) if row.logical_port == "lrp")
     assert binding.options["ipv6_prefix"] == "true"
     pair.hear(Update(sb.PortBinding, by_uuid(binding.uuid), {"options": {**binding.options, "ipv6_ra_pd_list": "1:aef0::/64"}}), now=1.0)
     assert pair.northbound(nb.LogicalRouterPort)[0].ipv6_prefix == ("aef0::/64",)
     after = next(row for row in pair.southbound(sb.PortBinding) if row.logical_port == "lrp")
     assert after.options["ipv6_ra_pd_list"] == "1:aef0::/64"
+    pair.say(Update(nb.LogicalRouterPort, by_uuid("lrp"), {"options": {left: "true"}}), now=2.0)
+    assert pair.northbound(nb.LogicalRouterPort)[0].ipv6_prefix == ()
+    assert next(row for row in pair.southbound(sb.PortBinding) if row.logical_port == "lrp").options["ipv6_ra_pd_list"] == "1:"
