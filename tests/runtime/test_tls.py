@@ -10,6 +10,7 @@ import struct
 import subprocess
 import threading
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -290,3 +291,21 @@ def test_an_end_is_told_from_a_cut(loop, identity):
     accepted[0].close()
     thread.join(PATIENCE_S)
     assert heard == [b"bye", b""]
+
+
+@pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3], ids=str)
+def test_a_client_that_resumes_its_session_is_accepted(identity: TlsSettings, version: ssl.TLSVersion) -> None:
+    server, client = Tls(identity).server(), Tls(identity).client()
+    client.maximum_version = version
+    session, resumed = None, []
+    for _ in range(2):
+        there, back = ssl.MemoryBIO(), ssl.MemoryBIO()
+        near, far = client.wrap_bio(back, there, session=session), server.wrap_bio(there, back, server_side=True)
+        for end in (near, far) * 3:
+            with suppress(ssl.SSLWantReadError):
+                end.do_handshake()
+        far.write(b"hello")
+        assert near.read() == b"hello" and far.getpeercert()["subject"] == ((("commonName", "test"),),)
+        session = near.session
+        resumed.append(far.session_reused)
+    assert resumed == [False, True]
