@@ -22,6 +22,7 @@ from pyovn.northd.router import (
     admission,
     advertisements,
     bfd,
+    bridged,
     connected,
     ct_commit,
     ecmp,
@@ -39,6 +40,7 @@ from pyovn.northd.router import (
     routable,
     routes,
     routing_daemon,
+    shared_backends,
     static_routes,
     vip_addresses,
 )
@@ -185,7 +187,7 @@ ROUTER_PORT: tuple[Callable[[Engine, RouterPort], Iterator[Flow]], ...] = (
     mcast_relay.port_forwarding,
     gateway.redirection,
     gateway.one_chassis_listens,
-    gateway.bridged,
+    bridged.to_gateway,
     path_mtu.leaving,
     path_mtu.refusals,
     force_snat.port_forced,
@@ -196,7 +198,7 @@ ADDRESSING: tuple[Callable[[Engine, Nat], Iterator[Flow]], ...] = (
     external_addresses.answers,
     external_addresses.resolution,
     external_addresses.own_mac,
-    external_addresses.not_bridged,
+    bridged.from_own_chassis,
     router_balancing.not_replies,
     path_mtu.refusal_by_translation,
 )
@@ -211,6 +213,8 @@ TRANSLATION: tuple[Callable[[Engine, Nat], Iterator[Flow]], ...] = (
     nat_flows.local_destinations,
     nat_flows.hairpin,
     nat_flows.without_detour,
+    bridged.to_external_address,
+    shared_backends.replies,
 )
 """Flows of each NAT rule, on the chassis that translates."""
 

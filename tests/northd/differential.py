@@ -27,7 +27,7 @@ from pyovn.ovsdb.data.value import to_json
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.row import Table, replace, schema_of, table_schema, tables_of, values_of
 from pyovn.schemas import nb, sb
-from tests.northd.leeway import Past, as_released, inexcusable, is_refusal_with_group
+from tests.northd.leeway import Past, in_common, inexcusable, is_refusal_with_group
 from tests.northd.networks import NETWORKS, commands
 from tests.northd.reference import Dump, Fault, central
 from tests.northd.rows import NB_TABLES, SB_TABLES, fingerprint, normal, row_from_json
@@ -150,11 +150,11 @@ def _notes(binding: dict[str, Any]) -> dict[str, Any]:
 
 def outcome(northbound: Dump, southbound: Dump) -> Iterator[str]:
     """All that a compiler is answerable for, as normal rows."""
-    yield from normal(southbound)
+    yield from in_common(normal(southbound))
     for table, columns in WRITE_BACKS.items():
         told = ("name", "dst_ip", "address", *columns)
         rows = {uuid: {name: row[name] for name in told if name in row} for uuid, row in northbound.get(table, {}).items()}
-        yield from normal({table: rows})
+        yield from in_common(normal({table: rows}))
 
 
 def new_database(module: ModuleType) -> Database:
@@ -250,8 +250,8 @@ class Ours:
         return made
 
     def outcome(self) -> list[str]:
-        """All that a compiler is answerable for, as normal rows; with the reference's faults, to be compared with its rows."""
-        rows = as_released(outcome(dump_of(self.nb), dump_of(self.sb)), self.past)
+        """All that a compiler is answerable for, as normal rows, to be compared with its rows."""
+        rows = outcome(dump_of(self.nb), dump_of(self.sb))
         return sorted(row for row in rows if not is_refusal_with_group(row, self.past))
 
 

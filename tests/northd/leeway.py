@@ -4,26 +4,24 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
-from itertools import chain, product
+from itertools import chain
 from typing import Any, TypeVar
 
+from pyovn.logical.version import MATCHING_VERSIONS
 from pyovn.northd.contents import COLLECTIONS
-from pyovn.northd.flow import quoted
+from pyovn.northd.router.bridged import BEFORE_NAT
 from pyovn.northd.router.networks import EVERY_ROUTER, ports_towards
 from pyovn.northd.settings import flag
-from pyovn.northd.topology import SwitchPort, ports_of_type, router_port, switch_port
 from pyovn.query import Engine
 from pyovn.schemas.nb import (
     ACL,
     NAT,
     LogicalRouter,
     LogicalRouterPolicy,
-    LogicalRouterPort,
     LogicalRouterStaticRoute,
     LogicalSwitch,
-    LogicalSwitchPort,
 )
 
 Words = tuple[str, int, str, str]
@@ -63,11 +61,6 @@ class Past:
             if not self.ports.get(row.uuid, ports) <= ports:
                 self.losers.add(f"Datapath_Binding:{row.name}")
             self.ports[row.uuid] = ports
-
-    def gateways(self) -> set[str]:
-        """The names of ports that are on gateways."""
-        ports = (router_port(self.db, row.uuid) for row in self.rows(LogicalRouterPort))
-        return {port.name for port in ports if port and port.redirect}
 
     def rows(self, table: type[T]) -> list[T]:
         """The rows of a table, as they are now."""
@@ -158,81 +151,42 @@ def used_key(theirs: Row, ours: Row, past: Past) -> bool:
     return ours["datapath"] in past.losers
 
 
-def released(row: Row, past: Past) -> Row | None:
-    """A flow of ours as the reference's release 26.03.2 has it, where that is wrong (later ones correct it); None if it lacks it."""
-    stage, (match, actions) = dict(row["external_ids"]).get("stage-name"), (row["match"], row["actions"])
-    if stage == "lr_in_lookup_neighbor" and "nd.tll == 0" in match:
-        # An advertisement without a link-layer address does not refresh its MAC binding.
+def common_flow(row: Row) -> Row | None:
+    """A flow as both have it, where we differ on purpose (docs/reference/differences.md); None if only one has such a flow."""
+    stage = dict(row["external_ids"]).get("stage-name")
+    if (stage, row["priority"]) in OUR_FLOWS:
         return None
-    if stage == "ls_in_l2_lkup" and (match.startswith("flags[1] == 0 && eth.") or match == "eth.mcast && (arp.op == 1 || nd_ns)"):
-        # Requests for a router's address are flooded to all ports, even unicast ones, which exceeds the limit of resubmits.
-        if row["priority"] == 90:
-            return None
-        match = re.sub(r"(?<=== 0 && )(eth\.dst == ff:ff:ff:ff:ff:ff|eth\.mcast) && ", "", match)
-        actions = actions.replace("_MC_unknown", "_MC_flood_l2")
-    elif stage in EXTERNAL_STAGES and (resident := re.search(r'is_chassis_resident\((".*?")\)', match)):
-        return _with_external_inport(row, json.loads(resident[1]), past)
-    elif stage in ("ls_in_acl_eval", "ls_out_acl_eval") and row["priority"] == 1:
-        # A connection that an ACL has ended is allowed in the first tier, before the others are asked.
-        match = re.sub(r" && reg8\[30\.\.31\] == \d$", "", match)
-    elif stage == "lr_in_ip_input" and row["priority"] == 31 and match.split('"')[1] in past.gateways():
-        # At a gateway port a packet that is too old is answered in the name of whom it was for.
-        actions = re.sub(r"ip(.)\.dst = ip.\.src; ip.\.src = \S+ ;", r"ip\1.dst <-> ip\1.src ;", actions)
-    elif "DHCP_RELAY_REQ" in actions:
-        # A client that rebinds is not relayed.
-        match = re.sub(r"ip4\.src == \{0\.0\.0\.0, \S+\}", "ip4.src == 0.0.0.0", match)
-    return {**row, "match": match, "actions": actions}
+    if stage == "lr_in_unsnat" and row["match"].endswith(("tcp", "udp", "sctp")):
+        # The reference takes replies to an SNAT address for requests, if the address is also a VIP without a port.
+        return None
+    # The reference does not relay the requests of a client that rebinds.
+    return {**row, "match": re.sub(r"ip4\.src == \{0\.0\.0\.0, \S+\}", "ip4.src == 0.0.0.0", row["match"])}
 
 
-EXTERNAL_STAGES = ("ls_in_external_port", "ls_in_dhcp_options", "ls_in_dhcp_response")
+OUR_FLOWS = {
+    ("lr_in_arp_request", 200): "the ovn-controller of 26.03.2 needs them to solicit IPv6 next hops",
+    ("lr_in_gw_redirect", 210): "replies of a backend that also has a distributed NAT address",
+    ("lr_out_post_undnat", 210): "the same",
+    ("lr_in_arp_request", 210): "packets to a NAT address with redirect-type=bridged",
+    ("lr_in_unsnat", BEFORE_NAT): "the same",
+    ("lr_in_dnat", BEFORE_NAT): "the same",
+    ("lr_in_arp_resolve", BEFORE_NAT): "the same",
+}
+"""The flows that the reference lacks, by stage and priority, with the reason."""
+
+_PLACES = (f'"{stage}".*"priority": {priority},' for stage, priority in (*OUR_FLOWS, ("lr_in_unsnat", 120)))
+DELIBERATE = re.compile(f"Logical_Flow .*(DHCP_RELAY_REQ|{'|'.join(_PLACES)})")
+"""Finds the flows that `common_flow` may change, and those that they may coincide with."""
 
 
-def _external_ports(past: Past) -> Iterator[tuple[SwitchPort, Sequence[str]]]:
-    """The external ports, each with the localnet ports of its switch."""
-    for port in (switch_port(past.db, row.uuid) for row in past.rows(LogicalSwitchPort) if row.type == "external"):
-        if port is not None:
-            yield port, ports_of_type(past.db, port.switch, "localnet")
-
-
-def _with_external_inport(row: Row, name: str, past: Past) -> Row:
-    """The release matches on an external port where we match on each localnet port: see `_inport_rewrites`."""
-    for port, localnets in _external_ports(past):
-        if port.name == name:
-            tagged = localnets[0] if ["stage-name", "ls_in_external_port"] in row["external_ids"] else name
-            match = f"inport == {port.json} && eth.src{row['match'].partition(' && eth.src')[2]}"
-            return {**row, "match": match, "tags": [["in_out_port", tagged]]}
-    return row
-
-
-def _inport_rewrites(past: Past) -> Iterator[Row]:
-    """The release gives an external port's packets that port as `inport`, which breaks their TCP and loops their IGMP reports."""
-    switches = {row.uuid: row.name for row in past.rows(LogicalSwitch)}
-    for port, localnets in _external_ports(past):
-        for localnet, own in product(localnets, port.addresses):
-            yield {
-                "match": f"inport == {quoted(localnet)} && eth.src == {own.mac}",
-                "actions": f"flags.localnet = 1; inport = {port.json}; next;",
-                "logical_datapath": f"Datapath_Binding:{switches[port.switch]}", "logical_dp_group": [],
-                "external_ids": [["stage-name", "ls_in_check_port_sec"]], "pipeline": "ingress", "table_id": 0, "priority": 75,
-                "controller_meter": [], "flow_desc": [], "tags": [],
-            }  # fmt: skip
-
-
-CORRECTED = re.compile(
-    r'Logical_Flow .*(Time exceeded|DHCP_RELAY_REQ|"ip && ct\.est && ct_mark\.blocked == 1|nd\.tll == 0|"flags\[1\] == 0 && '
-    r'|"eth\.mcast && \(arp|inport = \\"|(dhcp_options|dhcp_response|external_port).*is_chassis_resident)'
-)
-"""Finds the flows that `released` may change, and those that they may coincide with."""
-
-
-def as_released(lines: Iterable[str], past: Past) -> Iterator[str]:
-    """Our normal rows, with the faults of the reference's release."""
-    others, corrected, flows = [], list(_inport_rewrites(past)), dict[str, set[str]]()
+def in_common(lines: Iterable[str]) -> Iterator[str]:
+    """The normal rows of either compiler, without the deliberate differences."""
+    others, corrected, flows = [], [], dict[str, set[str]]()
     vacated = set()
     for line in lines:
-        if not CORRECTED.match(line):
-            others.append(line)
-        elif flow := released(ours := json.loads(line.partition(" ")[2]), past):
+        if not DELIBERATE.match(line):
+            others.append(line.replace(*MATCHING_VERSIONS))
+        elif flow := common_flow(ours := json.loads(line.partition(" ")[2])):
             corrected.append(flow)
         elif ours["logical_dp_group"]:
             vacated.add(ours["logical_dp_group"])

@@ -81,7 +81,8 @@ def _without_history(columns: dict[str, Any]) -> dict[str, Any]:
     said: dict[str, Any] = {}
     if ids.get("stage-name") in NUMBERED:
         said = {name: NUMBERS.sub(r"\1\2N", columns[name]) for name in ("match", "actions")}
-    if "ecmp_reply" in text or columns["actions"] == "ct_next;" or ids.get("stage-name", "").endswith("_ecmp"):
+    is_announcement = (ids.get("stage-name"), columns["priority"]) == ("ls_in_l2_lkup", 90) and "arp.spa" in text
+    if is_announcement or "ecmp_reply" in text or columns["actions"] == "ct_next;" or ids.get("stage-name", "").endswith("_ecmp"):
         said["external_ids"] = [pair for pair in columns["external_ids"] if pair[0] != "stage-hint"]
     return said
 

@@ -26,7 +26,7 @@ from tests.northd.differential import (
     recorded,
     reference_history,
 )
-from tests.northd.leeway import ON_TAKING_OVER, Excuses, as_released, inexcusable
+from tests.northd.leeway import ON_TAKING_OVER, Excuses, in_common, inexcusable
 from tests.northd.networks import NETWORKS, commands
 from tests.northd.random_dynamic import random_dynamic_commands
 from tests.northd.random_functions import random_function_commands
@@ -138,7 +138,7 @@ def rewritten(before: Dump, after: Dump, northbound: Dump, excuses: Excuses = ON
     tables = [(before[table], after[table]) for table in after]
     changed = {uuid for old, new in tables for uuid in {*old, *new} if old.get(uuid) != new.get(uuid)}
     past = followed([Step(northbound, foreign(after))]).past
-    gone, come = (as_released(normal(dump, changed), past) for dump in (before, after))
+    gone, come = (in_common(normal(dump, changed)) for dump in (before, after))
     return inexcusable(differences(gone, come), past, excuses)
 
 

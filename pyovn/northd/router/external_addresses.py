@@ -7,18 +7,18 @@ from typing import NamedTuple
 
 from pyovn.northd.copp import controller_meter
 from pyovn.northd.flow import DROP, NEXT, OUTPUT, Flow
-from pyovn.northd.load_balancers import is_vip
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import NEXT_HOP_IPV4, NEXT_HOP_IPV6, PORT_MAC
 from pyovn.northd.router.gateway import resident
 from pyovn.northd.router.nat import Nat, is_port_source, nat
 from pyovn.northd.router.own_addresses import INPUT, SEND_BACK, arp_reply
 from pyovn.northd.router.path_mtu import measuring, unmeasured
-from pyovn.northd.router.peer_ports import SIDES, PeerPort, facing
+from pyovn.northd.router.peer_ports import SIDES, PeerPort, facing, peer_port_of
+from pyovn.northd.router.vip_addresses import is_answered
 from pyovn.northd.switch.arp_forwarding import LOOKUP, request_flows
-from pyovn.northd.topology import other_half, prefers_wire, router_port, switch_port
-from pyovn.query import Engine, each, index, some
-from pyovn.schemas.nb import NAT, LogicalRouterPort
+from pyovn.northd.topology import other_half, switch_port
+from pyovn.query import Engine, each
+from pyovn.schemas.nb import NAT
 
 
 def _asks(nat: Nat) -> str:
@@ -76,24 +76,6 @@ def own_mac(db: Engine, nat: Nat) -> Iterator[Flow]:
             yield Flow(Stage.LR_IN_ADMISSION, 55, f"{match} && {unmeasured(nat.port)}", keep, hint=nat.uuid)
 
 
-def _by_router(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
-    port = router_port(db, ref)
-    if port is not None:
-        yield port.router, ref
-
-
-_BRIDGED = index((some(LogicalRouterPort, lambda row: prefers_wire(row.options)), _by_router))
-"""Router ports with `redirect-type=bridged`."""
-
-
-def not_bridged(db: Engine, nat: Nat) -> Iterator[Flow]:
-    """With `redirect-type=bridged`, packets of distributed NAT still leave from their own chassis."""
-    if nat.port is not None and nat.mac and _BRIDGED(db, nat.router):
-        match = f"outport == {nat.port.json} && {nat.ip}.src == {nat.internal.address} && {resident(nat.place)}"
-        lookup = f"get_nd(outport, {NEXT_HOP_IPV6})" if nat.external.is_ipv6 else f"get_arp(outport, {NEXT_HOP_IPV4})"
-        yield Flow(Stage.LR_IN_ARP_RESOLVE, 90, match, f"{lookup}; {NEXT}", hint=nat.uuid)
-
-
 class Beside(NamedTuple):
     """The facts about a NAT rule that a switch attached to its router needs."""
 
@@ -112,7 +94,8 @@ def _beside(db: Engine, ref: str) -> Iterator[Beside]:
     if rule is None:
         return
     if not is_port_source(db, rule):
-        yield from (Beside(rule.router, rule.external.address, "", "", side) for side in SIDES(db, rule.router))
+        sides = [peer_port_of(db, rule.gateway_port)] if rule.gateway_port else SIDES(db, rule.router)
+        yield from (Beside(rule.router, rule.external.address, "", "", side) for side in sides if side)
     # ARP and ND do not pass a disabled port, but packets to the rule's `external_mac` do.
     for port in rule.speakers if rule.own_mac else ():
         way = switch_port(db, port.peer) if port.peer else None
@@ -128,7 +111,7 @@ def on_switch(db: Engine, beside: Beside) -> Iterator[Flow]:
     """The switch sends ARP and ND requests for the external address to the router, and frames for the rule's own MAC address to the VM's
     chassis."""
     address, side = beside.address, beside.side
-    if address and not is_vip(db, beside.router, address):
+    if address and not is_answered(db, beside.router, address):
         yield from request_flows(side, address)
     if beside.mac:
         match = f"eth.dst == {beside.mac} && {resident(beside.place)}"

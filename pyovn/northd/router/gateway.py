@@ -58,13 +58,6 @@ def redirection(db: Engine, port: RouterPort) -> Iterator[Flow]:
         yield Flow(Stage.LR_IN_GW_REDIRECT, 50, f"outport == {port.json}", f"outport = {quoted(port.redirect)}; {NEXT}", hint=port.uuid)
 
 
-def bridged(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """With `redirect-type=bridged`, packets reach the gateway chassis through the physical network, addressed to the port's MAC address."""
-    if port.redirect and port.is_bridged:
-        match = f"outport == {port.json} && !{resident(port.redirect)}"
-        yield Flow(Stage.LR_IN_ARP_RESOLVE, 50, match, f"eth.dst = {port.mac}; {NEXT}", hint=port.uuid)
-
-
 def one_chassis_listens(db: Engine, port: RouterPort) -> Iterator[Flow]:
     """Flows of a gateway port for chassis other than its gateway chassis."""
     if not port.redirect:

@@ -75,13 +75,15 @@ def _told(found: Balancer, vip: Vip, traits: OnRouters) -> Iterator[Flow]:
 
 
 def not_replies(db: Engine, rule: Nat) -> Iterator[Flow]:
-    """If an SNAT address is also a VIP, packets to the VIP skip unSNAT."""
+    """If an SNAT address is also a VIP, packets to the VIP's port skip unSNAT.
+
+    A VIP without a port is no such case, unlike in OVN: it would take all replies to the SNAT address's connections.
+    """
     for ref in BY_ADDRESS(db, rule.external.address):
         found = balancer(db, ref) if is_on(db, ref, rule.router) else None
         for vip in found.vips if found else ():
-            if found and vip.seen.address == rule.external.address:
-                port = f" && {found.protocol}.dst == {vip.seen.port}" if vip.seen.port else ""
-                match = f"{vip.ip} && {vip.ip}.dst == {vip.seen.address} && {found.protocol}{port}"
+            if found and vip.seen.address == rule.external.address and vip.seen.port:
+                match = f"{vip.ip} && {vip.ip}.dst == {vip.seen.address} && {found.protocol} && {found.protocol}.dst == {vip.seen.port}"
                 yield Flow(Stage.LR_IN_UNSNAT, 120, match, NEXT, hint=found.uuid)
 
 

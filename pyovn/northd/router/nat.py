@@ -37,6 +37,8 @@ class Nat:
     """Its distributed gateway port; None on a gateway router."""
     speakers: tuple[RouterPort, ...]
     """The gateway ports that answer ARP and ND for the external address: the rule's port, or all whose networks contain it."""
+    gateway_port: str | None
+    """The uuid of the router port that the rule names."""
     is_placed: bool
     """Some chassis applies the rule; otherwise the router only answers ARP and ND for the address."""
     is_central: bool
@@ -130,7 +132,7 @@ def nat(db: Engine, ref: str) -> Nat | None:
     return Nat(
         uuid=ref, router=holders[0], kind=row.type, external=external, internal=internal, port=port, speakers=speakers,
         is_placed=central or port is not None, is_central=bool(port and port.peer and other_half(db, port.peer)),
-        logical_port=row.logical_port, external_mac=mac,
+        gateway_port=row.gateway_port, logical_port=row.logical_port, external_mac=mac,
         stateless=row.type == "dnat_and_snat" and NATOptions.stateless(row.options),
         icmp_helper=NATOptions.stateless_icmp_helper(row.options),
         port_range=row.external_port_range, allowed=_set_name(db, row.allowed_ext_ips),

@@ -222,7 +222,9 @@ def without_detour(db: Engine, nat: Nat) -> Iterator[Flow]:
             # Drop packets of a virtual port on chassis that have not bound it; otherwise they would leave by the gateway chassis, and the
             # physical network would learn the address there.
             yield Flow(Stage.LR_IN_GW_REDIRECT, 80, leaves, DROP, hint=nat.uuid)
-        match = f"{leaves} && {resident(nat.place)}"
-        register = SOURCE_IPV6 if nat.external.is_ipv6 else SOURCE_IPV4
-        actions = f"eth.src = {nat.mac}; {register} = {nat.external.address}; {NEXT}"
-        yield Flow(Stage.LR_IN_GW_REDIRECT, 100, match, actions, hint=nat.uuid)
+        yield Flow(Stage.LR_IN_GW_REDIRECT, 100, f"{leaves} && {resident(nat.place)}", leave_from_here(nat), hint=nat.uuid)
+
+
+def leave_from_here(nat: Nat) -> str:
+    """The actions for a packet of distributed NAT that is not redirected; an ARP request for its next hop has the external addresses."""
+    return f"eth.src = {nat.mac}; {SOURCE_IPV6 if nat.external.is_ipv6 else SOURCE_IPV4} = {nat.external.address}; {NEXT}"

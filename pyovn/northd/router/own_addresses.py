@@ -11,7 +11,7 @@ from pyovn.northd.load_balancers import is_vip
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import EGRESS_LOOPBACK, PORT_MAC
 from pyovn.northd.router.force_snat import uses_port_addresses
-from pyovn.northd.router.gateway import arp_responder_chassis, where_central
+from pyovn.northd.router.gateway import arp_responder_chassis, on_gateway, where_central
 from pyovn.northd.router.nat import is_source
 from pyovn.northd.router.traits import Routing
 from pyovn.northd.topology import RouterPort, gateway_chassis, has_gateway_port
@@ -120,35 +120,38 @@ def _refusals(db: Engine, port: RouterPort, network: Network, version: int, code
 
 
 def ttl_exceeded(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """Expired packets are answered with “time exceeded”, from the address through which the sender reaches the router."""
+    """Expired packets are answered with “time exceeded”, from the address through which the sender reaches the router.
+
+    At a gateway port only its chassis answers, so that physical switches learn the port's MAC address in one place.
+    """
     for network in port.ipv4:
-        yield _expired(db, port, 31, f"ip4 && ip4.src == {network.cidr}", _exceeded_v4(port, f"{network.address} "))
+        yield _expired(db, port, 31, f"ip4 && ip4.src == {network.cidr}", _exceeded_v4(port, network.address))
     if port.ipv4:
         yield _expired(db, port, 30, "ip4", _exceeded_v4(port, port.ipv4[0].address))
     for network in port.given_ipv6:
-        yield _expired(db, port, 31, f"ip6 && ip6.src == {network.cidr}", _exceeded_v6(port, f"{network.address} "))
+        yield _expired(db, port, 31, f"ip6 && ip6.src == {network.cidr}", _exceeded_v6(port, network.address))
     if port.ipv6:
         yield _expired(db, port, 30, "ip6", _exceeded_v6(port, port.ipv6[0].address))
 
 
 def _expired(db: Engine, port: RouterPort, priority: int, who: str, actions: str) -> Flow:
     meter = controller_meter(db, port.router, "icmp4-error" if who.startswith("ip4") else "icmp6-error")
-    return Flow(INPUT, priority, f"inport == {port.json} && {who} && {EXPIRED}", actions, hint=port.uuid, meter=meter)
+    return Flow(INPUT, priority, f"inport == {port.json} && {who} && {EXPIRED}{on_gateway(port)}", actions, hint=port.uuid, meter=meter)
 
 
 def _exceeded_v4(port: RouterPort, source: str) -> str:
     exceeded, in_transit = TIME_EXCEEDED
     return (
-        f"icmp4 {{eth.dst <-> eth.src; icmp4.type = 11; {exceeded} icmp4.code = 0; {in_transit} ip4.dst = ip4.src; ip4.src = {source}; "
-        f"ip.ttl = 254; outport = {port.json}; flags.loopback = 1; output; }};"
+        f"icmp4 {{eth.dst = eth.src; eth.src = {port.mac}; icmp4.type = 11; {exceeded} icmp4.code = 0; {in_transit} "
+        f"ip4.dst = ip4.src; ip4.src = {source}; ip.ttl = 254; outport = {port.json}; flags.loopback = 1; output; }};"
     )
 
 
 def _exceeded_v6(port: RouterPort, source: str) -> str:
     exceeded, in_transit = TIME_EXCEEDED
     return (
-        f"icmp6 {{eth.dst <-> eth.src; ip6.dst = ip6.src; ip6.src = {source}; ip.ttl = 254; icmp6.type = 3; {exceeded} icmp6.code = 0; "
-        f"{in_transit} outport = {port.json}; flags.loopback = 1; output; }};"
+        f"icmp6 {{eth.dst = eth.src; eth.src = {port.mac}; ip6.dst = ip6.src; ip6.src = {source}; ip.ttl = 254; "
+        f"icmp6.type = 3; {exceeded} icmp6.code = 0; {in_transit} outport = {port.json}; flags.loopback = 1; output; }};"
     )
 
 

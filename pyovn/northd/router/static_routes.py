@@ -79,7 +79,10 @@ _ROUTES_BY = index((LogicalRouterStaticRoute, _by_next_hop))
 
 
 def solicitation(db: Engine, hop: NextHop) -> Iterator[Flow]:
-    """Solicitations for an IPv6 next hop go to its solicited-node address, which is known beforehand."""
+    """Solicitations for an IPv6 next hop go to its solicited-node address.
+
+    The `ovn-controller` of OVN 26.03.2 needs this flow: it derives that address from the packet's destination, not from the next hop.
+    """
     group = solicited_node(hop.address.partition("/")[0])
     mac = "33:33:" + ":".join(f"{octet:02x}" for octet in ip_address(group).packed[-4:])
     match = f"eth.dst == 00:00:00:00:00:00 && {IS_IPV4_NEXT_HOP} == 0 && {NEXT_HOP_IPV6} == {hop.address}"

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pyovn.northd.allotted import DatapathKey
 from pyovn.northd.copp import controller_meter
 from pyovn.northd.flow import Flow
-from pyovn.northd.load_balancers import balancer, holders, is_on
+from pyovn.northd.load_balancers import BY_ADDRESS, Balancer, balancer, holders, is_on
 from pyovn.northd.registers import PORT_MAC
 from pyovn.northd.router.gateway import on_gateway
 from pyovn.northd.router.networks import EVERY_ROUTER, ports_towards
@@ -20,10 +20,17 @@ from pyovn.schemas.nb import LoadBalancer, LogicalRouter
 from pyovn.schemas.nb_settings import LoadBalancerOptions
 
 
+def _mode(found: Balancer) -> str:
+    """For which VIPs a router answers: `all`, `none`, or those that are `reachable` in its networks."""
+    mode = found.options.get(LoadBalancerOptions.neighbor_responder)
+    if mode in ("all", "none"):
+        return mode
+    return "none" if found.has(LoadBalancerOptions.template) else "reachable"
+
+
 def _answered(db: Engine, ref: str) -> Iterator[tuple[tuple[str, bool], str]]:
     found = balancer(db, ref)
-    mode = found.options.get(LoadBalancerOptions.neighbor_responder, "reachable") if found else "none"
-    if found is None or mode == "none" or (found.has(LoadBalancerOptions.template) and mode != "all"):
+    if found is None or (mode := _mode(found)) == "none":
         return
     for vip in found.vips:
         address = vip.seen.address
@@ -48,6 +55,13 @@ ANSWERED = index((LoadBalancer, _answered))
 def is_answering(db: Engine, router: str, ipv6: bool) -> bool:
     """Whether a router answers for any VIP of a family."""
     return bool(ANSWERED(db, (router, ipv6)))
+
+
+@query
+def is_answered(db: Engine, router: str, address: str) -> bool:
+    """Whether a router answers for the address as a VIP."""
+    modes = {_mode(found) for ref in BY_ADDRESS(db, address) if is_on(db, ref, router) and (found := balancer(db, ref))}
+    return "all" in modes or ("reachable" in modes and any(port.router == router for port in ports_towards(db, EVERY_ROUTER, address)))
 
 
 def set_name(key: int, *, ipv6: bool) -> str:

@@ -6,9 +6,9 @@ import pytest
 
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.router.own_addresses import arp_reply
-from pyovn.ovsdb.row import replace
-from pyovn.schemas.nb import GatewayChassis
-from tests.northd.compiled import check_among, flows, router, router_port, shown
+from pyovn.ovsdb.row import Table, replace
+from pyovn.schemas.nb import GatewayChassis, LoadBalancer, LogicalSwitch
+from tests.northd.compiled import check_among, flows, router, router_port, shown, towards
 from tests.northd.router.gateways import HERE, MAC, at_a_gateway_port, at_a_gateway_router, distributed, floating, snat
 
 ASKS = "arp.op == 1 && arp.tpa == 172.16.0.3"
@@ -98,3 +98,23 @@ def test_a_translations_own_mac_is_reached_by_a_disabled_port_too(enabled: bool)
     own = '50 eth.dst == 00:00:00:00:00:99 && is_chassis_resident("vm") -> outport = "sw-out"; output;'
     check_among(rows, Stage.LS_IN_L2_LKUP, own)
     assert any(ASKS in flow.match for flow in flows(rows) if flow.stage is Stage.LS_IN_L2_LKUP) is enabled
+
+
+def requests_on_switches(rows: list[Table]) -> set[str]:
+    """The switch ports to which ARP requests for 172.16.0.3 or 192.0.2.3 are sent."""
+    found = (flow for flow in flows(rows) if flow.stage is Stage.LS_IN_L2_LKUP and flow.priority == 80)
+    return {flow.actions.split('"')[1] for flow in found if flow.match.endswith(("172.16.0.3", "192.0.2.3"))}
+
+
+@pytest.mark.parametrize(("gateway_port", "sides"), [(None, {"sw-out", "sw-in"}), ("out", {"sw-out"})])
+def test_requests_go_only_to_the_gateway_port_that_a_rule_names(gateway_port: str | None, sides: set[str]) -> None:
+    holder, *others = at_a_gateway_port(floating(gateway_port=gateway_port))
+    inner = [router_port("in", "00:00:00:00:ff:02", "10.0.0.1/24"), towards("sw-in", "in"), LogicalSwitch("inner", ports=("sw-in",))]
+    assert requests_on_switches([replace(holder, ports=("in", "out")), *others, *inner]) == sides
+
+
+@pytest.mark.parametrize(("address", "options"), [("192.0.2.3", {}), ("172.16.0.3", {"neighbor_responder": "none"}), ("172.16.0.3", {})])
+def test_requests_reach_the_router_when_the_address_is_also_a_vip(address: str, options: dict[str, str]) -> None:
+    holder, *others = at_a_gateway_port(floating(external_ip=address))
+    forwarding = LoadBalancer("lb", vips={f"{address}:80": "10.0.0.3:80"}, options=options)
+    assert requests_on_switches([replace(holder, load_balancer=("lb",)), *others, forwarding]) == {"sw-out"}

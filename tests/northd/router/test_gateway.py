@@ -53,3 +53,9 @@ def test_a_gateway_router_has_no_gateway_ports() -> None:
     out = router_port("out", MAC, "172.16.0.1/24", gateway_chassis=("gc",))
     rows = [*router(out, options={"chassis": "hv1"}), GatewayChassis("gc", name="out-hv1", chassis_name="hv1", priority=1)]
     assert not [flow for flow in flows(rows) if "cr-out" in flow.match]
+
+
+def test_only_the_gateway_chassis_answers_expired_packets_with_the_port_s_mac_address() -> None:
+    answers = [flow for flow in flows(at_a_gateway_port()) if "Time exceeded" in flow.actions]
+    assert sorted(flow.priority for flow in answers) == [30, 30, 31]
+    assert all(flow.match.endswith(f" && {HERE}") and f"eth.src = {MAC};" in flow.actions for flow in answers)

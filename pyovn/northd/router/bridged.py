@@ -1,0 +1,63 @@
+"""`redirect-type=bridged`: packets for a gateway port reach its chassis through the physical network, not through a tunnel.
+
+They are sent from and to the port's MAC address, and the gateway chassis routes them a second time, as if they came from outside.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pyovn.northd.flow import NEXT, OUTPUT, Flow, quoted
+from pyovn.northd.pipeline import Stage
+from pyovn.northd.registers import EGRESS_LOOPBACK, IS_REDIRECTED, NEXT_HOP_IPV4, NEXT_HOP_IPV6
+from pyovn.northd.router.gateway import resident
+from pyovn.northd.router.nat import Nat
+from pyovn.northd.topology import RouterPort, prefers_wire, router_port
+from pyovn.query import Engine, index, some
+from pyovn.schemas.nb import LogicalRouterPort
+
+BEFORE_NAT = 34000
+"""A priority above those of all NAT rules."""
+
+
+def to_gateway(db: Engine, port: RouterPort) -> Iterator[Flow]:
+    """Other chassis address the packets to the port, even if they know the next hop's MAC address."""
+    if port.redirect and port.is_bridged:
+        elsewhere, to_port = f"!{resident(port.redirect)}", f"eth.dst = {port.mac};"
+        yield Flow(Stage.LR_IN_ARP_RESOLVE, 50, f"outport == {port.json} && {elsewhere}", f"{to_port} {NEXT}", hint=port.uuid)
+        match = f"outport == {quoted(port.redirect)} && {elsewhere}"
+        yield Flow(Stage.LR_IN_ARP_REQUEST, 210, match, f"{to_port} {OUTPUT}", hint=port.uuid)
+
+
+def to_external_address(db: Engine, nat: Nat) -> Iterator[Flow]:
+    """A redirected packet for a NAT address is on its way out, though it comes in by the gateway port.
+
+    Its destination is left alone until it has left by that port, where its source is translated.
+    """
+    if nat.port is None or not nat.port.is_bridged:
+        return
+    # Hairpin packets have the same MAC addresses.
+    redirected = f"inport == {nat.port.json} && eth.src == {nat.port.mac} && eth.dst == {nat.port.mac} && {EGRESS_LOOPBACK} == 0"
+    match = f"{redirected} && {nat.ip}.dst == {nat.external.address}"
+    yield Flow(Stage.LR_IN_UNSNAT, BEFORE_NAT, match, f"{IS_REDIRECTED} = 1; {NEXT}", hint=nat.uuid)
+    yield Flow(Stage.LR_IN_DNAT, BEFORE_NAT, match, NEXT, hint=nat.uuid)
+    match = f"{IS_REDIRECTED} == 1 && outport == {nat.port.json} && {nat.ip}.dst == {nat.external.address}"
+    yield Flow(Stage.LR_IN_ARP_RESOLVE, BEFORE_NAT, match, f"eth.dst = {nat.mac or nat.port.mac}; {NEXT}", hint=nat.uuid)
+
+
+def _by_router(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
+    port = router_port(db, ref)
+    if port is not None:
+        yield port.router, ref
+
+
+_BRIDGED = index((some(LogicalRouterPort, lambda row: prefers_wire(row.options)), _by_router))
+"""Router ports with `redirect-type=bridged`."""
+
+
+def from_own_chassis(db: Engine, nat: Nat) -> Iterator[Flow]:
+    """Packets of distributed NAT still leave from their own chassis."""
+    if nat.port is not None and nat.mac and _BRIDGED(db, nat.router):
+        match = f"outport == {nat.port.json} && {nat.ip}.src == {nat.internal.address} && {resident(nat.place)}"
+        lookup = f"get_nd(outport, {NEXT_HOP_IPV6})" if nat.external.is_ipv6 else f"get_arp(outport, {NEXT_HOP_IPV4})"
+        yield Flow(Stage.LR_IN_ARP_RESOLVE, 90, match, f"{lookup}; {NEXT}", hint=nat.uuid)

@@ -1,0 +1,44 @@
+"""A VM that has a distributed NAT address and is also a backend of the router's load balancer.
+
+Its replies belong to one of two kinds of connections, which only conntrack can tell apart: those to its NAT address were translated on its
+own chassis, those to the VIP on the gateway chassis. So replies first pass UnDNAT on the VM's chassis, and only those that stay
+untranslated there go on to the gateway chassis. OVN sends all of them to the gateway chassis, which breaks the first kind.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pyovn.northd.flow import Flow, quoted
+from pyovn.northd.load_balancers import balancer, is_on
+from pyovn.northd.pipeline import Stage
+from pyovn.northd.router.gateway import resident
+from pyovn.northd.router.nat import Nat
+from pyovn.northd.router.nat_flows import leave_from_here
+from pyovn.query import Engine, index
+from pyovn.schemas.nb import LoadBalancer
+from pyovn.schemas.nb_settings import LoadBalancerOptions
+
+
+def _backends(db: Engine, ref: str) -> Iterator[tuple[str, tuple[str, str]]]:
+    found = balancer(db, ref)
+    if found is not None and not found.has(LoadBalancerOptions.distributed):
+        for backend in {backend for vip in found.vips for backend in vip.backends}:
+            yield backend.address, (ref, f" && {found.protocol}.src == {backend.port}" if backend.port else "")
+
+
+_BACKENDS = index((LoadBalancer, _backends))
+"""By a backend's address: the load balancer, and a match suffix for the source port of its replies."""
+
+
+def replies(db: Engine, nat: Nat) -> Iterator[Flow]:
+    """Flows for the VM's replies from the ports of its backends, on a chassis other than the gateway chassis."""
+    if nat.port is None or nat.port.redirect is None or not nat.mac or nat.stateless:
+        return
+    where = f"outport == {nat.port.json} && {resident(nat.place)} && !{resident(nat.port.redirect)}"
+    again = f"next(pipeline=ingress, table={Stage.LR_IN_NETWORK_ID.number});"
+    to_gateway = f"ct_clear; eth.src = {nat.port.mac}; outport = {quoted(nat.port.redirect)}; {again}"
+    for from_port in sorted({suffix for ref, suffix in _BACKENDS(db, nat.internal.address) if is_on(db, ref, nat.router)}):
+        match = f"{nat.ip}.src == {nat.internal.address}{from_port} && {where}"
+        yield Flow(Stage.LR_IN_GW_REDIRECT, 210, match, leave_from_here(nat), hint=nat.uuid)
+        yield Flow(Stage.LR_OUT_POST_UNDNAT, 210, match, to_gateway, hint=nat.uuid)

@@ -1,0 +1,97 @@
+"""NAT together with port forwarding, and with `redirect-type=bridged`."""
+
+from __future__ import annotations
+
+import pytest
+
+from pyovn.lab.guest import Guest
+from pyovn.lab.network import Network
+from tests.lab.provider import add_gateway_host, provider_network, settle
+
+FLOATING = "lr-nat-add r1 dnat_and_snat 192.0.2.22 10.0.0.2 p2 02:00:00:00:00:22"
+
+
+def device(net: Network, name: str) -> Guest:
+    """The network stack of a VM, or of the machine outside."""
+    return net.machines[name].guests["eth0"] if name == "out" else net.nodes[f"node{name[-1]}"].guests[name]
+
+
+def serve(net: Network, *names: str) -> None:
+    """Each machine answers on port 80 with its name; over UDP, the client's address follows."""
+    for name in names:
+        guest = device(net, name)
+        guest.serve_tcp(80, lambda said, name=name: name.encode() if said else None)
+        guest.serve_udp(80, lambda datagram, name=name: f"{name} {datagram.source}".encode())
+
+
+def answers(net: Network, client: str, address: str, port: int = 80) -> tuple[str, str]:
+    """The answers over TCP and UDP."""
+    guest = device(net, client)
+    socket, datagram = guest.tcp_connect(address, port, b"?", timeout=3), guest.ask_udp(address, port, b"?", timeout=3)
+    return bytes(socket.received).decode(), datagram.payload.decode() if datagram else ""
+
+
+def forward(net: Network, vip: str, backend: str) -> None:
+    """Forward TCP and UDP on the router."""
+    for protocol in ("tcp", "udp") if ":" in vip else ("",):
+        net.must("node1", f"ovn-nbctl lb-add lb{protocol} {vip} {backend} {protocol} -- lr-lb-add r1 lb{protocol}")
+    settle(net)
+
+
+@pytest.mark.parametrize("common_zone", ["false", "true"])
+@pytest.mark.parametrize("gateway", ["node1", "node2"])
+@pytest.mark.parametrize(("vip", "backend", "port"), [("192.0.2.30:2222", "10.0.0.2:80", 2222), ("192.0.2.30", "10.0.0.2", 80)])
+def test_backend_answers_at_its_distributed_address_and_at_the_vip(vip, backend, port, gateway, common_zone):
+    net = provider_network()
+    net.must("node1", f"ovn-nbctl lrp-del-gateway-chassis r1-up node1 -- lrp-set-gateway-chassis r1-up {gateway}")
+    net.must("node1", f"ovn-nbctl {FLOATING} -- set NB_Global . options:use_common_zone={common_zone}")
+    forward(net, vip, backend)
+    serve(net, "vm2")
+    assert answers(net, "out", "192.0.2.22") == answers(net, "out", "192.0.2.30", port) == ("vm2", "vm2 192.0.2.1")
+
+
+@pytest.mark.parametrize("gateway", ["port", "common zone", "router"])
+def test_snat_address_may_be_a_vip_without_a_port(gateway):
+    net = provider_network()
+    if gateway == "router":
+        net.must("node1", "ovn-nbctl clear logical_router_port r1-up gateway_chassis -- set logical_router r1 options:chassis=node1")
+    if gateway == "common zone":
+        net.must("node1", "ovn-nbctl set NB_Global . options:use_common_zone=true")
+    net.must("node1", "ovn-nbctl lr-nat-add r1 snat 192.0.2.33 10.0.0.2")
+    forward(net, "192.0.2.33", "10.0.0.2")
+    serve(net, "vm2", "out")
+    assert answers(net, "vm2", "192.0.2.1") == ("out", "out 192.0.2.33")
+    assert answers(net, "out", "192.0.2.33") == ("vm2", "vm2 192.0.2.1")
+
+
+def bridged_network() -> Network:
+    """The VMs' switch is a VLAN, and packets reach the gateway on a third host through the physical network."""
+    net = provider_network()
+    add_gateway_host(net)
+    for number, node in enumerate(net.nodes, 1):
+        net.must(node, f"ovs-vsctl set open . external_ids:ovn-chassis-mac-mappings=prov:02:cc:00:00:00:0{number}")
+    net.must("node1", "ovn-nbctl lsp-add-localnet-port net vlan prov -- set Logical_Switch_Port vlan tag_request=11")
+    net.must("node1", "ovn-nbctl lrp-del-gateway-chassis r1-up node1 -- lrp-set-gateway-chassis r1-up node3")
+    net.must("node1", "ovn-nbctl lrp-set-redirect-type r1-up bridged")
+    return net
+
+
+@pytest.mark.parametrize("second", [FLOATING, "lr-nat-add r1 dnat_and_snat 192.0.2.22 10.0.0.2"], ids=["distributed", "central"])
+@pytest.mark.parametrize("first", ["dnat_and_snat", "snat"])
+def test_nat_addresses_reach_each_other_with_bridged_redirection(first, second):
+    net = bridged_network()
+    net.must("node1", f"ovn-nbctl lr-nat-add r1 {first} 192.0.2.21 10.0.0.1 -- {second}")
+    settle(net)
+    serve(net, "vm1", "vm2", "out")
+    assert answers(net, "vm1", "192.0.2.1") == ("out", "out 192.0.2.21")
+    assert answers(net, "vm1", "192.0.2.22") == ("vm2", "vm2 192.0.2.21")
+    if first != "snat":
+        assert answers(net, "vm2", "192.0.2.21") == ("vm1", "vm1 192.0.2.22")
+
+
+def test_port_forwarding_with_bridged_redirection():
+    net = bridged_network()
+    net.must("node1", f"ovn-nbctl {FLOATING}")
+    forward(net, "192.0.2.30:2222", "10.0.0.2:80")
+    serve(net, "vm2")
+    assert answers(net, "out", "192.0.2.22") == answers(net, "out", "192.0.2.30", 2222) == ("vm2", "vm2 192.0.2.1")
