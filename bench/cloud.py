@@ -1,15 +1,17 @@
 """A cloud of tenants on separate daemons: all ours, beside all the reference's in the same run where `PYOVN_REFERENCE` names it.
 
-    python bench/cloud.py [--of MAKER] [--only PART,...] [--hosts N] [--clients N] [--keep DIR] [TENANTS]
+    python bench/cloud.py [--of MAKER] [--only PART,...] [--hosts N] [--clients N] [--ports N] [--keep DIR] [TENANTS]
 
 Each tenant has a router, a switch, 20 ports with port security, and a port group with two ACLs. Each host has an agent, a switch with dummy
-devices, and one VM of five tenants. The compiler is always measured; the other parts are:
+devices, and one VM of five tenants. The compiler is measured with any of the first five parts, or with none:
 
     writing   the northbound is written by `ovn-nbctl`; without this part our programs do that once, in `--keep` for the next time too
     central   the compiler's start again, for ours as `ovn-central`, which is one process with both servers
     hosts     the agents start, and another tenant gets ports
     clients   the southbound server is restarted under the light clients of `crowd.py`, while ports are added for the hosts
     relays    the same with two relays in front of a RAFT cluster, whose members are the reference's for both makers
+    provider  all routers share a provider network and have a floating IP; two hosts get ACLs and ports amid 10 other changes a second
+    turnover  `--ports` ports come and go on the host of one tenant
 
 `--of` measures one maker (`ours` or `reference`). Each figure goes to stderr when it is known.
 """
@@ -24,41 +26,31 @@ import shutil
 import statistics
 import sys
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Sequence
 from contextlib import ExitStack, closing
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from crowd import Crowd, requests
 from host import OURS, TIMEOUT_MS
+from provider import GATEWAYS, Churn, Proxy, floating_operations, gateway_operations, network_commands, turnover
 from reference import resident_megabytes, transact
-from tenants import PORTS, VMS, Central, Host, Node, await_row, balancer_operations, commands, port_operations, vms_of
+from tenants import PORTS, VMS, Central, Figures, Host, Node, await_row, balancer_operations, commands, port_operations, rest, vms_of
 
 import pyovn
 from pyovn.schemas import nb, sb
 
-PARTS = ("writing", "central", "hosts", "clients", "relays")
+PARTS = ("writing", "central", "hosts", "clients", "relays", "provider", "turnover")
 TENANTS_A_CALL = 50
 MORE_PORTS = 40
 BALANCERS = 7
 REST_S = 0.05
-
-Figures = Iterator[tuple[str, float]]
 
 
 def children_cpu_s() -> float:
     """The processor time of the commands that have ended."""
     usage = resource.getrusage(resource.RUSAGE_CHILDREN)
     return usage.ru_utime + usage.ru_stime
-
-
-def rest(cpu_s: Callable[[], float]) -> float:
-    """Wait until some daemons are idle; their processor time."""
-    before = -1.0
-    while (spent := cpu_s()) - before > 0.002:
-        before = spent
-        time.sleep(0.3)
-    return spent
 
 
 def written(central: Central, tenants: int) -> Figures:
@@ -120,11 +112,13 @@ def in_one_process(path: Path, northbound: Path) -> tuple[float, float]:
         return spent, resident_megabytes(node.running["central"].pid)
 
 
-def started(central: Central, hosts: Sequence[Host], tenants: int) -> Figures:
-    """Start all agents at once."""
+def started(central: Central, hosts: Sequence[Host], tenants: int, proxies: Sequence[Proxy] = ()) -> Figures:
+    """Start all agents at once. Hosts with proxies are on the provider network."""
     ports = [[f"p{tenant}-{vm}" for tenant, vm in vms_of(number, tenants)] for number in range(len(hosts))]
     for number, host in enumerate(hosts):
-        host.begin(number, central.remote("sb"), ports[number])
+        host.begin(number, proxies[number].remote if proxies else central.remote("sb"), ports[number])
+        if proxies:
+            host.vsctl("add-br", "br-ex", "--", "set", "Open_vSwitch", ".", "external_ids:ovn-bridge-mappings=phys:br-ex")
     start, server = time.perf_counter(), central.cpu_s("sb")
     for host in hosts:
         host.daemon("agent", "ovn-controller", host.remote("db"))
@@ -214,8 +208,58 @@ def clustered(central: Central, hosts: Sequence[Host], cluster: Node, front: Nod
     return relays
 
 
+def prepare_provider(kept: Path, tenants: int) -> Path:
+    """A file with the northbound whose routers are on the provider network."""
+    file = kept / f"provider{tenants}.db"
+    if not file.exists():
+        with TemporaryDirectory(prefix="cloud") as work, closing(Central(Path(work, "central"), OURS)) as central:
+            central.begin(prepare(kept, tenants))
+            central.nbctl(*(word for command in network_commands() for word in ("--", *command)))
+            for tenant in range(tenants):
+                transact(central.nb, nb.SCHEMA, gateway_operations(tenant) + floating_operations(tenant, 0))
+            shutil.copy(central.path / "nb.db", file)
+    return file
+
+
+def on_provider_network(programs: Path, asked: argparse.Namespace) -> Figures:
+    """The figures of the part `provider`."""
+    with TemporaryDirectory(prefix="cloud") as work, ExitStack() as nodes:
+        central = nodes.enter_context(closing(Central(Path(work, "central"), programs)))
+        central.begin(prepare_provider(asked.keep, asked.tenants))
+        for number, name in enumerate(GATEWAYS):
+            central.run("ovn-sbctl", f"--db={central.remote('sb')}", "chassis-add", name, "geneve", f"192.0.2.{201 + number}")
+        central.compile()
+        hosts = [nodes.enter_context(closing(Host(Path(work, f"host{number}"), programs))) for number in range(2)]
+        proxies = [Proxy(host.path / "sb.sock", central.remote("sb")) for host in hosts]
+        yield from ((f"provider network: {title}", figure) for title, figure in started(central, hosts, asked.tenants, proxies))
+        churn = Churn(central, hosts, proxies, asked.tenants)
+        yield from churn.costs()
+        yield from churn.delays()
+
+
+def with_turnover(programs: Path, asked: argparse.Namespace) -> Figures:
+    """The figures of the part `turnover`."""
+    with TemporaryDirectory(prefix="cloud") as work, ExitStack() as nodes:
+        central = nodes.enter_context(closing(Central(Path(work, "central"), programs)))
+        central.begin(prepare(asked.keep, 1))
+        central.compile()
+        host = nodes.enter_context(closing(Host(Path(work, "host"), programs)))
+        list(started(central, [host], 1))
+        yield from turnover(central, host, 0, asked.ports)
+
+
 def measured(programs: Path, asked: argparse.Namespace) -> Figures:
     """The chosen figures of one maker."""
+    if not asked.only or not asked.only.isdisjoint(PARTS[:5]):
+        yield from of_separate_tenants(programs, asked)
+    if "provider" in asked.only:
+        yield from on_provider_network(programs, asked)
+    if "turnover" in asked.only:
+        yield from with_turnover(programs, asked)
+
+
+def of_separate_tenants(programs: Path, asked: argparse.Namespace) -> Figures:
+    """The figures of the first five parts."""
     with TemporaryDirectory(prefix="cloud") as work, ExitStack() as nodes:
         central = nodes.enter_context(closing(Central(Path(work, "central"), programs)))
         central.begin(None if "writing" in asked.only else prepare(asked.keep, asked.tenants))
@@ -228,7 +272,7 @@ def measured(programs: Path, asked: argparse.Namespace) -> Figures:
             yield "from an empty southbound, ours by ovn-central, s", spent
             yield "  memory of the compiler with both databases, MB", held
         yield from balanced(central, asked.tenants)
-        if asked.only.isdisjoint(PARTS[2:]) or not asked.hosts:
+        if asked.only.isdisjoint(PARTS[2:5]) or not asked.hosts:
             return
         hosts = [nodes.enter_context(closing(Host(Path(work, f"host{number}"), programs))) for number in range(asked.hosts)]
         yield from started(central, hosts, asked.tenants)
@@ -256,6 +300,7 @@ def options(kept: Path) -> argparse.Namespace:
     parser.add_argument("--only", type=lambda text: set(filter(None, text.split(","))), default=set(PARTS), metavar="PART,...")
     parser.add_argument("--hosts", type=int, default=10)
     parser.add_argument("--clients", type=int, default=1000)
+    parser.add_argument("--ports", type=int, default=50_000)
     parser.add_argument("--keep", type=Path, default=kept, metavar="DIR")
     parser.add_argument("tenants", type=int, nargs="?", default=1000)
     asked = parser.parse_args()
@@ -273,10 +318,10 @@ def main() -> None:
     with TemporaryDirectory(prefix="northbound") as kept:
         asked = options(Path(kept))
         columns = {name: list(told(name, measured(programs, asked))) for name, programs in makers.items() if asked.of in name}
-    print(f"{f'{asked.tenants} tenants':60}" + "".join(f"{name:>11}" for name in columns))
+    print(f"{f'{asked.tenants} tenants':66}" + "".join(f"{name:>11}" for name in columns))
     for line in zip(*columns.values()):
         ratio = f"{line[0][1] / line[1][1]:9.2f} ×" if len(line) > 1 and line[1][1] else ""
-        print(f"{line[0][0]:60}" + "".join(f"{figure:11.2f}" for _, figure in line) + ratio)
+        print(f"{line[0][0]:66}" + "".join(f"{figure:11.2f}" for _, figure in line) + ratio)
 
 
 if __name__ == "__main__":

@@ -6,7 +6,8 @@ import json
 import os
 import shutil
 import subprocess
-from collections.abc import Iterator, Sequence
+import time
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -24,6 +25,8 @@ PORTS = 20
 VMS = 5
 """On each host, each of another tenant."""
 QUIET = ("-vconsole:off", "--no-chdir")
+
+Figures = Iterator[tuple[str, float]]
 
 
 def addresses(tenant: int, number: int) -> str:
@@ -77,6 +80,15 @@ def await_row(client: BlockingClient, database: str, table: str, where: list[Any
     """Return once there is such a row."""
     wait = {"op": "wait", "table": table, "where": where, "columns": ["_uuid"], "until": "!=", "rows": [], "timeout": TIMEOUT_MS}
     transact(client, database, [wait])
+
+
+def rest(cpu_s: Callable[[], float]) -> float:
+    """Wait until some daemons are idle; their processor time."""
+    before = -1.0
+    while (spent := cpu_s()) - before > 0.002:
+        before = spent
+        time.sleep(0.3)
+    return spent
 
 
 class Node(Folder):
@@ -142,12 +154,15 @@ class Central(Node):
         """Run `ovn-nbctl`."""
         self.run("ovn-nbctl", "-vconsole:err", f"--db={self.remote('nb')}", *words)
 
-    def say(self, operations: list[dict[str, Any]]) -> None:
-        """Change the northbound, and wait until the southbound has it."""
+    def count_up(self, operations: list[dict[str, Any]]) -> int:
+        """Change the northbound; returns the new `nb_cfg`."""
         top = {"table": "NB_Global", "where": []}
         count, read = top | {"op": "mutate", "mutations": [["nb_cfg", "+=", 1]]}, top | {"op": "select", "columns": ["nb_cfg"]}
-        cfg = transact(self.nb, nb.SCHEMA, [*operations, count, read])[-1]["rows"][0]["nb_cfg"]
-        await_row(self.nb, nb.SCHEMA, "NB_Global", [["sb_cfg", ">=", cfg]])
+        return int(transact(self.nb, nb.SCHEMA, [*operations, count, read])[-1]["rows"][0]["nb_cfg"])
+
+    def say(self, operations: list[dict[str, Any]]) -> None:
+        """Change the northbound, and wait until the southbound has it."""
+        await_row(self.nb, nb.SCHEMA, "NB_Global", [["sb_cfg", ">=", self.count_up(operations)]])
 
     def compile(self, southbound: str = "") -> None:
         """Start the compiler, and wait until the southbound has everything."""
