@@ -17,7 +17,7 @@ from pyovn.controller.binding.claims import Claims
 from pyovn.controller.binding.ha import bfd_operations
 from pyovn.controller.binding.ports import CLAIMED, UNBOUND, UNMARKED, Binding, Marked, binding_operation
 from pyovn.controller.binding.progress import Progress
-from pyovn.controller.binding.unbound import DEAD_ENDS, leads_nowhere
+from pyovn.controller.binding.unbound import Collisions
 from pyovn.controller.evpn.tunnels import evpn_tunnel_operations, held_tunnels
 from pyovn.controller.evpn.vteps import PortKeys
 from pyovn.controller.facts import ALLOCATORS, HOST_DATABASE, PROCESS, Allocators, Fact, HostDatabase, Process
@@ -38,7 +38,6 @@ from pyovn.controller.lflow.names import PORTS_BY_KEY
 from pyovn.controller.lflow.numbers import take_back
 from pyovn.controller.monitor_conditions import MonitorConditions
 from pyovn.controller.network import foreign_version, is_enabled
-from pyovn.controller.ofctrl.desired import put_last
 from pyovn.controller.ofctrl.installed import Switch
 from pyovn.controller.pinctrl.dispatch import Dispatcher
 from pyovn.controller.pinctrl.garp import ANNOUNCED
@@ -115,8 +114,7 @@ class Controller:
         """Whether the next tick has more flows to compute or to send."""
         self._catching_up: Iterator[None] | None = None
         """The remaining ticks for very many changes."""
-        self._has_gained = False
-        """Whether flows were added since the last update."""
+        self._collisions = Collisions(self.db)
         self._removed = 0
         """How many flows were removed since the caches were cleared."""
         self._now = 0.0
@@ -373,12 +371,10 @@ class Controller:
         if self._removed > len(self.switch.desired.rules) + MIN_REMOVED:
             self._removed = 0
             clear_caches()
-        self._is_computing, self._has_gained = not is_all, self._has_gained or bool(rules.gained)
+        self._is_computing = not is_all
         if not is_all:
             return False
-        if self.switch.desired.shared and (any(self.db.take(DEAD_ENDS)) or self._has_gained):
-            put_last(self.switch.desired, partial(leads_nowhere, self.db.items(DEAD_ENDS)))
-        self._has_gained = False
+        self._collisions.resolve(self.switch.desired)
         adjusted = {said.name for said in chain(*self.db.take(METERS))}
         self.switch.adjust(self.allocators.meters.of[name] for name in adjusted & self.allocators.meters.of.keys())
         if not self.zones.spared:

@@ -18,7 +18,7 @@ from __future__ import annotations
 
 from collections import deque
 
-from pyovn.controller.binding.local_datapaths import LOCAL, NEIGHBORS, local_levels
+from pyovn.controller.binding.local_datapaths import LOCAL, local_levels, neighbors
 from pyovn.controller.facts import CONDITIONAL, PROCESS, Conditional, Copied, Fact, Process
 from pyovn.controller.held_changes import HeldChanges
 from pyovn.controller.host.settings import is_on, open_vswitch
@@ -175,7 +175,7 @@ class MonitorConditions:
                 self._loading[datapath] = answers
         before: dict[str, list[str]] = {}
         for datapath in self._loading:
-            for neighbor in NEIGHBORS(self._db, datapath):
+            for neighbor in neighbors(self._db, datapath):
                 before.setdefault(neighbor, []).append(datapath)
         delayed, unvisited = set(), [datapath for datapath in self._loading if datapath in incomplete or datapath in unexplored]
         while unvisited:

@@ -8,10 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Iterator
 from functools import cache
-from itertools import repeat
 from typing import NamedTuple
 
-from pyovn.controller.binding.local_datapaths import LOCAL, PEERED, datapath_key, is_local, is_peered, local_members, peer_of
+from pyovn.controller.binding.local_datapaths import LINKS, LOCAL, PEERED, datapath_key, is_local, local_members, peer_of
 from pyovn.controller.binding.ports import PINNED, VIF, is_here
 from pyovn.controller.facts import Process
 from pyovn.controller.host.chassis import chassis_ref
@@ -74,8 +73,8 @@ READ: frozenset[type] = frozenset((
 ))  # fmt: skip
 """The southbound tables from which needs follow."""
 
-MANY_LINKS = 32
-"""A datapath with more links, such as a provider network with the routers of all tenants, does not get a condition for each."""
+MANY = 32
+"""A datapath with more links or groups, such as a provider network with the routers of all tenants, does not get a condition for each."""
 
 LINK_TYPES = (*PEERED, "chassisredirect", "remote")
 """The types of the ports that links lead to."""
@@ -138,17 +137,8 @@ def _of_host_gateways(db: Engine, _: str) -> Iterator[Need]:
         yield from (_equal(NOBODY, sb.PortBinding, "ha_chassis_group", ref) for ref in db.find(sb.HAChassisGroup, "ha_chassis", member))
 
 
-def _link(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
-    if row := db.get(sb.PortBinding, ref):
-        yield row.datapath, ref
-
-
-LINKS = index((some(sb.PortBinding, is_peered), _link))
-"""The ports that link datapaths, by datapath."""
-
-
 def _crowded(db: Engine, datapath: str) -> Iterator[tuple[str, bool]]:
-    if len(LINKS(db, datapath)) > MANY_LINKS:
+    if len(LINKS(db, datapath)) > MANY:
         yield "", True
 
 
@@ -181,11 +171,22 @@ def _of_datapath(db: Engine, ref: str) -> Iterator[Need]:
         yield _equal(reason, sb.FDB, "dp_key", key)
 
 
-def _of_group(db: Engine, ref: str) -> Iterator[Need]:
-    clauses = [Clause(sb.LoadBalancer, column, "==", ref) for column in BALANCER_GROUPS]
-    clauses.append(Clause(sb.LogicalFlow, "logical_dp_group", "==", ref))
-    for datapath in local_members(db, ref):
-        yield from zip(repeat(Reason(datapath, True)), clauses)
+def _memberships(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
+    return ((datapath, ref) for datapath in local_members(db, ref))
+
+
+GROUPS = index((sb.LogicalDPGroup, _memberships))
+"""The datapath groups of each datapath in use here."""
+
+
+def _of_groups(db: Engine, datapath: str) -> Iterator[Need]:
+    reason, groups = Reason(datapath, True), GROUPS(db, datapath)
+    if len(groups) > MANY:
+        yield from ((reason, OF_ANY_GROUP), (reason, all_rows(sb.LoadBalancer)))
+        return
+    for ref in groups:
+        yield _equal(reason, sb.LogicalFlow, "logical_dp_group", ref)
+        yield from (_equal(reason, sb.LoadBalancer, column, ref) for column in BALANCER_GROUPS)
 
 
 def names_sets(row: sb.LogicalFlow) -> bool:
@@ -242,7 +243,7 @@ NEEDS = each(
     (Process, _of_host_gateways),
     (LOCAL, _of_links),
     (LOCAL, _of_datapath),
-    (sb.LogicalDPGroup, _of_group),
+    (GROUPS, _of_groups),
     (SET_USERS, _of_set),
     (sb.AdvertisedRoute, _of_route),
 )

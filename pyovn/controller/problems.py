@@ -33,7 +33,7 @@ from pyovn.controller.network import foreign_version, is_encrypted
 from pyovn.controller.routing import PARTS, is_contested
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.ovsdb.operation import Mutate, Mutation, Operation, by_uuid
-from pyovn.query import Engine, each, index, query
+from pyovn.query import Engine, each, index, query, some
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.nb_settings import SwitchConfig
 from pyovn.schemas.sb_settings import ChassisReports, PortOptions
@@ -243,7 +243,7 @@ PROBLEMS = each(
     (vswitch.OpenvSwitch, _of_evpn),
     (SWITCHES, _of_vni),
     (UDP_PORTS, _of_vtep),
-    (sb.PortBinding, _of_port),
+    (some(sb.PortBinding, lambda row: row.type in KEYS), _of_port),
     (vswitch.Interface, _of_interface),
     (Contested, _of_claim),
     (sb.Chassis, _of_chassis),

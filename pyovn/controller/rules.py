@@ -18,11 +18,11 @@ from pyovn.controller.physical.multichassis import ON_SEVERAL, multichassis_rule
 from pyovn.controller.physical.neighbors import fdb_rules, mac_binding_rules, static_mac_binding_rules
 from pyovn.controller.physical.network_functions import FUNCTIONS, function_rules
 from pyovn.controller.physical.port_security import port_security_rules
-from pyovn.controller.physical.ports import port_rules
+from pyovn.controller.physical.ports import is_localnet, port_rules
 from pyovn.controller.physical.tunnels import arrival_rules
 from pyovn.controller.physical.zones import hearing_rules, telling_rules
 from pyovn.controller.rule import Rule
-from pyovn.query import Difference, Engine, bag, deferred
+from pyovn.query import Difference, Engine, bag, deferred, some
 from pyovn.schemas import sb
 
 
@@ -39,8 +39,8 @@ _SINGLE = bag(
     (SHARED, activation_rules),
     (ON_SEVERAL, multichassis_rules),
     (FUNCTIONS, function_rules),
-    (sb.PortBinding, port_security_rules),
-    (sb.PortBinding, chassis_mac_rules),
+    (some(sb.PortBinding, lambda row: bool(row.port_security)), port_security_rules),
+    (some(sb.PortBinding, is_localnet), chassis_mac_rules),
     (sb.Chassis, other_chassis_rules),
     (sb.MulticastGroup, multicast_rules),
     (sb.LoadBalancer, hairpin_rules),

@@ -30,6 +30,7 @@ _SIMPLE = re.compile(rf'([a-z][\w.]*) == {CONSTANT}(?:/(\d+))?|(!?)is_chassis_re
 SIMPLE_LOAD = re.compile(rf"([a-z][\w.]*(?:\[\d+\.\.\d+\])?) = {CONSTANT}")
 """`FIELD = CONSTANT`, as in actions."""
 
+_NESTED_RESIDENT = re.compile(r'(?<=&& )is_chassis_resident\("([^"\\]+)"\)(?=\))')
 _RESIDENT = {"": "resident", "!": "!resident"}
 _PORT = 0xFFFFFFFF
 _MAX_KINDS = 1 << 13
@@ -171,6 +172,9 @@ def compile_alike(match: str, needs: Expression | None, lookups: Lookups, beside
     None if the match is unusual or names address sets or port groups. Raises LogicalError for a syntax error."""
     said: list[Said] = []
     key: list[object] = [id(needs)]
+    if "||" in match and "is_chassis_resident" in match:
+        # Among alternatives, a port's name would make a kind of its own.
+        match = _NESTED_RESIDENT.sub(lambda found: "1" if lookups.is_resident(found[1]) else "0", match)
     for part in parts_of(match):
         found = read_part(part)
         if found is not None:

@@ -18,7 +18,7 @@ from pyovn.controller.evpn import neighbors
 from pyovn.controller.facts import ALLOCATORS, PROCESS, Allocators, CtZone, Fact, Process
 from pyovn.controller.host import ct_zones, mirrors, patch, qos
 from pyovn.controller.monitor_conditions import WIDE_S
-from pyovn.controller.needs import MANY_LINKS
+from pyovn.controller.needs import MANY
 from pyovn.controller.ofctrl.desired import every_flow
 from pyovn.controller.pinctrl import advertiser, bfd, garp, mcast_snooping, next_hops, prefix_delegation, service_monitor
 from pyovn.controller.rules import take_rules
@@ -362,11 +362,14 @@ def test_a_host_stops_copying_all_sets_when_the_changes_have_ended(both):
     assert not list(both.replica.find(sb.AddressSet, "name", "foreign"))
 
 
-def test_conditions_do_not_grow_with_foreign_routers(both):
-    list(busy_turns(both, foreign_router, MANY_LINKS + 1))
+@pytest.mark.parametrize("change", [foreign_router, new_group])
+def test_conditions_do_not_grow_with_other_tenants(both, change):
+    commit(both, *change(both, 5))
+    for number in range(100, 100 + MANY):
+        commit(both, *change(both, number))
     both.run()
     asked = both.agent.interest.asked
-    list(busy_turns(both, foreign_router, 5))
+    list(busy_turns(both, change, 5))
     both.run()
     assert both.agent.interest.asked == asked and 5 not in both.copied
     assert set(every_flow(both.agent.switch.desired)) == set(take_rules(omniscient(both)).gained)

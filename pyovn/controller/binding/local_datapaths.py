@@ -79,15 +79,20 @@ def gateway_of(db: Engine, row: sb.PortBinding) -> str | None:
     return row.uuid if row.type == "l3gateway" else port_ref(db, PortOptions.chassis_redirect_port(row.options))
 
 
-def _neighbors(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
-    row, peer = db.get(sb.PortBinding, ref), peer_of(db, ref)
-    other = db.get(sb.PortBinding, peer) if peer else None
-    if row and other and leads_on(db, ref):
-        yield row.datapath, other.datapath
+def _link(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
+    if row := db.get(sb.PortBinding, ref):
+        yield row.datapath, ref
 
 
-NEIGHBORS = index((some(sb.PortBinding, is_peered), _neighbors))
-"""Datapaths by neighboring datapath."""
+LINKS = index((some(sb.PortBinding, is_peered), _link))
+"""The ports that link datapaths, by datapath."""
+
+
+@query
+def neighbors(db: Engine, datapath: str) -> tuple[str, ...]:
+    """The datapaths that are in use here if this one is."""
+    peers = (db.get(sb.PortBinding, peer_of(db, ref) or "") for ref in LINKS(db, datapath) if leads_on(db, ref))
+    return tuple(peer.datapath for peer in peers if peer)
 
 
 def local_levels(db: Engine) -> Iterator[list[str]]:
@@ -97,7 +102,7 @@ def local_levels(db: Engine) -> Iterator[list[str]]:
     while level := [datapath for datapath in found if datapath not in reached and is_copied(db, datapath)]:
         yield level
         reached.update(level)
-        found = dict.fromkeys(neighbor for datapath in level for neighbor in NEIGHBORS(db, datapath))
+        found = dict.fromkeys(neighbor for datapath in level for neighbor in neighbors(db, datapath))
 
 
 @query

@@ -15,7 +15,7 @@ from pyovn.controller.host.chassis import chassis_ref, hostname
 from pyovn.controller.host.interfaces import interface_of
 from pyovn.controller.host.settings import TUNNEL_TYPES, chassis_name
 from pyovn.ovsdb.operation import Condition, Operation, Update, by_uuid
-from pyovn.query import Engine, each, query
+from pyovn.query import Engine, each, query, some
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import EncapOptions, PortOptions
 from pyovn.schemas.vswitch_settings import InterfaceIds
@@ -185,7 +185,7 @@ def _ready_as(db: Engine, interface: str, port: sb.PortBinding | None) -> Ready 
     return found if found and port and found.port == (port.datapath, port.tunnel_key) else None
 
 
-UNBOUND = each((sb.PortBinding, _unbound))
+UNBOUND = each((some(sb.PortBinding, lambda row: row.type != "patch" or row.chassis is not None), _unbound))
 """Port_Bindings with wrong values."""
 
 
@@ -245,5 +245,5 @@ def _claimed(db: Engine, ref: str) -> Iterator[Claim]:
         yield Claim(interface, (row.datapath, row.tunnel_key))
 
 
-CLAIMED = each((sb.PortBinding, _claimed))
+CLAIMED = each((some(sb.PortBinding, lambda row: bool(row.chassis or row.additional_chassis)), _claimed))
 """Interfaces of ports that are bound to this chassis."""

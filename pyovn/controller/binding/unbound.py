@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Container, Iterator
+from functools import partial
+from itertools import chain
 
 from pyovn.controller.addresses import first_mac
 from pyovn.controller.binding.local_datapaths import datapath_key, is_local
 from pyovn.controller.binding.ports import VIF
-from pyovn.controller.rule import Rule, put
+from pyovn.controller.ofctrl.desired import Desired, put_last
+from pyovn.controller.rule import Rule, RuleKey, put
 from pyovn.controller.tables import OUTPORT
 from pyovn.logical.actions.nested import NESTED_VERSION
 from pyovn.logical.actions.userdata import Opcode
@@ -38,6 +41,30 @@ def _dead_ends(db: Engine, ref: str) -> Iterator[DeadEnd]:
 
 
 DEAD_ENDS = each((some(sb.PortBinding, _is_unbound), _dead_ends))
+
+
+class Collisions:
+    """Keeps the flows of unbound ports last among the flows that collide."""
+
+    def __init__(self, db: Engine) -> None:
+        self._db = db
+        self._actions: dict[RuleKey, frozenset[Action]] = {}
+        """The actions at each place with a collision."""
+
+    def resolve(self, desired: Desired) -> None:
+        """Look at the places whose flows have changed, or whose ports have been bound or released."""
+        places, desired.reshared = desired.reshared, {}
+        for place in list(places):
+            if place in desired.shared:
+                self._actions[place] = frozenset(action for rule in desired.shared[place] for action in _actions(rule))
+            else:
+                del places[place]
+                self._actions.pop(place, None)
+        if not self._actions:
+            return
+        if changed := {action for _, action in chain(*self._db.take(DEAD_ENDS))}:
+            places |= {place: None for place, actions in self._actions.items() if not changed.isdisjoint(actions)}
+        put_last(desired, places, partial(leads_nowhere, self._db.items(DEAD_ENDS)))
 
 
 def leads_nowhere(dead_ends: Container[DeadEnd], rule: Rule) -> bool:

@@ -28,7 +28,7 @@ from pyovn.logical.symbols import CT_LABEL_BITS
 from pyovn.openflow.message import CtFlush, CtTuple
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, Operation, Update, by_uuid
 from pyovn.packet.address import parse_mac
-from pyovn.query import Engine, bag, each, index, query
+from pyovn.query import Engine, bag, each, index, query, some
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.nb_settings import LoadBalancerOptions, SwitchPortOptions
 from pyovn.schemas.sb_settings import DatapathIds
@@ -54,6 +54,13 @@ class User(NamedTuple):
     asked: int | None
 
 
+def _may_have_zone(row: sb.PortBinding) -> bool:
+    return row.type not in ("patch", "chassisredirect") or SwitchPortOptions.enable_router_port_acl in row.options
+
+
+MAY_HAVE_ZONE = some(sb.PortBinding, _may_have_zone)
+
+
 def _port_zones(db: Engine, ref: str) -> Iterator[User]:
     row = db.get(sb.PortBinding, ref)
     if row is None or not is_local(db, row.datapath):
@@ -73,7 +80,7 @@ def _datapath_zones(db: Engine, ref: str) -> Iterator[User]:
         yield User(f"{datapath_name(db, ref)}_snat", number if 0 <= (number := whole_number(asked, -1)) <= LAST else None)
 
 
-USERS = each((sb.PortBinding, _port_zones), (sb.DatapathBinding, _datapath_zones))
+USERS = each((MAY_HAVE_ZONE, _port_zones), (sb.DatapathBinding, _datapath_zones))
 """The users of conntrack zones."""
 
 
@@ -221,7 +228,7 @@ def _of_datapath(db: Engine, ref: str) -> Iterator[tuple[str, int]]:
         yield f"{datapath_name(db, ref)}_snat", limit
 
 
-LIMITS = index((sb.PortBinding, _of_port), (sb.DatapathBinding, _of_datapath))
+LIMITS = index((MAY_HAVE_ZONE, _of_port), (sb.DatapathBinding, _of_datapath))
 """The limits by user of a conntrack zone."""
 
 

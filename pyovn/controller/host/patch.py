@@ -10,7 +10,7 @@ from pyovn.controller.binding.ports import is_here
 from pyovn.controller.host.chassis import set_keys
 from pyovn.controller.host.settings import bridge_mappings, bridge_name, integration_bridge
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, Operation, by_uuid
-from pyovn.query import Engine, each, index, query
+from pyovn.query import Engine, each, index, query, some
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import InterfaceOptions, PortIds
@@ -52,7 +52,7 @@ def _wanted(db: Engine, ref: str) -> Iterator[Half]:
         yield Half(outer, inner, bridge, KEYS[row.type], row.logical_port)
 
 
-WANTED = each((sb.PortBinding, _wanted))
+WANTED = each((some(sb.PortBinding, lambda row: row.type in KEYS), _wanted))
 
 
 def _wanted_name(_: Engine, half: Half) -> Iterator[tuple[str, Half]]:

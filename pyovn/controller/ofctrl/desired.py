@@ -31,6 +31,8 @@ class Desired:
     """None while nobody needs the changes, because everything will be sent again."""
     shared: dict[RuleKey, dict[Rule, int]] = field(default_factory=dict)
     """Places for which there are, or were, several flows with different actions that cannot be combined."""
+    reshared: dict[RuleKey, None] = field(default_factory=dict)
+    """The places of `shared` that have gained a flow or lost the last one, until their reader clears this."""
 
 
 def update(desired: Desired, gained: Iterable[Rule], lost: Iterable[Rule]) -> None:
@@ -49,7 +51,8 @@ def update(desired: Desired, gained: Iterable[Rule], lost: Iterable[Rule]) -> No
             del held[rule]
             if not held:
                 del rules[place]
-                desired.shared.pop(place, None)
+                if desired.shared.pop(place, None) is not None:
+                    desired.reshared[place] = None
     for rule in gained:
         place = RuleKey(rule.table, rule.priority, rule.match)
         known = rules.get(place)
@@ -61,13 +64,14 @@ def update(desired: Desired, gained: Iterable[Rule], lost: Iterable[Rule]) -> No
         if isinstance(known, Rule):
             known = rules[place] = {known: 1}
         if not _is_part(rule) and any(other.actions != rule.actions for other in known):
-            desired.shared[place] = known
+            desired.shared[place], desired.reshared[place] = known, None
         known[rule] = known.get(rule, 0) + 1
 
 
-def put_last(desired: Desired, is_worse: Callable[[Rule], bool]) -> None:
-    """Where flows collide, let the worse ones give way to the others."""
-    for place, held in desired.shared.items():
+def put_last(desired: Desired, places: Iterable[RuleKey], is_worse: Callable[[Rule], bool]) -> None:
+    """At these places of colliding flows, let the worse ones give way to the others."""
+    for place in places:
+        held = desired.shared[place]
         for rule in list(filter(is_worse, held)) if len(held) > 1 else ():
             if desired.changed is not None:
                 desired.changed.setdefault(place, _content(held))

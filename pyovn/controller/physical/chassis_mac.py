@@ -8,17 +8,17 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.controller.addresses import first_mac
-from pyovn.controller.binding.local_datapaths import leads_on, peer_of, port_ref
+from pyovn.controller.binding.local_datapaths import is_peered, leads_on, peer_of, port_ref
 from pyovn.controller.binding.ports import is_here
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.settings import listed, setting
-from pyovn.controller.physical.ports import LOCALNET, PATCH, Plug, PortKeys, enter, plug_of, port_keys, untagged
+from pyovn.controller.physical.ports import LOCALNET, PATCH, Plug, PortKeys, enter, localnet_of, plug_of, port_keys, untagged
 from pyovn.controller.rule import Rule, cookie_of, put
 from pyovn.controller.tables import OUTPORT, OFTable
 from pyovn.openflow.action import Conjunction, Output
 from pyovn.openflow.match import Asked, Match
 from pyovn.packet.address import parse_mac
-from pyovn.query import Engine, index
+from pyovn.query import Engine, index, some
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
 from pyovn.schemas.vswitch_settings import HostIds
@@ -38,7 +38,8 @@ class RouterPort(NamedTuple):
 
 
 def _router_port(db: Engine, ref: str) -> Iterator[tuple[str, RouterPort]]:
-    row, peer = db.get(sb.PortBinding, ref), peer_of(db, ref)
+    row = db.get(sb.PortBinding, ref)
+    peer = peer_of(db, ref) if row and localnet_of(db, row.datapath) else None
     router = db.get(sb.PortBinding, peer) if peer else None
     mac = first_mac(router.mac) if router else None
     joined = row is not None and peer is not None and (leads_on(db, ref) or leads_on(db, peer))
@@ -47,8 +48,8 @@ def _router_port(db: Engine, ref: str) -> Iterator[tuple[str, RouterPort]]:
         yield row.datapath, RouterPort(router.uuid, mac, redirect is not None and is_here(db, redirect))
 
 
-ROUTER_PORTS = index((sb.PortBinding, _router_port))
-"""The router ports on this host by their switch."""
+ROUTER_PORTS = index((some(sb.PortBinding, is_peered), _router_port))
+"""The router ports on this host by their switch, if that is on a physical network."""
 
 
 def parse_mappings(text: str) -> Iterator[tuple[str, int]]:

@@ -7,14 +7,14 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.controller.addresses import ip_number
-from pyovn.controller.binding.local_datapaths import datapath_key, is_local, peer_of, port_ref
+from pyovn.controller.binding.local_datapaths import LINKS, datapath_key, is_local, peer_of, port_ref
 from pyovn.controller.lflow.names import PORTS_BY_KEY, is_switch
 from pyovn.controller.physical.ports import LOCALNET, VIF, PortKeys, port_keys
 from pyovn.controller.rule import Rule, cookie_of, put
 from pyovn.controller.tables import FLAGS, INPORT, OUTPORT, LogicalFlag, OFTable
 from pyovn.openflow.match import Asked, Match
 from pyovn.packet.address import parse_mac
-from pyovn.query import Engine, index, query
+from pyovn.query import Engine, index, query, some
 from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import RouterOptions, SwitchPortOptions
 
@@ -37,15 +37,19 @@ class RouterLink(NamedTuple):
 
 
 @query
-def routers_of(db: Engine, switch: str) -> Iterator[RouterLink]:
+def routers_of(db: Engine, switch: str) -> tuple[RouterLink, ...]:
     """The connections of a switch to routers."""
-    for ref in db.find(sb.PortBinding, "datapath", switch):
-        row, peer = db.get(sb.PortBinding, ref), peer_of(db, ref)
-        other = db.get(sb.PortBinding, peer) if peer else None
-        spot = port_keys(db, other.uuid) if other and not is_switch(db, other.datapath) else None
-        datapath = db.get(sb.DatapathBinding, other.datapath) if other else None
-        if row and datapath and spot:
-            yield RouterLink(row.tunnel_key, spot, RouterOptions.always_learn_from_arp_request(datapath.external_ids))
+    return tuple(link for ref in LINKS(db, switch) if (link := _router_link(db, ref)))
+
+
+@query
+def _router_link(db: Engine, ref: str) -> RouterLink | None:
+    row, other = db.get(sb.PortBinding, ref), db.get(sb.PortBinding, peer_of(db, ref) or "")
+    spot = port_keys(db, other.uuid) if other else None
+    datapath = db.get(sb.DatapathBinding, other.datapath) if other and spot and not is_switch(db, other.datapath) else None
+    if row and datapath and spot:
+        return RouterLink(row.tunnel_key, spot, RouterOptions.always_learn_from_arp_request(datapath.external_ids))
+    return None
 
 
 def neighbor_rules(spot: PortKeys, mac: int, address: tuple[int, int], priority: int, cookie: int) -> Iterator[Rule]:
@@ -95,7 +99,7 @@ def _learning(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
         yield row.datapath, ref
 
 
-LEARNING = index((sb.PortBinding, _learning))
+LEARNING = index((some(sb.PortBinding, lambda row: row.type == LOCALNET), _learning))
 """The localnet ports on which MAC addresses are learned, by switch."""
 
 

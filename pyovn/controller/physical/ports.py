@@ -33,7 +33,7 @@ from pyovn.openflow import ports
 from pyovn.openflow.action import Actions, Bundle, Clone, CtClear, Output, Pop, PopVlan, Push, PushVlan
 from pyovn.openflow.fields import whole
 from pyovn.openflow.match import Asked, Match
-from pyovn.query import Engine, index, query
+from pyovn.query import Engine, index, query, some
 from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import SwitchConfig, SwitchPortOptions
 from pyovn.schemas.sb_settings import GlobalOptions, PortOptions
@@ -101,13 +101,18 @@ def zones(db: Engine, ref: str) -> Actions:
     )
 
 
+def is_localnet(row: sb.PortBinding) -> bool:
+    """Whether the port connects its switch to a physical network."""
+    return row.type == LOCALNET
+
+
 def _localnets(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
     row = db.get(sb.PortBinding, ref)
-    if row and row.type == LOCALNET and PATCHES(db, row.logical_port):
+    if row and PATCHES(db, row.logical_port):
         yield row.datapath, ref
 
 
-LOCALNETS = index((sb.PortBinding, _localnets))
+LOCALNETS = index((some(sb.PortBinding, is_localnet), _localnets))
 """The localnet ports with a patch port here, by datapath."""
 
 

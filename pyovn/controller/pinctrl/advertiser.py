@@ -18,7 +18,7 @@ from pyovn.logical.actions.router_advertisement import advertisement
 from pyovn.logical.lexer import LogicalError, quote
 from pyovn.openflow.message import PacketOut
 from pyovn.packet.address import parse_mac
-from pyovn.query import Engine, each
+from pyovn.query import Engine, each, some
 from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import RouterAdvertisements
 from pyovn.schemas.sb_settings import PortOptions
@@ -81,7 +81,7 @@ def _options(said: Mapping[str, str]) -> Iterator[str]:
     yield from (f"{name} = {quote(said[name])}" for name in TEXTS if name in said)
 
 
-ADVERTISED = each((sb.PortBinding, _advertised))
+ADVERTISED = each((some(sb.PortBinding, lambda row: PortOptions.ipv6_ra_send_periodic in row.options), _advertised))
 """All advertisements of this chassis."""
 
 

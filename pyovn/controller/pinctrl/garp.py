@@ -33,7 +33,7 @@ from pyovn.core.number import whole_number
 from pyovn.openflow.message import PacketOut
 from pyovn.packet.address import format_mac
 from pyovn.packet.address_list import parse_address_list
-from pyovn.query import Engine, each
+from pyovn.query import Engine, each, some
 from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import RouterOptions, SwitchPortOptions
 from pyovn.schemas.vswitch_settings import HostIds
@@ -81,7 +81,7 @@ def _is_disabled(db: Engine, row: sb.PortBinding) -> bool:
     return SwitchPortOptions.disable_garp_rarp(row.options) or (router is not None and RouterOptions.disable_garp_rarp(router.external_ids))
 
 
-ANNOUNCED = each((sb.PortBinding, _announced))
+ANNOUNCED = each((some(sb.PortBinding, lambda row: row.type == VIF or bool(row.nat_addresses)), _announced))
 """All announcements of this host."""
 
 

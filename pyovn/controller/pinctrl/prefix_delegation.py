@@ -25,7 +25,7 @@ from pyovn.openflow.message import PacketOut
 from pyovn.ovsdb.operation import Operation
 from pyovn.packet.address import link_local
 from pyovn.packet.checksum import pseudo_header
-from pyovn.query import Engine, each, index
+from pyovn.query import Engine, each, index, some
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import PortOptions
 
@@ -72,7 +72,7 @@ def _wish(db: Engine, ref: str) -> Iterator[PrefixRequest]:
         yield PrefixRequest(ref, row.logical_port if row else "", mac or 0, uplink)
 
 
-WISHES = each((sb.PortBinding, _wish))
+WISHES = each((some(sb.PortBinding, lambda row: PortOptions.ipv6_prefix in row.options), _wish))
 """The ports for which this chassis requests prefixes."""
 
 
