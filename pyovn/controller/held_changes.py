@@ -74,7 +74,9 @@ def _subjects(db: Engine, change: Change) -> Iterable[str]:
         return ()
     if table is sb.LogicalDPGroup:
         before, after = (set(row.datapaths) if isinstance(row, sb.LogicalDPGroup) else set() for row in (old, new))
-        return (uuid, *sorted(before ^ after))
+        # A datapath that leaves the group is no longer among the users of its flows' sets.
+        flows = (db.get(sb.LogicalFlow, ref) for ref in db.find(sb.LogicalFlow, "logical_dp_group", uuid)) if before - after else ()
+        return (uuid, *sorted(before ^ after), *(name for flow in flows if flow for name in _names(expanded(db, flow.match))))
     if table in (sb.ACLID, sb.Meter, sb.MeterBand):
         # The flows of any datapath may still use a deleted row.
         return sorted(local_datapaths(db)) if new is None else ()

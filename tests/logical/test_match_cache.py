@@ -20,6 +20,7 @@ ASKED = [
     "arp.op == 1", "ip4.dst == {10.0.0.8}", "nd_ns_mcast", "ip6.dst == ff02::1:ff00:7", "ip4.mcast", "ip4.dst == 224.0.0.0/3",
     "tcp.dst == 80", "tcp", "udp.src == 53", "icmp4.type == 8", "reg0 == 5", "reg0[3..7] == 2", "reg0[1] == 1", "xreg0[0..47] == 7",
     "ip.ttl == 1", "vlan.vid == 5", "ct.new", "!ct.est", "ct_mark.blocked == 0", "flags.loopback", "nd_ns", "ip6", "ip4", "ip.proto == 6",
+    '((reg0 == 1 && is_chassis_resident("eth1")) || reg0 == 0)', '((tcp && is_chassis_resident("gone")) || reg0 == 0)',
     'inport == "lsp1"', 'outport == "lsp2"', 'inport == "gone"', 'is_chassis_resident("eth1")', '!is_chassis_resident("eth1")',
     '(tcp.dst == 5 || udp.dst == 6)', "ip4.src == {10.0.0.1, 10.0.0.2}", "1", "0", "flags == 3", "ip4.src == 10.0.0.7",
     "ip4.src == 10.0.0.0/24", "ip4.dst == 10.0.0.1/24", "arp.spa == 10.0.0.0/0", "ip6.dst == fe80::1",
