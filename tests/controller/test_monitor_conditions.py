@@ -413,7 +413,7 @@ WORK = (
 NETWORKS = sorted(path.stem for path in differential.recorded_path("").parent.glob("*.json"))
 SEEDS = int(os.environ.get("PYOVN_SEEDS", "0"))
 FEW = ("random_router_1", "random_switches_1", "random_dynamic_13", "several_gateway_ports", "containers", "mirrors", "acls_of_groups")
-CASES = [(name, seed) for name in NETWORKS for seed in range(SEEDS)] or [(name, 0) for name in FEW]
+CASES = [(name, seed) for name in NETWORKS for seed in range(SEEDS)] or [*((name, 0) for name in FEW), (FEW[0], 1)]
 
 
 def omniscient(host):
@@ -427,7 +427,9 @@ def omniscient(host):
 
 
 @pytest.mark.parametrize(("name", "seed"), CASES)
-def test_a_host_with_conditions_does_exactly_what_one_with_all_rows_does(name, seed):
+def test_a_host_with_conditions_does_exactly_what_one_with_all_rows_does(name, seed, monkeypatch):
+    if seed % 2:
+        monkeypatch.setattr("pyovn.controller.needs.MANY", 1)
     central, random = differential.followed(differential.recorded(name)[0]), Random(f"{name} {seed}")
     host, rows, plugged = Remote(central.sb), RandomRows(seed, central.nb), []
     host.run(6)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from functools import partial
 from itertools import chain
 
 from pyovn.controller.binding.ports import VIF, is_seed, serves
@@ -119,11 +120,26 @@ LOCAL = index((Process, _local))
 """The same one by one, so that a new datapath does not affect queries about others."""
 
 
+def _listed(_: Engine, datapath: str) -> Iterator[tuple[str, str]]:
+    yield "", datapath
+
+
+_LISTED = index((LOCAL, _listed))
+SMALL_GROUP = 8
+
+
+@query
+def _local_set(db: Engine) -> frozenset[str]:
+    """Like `local_datapaths`. But the readers of an index are not even checked while a change of links leaves it as it is."""
+    return frozenset(_LISTED(db, ""))
+
+
 @query
 def local_members(db: Engine, group: str) -> tuple[str, ...]:
     """The datapaths of a datapath group that are in use here."""
-    row, local = db.get(sb.LogicalDPGroup, group), local_datapaths(db)
-    return tuple(filter(local.__contains__, row.datapaths)) if row else ()
+    row = db.get(sb.LogicalDPGroup, group)
+    members = row.datapaths if row else ()
+    return tuple(filter(partial(is_local, db) if len(members) <= SMALL_GROUP else _local_set(db).__contains__, members))
 
 
 def is_local(db: Engine, datapath: str) -> bool:
