@@ -14,9 +14,10 @@ from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, ovn_defaults, ovs_defaults
 from pyovn.core.number import whole_number
 from pyovn.programs.services import commands, invite, service, systemd
-from pyovn.programs.services.command_line import check_restart, folders, own_folders, run_command, say, start, stop
-from pyovn.programs.services.commands import ServiceError
+from pyovn.programs.services.command_line import check_restart, folders, own_folders, run_command, start, stop
+from pyovn.programs.services.commands import ServiceError, say
 from pyovn.programs.services.database_files import check_backup, replace_file
+from pyovn.programs.services.exclusive import exclusive, uninterrupted
 from pyovn.programs.services.invitation import parse_token
 from pyovn.programs.services.join import Membership, redeem
 from pyovn.programs.services.tunnel_endpoint import LOOPBACK, check_options, check_own, choose_endpoint
@@ -150,8 +151,9 @@ class Control:
     def restart(self, what: str) -> int:
         """Stop daemons and start them again."""
         check_restart(self.daemons(what), self.settings)
-        self._stop_for_restart(what)
-        return self.start(what)
+        with uninterrupted():
+            self._stop_for_restart(what)
+            return self.start(what)
 
     def restore(self, what: str) -> int:
         """Restart a server with a backup in the place of its file. Unlike with `ovsdb-client restore`, the rows keep their uuids."""
@@ -159,12 +161,13 @@ class Control:
         if server is None or server.file is None or len(self.settings.words) != 2:
             raise ServiceError("usage: restore_nb_ovsdb FILE; also restore_sb_ovsdb, restore_ic_nb_ovsdb and restore_ic_sb_ovsdb")
         check_backup(server.file, self.settings.words[1])
-        check_restart([server], self.settings)
-        self.stop(what)
-        try:
-            replace_file(server.file, self.settings.words[1], say)
-        finally:
-            self.start(what)
+        check_restart([server], self.settings, keeps_files=False)
+        with uninterrupted():
+            self.stop(what)
+            try:
+                replace_file(server.file, self.settings.words[1], say)
+            finally:
+                self.start(what)
         return 0
 
     def run(self, what: str) -> int:
@@ -249,7 +252,8 @@ class Control:
         say(f"This host uses the southbound database {remote}. Its tunnel endpoint is {address}.")
         if address == LOOPBACK and not self.settings["encap-ip"]:
             say("This host has no default route. Before other hosts join, name its address: ovn-ctl join --encap-ip=IP")
-        self.start("controller")
+        with exclusive(self.daemons("controller"), self.settings):
+            self.start("controller")
         if timeout_s:
             bridge = before("ovn-bridge") or "br-int"
             service.await_chassis(ovn.controller(self.settings, self.ovn), timeout_s)
@@ -320,7 +324,8 @@ def command(control: Control, words: Sequence[str]) -> int:
     }  # fmt: skip
     if verb not in verbs or (verb in ("promote", "demote") and what not in ROLES):
         raise ServiceError(f'unknown command "{words[0]}" (use --help for help)')
-    return verbs[verb](what)
+    with exclusive(control.daemons(what) if verb in ("start", "stop", "restart", "restore") else (), control.settings):
+        return verbs[verb](what)
 
 
 if __name__ == "__main__":

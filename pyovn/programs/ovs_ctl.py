@@ -9,6 +9,7 @@ import sys
 import uuid
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
 from pyovn.cli.services import ovs
@@ -16,14 +17,15 @@ from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, ovs_defaults
 from pyovn.cli.version import OVS_VERSION, version_text
 from pyovn.programs.services import commands, service
-from pyovn.programs.services.command_line import check_restart, folders, run_command, say, start, stop
-from pyovn.programs.services.commands import ServiceError
+from pyovn.programs.services.command_line import check_restart, folders, run_command, start, stop
+from pyovn.programs.services.commands import ServiceError, say, warn
+from pyovn.programs.services.exclusive import exclusive, uninterrupted
 from pyovn.programs.services.firewall import enable_protocol
 from pyovn.schemas.vswitch_settings import HostIds, SwitchSettings
 
 NAME = "ovs-ctl"
 WAIT, RESTORING = f"other_config:{SwitchSettings.flow_restore_wait}", f"external_ids:{HostIds.ovs_ctl_restores_flows}"
-VSCTL_TIMEOUT, MAX_PROBLEMS = "--timeout=60", 10
+VSCTL_TIMEOUT_S, MAX_PROBLEMS = 60, 10
 
 HELP = """\
 ovs-ctl: starts, stops and watches the switch of a host and its database
@@ -64,10 +66,11 @@ class Control:
         chosen = settings.chosen((ovs.server(settings, place), ovs.switch(settings, place)))
         named = {daemon.name: daemon for daemon in chosen if settings.is_on(daemon.name)}
         self.server, self.switch = named.get("ovsdb-server"), named.get("ovs-vswitchd")
+        self.daemons = list(named.values())
         self._saved = Path(place.run, "saved-flows")
 
-    def _vsctl(self, *words: str) -> str:
-        return commands.run("ovs-vsctl", "--no-wait", f"--db=unix:{self.settings['db-sock']}", *words)
+    def _vsctl(self, *words: str, timeout_s: int = VSCTL_TIMEOUT_S) -> str:
+        return commands.run("ovs-vsctl", "--no-wait", f"--timeout={timeout_s}", f"--db=unix:{self.settings['db-sock']}", *words)
 
     def start(self) -> None:
         """Start the database and the switch."""
@@ -87,20 +90,21 @@ class Control:
         is_restoring = False
         with suppress(ServiceError):
             if self._saved.exists() and not service.pid_of(switch):
-                self._vsctl(VSCTL_TIMEOUT, "set", "Open_vSwitch", ".", f"{WAIT}=true", f"{RESTORING}=true")
+                self._vsctl("set", "Open_vSwitch", ".", f"{WAIT}=true", f"{RESTORING}=true")
                 is_restoring = True
             else:
                 is_restoring = self._is_restoring()
         try:
             start(switch, self.settings, self.place)
-            problems = self._restore_flows(switch) if is_restoring and self._saved.exists() else ""
+            problems = self._restore_flows(switch) if is_restoring and self._saved.exists() else []
         finally:
             if is_restoring:
                 removals = (word for key in (WAIT, RESTORING) for word in ("--", "remove", "Open_vSwitch", ".", *key.split(":")))
-                self._vsctl(VSCTL_TIMEOUT, *removals)
-        sys.stderr.write(problems)
+                self._vsctl(*removals)
+        for line in problems:
+            warn(f"{NAME}: {line}")
 
-    def _restore_flows(self, switch: Daemon) -> str:
+    def _restore_flows(self, switch: Daemon) -> list[str]:
         """Returns warnings. They are no failure, since a service manager would then stop the switch."""
         from pyovn.programs.services import saved_flows
 
@@ -115,13 +119,12 @@ class Control:
         shutil.rmtree(kept, ignore_errors=True)
         if not problems:
             shutil.rmtree(self._saved)
-            return ""
+            return []
         self._saved.rename(kept)
-        lines = (
+        return [
             *(f"could not restore {line}" for line in problems[:MAX_PROBLEMS]),
             f"{len(problems)} not restored; the files are in {kept}",
-        )
-        return "".join(f"{NAME}: {line}\n" for line in lines)
+        ]
 
     def save_flows(self, directory: str = "") -> None:
         """Save the flows of the running switch."""
@@ -130,24 +133,38 @@ class Control:
         if not self.switch or not service.pid_of(self.switch):
             raise ServiceError("ovs-vswitchd is not running")
         say("Saving flows.")
-        saved_flows.save(self.place.run, Path(directory or self._saved))
+        describe = partial(service.ask, self.switch, "bridge/dump-flows", patience_s=saved_flows.PATIENCE_S)
+        saved_flows.save(self.place.run, Path(directory or self._saved), describe)
 
     def restart(self) -> None:
         """Stop and start the daemons, and keep the flows. A switch that does not answer is restarted without them."""
-        check_restart(filter(None, (self.server, self.switch)), self.settings)
+        check_restart(self.daemons, self.settings)
         self._external_ids()
+        is_hung = False
         if self.switch and service.pid_of(self.switch) and not self.settings.is_on("delete-bridges"):
-            try:
-                # After an interrupted start, the switch still lacks the flows that were saved before.
-                if not (self._saved.exists() and self._is_restoring()):
-                    self.save_flows()
-            except (ServiceError, OSError) as error:
-                sys.stderr.write(f"{NAME}: {error}\n")
-        self.stop()
-        self.start()
+            if is_hung := not service.answers(self.switch, "version"):
+                warn(f"{NAME}: {self.switch.name} does not answer, so its flows cannot be saved")
+            else:
+                self._save_for_restart()
+        with uninterrupted():
+            self.stop(is_hung=is_hung)
+            self.start()
+
+    def _save_for_restart(self) -> None:
+        try:
+            # After an interrupted start, the switch still lacks the flows that were saved before.
+            if self._saved.exists() and self._is_restoring():
+                return
+        except ServiceError as error:
+            warn(f"{NAME}: {error}; keeping the flows in {self._saved}")
+            return
+        try:
+            self.save_flows()
+        except (ServiceError, OSError) as error:
+            raise ServiceError(f"{error}; nothing was stopped. To restart without the flows, use stop and start") from None
 
     def _is_restoring(self) -> bool:
-        return bool(self._vsctl(VSCTL_TIMEOUT, "--if-exists", "get", "Open_vSwitch", ".", RESTORING).strip())
+        return bool(self._vsctl("--if-exists", "get", "Open_vSwitch", ".", RESTORING).strip())
 
     def _identity(self) -> Iterator[str]:
         """The columns that identify this host."""
@@ -197,29 +214,31 @@ class Control:
         for port in self._vsctl("--bare", "--columns=name", "find", "port", "other_config:transient=true").split():
             self._vsctl("del-port", port)
 
-    def stop(self) -> None:
+    def stop(self, *, is_hung: bool = False) -> None:
         """Stop the switch and the database."""
-        for daemon in (self.switch, self.server):
-            if daemon:
-                stop(daemon, self.settings)
+        for daemon in reversed(self.daemons):
+            stop(daemon, self.settings, is_hung=is_hung and daemon is self.switch)
 
     def ipsec(self, verb: str) -> int:
         """Start, stop or watch the daemon for IPsec."""
         daemon = ovs.ipsec_monitor(self.settings, self.place)
-        if verb == "restart":
-            check_restart([daemon], self.settings)
-        if verb in ("stop", "restart"):
-            stop(daemon, self.settings, "--no-cleanup")
-        if verb in ("start", "restart"):
-            start(daemon, self.settings, self.place)
-        return service.report([daemon], say) if verb == "status" else 0
+        if verb in ("status", "includes"):
+            return service.report([daemon], say) if verb == "status" else 0
+        with exclusive([daemon], self.settings), uninterrupted():
+            if verb == "restart":
+                check_restart([daemon], self.settings)
+            if verb != "start":
+                stop(daemon, self.settings, "--no-cleanup")
+            if verb != "stop":
+                start(daemon, self.settings, self.place)
+        return 0
 
     def status(self) -> int:
         """Print whether the daemons run."""
-        status = service.report(filter(None, (self.server, self.switch)), say)
+        status = service.report(self.daemons, say)
         if self.switch and service.pid_of(self.switch):
             with suppress(ServiceError):
-                waits, restores = self._vsctl("--timeout=5", "--if-exists", "get", "Open_vSwitch", ".", WAIT, RESTORING).splitlines()
+                waits, restores = self._vsctl("--if-exists", "get", "Open_vSwitch", ".", WAIT, RESTORING, timeout_s=5).splitlines()
                 if restores:
                     say("  it handles no packets until its flows are restored; `ovs-ctl start` completes an interrupted restore")
                 elif waits.strip('"').lower() == "true":
@@ -250,16 +269,21 @@ def command(control: Control, words: Sequence[str]) -> int:
     """Carry out a command."""
     if control.settings["supervised"] and tuple(words) in (("start",), ("start-ovs-ipsec",)):
         # A daemon that was started outside its unit has a monitor of its own, and does not report to systemd's watchdog.
-        words = (f"re{words[0]}",)
+        if words[0] != "start" or any(map(service.pid_of, control.daemons)):
+            words = (f"re{words[0]}",)
     match words:
         case ("start",):
-            control.start()
+            with exclusive(control.daemons, control.settings), uninterrupted():
+                control.start()
         case ("stop",):
-            control.stop()
+            with exclusive(control.daemons, control.settings):
+                control.stop()
         case ("restart",):
-            control.restart()
+            with exclusive(control.daemons, control.settings):
+                control.restart()
         case ("save-flows",) | ("save-flows", _):
-            control.save_flows(*words[1:])
+            with exclusive(control.daemons, control.settings):
+                control.save_flows(*words[1:])
         case ("status",):
             return control.status()
         case ("includes",):

@@ -87,7 +87,10 @@ def test_enable_reports_after_the_daemons_have_connected(place, monkeypatch, cap
             started.append(place.run("ovn-ctl", "start_ovsdb"))
         return answer
 
-    monkeypatch.setattr(systemd, "enable", lambda unit, options, daemons: place.run("ovn-ctl", "start_northd", *options))
+    def enable(unit, options, daemons):
+        place.run("ovn-ctl", "--supervised=ovn-northd", "start_northd", *options)
+
+    monkeypatch.setattr(systemd, "enable", enable)
     monkeypatch.setattr(service, "ask", ask_and_start)
     monkeypatch.setattr(service, "CONNECT_S", PATIENCE_S)
     status = ovn_ctl.run(["--enable", "--ovn-manage-ovsdb=no", "start_northd"], place.env)

@@ -94,6 +94,14 @@ def test_restart_keeps_the_meaning_of_openflow_1_0_actions(host):
     assert results() == before
 
 
+def test_restart_keeps_push_vlan_of_openflow_1_1(host):
+    for match in ("ip", "table=5,arp"):
+        host.must("ovs-ofctl", "-OOpenFlow11", "add-flow", "br0", f"{match},actions=push_vlan:0x8100,mod_vlan_vid:5,LOCAL")
+    host.must("ovs-ofctl", "add-flow", "br0", "table=5,ip,actions=mod_vlan_vid:5,LOCAL")
+    assert host.ctl("restart").stderr == ""
+    assert host.appctl("bridge/dump-flows", "br0", target="ovs-vswitchd").count("push_vlan") == 2
+
+
 def test_overlapping_flows_are_restored(host):
     for table, first, second in ((10, "ip", "in_port=1"), (11, "in_port=1", "ip")):
         host.ofctl("add-flows br0 -", f"table={table},check_overlap,{first},actions=drop\ntable={table},{second},actions=drop\n")

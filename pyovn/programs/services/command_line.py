@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import signal
 import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
@@ -10,8 +11,9 @@ from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, parse
 from pyovn.cli.version import version_text
 from pyovn.core.paths import ovn_paths, ovs_paths
-from pyovn.programs.services import service, systemd
-from pyovn.programs.services.commands import ServiceError
+from pyovn.programs.services import commands, service, systemd
+from pyovn.programs.services.commands import ServiceError, say, warn
+from pyovn.programs.services.database_files import check_file, need_folder
 from pyovn.runtime.io.folders import make_folders
 from pyovn.runtime.pki import PkiError
 
@@ -25,11 +27,6 @@ def folders(env: Mapping[str, str]) -> tuple[Folders, Folders]:
     )
 
 
-def say(text: str) -> None:
-    """Print a line at once, so that it stands before what a daemon prints."""
-    print(text, flush=True)
-
-
 def start(daemon: Daemon, settings: Settings, place: Folders) -> None:
     """Start a daemon, whose user gets the folders in which it writes."""
     own_folders(daemon, place)
@@ -39,19 +36,38 @@ def start(daemon: Daemon, settings: Settings, place: Folders) -> None:
         service.start(daemon, say)
 
 
-def stop(daemon: Daemon, settings: Settings, *words: str) -> None:
+def stop(daemon: Daemon, settings: Settings, *words: str, is_hung: bool = False) -> None:
     """Stop a daemon by its exit command with these words, and its unit if it runs in one."""
     unit = systemd.supervising_unit(daemon, settings)
-    service.stop(daemon, say, *words)
+    service.stop(daemon, say, *words, is_hung=is_hung)
     if unit:
         systemd.stop_unit(unit)
 
 
-def check_restart(daemons: Iterable[Daemon], settings: Settings) -> None:
-    """Refuse a restart before anything is stopped, if a daemon could not start again with these options."""
+def check_restart(daemons: Iterable[Daemon], settings: Settings, *, keeps_files: bool = True) -> None:
+    """Refuse a restart before anything is stopped, if a daemon could not start again with these options and its database file."""
     for daemon in daemons:
         service.check_start(daemon)
         systemd.check_restart([daemon], settings)
+        _check_options(daemon, settings)
+        if daemon.file and keeps_files:
+            check_file(daemon.file, daemon.control or daemon.name)
+
+
+def _check_options(daemon: Daemon, settings: Settings) -> None:
+    for word in daemon.command:
+        if word.startswith("--rotate="):
+            from pyovn.daemons.real.logging import VlogError, rotation_of
+
+            try:
+                rotation_of(word.partition("=")[2])
+            except VlogError as error:
+                raise ServiceError(str(error)) from None
+        elif word.startswith("--remote=punix:"):
+            need_folder(word.partition(":")[2])
+    if settings.extra or any(name.endswith(("-options", "-log")) for name in settings.given):
+        # The daemon parses its options before it prints its version.
+        commands.run(*daemon.command, "--version")
 
 
 def own_folders(daemon: Daemon, place: Folders) -> None:
@@ -82,5 +98,7 @@ def run_command(
     try:
         return carry_out(settings)
     except (ServiceError, PkiError, OSError) as error:
-        sys.stderr.write(f"{name}: {error}\n")
+        warn(f"{name}: {error}")
         return 1
+    except KeyboardInterrupt:
+        return 128 + signal.SIGINT

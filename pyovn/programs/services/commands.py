@@ -7,10 +7,30 @@ import shutil
 import signal
 import subprocess
 import sys
+from typing import TextIO
 
 
 class ServiceError(Exception):
     """A step that failed, in words."""
+
+
+def say(text: str) -> None:
+    """Print a line at once, so that it stands before what a daemon prints."""
+    _print(text, sys.stdout)
+
+
+def warn(text: str) -> None:
+    """Print a line on standard error."""
+    _print(text, sys.stderr)
+
+
+def _print(text: str, stream: TextIO) -> None:
+    """A stream that fails is discarded, so that a closed terminal or pipe does not leave a command half done."""
+    try:
+        print(text, file=stream, flush=True)
+    except OSError:
+        with open(os.devnull, "wb") as null:
+            os.dup2(null.fileno(), stream.fileno())
 
 
 def program(name: str) -> str:

@@ -31,6 +31,35 @@ def prepare_file(file: File, say: Callable[[str], object]) -> None:
         _make_clustered(file, say)
 
 
+def need_folder(path: str) -> None:
+    """Create the directory of a file; `ServiceError` if that fails."""
+    make_folders(folder := os.path.dirname(os.path.abspath(path)))
+    if not os.path.isdir(folder):
+        raise ServiceError(f"{path}: its directory cannot be created")
+
+
+def check_file(file: File, server: str) -> None:
+    """Refuse a file or schema with which a server would not start. A running `server` may have the only complete copy of the rows."""
+    need_folder(file.path)
+    if file.cluster or not os.path.exists(file.path):
+        run("ovsdb-tool", "schema-name", file.schema)
+        return
+    if _is(file.path, "clustered"):
+        return
+    try:
+        run("ovsdb-tool", "show-log", file.path)
+    except ServiceError as error:
+        raise ServiceError(f"{error}; if its server still runs, `ovs-appctl -t {server} ovsdb-server/compact` rewrites the file") from None
+    _check_schema(file)
+
+
+def _check_schema(file: File) -> None:
+    """A conversion to the schema of another database would drop all rows."""
+    wanted, name = run("ovsdb-tool", "schema-name", file.schema).strip(), run("ovsdb-tool", "db-name", file.path).strip()
+    if name != wanted:
+        raise ServiceError(f"{file.path} holds the database {name}, but {file.schema} is the schema of {wanted}")
+
+
 def check_backup(file: File, backup: str) -> None:
     """Refuse a backup that is damaged or of another database, or that would replace the file of a cluster's member."""
     if file.cluster or (os.path.exists(file.path) and _is(file.path, "clustered")):
@@ -71,6 +100,7 @@ def _is(path: str, kind: str) -> bool:
 def _convert(file: File, say: Callable[[str], object]) -> None:
     if run("ovsdb-tool", "needs-conversion", file.path, file.schema).strip() != "yes":
         return
+    _check_schema(file)
     old, new = run("ovsdb-tool", "db-version", file.path).strip(), run("ovsdb-tool", "schema-version", file.schema).strip()
     if _numbers(old) > _numbers(new):
         say(f"{file.path} has schema {old}, which is later than {new}; it stays as it is.")

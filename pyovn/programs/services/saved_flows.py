@@ -48,13 +48,15 @@ vsctl() { ovs-vsctl --no-wait --timeout=60 "$@"; }
 ofctl() { ovs-ofctl --timeout=600 --no-names -O "$version" "$@" </dev/null || status=1; }
 restore() {
     version=$2
-    while read -r line; do ofctl add-tlv-map "$1" "$line"; done <"./$1.tlv"
-    while read -r line; do ofctl add-meter "$1" "$line"; done <"./$1.meters"
-    ofctl add-groups "$1" "./$1.groups"
-    ofctl del-flows "$1"
-    ofctl add-flows "$1" "./$1.flows"
+    # ovs-ofctl would take a name for an option if it begins with "-", and for an address if it has a colon.
+    case $1 in -* | *:*) bridge=unix:${OVS_RUNDIR:-$rundir}/$1.mgmt ;; *) bridge=$1 ;; esac
+    while read -r line; do ofctl add-tlv-map "$bridge" "$line"; done <"./$1.tlv"
+    while read -r line; do ofctl add-meter "$bridge" "$line"; done <"./$1.meters"
+    ofctl add-groups "$bridge" "./$1.groups"
+    ofctl del-flows "$bridge"
+    ofctl add-flows "$bridge" "./$1.flows"
     version=OpenFlow10
-    [ ! -s "./$1.flows10" ] || ofctl add-flows "$1" "./$1.flows10"
+    [ ! -s "./$1.flows10" ] || ofctl add-flows "$bridge" "./$1.flows10"
 }
 
 if [ "${1-}" = wait ]; then
@@ -63,25 +65,29 @@ if [ "${1-}" = wait ]; then
 fi
 cd "$(dirname "$0")" || exit
 status=0
+rundir=%s
 %s# A controller that has connected meanwhile must install its flows again.
 ovs-appctl --timeout=60 bridge/reconnect || status=1
 vsctl remove Open_vSwitch . other_config flow-restore-wait && exit $status
 """
 
 
-def save(rundir: str, directory: Path) -> None:
-    """Save the tables of all bridges that have a socket in `rundir`, replacing `directory`. `ServiceError` if that fails."""
+def save(rundir: str, directory: Path, describe: Callable[[str], str]) -> None:
+    """Save the tables of all bridges that have a socket in `rundir`, replacing `directory`. `ServiceError` if that fails.
+
+    `describe` returns the output of `bridge/dump-flows` for a bridge.
+    """
     if directory.exists() and any(directory.iterdir()) and not (directory / "restore").exists():
         raise ServiceError(f"{directory} has other files")
     with tempfile.TemporaryDirectory(prefix=".saving", dir=directory.parent) as scratch:
         (new := Path(scratch, "new")).mkdir()
-        calls = [_save_bridge(rundir, path.stem, new) for path in sorted(Path(rundir).glob("*.mgmt"))]
-        (new / "restore").write_text(SCRIPT % "".join(calls))
+        calls = [_save_bridge(rundir, path.stem, new, describe) for path in sorted(Path(rundir).glob("*.mgmt"))]
+        (new / "restore").write_text(SCRIPT % (quote(os.path.abspath(rundir)), "".join(calls)))
         shutil.rmtree(directory, ignore_errors=True)
         new.rename(directory)
 
 
-def _save_bridge(rundir: str, bridge: str, directory: Path) -> str:
+def _save_bridge(rundir: str, bridge: str, directory: Path, describe: Callable[[str], str]) -> str:
     """Returns the bridge's line of the script."""
     try:
         if (client := _connect(rundir, bridge)) is None:
@@ -89,6 +95,9 @@ def _save_bridge(rundir: str, bridge: str, directory: Path) -> str:
         with closing(client):
             files = {suffix: list(dump(client)) for suffix, (dump, _) in _PARTS.items()}
         originals = _originals(rundir, bridge, files[_FLOWS], client.version)
+        if any("push_vlan" in line for line in originals):
+            pushing = set(_pushing_vlans(describe(bridge)))
+            originals = {line: original for line, original in originals.items() if _identity(original) not in pushing}
         files[_FLOWS], files[_FLOWS_10] = [line for line in files[_FLOWS] if line not in originals], list(originals.values())
         for suffix, lines in files.items():
             (directory / f"{bridge}.{suffix}").write_text("".join(f"{line}\n" for line in lines))
@@ -117,6 +126,23 @@ def _originals(rundir: str, bridge: str, lines: list[str], version: int) -> dict
             for line, flagged in _converted(original, printer, version)
             if line in candidates and line.partition("actions=")[2] != original.partition("actions=")[2]
         }
+
+
+def _pushing_vlans(dump: str) -> Iterator[object]:
+    """The identities of the flows in the output of `bridge/dump-flows` that really have `push_vlan`.
+
+    OpenFlow shows `push_vlan,mod_vlan_vid` of version 1.1 exactly as it shows `mod_vlan_vid` of version 1.0.
+    """
+    for line in dump.splitlines():
+        head, _, actions = line.partition("actions=")
+        if "push_vlan" in actions:
+            with suppress(*_BAD_LINE):
+                yield _identity(f"{head.replace('table_id=', 'table=')}actions=drop")
+
+
+def _identity(line: str) -> object:
+    flow = _parse_flow(line)
+    return flow.table, flow.priority, flow.match
 
 
 def _converted(original: str, printer: FlowPrinter, version: int) -> Iterator[tuple[str, str]]:

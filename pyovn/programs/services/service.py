@@ -32,6 +32,10 @@ CONNECT_S = 10.0
 TAIL = 1 << 16
 
 
+class NoAnswer(ServiceError):
+    """A daemon has not answered in time."""
+
+
 def pid_of(daemon: Daemon) -> int:
     """The process of a daemon; 0 if it does not run."""
     try:
@@ -155,15 +159,22 @@ def _priority(nice: str) -> Iterator[None]:
             os.setpriority(os.PRIO_PROCESS, 0, before)
 
 
-def stop(daemon: Daemon, say: Callable[[str], object], *words: str) -> None:
-    """Stop a daemon: by its exit command with these words, or by signals if that does not end it."""
+def answers(daemon: Daemon, *words: str) -> bool:
+    """Send a daemon a command; false if the daemon hangs. Other failures do not show that, and are ignored."""
+    try:
+        ask(daemon, *words, patience_s=LISTEN_S)
+    except ServiceError as error:
+        return not isinstance(error, NoAnswer)
+    return True
+
+
+def stop(daemon: Daemon, say: Callable[[str], object], *words: str, is_hung: bool = False) -> None:
+    """Stop a daemon: by its exit command with these words, or by signals if it hangs or the command does not end it."""
     pid = pid_of(daemon)
     if not pid:
         return
     say(f"Stopping {daemon.name} ({pid}).")
-    with contextlib.suppress(ServiceError):
-        ask(daemon, "exit", *words, patience_s=LISTEN_S)
-    if _ends(pid, EXIT_S):
+    if not is_hung and answers(daemon, "exit", *words) and _ends(pid, EXIT_S):
         return
     for number, patience_s in ((signal.SIGTERM, TERM_S), (signal.SIGKILL, KILL_S)):
         say(f"{daemon.name} ({pid}) does not stop; sending {number.name}.")
@@ -266,5 +277,7 @@ def ask(daemon: Daemon, *words: str, patience_s: float = EXIT_S) -> str:
     try:
         with contextlib.closing(connect(f"unix:{control}")) as client:
             return str(client.call(words[0], list(words[1:]), patience_s))
-    except (ConnectError, CallError, TimeoutError) as error:
+    except TimeoutError as error:
+        raise NoAnswer(f"{daemon.name}: {error}") from None
+    except (ConnectError, CallError) as error:
         raise ServiceError(f"{daemon.name}: {error}") from None

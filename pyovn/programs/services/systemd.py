@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import sys
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 
@@ -12,7 +11,7 @@ from pyovn.cli.services.settings import Settings, parse
 from pyovn.cli.services.units import MEMBERS, options_file, options_in, units, with_options
 from pyovn.core.paths import ovn_paths, ovs_paths
 from pyovn.programs.services import commands, service
-from pyovn.programs.services.commands import ServiceError
+from pyovn.programs.services.commands import ServiceError, say, warn
 
 UNIT_FOLDER, PACKAGED_UNITS = "/etc/systemd/system", "/lib/systemd/system"
 ALONE = "--job-mode=ignore-dependencies"
@@ -91,11 +90,11 @@ def start_unit(daemon: Daemon, settings: Settings) -> bool:
     if not unit or _show(MEMBERS[unit].group, "ActiveState") != "active":
         return False
     if lacking := _lacking_options(unit, settings):
-        sys.stderr.write(f"{daemon.name} starts outside systemd, because {options_file(MEMBERS[unit].group)} lacks {' '.join(lacking)}.\n")
+        warn(f"{daemon.name} starts outside systemd, because {options_file(MEMBERS[unit].group)} lacks {' '.join(lacking)}.")
         # A unit that has failed would otherwise start the daemon again.
         stop_unit(unit)
         return False
-    print(f"Starting {daemon.name}.", flush=True)
+    say(f"Starting {daemon.name}.")
     try:
         _systemctl("start", ALONE, unit)
     except ServiceError:
@@ -120,7 +119,7 @@ def enable(group: str, options: Sequence[str], daemons: Sequence[Daemon]) -> Non
     file = Path(options_file(group))
     if options:
         file.write_text(with_options(file.read_text() if file.exists() else "", group, options))
-        print(f"Wrote {file}.", flush=True)
+        say(f"Wrote {file}.")
     before = {daemon.name: _arguments(daemon) for daemon in daemons}
     _systemctl("daemon-reload")
     _systemctl("enable", group)
@@ -128,7 +127,7 @@ def enable(group: str, options: Sequence[str], daemons: Sequence[Daemon]) -> Non
         _systemctl("reload", group)
     # Also for an active group, this starts the units of its daemons that are inactive.
     _systemctl("start", group)
-    print(f"{group} will start at boot.", flush=True)
+    say(f"{group} will start at boot.")
     _warn_of_lost_options(daemons, before, file)
 
 
@@ -143,7 +142,7 @@ def _arguments(daemon: Daemon) -> set[str]:
 def _warn_of_lost_options(daemons: Iterable[Daemon], before: Mapping[str, set[str]], file: Path) -> None:
     for daemon in daemons:
         if (now := _arguments(daemon)) and (lost := before[daemon.name] - now):
-            sys.stderr.write(f"Warning: {daemon.name} now runs without {' '.join(sorted(lost))}; its options are in {file}.\n")
+            warn(f"Warning: {daemon.name} now runs without {' '.join(sorted(lost))}; its options are in {file}.")
 
 
 def install_units(folder: Path) -> list[Path]:

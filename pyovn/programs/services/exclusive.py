@@ -1,0 +1,68 @@
+"""Protects a command that starts or stops daemons from a second such command, and from the loss of its terminal."""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import signal
+import time
+from collections.abc import Iterable, Iterator
+from contextlib import ExitStack, contextmanager
+
+from pyovn.cli.services.daemon import Daemon
+from pyovn.cli.services.settings import Settings
+from pyovn.core.paths import lock_file_of
+from pyovn.programs.services.commands import ServiceError, warn
+from pyovn.runtime.io.folders import make_folders
+
+PATIENCE_S, STEP_S = 300.0, 0.05
+
+
+@contextmanager
+def exclusive(daemons: Iterable[Daemon], settings: Settings) -> Iterator[None]:
+    """Wait for other commands that start or stop these daemons, and keep later ones waiting.
+
+    The daemons must be in the order in which they start, so that two commands cannot wait for each other.
+    The commands of units take no locks: systemd orders them, and a command that holds the locks may be waiting for one.
+    """
+    with ExitStack() as locks:
+        for daemon in () if settings["supervised"] else daemons:
+            make_folders(os.path.dirname(daemon.pidfile))
+            try:
+                lock = os.open(lock_file_of(daemon.pidfile), os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
+            except OSError:
+                # The command itself reports a run directory that it cannot use.
+                continue
+            locks.callback(os.close, lock)
+            _acquire(lock, daemon)
+        yield
+
+
+def _acquire(lock: int, daemon: Daemon) -> None:
+    if _try_lock(lock):
+        return
+    warn(f"Waiting for another command that starts or stops {daemon.name}.")
+    ends = time.monotonic() + PATIENCE_S
+    while not _try_lock(lock):
+        if time.monotonic() >= ends:
+            raise ServiceError(f"another command is still starting or stopping {daemon.name} after {PATIENCE_S:.0f} s")
+        time.sleep(STEP_S)
+
+
+def _try_lock(lock: int) -> bool:
+    try:
+        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return False
+    return True
+
+
+@contextmanager
+def uninterrupted() -> Iterator[None]:
+    """Ignore a hangup and Ctrl-C, also in child processes. The operator's own connection may depend on the stopped daemon."""
+    before = {number: signal.signal(number, signal.SIG_IGN) for number in (signal.SIGHUP, signal.SIGINT)}
+    try:
+        yield
+    finally:
+        for number, handler in before.items():
+            signal.signal(number, handler)

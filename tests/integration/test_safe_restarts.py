@@ -1,0 +1,140 @@
+"""A restart by ovs-ctl or ovn-ctl either completes or stops nothing. The switches have dummy devices."""
+
+import os
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from pyovn.programs import ovs_ctl
+from pyovn.programs.services import service
+from tests.integration.test_ctl_commands import Machine
+from tests.integration.test_saved_flows import DUMMY, Host
+from tests.runtime.processes import command
+from tests.waiting import PATIENCE_S
+
+pytestmark = pytest.mark.integration
+
+RESTART = ["restart", "--no-monitor", "--ovs-vswitchd-priority=0", f"--ovs-vswitchd-options={' '.join(DUMMY)}"]
+
+
+@pytest.fixture
+def host(tmp_path):
+    made = Host(tmp_path)
+    assert made.ctl("start").returncode == 0
+    made.vsctl("add-br br0")
+    made.ofctl("add-flow br0 icmp,actions=drop")
+    yield made
+    made.ctl("stop")
+
+
+@pytest.fixture
+def central(tmp_path):
+    made = Machine(tmp_path)
+    made.ovn("start_nb_ovsdb")
+    made.must("ovn-nbctl", "ls-add", "web")
+    yield made
+    made.ovn("stop_nb_ovsdb")
+
+
+def begin(place, name, *words):
+    return subprocess.Popen([*command(name), *words], env=place.env, stdout=subprocess.PIPE, text=True, start_new_session=True)
+
+
+def read_until(process, text):
+    assert any(text in line for line in process.stdout)
+
+
+def assert_refused(done, reason):
+    assert (done.returncode, done.stderr.count("\n"), "Stopping" in done.stdout) == (1, 1, False)
+    assert reason in done.stderr
+
+
+def test_restart_survives_the_loss_of_its_terminal(host):
+    with begin(host, "ovs-ctl", *RESTART) as restart:
+        read_until(restart, "Stopping ovsdb-server")
+        restart.stdout.close()
+        for number in (signal.SIGINT, signal.SIGHUP):
+            os.killpg(restart.pid, number)
+    assert restart.returncode == 0
+    assert "icmp" in host.ofctl("dump-flows br0")
+    host.assert_complete()
+
+
+def test_second_restart_of_the_switch_waits_for_the_first(host):
+    with begin(host, "ovs-ctl", *RESTART) as first:
+        read_until(first, "Stopping ovs-vswitchd")
+        second = host.ctl("restart")
+    assert (first.returncode, second.returncode, "Saving flows." in second.stdout) == (0, 0, True)
+    assert "icmp" in host.ofctl("dump-flows br0")
+
+
+def test_concurrent_restarts_of_a_database_succeed(central):
+    restarts = [begin(central, "ovn-ctl", "--no-monitor", "restart_nb_ovsdb") for _ in range(2)]
+    outputs = [restart.communicate(timeout=2 * PATIENCE_S)[0] for restart in restarts]
+    assert [restart.returncode for restart in restarts] == [0, 0]
+    assert all("Stopping" in output and "Starting" in output for output in outputs)
+
+
+def test_restart_is_refused_if_the_flows_cannot_be_saved(host):
+    (host.folder / "saved-flows").write_text("")
+    assert_refused(host.ctl("restart"), "nothing was stopped")
+
+
+def test_restart_is_refused_if_a_daemon_would_refuse_its_options(host):
+    for option in ("--db-schema=missing", "--db-file=/proc/none/db", "--db-sock=/proc/none/s", "--rotate=x", "--ovsdb-server-options=--x"):
+        assert_refused(host.ctl("restart", option), option.partition("=")[2])
+
+
+def test_damaged_file_is_not_left_without_its_server(central):
+    file = central.folder / "ovnnb_db.db"
+    with file.open("r+b") as stream:
+        stream.seek(file.read_bytes().index(b"OVSDB JSON", 1))
+        stream.write(b"damage")
+    assert_refused(central.run("ovn-ctl", "restart_nb_ovsdb"), "ovsdb-server/compact")
+    central.appctl("ovsdb-server/compact", target=str(central.folder / "ovnnb_db.ctl"))
+    central.ovn("restart_nb_ovsdb")
+    assert "web" in central.must("ovn-nbctl", "ls-list")
+
+
+def test_file_is_not_converted_to_the_schema_of_another_database(central):
+    option = "--db-nb-schema=/usr/share/pyovn/ovn-sb.ovsschema"
+    assert_refused(central.run("ovn-ctl", "restart_nb_ovsdb", option), "OVN_Southbound")
+    central.ovn("stop_nb_ovsdb")
+    assert_refused(central.run("ovn-ctl", "start_nb_ovsdb", option), "OVN_Southbound")
+    assert central.must("ovsdb-tool", "db-name", "ovnnb_db.db") == "OVN_Northbound\n"
+
+
+def test_hung_switch_is_asked_only_once(host, monkeypatch, capsys):
+    ask, asked = service.ask, []
+    pid = int((host.folder / "ovs-vswitchd.pid").read_text())
+
+    def ask_briefly(daemon, *words, patience_s=PATIENCE_S):
+        if service.pid_of(daemon) == pid:
+            asked.append(words)
+            patience_s = 0.1
+        return ask(daemon, *words, patience_s=patience_s)
+
+    monkeypatch.setattr(service, "ask", ask_briefly)
+    monkeypatch.setattr(service, "TERM_S", 0.1)
+    for name, value in host.env.items():
+        monkeypatch.setenv(name, value)
+    os.kill(pid, signal.SIGSTOP)
+    assert ovs_ctl.run(RESTART, host.env) == 0
+    assert len(asked) == 1 and "Saving" not in capsys.readouterr().out
+    assert "icmp" not in host.ofctl("dump-flows br0")
+
+
+def test_restore_script_accepts_any_bridge_name(host):
+    names = ("-x", "a:b")
+    for name in names:
+        host.vsctl(f"add-br {name}")
+        host.ofctl(f"add-flow unix:{host.folder}/{name}.mgmt icmp,actions=drop")
+    assert host.ctl("save-flows", "kept").returncode == 0
+    for name in names:
+        host.ofctl(f"del-flows unix:{host.folder}/{name}.mgmt")
+    done = host.program(["env", f"PATH={Path(sys.executable).parent}:/usr/bin:/bin", "sh", "kept/restore"])
+    assert (done.returncode, done.stderr) == (0, "")
+    assert all("icmp" in host.ofctl(f"dump-flows unix:{host.folder}/{name}.mgmt") for name in names)
