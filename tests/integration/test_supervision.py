@@ -2,6 +2,7 @@
 
 import configparser
 import os
+import queue
 import re
 import shlex
 import shutil
@@ -9,6 +10,7 @@ import signal
 import socket
 import subprocess
 import sys
+import threading
 from pathlib import Path
 
 import pytest
@@ -31,7 +33,10 @@ class Manager:
         self.place = Place(folder)
         self.socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
         self.socket.bind(f"\0pyovn{os.getpid()}")
-        self.socket.settimeout(PATIENCE_S)
+        # The socket holds only ten messages, after which a daemon would block.
+        self.messages = queue.SimpleQueue()
+        self.reader = threading.Thread(target=self._read, daemon=True)
+        self.reader.start()
         self.env = {**self.place.env, "OVS_SYSCONFDIR": str(folder), "NOTIFY_SOCKET": f"@pyovn{os.getpid()}"}
 
     def run(self, unit, key, options=""):
@@ -41,9 +46,13 @@ class Manager:
         words = shlex.split(re.sub(r"\$\w+", options, parser["Service"][key]))
         return subprocess.run(words, env=self.env | watchdog, capture_output=True, timeout=PATIENCE_S, check=False).returncode
 
+    def _read(self):
+        while message := self.socket.recv(100):
+            self.messages.put(message.decode())
+
     def hear(self, beginning):
         """The next message that begins so."""
-        return next(text for text in iter(lambda: self.socket.recv(100).decode(), None) if text.startswith(beginning))
+        return next(text for text in iter(lambda: self.messages.get(timeout=PATIENCE_S), None) if text.startswith(beginning))
 
     def pid(self, name):
         return int((self.place.folder / f"{name}.pid").read_text())
@@ -54,6 +63,8 @@ def manager(tmp_path):
     made = Manager(tmp_path)
     with made.socket:
         yield made
+        made.socket.shutdown(socket.SHUT_RD)
+        made.reader.join()
 
 
 @pytest.mark.parametrize(
