@@ -27,6 +27,7 @@ PROBES = 50
 """Of each kind, ACLs and ports; one of each a second."""
 QUIET_CHANGES = 40
 PORTS_A_ROUND = 250
+SETTERS = ("lsp-set-addresses", "lsp-set-port-security")
 Json = list[dict[str, Any]]
 
 
@@ -245,11 +246,15 @@ class Churn:
 
 
 def turnover(central: Central, host: Host, tenant: int, ports: int) -> Figures:
-    """Let ports come and go on a host; its agent's memory after a fifth of them, and at the end."""
+    """Let ports with ever new addresses come and go on a host; its agent's memory after a fifth of them, and at the end."""
     rounds = max(ports // PORTS_A_ROUND, 5)
     for done in range(1, rounds + 1):
         names = [f"t{done}-{number}" for number in range(PORTS_A_ROUND)]
-        central.nbctl(*(word for name in names for word in ("--", "lsp-add", f"s{tenant}", name)))
+        commands: list[str] = []
+        for number, name in enumerate(names):
+            words = [("lsp-add", f"s{tenant}", name), *((command, name, addresses(done, number)) for command in SETTERS)]
+            commands += (word for command in words for word in ("--", *command))
+        central.nbctl(*commands)
         host.plug(names)
         for name in names:
             host.await_installed(name)
