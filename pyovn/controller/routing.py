@@ -81,7 +81,8 @@ def _speaker(db: Engine, ref: str) -> Iterator[tuple[str, Speaker]]:
     row = db.get(sb.PortBinding, ref)
     gateway_ref = gateway_of(db, row) if row and is_local(db, row.datapath) and peer_of(db, ref) else None
     gateway = db.get(sb.PortBinding, gateway_ref) if gateway_ref else None
-    if row is None or gateway is None or gateway.chassis != chassis_ref(db):
+    # A gateway is unbound for a moment when the Chassis row is replaced. Its VRF, and the routing daemon's sessions there, must stay.
+    if row is None or gateway is None or not (gateway.chassis == chassis_ref(db) if gateway.chassis else is_here(db, gateway.uuid)):
         return
     if RouterOptions.dynamic_routing(gateway.options):
         told = gateway.options

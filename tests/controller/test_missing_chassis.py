@@ -2,10 +2,13 @@
 
 import pytest
 
+from pyovn.controller.facts import Fact
 from pyovn.controller.host.ct_zones import GRACE_S
+from pyovn.controller.routing import SPEAKERS
 from pyovn.openflow.message import CtFlush, CtFlushZone
 from pyovn.ovsdb.operation import EVERY, Delete, Insert, Named, Update
 from pyovn.schemas import sb
+from tests.controller import rows
 from tests.controller.host import Host
 
 
@@ -66,3 +69,15 @@ def test_a_former_gateway_releases_its_connections_in_the_end(gateway):
     lose_chassis(gateway, restarts=False)
     gateway.run(GRACE_S)
     assert not gateway.agent.zones.of and {type(message) for message in flushes(gateway)} == {CtFlush, CtFlushZone}
+
+
+@pytest.mark.parametrize(("chassis", "speaks"), [("hv1", True), ("hv2", False)])
+def test_without_its_chassis_a_host_exchanges_routes_for_its_own_unbound_gateways_only(chassis, speaks):
+    db = rows.host()
+    for number, (name, peer) in enumerate((("r-s", "s-r"), ("s-r", "r-s"))):
+        options = {"peer": peer, "l3gateway-chassis": chassis, "dynamic-routing": "true"}
+        rows.feed(db, sb.PortBinding, name, logical_port=name, type="l3gateway", datapath=rows.uuid(number), options=options)
+    rows.feed(db, sb.PortBinding, "local", type="l2gateway", datapath=rows.uuid(0), options={"l2gateway-chassis": "hv1"})
+    assert bool(SPEAKERS(db, rows.uuid(0))) is speaks
+    db.feed([Fact(sb.Chassis, rows.OURS, db.get(sb.Chassis, rows.OURS), None)])
+    assert bool(SPEAKERS(db, rows.uuid(0))) is speaks
