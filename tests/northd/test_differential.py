@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import json
 import os
 import sys
 from collections import Counter
 
 import pytest
 
+from pyovn.logical.version import MATCHING_VERSIONS
 from pyovn.northd.allotments import Allotments
 from pyovn.northd.northd import Northd
 from pyovn.ovsdb.client.local import Local
@@ -185,5 +187,5 @@ def test_taking_over_from_the_reference_writes_nothing_but_what_it_has_wrong(nam
     northd = Northd(Local(databases[0]), Local(databases[1]))
     northd.tick(0.0)
     after = [dump_of(database) for database in databases]
-    assert after[0] == before[0]
+    assert json.dumps(after[0]).replace(*MATCHING_VERSIONS) == json.dumps(before[0]), "only the version changes in the northbound"
     assert not rewritten(before[1], after[1], after[0], {})
