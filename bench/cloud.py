@@ -1,6 +1,6 @@
 """A cloud of tenants on separate daemons: all ours, beside all the reference's in the same run where `PYOVN_REFERENCE` names it.
 
-    python bench/cloud.py [--of MAKER] [--only PART,...] [--hosts N] [--clients N] [--ports N] [--keep DIR] [TENANTS]
+    python bench/cloud.py [--of MAKER] [--only PART,...] [--hosts N] [--clients N] [--seconds N] [--ports N] [--keep DIR] [TENANTS]
 
 Each tenant has a router, a switch, 20 ports with port security, and a port group with two ACLs. Each host has an agent, a switch with dummy
 devices, and one VM of five tenants. The compiler is measured with any of the first five parts, or with none:
@@ -10,7 +10,7 @@ devices, and one VM of five tenants. The compiler is measured with any of the fi
     hosts     the agents start, and another tenant gets ports
     clients   the southbound server is restarted under the light clients of `crowd.py`, while ports are added for the hosts
     relays    the same with two relays in front of a RAFT cluster, whose members are the reference's for both makers
-    provider  all routers share a provider network and have a floating IP; two hosts get ACLs and ports amid 10 other changes a second
+    provider  all routers share a provider network and have a floating IP; for `--seconds`, two hosts get ACLs and ports amid other changes
     turnover  `--ports` ports come and go on the host of one tenant
 
 `--of` measures one maker (`ours` or `reference`). Each figure goes to stderr when it is known.
@@ -234,7 +234,7 @@ def on_provider_network(programs: Path, asked: argparse.Namespace) -> Figures:
         yield from ((f"provider network: {title}", figure) for title, figure in started(central, hosts, asked.tenants, proxies))
         churn = Churn(central, hosts, proxies, asked.tenants)
         yield from churn.costs()
-        yield from churn.delays()
+        yield from churn.delays(asked.seconds) if asked.seconds else ()
 
 
 def with_turnover(programs: Path, asked: argparse.Namespace) -> Figures:
@@ -300,6 +300,7 @@ def options(kept: Path) -> argparse.Namespace:
     parser.add_argument("--only", type=lambda text: set(filter(None, text.split(","))), default=set(PARTS), metavar="PART,...")
     parser.add_argument("--hosts", type=int, default=10)
     parser.add_argument("--clients", type=int, default=1000)
+    parser.add_argument("--seconds", type=int, default=50)
     parser.add_argument("--ports", type=int, default=50_000)
     parser.add_argument("--keep", type=Path, default=kept, metavar="DIR")
     parser.add_argument("tenants", type=int, nargs="?", default=1000)

@@ -23,8 +23,6 @@ from pyovn.schemas import nb, sb, vswitch
 GATEWAYS = ("gw1", "gw2")
 DELAY_S = 0.3
 CHANGES_A_SECOND = 10
-PROBES = 50
-"""Of each kind, ACLs and ports; one of each a second."""
 QUIET_CHANGES = 40
 PORTS_A_ROUND = 250
 SETTERS = ("lsp-set-addresses", "lsp-set-port-security")
@@ -208,19 +206,19 @@ class Churn:
         yield "  CPU of the southbound server, ms", 1e3 * (self._central.cpu_s("sb") - server) / QUIET_CHANGES
         yield "  CPU of an agent, ms", 1e3 * (self._hosts[0].cpu_s("agent") - agent) / QUIET_CHANGES
 
-    def delays(self) -> Figures:
-        """Add ACLs and ports for the hosts while the foreign changes go on."""
+    def delays(self, seconds: int) -> Figures:
+        """Add an ACL and a port a second for each host, while the foreign changes go on."""
         for host, tenant in zip(self._hosts, self._own):
-            host.plug([f"p{tenant}-{PORTS + number}" for number in range(PROBES)])
+            host.plug([f"p{tenant}-{PORTS + number}" for number in range(seconds)])
         first = self._central.count_up([]) + 1
         self._rest()
         self._proxies[1].delay_s = DELAY_S
         southbound = Arrivals(self._central, "sb", sb.SCHEMA, {"table": "SB_Global", "where": [], "columns": ["nb_cfg"]}, int)
         acknowledged = list(map(_acknowledgements, self._hosts))
-        threads = [Thread(target=each.follow, args=(first + 2 * PROBES - 1,)) for each in (southbound, *acknowledged)]
+        threads = [Thread(target=each.follow, args=(first + 2 * seconds - 1,)) for each in (southbound, *acknowledged)]
         for thread in threads:
             thread.start()
-        probes = list(self._probes())
+        probes = list(self._probes(seconds))
         for thread in threads:
             thread.join()
         commits = {"northbound": [each.committed_at for each in probes], "southbound": [southbound.of(each.cfg) for each in probes]}
@@ -232,9 +230,9 @@ class Churn:
                 yield "  p99, ms", 1e3 * spent[int(0.99 * (len(spent) - 1))]
         self._proxies[1].delay_s = 0.0
 
-    def _probes(self) -> Iterator[Probe]:
+    def _probes(self, seconds: int) -> Iterator[Probe]:
         start, pause = time.time(), CHANGES_A_SECOND // 2
-        for step in range(2 * PROBES * pause):
+        for step in range(2 * seconds * pause):
             time.sleep(max(0.0, start + step / CHANGES_A_SECOND - time.time()))
             transact(self._central.nb, nb.SCHEMA, next(self._changes))
             if step % pause == 0:

@@ -51,8 +51,7 @@ def update(desired: Desired, gained: Iterable[Rule], lost: Iterable[Rule]) -> No
             del held[rule]
             if not held:
                 del rules[place]
-                if desired.shared.pop(place, None) is not None:
-                    desired.reshared[place] = None
+                _unshare(desired, place)
     for rule in gained:
         place = RuleKey(rule.table, rule.priority, rule.match)
         known = rules.get(place)
@@ -66,6 +65,11 @@ def update(desired: Desired, gained: Iterable[Rule], lost: Iterable[Rule]) -> No
         if not _is_part(rule) and any(other.actions != rule.actions for other in known):
             desired.shared[place], desired.reshared[place] = known, None
         known[rule] = known.get(rule, 0) + 1
+
+
+def _unshare(desired: Desired, place: RuleKey) -> None:
+    if desired.shared.pop(place, None) is not None:
+        desired.reshared[place] = None
 
 
 def put_last(desired: Desired, places: Iterable[RuleKey], is_worse: Callable[[Rule], bool]) -> None:
