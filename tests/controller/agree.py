@@ -121,13 +121,14 @@ def leeway(recording: dict[str, Any], flows: Iterable[str]) -> set[str]:
     cookie of any port that it may speak to, where ours bear its own.
     Flows about other VTEPs of an Ethernet VPN have random cookies, and their copies any order.
     What comes from a port to which others are mirrored it may take for the mirror's: ours is the port's own.
+    After a flow-based tunnel it skips the table of other VTEPs, which has no flows for such a packet.
     """
     rows = {int(uuid[:8], 16) for table in recording["sb"].values() for uuid in table}
     ways, found, sinks = _tunnels(recording["ovs"]), set(), _sinks(recording)
     for flow in flows:
         if PHYSICAL_NETWORK_ONLY in flow or any(sink in flow for sink in sinks):
             continue
-        text = LONG_PACKETS.sub("", flow)
+        text = re.sub(r"(->tun_dst,output:\d+),resubmit\(,46\)$", r"\1,resubmit(,45)", LONG_PACKETS.sub("", flow))
         if recording.get("neighbors"):
             text = re.sub(r"cookie=(\w+),", lambda said: said[0] if int(said[1], 16) in rows else "", text)
             text = COPIES.sub(lambda copies: "".join(sorted(re.findall(r"[^,]+,[^,]+,", copies[0]))), text)

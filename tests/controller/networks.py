@@ -302,13 +302,13 @@ MIRRORED = Network(
     "mirrored",
     """
 ovn-nbctl ls-add ls -- ls-add other
-for number in 1 2 3 4; do ovn-nbctl lsp-add ls p$number -- lsp-set-addresses p$number 02:00:00:00:00:0$number; done
+for number in 1 2 3 4 5; do ovn-nbctl lsp-add ls p$number -- lsp-set-addresses p$number 02:00:00:00:00:0$number; done
 ovn-nbctl mirror-add copies lport both p3 -- mirror-rule-add copies 100 'ip4' mirror
 ovn-nbctl lsp-attach-mirror p1 copies -- lsp-attach-mirror p2 copies
-ovn-nbctl mirror-add arrivals lport to-lport p4 -- lsp-attach-mirror p2 arrivals
+ovn-nbctl mirror-add arrivals lport to-lport p4 -- lsp-attach-mirror p5 arrivals
 ovn-nbctl mirror-add probe gre 7 both 127.0.9.9 -- lsp-attach-mirror p1 probe
 """,
-    (("hv1", "p1"), ("hv1", "p4"), ("hv2", "p2"), ("hv2", "p3")),
+    (("hv1", "p1"), ("hv1", "p4"), ("hv2", "p2"), ("hv2", "p3"), ("hv2", "p5")),
 )
 
 PROVIDER = Network(
