@@ -13,7 +13,12 @@ WHOLE_NETWORKS = (
     "tests/integration/test_getting_started.py",
     "tests/integration/test_two_hosts.py::test_every_program_is_ours",
 )
-FIRST_SEEDS = {"tests/histories/test_cloud.py": 1, "tests/histories/test_compiler.py": 16, "tests/histories/test_databases.py": 50}
+FIRST_SEEDS = {
+    "tests/histories/test_cloud.py": 1,
+    "tests/histories/test_compiler.py": 16,
+    "tests/histories/test_databases.py": 50,
+    "tests/reach/test_clouds.py": 1,
+}
 """Histories of later seeds are long."""
 
 HEAVY = ("tests/integration/", "tests/histories/", "tests/why/", "tests/reach/", "tests/cli/", "tests/api/", "tests/northd/", "tests/lab/")

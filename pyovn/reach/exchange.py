@@ -14,8 +14,9 @@ from pyovn.reach.connections import ends_of, put_ends, same_ends, turned
 from pyovn.reach.network import ANY_HOST, NO_HOST, OUTWARD, PHYSICAL
 from pyovn.reach.origins import BitSource, Tabulated
 from pyovn.reach.packets import PacketSet, entering
-from pyovn.reach.space import PORT, PROTOCOL, SOURCE_PORT, TARGET, Box, Divided, divide, lowest, spread, subtract, tidy
-from pyovn.reach.values import HOST, INPORT, OUTPORT, Bits, bits_of, cut, equal, having, join, number_at
+from pyovn.reach.physical import physical_routers
+from pyovn.reach.space import PORT, PROTOCOL, SOURCE_PORT, TARGET, Box, Divided, divide, lowest, members, spread, subtract, tidy
+from pyovn.reach.values import HOST, INPORT, OUTPORT, Bits, bits_of, dimension_of, equal, having, number_at
 from pyovn.reach.walk import Scene, SetWalk
 
 EFFECTS = (assignments, lookups, neighbors, output, tracking)
@@ -129,6 +130,11 @@ def _send(scene: Scene, packets: PacketSet, arrived: Callable[[PacketSet], list[
         yield from _to_hop(scene, packets.copy(tidy(near + beside)), packets.destination, arrived)
     if alone:
         yield Sending(packets.copy(alone))
+    for gateway in physical_routers(scene.network, packets.datapath.uuid) if far and not forwards else ():
+        # On a provider network, the physical router is the VMs' default gateway.
+        private, public = _within(packets.destination, PRIVATE, far) if gateway.ipv6 == packets.ipv6 else (far, [])
+        yield from _to_hop(scene, packets.copy(public), gateway.ip, arrived) if public else ()
+        far = private
     for router in routers if far else ():
         boxes = far if forwards else _within(packets.source, [router], far)[0]
         for sending in _to_hop(scene, packets.copy(boxes), router.ip, arrived) if boxes else ():
@@ -180,16 +186,19 @@ def _to_hop(scene: Scene, packets: PacketSet, hop: Bits, arrived: Callable[[Pack
     asker = packets.copy()
     if not packets.ipv6 and _kind(scene, packets.fields[INPORT]) in OUTWARD:
         # A router outside asks with an address of its own, and ours answer only those of their network.
-        asker.fields[slot.NW_SRC] = _neighbor_of(hop)
+        asker.fields[slot.NW_SRC] = _neighbor_of(hop, packets.boxes)
     resolution = neighbors.Resolution(scene, asker, hop)
     yield from (_forward(scene, ready, hop, arrived) for ready in resolution.packets(packets))
     if resolution.left:
         yield Sending(packets.copy(resolution.left), hop, resolution.walk)
 
 
-def _neighbor_of(address: Bits) -> Bits:
-    """An IPv4 address in the same network."""
-    return address ^ 1 if isinstance(address, int) else join(((0, 2), (cut(address, 2, 30), 30)))
+def _neighbor_of(address: Bits, boxes: list[Box]) -> Bits:
+    """Another IPv4 address in the same network. With the same address, the request would be a gratuitous one."""
+    dimension = dimension_of(address)
+    if dimension is None:
+        return number_at(address, 0) ^ 1
+    return bits_of(Tabulated(dimension, 32, {element: number_at(address, element) ^ 1 for element in members(spread(boxes, dimension))}))
 
 
 def _forward(scene: Scene, packets: PacketSet, hop: Bits | None, arrived: Callable[[PacketSet], list[Box]]) -> Sending:

@@ -24,11 +24,12 @@ from pyovn.reach.output import on_wire
 from pyovn.reach.outside import physical_ports, routed_to
 from pyovn.reach.packets import PacketSet, entering
 from pyovn.reach.parties import Party, PartyMember
+from pyovn.reach.physical import floating_macs
 from pyovn.reach.ranges import NOTHING, RangeSet, Undecidable, exactly
 from pyovn.reach.space import SENDER, TARGET, Box, Divided, divide, subtract, tidy
 from pyovn.reach.values import HOST, INPORT, OUTPORT, Bits, having, is_chosen, within
 from pyovn.reach.walk import Scene, SetWalk
-from pyovn.trace.network import LogicalPort, Row, as_list
+from pyovn.trace.network import LogicalPort, Row
 
 EFFECTS = exchange.EFFECTS
 MAX_STEPS = 20_000_000
@@ -69,6 +70,9 @@ class Watch(NamedTuple):
 
 class ForgedWalk(SetWalk):
     """A walk that leaves out what cannot get to a watched port, and takes each way where the flows leave a choice."""
+
+    follows_physical_networks = False
+    """`Attack` does that, because it also follows packets that a physical router sends back."""
 
     def __init__(self, scene: Scene, sets: Sequence[PacketSet], watch: Watch, limit: int) -> None:
         self._watch, self._limit = watch, limit
@@ -250,5 +254,4 @@ class Attack:
         network = self.network
         macs = {own.mac for _, own in network.routers(switch)}
         macs |= {mac_in(port.addresses) for port in network.ports(switch) if port.name in self.watch.ports and port.kind not in PAIRED}
-        floating = (row["external_mac"] for row in network.northbound.where("NAT", "type", "dnat_and_snat", columns="external_mac"))
-        return sorted(macs | {mac_in((text,)) for texts in floating for text in as_list(texts)})
+        return sorted(macs | {mac for first, last in floating_macs(network) for mac in range(first, last + 1)})

@@ -55,12 +55,11 @@ def is_unheard(network: ReadNetwork, near: Row, far: Row) -> bool:
 
 
 def is_linked(network: ReadNetwork, datapath: str, near: int, far: int) -> bool:
-    """Whether packets of a datapath get from one host to another: by its physical network if it has one, else by a tunnel."""
+    """Whether packets get to a host: through a tunnel, or from the physical network of their switch if they are on `ANY_HOST`."""
     if near == far or far in (ANY_HOST, NO_HOST):
         return far != NO_HOST
-    localnets = [] if network.datapath(datapath).is_router else network.localnets(datapath)
-    if localnets:
-        return all(any(is_mapped(network, host, port) for port in localnets) for host in (near, far))
+    if near == ANY_HOST and not network.datapath(datapath).is_router and (localnets := network.localnets(datapath)):
+        return any(is_mapped(network, far, port) for port in localnets)
     return _has_tunnel(network, near, far)
 
 

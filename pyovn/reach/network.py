@@ -181,6 +181,19 @@ class ReadNetwork:
         """The row of a chassis."""
         return self.southbound.row("Chassis", self.host_number.names[host]) if host > NO_HOST else None
 
+    @remembered
+    def template_variables(self, host: int, datapath: str) -> list[dict[str, str]]:
+        """The variables that a host fills in. For an unknown host, those of a gateway router's chassis, or else those of each chassis."""
+        if chassis := self.chassis(host):
+            names = {chassis["name"]}
+        elif self.datapath(datapath).is_router:
+            names = {PortOptions.l3gateway_chassis(port.options) for port in self.ports(datapath)} - {""}
+        else:
+            names = set()
+        table = "Chassis_Template_Var"
+        rows = self.southbound.among(table, "chassis", sorted(names)) if names else self.southbound.where(table)
+        return [row["variables"] for row in sorted(rows, key=lambda row: row["chassis"])] or [{}]
+
     def encapsulations(self, chassis: Row) -> list[Row]:
         """The ends of tunnels that a chassis has."""
         return self.southbound.among("Encap", "_uuid", as_list(chassis["encaps"]))

@@ -15,8 +15,8 @@ from pyovn.reach.headers import AS_SENT, AS_TRACKED
 from pyovn.reach.hosts import is_linked, is_mapped
 from pyovn.reach.network import ANY_HOST, MACHINES, NO_HOST, PAIRED
 from pyovn.reach.packets import PacketSet
-from pyovn.reach.parties import on_segments
-from pyovn.reach.space import Box, Divided, divide, subtract, tidy
+from pyovn.reach.physical import by_localnet, distribute, host_pairs, loses_inport
+from pyovn.reach.space import Box, Divided, subtract, tidy
 from pyovn.reach.values import FLAGS, HOST, INPORT, OUTPORT, Bits, cases, cut, equal, same_host, within, write
 from pyovn.reach.walk import Scene, SetWalk, effect
 from pyovn.schemas.sb_settings import PortOptions
@@ -80,16 +80,18 @@ def _to_outport(walk: SetWalk, packets: PacketSet) -> None:
     """From the ingress pipeline to the egress pipeline of each port that the packets are for."""
     network, scene, outport = walk.network, walk.scene, packets.fields[OUTPORT]
     if not isinstance(outport, int):
-        _to_egress(walk, packets, outport, scene.receiver.host if outport == scene.receiver.port else scene.sender.host)
+        _to_port(walk, packets, outport, scene.receiver.host if outport == scene.receiver.port else scene.sender.host)
         return
     port = network.port_at(outport)
     if port is not None and port.datapath == packets.datapath.uuid:
         name = PortOptions.distributed_port(port.options) if port.kind == "chassisredirect" else port.name
         if name != port.name and PortOptions.redirect_type(port.options) == "bridged":
             _bridge(walk, packets, network.port(name), network.host_of(port))
-        if scene.watched and name in scene.watched and not port.kind:
-            _by_wire(walk, packets, network.host_of(port))
-        _to_egress(walk, packets, network.port_number(name), network.host_of(port), is_redirected=name != port.name)
+        if scene.watched and name in scene.watched and network.host_of(port) == NO_HOST and packets.fields[HOST] != ANY_HOST:
+            # The port may be bound to any host, so its packets may also take the physical network.
+            for localnet in network.localnets(packets.datapath.uuid)[:1]:
+                _to_egress(walk, packets.copy(), network.port_number(localnet.name), ANY_HOST)
+        _to_port(walk, packets, network.port_number(name), network.host_of(port), is_redirected=name != port.name)
         return
     walk.lost.append(packets)
     for port in network.multicast_group(packets.datapath.uuid, network.port_number.names[outport]):
@@ -98,15 +100,18 @@ def _to_outport(walk: SetWalk, packets: PacketSet) -> None:
         boxes = owned(scene, port, packets)[0] if is_known else packets.boxes
         if boxes:
             member = general(network.port_number(port.name), scene.receiver.port, boxes)
-            _to_egress(walk, packets.copy(boxes), member, network.host_of(port) if isinstance(member, int) else scene.receiver.host)
+            further, host = packets.copy(boxes), network.host_of(port) if isinstance(member, int) else scene.receiver.host
+            # The localnet port is a member, too, and carries the copies for other hosts.
+            further.boxes = subtract(boxes, (box for _, some in by_localnet(network, further, member, host) for box in some))
+            _to_egress(walk, further, member, host)
 
 
-def _by_wire(walk: SetWalk, packets: PacketSet, host: int) -> None:
-    """Take the packets of other hosts out of a set if their switch has a physical network: they leave by it, and come in again."""
-    for localnet in walk.network.localnets(packets.datapath.uuid)[:1] if packets.fields[HOST] != ANY_HOST else ():
-        here, far = same_host(packets.fields[HOST], host, packets.boxes)
-        _to_egress(walk, packets.copy(packets.boxes if host == NO_HOST else far), walk.network.port_number(localnet.name), ANY_HOST)
-        packets.boxes = packets.boxes if host == NO_HOST else here
+def _to_port(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, is_redirected: bool = False) -> None:
+    """Send packets to one port: on this host, through a tunnel, or by the physical network of its switch."""
+    for localnet, boxes in list(by_localnet(walk.network, packets, outport, host)):
+        packets.boxes = subtract(packets.boxes, boxes)
+        _to_egress(walk, packets.copy(boxes), walk.network.port_number(localnet.name), ANY_HOST)
+    _to_egress(walk, packets, outport, host, is_redirected=is_redirected)
 
 
 def _bridge(walk: SetWalk, packets: PacketSet, gateway: LogicalPort | None, host: int) -> None:
@@ -118,7 +123,7 @@ def _bridge(walk: SetWalk, packets: PacketSet, gateway: LogicalPort | None, host
         for near, boxes in cases(packets.fields[HOST], far):
             further = _cleared(packets.copy(boxes))
             further.fields[HOST] = host
-            if not walk.scene.on_hosts or is_linked(network, localnet.datapath, near, host):
+            if not walk.scene.on_hosts or (is_mapped(network, near, localnet) and is_mapped(network, host, localnet)):
                 _enter(walk, further, localnet)
 
 
@@ -140,17 +145,23 @@ def owned(scene: Scene, port: LogicalPort, packets: PacketSet) -> Divided:
 def _to_egress(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, is_redirected: bool = False) -> None:
     """Start the egress pipeline of a port, on the chassis where the port is."""
     fields, near = packets.fields, packets.fields[HOST]
+    if not packets.boxes:
+        return
     if not cut(fields[FLAGS], 0, 1) and not is_redirected:
         # Without flags.loopback, no packet leaves by the port that it came from.
         _lose(walk, packets, equal(fields[INPORT], outport, packets.boxes)[0])
     if walk.scene.on_hosts and host != ANY_HOST:
-        pairs = ((one, other, some) for one, boxes in cases(near, packets.boxes) for other, some in cases(host, boxes))
-        datapath, absent = packets.datapath.uuid, walk.scene.absent
+        pairs, datapath, absent = host_pairs(packets, host), packets.datapath.uuid, walk.scene.absent
         cut_off = (some for one, other, some in pairs if {one, other} & absent or not is_linked(walk.network, datapath, one, other))
         _lose(walk, packets, [box for some in cut_off for box in some])
+    by_vxlan = [] if host == ANY_HOST else loses_inport(walk.network, packets, host)
     fields[OUTPORT], fields[HOST] = outport, near if host == ANY_HOST else host
     fields[slot.REG0 : slot.REG0 + 10] = [0] * 10
     packets.pipeline, packets.table = Pipeline.EGRESS, 0
+    if by_vxlan:
+        further, packets.boxes = on_wire(_cleared(packets.copy(tidy(by_vxlan)))), subtract(packets.boxes, by_vxlan)
+        further.fields[INPORT] = 0
+        walk.send(further)
     if near != ANY_HOST and (fields[FLAGS] or fields[slot.CT_STATE] or fields[slot.NW_FRAG] == AS_TRACKED):
         # A tunnel carries the packet and its ports, nothing else.
         packets.boxes, far = same_host(near, fields[HOST], packets.boxes)
@@ -196,17 +207,20 @@ def _leave(walk: SetWalk, packets: PacketSet) -> None:
 
 
 def _to_physical(walk: SetWalk, packets: PacketSet, port: LogicalPort) -> None:
-    """A physical network takes packets from hosts with a bridge to it, and brings them to the other switches of the two ends on it."""
-    network, parties = walk.network, (walk.scene.sender, walk.scene.receiver) if walk.scene.watched is None else ()
+    """A physical network takes packets from hosts with a bridge to it. Those that it brings back in are taken out of the set."""
+    network = walk.network
     if walk.scene.on_hosts:
         hosts = cases(packets.fields[HOST], packets.boxes)
         _lose(walk, packets, [box for host, some in hosts if not is_mapped(network, host, port) for box in some])
-    for party, other, machines in ((end, *each) for end in parties for each in on_segments(network, end).items()):
-        is_joined = other.datapath != port.datapath and network.segment(other) == network.segment(port)
-        if is_joined and (boxes := divide(packets.boxes, party.dimension, machines)[0]):
-            further = packets.copy(boxes)
+    if walk.follows_physical_networks and packets.boxes:
+        inside, outside = distribute(walk.scene, packets, port)
+        for localnet, boxes in inside:
+            further = on_wire(packets.copy(boxes))
             further.fields[HOST] = ANY_HOST
-            _enter(walk, further, other)
+            _enter(walk, further, localnet)
+        if not inside:
+            _lose(walk, packets, subtract(packets.boxes, outside))
+        packets.boxes = outside
 
 
 def _enter(walk: SetWalk, packets: PacketSet, port: LogicalPort) -> None:

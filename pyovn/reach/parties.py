@@ -24,7 +24,7 @@ class PartyMember(Value, frozen=True):
     is_internet: bool = False
     """Whether it is so far away that it has no route to private addresses."""
     is_virtual: bool = False
-    """Whether the address is a load balancer's, which nobody outside has."""
+    """Whether a router, a NAT rule or a load balancer has the address, so that nobody outside does."""
 
 
 class Party:

@@ -24,11 +24,12 @@ NORTHBOUND = {
     "HA_Chassis": "chassis_name priority",
     "HA_Chassis_Group": "name ha_chassis",
     "Load_Balancer": "name vips protocol options",
+    "Load_Balancer_Group": "load_balancer",
     "Logical_Router": "name enabled nat static_routes policies ports options load_balancer",
     "Logical_Router_Policy": "priority match action nexthop nexthops chain",
     "Logical_Router_Port": "name enabled mac networks peer options gateway_chassis ha_chassis_group",
     "Logical_Router_Static_Route": "ip_prefix nexthop output_port policy route_table bfd",
-    "Logical_Switch": "name ports acls load_balancer",
+    "Logical_Switch": "name ports acls load_balancer load_balancer_group other_config",
     "Logical_Switch_Port": "name type addresses dynamic_addresses enabled up options external_ids parent_name tag dhcpv4_options",
     "Mirror": "type sink",
     "NAT": "type external_ip logical_ip logical_port external_mac",
@@ -50,7 +51,10 @@ SOUTHBOUND = {
     "Logical_Flow": "logical_datapath logical_dp_group pipeline table_id priority match actions tags",
     "MAC_Binding": "logical_port ip mac",
     "Multicast_Group": "datapath name ports",
-    "Port_Binding": "logical_port type tunnel_key datapath options external_ids port_security chassis mac tag virtual_parent parent_port",
+    "Port_Binding": (
+        "logical_port type tunnel_key datapath options external_ids port_security chassis additional_chassis mac tag virtual_parent "
+        "parent_port"
+    ),
     "Port_Group": "name ports",
     "Static_MAC_Binding": "logical_port ip mac override_dynamic_mac",
 }

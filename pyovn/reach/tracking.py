@@ -12,12 +12,13 @@ from pyovn.packet import slot
 from pyovn.reach import connections as ct
 from pyovn.reach import headers
 from pyovn.reach.addresses import parse_address
+from pyovn.reach.balancers import hairpin_sources
 from pyovn.reach.connections import CommittedFlow, Ends, Zone, ends_of, put_ends, same_ends, turned
 from pyovn.reach.network import ANY_HOST
 from pyovn.reach.output import alternatives
 from pyovn.reach.packets import PacketSet
 from pyovn.reach.space import divide, subtract
-from pyovn.reach.values import HOST, INPORT, OUTPORT, cases, cut, equal, having, same_host, write
+from pyovn.reach.values import HOST, INPORT, OUTPORT, cases, cut, equal, having, looked_up, same_host, write
 from pyovn.reach.walk import SetWalk, effect
 
 ACK = 0x10
@@ -212,9 +213,17 @@ def ct_original(walk: SetWalk, packets: PacketSet, action: checks.CtOriginal) ->
 
 
 @effect(flow.Resubmission)
-def resubmission(walk: SetWalk, packets: PacketSet, action: flow.Resubmission) -> None:
-    """`ct_snat_to_vip;`: a client that is its own backend sees the load balancer's address."""
-    if action.keyword == "ct_snat_to_vip":
-        fields, sent = packets.fields, ends_of(packets.fields)
-        fields[slot.NW_SRC], fields[slot.IPV6_SRC] = fields[slot.CT_NW_DST], fields[slot.CT_IPV6_DST]
-        _commit(packets, nat_zone(packets, "snat"), sent)
+def resubmission(walk: SetWalk, packets: PacketSet, action: flow.Resubmission) -> Sequence[PacketSet] | None:
+    """`ct_snat_to_vip;`: a client that is its own backend sees the load balancer's `hairpin_snat_ip`, or else its VIP."""
+    if action.keyword != "ct_snat_to_vip":
+        return None
+    source, vip = (slot.IPV6_SRC, slot.CT_IPV6_DST) if packets.ipv6 else (slot.NW_SRC, slot.CT_NW_DST)
+    sent, parts = ends_of(packets.fields), []
+    sources = hairpin_sources(walk.network, packets.datapath.uuid, packets.ipv6)
+    known, others = looked_up(packets.fields[vip], sources, packets.boxes)
+    for address, boxes in (*((sources[key], some) for key, some in known), (packets.fields[vip], others)):
+        if boxes:
+            parts.append(packets.copy(boxes))
+            parts[-1].fields[source] = address
+            _commit(parts[-1], nat_zone(packets, "snat"), sent)
+    return parts

@@ -19,8 +19,9 @@ from pyovn.logical.tables import Pipeline
 from pyovn.logical.templates import expand_templates
 from pyovn.packet import slot
 from pyovn.reach.flows import TableId
+from pyovn.reach.hosts import is_linked
 from pyovn.reach.matches import actions_of, groups_of, match_sieve
-from pyovn.reach.network import ANY_HOST, NO_HOST, ReadNetwork
+from pyovn.reach.network import ANY_HOST, ReadNetwork
 from pyovn.reach.packets import PacketSet
 from pyovn.reach.parties import Party
 from pyovn.reach.space import Box, Divided, is_to_itself, tidy
@@ -78,6 +79,9 @@ def effect(*kinds: type) -> Callable[[Effect], Effect]:
 
 class SetWalk:
     """The way of some packets. They leave the network by `exit_port` even if a router is behind it."""
+
+    follows_physical_networks = True
+    """Whether packets that leave by a localnet port are followed when they enter again."""
 
     def __init__(self, scene: Scene, sets: Iterable[PacketSet], exit_port: Bits = 0) -> None:
         self.scene, self.network, self.exit_port = scene, scene.network, exit_port
@@ -172,23 +176,26 @@ class SetWalk:
             return boxes
         matched = self._matched(flow, packets, inside if outside or unfit else boxes)
         if matched.fields[HOST] == ANY_HOST and (resident := RESIDENT.search(flow["match"])):
-            # Of all hosts that get a packet from a physical network, this one takes it.
-            port = self.network.port(resident[1])
-            matched.fields[HOST] = self.network.host_number(port.chassis) if port else ANY_HOST
-            actions = () if self.scene.on_hosts and matched.fields[HOST] == NO_HOST else actions
+            actions = actions if self._is_taken_by_host_of(resident[1], matched) else ()
             # A broadcast goes on to the next flows on the others.
             unfit = unfit + inside if cut(packets.fields[slot.ETH_DST], MULTICAST_BIT, 1) == 1 else unfit
         self.lost += [each for each in self.act(matched, actions) if not each.gone]
         return outside + unfit
 
+    def _is_taken_by_host_of(self, name: str, packets: PacketSet) -> bool:
+        """Tie packets from a physical network to the host of a port; returns whether they get there."""
+        port = self.network.port(name)
+        host = packets.fields[HOST] = self.network.host_number(port.chassis) if port else ANY_HOST
+        return not self.scene.on_hosts or (host not in self.scene.absent and is_linked(self.network, packets.datapath.uuid, ANY_HOST, host))
+
     def _try_template(self, flow: Row, packets: PacketSet, boxes: list[Box]) -> list[Box]:
         """The same for a flow with variables, which each chassis fills in."""
         left: list[Box] = []
         for host, some in cases(packets.fields[HOST], boxes):
-            chassis = self.network.chassis(host)
-            row = self.network.southbound.one("Chassis_Template_Var", "chassis", chassis["name"]) if chassis else None
-            filled = {column: expand_templates(flow[column], row["variables"] if row else {}) for column in ("match", "actions")}
-            left += self._try(flow | filled, packets, some, is_filled=True)
+            for variables in self.network.template_variables(host, packets.datapath.uuid):
+                filled = {column: expand_templates(flow[column], variables) for column in ("match", "actions")}
+                some = self._try(flow | filled, packets, some, is_filled=True) if some else some
+            left += some
         return tidy(left)
 
     def _matched(self, flow: Row, packets: PacketSet, boxes: list[Box]) -> PacketSet:

@@ -15,11 +15,12 @@ from pyovn.why.causes.ordered import causes
 from pyovn.why.causes.owners import owner_of
 from pyovn.why.depends import depends
 from pyovn.why.endpoints import check_sender, find_end, member_of, unknown_name
-from pyovn.why.entry import aliases, entry_of, seen_from_outside
+from pyovn.why.entry import aliases, entry_of, is_inside_address, seen_from_outside
 from pyovn.why.notes import doubts, notes
 from pyovn.why.packet_trace import packet_traces
 from pyovn.why.question import Question, kind_of
 from pyovn.why.result import Answer, Cause, Unclear
+from pyovn.why.unverified import unverified_features
 from pyovn.why.way import hops
 
 MAX_ADDRESSES = 8
@@ -84,8 +85,11 @@ def explain(question: Question) -> Answer:
     attempts = [(each, list(causes(each))) for each in _sent(question)]
     if all(found for _, found in attempts):
         # One backend or route with an unknown end makes the answer unknown.
-        return _no(*min(attempts, key=lambda attempt: attempt[1][0].certain))
-    return _yes([each for each, found in attempts if not found], [found[0] for _, found in attempts if found])
+        result = _no(*min(attempts, key=lambda attempt: attempt[1][0].certain))
+    else:
+        result = _yes([each for each, found in attempts if not found], [found[0] for _, found in attempts if found])
+    unverified = dict.fromkeys(line for each, _ in attempts for line in unverified_features(each))
+    return replace(result, notes=(*result.notes, *unverified), certain=False) if unverified else result
 
 
 def _sent(question: Question) -> list[Question]:
@@ -94,7 +98,8 @@ def _sent(question: Question) -> list[Question]:
         return [question]
     network, ipv6 = question.network, question.ipv6
     sender = member_of(question.start, question.start.family(ipv6=ipv6)[0], question.entry)
-    target = member_of(question.goal, question.goal.family(ipv6=ipv6)[0], question.goal.port)
+    is_inside = is_inside_address(network, question.goal)
+    target = member_of(question.goal, question.goal.family(ipv6=ipv6)[0], question.goal.port, is_virtual=is_inside)
     scene = Scene(network, Party(network, SENDER, {0: sender}), Party(network, TARGET, {1: target}), tracing=True)
     ways = packet_traces(scene, question.traffic.box(ipv6=ipv6))
     return [replace(question, there=there, back=back, later=later) for there, back, later in ways]

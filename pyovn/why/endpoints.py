@@ -62,7 +62,7 @@ def find_end(network: ReadNetwork, text: str, asker: End | None = None) -> End |
     if name and plain_address(own):
         end = find_end(network, name)
         return end and end.at(plain_address(own))._replace(name=end.name)
-    found = owners(network, address) if address else _called(network, text)
+    found = owners(network, address) if address else ports_called(network, text)
     if len(found) > 1 and address and asker and asker.port:
         far = distances(network, asker.port.datapath)
         nearest_links = min(far.get(each.datapath, len(far)) for each in found)
@@ -134,7 +134,7 @@ def owners(network: ReadNetwork, address: str) -> list[LogicalPort]:
     return [port for name in sorted(names) if (port := network.port(name)) and port.kind in MACHINES]
 
 
-def _called(network: ReadNetwork, text: str) -> list[LogicalPort]:
+def ports_called(network: ReadNetwork, text: str) -> list[LogicalPort]:
     """The ports that people call so, or that have the address of a name in the table DNS."""
     found = list(filter(None, map(network.port, _machine_names(network).get(text, ()))))
     records = (row["records"].get(text.lower(), "") for row in ([] if found else network.northbound.where("DNS")))

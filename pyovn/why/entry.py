@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-from functools import lru_cache
-
 from pyovn.reach.addresses import PortAddress, parse_address
+from pyovn.reach.balancers import vips_of, without_port
 from pyovn.reach.links import links
 from pyovn.reach.memory import remembered
 from pyovn.reach.network import ReadNetwork
 from pyovn.reach.outside import physical_ports
 from pyovn.schemas.sb_settings import DatapathIds
 from pyovn.trace.network import LogicalPort, Row, as_list
-from pyovn.why.endpoints import End, plain_address
+from pyovn.why.endpoints import INTERNET, End, plain_address
 
 
 def entry_of(network: ReadNetwork, goal: End) -> LogicalPort | None:
@@ -88,19 +87,12 @@ def seen_from_outside(network: ReadNetwork, goal: End) -> End:
     return goal._replace(addresses=tuple(floating(network, goal)) or goal.addresses)
 
 
-@lru_cache(maxsize=1 << 14)
-def without_port(text: str) -> str:
-    """The address of a load balancer's VIP or backend: `IP`, `IP:PORT` or `[IP]:PORT`."""
-    word = text.strip()
-    return plain_address(word[1:].partition("]")[0] if word.startswith("[") else word.partition(":")[0] if "." in word else word)
-
-
 @remembered
 def balanced(network: ReadNetwork) -> dict[str, list[str]]:
     """The addresses of load balancers, each with its lists of backends."""
     found: dict[str, list[str]] = {}
     for row in network.northbound.where("Load_Balancer"):
-        for vip, backends in row["vips"].items():
+        for vip, backends in vips_of(network, row):
             found.setdefault(without_port(vip), []).append(backends)
     found.pop("", None)
     return found
@@ -113,6 +105,19 @@ def _vips_by_backend(network: ReadNetwork) -> dict[str, set[str]]:
         for backend in ",".join(lists).split(","):
             found.setdefault(without_port(backend), set()).add(vip)
     return found
+
+
+def is_inside_address(network: ReadNetwork, end: End) -> bool:
+    """Whether an end is an address of a router, a NAT rule or a load balancer. No machine outside has such an address."""
+    if end.port is not None or end.key == INTERNET.key or not end.addresses:
+        return False
+    return any(address in balanced(network) or address in _addresses_of_routers(network) for address in end.addresses)
+
+
+@remembered
+def _addresses_of_routers(network: ReadNetwork) -> set[str]:
+    translated = (plain_address(row["external_ip"]) for row in network.northbound.where("NAT", columns="external_ip"))
+    return {*translated, *(str(own) for _, own in _router_addresses(network))}
 
 
 def aliases(network: ReadNetwork, end: End) -> list[End]:

@@ -9,7 +9,7 @@ from pyovn.reach.addresses import is_within, parse_address
 from pyovn.reach.memory import remembered
 from pyovn.reach.network import MACHINES, ReadNetwork
 from pyovn.trace.network import as_list
-from pyovn.why.endpoints import INTERNET, NEIGHBOR, End, end_of, find_end, plain_address, unknown_name
+from pyovn.why.endpoints import INTERNET, NEIGHBOR, End, end_of, find_end, plain_address, ports_called, unknown_name
 from pyovn.why.result import Unclear
 from pyovn.why.words import some_of
 
@@ -50,12 +50,23 @@ def everybody(network: ReadNetwork) -> EndGroup:
 
 
 def single_end(network: ReadNetwork, text: str, asker: End | None = None) -> End | None:
-    """The end that a word names by itself, and not as a group. A port's own name counts first, a machine's other names last."""
+    """The end that a word names by itself, and not as a group. A port's own name counts first. Tenants choose the other names, so one
+    that fits both a VM and a group raises `Unclear`."""
     if text == "any" or text.startswith(("@", "switch:")):
         return None
     is_plain = network.port(text) or text == INTERNET.key or plain_address(text.rpartition("@")[2])
-    is_single = is_plain or (not _switches(network, text) and _port_group(network, text) is None)
-    return find_end(network, text, asker) if is_single else None
+    if is_plain or not (groups := _groups_called(network, text)):
+        return find_end(network, text, asker)
+    if machines := ports_called(network, text):
+        raise Unclear(f"{text} is ambiguous; name one of these: {some_of([*(port.name for port in machines), *groups])}")
+    return None
+
+
+def _groups_called(network: ReadNetwork, name: str) -> list[str]:
+    """Unambiguous words for the switches and the port group that have a name."""
+    switches = _switches(network, name)
+    words = [f"switch:{name if len(switches) == 1 else network.datapath(each).northbound}" for each in switches]
+    return words if _port_group(network, name) is None else [*words, f"@{name}"]
 
 
 @remembered
@@ -91,8 +102,7 @@ def _named(network: ReadNetwork, word: str, *, wide: bool) -> EndGroup:
         return grouped([end])
     switches, members = _switches(network, word.removeprefix("switch:")), _port_group(network, word.removeprefix("@"))
     if len(switches) + (members is not None) > 1:
-        own = [f"switch:{word if len(switches) == 1 else network.datapath(each).northbound}" for each in switches]
-        raise Unclear(f"{word} is ambiguous; name one of these: {some_of(own if members is None else [*own, f'@{word}'])}")
+        raise Unclear(f"{word} is ambiguous; name one of these: {some_of(_groups_called(network, word.removeprefix('switch:')))}")
     if not switches and members is None:
         raise unknown_name(network, word)
     return grouped(machines_on(network, switches[0]) if members is None else members)

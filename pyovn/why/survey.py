@@ -20,7 +20,7 @@ from pyovn.reach.values import OUTPORT, cases
 from pyovn.reach.walk import Scene, Visits
 from pyovn.trace.network import LogicalPort
 from pyovn.why.endpoints import End, check_sender, member_of
-from pyovn.why.entry import aliases, balanced, entry_of, seen_from_outside
+from pyovn.why.entry import aliases, entry_of, is_inside_address, seen_from_outside
 from pyovn.why.groups import OUTSIDE, EndGroup, EndSet, ends_in
 from pyovn.why.question import PacketKind
 
@@ -178,7 +178,7 @@ def _parties(network: ReadNetwork, ends: EndSet, dimension: int, ipv6: bool, ent
     """The ends with their first addresses of a family, those that have a second one with that, and so on."""
     ranks: dict[int, dict[int, PartyMember]] = {}
     for number, end in _numbered(network, ends).items():
-        is_virtual = end.key in end.addresses and end.key in balanced(network)
+        is_virtual = dimension == TARGET and is_inside_address(network, end)
         for rank, address in enumerate(end.family(ipv6=ipv6)):
             ranks.setdefault(rank, {})[number] = member_of(end, address, end.port or entry, is_virtual=is_virtual)
     return [Party(network, dimension, members) for members in ranks.values()]

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator
 
 from pyovn.packet.address import link_local, parse_mac
 from pyovn.reach.addresses import SOMEBODY, PortAddress, addresses_in, allowed_by, mac_in, parse_address
+from pyovn.reach.balancers import without_port
 from pyovn.reach.forging import Watch
 from pyovn.reach.headers import ANY_ADDRESS, MULTICAST
 from pyovn.reach.memory import remembered
@@ -21,7 +22,7 @@ from pyovn.reach.walk import MULTICAST_BIT
 from pyovn.schemas.nb_settings import SwitchPortOptions
 from pyovn.trace.network import LogicalPort, as_list
 from pyovn.why.endpoints import INTERNET, NEIGHBOR, End, end_of
-from pyovn.why.entry import balanced, external_addresses, without_port
+from pyovn.why.entry import balanced, external_addresses
 from pyovn.why.groups import EndSet
 
 
@@ -65,7 +66,7 @@ def ports_of(network: ReadNetwork, end: End) -> list[LogicalPort]:
         return [port for port in outward_ports(network) if port.kind in PHYSICAL or end.key != INTERNET.key]
     if end.port.kind == "virtual":
         return list(filter(None, map(network.port, SwitchPortOptions.virtual_parents(end.port.options).split(","))))
-    mirrors = children(network).get(end.port.name, []) if network.northbound.where("Mirror", "type", "lport") else []
+    mirrors = children(network).get(end.port.name, []) if _has_port_mirrors(network) else []
     return [end.port, *(port for port in mirrors if port.kind == "mirror")]
 
 
@@ -140,7 +141,12 @@ def _diverts(network: ReadNetwork) -> bool:
     """Whether there are rows that send packets to ports or addresses in ways that are not worked out here."""
     nb = network.northbound
     is_template = any("^" in text for row in nb.where("Load_Balancer") for pair in row["vips"].items() for text in pair)
-    return is_template or bool(nb.where("Mirror", "type", "lport") or nb.where("Forwarding_Group") or nb.where("Network_Function"))
+    return is_template or bool(_has_port_mirrors(network) or nb.where("Forwarding_Group") or nb.where("Network_Function"))
+
+
+def _has_port_mirrors(network: ReadNetwork) -> bool:
+    """Servers before OVN 25.09 refuse a condition on the type `lport`, because their schema lacks it."""
+    return any(row["type"] == "lport" for row in network.northbound.where("Mirror"))
 
 
 def _relays(network: ReadNetwork) -> frozenset[str]:

@@ -69,23 +69,37 @@ class Wires:
         if device in self.machines:
             self._heard.append((self.machines[device], parse_flow(data)))
 
+    def _inject(self, machine: Machine, frame: bytes) -> None:
+        self.network.nodes[machine.node].inject(machine.name, frame)
+
+    def _on_link_as(self, machine: Machine) -> Machine:
+        """The addresses with which a machine takes part in ARP and neighbor discovery."""
+        return machine
+
+    def _accepts(self, machine: Machine, flow: Flow) -> bool:
+        return True
+
     def _send(self, sender: Machine, frame: bytes) -> list[tuple[Machine, Flow]]:
         """What each machine hears for its MAC address after a frame; those that are asked for their address answer."""
         frames, found = [(sender, frame)], []
         while frames:
             for machine, each in frames:
-                self.network.nodes[machine.node].inject(machine.name, each)
+                self._inject(machine, each)
             self.network.world.run(0.05)
             heard, self._heard = self._heard, []
             found += [(machine, flow) for machine, flow in heard if flow[slot.ETH_DST] == machine.mac]
-            frames = [(machine, each) for machine, flow in heard for each in _answers(machine, flow)]
+            frames = [(machine, each) for machine, flow in heard for each in _answers(self._on_link_as(machine), flow)]
         return found
 
     def _mac_of(self, sender: Machine, address: int) -> int:
         if address >> 32:
-            heard = [flow for machine, flow in self._send(sender, _solicitation(sender, sender, address)) if machine is sender]
+            heard = [
+                flow for machine, flow in self._send(sender, _solicitation(sender, self._on_link_as(sender), address)) if machine is sender
+            ]
             return next((flow[slot.ARP_THA] for flow in heard if flow[slot.TP_SRC] == 136), 0)
-        request = Ethernet(ethernet.BROADCAST, sender.mac, ETH_ARP, arp.build(arp.Arp(1, sender.mac, sender.v4, 0, address)))
+        request = Ethernet(
+            ethernet.BROADCAST, sender.mac, ETH_ARP, arp.build(arp.Arp(1, sender.mac, self._on_link_as(sender).v4, 0, address))
+        )
         heard = [flow for machine, flow in self._send(sender, ethernet.build(request)) if machine is sender]
         return next((flow[slot.ARP_SHA] for flow in heard if flow[slot.NW_PROTO] == 2), 0)
 
@@ -101,7 +115,7 @@ class Wires:
         for mac in [hop] if hop else self._hops(sender, packet.target):
             for machine, flow in self._send(sender, packet.frame(mac, sender.mac)):
                 arrived = packet_in(flow, is_reply=packet.is_reply)
-                if arrived and receiver in (None, machine):
+                if arrived and receiver in (None, machine) and self._accepts(machine, flow):
                     return machine, arrived
         return None
 

@@ -104,7 +104,7 @@ MISTAKES = (
     Mistake(
         "requested on another host",
         "set Logical_Switch_Port vm1 options:requested-chassis=node2",
-        "vm1 may only be on host node2, which has not bound it",
+        "vm1 may only be on host node2, but its interface is on this host",
         "ovn-nbctl remove Logical_Switch_Port vm1 options requested-chassis",
     ),
     Mistake(

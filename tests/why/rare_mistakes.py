@@ -180,8 +180,8 @@ RARE_MISTAKES = (
     ),
     Mistake(
         "backend on no host",
-        f"{BALANCER} -- lsp-set-options vm2 requested-chassis=node1",
-        "vm2 may only be on host node1, which has not bound it",
+        f"{BALANCER} -- lsp-set-options vm2 requested-chassis=node9",
+        "vm2 may only be on host node9, which does not exist; the hosts are node1, node2",
         "ovn-nbctl remove Logical_Switch_Port vm2 options requested-chassis",
         **BALANCED,
     ),

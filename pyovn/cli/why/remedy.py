@@ -38,7 +38,7 @@ class _PreviewClient(ReadOnlyClient):
         return [{"uuid": ["uuid", ""]} for _ in params[1:]]
 
 
-def tried(found: Answer, preview: Preview, source: str, destination: str, *, thoroughly: bool = False) -> Answer:
+def tried(found: Answer, preview: Preview, source: str, destination: str, *, thoroughly: bool = False, on_hosts: bool = True) -> Answer:
     """A no whose remedy `is_complete`, with the further commands that it needs, and with their effect: on some ordinary
     traffic, or `thoroughly` as by `ovn-nbctl --preview`."""
     commands, after, said = list[str](), found, StringIO()
@@ -57,6 +57,11 @@ def tried(found: Answer, preview: Preview, source: str, destination: str, *, tho
     is_opening = {each: not each.change.startswith(("lost", "only")) for each in others}
     opens, closes = (tuple(_lines([each for each in others if is_opening[each] == wanted])) for wanted in (True, False))
     effect = "the traffic passes in a test copy of the network" if after.reached else f"not enough; in a test copy, {after.sentence}"
+    # The copy has no ovn-controller, so a fix that hosts must act on cannot be verified.
+    if after.reached and on_hosts and not (hosted := answer(*preview.fetches, source, destination, found.traffic)).reached:
+        effect = (
+            f"not verified; the logical network of a test copy allows the traffic, but with the hosts as they are now, {hosted.sentence}"
+        )
     limits = changes.left_out or (() if thoroughly else ("--preview also tests forged packets and fragments",))
     effect = "; ".join((effect, *(() if opens else ["the test found no other traffic that the fix allows"]), *limits))
     needs = tuple(f"{each.table} {each.row}: {each.sentence}" for each in changes.dependencies)

@@ -47,7 +47,7 @@ def about_pair(
         preview = copy()
         from pyovn.cli.why.remedy import tried
 
-        found = tried(found, preview, words[0], words[1], thoroughly="preview" in options)
+        found = tried(found, preview, words[0], words[1], thoroughly="preview" in options, on_hosts=question.on_hosts)
     status = WRONG if not found.certain else YES if found.reached else NO
     return status, as_json(found) if "json" in options else as_text(answer_lines(found))
 

@@ -119,7 +119,7 @@ class Questions:
             northbound, southbound = fetches if has_hosts else compiled().fetches
             found = answer(northbound, southbound, *words, on_hosts=has_hosts)
             is_tried = is_complete(found.remedy) and is_small(ReadNetwork(northbound, southbound))
-        return tried(found, compiled(), words[0], words[1]) if is_tried else found
+        return tried(found, compiled(), words[0], words[1], on_hosts=has_hosts) if is_tried else found
 
     def _finish(self, then: Then, found: bytes) -> None:
         self._waiting -= 1

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from pyovn.core.value import replace
 from pyovn.northd.pipeline import Stage
 from pyovn.reach.addresses import parse_address
+from pyovn.reach.balancers import vips_of, without_port
 from pyovn.reach.network import PHYSICAL
 from pyovn.reach.rows import only
 from pyovn.trace.network import Datapath, as_list
@@ -14,7 +15,6 @@ from pyovn.trace.network import Row as Columns
 from pyovn.why.causes.outside import by_nat, without_gateway
 from pyovn.why.causes.permissions import by_stateless
 from pyovn.why.endpoints import free_address, owners, plain_address
-from pyovn.why.entry import without_port
 from pyovn.why.packet_trace import Leg, Passed
 from pyovn.why.question import Question
 from pyovn.why.result import Cause, Row
@@ -76,7 +76,7 @@ def nowhere_balanced(question: Question, leg: Leg, address: str) -> Cause | None
     row = used(question, leg)
     if row is None:
         return None
-    fitting = [(vip, backends) for vip, backends in row["vips"].items() if address in map(without_port, backends.split(","))]
+    fitting = [(vip, backends) for vip, backends in vips_of(question.network, row) if address in map(without_port, backends.split(","))]
     if not fitting:
         return None
     vip, backends = fitting[0]
@@ -89,7 +89,7 @@ def nowhere_balanced(question: Question, leg: Leg, address: str) -> Cause | None
 def _vips(question: Question, row: Columns) -> dict[str, str]:
     """The VIPs of a load balancer that have the address which is asked for."""
     address = question.goal.addresses[0]
-    return {vip: backends for vip, backends in row["vips"].items() if without_port(vip) == address}
+    return {vip: backends for vip, backends in vips_of(question.network, row) if without_port(vip) == address}
 
 
 def bypassed(question: Question, leg: Leg) -> Iterator[Cause]:

@@ -8,14 +8,14 @@ from itertools import pairwise
 from pyovn.packet.address_list import is_loopback
 from pyovn.reach.hosts import is_mapped, is_unheard, share_zone
 from pyovn.reach.network import ANY_HOST, MAPPINGS, bridge_mappings
-from pyovn.reach.values import HOST, OUTPORT
+from pyovn.reach.values import HOST, INPORT, OUTPORT
 from pyovn.reach.walk import RESIDENT
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import InterfaceIds, InterfaceOptions
 from pyovn.trace.network import LogicalPort, as_list
 from pyovn.trace.network import Row as Columns
 from pyovn.why.endpoints import owners
-from pyovn.why.packet_trace import Leg
+from pyovn.why.packet_trace import Leg, Passed
 from pyovn.why.question import Question
 from pyovn.why.result import Cause, Row
 from pyovn.why.way import host_name
@@ -75,23 +75,33 @@ def _but(hosts: list[str], wanted: list[str]) -> str:
     return f"but the hosts are {some_of(hosts)}" if set(hosts).isdisjoint(wanted) else "whose ovn-controller has not claimed it"
 
 
-def _crossings(question: Question, leg: Leg) -> Iterator[tuple[int, int, list[LogicalPort]]]:
-    """Where a packet goes from one host to another, with the ports to the physical networks that carry it; none for a tunnel."""
-    for before, after in pairwise(table for table in leg.tables if table.packet[HOST] != ANY_HOST):
-        if before.host and after.host and before.host != after.host:
-            yield before.host, after.host, [] if after.datapath.is_router else question.network.localnets(after.datapath.uuid)
+def _enters_from_localnet(question: Question, before: Passed, after: Passed) -> bool:
+    """Whether a packet has crossed a physical network between two tables."""
+    port = question.network.port_at(after.packet[INPORT])
+    is_same_pass = before.is_ingress and before.datapath == after.datapath
+    return after.is_ingress and not is_same_pass and port is not None and port.kind == "localnet"
 
 
 def tunnels(question: Question, leg: Leg) -> list[tuple[int, int]]:
     """The hosts between which a packet is in a tunnel."""
-    return [(near, far) for near, far, localnets in _crossings(question, leg) if not localnets]
+    moves = ((one, other) for one, other in pairwise(leg.tables) if one.host and other.host and one.host != other.host)
+    return [(one.host, other.host) for one, other in moves if not _enters_from_localnet(question, one, other)]
+
+
+def _crossings(question: Question, leg: Leg) -> Iterator[tuple[int, list[LogicalPort]]]:
+    """The hosts on which a packet leaves for a physical network or enters from it again, each with the switch's localnet ports."""
+    localnets = question.network.localnets
+    for at, (before, after) in enumerate(pairwise(leg.tables)):
+        if _enters_from_localnet(question, before, after):
+            yield before.host, localnets(before.datapath.uuid) or localnets(after.datapath.uuid)
+            yield next((table.host for table in leg.tables[at + 1 :] if table.host), ANY_HOST), localnets(after.datapath.uuid)
 
 
 def _physical(question: Question, leg: Leg) -> Iterator[Cause]:
     """A physical network that a host on the way does not map to a bridge."""
     first = next((table.host for table in leg.tables if table.host), ANY_HOST)
     needed = [(first, [leg.port])] if leg.port.kind == "localnet" else []
-    needed += [(host, localnets) for near, far, localnets in _crossings(question, leg) for host in (near, far) if localnets]
+    needed += _crossings(question, leg)
     needed += [(leg.tables[-1].host, [leg.departed])] if leg.arrived and leg.departed and leg.departed.kind == "localnet" else []
     for host, ports in needed:
         if not any(_has_bridge(question, host, port) for port in question.network.localnets(ports[0].datapath)):

@@ -9,7 +9,7 @@ from pyovn.packet.address_list import parse_address_lists, split_words
 from pyovn.reach.addresses import SOMEBODY, addresses_in, mac_in, parse_address
 from pyovn.reach.rows import only
 from pyovn.schemas.nb_settings import SwitchPortOptions
-from pyovn.schemas.vswitch_settings import InterfaceIds
+from pyovn.schemas.vswitch_settings import InterfaceIds, InterfaceOptions
 from pyovn.trace.network import LogicalPort, as_list
 from pyovn.trace.network import Row as Columns
 from pyovn.why.endpoints import ips_of
@@ -100,10 +100,19 @@ def homeless(question: Question, port: LogicalPort, row: Columns) -> Iterator[Ca
     if wanted and hosts.isdisjoint(wanted.split(",")):
         fact = f"{port.name} may only be on host {wanted}, which does not exist; the hosts are {some_of(sorted(hosts - {''}))}"
         yield Cause(fact, _of(row, "options"), (remedy,))
-    elif wanted:
-        yield Cause(f"{port.name} may only be on host {wanted}, which has not bound it", _of(row, "options"), (remedy,))
+    elif wanted and _is_plugged_on_another_host(question, port, wanted.split(",")):
+        yield Cause(f"{port.name} may only be on host {wanted}, but its interface is on this host", _of(row, "options"), (remedy,))
     else:
         yield _unplugged(question, port, row)
+
+
+def _is_plugged_on_another_host(question: Question, port: LogicalPort, wanted: list[str]) -> bool:
+    """Whether this host has the port's interface, and has tunnels to all hosts that are wanted. So it is none of them."""
+    if all(InterfaceIds.iface_id(each["external_ids"]) != port.name for each in question.interfaces):
+        return False
+    remote = {InterfaceOptions.remote_ip(each["options"]) for each in question.interfaces}
+    hosts = (row for row in question.southbound.where("Chassis") if row["name"] in wanted or row["hostname"] in wanted)
+    return all(any(encap["ip"] in remote for encap in question.network.encapsulations(row)) for row in hosts)
 
 
 def _in_vm(question: Question, row: Columns, parent: str) -> Iterator[Cause]:
@@ -123,18 +132,27 @@ def _unplugged(question: Question, port: LogicalPort, row: Columns) -> Cause:
     """No interface names the port; one on this host may nearly do so, or be called like it."""
     told = {each["name"]: InterfaceIds.iface_id(each["external_ids"]) for each in question.interfaces}
     broken = next((each for each in question.interfaces if told[each["name"]] == port.name), None)
+    wanted, version = REQUESTED(row["options"]), SwitchPortOptions.iface_id_ver(row["options"])
+    if broken is not None and version and InterfaceIds.iface_id_ver(broken["external_ids"]) != version:
+        fact = f"{port.name} is not bound to a host: it needs external_ids:iface-id-ver={version}, which interface {broken['name']} lacks"
+        remedy = vsctl("set", "Interface", broken["name"], f"external_ids:iface-id-ver={atom(version)}")
+        return Cause(fact, Row("Interface", broken["name"], "external_ids"), (remedy,))
     if broken is not None:
-        reason = only(broken["error"]) or "is ovn-controller running, and the interface on its bridge?"
+        requested = f" Is this host {wanted}, which options:requested-chassis names?" if wanted else ""
+        reason = only(broken["error"]) or f"is ovn-controller running, and the interface on its bridge?{requested}"
         fact = f"{port.name} is not bound to a host, although interface {broken['name']} on this host names it: {reason}"
         return Cause(fact, Row("Interface", broken["name"], "error" if only(broken["error"]) else "external_ids"))
     # Interfaces of other ports are not misspelt, however alike the names are.
     told = {name: said for name, said in told.items() if question.network.port(said) is None}
     near = nearest(port.name, told.values(), 0.7)
     device = port.name if port.name in told else next((name for name, said in told.items() if near and said == near[0]), "")
-    fact = f"{port.name} is not bound to a host: no interface has external_ids:iface-id={port.name}"
+    ids = {InterfaceIds.iface_id: port.name} | ({InterfaceIds.iface_id_ver: version} if version else {})
+    needed = " and ".join(f"external_ids:{key}={value}" for key, value in ids.items())
+    fact = f"{port.name} is not bound to a host: no interface {f'on its requested-chassis {wanted} ' if wanted else ''}has {needed}"
     fact += f"; interface {device} has {told[device] or 'none'}" if device else ""
-    remedy = vsctl("set", "Interface", device or "DEVICE", f"external_ids:iface-id={atom(port.name)}")
-    return Cause(fact, _of(row, "name"), (remedy if device else on_host(remedy, "its host"),))
+    fact += "; if the VM runs on another host, requested-chassis is wrong" if wanted and not device else ""
+    remedy = vsctl("set", "Interface", device or "DEVICE", *(f"external_ids:{key}={atom(value)}" for key, value in ids.items()))
+    return Cause(fact, _of(row, "name"), (remedy if device else on_host(remedy, wanted.partition(",")[0] or "its host"),))
 
 
 def unready(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:

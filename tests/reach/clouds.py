@@ -1,0 +1,343 @@
+"""Random networks on three hosts, built as Neutron, ovn-kubernetes and Incus build theirs.
+
+Switch N has the subnets 10.0.N.0/24 and fd00:N::/64. All hosts share one physical network, whose router leads to the internet.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from ipaddress import ip_address
+from itertools import product
+from random import Random
+
+from pyovn.lab import Network
+from pyovn.packet.address import format_mac
+from tests.lab.networks import Machine, Plan
+
+HOSTS = ("node1", "node2", "node3")
+PROVIDER = 9
+"""The number of the switch on the physical network."""
+PUBLIC, PUBLIC6 = "203.0.113.", "2001:db8:9::"
+ROUTER = f"{PUBLIC}1", f"{PUBLIC6}1"
+"""The addresses of the physical router."""
+SERVICES = ("tcp.dst == 80", "tcp.dst == {80, 8080}", "udp.dst == 53", "udp", "tcp.dst >= 8000 && tcp.dst <= 9000", "icmp", "ip")
+
+
+@dataclass(slots=True)
+class Cloud(Plan):
+    """A plan with the settings of its hosts."""
+
+    settings: dict[str, list[str]] = field(default_factory=lambda: {host: [] for host in HOSTS})
+    addresses: list[str] = field(default_factory=list)
+    """Floating IPs, VIPs and the addresses of routers."""
+    vlan: int = 0
+    """The VLAN of the physical router."""
+    has_ipv6: bool = False
+
+    def run(self, *commands):
+        self.commands += commands
+
+    def chance(self, probability=0.5):
+        return self.random.random() < probability
+
+    def some(self, things, least=1):
+        return self.random.sample(things, self.random.randint(min(least, len(things)), len(things)))
+
+    def public_address(self):
+        self.addresses.append(f"{PUBLIC}{100 + len(self.addresses)}")
+        return self.addresses[-1]
+
+    def networks(self, switch, last):
+        """An interface's addresses with their prefix lengths."""
+        both = _addresses(switch, last)
+        return f"{both[0]}/24 {both[1]}/64" if self.has_ipv6 else f"{both[0]}/24"
+
+    def add_machine(self, switch, number, host=""):
+        v4, v6 = _addresses(switch, number)
+        mac, name = 0xFA163E000000 | switch << 8 | number, f"m{switch}-{number}"
+        machine = Machine(name, host or self.random.choice(HOSTS), switch, mac, int(ip_address(v4)), int(ip_address(v6)))
+        own = f"{format_mac(mac)} {v4} {v6 * self.has_ipv6}".strip()
+        self.run(
+            f"lsp-add s{switch} {name}", f"lsp-set-addresses {name} '{own}'", f"lsp-set-options {name} requested-chassis={machine.node}"
+        )
+        if self.chance(0.8):
+            self.run(f"lsp-set-port-security {name} '{own}'")
+        if self.chance(0.03):
+            self.run(f"lsp-set-enabled {name} disabled")
+        self.machines.append(machine)
+        return machine
+
+    def attach(self, router, switch, last, switch_name=""):
+        """Give a router a port on a switch; returns the port's name."""
+        port = f"{router}-s{switch}"
+        mac = format_mac(0x020000020000 | switch << 8 | last)
+        self.run(f"lrp-add {router} {port} {mac} {self.networks(switch, last)}")
+        self.run(f"lsp-add-router-port {switch_name or f's{switch}'} s{switch}-{router} {port}")
+        self.gateways.setdefault(switch, []).append((0, *(int(ip_address(each)) for each in _addresses(switch, last))))
+        return port
+
+    def add_localnet(self, switch, vlan):
+        self.run(f"lsp-add-localnet-port {switch} ln-{switch} physnet")
+        if vlan:
+            self.run(f"set logical_switch_port ln-{switch} tag_request={vlan}")
+
+    def add_default_routes(self, router, port):
+        self.run(f"lr-route-add {router} 0.0.0.0/0 {ROUTER[0]} {port}")
+        if self.has_ipv6:
+            self.run(f"lr-route-add {router} ::/0 {ROUTER[1]} {port}")
+
+    def add_balancer(self, name, vip, machines, *, ipv6=False):
+        port, target, protocol = self.random.choice(((80, 80, "tcp"), (80, 8080, "tcp"), (53, 53, "udp")))
+        ends = [
+            f"[{ip_address(each.v6)}]" if ipv6 else ip_address(each.v4)
+            for each in self.random.sample(machines, self.random.randint(1, min(2, len(machines))))
+        ]
+        self.run(f"lb-add {name} '{f'[{vip}]' if ipv6 else vip}:{port}' '{','.join(f'{end}:{target}' for end in ends)}' {protocol}")
+
+    def peers(self, side, groups):
+        """A random condition on the other end of a connection."""
+        group = self.random.choice(groups)
+        subnet = self.random.choice(("10.0.1.0/24", "10.0.0.0/16", f"{PUBLIC}0/24"))
+        either = f"(ip4.{side} == ${group}_ip4 || ip6.{side} == ${group}_ip6)"
+        return self.random.choice(("ip", "ip", "ip4", either, either, f"ip4.{side} == {subnet}"))
+
+
+def _addresses(switch, last):
+    return (f"{PUBLIC}{last}", f"{PUBLIC6}{last}") if switch == PROVIDER else (f"10.0.{switch}.{last}", f"fd00:{switch}::{last}")
+
+
+def _names(machines):
+    return " ".join(each.name for each in machines)
+
+
+# Neutron
+
+
+def neutron(cloud):
+    """Tenants with routers on one provider network, which also has VMs of its own."""
+    is_distributed = cloud.chance()
+    cloud.run(f"ls-add s{PROVIDER}")
+    cloud.add_localnet(f"s{PROVIDER}", cloud.vlan)
+    for number in range(cloud.random.randint(0, 2)):
+        cloud.add_machine(PROVIDER, 20 + number)
+    for tenant in (1, 2):
+        _neutron_tenant(cloud, tenant, is_distributed)
+    _security_groups(cloud)
+    for number, host in enumerate(HOSTS, 1) if is_distributed else ():
+        cloud.settings[host].append(f"ovn-chassis-mac-mappings=physnet:1e:00:00:00:00:0{number}")
+
+
+def _neutron_tenant(cloud, tenant, is_distributed):
+    router, switches = f"r{tenant}", [tenant, tenant + 2][: cloud.random.randint(1, 2)]
+    has_vlans = cloud.chance(0.35)
+    cloud.run(
+        f"lr-add {router}", f"set logical_router {router} options:always_learn_from_arp_request=false options:dynamic_neigh_routers=true"
+    )
+    gateway = cloud.attach(router, PROVIDER, 10 + tenant)
+    cloud.run(f"set logical_switch_port s{PROVIDER}-{router} options:nat-addresses=router options:exclude-lb-vips-from-garp=true")
+    cloud.run(
+        *(
+            f"lrp-set-gateway-chassis {gateway} {host} {9 - rank}"
+            for rank, host in enumerate(cloud.random.sample(HOSTS, cloud.random.randint(1, 2)))
+        )
+    )
+    cloud.add_default_routes(router, gateway)
+    cloud.addresses += [f"{PUBLIC}{10 + tenant}", f"10.0.{tenant}.1"]
+    has_snat, machines = cloud.chance(0.8), []
+    for switch in switches:
+        cloud.run(f"ls-add s{switch}")
+        port = cloud.attach(router, switch, 1)
+        machines += [cloud.add_machine(switch, 10 + number) for number in range(cloud.random.randint(1, 3))]
+        cloud.run(*[f"lr-nat-add {router} snat {PUBLIC}{10 + tenant} 10.0.{switch}.0/24"] * has_snat)
+        if has_vlans:
+            cloud.add_localnet(f"s{switch}", 10 + switch)
+            cloud.run(f"set logical_router_port {port} options:reside-on-redirect-chassis={str(not is_distributed).lower()}")
+    if has_vlans and is_distributed and cloud.chance():
+        cloud.run(f"set logical_router_port {gateway} options:redirect-type=bridged")
+    floating = cloud.some(machines, 0)
+    for machine in floating:
+        where = f"{machine.name} {format_mac(machine.mac ^ 0xFF0000)}" if is_distributed else ""
+        cloud.run(f"lr-nat-add {router} dnat_and_snat {cloud.public_address()} {ip_address(machine.v4)} {where}")
+    _neutron_balancers(cloud, router, switches, [each for each in machines if each not in floating])
+
+
+def _neutron_balancers(cloud, router, switches, machines):
+    """Port forwarding, and Octavia's load balancers."""
+    for kind in ("forward", "octavia") if machines else ():
+        if cloud.chance():
+            vip, name = cloud.public_address() if kind == "forward" else f"10.0.{switches[0]}.200", f"{kind}-{router}"
+            cloud.addresses += [vip] * (kind == "octavia")
+            cloud.add_balancer(name, vip, machines)
+            cloud.run(f"lr-lb-add {router} {name}", *(f"ls-lb-add s{switch} {name}" for switch in switches))
+
+
+def _security_groups(cloud):
+    guarded, groups = cloud.some(cloud.machines, len(cloud.machines) // 2), ("sg1", "sg2")
+    cloud.run(f"pg-add neutron_pg_drop {_names(guarded)}")
+    for direction, port in (("from-lport", "inport"), ("to-lport", "outport")):
+        cloud.run(f"acl-add neutron_pg_drop {direction} 1001 '{port} == @neutron_pg_drop && ip' drop")
+    for group in groups:
+        cloud.run(f"pg-add {group} {_names(cloud.some(guarded, len(guarded) // 2))}")
+        verdict = "allow-stateless" if cloud.chance(0.1) else "allow-related"
+        rules = [("from-lport", "inport", "ip" if cloud.chance(0.8) else cloud.peers("dst", groups))]
+        rules += [("to-lport", "outport", f"{cloud.peers('src', groups)} && {cloud.random.choice(SERVICES)}") for _ in range(3)]
+        cloud.run(
+            *(f"--may-exist acl-add {group} {direction} 1002 '{port} == @{group} && {match}' {verdict}" for direction, port, match in rules)
+        )
+
+
+# ovn-kubernetes
+
+
+def kubernetes(cloud):
+    """A switch and a gateway router for each node, services, NodePorts and network policies."""
+    cloud.run("lr-add cluster", "ls-add s8", "set logical_router cluster options:always_learn_from_arp_request=false")
+    cloud.attach("cluster", 8, 1)
+    for number, host in enumerate(HOSTS, 1):
+        _kubernetes_node(cloud, number, host)
+    _services(cloud)
+    _network_policies(cloud)
+
+
+def _kubernetes_node(cloud, number, host):
+    router, subnets = f"gr{number}", [(f"10.0.{number}.0/24", "10.0.0.0/16"), (f"fd00:{number}::/64", "fd00::/16")][: 1 + cloud.has_ipv6]
+    cloud.run(f"ls-add s{number}")
+    cloud.run(f"lrp-set-gateway-chassis {cloud.attach('cluster', number, 1)} {host}")
+    for pod in range(cloud.random.randint(1, 3)):
+        cloud.add_machine(number, 10 + pod, host)
+    options = f"options:chassis={host} options:lb_force_snat_ip=router_ip options:dynamic_neigh_routers=true"
+    cloud.run(
+        f"lr-add {router}", f"set logical_router {router} {options} options:always_learn_from_arp_request=false", f"ls-add ext{number}"
+    )
+    cloud.add_localnet(f"ext{number}", cloud.vlan)
+    cloud.attach(router, 8, 10 + number)
+    cloud.add_default_routes(router, cloud.attach(router, PROVIDER, 10 + number, f"ext{number}"))
+    for (own, everything), cluster, join, node in zip(
+        subnets, _addresses(8, 1), _addresses(8, 10 + number), _addresses(PROVIDER, 10 + number)
+    ):
+        cloud.run(f"lr-route-add {router} {everything} {cluster}", f"--policy=src-ip lr-route-add cluster {own} {join}")
+        cloud.run(f"lr-nat-add {router} snat {node} {own}")
+    cloud.run(f"create Chassis_Template_Var chassis={host} variables:NODEIP={PUBLIC}{10 + number}")
+    cloud.addresses.append(f"{PUBLIC}{10 + number}")
+
+
+def _services(cloud):
+    places = [*(f"ls-lb-add s{number}" for number in (1, 2, 3)), *(f"lr-lb-add gr{number}" for number in (1, 2, 3))]
+    for number in range(cloud.random.randint(1, 3)):
+        ipv6 = cloud.has_ipv6 and cloud.chance()
+        vip, name = f"fd00:96::{number + 1}" if ipv6 else f"10.96.0.{number + 1}", f"service{number}"
+        cloud.add_balancer(name, vip, cloud.machines, ipv6=ipv6)
+        cloud.run(f"set load_balancer {name} options:reject=true options:hairpin_snat_ip='\"169.254.169.5 fd69::5\"'")
+        cloud.run(*(f"{place} {name}" for place in places))
+        cloud.addresses.append(vip)
+    backends = ",".join(f"{ip_address(each.v4)}:8080" for each in cloud.random.sample(cloud.machines, cloud.random.randint(1, 2)))
+    if cloud.chance():
+        cloud.run(f"--template lb-add nodeport ^NODEIP:80 {backends} tcp ipv4", *(f"{place} nodeport" for place in places))
+    else:
+        for number in (1, 2, 3):
+            name = f"nodeport{number}"
+            cloud.run(
+                f"lb-add {name} {PUBLIC}{10 + number}:80 {backends} tcp", f"lr-lb-add gr{number} {name}", f"ls-lb-add s{number} {name}"
+            )
+
+
+def _network_policies(cloud):
+    """Administrators' policies are in tier 1, and may pass a packet on to those of namespaces in tier 2."""
+    groups = ("ns1", "ns2")
+    cloud.run(*(f"pg-add {group} {_names(cloud.some(cloud.machines))}" for group in groups))
+    directions = (("to-lport", "outport", "src", ""), ("from-lport", "inport", "dst", "--apply-after-lb"))
+    for group, (direction, port, side, option) in product(groups, directions):
+        priorities = cloud.random.sample(range(29000, 30000), cloud.random.choice((0, 0, 2)))
+        rules = [(1, priority, cloud.random.choice(("pass", "drop", "allow-related"))) for priority in priorities]
+        rules += [(2, 1000, "drop"), (2, 1001, "allow-related"), (2, 1001, "allow-related")] if cloud.chance(0.4) else []
+        for tier, priority, verdict in rules:
+            traffic = "ip" if priority == 1000 else f"{cloud.peers(side, groups)} && {cloud.random.choice(SERVICES)}"
+            match = f"{port} == @{group} && {traffic}"
+            cloud.run(f"--may-exist --tier={tier} {option} acl-add {group} {direction} {priority} '{match}' {verdict}")
+
+
+# Incus
+
+
+def incus(cloud):
+    """Each network has a router and an uplink switch of its own. Some are peered."""
+    for number in (1, 2, 3):
+        _incus_network(cloud, number)
+    if cloud.chance():
+        for near, far in ((1, 2), (2, 1)):
+            cloud.run(f"lrp-add r{near} peer{near} 02:00:00:04:00:0{near} 10.0.7.{near}/24 peer=peer{far}")
+            cloud.run(f"lr-route-add r{near} 10.0.{far}.0/24 10.0.7.{far} peer{near}")
+    groups = ("acl1", "acl2")
+    cloud.run(*(f"pg-add {group} {_names(cloud.some(cloud.machines))}" for group in groups))
+    for group in cloud.some(groups, 0):
+        cloud.run(f"acl-add {group} to-lport 0 'outport == @{group} && ip' {cloud.random.choice(('reject', 'drop'))}")
+        for priority, verdict in ((300, "allow-related"), (300, "allow-related"), (400, "reject"), (500, "drop"))[
+            : cloud.random.randint(2, 4)
+        ]:
+            other = cloud.random.choice(("", "", "", *(f" && inport == @{each}" for each in groups)))
+            match = f"outport == @{group}{other} && {cloud.peers('src', groups)} && {cloud.random.choice(SERVICES)}"
+            cloud.run(f"--may-exist acl-add {group} to-lport {priority} '{match}' {verdict}")
+
+
+def _incus_network(cloud, number):
+    router = f"r{number}"
+    cloud.run(f"lr-add {router}", f"ls-add s{number}", f"ls-add ext{number}")
+    cloud.add_localnet(f"ext{number}", cloud.vlan)
+    cloud.attach(router, number, 1)
+    gateway = cloud.attach(router, PROVIDER, 10 + number, f"ext{number}")
+    cloud.add_default_routes(router, gateway)
+    member = f"--id=@m{number} create HA_Chassis chassis_name={cloud.random.choice(HOSTS)} priority=9"
+    cloud.run(member, f"--id=@g{number} create HA_Chassis_Group name={router} ha_chassis=@m{number}")
+    cloud.run(
+        f"set logical_router_port {gateway} ha_chassis_group=@g{number}",
+        f"set logical_switch_port s{PROVIDER}-{router} options:nat-addresses=router",
+    )
+    for outer, inner in list(zip(_addresses(PROVIDER, 10 + number), (f"10.0.{number}.0/24", f"fd00:{number}::/64")))[: 1 + cloud.has_ipv6]:
+        cloud.run(*[f"lr-nat-add {router} snat {outer} {inner}"] * cloud.chance(0.9))
+    machines = [cloud.add_machine(number, 10 + each) for each in range(cloud.random.randint(1, 3))]
+    cloud.run(f"lr-policy-add {router} 600 'inport == \"{router}-s{number}\" && ip4.src == 10.0.{number}.0/24' allow")
+    cloud.run(f"lr-policy-add {router} 500 'inport == \"{router}-s{number}\" && ip4' drop")
+    cloud.addresses.append(f"{PUBLIC}{10 + number}")
+    if cloud.chance():
+        cloud.add_balancer(f"forward{number}", cloud.public_address(), machines)
+        cloud.run(f"lr-lb-add {router} forward{number}", *[f"ls-lb-add s{number} forward{number}"] * cloud.chance())
+    if cloud.chance():
+        cloud.run(f"--stateless lr-nat-add {router} dnat_and_snat {cloud.public_address()} {ip_address(cloud.add_machine(number, 30).v4)}")
+
+
+SYSTEMS = (neutron, kubernetes, neutron, incus)
+
+
+def plan_cloud(seed):
+    """The network of a seed."""
+    cloud = Cloud(Random(seed))
+    cloud.vlan, cloud.has_ipv6 = cloud.random.choice((0, 0, 100)), cloud.chance()
+    SYSTEMS[seed % len(SYSTEMS)](cloud)
+    unmapped, tunnel = cloud.random.choice(HOSTS) if cloud.chance(0.15) else "", "vxlan" if cloud.chance(0.25) else "geneve"
+    for host in HOSTS:
+        cloud.settings[host] += [f"ovn-encap-type={tunnel}", *["ovn-bridge-mappings=physnet:br-ex"] * (host != unmapped)]
+    if cloud.chance(0.05):
+        cloud.run("set NB_Global . options:always_tunnel=true")
+    return cloud
+
+
+def bring_up(cloud):
+    """The planned network in the lab. Its machines are silent, and tests send frames in their name."""
+    lab = Network()
+    for number, host in enumerate(HOSTS, 1):
+        lab.node(host, f"192.168.0.{number}", central=number == 1)
+    lab.must(HOSTS[0], "ovn-sbctl set-connection ptcp:6642")
+    lab.lan("physnet", *((host, "eth1") for host in HOSTS))
+    for number, host in enumerate(HOSTS, 1):
+        own = (f"system-id={host}", "ovn-remote=tcp:192.168.0.1:6642", f"ovn-encap-ip=192.168.0.{number}")
+        settings = " ".join(f"external_ids:{each}" for each in (*own, *cloud.settings[host]))
+        plugged = (each.name for each in cloud.machines if each.node == host)
+        ports = (f"add-port br-int {name} -- set interface {name} type=internal external_ids:iface-id={name}" for name in plugged)
+        lab.must(host, " -- ".join(["ovs-vsctl add-br br-ex", "add-port br-ex eth1", f"set open . {settings}"]))
+        lab.wait(0.1)
+        lab.must(host, " -- ".join(["ovs-vsctl comment", *ports]))
+    lab.must(HOSTS[0], " -- ".join(["ovn-nbctl --wait=hv", *cloud.commands]))
+    # BFD between gateways needs some seconds.
+    lab.wait(4)
+    lab.must(HOSTS[0], "ovn-nbctl --wait=hv sync")
+    return lab

@@ -1,0 +1,114 @@
+"""Answers that depend on the way between hosts, on template variables, and on names that tenants choose."""
+
+from __future__ import annotations
+
+import pytest
+
+from pyovn.lab import load
+
+TENANTS = """
+hosts: 2
+switch:
+  red: {subnet: 10.0.1.0/24}
+  blue: {subnet: 10.0.2.0/24}
+vm:
+  a: {switch: red, host: node1, address: 10.0.1.2}
+  b: {switch: blue, host: node2, address: 10.0.2.2}
+  c: {switch: red, host: node2, address: 10.0.1.3}
+router:
+  r1: {switches: [red], outside: 172.16.0.10/24, gateway: node1}
+  r2: {switches: [blue], outside: 172.16.0.11/24, gateway: node2}
+"""
+
+
+@pytest.fixture
+def lab():
+    made = load(TENANTS)
+    for vm in made.vms.values():
+        vm.serve(80)
+    return made
+
+
+def change(lab, commands):
+    lab.must("node1", f"ovn-nbctl --wait=hv {commands}")
+
+
+def verdicts(lab, source, address, port=80):
+    """Whether a connection works, whether `pyovn why` says so, and whether a `must` line holds."""
+    lines = (f"pyovn why {source} {address} tcp/{port}", f"echo must {source} {address} tcp/{port} | pyovn check -")
+    connects = any(lab.sh(source, f"nc -z -w 3 {address} {port}").status == 0 for _ in range(2))
+    return connects, *({0: True, 1: False}[lab.sh("node1", line).status] for line in lines)
+
+
+def test_acl_behind_a_floating_ip_on_another_host_counts(lab):
+    change(lab, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2")
+    assert verdicts(lab, "a", "172.16.0.22") == (True, True, True)
+    lab.must("node1", "echo must a 172.16.0.22 tcp/80 > expected")
+    drop = """acl-add blue to-lport 1000 'outport == "b" && ip' drop"""
+    assert lab.sh("node1", f"ovn-nbctl --check=expected {drop}").status == 1
+    change(lab, drop)
+    assert verdicts(lab, "a", "172.16.0.22") == (False, False, False)
+    assert "ACL to-lport 1000 of switch blue" in lab.sh("node1", "pyovn why a 172.16.0.22 tcp/80").out
+
+
+def test_forwarded_port_of_another_tenant_is_reached(lab):
+    change(lab, "lb-add forward 172.16.0.23:8080 10.0.2.2:80 -- lr-lb-add r2 forward")
+    assert verdicts(lab, "a", "172.16.0.23", 8080) == (True, True, True)
+
+
+@pytest.mark.parametrize(("way", "passes"), [("geneve", False), ("vxlan", True), ("vlan", True), ("unmapped vlan", False)])
+def test_only_geneve_carries_the_input_port(lab, way, passes):
+    for host in ("node1", "node2") if way == "vxlan" else ():
+        lab.must(host, "ovs-vsctl set open . external_ids:ovn-encap-type=vxlan")
+    if "vlan" in way:
+        network = "outside" if way == "vlan" else "elsewhere"
+        change(lab, f"lsp-add-localnet-port red wire {network} -- set logical_switch_port wire tag_request=7")
+    lab.wait(1)
+    change(lab, "sync")
+    assert verdicts(lab, "a", "10.0.1.3") == (True, True, True)
+    change(lab, """acl-add red to-lport 1000 'inport == "a" && outport == "c" && ip' drop -- lr-policy-add r1 1 ip drop""")
+    assert verdicts(lab, "a", "10.0.1.3") == (passes,) * 3
+    assert lab.sh("node1", "echo never a c tcp/80 | pyovn check --well-behaved -").status == passes
+
+
+def test_node_port_with_a_template_address_is_seen(lab):
+    change(lab, "lrp-del-gateway-chassis r1-outside node1 -- set Logical_Router r1 options:chassis=node1")
+    change(lab, "create Chassis_Template_Var chassis=node1 variables:NODEIP=172.16.0.10")
+    change(lab, "--template lb-add nodeport ^NODEIP:30080 10.0.1.3:80 tcp ipv4 -- lr-lb-add r1 nodeport")
+    assert lab.sh("outside", "nc -z -w 3 172.16.0.10 30080").status == 0
+    assert lab.must("node1", "pyovn why internet c tcp/30080").startswith("yes")
+    assert "c@172.16.0.10" in lab.must("node1", "pyovn why --from internet --to any")
+
+
+def test_backend_that_calls_its_own_vip_sees_the_hairpin_address(lab):
+    change(lab, "lb-add own 10.96.0.1:80 10.0.1.2:80 -- ls-lb-add red own -- set load_balancer own options:hairpin_snat_ip=169.254.169.5")
+    change(lab, "acl-add red to-lport 1000 'ip4.src == 10.96.0.0/16' drop -- acl-add red from-lport 1000 ip allow-related")
+    assert verdicts(lab, "a", "10.96.0.1")[:2] == (True, True)
+
+
+def test_name_of_both_a_vm_and_a_network_is_unclear(lab):
+    change(lab, """set Logical_Switch_Port b 'external_ids:"neutron:port_name"=db'""")
+    change(lab, """set Logical_Switch red 'external_ids:"neutron:network_name"=db'""")
+    done = lab.sh("node1", "echo never internet db | pyovn check -")
+    assert done.status == 2 and "db is ambiguous; name one of these: b, switch:db" in done.out + done.err
+
+
+@pytest.mark.parametrize("ids", ["iface-id=c-typo", "iface-id-ver=2"])
+def test_requested_chassis_is_not_blamed_for_a_wrong_interface(lab, ids):
+    lab.must("node2", "ovs-vsctl set Interface c external_ids:iface-id-ver=1")
+    change(lab, "lsp-set-options c requested-chassis=node2 iface-id-ver=1")
+    lab.must("node2", f"ovs-vsctl set Interface c external_ids:{ids}")
+    change(lab, "sync")
+    said = lab.sh("node1", "pyovn why a c tcp/80").out
+    assert "external_ids:iface-id=c external_ids:iface-id-ver=1  # on node2" in said and "remove" not in said
+
+
+def test_fix_that_needs_a_host_is_not_called_verified(lab):
+    change(lab, "lsp-set-options c requested-chassis=node9")
+    assert "effect:  not verified" in lab.sh("node1", "pyovn why a c tcp/80").out
+
+
+def test_path_through_an_evpn_switch_is_unknown(lab):
+    change(lab, "set Logical_Switch red other_config:dynamic-routing-vni=10")
+    done = lab.sh("node1", "pyovn why a c tcp/80")
+    assert done.status == 2 and "uses EVPN" in done.out
