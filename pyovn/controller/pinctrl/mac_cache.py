@@ -7,6 +7,7 @@ gets an ARP or ND request, whose reply counts as use.
 from __future__ import annotations
 
 import logging
+from collections import Counter
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
@@ -32,9 +33,8 @@ log = logging.getLogger("mac_cache")
 SHARE = 3 / 16
 """The interval of statistics requests, and the age up to which a time stamp is recent enough, as fractions of the allowed age. Together
 they are less than half of it."""
-UNICAST_SHARE = 3 * SHARE
-"""Up to this fraction of the allowed age, a neighbor is asked by unicast. If two such requests have had no reply, its MAC address may have
-changed, and the following ones are broadcasts."""
+UNICASTS = 2
+"""After so many unicast requests without a reply, a neighbor's MAC address may have changed, and the following ones are broadcasts."""
 HEARD, SENT_TO, STATIONS = OFTable.MAC_CACHE_USE, OFTable.MAC_BINDING, OFTable.LOOKUP_FDB
 """The tables that count packets from neighbors, packets to neighbors, and packets from MAC addresses on switches."""
 
@@ -88,6 +88,8 @@ class Refresher:
         self._at = NEVER
         self._used: dict[tuple[int, Ageing], None] = {}
         self._questions: list[PacketOut] = []
+        self._unanswered: Counter[tuple[str, int]] = Counter()
+        """The requests for each MAC binding since its time stamp was updated, by uuid and time stamp."""
 
     def tick(self, now: float) -> Iterator[Message]:
         """Request statistics, and send ARP or ND requests to neighbors that only receive."""
@@ -95,6 +97,9 @@ class Refresher:
         self._at = min(self._at, now + period_s) if period_s != NEVER else NEVER
         if self._at <= now:
             self._at = now + period_s
+            for ref, timestamp in list(self._unanswered):
+                if (row := self._db.get(sb.MACBinding, ref)) is None or row.timestamp != timestamp:
+                    del self._unanswered[ref, timestamp]
             yield from (FlowStatsRequest(table=table) for table in (HEARD, SENT_TO, STATIONS))
         questions, self._questions = self._questions, []
         yield from questions
@@ -121,7 +126,8 @@ class Refresher:
             if table != SENT_TO:
                 yield Update(ageing.table, by_uuid(row.uuid), {"timestamp": wall_ms})
             elif isinstance(row, sb.MACBinding) and (HEARD, ageing) not in used:
-                self._questions.extend(question(self._db, row, unicast=wall_ms - row.timestamp < 1000 * UNICAST_SHARE * ageing.age_s))
+                self._unanswered[row.uuid, row.timestamp] += 1
+                self._questions.extend(question(self._db, row, unicast=self._unanswered[row.uuid, row.timestamp] <= UNICASTS))
 
 
 def question(db: Engine, row: sb.MACBinding, *, unicast: bool) -> Iterator[PacketOut]:

@@ -76,16 +76,22 @@ def test_what_is_in_use_gets_a_new_stamp(flow, wall_ms, row):
 
 
 @pytest.mark.parametrize("packets", [0, 5])
-@pytest.mark.parametrize(
-    ("wall_ms", "to", "target_mac"), [(LATER, "020000000009", "020000000009"), (4 * LATER, "ff" * 6, "00" * 6)], ids=["first", "unanswered"]
-)
-def test_a_neighbor_that_only_receives_is_asked_by_unicast_and_then_by_broadcast(packets, wall_ms, to, target_mac):
-    refresher = Refresher(network())
-    refresher.hear([seen(SENT_TO, NEIGHBOR, packets=packets)])
-    assert not list(refresher.operations(wall_ms))
-    (question,) = refresher.tick(0.0)
-    assert isinstance(question, PacketOut)
-    assert question.data.hex() == f"{to}020000000001080600010800060400010200000000010a000001{target_mac}0a000009"
+def test_a_neighbor_that_only_receives_is_asked_by_unicast_and_then_by_broadcast(packets):
+    db = network()
+    refresher = Refresher(db)
+
+    def request():
+        refresher.hear([seen(SENT_TO, NEIGHBOR, packets=packets)])
+        assert not list(refresher.operations(4 * LATER))
+        (question,) = refresher.tick(0.0)
+        assert isinstance(question, PacketOut)
+        return question.data.hex()
+
+    arp = "{}020000000001080600010800060400010200000000010a000001{}0a000009"
+    unicast, broadcast = arp.format("020000000009", "020000000009"), arp.format("ff" * 6, "00" * 6)
+    assert [request() for _ in range(3)] == [unicast, unicast, broadcast]
+    feed(db, sb.MACBinding, NEIGHBOR, logical_port="r-s", ip="10.0.0.9", mac="02:00:00:00:00:09", datapath=ROUTER, timestamp=2000)
+    assert request() == unicast
 
 
 def test_an_ipv6_neighbor_is_asked_at_its_own_addresses():
