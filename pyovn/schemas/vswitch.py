@@ -77,7 +77,7 @@ class Bridge(Table, table="Bridge", indexes=(("name",),)):
     """The datapath type: `system` or `netdev`."""
 
     datapath_version: str
-    """The version of the datapath."""
+    """`<unknown>` on the kernel module, and `<built-in>` on the other datapaths."""
 
     datapath_id: Annotated[str | None, EPHEMERAL]
     """The OpenFlow datapath id, 16 hexadecimal digits."""

@@ -6,8 +6,8 @@ from hypothesis import strategies as st
 
 from pyovn.controller.facts import zone_number
 from pyovn.controller.host.ct_zones import USERS, CtZones, User, arrange, restore, to_empty, zone_range
-from pyovn.schemas import sb
-from tests.controller.rows import OURS, feed, host, uuid
+from pyovn.schemas import sb, vswitch
+from tests.controller.rows import BRIDGE, OURS, feed, host, uuid
 
 
 @pytest.mark.parametrize(
@@ -97,3 +97,17 @@ def test_a_gateway_router_has_the_zone_that_it_asks_for_and_an_old_bridge_is_und
     assert zones.follow(0.0) == {1, 9}
     assert zones.of == {"lr_dnat": 1, "lrp": 3, "lr_snat": 9}
     assert User("lr_snat", 9) in db.items(USERS)
+
+
+@pytest.mark.parametrize(("version", "zone", "warnings"), [("<built-in>", "0", 1), ("<unknown>", "0", 0), ("<built-in>", "9", 0)])
+def test_the_hosts_zone_without_the_kernel_module_gets_one_warning(caplog, version, zone, warnings):
+    db = host()
+    feed(db, vswitch.Bridge, BRIDGE, name="br-int", datapath_version=version)
+    feed(db, sb.DatapathBinding, uuid(0x20), tunnel_key=1, external_ids={"name": "lr", "snat-ct-zone": zone})
+    feed(db, sb.PortBinding, uuid(0x21), logical_port="lrp", datapath=uuid(0x20), type="l3gateway", options={"l3gateway-chassis": "hv1"},
+         chassis=OURS, tunnel_key=1)  # fmt: skip
+    zones = CtZones(db)
+    for _ in range(2):
+        zones.follow(0.0)
+        zones.operations(db.get(vswitch.Bridge, BRIDGE), ())
+    assert caplog.text.count("snat-ct-zone=0 needs the openvswitch kernel module") == warnings

@@ -142,6 +142,7 @@ class CtZones:
         """The zones whose users have been gone since the Chassis row was missing."""
         self._spared_until = NEVER
         self._chassis: str | None = None
+        self._uses_shared = self._has_warned = False
 
     def restore(self, external_ids: Mapping[str, str]) -> None:
         """Restore the zones that the bridge stored."""
@@ -179,7 +180,7 @@ class CtZones:
             present = {user.name for user in users}
             self.spared = {name: number for name, number in self.spared.items() if name not in present}
         self.of = arrange(before, (*users, *starmap(User, self.spared.items())), span)
-        self._stored = {}
+        self._stored, self._uses_shared = {}, SHARED in self.of.values()
         for name in sorted({name for name, _ in before.items() ^ self.of.items()}):
             old, new = (CtZone(name, zones[name]) if name in zones else None for zones in (before, self.of))
             self._db.feed([Fact(CtZone, name, old, new)])
@@ -187,7 +188,10 @@ class CtZones:
 
     def operations(self, bridge: vswitch.Bridge, stale: Collection[int]) -> list[Operation]:
         """The operations that store the zones in the bridge, except those that are not flushed yet."""
-        held = bridge.external_ids
+        held, is_private = bridge.external_ids, self._uses_shared and bridge.datapath_version == "<built-in>"
+        if is_private and not self._has_warned:
+            log.warning("snat-ct-zone=0 needs the openvswitch kernel module; without it, SNAT can break the host's connections")
+        self._has_warned = is_private
         if self._stored and (held is self._stored or not any(key.startswith(PREFIX) for key, _ in held.items() ^ self._stored.items())):
             self._stored = held
             return []

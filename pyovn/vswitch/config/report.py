@@ -68,7 +68,7 @@ def report(applied: AppliedConfig, store: Store, *, counters: bool) -> list[Oper
     for uuid, active in ports.items():
         operations += _differences(store, db.Port, uuid, {"bond_active_slave": None if active is None else format_mac(active.mac)})
     for state in applied.bridges.values():
-        operations += _differences(store, db.Bridge, state.wanted.row.uuid, _of_bridge(state))
+        operations += _differences(store, db.Bridge, state.wanted.row.uuid, _of_bridge(applied, state))
         operations += _of_controllers(applied, store, state)
         operations += _of_mirrors(store, state) if counters else ()
     for top in store.rows(db.OpenvSwitch).values():
@@ -91,9 +91,12 @@ def _differences(store: Store, table: type[Table], uuid: str, wanted: Mapping[st
         yield Update(table, by_uuid(uuid), changed)
 
 
-def _of_bridge(state: BridgeState) -> dict[str, Any]:
+def _of_bridge(applied: AppliedConfig, state: BridgeState) -> dict[str, Any]:
     chosen = {"datapath_id": f"{state.bridge.datapath_id:016x}"} if state.bridge.datapath_id else {}
-    return {**chosen, "datapath_version": "<built-in>", **tree_status.of_bridge(state)}
+    # The provider is chosen before the first device opens. Like Open vSwitch, the switch does not know the module's version.
+    if not applied.is_opening:
+        chosen["datapath_version"] = "<built-in>" if applied.ofproto.datapath.follows_tracker else "<unknown>"
+    return {**chosen, **tree_status.of_bridge(state)}
 
 
 def _of_interface(applied: AppliedConfig, state: BridgeState, entry: PortState) -> dict[str, Any]:
