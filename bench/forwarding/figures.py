@@ -21,7 +21,7 @@ from forwarding.peers import put_first
 from pyovn.runtime.linux.netlink import Netlink
 from tests.integration import traffic
 from tests.integration.network import Network
-from tests.integration.traffic import during, inside, working
+from tests.integration.traffic import Going, during, inside, working
 
 WARM_S = 0.2
 LIMITED, LOGGED = 7001, 7002
@@ -32,7 +32,7 @@ MANY, SLOTS, ZONES = 1_000_000, 1_200_000, ",".join(map(str, range(40)))
 SWITCH = "ovs-vswitchd"
 SMALL = 64
 PACED = 10_000
-FLOOD = 3_000
+FLOOD, OVERFLOW = 3_000, 30_000
 BACK_S = 20.0
 """How long a killed switch has to come back."""
 
@@ -187,6 +187,38 @@ def million(way: Way, seconds: float) -> Found:
     return {"million": 100 * rate / empty, "million-memory": memory, "million-daemon": share, "failed": failed}
 
 
+def overflow(address: str, going: Going, *, count: int = 0) -> None:
+    """Send datagrams that nobody answers, each with other ports: `count` as fast as possible, or else at the rate `OVERFLOW`."""
+    ports = itertools.cycle(itertools.product(range(9000 + 20 * bool(count), 9020 + 20 * bool(count)), range(10_000, 60_000)))
+    began, sent = time.monotonic(), 0
+    with socket.socket(type=socket.SOCK_RAW, proto=socket.IPPROTO_UDP) as sender:
+        while going() and not 0 < count <= sent:
+            for target, source in itertools.islice(ports, 100):
+                sender.sendto(struct.pack(">4H", source, target, 8, 0), (address, 0))
+            sent += 100
+            time.sleep(0 if count else max(began + sent / OVERFLOW - time.monotonic(), 0))
+
+
+def full(way: Way, seconds: float) -> Found:
+    """New TCP connections a second, while another machine keeps the table of connections full."""
+    network, (client, _, address) = way.network, way.ends
+    limit = Path("/proc/sys/net/netfilter/nf_conntrack_max").read_text()
+    table = int(network.run("on hv1 ovs-appctl dpctl/ct-get-maxconns") if has_switch(network) else limit)
+    if table > MANY:
+        return {}
+    with exchanges.serving(network.namespace(way.machine)), contextlib.ExitStack() as stack:
+
+        def fill() -> None:
+            forget_connections(network)
+            with inside(client):
+                stack.enter_context(working(partial(overflow, address)))
+                overflow(address, during(BACK_S), count=table)
+
+        rate, failed = exchanges.rate(network.namespace("vm4"), "tcp", address, 1, seconds, forget=fill)
+    forget_connections(network)
+    return {"full": rate, "failed": failed}
+
+
 def restart(way: Way, _: float) -> Found:
     """Datagrams of an established exchange that are lost while the switch is killed and started again."""
     network = way.network
@@ -254,6 +286,7 @@ FIGURES: dict[str, Callable[[Way, float], Found]] = {
     "observed": observed,
     "flood": beside(["172.18.200.20"], "flood"),
     "scan": beside([f"172.18.200.{host}" for host in range(2, 255)], "scan"),
+    "full": full,
     "restart": restart,
     "million": million,
 }

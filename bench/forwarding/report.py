@@ -50,6 +50,7 @@ ROWS = {
     "flood-memory": Row("memory that the switch takes for them, MB", comparable=False),
     "scan": Row("left of TCP beside a scan of a network's ports, %", comparable=False),
     "scan-memory": Row("memory that the switch takes for it, MB", comparable=False),
+    "full": Row("new TCP connections a second, beside a flood that keeps the table full"),
     "restart": Row("lost at 10,000/s while the switch is killed and started", comparable=False),
     "million": Row("left of the queries with a million connections, %", comparable=False),
     "million-memory": Row("bytes of all maps for each of them", comparable=False),
