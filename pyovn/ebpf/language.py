@@ -15,7 +15,8 @@ import ctypes
 import inspect
 import platform
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Generic, TypeVar, get_args, get_origin
+from dataclasses import field, make_dataclass
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Generic, TypeVar, cast, get_args, get_origin
 
 u8 = Annotated[int, ctypes.c_uint8]
 u16 = Annotated[int, ctypes.c_uint16]
@@ -91,6 +92,19 @@ def offsetof(kind: type[Struct], name: str) -> int:
     return int(getattr(kind, name).offset)
 
 
+def as_dataclass(kind: type[Value]) -> type[Value]:
+    """A class with the same fields, which CPython reads faster; not for programs. The fields are numbers or arrays of Structs. It does
+    not cut numbers to the size of their fields."""
+    return make_dataclass(kind.__name__, [(name, Any, _zero(each)) for name, each, *_ in kind._fields_], slots=True)
+
+
+def _zero(kind: Any) -> Any:
+    if issubclass(kind, ctypes.Array):
+        element, places = as_dataclass(cast("Any", kind._type_)), range(cast("int", kind._length_))
+        return field(default_factory=lambda: [element() for _ in places])
+    return field(default=0)
+
+
 def wrap(number: int) -> int:
     """The low 64 bits, with a sign."""
     return ctypes.c_int64(number).value
@@ -164,6 +178,13 @@ class Atomic(Struct):
     def acquire(self) -> int:
         """The number. Later loads see all that was stored before the `change` that gave it this value."""
         return self.value if KEEPS_ORDER else self.fetch_add(0)
+
+    def release(self) -> None:
+        """Change the number from 1 to 0. Whoever changes it next sees all that was stored before."""
+        if KEEPS_ORDER:
+            self.value = 0
+        else:
+            self.change(1, 0)
 
     def compare_exchange(self, old: int, new: int) -> int:
         """Store `new` if the number is `old`; returns what it was."""

@@ -10,6 +10,7 @@ memory. Only programs write connections, and they take no locks for them.
     flow_table   megaflows and their masks           actions, meter       what they do
     conntrack    the action `ct`                     nat                  its translations
     connections  their table, over an `index`        stages, tuples       their states and time-outs, also for the Python datapath
+    tcp          its stages and windows              validation           checksums, lengths and flags of packets that meet `ct`
     fragments    their reassembly for `ct`, and the way back
     choice       the bucket of a select group, by the fields that the group names
     encap        tunnels by the program              tunnel_devices       tunnels by the kernel's devices

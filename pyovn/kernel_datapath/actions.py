@@ -22,6 +22,7 @@ from pyovn.kernel_datapath.settings import BY_DAEMON, PORTS, SETTINGS
 from pyovn.kernel_datapath.skb import Skb
 from pyovn.kernel_datapath.tuples import has_ports
 from pyovn.kernel_datapath.upcall import send_up
+from pyovn.kernel_datapath.validation import validate
 from pyovn.packet.slot import VLAN_PRESENT
 
 MAX_ACTIONS, CHANGES = 1 << 17, 4
@@ -109,6 +110,8 @@ def step(skb: Skb, packet: Packet) -> int:
     if kind == Kind.CT:
         ct = view(action.arguments, Ct)
         is_gathered = packet.current.key.frag != 0 and SETTINGS[0].gathered_families >> packet.wire.ends.family & 1 != 0
+        if not (is_gathered or packet.validity):
+            validate(skb, packet)
         outcome = _reassemble(skb, packet, ct.zone, index) if is_gathered else track(packet, ct)
         if outcome != AGAIN:
             return outcome

@@ -1,10 +1,16 @@
 """The table of connections: slots of an array, and an index from the tuple of each direction to the slot.
 
-There are no locks. Whoever changes a slot's `state` to BUSY owns it, and only the owner adds or removes its tuples; whoever meets a busy
-slot tries again. Whoever meets an expired connection, or wants its slot or tuple, ends it. A live one is never evicted.
+The index has no lock. Each slot has one, which a processor holds while it reads or changes the connection for a packet. A processor that
+changes a slot's `state` to BUSY, under that lock, *owns* the slot. Only the owner adds or removes the slot's tuples and fills it, and the
+exchange by which it gives the slot up publishes all that it has written. A processor that meets a busy slot, or waits too long for a lock,
+tries its action again. No processor holds two locks. A processor that meets an expired connection, or wants its slot or tuple, ends it.
 
-An owner gives a slot up by an exchange, which publishes all that it has written. So whoever relies on a slot's contents reads its state by
-`acquire` first, or changes it. The index leads to a tuple by its address, which keeps these two loads in order on every processor.
+The index is read without a lock, so a slot that it leads to may have another connection by then. Its tuple is compared again under the
+lock.
+
+A zone takes free slots only while it has its *share* (`has_share`). So some slots stay free for the other zones, whatever one zone does.
+Beyond its share, a zone's new connection replaces one that is not assured, in a zone that is at least as large. An assured connection is
+never evicted.
 """
 
 from __future__ import annotations
@@ -12,9 +18,11 @@ from __future__ import annotations
 from typing import Annotated
 
 from pyovn.ebpf.language import Array, Atomic, PerCpu, Struct, be32, i64, random32, separate, sizeof, u8, u32, view
+from pyovn.kernel_datapath.counters import Reason, count
 from pyovn.kernel_datapath.index import ENTRIES, ENTRIES_IN_USE, NUMBER, Bucket, entry_of, mix, scaled
 from pyovn.kernel_datapath.key import Label, Tuple
 from pyovn.kernel_datapath.settings import SETTINGS
+from pyovn.kernel_datapath.tcp import Conversation
 
 SECOND = 1_000_000_000
 FREE, BUSY = 0, 2**63 - 1
@@ -24,9 +32,12 @@ ORIGINAL, REPLY = 0, 1
 NOWHERE = -1
 """A *place* is twice the number of a slot, plus a direction."""
 MAX_STAGES, MAX_POLICIES = 32, 1024
-_REST = SECOND // 10
-"""A slot is not used again at once, because another processor may still be reading it."""
-_SLOT_TRIES = 128
+SHARE = 8
+"""A zone may hold so many times as many slots as are free."""
+_SLOT_TRIES, _LOCK_TRIES = 128, 256
+_VICTIM_TRIES, _VICTIMS = 64, 8
+"""An eviction looks at so many random slots at most, and chooses among so many connections."""
+_SLOTS_FOR_A_SOURCE_BUCKET, _LISTED_FOR_A_SOURCE = 16, 4
 
 
 class Connection(Struct):
@@ -38,12 +49,15 @@ class Connection(Struct):
     label: Label
     mark: be32
     began_s: u32
-    acknowledged: Annotated[list[u32], 2]
-    """The last acknowledgment number of each direction."""
+    lock: Atomic
     exists: u8
     is_replied: u8
     nat: u8
     """The NAT bits of `ct_state` in the original direction."""
+    is_assured: u8
+    is_listed: u8
+    """Whether `SOURCE_INDEX` may lead to it."""
+    tcp: Conversation
 
 
 class Zone(Struct):
@@ -67,6 +81,15 @@ class Hand(Struct):
     slot: i64
 
 
+class _Victim(Struct):
+    """The best connection to evict so far."""
+
+    slot: i64
+    state: i64
+    zone_count: i64
+    candidates: i64
+
+
 class _TupleWords(Struct):
     at: Annotated[list[i64], sizeof(Tuple) // 8]
 
@@ -76,8 +99,17 @@ def buckets_for(slots: int) -> int:
     return 2 * slots // ENTRIES_IN_USE
 
 
+def source_buckets_for(slots: int) -> int:
+    """The size of the index of sources."""
+    return slots // _SLOTS_FOR_A_SOURCE_BUCKET
+
+
 CONNECTIONS = Array("ct_slots", Connection, 1 << 18)
 CONNECTION_INDEX = Array("ct_index", Bucket, buckets_for(CONNECTIONS.length))
+SOURCE_INDEX = Array("ct_sources", Bucket, source_buckets_for(CONNECTIONS.length))
+"""From a source address and port to some of its connections for which SNAT has made a choice. A full bucket takes no more."""
+USED = Array("ct_used", Atomic, 1)
+"""The sum of the zones' counts."""
 ZONES = Array("ct_zones", Zone, 1 << 16)
 POLICIES = Array("ct_policy", Policy, MAX_POLICIES)
 _HAND = PerCpu("ct_hand", Hand, 1)
@@ -148,40 +180,163 @@ def claim(ends: Tuple, place: int, now: int) -> int:
     return TAKEN
 
 
+def _source_digest(original: Tuple) -> int:
+    at = view(original, _TupleWords).at
+    return mix(mix(mix(SETTINGS[0].secret, at[0]), at[1]), original.zone << 32 | original.protocol << 16 | original.sport)
+
+
+def _source_bucket(digest: int) -> Bucket:
+    return SOURCE_INDEX[scaled(digest, source_buckets_for(SETTINGS[0].connection_buckets * ENTRIES_IN_USE // 2))]
+
+
+@separate
+def find_source(original: Tuple, now: int) -> int:
+    """The slot of a listed connection with the same source, or NOWHERE. Its contents may change at any time."""
+    digest = _source_digest(original)
+    entries = _source_bucket(digest).entries
+    wanted = entry_of(digest, 0)
+    for position in range(ENTRIES):
+        slot = entries[position].value ^ wanted
+        if not slot & ~NUMBER and _has_source(original, slot, now):
+            return slot
+    return NOWHERE
+
+
+@separate
+def _has_source(original: Tuple, slot: int, now: int) -> bool:
+    connection = CONNECTIONS[slot]
+    state = connection.state.acquire()
+    other = connection.tuples[ORIGINAL]
+    if not now < state < BUSY:
+        return False
+    return other.src == original.src and other.sport == original.sport and other.zone == original.zone
+
+
+@separate
+def list_source(slot: int) -> None:
+    """Let `find_source` find a slot that one owns. Only a few connections of one source are listed, so that it cannot fill a bucket."""
+    connection = CONNECTIONS[slot]
+    digest = _source_digest(connection.tuples[ORIGINAL])
+    entries = _source_bucket(digest).entries
+    wanted = entry_of(digest, 0)
+    listed = 0
+    for position in range(ENTRIES):
+        entry = entries[position]
+        if not entry.value and entry.change(0, wanted | slot):
+            connection.is_listed = True
+            break
+        listed += not (entry.value ^ wanted) & ~NUMBER
+        if listed >= _LISTED_FOR_A_SOURCE:
+            break
+
+
+@separate
+def _unlist_source(slot: int) -> None:
+    connection = CONNECTIONS[slot]
+    digest = _source_digest(connection.tuples[ORIGINAL])
+    entries = _source_bucket(digest).entries
+    wanted = entry_of(digest, slot)
+    connection.is_listed = False
+    for position in range(ENTRIES):
+        if entries[position].value == wanted and entries[position].change(wanted, 0):
+            break
+
+
+def lock(connection: Connection) -> bool:
+    """False if another processor keeps the lock for long."""
+    return connection.lock.change(0, 1) or _wait_for(connection.lock)
+
+
+@separate
+def _wait_for(held: Atomic) -> bool:
+    for _ in range(_LOCK_TRIES):  # noqa: SIM110
+        if not held.value and held.change(0, 1):
+            return True
+    return False
+
+
+def add_to_count(zone: int, amount: int) -> None:
+    """Count connections that begin or end."""
+    ZONES[zone].count.add(amount)
+    USED[0].add(amount)
+
+
+def has_share(zone: int) -> bool:
+    """Whether a zone may take a free slot."""
+    return ZONES[zone].count.value < SHARE * (SETTINGS[0].usable_slots - USED[0].value)
+
+
 @separate
 def take_slot(now: int) -> int:
-    """Own a slot that is free or has expired; NOWHERE if the table is full."""
+    """Own a slot that is free or has expired; NOWHERE if none is found soon."""
     hand = _HAND[0]
     usable = SETTINGS[0].usable_slots
     for attempt in range(_SLOT_TRIES):
         hand.slot = random32() * usable >> 32 if attempt or hand.slot + 1 >= usable else hand.slot + 1
         state = CONNECTIONS[hand.slot].state.value
-        if usable and state <= now and _empty(hand.slot, state):
+        if usable and state <= now and _empty(hand.slot, state, False):
             return hand.slot
     return NOWHERE
 
 
 @separate
-def _empty(slot: int, state: int) -> bool:
+def evict(zone: int, now: int) -> int:
+    """Own the slot of a connection that has expired or is not assured, for a new one of this zone; NOWHERE if none is found soon."""
+    victim = _Victim(NOWHERE, 0, ZONES[zone].count.value)
+    for _ in range(_VICTIM_TRIES):
+        if _consider_random_slot(victim, now):
+            break
+    is_alive = victim.state > now
+    if victim.slot == NOWHERE or not _empty(victim.slot, victim.state, is_alive):
+        return NOWHERE
+    if is_alive:
+        count(Reason.CONNTRACK_EVICTED)
+    return victim.slot
+
+
+@separate
+def _consider_random_slot(victim: _Victim, now: int) -> bool:
+    """Whether the search may end."""
+    usable = SETTINGS[0].usable_slots
+    slot = random32() * usable >> 32
+    connection = CONNECTIONS[slot]
+    state = connection.state.value
+    if not usable or state == BUSY or not connection.exists or (state > now and connection.is_assured):
+        return False
+    zone_count = ZONES[connection.tuples[ORIGINAL].zone].count.value
+    if state <= now or zone_count >= victim.zone_count:
+        victim.slot = slot
+        victim.state = state
+        victim.zone_count = zone_count
+    victim.candidates += victim.slot != NOWHERE
+    return state <= now or victim.candidates >= _VICTIMS
+
+
+@separate
+def _empty(slot: int, state: int, spares_assured: int) -> bool:
     """Own a slot and remove its connection, unless its state has changed."""
     connection = CONNECTIONS[slot]
-    if not connection.state.change(state, BUSY):
+    if not lock(connection):
         return False
-    if connection.exists:
+    is_owned = not (spares_assured and connection.is_assured) and connection.state.change(state, BUSY)
+    connection.lock.release()
+    if is_owned and connection.exists:
         connection.exists = False
         withdraw(connection.tuples[REPLY], 2 * slot + REPLY)
         withdraw(connection.tuples[ORIGINAL], 2 * slot)
-        ZONES[connection.tuples[ORIGINAL].zone].count.add(-1)
-    return True
+        if connection.is_listed:
+            _unlist_source(slot)
+        add_to_count(connection.tuples[ORIGINAL].zone, -1)
+    return is_owned
 
 
-def end(slot: int, state: int, now: int) -> bool:
+def end(slot: int, state: int) -> bool:
     """End a connection, unless its state has changed."""
-    return state != BUSY and _empty(slot, state) and CONNECTIONS[slot].state.change(BUSY, min(state, now) + _REST)
+    return state != BUSY and _empty(slot, state, False) and CONNECTIONS[slot].state.change(BUSY, FREE)
 
 
 def expire(slot: int, now: int) -> bool:
     """End a connection if its time is over."""
     connection = CONNECTIONS[slot]
     state = connection.state.value
-    return state <= now and connection.exists != 0 and end(slot, state, now)
+    return state <= now and connection.exists != 0 and end(slot, state)

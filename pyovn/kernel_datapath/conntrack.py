@@ -1,19 +1,26 @@
-"""The action `ct`: find a packet's connection, tell the key about it, and commit new ones."""
+"""The action `ct`: find a packet's connection, tell the key about it, and commit new ones.
+
+A packet may pass `ct` several times in one zone. Only the first pass advances its connection; the key shows that it has happened.
+"""
 
 from __future__ import annotations
 
 from pyovn.ebpf.language import Struct, be32, clear, separate, u8, u16
-from pyovn.kernel_datapath import connections, stages
-from pyovn.kernel_datapath.connections import BUSY, CONNECTIONS, FREE, NOWHERE, ORIGINAL, REPLY, SECOND, STAGE, ZONES, Connection
+from pyovn.kernel_datapath import connections, stages, tcp
+from pyovn.kernel_datapath.connections import BUSY, CONNECTIONS, FREE, NOWHERE, ORIGINAL, SECOND, STAGE, ZONES, Connection
 from pyovn.kernel_datapath.counters import AGAIN, GO_ON, Reason, drop
 from pyovn.kernel_datapath.key import Label, Packet, Tracked, Tuple
-from pyovn.kernel_datapath.nat import DNAT, SNAT, Nat, choose_reply, nat_bits, translate
+from pyovn.kernel_datapath.nat import DNAT, SNAT, Nat, choose_reply, has_new_source_port, keeps_mappings, nat_bits, translate
 from pyovn.kernel_datapath.settings import SETTINGS
 from pyovn.kernel_datapath.tuples import NO_TYPE, counterpart, has_ports, invert, is_icmp
+from pyovn.kernel_datapath.validation import VALID
 from pyovn.packet.flow import TCP
 
 NEW, ESTABLISHED, RELATED, IS_REPLY, INVALID, TRACKED = (1 << bit for bit in range(6))
 """Bits of `ct_state`."""
+_END = -1
+"""In place of an outcome: the connection has to end before the packet tries again."""
+_SEARCHES = 8
 
 
 class Ct(Struct):
@@ -31,28 +38,33 @@ class Ct(Struct):
 
 @separate
 def track(packet: Packet, ct: Ct) -> int:
-    """The outcome of the action for a packet that is not a fragment."""
-    key = packet.current.key
+    """The outcome of the action for a packet that has been validated."""
+    tracked = packet.current.key.ct
+    if packet.validity != VALID:
+        return _tell_invalid(tracked, ct)
+    earlier = tracked.state if tracked.original.zone == ct.zone and not tracked.state & INVALID else 0
+    place = NOWHERE
     # A packet that this zone has translated looks like an inverted packet of the other direction.
-    if key.ct.state & (SNAT | DNAT) and key.ct.original.zone == ct.zone and _track_translated(packet, ct):
-        return GO_ON
-    if not _set_wanted(packet, ct.zone, False):
-        return _tell_invalid(key.ct, ct)
-    place = connections.find(packet.wanted, NOWHERE)
+    if earlier & (SNAT | DNAT) and _set_wanted(packet, ct.zone, True):
+        place = connections.find(packet.wanted, NOWHERE)
     if place == NOWHERE:
-        return _track_new(packet, ct)
+        if earlier & (SNAT | DNAT):
+            earlier = 0
+        if not _set_wanted(packet, ct.zone, False):
+            return _tell_invalid(tracked, ct)
+        place = connections.find(packet.wanted, NOWHERE)
+        if place == NOWHERE:
+            return _track_new(packet, ct)
     connection = CONNECTIONS[place >> 1]
+    if not connections.lock(connection):
+        return AGAIN
     state = connection.state.acquire()
-    if state == BUSY or not connection.exists or connection.tuples[place & 1] != packet.wanted:
-        return AGAIN
-    is_error = packet.current.quote.family
-    if state <= packet.now or (ct.force and place & REPLY and not is_error):
-        connections.end(place >> 1, state, packet.now)
-        return AGAIN
-    if is_error:
-        _tell(packet, ct, connection, place & 1, RELATED)
-        return GO_ON
-    return _continue(packet, ct, connection, place, state)
+    outcome = AGAIN if state == BUSY else _track_known(packet, ct, connection, place & 1, earlier)
+    connection.lock.release()
+    if outcome != _END:
+        return outcome
+    connections.end(place >> 1, state)
+    return AGAIN
 
 
 @separate
@@ -85,66 +97,71 @@ def _set_wanted(packet: Packet, zone: int, is_inverted: int) -> bool:
         inverse = Tuple()
         invert(inverse, wanted)
         packet.wanted = inverse
-    return protocol != TCP or stages.are_valid(headers.tcp_flags)
-
-
-def _track_translated(packet: Packet, ct: Ct) -> bool:
-    """A connection is translated once. False if the packet has to be tracked as it is."""
-    if not _set_wanted(packet, ct.zone, True):
-        return False
-    place = connections.find(packet.wanted, NOWHERE)
-    if place == NOWHERE:
-        return False
-    connection = CONNECTIONS[place >> 1]
-    if ct.force and place & 1 == ORIGINAL:
-        connections.end(place >> 1, connection.state.value, packet.now)
-        return False
-    _exchange_marks(packet.current.key.ct, ct, connection)
     return True
 
 
-def _continue(packet: Packet, ct: Ct, connection: Connection, place: int, state: int) -> int:
-    direction = place & 1
-    stage = _next_stage(packet, connection, direction, state & STAGE)
-    if stage == stages.INVALID:
-        return _tell_invalid(packet.current.key.ct, ct)
-    if stage == stages.REOPEN:
-        connections.end(place >> 1, state, packet.now)
+@separate
+def _track_known(packet: Packet, ct: Ct, connection: Connection, direction: int, earlier: int) -> int:
+    """Under the connection's lock. `earlier` is the `ct_state` from a pass in the same zone, or 0."""
+    if not connection.exists or connection.tuples[direction] != packet.wanted:
         return AGAIN
-    after = state if stage == stages.REFUSED else state_for(ct.zone, stage, packet.now)
-    if after != state and not connection.state.change(state, after):
-        return AGAIN
-    if direction and not connection.is_replied:
-        connection.is_replied = True
-    _tell(packet, ct, connection, direction, ESTABLISHED if connection.is_replied else NEW)
-    if stage == stages.REFUSED:
-        connections.end(place >> 1, state, packet.now)
+    translated = earlier & (SNAT | DNAT)
+    if translated:
+        direction ^= 1
+    is_error = packet.current.quote.family
+    state = connection.state.value
+    # A reset that has ended its connection still needs it in later passes.
+    if state <= packet.now and not (earlier and state & STAGE == stages.Stage.TCP_CLOSE):
+        return _END
+    if ct.force and direction and not is_error:
+        return _END
+    if not (earlier or is_error):
+        outcome = _advance(packet, connection, direction, ct.zone)
+        if outcome & tcp.REOPENS:
+            return _END
+        if outcome & tcp.REJECTS:
+            return _tell_invalid(packet.current.key.ct, ct)
+    if ct.commit and not connection.is_replied:
+        packet.has_share |= connections.has_share(ct.zone)
+    _tell(packet, ct, connection, direction, translated | (RELATED if is_error else ESTABLISHED if connection.is_replied else NEW))
     return GO_ON
 
 
 @separate
-def _next_stage(packet: Packet, connection: Connection, direction: int, stage: int) -> int:
-    protocol = packet.wanted.protocol
-    is_replied = connection.is_replied | direction
-    if protocol != TCP:
-        return stages.next_datagram_stage(stage, protocol, is_replied, packet.now // SECOND - connection.began_s > stages.STREAM_S)
-    flags = packet.current.key.headers.tcp_flags
-    is_expected = flags & stages.RST != 0 and packet.sequence == connection.acknowledged[1 - direction]
-    stage = stages.next_tcp_stage(stage, flags, direction, is_replied, is_expected)
-    if stage > stages.INVALID and flags & stages.ACK and connection.acknowledged[direction] != packet.acknowledgment:
-        connection.acknowledged[direction] = packet.acknowledgment
-    return stage
+def _advance(packet: Packet, connection: Connection, direction: int, zone: int) -> int:
+    """Update a connection for a packet; returns an outcome as in `tcp`."""
+    state = connection.state.value
+    if packet.wanted.protocol == TCP:
+        status = connection.is_replied * tcp.REPLIED | connection.is_assured * tcp.ASSURED | SETTINGS[0].checks_sequence * tcp.STRICT
+        outcome = tcp.advance(connection.tcp, packet.segment, state & STAGE, direction, status)
+    else:
+        is_old = packet.now // SECOND - connection.began_s > stages.STREAM_S
+        stage = stages.next_datagram_stage(state & STAGE, direction, connection.is_replied, is_old)
+        outcome = stage | tcp.RENEWS | stages.is_lasting(stage) * tcp.ASSURES
+    if outcome & tcp.REOPENS:
+        return outcome
+    connection.state.value = _state_after(outcome, state, zone, packet.now)
+    if outcome & tcp.ASSURES:
+        connection.is_assured = True
+    if direction and not outcome & tcp.REJECTS:
+        connection.is_replied = True
+    return outcome
 
 
-def state_for(zone: int, stage: int, now: int) -> int:
-    """The state of a connection that has just had a packet."""
-    return now + connections.POLICIES[ZONES[zone].policy].seconds[stage] * SECOND & ~STAGE | stage
+def _state_after(outcome: int, state: int, zone: int, now: int) -> int:
+    seconds = connections.POLICIES[ZONES[zone].policy].seconds
+    stage = outcome & STAGE
+    limit = outcome >> tcp.LIMIT_SHIFT & STAGE
+    expires = now + seconds[stage] * SECOND if outcome & tcp.RENEWS else now - STAGE if outcome & tcp.ENDS else state
+    if limit:
+        expires = min(expires, now + seconds[limit] * SECOND)
+    return expires & ~STAGE | stage
 
 
 @separate
 def _track_new(packet: Packet, ct: Ct) -> int:
     tracked = packet.current.key.ct
-    stage = stages.first_stage(packet.wanted.protocol, packet.current.key.headers.tcp_flags, packet.wanted.dport)
+    stage = stages.first_stage(packet.wanted.protocol, packet.segment.kind, packet.wanted.dport)
     if stage == stages.INVALID or packet.current.quote.family:
         return _tell_invalid(tracked, ct)
     if not ct.commit:
@@ -156,8 +173,21 @@ def _track_new(packet: Packet, ct: Ct) -> int:
     limit = zone.limit - 1 if zone.limit else SETTINGS[0].default_zone_limit
     if limit and zone.count.value >= limit:
         return drop(Reason.DROP_ZONE_FULL)
-    slot = connections.take_slot(packet.now)
+    slot = _find_room(packet, ct.zone)
     return drop(Reason.DROP_CONNTRACK_FULL) if slot == NOWHERE else _commit(packet, ct, slot, stage)
+
+
+@separate
+def _find_room(packet: Packet, zone: int) -> int:
+    """Own a slot. VMs share the zones of their routers, so a packet that has had room in one zone gets a free slot in the next ones too."""
+    packet.has_share |= connections.has_share(zone)
+    for _ in range(_SEARCHES):
+        slot = connections.take_slot(packet.now) if packet.has_share else NOWHERE
+        if slot == NOWHERE:
+            slot = connections.evict(zone, packet.now)
+        if slot != NOWHERE or not packet.has_share:
+            return slot
+    return NOWHERE
 
 
 def _commit(packet: Packet, ct: Ct, slot: int, stage: int) -> int:
@@ -172,18 +202,31 @@ def _commit(packet: Packet, ct: Ct, slot: int, stage: int) -> int:
         connections.withdraw(packet.wanted, 2 * slot)
         connection.state.change(BUSY, FREE)
         return drop(Reason.DROP_NAT_EXHAUSTED)
+    _fill(packet, ct, slot, stage)
+    return GO_ON
+
+
+@separate
+def _fill(packet: Packet, ct: Ct, slot: int, stage: int) -> None:
+    """Complete a slot that has its tuples, and give it up."""
+    connection = CONNECTIONS[slot]
     clear(connection.label)
     connection.mark = 0
     connection.began_s = packet.now // SECOND
-    connection.acknowledged[ORIGINAL] = packet.acknowledgment
-    connection.acknowledged[REPLY] = 0
     connection.is_replied = False
+    connection.is_assured = False
     connection.nat = nat_bits(connection)
     connection.exists = True
-    ZONES[ct.zone].count.add(1)
+    outcome = stage | tcp.RENEWS
+    if packet.wanted.protocol == TCP:
+        clear(connection.tcp)
+        outcome = tcp.begin(connection.tcp, packet.segment)
+    # A connection that has the only address and its own port needs no record: the next one makes the same choice.
+    if keeps_mappings(ct.nat) and (ct.nat.addresses > 1 or has_new_source_port(connection)):
+        connections.list_source(slot)
+    connections.add_to_count(ct.zone, 1)
     _tell(packet, ct, connection, ORIGINAL, NEW)
-    connection.state.change(BUSY, state_for(ct.zone, stage, packet.now))
-    return GO_ON
+    connection.state.change(BUSY, _state_after(outcome, 0, ct.zone, packet.now))
 
 
 @separate
@@ -193,7 +236,7 @@ def _tell(packet: Packet, ct: Ct, connection: Connection, direction: int, state:
     tracked.state = TRACKED | state | direction * IS_REPLY
     _exchange_marks(tracked, ct, connection)
     _tell_original(tracked, connection.tuples[ORIGINAL])
-    if ct.nat.kind and connection.nat and (ct.commit or state != NEW):
+    if ct.nat.kind and connection.nat and not state & (SNAT | DNAT) and (ct.commit or state != NEW):
         translate(packet.current, connection, direction)
 
 

@@ -1,4 +1,4 @@
-"""Why packets go to the daemon or are dropped. Each reason is a counter of `coverage/show`."""
+"""Why packets go to the daemon, are dropped or are invalid, and evictions. Each reason is a counter of `coverage/show`."""
 
 from __future__ import annotations
 
@@ -44,6 +44,8 @@ class Reason(IntEnum):
     DROP_FRAGMENT_NO_ROOM = auto()
     DROP_FRAGMENT_EXPIRED = auto()
     """Counted when its slot is used again."""
+    CONNTRACK_EVICTED = auto()
+    CONNTRACK_BAD_CHECKSUM = auto()
 
 
 COUNTERS = Array("counters", Atomic, 64)

@@ -53,7 +53,6 @@ class Name(Struct):
 
     ends: Tuple
     identification: u32
-    in_port: u32
 
 
 class Datagram(Struct):
@@ -64,6 +63,8 @@ class Datagram(Struct):
     returned: i64
     """A complete datagram's slot is free when the daemon has returned it as often as it has users."""
     name: Name
+    in_port: u32
+    """Of the fragment that came first. The others may come by other ports, such as the members of a bond."""
     waiting: u32
     """The number of its fragments, until it is complete."""
     received: u32
@@ -104,6 +105,7 @@ class _Part(Struct):
     """The fragment at hand, and the slots that it might take."""
 
     name: Name
+    in_port: i64
     start: i64
     end: i64
     has_more: i64
@@ -141,7 +143,7 @@ def gather(skb: Skb, packet: Packet, zone: int) -> int:
         FATES[tally_of(part.name.ends.family, Fate.TOO_SMALL)].total.add(1)
         return drop(Reason.DROP_FRAGMENT_INVALID)
     part.name.ends.zone = zone
-    part.name.in_port = packet.current.key.in_port
+    part.in_port = packet.current.key.in_port
     shelf = scaled(digest_of(part.name.ends, settings.secret ^ part.name.identification), SHELVES)
     lock = _LOCKS[shelf]
     if not lock.change(0, 1):
@@ -216,6 +218,7 @@ def _slot_for(part: _Part, first: int, now: int) -> int:
     clear(datagram)
     clear(CONTENTS[number].seen)
     datagram.name = part.name
+    datagram.in_port = part.in_port
     return number
 
 
@@ -232,7 +235,7 @@ def _consider(part: _Part, number: int, now: int) -> bool:
             return True
         if _is_older(datagram, part.oldest):
             part.oldest = number
-        if datagram.name.in_port == part.name.in_port:
+        if datagram.in_port == part.in_port:
             part.own += 1
             if _is_older(datagram, part.oldest_own):
                 part.oldest_own = number
@@ -408,7 +411,7 @@ def _load(skb: Skb, at: int, number: int, start: int, end: int) -> bool:
         offset = start + chunk * _CHUNK
         if offset >= end:
             break
-        if skb.load_bytes(at + chunk * _CHUNK, _unit_at(number, offset), _chunk_of(end - offset)):
+        if skb.load_bytes(at + chunk * _CHUNK, unit_at(number, offset), _chunk_of(end - offset)):
             return False
     return True
 
@@ -420,12 +423,13 @@ def _store(skb: Skb, at: int, number: int, start: int, end: int) -> bool:
         offset = start + chunk * _CHUNK
         if offset >= end:
             break
-        if skb.store_bytes(at + chunk * _CHUNK, _unit_at(number, offset), _chunk_of(end - offset), RECOMPUTE_CSUM):
+        if skb.store_bytes(at + chunk * _CHUNK, unit_at(number, offset), _chunk_of(end - offset), RECOMPUTE_CSUM):
             return False
     return True
 
 
-def _unit_at(number: int, offset: int) -> _Unit:
+def unit_at(number: int, offset: int) -> _Unit:
+    """The payload of a slot from an offset on."""
     return CONTENTS[number].payload[below(offset // _UNIT, _UNITS)]
 
 

@@ -152,6 +152,23 @@ class Branch(Struct):
     """The ends of the packet in an ICMP error, as in a connection."""
 
 
+class Segment(Struct):
+    """The fields of a TCP segment that connection tracking needs."""
+
+    kind: u8
+    """See `stages.kind_of`."""
+    flags: u8
+    window: u16
+    sequence: u32
+    end: u32
+    """The sequence number behind it. SYN and FIN count."""
+    acknowledgment: u32
+    highest: u32
+    """The highest number that it acknowledges, also selectively."""
+    options: u8
+    """See `tcp`."""
+
+
 class Layers(Struct):
     """Where a frame's headers are."""
 
@@ -175,8 +192,11 @@ class Packet(Struct):
     length: i64
     """Of the frame as it arrived, without a tunnel's headers."""
     layers: Layers
-    sequence: u32
-    acknowledgment: u32
+    validity: i64
+    """What `validation` has found; 0 until `ct` needs it."""
+    segment: Segment
+    has_share: i64
+    """Whether a zone has had room for the packet's connection; see `connections.has_share`."""
     wire: Headers
     wire_quote: Tuple
     """What the frame's bytes say at the moment."""

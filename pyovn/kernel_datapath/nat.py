@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyovn.ebpf.language import Struct, i64, random32, separate, u8, u16, u32
-from pyovn.kernel_datapath.connections import CLAIMED, CONNECTIONS, ORIGINAL, REPLY, SECOND, Connection, claim
+from pyovn.kernel_datapath.connections import CLAIMED, CONNECTIONS, NOWHERE, ORIGINAL, REPLY, SECOND, Connection, claim, find_source
 from pyovn.kernel_datapath.index import NUMBER, mix
 from pyovn.kernel_datapath.key import Address, Branch, Tuple
 from pyovn.kernel_datapath.settings import SETTINGS
@@ -48,6 +48,10 @@ def choose_reply(slot: int, nat: Nat, now: int) -> bool:
     invert(connection.tuples[REPLY], connection.tuples[ORIGINAL])
     if not nat.kind & (SNAT | DNAT):
         return claim(connection.tuples[REPLY], 2 * slot + REPLY, now) == CLAIMED
+    if keeps_mappings(nat) and _propose_mapping(connection, nat, now):
+        if claim(connection.tuples[REPLY], 2 * slot + REPLY, now) == CLAIMED:
+            return True
+        invert(connection.tuples[REPLY], connection.tuples[ORIGINAL])
     search = _Search(slot, now, random32())
     settings = SETTINGS[0]
     for _ in range(_ROWS):
@@ -57,6 +61,48 @@ def choose_reply(slot: int, nat: Nat, now: int) -> bool:
             return False
     settings.short_search_until = now + SECOND
     return False
+
+
+def keeps_mappings(nat: Nat) -> bool:
+    """Whether a source address and port gets the same translation for all destinations (RFC 4787, REQ-1)."""
+    return nat.kind == SNAT and nat.addresses != 0 and not nat.is_random
+
+
+@separate
+def _propose_mapping(connection: Connection, nat: Nat, now: int) -> bool:
+    """Copy the translation of another connection from the same source, if there is one that `nat` allows."""
+    original = connection.tuples[ORIGINAL]
+    slot = find_source(original, now)
+    if slot == NOWHERE or _allows(nat, original.src, original.sport):
+        return False
+    other = CONNECTIONS[slot].tuples[REPLY]
+    # That slot may change meanwhile, so the copy is checked.
+    address = Address(other.dst.high, other.dst.middle, other.dst.low)
+    port = _source_port(other)
+    if not _allows(nat, address, port):
+        return False
+    connection.tuples[REPLY].dst = address
+    _set_source_port(connection.tuples[REPLY], port)
+    return True
+
+
+def _allows(nat: Nat, address: Address, port: int) -> bool:
+    if (
+        address.high != nat.address.high
+        or address.middle != nat.address.middle
+        or (address.low - nat.address.low) & NUMBER >= nat.addresses
+    ):
+        return False
+    return not nat.last_port or nat.port <= port <= nat.last_port
+
+
+def _source_port(reply: Tuple) -> int:
+    return reply.sport if is_icmp(reply.protocol) else reply.dport
+
+
+def has_new_source_port(connection: Connection) -> bool:
+    """For a ping, a new identifier."""
+    return _source_port(connection.tuples[REPLY]) != connection.tuples[ORIGINAL].sport
 
 
 @separate
@@ -136,12 +182,12 @@ def translate(branch: Branch, connection: Connection, direction: int) -> None:
     """Make the packet look like the inverse of the other direction."""
     other = connection.tuples[1 - direction]
     headers = branch.key.headers
-    bits = connection.nat
-    branch.key.ct.state |= (bits & SNAT) << 1 | (bits & DNAT) >> 1 if direction else bits
+    bits = (connection.nat & SNAT) << 1 | (connection.nat & DNAT) >> 1 if direction else connection.nat
+    branch.key.ct.state |= bits
     headers.ends.dst = other.src
     if branch.quote.family:
         # If the sender knows only the translated address, the error must come from there.
-        if branch.quote.dst != other.dst:
+        if bits & SNAT:
             headers.ends.src = other.dst
         branch.quote = other
         branch.quote.zone = 0

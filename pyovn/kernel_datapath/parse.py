@@ -66,6 +66,7 @@ def parse_again(skb: Skb, packet: Packet) -> bool:
     clear(packet.current.quote)
     clear(packet.layers)
     packet.layers.rest = rest
+    packet.validity = 0
     return parse(skb, packet)
 
 
@@ -236,8 +237,6 @@ def _transport(skb: Skb, packet: Packet) -> None:
         if 20 <= size <= room:
             _take_ports(headers.ends, tcp.ports)
             headers.tcp_flags = tcp.flags & 0xFFF
-            packet.sequence = tcp.sequence
-            packet.acknowledgment = tcp.acknowledgment
             layers.payload = layers.l4 + size
     elif protocol in (UDP, SCTP):
         size = 8 if protocol == UDP else 12

@@ -64,6 +64,8 @@ def _reset(packet: Packet) -> None:
     packet.datagram = NOWHERE
     packet.cut_at = 0
     packet.is_single = False
+    packet.validity = 0
+    packet.has_share = False
     clear(packet.layers)
     clear(packet.current)
 

@@ -37,7 +37,8 @@ def sum_of_header(ip: Ipv4) -> int:
     return at[0] + at[1] + at[2] + at[3] + at[4]
 
 
-def _sum_of_address(address: Address) -> int:
+def sum_of_address(address: Address) -> int:
+    """Not folded."""
     at = view(address, _Parts).at
     return at[0] + at[1] + at[2] + at[3]
 
@@ -47,7 +48,7 @@ def _change(old: int, new: int) -> int:
 
 
 def _address_change(old: Tuple, new: Tuple) -> int:
-    return _change(_sum_of_address(old.src) + _sum_of_address(old.dst), _sum_of_address(new.src) + _sum_of_address(new.dst))
+    return _change(sum_of_address(old.src) + sum_of_address(old.dst), sum_of_address(new.src) + sum_of_address(new.dst))
 
 
 def _adjusted(checksum: int, change: int) -> int:
@@ -59,7 +60,7 @@ def mend_header(ip: Ipv4, before: int) -> None:
     ip.checksum = _adjusted(ip.checksum, _change(before, sum_of_header(ip)))
 
 
-def _checksum_at(protocol: int) -> int:
+def checksum_at(protocol: int) -> int:
     """The offset in the transport header of a checksum that is a sum; 0 for none."""
     return 16 if protocol == TCP else 6 if protocol == UDP else _ICMP_CHECKSUM_AT if is_icmp(protocol) else 0
 
@@ -125,7 +126,7 @@ def _transport(skb: Skb, packet: Packet) -> bool:
     addresses = _NO_CHANGE if protocol == ICMP else _address_change(old.ends, new.ends)
     old.ends.src = new.ends.src
     old.ends.dst = new.ends.dst
-    if not packet.layers.payload or not _checksum_at(protocol):
+    if not packet.layers.payload or not checksum_at(protocol):
         return True
     if is_icmp(protocol):
         own = _change(old.identifier + (old.ends.sport << 8 | old.ends.dport), new.identifier + (new.ends.sport << 8 | new.ends.dport))
@@ -136,7 +137,7 @@ def _transport(skb: Skb, packet: Packet) -> bool:
     old.ends = new.ends
     old.identifier = new.identifier
     # Where the checksum is left to a network card, it covers only the pseudo header so far: the kernel has to know what is what.
-    at += _checksum_at(protocol)
+    at += checksum_at(protocol)
     flags = ZERO_IS_NONE if protocol == UDP else 0
     return not (failed or _mend(skb, at, addresses, flags | PSEUDO_HEADER) or _mend(skb, at, swap16(own), flags))
 
@@ -176,7 +177,7 @@ def _quote(skb: Skb, packet: Packet) -> bool:
         failed |= _store_short(skb, l4 + _IDENTIFIER_AT, new.sport)
     # The quote may end before its checksum, and UDP may have none.
     checksum = Short()
-    at = l4 + _checksum_at(new.protocol)
+    at = l4 + checksum_at(new.protocol)
     if at > l4 and at + sizeof(checksum) <= l3 + packet.layers.end and not skb.load_bytes(at, checksum, sizeof(checksum)):
         before = checksum.value
         if before or new.protocol != UDP:

@@ -39,6 +39,8 @@ class Settings(Struct):
     flow_slots: i64
     flow_buckets: i64
     """The lengths of the flow table and of its index."""
+    checks_sequence: i64
+    """Whether established connections stay strict; see `tcp`."""
 
 
 class Tally(Struct):

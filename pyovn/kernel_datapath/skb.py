@@ -12,6 +12,8 @@ RECOMPUTE_CSUM = 1
 """For `store_bytes`: update a network card's sum over the whole packet."""
 PSEUDO_HEADER, ZERO_IS_NONE = 0x10, 0x20
 """For `l4_csum_replace`."""
+QUERY_LEVEL = 0
+"""For `csum_level`, which then returns one less than the number of checksums that a network card has verified."""
 
 
 class Quad(Struct):
@@ -99,9 +101,19 @@ class Skb(Context):
     def change_head(self, size: int, flags: int) -> int:
         raise NotImplementedError
 
+    @helper(135)
+    def csum_level(self, request: int) -> int:
+        raise NotImplementedError
+
     @helper(50)
     def adjust_room(self, difference: int, mode: int, flags: int) -> int:
         raise NotImplementedError
+
+
+@helper(28)
+def csum_diff(old: int, old_size: int, new: Struct, new_size: int, seed: int) -> int:
+    """With 0 for the first two, the sum of at most 512 bytes, whose number is a multiple of 4."""
+    raise NotImplementedError
 
 
 @helper(23)

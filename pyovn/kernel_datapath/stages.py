@@ -1,8 +1,5 @@
-"""The stages in the life of a connection, and their time-outs, as Linux's connection tracking has them. The Python datapath
-calls the same functions.
-
-TCP's windows are not followed. Only a reset has to carry the number that its receiver expects (RFC 5961, 3.2) to close a connection.
-"""
+"""The stages in the life of a connection, and their time-outs, as in Linux's connection tracking. The Python datapath calls the same
+functions. The rules for TCP are in `tcp`."""
 
 from __future__ import annotations
 
@@ -12,11 +9,11 @@ from enum import IntEnum, auto
 from pyovn.kernel_datapath.tuples import is_icmp, is_request
 from pyovn.packet.flow import SCTP, TCP, UDP
 
-FIN, SYN, RST, ACK = 1, 2, 4, 16
+FIN, SYN, RST, ACK, URG = 1, 2, 4, 16, 32
 
 
 class Stage(IntEnum):
-    """In lower case, the names of CT_Timeout_Policy in ovs-vswitchd.conf.db(5), as far as it has them."""
+    """In lower case, the names of CT_Timeout_Policy in ovs-vswitchd.conf.db(5), as far as it has them. The numbers are stored in maps."""
 
     TCP_SYN_SENT = 1
     TCP_SYN_RECV = auto()
@@ -27,8 +24,8 @@ class Stage(IntEnum):
     TCP_TIME_WAIT = auto()
     TCP_CLOSE = auto()
     TCP_UNACK = auto()
-    """Picked up in midstream and not answered yet, or hit by a reset that its receiver may ignore."""
-    UDP_FIRST = auto()
+    """Only a time-out, which applies while data are not acknowledged."""
+    UDP_SINGLE = auto()
     UDP_MULTIPLE = auto()
     """Answered, and in use for more than `STREAM_S`."""
     ICMP_FIRST = auto()
@@ -36,61 +33,54 @@ class Stage(IntEnum):
     SCTP_FIRST = auto()
     SCTP_ESTABLISHED = auto()
     OTHER = auto()
+    TCP_SYN_SENT2 = auto()
+    """Both ends have sent a SYN."""
+    TCP_RETRANSMIT = auto()
+    """Only a time-out, which applies while a segment is repeated or a window is closed."""
 
 
-_TIMEOUTS_S = dict(zip(Stage, (120, 60, 432000, 120, 60, 30, 120, 10, 300, 30, 120, 30, 30, 10, 210, 600), strict=True))
+_TIMEOUTS_S = dict(zip(Stage, (120, 60, 432000, 120, 60, 30, 120, 10, 300, 30, 120, 30, 30, 10, 210, 600, 120, 300), strict=True))
 STREAM_S = 2
-INVALID, REOPEN, REFUSED = 0, -1, -2
-"""In place of a stage: the segment does not belong to the connection; it begins a new one with the same tuple; it resets the first SYN,
-and the connection ends with it."""
+INVALID = 0
+"""In place of a stage."""
 
 
 def timeouts_of(policy: Mapping[str, int]) -> dict[int, int]:
-    """Seconds until an idle connection expires, by stage, under a timeout policy; not for programs."""
-    return {stage: policy.get(stage.name.lower()) or default for stage, default in _TIMEOUTS_S.items()}
+    """Seconds until an idle connection expires, by stage, under a timeout policy; not for programs. For unanswered UDP, Open vSwitch uses
+    `udp_single` with the kernel module and `udp_first` in userspace."""
+    seconds: dict[int, int] = {stage: policy.get(stage.name.lower()) or default for stage, default in _TIMEOUTS_S.items()}
+    seconds[Stage.UDP_SINGLE] = policy.get("udp_single") or policy.get("udp_first") or seconds[Stage.UDP_SINGLE]
+    return seconds
 
 
-def are_valid(flags: int) -> bool:
-    """Whether a TCP segment may have these flags."""
-    flags &= FIN | SYN | RST | ACK
-    return flags in (ACK, SYN, SYN | ACK, FIN | ACK, RST, RST | ACK)
+def kind_of(flags: int) -> int:
+    """The kind of a TCP segment: SYN, SYN | ACK, FIN, RST or ACK. INVALID if no segment may have these flags."""
+    flags &= FIN | SYN | RST | ACK | URG
+    if flags in (ACK, ACK | URG):
+        return ACK
+    if flags in (SYN, SYN | URG, SYN | ACK):
+        return flags & ~URG
+    return FIN if flags in (FIN | ACK, FIN | ACK | URG) else RST if flags in (RST, RST | ACK) else INVALID
 
 
-def first_stage(protocol: int, flags: int, icmp_type: int) -> int:
-    """The stage of a connection that begins with this packet, or INVALID."""
+def first_stage(protocol: int, kind: int, icmp_type: int) -> int:
+    """The stage of a connection that begins with this packet, or INVALID. `kind` is that of a TCP segment."""
     if protocol == TCP:
-        flags &= FIN | SYN | RST | ACK
-        return Stage.TCP_SYN_SENT if flags == SYN else Stage.TCP_UNACK if flags == ACK else INVALID
+        return Stage.TCP_SYN_SENT if kind == SYN else Stage.TCP_ESTABLISHED if kind == ACK else INVALID
     if is_icmp(protocol):
         return Stage.ICMP_FIRST if is_request(protocol, icmp_type) else INVALID
-    return Stage.UDP_FIRST if protocol == UDP else Stage.SCTP_FIRST if protocol == SCTP else Stage.OTHER
+    return Stage.UDP_SINGLE if protocol == UDP else Stage.SCTP_FIRST if protocol == SCTP else Stage.OTHER
 
 
-def next_datagram_stage(stage: int, protocol: int, is_replied: int, is_old: int) -> int:
+def next_datagram_stage(stage: int, is_reply: int, was_replied: int, is_old: int) -> int:
     """The stage after a packet that is not TCP. `is_old`: the connection began more than `STREAM_S` ago."""
-    if not is_replied:
+    if stage == Stage.UDP_SINGLE:
+        return Stage.UDP_MULTIPLE if was_replied and is_old else stage
+    if not is_reply:
         return stage
-    if protocol == UDP:
-        return Stage.UDP_MULTIPLE if is_old else stage
-    return Stage.ICMP_REPLY if is_icmp(protocol) else Stage.SCTP_ESTABLISHED if protocol == SCTP else stage
+    return Stage.ICMP_REPLY if stage == Stage.ICMP_FIRST else Stage.SCTP_ESTABLISHED if stage == Stage.SCTP_FIRST else stage
 
 
-def next_tcp_stage(stage: int, flags: int, is_reply: int, is_replied: int, is_expected: int) -> int:
-    """The stage after a segment with valid flags, INVALID, REOPEN or REFUSED. `is_expected` is about its sequence number."""
-    is_open = stage in (Stage.TCP_ESTABLISHED, Stage.TCP_UNACK)
-    if flags & RST:
-        return REFUSED if stage == Stage.TCP_SYN_SENT else Stage.TCP_UNACK if is_open and not is_expected else Stage.TCP_CLOSE
-    if flags & SYN:
-        if not flags & ACK:
-            return REOPEN if stage in (Stage.TCP_TIME_WAIT, Stage.TCP_CLOSE, Stage.TCP_UNACK) else stage
-        # In a closing connection, this answers a SYN that was let through: both ends have begun anew.
-        return stage if is_open else Stage.TCP_SYN_RECV
-    if stage == Stage.TCP_SYN_SENT:
-        return stage if is_reply and not flags & FIN else INVALID
-    if flags & FIN:
-        if is_open or stage == Stage.TCP_SYN_RECV:
-            return Stage.TCP_FIN_WAIT
-        return Stage.TCP_LAST_ACK if stage in (Stage.TCP_FIN_WAIT, Stage.TCP_CLOSE_WAIT) else stage
-    if is_open or (stage == Stage.TCP_SYN_RECV and not is_reply):
-        return Stage.TCP_ESTABLISHED if is_replied else Stage.TCP_UNACK
-    return Stage.TCP_CLOSE_WAIT if stage == Stage.TCP_FIN_WAIT else Stage.TCP_TIME_WAIT if stage == Stage.TCP_LAST_ACK else stage
+def is_lasting(stage: int) -> bool:
+    """Whether a connection that is not TCP is assured in this stage, and so is never evicted."""
+    return stage in (Stage.UDP_MULTIPLE, Stage.SCTP_ESTABLISHED)

@@ -6,7 +6,8 @@ from typing import Annotated
 
 from pyovn.ebpf.language import Array, Struct, coarse_ns, i64, separate, sizeof, u32, view
 from pyovn.kernel_datapath import connections
-from pyovn.kernel_datapath.connections import BUSY, CLAIMED, CONNECTIONS, FREE, ORIGINAL, REPLY, ZONES, Connection
+from pyovn.kernel_datapath.connections import BUSY, CLAIMED, CONNECTIONS, FREE, ORIGINAL, REPLY, Connection
+from pyovn.kernel_datapath.nat import has_new_source_port
 from pyovn.kernel_datapath.skb import Skb
 
 _ROW = 64
@@ -70,18 +71,18 @@ def _row(request: Request, first: int, now: int) -> None:
         if request.task == ADOPT:
             _adopt(first + column, now)
         elif connection.exists and connection.state.value <= request.until:
-            _visit(request, first + column, now)
+            _visit(request, first + column)
 
 
 @separate
-def _visit(request: Request, slot: int, now: int) -> None:
+def _visit(request: Request, slot: int) -> None:
     connection = CONNECTIONS[slot]
     # A packet may renew the connection meanwhile.
     for _ in range(4):
         state = connection.state.acquire()
         if state < request.since or state > request.until or not connection.exists or not _meets_terms(request, connection):
             break
-        if request.task == FIND or connections.end(slot, state, now):
+        if request.task == FIND or connections.end(slot, state):
             found = FOUND[0]
             found.slots[found.count] = slot
             found.count += 1
@@ -103,9 +104,14 @@ def _meets_terms(request: Request, connection: Connection) -> bool:
 def _adopt(slot: int, now: int) -> None:
     connection = CONNECTIONS[slot]
     state = connection.state.value
+    # The old table was copied while packets used it.
+    connection.lock.value = 0
+    connection.is_listed = False
     if connection.exists and now < state < BUSY and connections.claim(connection.tuples[ORIGINAL], 2 * slot, now) == CLAIMED:
         if connections.claim(connection.tuples[REPLY], 2 * slot + REPLY, now) == CLAIMED:
-            ZONES[connection.tuples[ORIGINAL].zone].count.add(1)
+            connections.add_to_count(connection.tuples[ORIGINAL].zone, 1)
+            if has_new_source_port(connection):
+                connections.list_source(slot)
             return
         connections.withdraw(connection.tuples[ORIGINAL], 2 * slot)
     connection.exists = False

@@ -68,6 +68,11 @@ class Packet:
             assert self.frame
         return self._offload
 
+    @property
+    def has_offload(self) -> bool:
+        """Whether there are any; cheaper than reading `offload`."""
+        return self._offload is not None
+
     def whole_frames(self) -> list[bytes]:
         """The frames on the wire: one, or the segments of a long one."""
         frame = self.frame

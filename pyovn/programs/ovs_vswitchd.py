@@ -67,7 +67,7 @@ def _dummies(process: Process, switch: Switch) -> Dummies:
     from pyovn.vswitchd.dummy.devices import Dummies
 
     dummies = Dummies(process, switch)
-    # Tests rely on TCP sequence checks. With real devices they are off by default, as only the Python datapath has them.
+    # Tests rely on TCP sequence checks. With real devices, established connections are liberal by default, as with the kernel module.
     switch.userspace.conntrack.checks_sequence = True
     offer_dummies(process.commands, dummies)
     offer_time(process.commands, process.loop)

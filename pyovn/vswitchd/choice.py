@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import platform
 from collections.abc import Callable
 
 from pyovn.runtime.linux import netdev
@@ -32,8 +33,9 @@ def open_provider(wanted: UseDatapath, around: Surroundings, present: Provider |
         return module
     if wanted.provider == "module":
         log.error("other_config:datapath-provider=module cannot be used: %s", module)
-    refusal = "TCP sequence numbers are checked" if around.switch.userspace.conntrack.checks_sequence else ""
-    refusal = wanted.reason if wanted.provider == "python" else refusal
+    refusal = wanted.reason if wanted.provider == "python" else ""
+    if platform.machine() == "aarch64" and wanted.provider in ("auto", "module"):
+        refusal = "eBPF is untested on Arm64; other_config:datapath-provider=ebpf selects it"
     if not isinstance(present, UserspaceProvider if refusal else EbpfProvider):
         end(isinstance(present, ModuleProvider))
         present, refusal = _open_own(around, refusal)

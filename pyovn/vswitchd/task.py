@@ -85,7 +85,6 @@ class SwitchTask:
         if dummies is None:
             process.loop.add(self._survey)
         self._has_begun = False
-        self._checks_sequence = False
         """The setting when the provider was chosen."""
         self.is_final = False
         """Whether the kernel's datapath must end with this process."""
@@ -104,8 +103,6 @@ class SwitchTask:
         has_news = self._carry_out() or said
         if self._claim.is_held and not self.switch.leads:
             self._claim.release()
-        if self._provider is not None and self._checks_sequence != self.switch.userspace.conntrack.checks_sequence:
-            self._choose(self._devices)
         if self._provider is not None:
             with LeftOut(lambda: "the upkeep of the datapath"):
                 if not self._has_begun and self.switch.is_settled:
@@ -188,7 +185,7 @@ class SwitchTask:
 
     def _choose(self, devices: dict[str, _Device]) -> None:
         """A new provider gets the devices that the old one had."""
-        old, self._checks_sequence = self._provider, self.switch.userspace.conntrack.checks_sequence
+        old = self._provider
         new = self._provider = open_provider(self._chosen, self._around, old, self._end)
         if new is not old:
             for name, device in devices.items():

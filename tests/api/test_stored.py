@@ -1,4 +1,4 @@
-"""Files and kernel state that commit e2ec567 has read or written. They are never written again; tests/ovsdb has the databases."""
+"""Files and kernel state that earlier releases have read or written. They are never written again; tests/ovsdb has the databases."""
 
 import json
 from pathlib import Path
@@ -6,11 +6,27 @@ from pathlib import Path
 import pytest
 
 from pyovn.lab import load
-from pyovn.vswitch.conntrack import record
+from pyovn.packet import slot
+from pyovn.packet.packet import Packet
+from pyovn.vswitch.conntrack import entry, record
+from pyovn.vswitch.conntrack.entry import Conntrack
+from pyovn.vswitch.conntrack.table import ESTABLISHED, track
+from pyovn.vswitch.datapath.actions import Ct, Nat
+from pyovn.vswitchd.ebpf import old_slots
 from pyovn.vswitchd.ebpf.connections import pack, unpack
+from tests.vswitch.conntrack.frames import tcp
 
 DATA = Path(__file__).with_name("data")
 RESTART = json.loads((DATA / "restart.json").read_text())
+LAYOUT_6 = json.loads((DATA / "layout-6.json").read_text())
+"""Slots of the eBPF datapath of 26.3.4 at the time `now`, and its `dpctl/dump-conntrack -m`."""
+
+
+def slots_of_layout_6(now):
+    """With the time that they had left then."""
+    delay = int((now - LAYOUT_6["now"]) * 1e9) & ~0xFF
+    for stored in map(bytes.fromhex, LAYOUT_6["slots"]):
+        yield (int.from_bytes(stored[:8], "little") + delay).to_bytes(8, "little") + stored[8:]
 
 
 @pytest.mark.parametrize("name", ["network.toml", "network.yaml"])
@@ -33,6 +49,18 @@ def test_a_connection_survives_a_restart(stored):
     (found,) = unpack(pack([record.read_record(bytes.fromhex(stored["record"]), 0.0)]), 0.0)
     assert (list(found.key), list(found.answer)) == (stored["original"], stored["reply"])
     assert (found.mark, found.label) == (stored["mark"], stored["label"])
+
+
+def test_an_established_connection_of_layout_6_goes_on_with_any_window():
+    tracker = Conntrack(checks_sequence=True)
+    for each in unpack(old_slots.converted(b"".join(slots_of_layout_6(0.0))), 0.0):
+        entry.add(tracker, each, 0.0)
+    for start in range(1000, 9_000_000, 1_000_000):
+        data, acknowledgment = tcp(4, 1, 2, (40000, 80), 16, seq=start, ack=7, size=9), tcp(4, 2, 9, (80, 40000), 16, seq=7, ack=start + 9)
+        for packet in map(Packet, (data, acknowledgment)):
+            track(tracker, packet, Ct(7, nat=Nat("")), 1.0)
+            assert packet.flow[slot.CT_STATE] & ESTABLISHED and packet.flow[slot.CT_MARK] == 2
+    assert [each.expires for each in entry.connections(tracker) if each.key.sport == 40000] == [432001]
 
 
 def test_the_map_of_connections_is_recognized():

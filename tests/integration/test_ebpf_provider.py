@@ -21,7 +21,7 @@ from pyovn.vswitchd.devices import open_tap
 from pyovn.vswitchd.ebpf import kernel
 from pyovn.vswitchd.ebpf.kernel import RELEASE
 from pyovn.vswitchd.ebpf.provider import DEFAULT_SLOTS
-from tests.api.test_stored import RESTART
+from tests.api.test_stored import LAYOUT_6, RESTART, slots_of_layout_6
 from tests.integration import traffic
 from tests.integration.needs import need
 from tests.integration.test_system_ports import Veths, send_bulk, veths  # noqa: F401
@@ -131,8 +131,7 @@ def test_connections_and_limits_outlast_each_change_of_the_datapath(pair):
     changes = [
         (lambda: pair.vsctl("a", *setting, "other_config:fast-path=false"), "Python (other_config:fast-path=false"),
         (lambda: pair.vsctl("a", *setting, "other_config:fast-path=true", "other_config:datapath-provider=shortcuts"), "eBPF ("),
-        (lambda: ask(pair, "dpctl/ct-enable-tcp-seq-chk"), "TCP sequence numbers are checked"),
-        (lambda: ask(pair, "dpctl/ct-disable-tcp-seq-chk"), "eBPF ("),
+        (lambda: ask(pair, "dpctl/ct-enable-tcp-seq-chk"), "eBPF ("),
         (lambda: pair.vsctl("a", *setting, "other_config:flow-limit=210000"), "eBPF ("),
         (lambda: ask(pair, "dpctl/ct-set-maxconns", str(DEFAULT_SLOTS + 1000)), "eBPF ("),
     ]
@@ -147,11 +146,11 @@ def test_connections_and_limits_outlast_each_change_of_the_datapath(pair):
     assert int(ask(pair, "dpctl/ct-get-maxconns")) == DEFAULT_SLOTS + 1000
 
 
-def test_the_maps_that_outlast_a_change_of_layout_are_as_in_layout_5():
+def test_the_maps_that_outlast_a_change_of_layout_are_as_in_layout_7():
     """Any other change of these needs a conversion in `leftovers`."""
     offsets = [(name, offsetof(Connection, name)) for name, _ in Connection._fields_]
-    expected = {"state": 0, "tuples": 8, "label": 88, "mark": 104, "began_s": 108, "acknowledged": 112, "exists": 120, "is_replied": 121}
-    assert (offsets[:9], sizeof(Connection)) == ([*expected.items(), ("nat", 122)], 128)
+    expected = {"state": 0, "tuples": 8, "label": 88, "mark": 104, "began_s": 108, "lock": 112, "exists": 120, "is_replied": 121}
+    assert (dict(offsets), sizeof(Connection)) == (expected | {"nat": 122, "is_assured": 123, "is_listed": 124, "tcp": 128}, 192)
     assert (offsetof(Zone, "limit"), sizeof(Zone), offsetof(Settings, "default_zone_limit")) == (8, 16, 96)
 
 
@@ -195,6 +194,25 @@ def test_an_update_from_the_first_release_keeps_devices_and_connections(pair):
         assert len(bpf.attached(socket.if_nametoindex("g1"))) == 1
     assert re.search(r"sport=40000,dport=80\),reply=.*sport=8080.*zone=7,mark=2,.*ESTABLISHED", ask(pair, "dpctl/dump-conntrack"))
     assert "3 received" in pair.ping("g1", "10.0.0.2")
+
+
+@pytest.mark.parametrize("provider", ["ebpf", "python"])
+def test_an_update_from_layout_6_keeps_the_connections(pair, provider):
+    """A program with a copy of that layout's table stands in for the release's."""
+    pair.vsctl("a", "set", "open_vswitch", ".", "other_config:fast-path=false")
+    stop_switch(pair, "a")
+    pair.vsctl("a", "--no-wait", "set", "open_vswitch", ".", "other_config:fast-path=true", f"other_config:datapath-provider={provider}")
+    with traffic.inside(f"{pair.name}-a"), closing(open_tap(kernel.UPLINK_NAME)) as uplink:
+        uplink.persist(True)
+        table = bpf.create_map(bpf.ARRAY, 4, 128, 64, "ov_6ct_slots")
+        for number, slot in enumerate(slots_of_layout_6(time.monotonic())):
+            table.put(struct.pack("=I", number), slot)
+        code = struct.pack("<BBhi8xBBhiB7x", 0x18, 0x11, 0, table.descriptor, 0xB7, 0, 0, 2, 0x95)
+        with open(table.descriptor), open(bpf.load_program(code, "ov_6receive")) as program:
+            bpf.attach(program.fileno(), socket.if_nametoindex(kernel.UPLINK_NAME))
+    pair.start_switch("a")
+    expected = sorted(LAYOUT_6["dump"])
+    eventually(lambda: sorted(ask(pair, "dpctl/dump-conntrack", "-m").splitlines()) == expected)
 
 
 def test_devices_of_its_own_are_repaired(pair):
@@ -320,6 +338,15 @@ def test_a_daemon_that_may_not_load_programs_says_so_and_forwards(pair):
     assert "the kernel does not accept the eBPF programs" in ask(pair, "dpif/show-provider")
     assert (folder / "alone.log").read_text().count("the kernel does not accept the eBPF programs") == 1
     assert "ovs-uplink" not in pair.run("ip", "-brief", "link", host="a")
+
+
+def test_arm64_gets_ebpf_only_on_request(pair):
+    stop_switch(pair, "a", "--cleanup")
+    start_with(pair, "import platform; platform.machine = lambda: 'aarch64'")
+    eventually(lambda: re.match(r"Python \(.*untested on Arm64", ask(pair, "dpif/show-provider")))
+    pair.vsctl("a", "set", "open_vswitch", ".", "other_config:datapath-provider=ebpf")
+    eventually(lambda: ask(pair, "dpif/show-provider").startswith("eBPF"))
+    assert "3 received" in pair.ping("g1", "10.0.0.2")
 
 
 def test_a_real_time_kernel_gets_the_python_datapath(pair):

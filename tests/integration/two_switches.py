@@ -31,7 +31,7 @@ def appctl(veths: Veths, host: str, *words: str) -> str:
 def need_fast_path(veths: Veths) -> None:
     provider = appctl(veths, "a", "dpif/show-provider")
     if not provider.startswith("eBPF"):
-        assert re.search("^Linux|not permitted|not implemented|ordering of .* is not supported", provider), provider
+        assert re.search("^Linux|not permitted|not implemented|ordering of .* is not supported|untested on Arm64", provider), provider
         pytest.skip(provider)
 
 

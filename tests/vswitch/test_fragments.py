@@ -6,13 +6,15 @@ from struct import pack
 
 import pytest
 
+from pyovn.packet.checksum import checksum
 from pyovn.packet.fragmentation import reassemble
 from pyovn.packet.packet import Packet
 from pyovn.vswitch.commands.command import CommandRefused
 from pyovn.vswitch.commands.fragments import COMMANDS
 from pyovn.vswitch.conntrack import entry as conntrack
 from pyovn.vswitch.conntrack.fragments import LIFE_S, MAX_WAITING, _part_of
-from tests.vswitch.board import Board, address, ethernet, make_board, parse_rule, tcp, udp
+from tests.vswitch.board import Board, address, ethernet, make_board, parse_rule, udp
+from tests.vswitch.conntrack import frames as samples
 
 A, B, VIP = "10.0.0.1", "10.0.0.2", "10.0.0.9"
 LONG = udp(A, B, 1000, 53, bytes(range(200)))
@@ -38,10 +40,12 @@ FIRST, SECOND, LAST = fragment(LONG, 0, 64), fragment(LONG, 64, 128), fragment(L
 HOP_BY_HOP, DESTINATION, FRAGMENT, UDP = 0, 60, 44, 17
 HOSTS = bytes.fromhex("fc00" + "00" * 13 + "01" + "fc00" + "00" * 13 + "02")
 
+DATAGRAM_6 = pack(">HHHH", 1000, 53, 208, checksum(HOSTS, UDP + 208 + 1000 + 53 + 208)) + bytes(200)
+
 
 def fragment6(start: int, end: int | None, *before: int, behind: tuple[int, ...] = ()) -> bytes:
     """The same of an IPv6 datagram, with empty extension headers before the fragment header, and others that are cut up with the rest."""
-    payload = b"".join(_extension(following) for following in (*behind, UDP)[1:]) + pack(">HHHH", 1000, 53, 208, 1) + bytes(200)
+    payload = b"".join(_extension(following) for following in (*behind, UDP)[1:]) + DATAGRAM_6
     part = payload[start:end]
     chain = (*before, FRAGMENT)
     headers = b"".join(_extension(following) for following in chain[1:])
@@ -122,8 +126,7 @@ def test_a_fragment_that_cannot_be_one_is_dropped() -> None:
 
 def test_later_tables_see_the_whole_packet() -> None:
     """It is no fragment there, and has the TCP header that was cut up."""
-    segment = tcp(A, B, 1000, 80, SYN) + bytes(60)
-    segment = segment[:16] + (len(segment) - 14).to_bytes(2, "big") + segment[18:]
+    segment = samples.tcp(4, 1, 2, (1000, 80), SYN, size=60)
     board = stateful("ip,nw_frag=yes actions=ct(table=0,zone=5)", "tcp,nw_frag=no,tp_dst=80,ct_state=+new actions=output:2")
     parts = [fragment(segment, 0, 8), fragment(segment, 8, None)]
     assert board.send("p1", parts[0]) == []

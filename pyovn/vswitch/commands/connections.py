@@ -194,7 +194,7 @@ def show_sequence_check(switch: Switch, words: list[str], now: float) -> str:
 
 
 def check_sequence(switch: Switch, words: list[str], now: float) -> str:
-    """`dpctl/ct-enable-tcp-seq-chk [DATAPATH]`: for new connections, the tracker checks all segments."""
+    """`dpctl/ct-enable-tcp-seq-chk [DATAPATH]`: new connections stay strict when they are established."""
     python_conntrack(switch).checks_sequence = True
     return "enabling TCP sequence checking successful\n"
 

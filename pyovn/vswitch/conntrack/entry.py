@@ -1,27 +1,33 @@
 """The life of tracked connections: they begin, pass through stages, and expire when they are idle for longer than their stage allows.
 
-The stages are those of the eBPF datapath, which has them from Linux.
+The stages are those of the eBPF datapath, and so is the rule for a full table: see `pyovn.kernel_datapath.connections`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+import logging
+from collections import OrderedDict
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cache
 from itertools import chain, islice
-from struct import Struct
-from typing import TypeAlias
+from typing import Any
 
 from pyovn.core.coverage import counter
 from pyovn.core.machine import NEVER
-from pyovn.kernel_datapath import stages
-from pyovn.kernel_datapath.stages import ACK, FIN, RST, STREAM_S, SYN
+from pyovn.ebpf.language import as_dataclass
+from pyovn.kernel_datapath import stages, tcp
+from pyovn.kernel_datapath.connections import SHARE
+from pyovn.kernel_datapath.stages import STREAM_S
+from pyovn.kernel_datapath.tcp import ASSURED, ASSURES, ENDS, LIMIT_SHIFT, REJECTS, RENEWS, REOPENS, STAGE, STRICT, Conversation
 from pyovn.packet.flow import TCP
 from pyovn.vswitch.conntrack import fragments, nat
 from pyovn.vswitch.conntrack.fragments import Fragments
 from pyovn.vswitch.conntrack.key import Key, reversed_key
-from pyovn.vswitch.conntrack.window import Windows
+from pyovn.vswitch.conntrack.validation import Segment
 from pyovn.vswitch.datapath.actions import Ct, Nat
+
+log = logging.getLogger("bridge")
 
 TIMEOUTS = stages.timeouts_of({})
 """Of zones without a timeout policy."""
@@ -35,17 +41,13 @@ SHORT_SEARCH, SHORT_SEARCH_S = 128, 1.0
 daemon's time."""
 
 FULL, ZONE_FULL, NAT_EXHAUSTED = counter("conntrack_full"), counter("conntrack_zone_full"), counter("conntrack_nat_exhausted")
-
-Segment: TypeAlias = tuple[int, int, int]
-"""Sequence number, acknowledgment number and flags of TCP."""
-NO_SEGMENT: Segment = 0, 0, 0
-read_segment: Callable[[bytes, int], Segment] = Struct(">4xIIxB").unpack_from
-"""From the TCP header at an offset."""
+EVICTED = counter("conntrack_evicted")
+FIRST_EVICTION = "the conntrack table is nearly full, so connections that are not assured are evicted; dpctl/ct-set-maxconns enlarges it"
 
 PLAIN = None, Nat(""), Nat("src")
 """The kinds of NAT that change nothing about a new connection, unless they must. OVN's ACLs commit with the last."""
 
-_next_tcp_stage, _next_datagram_stage = cache(stages.next_tcp_stage), cache(stages.next_datagram_stage)
+new_conversation = as_dataclass(Conversation)
 
 
 class CommitError(Exception):
@@ -66,10 +68,8 @@ class CtEntry:
     replied: bool = False
     mark: int = 0
     label: int = 0
-    acknowledged: list[int] = field(default_factory=lambda: [0, 0])
-    """The last acknowledgment number of each direction."""
-    windows: Windows | None = None
-    """Valid sequence numbers, if they are checked."""
+    assured: bool = False
+    tcp: Conversation | None = None
     version: int = 0
     """Grows whenever its packets may get another answer than before: at its first reply, a new mark or label, and its end."""
     translated: bool = field(init=False)
@@ -85,6 +85,12 @@ class Conntrack:
     by_key: dict[Key, CtEntry] = field(default_factory=dict)
     """Each connection twice: by its key and by that of its replies."""
     zones: dict[int, set[CtEntry]] = field(default_factory=dict)
+    unassured: dict[int, OrderedDict[CtEntry, None]] = field(default_factory=dict)
+    """The connections that may be evicted by zone, the oldest first."""
+    by_source: dict[tuple[int, ...], dict[CtEntry, None]] = field(default_factory=dict)
+    """The connections for which SNAT has made a choice, by `nat.source_of`."""
+    advanced: dict[CtEntry, int] = field(default_factory=dict)
+    """See `advance_all`."""
     limits: dict[int, int] = field(default_factory=dict)
     """The maximum number of connections by zone; 0 for no limit."""
     default_limit: int = 0
@@ -93,7 +99,7 @@ class Conntrack:
     default_max: int = MAX_CONNECTIONS
     chosen_max: int | None = None
     checks_sequence: bool = False
-    """Whether TCP segments with invalid sequence numbers are invalid."""
+    """Whether established TCP connections stay strict; see `tcp`."""
     sweep_s: float = SWEEP_S
     fragments: Fragments = field(default_factory=Fragments)
     short_search_until: float = 0.0
@@ -116,25 +122,55 @@ class Conntrack:
         return {zone: len(members) for zone, members in self.zones.items()}
 
 
-def begin(tracker: Conntrack, key: Key, stage: int, want: Nat | None, *, now: float) -> CtEntry:
-    """Create a connection for a packet that may begin one; `CommitError` if there is no room or no free tuple."""
+def has_share(tracker: Conntrack, zone: int) -> bool:
+    """Whether a zone may take a free place in the table."""
+    return len(tracker.zones.get(zone, ())) < SHARE * (tracker.max_connections - len(tracker.by_key) // 2)
+
+
+def begin(tracker: Conntrack, key: Key, segment: Segment, want: Nat | None, *, now: float, is_admitted: bool) -> CtEntry:
+    """Create a connection for a packet that may begin one; `CommitError` if there is no room or no free tuple. `is_admitted`: the packet
+    has found a zone with its share, this one or an earlier one."""
     limit = tracker.limits.get(key.zone, tracker.default_limit)
     if limit and len(tracker.zones.get(key.zone, ())) >= limit:
         ZONE_FULL.count += 1
         raise CommitError
-    if len(tracker.by_key) >= 2 * tracker.max_connections:
+    if not (is_admitted and len(tracker.by_key) < 2 * tracker.max_connections) and not _evict(tracker, key.zone):
         FULL.count += 1
         raise CommitError
-    expires = now + tracker.policies.get(key.zone, TIMEOUTS)[stage]
-    connection = CtEntry(key, _free_answer(tracker, key, want, now), stage, now, expires)
-    add(tracker, connection, now)
+    if key.protocol == TCP:
+        outcome = tcp.begin(conversation := new_conversation(), segment)
+    else:
+        outcome, conversation = int(stages.first_stage(key.protocol, 0, key.dport)), None
+    seconds, stage = tracker.policies.get(key.zone, TIMEOUTS), outcome & STAGE
+    expires = now + min(seconds[stage], seconds[outcome >> LIMIT_SHIFT & STAGE or stage])
+    connection = CtEntry(key, _free_answer(tracker, key, want, now), stage, now, expires, tcp=conversation)
+    add(tracker, connection, now, has_chosen_address=want is not None and want.kind == "src" and want.last > want.first)
     return connection
+
+
+def _evict(tracker: Conntrack, zone: int) -> bool:
+    """Make room for a connection of this zone."""
+    largest = max(tracker.unassured, key=lambda each: len(tracker.zones[each]), default=None)
+    if largest is None or len(tracker.zones[largest]) < len(tracker.zones.get(zone, ())):
+        largest = zone
+    if largest not in tracker.unassured:
+        return False
+    if not EVICTED.count:
+        log.warning(FIRST_EVICTION)
+    EVICTED.count += 1
+    remove(tracker, next(iter(tracker.unassured[largest])))
+    return True
 
 
 def _free_answer(tracker: Conntrack, key: Key, want: Nat | None, now: float) -> Key:
     """The key for the replies of a new connection, which no other connection has."""
     if want in PLAIN and find(tracker, answer := reversed_key(key), now) is None:
         return answer
+    if want is not None and (others := tracker.by_source.get(nat.source_of(key))):
+        other = next(reversed(others))
+        wire = nat.with_mapping(key, reversed_key(other.answer), want) if other.expires > now else None
+        if wire is not None and find(tracker, answer := reversed_key(wire), now) is None:
+            return answer
     is_short, tries = now < tracker.short_search_until, 0
     for wire in (key,) if want is None or not want.kind else islice(nat.candidates(key, want), SHORT_SEARCH if is_short else None):
         if find(tracker, answer := reversed_key(wire), now) is None:
@@ -146,10 +182,15 @@ def _free_answer(tracker: Conntrack, key: Key, want: Nat | None, now: float) -> 
     raise CommitError
 
 
-def add(tracker: Conntrack, connection: CtEntry, now: float) -> None:
+def add(tracker: Conntrack, connection: CtEntry, now: float, *, has_chosen_address: bool = False) -> None:
     """Add a connection whose keys are free."""
-    tracker.by_key[connection.key] = tracker.by_key[connection.answer] = connection
-    tracker.zones.setdefault(connection.key.zone, set()).add(connection)
+    key = connection.key
+    tracker.by_key[key] = tracker.by_key[connection.answer] = connection
+    tracker.zones.setdefault(key.zone, set()).add(connection)
+    if not connection.assured:
+        (tracker.unassured.get(key.zone) or tracker.unassured.setdefault(key.zone, OrderedDict()))[connection] = None
+    if connection.answer.dst != key.src and (has_chosen_address or reversed_key(connection.answer).sport != key.sport):
+        tracker.by_source.setdefault(nat.source_of(key), {})[connection] = None
     if tracker.sweep_at > now + tracker.sweep_s:
         tracker.sweep_at = now + tracker.sweep_s
 
@@ -164,27 +205,48 @@ def find(tracker: Conntrack, key: Key, now: float) -> CtEntry | None:
 
 
 def advance(tracker: Conntrack, connection: CtEntry, is_reply: bool, segment: Segment, now: float) -> int:
-    """Update a connection for a packet, and return its stage; remove it and return `stages.REFUSED`; or change nothing and return
-    `stages.INVALID` or `stages.REOPEN`."""
-    sequence, acknowledgment, flags = segment
-    key, is_replied = connection.key, connection.replied or is_reply
-    if key[2] != TCP:
-        stage = _next_datagram_stage(connection.stage, key[2], is_replied, now // 1 - connection.began // 1 > STREAM_S)
+    """Update a connection for a packet; returns an outcome as in `tcp`."""
+    if tracker.advanced and connection in tracker.advanced:
+        return tracker.advanced.pop(connection)
+    if connection.tcp is None:
+        outcome = _datagram_outcome(connection.stage, is_reply, connection.replied, now // 1 - connection.began // 1 > STREAM_S)
     else:
-        is_expected = flags & RST and sequence == connection.acknowledged[not is_reply]
-        stage = _next_tcp_stage(connection.stage, flags & (FIN | SYN | RST | ACK), is_reply, is_replied, is_expected)
-        if stage <= stages.INVALID:
-            if stage == stages.REFUSED:
-                connection.replied = is_replied
-                remove(tracker, connection)
-            return stage
-        if flags & ACK:
-            connection.acknowledged[is_reply] = acknowledgment
-    if is_replied is not connection.replied:
+        status = connection.replied | connection.assured * ASSURED | tracker.checks_sequence * STRICT
+        outcome = tcp.advance(connection.tcp, segment, connection.stage, is_reply, status)
+    seconds = tracker.policies.get(connection.key[0], TIMEOUTS)
+    stage = connection.stage = outcome & STAGE
+    if outcome & (RENEWS | ENDS):
+        connection.expires = now + seconds[stage] if outcome & RENEWS else now
+    if outcome & _LIMIT and (latest := now + seconds[outcome >> LIMIT_SHIFT & STAGE]) < connection.expires:
+        connection.expires = latest
+    if outcome & ASSURES and not connection.assured:
+        connection.assured = True
+        _unlist(tracker.unassured, connection.key[0], connection)
+    if is_reply and not connection.replied and not outcome & _DEVIATES:
         connection.replied = True
         connection.version += 1
-    connection.stage, connection.expires = stage, now + tracker.policies.get(key[0], TIMEOUTS)[stage]
-    return stage
+    return outcome
+
+
+_LIMIT, _DEVIATES = STAGE << LIMIT_SHIFT, REJECTS | REOPENS
+
+
+@cache
+def _datagram_outcome(stage: int, is_reply: bool, was_replied: bool, is_old: bool) -> int:
+    stage = stages.next_datagram_stage(stage, is_reply, was_replied, is_old)
+    return stage | RENEWS | stages.is_lasting(stage) * ASSURES
+
+
+def advance_all(tracker: Conntrack, found: Iterable[tuple[CtEntry, bool, int]], segment: Segment, now: float) -> bool:
+    """For a cached segment: whether it continues all its connections. If not, it has to pass the megaflows. `advanced` then keeps the
+    outcomes so far, so that no connection sees the segment twice; the caller clears it afterwards."""
+    outcomes = {}
+    for connection, is_reply, _ in found:
+        outcome = outcomes[connection] = advance(tracker, connection, is_reply, segment, now)
+        if outcome & _DEVIATES:
+            tracker.advanced = outcomes
+            return False
+    return True
 
 
 def write_marks(connection: CtEntry, how: Ct) -> None:
@@ -204,10 +266,21 @@ def remove(tracker: Conntrack, connection: CtEntry) -> None:
     connection.version += 1
     del tracker.by_key[connection.key]
     tracker.by_key.pop(connection.answer, None)
+    if not connection.assured:
+        _unlist(tracker.unassured, connection.key.zone, connection)
+    if connection.translated and connection in tracker.by_source.get(source := nat.source_of(connection.key), ()):
+        _unlist(tracker.by_source, source, connection)
     members = tracker.zones[connection.key.zone]
     members.remove(connection)
     if not members:
         del tracker.zones[connection.key.zone]
+
+
+def _unlist(lists: dict[Any, Any], name: object, connection: CtEntry) -> None:
+    members = lists[name]
+    del members[connection]
+    if not members:
+        del lists[name]
 
 
 def connections(tracker: Conntrack) -> Iterator[CtEntry]:

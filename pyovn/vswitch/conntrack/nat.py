@@ -32,6 +32,24 @@ def candidates(key: Key, want: Nat) -> Iterator[Key]:
                 yield make_key((zone, family, protocol, src, address, sport, port))
 
 
+def source_of(key: Key) -> tuple[int, ...]:
+    """The part of a key that SNAT maps."""
+    return key.zone, key.family, key.protocol, key.src, key.sport
+
+
+def with_mapping(key: Key, other: Key, want: Nat) -> Key | None:
+    """The key with the source of another connection's translated key, if `want` allows that. So a source address and port gets the same
+    translation for all destinations (RFC 4787, REQ-1)."""
+    if want.kind != "src" or not want.first or want.random or _allows(want, key) or not _allows(want, other):
+        return None
+    return key._replace(src=other.src, sport=other.sport)
+
+
+def _allows(want: Nat, key: Key) -> bool:
+    has_port = not want.first_port or want.first_port <= key.sport <= max(want.first_port, want.last_port)
+    return has_port and want.first <= key.src <= max(want.first, want.last)
+
+
 def _addresses(key: Key, want: Nat) -> Iterator[int]:
     """The addresses of the range; the first is the same for the same two hosts. 0.0.0.0 and :: keep the address."""
     if want.last <= want.first:

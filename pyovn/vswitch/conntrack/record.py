@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from struct import Struct
 
-from pyovn.kernel_datapath import stages
+from pyovn.kernel_datapath import stages, tcp
 from pyovn.packet.flow import TCP
-from pyovn.vswitch.conntrack.entry import TIMEOUTS, CtEntry
+from pyovn.vswitch.conntrack.entry import TIMEOUTS, CtEntry, new_conversation
 from pyovn.vswitch.conntrack.key import Key
 
 MAP_NAME = "ovs_connections"
@@ -18,8 +18,11 @@ def read_record(record: bytes, now: float) -> CtEntry:
     zone, family, protocol, *ends, mark, label = RECORD.unpack(record)
     key, answer = (_read_ends(zone, family, protocol, part) for part in ends)
     first = stages.first_stage(protocol, stages.ACK, key.dport)
-    stage = stages.Stage.TCP_ESTABLISHED if protocol == TCP else stages.next_datagram_stage(first, protocol, True, True)
-    return CtEntry(key, answer, stage, now, now + TIMEOUTS[stage], True, mark, int.from_bytes(label))
+    stage = stages.next_datagram_stage(first, True, True, True)
+    is_assured, conversation = protocol == TCP or stages.is_lasting(stage), new_conversation() if protocol == TCP else None
+    if conversation is not None:
+        tcp.take_over(conversation)
+    return CtEntry(key, answer, stage, now, now + TIMEOUTS[stage], True, mark, int.from_bytes(label), is_assured, conversation)
 
 
 def _read_ends(zone: int, family: int, protocol: int, part: bytes) -> Key:

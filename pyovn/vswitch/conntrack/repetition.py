@@ -10,13 +10,11 @@ from functools import cache
 from typing import NamedTuple, TypeAlias
 
 from pyovn.kernel_datapath import stages
-from pyovn.kernel_datapath.stages import ACK, FIN, RST, SYN, Stage
-from pyovn.packet.flow import TCP
-from pyovn.vswitch.conntrack.entry import Conntrack, CtEntry, Segment, advance, begin
+from pyovn.kernel_datapath.connections import SHARE
+from pyovn.vswitch.conntrack.entry import Conntrack, begin
 from pyovn.vswitch.conntrack.key import make_key
-from pyovn.vswitch.conntrack.table import Visits
-
-_FLAGS = FIN | SYN | RST | ACK
+from pyovn.vswitch.conntrack.table import Visit, Visits
+from pyovn.vswitch.conntrack.validation import Segment
 
 Hosts: TypeAlias = tuple[int, ...]
 """A `Key` without its ports."""
@@ -61,53 +59,45 @@ def repetition_of(visits: Visits) -> Repetition | None:
     return Repetition(tuple(found), tuple({key[:5] for key in visits.absent}), tuple(made))
 
 
-def find_alike(tracker: Conntrack, how: Repetition, ports: tuple[int, ...], flags: int, now: float) -> list[CtEntry] | None:
-    """The connections of a packet, for `repeat`; None if it might get another answer. Nothing changes."""
-    by_key, connections = tracker.by_key, []
+def find_alike(tracker: Conntrack, how: Repetition, ports: tuple[int, ...], kind: int, now: float) -> list[Visit] | None:
+    """The connections of a packet; None if it might get another answer even though it continues them. `kind` is that of a TCP segment.
+    Nothing changes."""
+    by_key, found = tracker.by_key, []
     for hosts, is_reply, replied, mark, label in how.found:
         each = by_key.get(key := make_key(hosts + ports))
-        if each is None or each.translated or each.windows or each.expires <= now:
+        if each is None or each.translated or each.expires <= now:
             return None
         if (key != each.key, each.replied or is_reply, each.mark, each.label) != (is_reply, replied, mark, label):
             return None
-        if key.protocol == TCP and not _continues(each.stage, flags & _FLAGS, is_reply):
-            return None
-        connections.append(each)
+        found.append((each, is_reply, each.version))
     for hosts in how.absent:
-        if (key := make_key(hosts + ports)) in by_key or _first_stage(key.protocol, flags & _FLAGS) == stages.INVALID:
+        if (key := make_key(hosts + ports)) in by_key or not _may_begin(key.protocol, kind):
             return None
-    return connections if not how.made or _has_room(tracker, how, ports) else None
+    return found if not how.made or _has_room(tracker, how, ports) else None
 
 
 def _has_room(tracker: Conntrack, how: Repetition, ports: tuple[int, ...]) -> bool:
-    if tracker.limits or tracker.default_limit or tracker.checks_sequence:
+    if tracker.limits or tracker.default_limit:
         return False
     for (zone, family, protocol, src, dst), _, _ in how.made:
         if (zone, family, protocol, dst, src, ports[1], ports[0]) in tracker.by_key:
             return False
-    return len(tracker.by_key) + 2 * len(how.made) <= 2 * tracker.max_connections
+    used = len(tracker.by_key) // 2 + len(how.made)
+    return used < SHARE * (tracker.max_connections - used)
 
 
 def repeat(
-    tracker: Conntrack, how: Repetition, connections: list[CtEntry], ports: tuple[int, ...], segment: Segment, *, now: float
+    tracker: Conntrack, how: Repetition, found: list[Visit], ports: tuple[int, ...], segment: Segment, *, now: float
 ) -> Visits | None:
-    """Update and commit the packet's connections. Returns its visits, if the next packets can rely on them."""
-    found, is_steady = [], not how.made
-    for connection, before in zip(connections, how.found):
-        is_steady &= advance(tracker, connection, before.is_reply, segment, now) != Stage.TCP_SYN_SENT
-        found.append((connection, before.is_reply, connection.version))
+    """Commit the new connections of a packet that has advanced the others. Returns its visits, if the next packets can rely on them."""
     for hosts, mark, label in how.made:
-        key = make_key(hosts + ports)
-        connection = begin(tracker, key, _first_stage(key.protocol, segment[2] & _FLAGS), None, now=now)
-        connection.mark, connection.label, connection.acknowledged[0] = mark, label, segment[1]
-    return Visits(found, [make_key(hosts + ports) for hosts in how.absent]) if is_steady else None
+        connection = begin(tracker, make_key(hosts + ports), segment, None, now=now, is_admitted=True)
+        connection.mark, connection.label = mark, label
+    if how.made:
+        return None
+    return Visits([(each, is_reply, each.version) for each, is_reply, _ in found], [make_key(hosts + ports) for hosts in how.absent])
 
 
 @cache
-def _continues(stage: int, flags: int, is_reply: bool) -> bool:
-    return stages.are_valid(flags) and stages.next_tcp_stage(stage, flags, is_reply, True, True) > stages.INVALID
-
-
-@cache
-def _first_stage(protocol: int, flags: int) -> int:
-    return stages.first_stage(protocol, flags, 0)
+def _may_begin(protocol: int, kind: int) -> bool:
+    return stages.first_stage(protocol, kind, 0) != stages.INVALID

@@ -1,94 +1,122 @@
 """Tracks a packet: finds its connection, sets its ct_state, commits new connections and translates addresses.
 
-ct_state bits are those of Open vSwitch.
+ct_state bits are those of Open vSwitch. A packet may pass `ct` several times in one zone. Only the first pass advances its connection;
+the flow shows that it has happened.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from functools import cache
+from typing import TypeAlias
 
 from pyovn.kernel_datapath import stages
+from pyovn.kernel_datapath.tcp import REJECTS, REOPENS
 from pyovn.packet import slot
-from pyovn.packet.flow import ICMP, ICMPV6, TCP, Flow
+from pyovn.packet.flow import ETH_IPV4, ICMP, ICMPV6, TCP, Flow
 from pyovn.packet.packet import Packet
-from pyovn.vswitch.conntrack import nat, window
-from pyovn.vswitch.conntrack.entry import NO_SEGMENT, Conntrack, CtEntry, Segment, advance, begin, find, read_segment, remove, write_marks
+from pyovn.vswitch.conntrack import nat
+from pyovn.vswitch.conntrack.entry import Conntrack, CtEntry, advance, begin, find, has_share, remove, write_marks
 from pyovn.vswitch.conntrack.key import Inner, Key, key_of, quoted, reversed_key
+from pyovn.vswitch.conntrack.validation import NO_SEGMENT, Segment, addresses_at, is_intact, read_segment
 from pyovn.vswitch.datapath.actions import Ct
 
 NEW, ESTABLISHED, RELATED, REPLY, INVALID, TRACKED, SNAT, DNAT = (1 << bit for bit in range(8))
 
-_are_valid = cache(stages.are_valid)
+Visit: TypeAlias = tuple[CtEntry, bool, int]
+"""A connection, whether the packet was a reply, and the connection's `version` then."""
 
 
 @dataclass(slots=True, eq=False)
 class Visits:
     """What the answers to a packet depended on. While that stays, the next packets with the same headers get the same answers."""
 
-    found: list[tuple[CtEntry, bool, int]] = field(default_factory=list)
-    """Connections, each with whether the packet was a reply, and its `version` then."""
+    found: list[Visit] = field(default_factory=list)
     absent: list[Key] = field(default_factory=list)
     made: list[CtEntry] = field(default_factory=list)
     """The connections that the packet has begun; their keys are among the absent ones."""
     is_unique: bool = False
     """Whether they also depended on something else."""
+    has_share: bool = False
+    """Whether a zone has had room for the packet's connection. VMs share the zones of their routers, so it then gets room in the next
+    ones too."""
 
 
 def track(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visits | None = None) -> None:
     """Track a packet: set its ct fields, translate its addresses, and commit its connection if asked. `CommitError` if the packet must be
     dropped."""
     flow, visits = packet.flow, visits or Visits()
-    if flow[slot.CT_STATE] & (SNAT | DNAT) and flow[slot.CT_ZONE] == how.zone and _stays_translated(tracker, packet, how, now, visits):
-        return
-    frame, layers = packet.as_written
-    key = key_of(flow, frame, layers, how.zone)
-    if key is None or (key.protocol == TCP and not _are_valid(flow[slot.TCP_FLAGS])):
+    earlier = flow[slot.CT_STATE] if flow[slot.CT_ZONE] == how.zone and not flow[slot.CT_STATE] & INVALID else 0
+    if earlier & (SNAT | DNAT):
+        if _stays_translated(tracker, packet, how, now, visits):
+            return
+        earlier = 0
+    key = key_of(flow, *packet.as_written, how.zone)
+    segment = None if key is None else _validated(packet, key.protocol, is_known=bool(earlier))
+    if key is None or segment is None:
         visits.is_unique = True
         _tell_invalid(flow, how.zone)
-        if (inner := quoted(flow, packet.frame, packet.layers, how.zone)) is not None:
+        inner = quoted(flow, packet.frame, packet.layers, how.zone)
+        if inner is not None and _validated(packet, flow[slot.NW_PROTO], is_known=bool(earlier)) is not None:
             _track_error(tracker, packet, inner, how=how, now=now)
         return
-    segment = read_segment(frame, layers.l4) if key.protocol == TCP else NO_SEGMENT
-    if (connection := find(tracker, key, now)) is not None:
+    if (connection := _find_again(tracker, key, now) if earlier else find(tracker, key, now)) is not None:
         is_reply = key != connection.key
-        if is_reply and how.force and how.commit:
-            stage = stages.REOPEN
-        elif connection.windows is None or _fits(tracker, connection, packet, is_reply=is_reply):
-            stage = advance(tracker, connection, is_reply, segment, now)
-        else:
-            stage = stages.INVALID
-        visits.is_unique |= stage in _UNSTEADY or connection.windows is not None
-        if stage == stages.INVALID:
+        outcome = (
+            REOPENS if is_reply and how.force and how.commit else 0 if earlier else advance(tracker, connection, is_reply, segment, now)
+        )
+        visits.is_unique |= bool(outcome & (REJECTS | REOPENS))
+        if outcome & REJECTS:
             _tell_invalid(flow, how.zone)
             return
-        if stage != stages.REOPEN:
+        if not outcome & REOPENS:
             _tell(packet, key, connection, how, ESTABLISHED | REPLY * is_reply if connection.replied else NEW)
-            visits.found.append((connection, is_reply, connection.version))
+            visits.has_share |= how.commit and not connection.replied and has_share(tracker, how.zone)
+            if earlier:
+                _visit_again(visits, connection)
+            else:
+                visits.found.append((connection, is_reply, connection.version))
             return
         remove(tracker, connection)
     _track_new(tracker, packet, key, segment, how, now=now, visits=visits)
 
 
+def _validated(packet: Packet, protocol: int, *, is_known: bool) -> Segment | None:
+    """The segment of a packet with a whole transport header; None if the packet is invalid. `is_known`: an earlier pass has checked it."""
+    frame, layers = packet.as_written
+    if protocol == TCP and not 20 <= frame[layers.l4 + 12] >> 4 << 2 <= layers.end - layers.l4:
+        return None
+    if not (is_known or packet.has_offload or packet.flow[slot.NW_FRAG]):
+        addresses = addresses_at(layers.l3, is_ipv4=packet.flow[slot.ETH_TYPE] == ETH_IPV4)
+        if not is_intact(frame, addresses, layers.l4, layers.end, protocol):
+            return None
+    if protocol != TCP:
+        return NO_SEGMENT
+    segment = read_segment(frame, layers.l4, layers.end)
+    return segment if segment.kind else None
+
+
+def _find_again(tracker: Conntrack, key: Key, now: float) -> CtEntry | None:
+    """A reset that has ended its connection still needs it in later passes."""
+    connection = tracker.by_key.get(key)
+    return connection if connection is not None and connection.stage == stages.Stage.TCP_CLOSE else find(tracker, key, now)
+
+
+def _visit_again(visits: Visits, connection: CtEntry) -> None:
+    visits.is_unique |= connection not in visits.made and all(connection is not each for each, _, _ in visits.found)
+
+
 def _track_new(tracker: Conntrack, packet: Packet, key: Key, segment: Segment, how: Ct, *, now: float, visits: Visits) -> None:
     visits.absent.append(key)
-    stage = stages.first_stage(key.protocol, segment[2], key.dport)
-    if stage == stages.INVALID:
+    if stages.first_stage(key.protocol, segment.kind, key.dport) == stages.INVALID:
         visits.is_unique |= key.protocol == TCP
         _tell_invalid(packet.flow, key.zone)
     elif not how.commit:
         _describe(packet.flow, TRACKED | NEW, key, 0, 0)
     else:
-        connection = begin(tracker, key, stage, how.nat, now=now)
-        connection.acknowledged[0] = segment[1]
+        visits.has_share |= has_share(tracker, key.zone)
+        connection = begin(tracker, key, segment, how.nat, now=now, is_admitted=visits.has_share)
         visits.made.append(connection)
-        if tracker.checks_sequence and key.protocol == TCP:
-            connection.windows, visits.is_unique = window.begin(window.read(packet.frame, packet.layers)), True
         _tell(packet, key, connection, how, NEW)
-
-
-_UNSTEADY = frozenset((stages.INVALID, stages.REOPEN, stages.REFUSED, stages.Stage.TCP_SYN_SENT))
-"""After any other stage, all valid segments without SYN continue the connection."""
 
 
 def _tell_invalid(flow: Flow, zone: int) -> None:
@@ -120,7 +148,7 @@ def _stays_translated(tracker: Conntrack, packet: Packet, how: Ct, now: float, v
     wanted = reversed_key(key) if key is not None else inner.key if inner is not None else None
     if wanted is None:
         return False
-    connection = find(tracker, wanted, now)
+    connection = _find_again(tracker, wanted, now)
     if connection is None:
         visits.absent.append(wanted)
         return False
@@ -130,17 +158,8 @@ def _stays_translated(tracker: Conntrack, packet: Packet, how: Ct, now: float, v
     if how.commit:
         write_marks(connection, how)
     flow[slot.CT_MARK], flow[slot.CT_LABEL] = connection.mark, connection.label
-    visits.is_unique |= all(connection is not each for each, _, _ in visits.found)
+    _visit_again(visits, connection)
     return True
-
-
-def _fits(tracker: Conntrack, connection: CtEntry, packet: Packet, *, is_reply: bool) -> bool:
-    """Whether a TCP segment has valid sequence numbers. A SYN that begins the connection anew may have any."""
-    segment = window.read(packet.frame, packet.layers)
-    is_anew = stages.next_tcp_stage(connection.stage, segment.flags, is_reply, True, True) == stages.REOPEN
-    if not tracker.checks_sequence:
-        connection.windows = None
-    return connection.windows is None or is_anew or window.takes(connection.windows, segment, connection.stage, reply=is_reply)
 
 
 def _track_error(tracker: Conntrack, packet: Packet, inner: Inner, *, how: Ct, now: float) -> None:
@@ -158,7 +177,7 @@ def _track_error(tracker: Conntrack, packet: Packet, inner: Inner, *, how: Ct, n
         original = connection.key if reply else connection.answer
         flow = packet.flow
         source_at, target_at = (slot.NW_SRC, slot.NW_DST) if inner.key.family == 4 else (slot.IPV6_SRC, slot.IPV6_DST)
-        if inner.key.dst != original.dst:
+        if _nat_bits(connection, reply=reply) & SNAT:
             # The sender knows only the translated address, so the error must come from there.
             flow[source_at] = original.dst
         flow[target_at] = original.src

@@ -13,16 +13,17 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from itertools import islice
 from struct import Struct
-from typing import NamedTuple
+from typing import NamedTuple, TypeAlias
 
-from pyovn.kernel_datapath.stages import ACK, FIN, RST, SYN
+from pyovn.kernel_datapath.stages import ACK
 from pyovn.packet import offload as offloads
 from pyovn.packet import slot
 from pyovn.packet.flow import TCP, UDP
 from pyovn.packet.offload import Offload, completed, whole_frames
-from pyovn.vswitch.conntrack.entry import NO_SEGMENT, PLAIN, Conntrack, advance, read_segment
+from pyovn.vswitch.conntrack.entry import PLAIN, Conntrack, advance, advance_all
 from pyovn.vswitch.conntrack.repetition import Repetition, find_alike, repeat, repetition_of
-from pyovn.vswitch.conntrack.table import Visits
+from pyovn.vswitch.conntrack.table import Visit, Visits
+from pyovn.vswitch.conntrack.validation import NO_SEGMENT, Segment, addresses_at, is_intact, read_segment
 from pyovn.vswitch.datapath.actions import CheckPktLen, Ct, CtClear, Output, Recirc, Reshape, SetFields, TunnelOutput, flattened
 from pyovn.vswitch.datapath.learning import learn
 from pyovn.vswitch.datapath.megaflow import LearnAddress, Megaflow, hit
@@ -42,13 +43,12 @@ MAX_ENTRIES, LIFE_S = 8192, 10.0
 MAX_CHAINS = 2 * MAX_ENTRIES
 """The whole cache is cleared at this size, which bounds the time that clearing takes."""
 
-_FLAGS = FIN | SYN | RST | ACK
-_CONTINUING, _PICKING_UP = frozenset((ACK, FIN | ACK, RST, RST | ACK)), frozenset((ACK,))
-"""The TCP segments that get the same answer from a connection in any stage, and those that do from a zone without it."""
 _SIMPLE = (SetFields, Output, TunnelOutput, Ct, CtClear, CheckPktLen, Reshape, Recirc)
 """Actions that do the same to every packet of a connection."""
 _ENDS = frozenset((slot.NW_SRC, slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST, slot.TP_SRC, slot.TP_DST))
 _read_ports = Struct(">HH").unpack
+_Alike: TypeAlias = tuple[list[Visit], Segment]
+"""For the entry of a pattern: the packet's connections, and its segment."""
 
 
 @dataclass(slots=True, eq=False)
@@ -151,14 +151,16 @@ class ExactMatchCache:
         """The same as `forward` for a key, its frame and their offloads, by a pattern."""
         key, frame, offload = received
         ports = sport, dport = _read_ports(key[-4:])
+        segment = None
         for wanted, masks, tracking, entry in self._patterns.get((source, key[:-4]), ()):
             if sport & masks[0] != wanted[0] or dport & masks[1] != wanted[1]:
                 continue
             how = entry.rewriting
-            segment = read_segment(frame, how.tcp_at) if how.tcp_at else NO_SEGMENT
-            found = find_alike(tracker, tracking, ports, segment[2], now)
-            if found is not None and self.forward(tracker, entry, frame, offload, now):
-                if (visits := repeat(tracker, tracking, found, ports, segment, now=now)) is not None:
+            if any(tracking) and (segment := segment or _validated(how, frame, offload)) is None:
+                return False
+            found = find_alike(tracker, tracking, ports, segment.kind if segment else 0, now)
+            if found is not None and self.forward(tracker, entry, frame, offload, now, alike=(found, segment or NO_SEGMENT)):
+                if (visits := repeat(tracker, tracking, found, ports, segment or NO_SEGMENT, now=now)) is not None:
                     self._keep(entries, key, Entry(source, entry.chain, visits, how))
                 return True
         return False
@@ -175,13 +177,12 @@ class ExactMatchCache:
                 megaflow.handle.append(chain)
         return chain
 
-    def forward(self, tracker: Conntrack, entry: Entry, frame: bytes, offload: Offload | None, now: float) -> bool:
-        """Forward a frame with the entry's key; False, with nothing done, if it has to pass the megaflows."""
-        chain, how, visits = entry.chain, entry.rewriting, entry.visits
-        way, segment = chain.exit, read_segment(frame, how.tcp_at) if how.tcp_at else NO_SEGMENT
-        # Without connection tracking, any segment will do.
-        allowed = _PICKING_UP if visits.absent else visits.found and _CONTINUING
-        if way is None or (how.tcp_at and allowed and segment[2] & _FLAGS not in allowed):
+    def forward(
+        self, tracker: Conntrack, entry: Entry, frame: bytes, offload: Offload | None, now: float, *, alike: _Alike | None = None
+    ) -> bool:
+        """Forward a frame with the entry's key; False if it has to pass the megaflows. Then nothing is done, but see `advance_all`."""
+        chain, how, visits, way = entry.chain, entry.rewriting, entry.visits, entry.chain.exit
+        if way is None:
             return False
         changes = self._ofproto.changes
         if changes.revalidated != changes.version and not all(is_current(self._ofproto, each) for each, _ in chain.passes):
@@ -190,8 +191,14 @@ class ExactMatchCache:
             return False
         if chain.longest and (len(frame) if offload is None else offloads.longest(frame, offload)) > chain.longest:
             return False
-        for connection, is_reply, _ in visits.found:
-            advance(tracker, connection, is_reply, segment, now)
+        if alike is not None:
+            if not advance_all(tracker, *alike, now):
+                return False
+        elif offload is not None and not how.tcp_at:
+            for connection, is_reply, _ in visits.found:
+                advance(tracker, connection, is_reply, NO_SEGMENT, now)
+        elif (visits.found or visits.absent) and not _continues(tracker, visits, _validated(how, frame, offload), now):
+            return False
         self._count(entry, 1, len(frame), now)
         frame, offload = apply(how, frame, is_open=offload is not None), offload and _moved(how, offload)
         if isinstance(way, Output):
@@ -216,9 +223,12 @@ class ExactMatchCache:
         how, way, frames = entry.rewriting, entry.chain.exit, []
         read = header_reader(how.skip, how.is_ipv4)
         length, headers = len(first), read(first)
+        is_checked = offload is None and bool(entry.visits.found or entry.visits.absent)
         for got in islice(received, 1, None):
             frame, own = got if isinstance(got, OffloadedFrame) else (got, None)
             if own != offload or len(frame) != length or read(frame) != headers:
+                break
+            if is_checked and _validated(how, frame, None) is None:
                 break
             frames.append(apply(how, frame, is_open=offload is not None))
         self._count(entry, len(frames), len(frames) * length, now)
@@ -276,6 +286,25 @@ class ExactMatchCache:
         while self._chains:
             for megaflow, _ in self._chains.popitem()[0]:
                 megaflow.handle = None
+
+
+def _validated(how: Rewriting, frame: bytes, offload: Offload | None) -> Segment | None:
+    """The segment of a frame for an entry; None if connection tracking would call the frame invalid."""
+    l3, l4 = how.skip, how.offloaded[0]
+    end = l3 + (frame[l3 + 2] << 8 | frame[l3 + 3]) if how.is_ipv4 else l4 + (frame[l3 + 4] << 8 | frame[l3 + 5])
+    if offload is None and not is_intact(frame, addresses_at(l3, is_ipv4=how.is_ipv4), l4, end, how.protocol):
+        return None
+    if not how.tcp_at:
+        return NO_SEGMENT
+    segment = read_segment(frame, l4, end)
+    return segment if segment.kind else None
+
+
+def _continues(tracker: Conntrack, visits: Visits, segment: Segment | None, now: float) -> bool:
+    """Advance a packet's connections. In a zone without one, only plain TCP segments get the same answer as the entry's first."""
+    if segment is None or (visits.absent and segment.kind not in (0, ACK)):
+        return False
+    return advance_all(tracker, visits.found, segment, now)
 
 
 def _rewriting_of(trail: Trail) -> Rewriting | None:

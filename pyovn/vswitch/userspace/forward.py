@@ -173,6 +173,7 @@ def _by_megaflows(dp: DatapathState, ingress: PortCache, packet: Packet, key: by
     trail = dp.trail = Trail(key, packet.frame, packet.offload) if key else None
     enter(dp, ingress.point, packet, now)
     dp.trail = None
+    dp.conntrack.advanced.clear()
     if trail is not None and trail.sent:
         dp.cache.follow(dp.conntrack, ingress.port, ingress.entries, trail)
 
@@ -263,8 +264,6 @@ def _ct(dp: DatapathState, packet: Packet, action: Ct, now: float, depth: int) -
         return False
     if action.then is not None:
         enter(dp, action.then, packet if action.last else packet.copy(), now, depth + 1)
-    if not action.last:
-        conntrack.forget(packet.flow)
     return True
 
 

@@ -25,11 +25,10 @@ from pyovn.vswitch.userspace import forward
 from pyovn.vswitch.userspace.state import DatapathState, PortCache
 
 _TCP_STATES: dict[int, str] = {
-    Stage.TCP_SYN_SENT: "SYN_SENT", Stage.TCP_SYN_RECV: "SYN_RECV", Stage.TCP_ESTABLISHED: "ESTABLISHED", Stage.TCP_UNACK: "ESTABLISHED",
+    Stage.TCP_SYN_SENT: "SYN_SENT", Stage.TCP_SYN_RECV: "SYN_RECV", Stage.TCP_ESTABLISHED: "ESTABLISHED",
     Stage.TCP_FIN_WAIT: "FIN_WAIT_1", Stage.TCP_CLOSE_WAIT: "CLOSE_WAIT", Stage.TCP_LAST_ACK: "LAST_ACK", Stage.TCP_TIME_WAIT: "TIME_WAIT",
-    Stage.TCP_CLOSE: "CLOSING",
+    Stage.TCP_CLOSE: "CLOSING", Stage.TCP_SYN_SENT2: "SYN_SENT",
 }  # fmt: skip
-_ASSURED = {*_TCP_STATES, Stage.UDP_MULTIPLE, Stage.SCTP_ESTABLISHED} - {Stage.TCP_SYN_SENT, Stage.TCP_SYN_RECV}
 AT_ONCE = 256
 """So many connections are read or deleted between two pauses."""
 _Item = TypeVar("_Item")
@@ -168,7 +167,7 @@ def describe(connection: CtEntry, now: float) -> Connection:
     key, wire = connection.key, reversed_key(connection.answer)
     holds = {
         Status.SEEN_REPLY: connection.replied,
-        Status.ASSURED: connection.replied and connection.stage in _ASSURED,
+        Status.ASSURED: connection.assured,
         Status.CONFIRMED: True,
         Status.SRC_NAT: (key.src, key.sport) != (wire.src, wire.sport),
         Status.DST_NAT: (key.dst, key.dport) != (wire.dst, wire.dport),

@@ -6,11 +6,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 from struct import Struct
 
-from pyovn.packet.flow import ETH_IPV4, ICMP, ICMPV6, TCP, UDP
+from pyovn.packet.flow import ETH_IPV4, ICMP, ICMPV6, UDP
+from pyovn.vswitch.conntrack.validation import CHECKSUM_AT
 from pyovn.vswitch.userspace.headers import Headers
-
-CHECKSUM_AT = {TCP: 16, UDP: 6, ICMP: 2, ICMPV6: 2}
-"""The offset of the checksum by protocol."""
 
 
 @dataclass(slots=True)

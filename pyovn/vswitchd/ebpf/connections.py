@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import compress, count
 from mmap import mmap
 
-from pyovn.ebpf.language import Atomic, offsetof, sizeof
+from pyovn.ebpf.language import Atomic, Struct, offsetof, sizeof
 from pyovn.kernel_datapath import connections, upkeep
 from pyovn.kernel_datapath.connections import BUSY, SECOND, STAGE, Policy
 from pyovn.kernel_datapath.index import NUMBER, scaled
@@ -16,7 +16,7 @@ from pyovn.kernel_datapath.nat import nat_bits
 from pyovn.kernel_datapath.stages import timeouts_of
 from pyovn.kernel_datapath.upkeep import ADOPT, END, FIND, SLOTS_AT_ONCE, Request, Term
 from pyovn.openflow.message import CtFlush
-from pyovn.packet.flow import ICMP, ICMPV6
+from pyovn.packet.flow import ICMP, ICMPV6, TCP
 from pyovn.runtime.linux import bpf
 from pyovn.runtime.linux.bpf_loader import SharedArray, fence
 from pyovn.vswitch.conntrack.entry import CtEntry
@@ -192,8 +192,9 @@ def _entry(slots: bytes | mmap, slot: int, now: float) -> CtEntry | None:
     state = stored.state.value
     if not (stored.exists and now * SECOND < state < BUSY):
         return None
-    rest = bool(stored.is_replied), stored.mark, int.from_bytes(bytes(stored.label)), list(stored.acknowledged)
-    return CtEntry(_key(stored.tuples[0]), _key(stored.tuples[1]), state & STAGE, stored.began_s, state / SECOND, *rest)
+    rest = bool(stored.is_replied), stored.mark, int.from_bytes(bytes(stored.label)), bool(stored.is_assured)
+    conversation = stored.tcp if stored.tuples[0].protocol == TCP else None
+    return CtEntry(_key(stored.tuples[0]), _key(stored.tuples[1]), state & STAGE, stored.began_s, state / SECOND, *rest, conversation)
 
 
 def pack(entries: Iterable[CtEntry]) -> bytes:
@@ -204,9 +205,19 @@ def pack(entries: Iterable[CtEntry]) -> bytes:
 def _slot(entry: CtEntry) -> connections.Connection:
     state, label = Atomic(int(entry.expires * SECOND) & ~STAGE | entry.stage), Label.from_buffer_copy(entry.label.to_bytes(16))
     stored = connections.Connection(state, (_tuple(entry.key), _tuple(entry.answer)), label, entry.mark, int(entry.began))
-    stored.acknowledged[:] = entry.acknowledged
-    stored.exists, stored.is_replied, stored.nat = True, entry.replied, nat_bits(stored)
+    stored.exists, stored.is_replied, stored.is_assured, stored.nat = True, entry.replied, entry.assured, nat_bits(stored)
+    if entry.tcp is not None:
+        for side, target in zip(entry.tcp.sides, stored.tcp.sides):
+            _copy_numbers(side, target)
+        _copy_numbers(entry.tcp, stored.tcp)
     return stored
+
+
+def _copy_numbers(source: Struct, target: Struct) -> None:
+    """The source may be a dataclass with the same fields."""
+    for name, *_ in target._fields_:
+        if isinstance(value := getattr(source, name), int):
+            setattr(target, name, value)
 
 
 def _key(ends: Tuple) -> Key:

@@ -19,7 +19,7 @@ from pyovn.ebpf.compiler import compile_program
 from pyovn.ebpf.language import Map, offsetof
 from pyovn.kernel_datapath import programs, upcall, upkeep
 from pyovn.kernel_datapath.actions import ACTIONS
-from pyovn.kernel_datapath.connections import CONNECTION_INDEX, CONNECTIONS, buckets_for
+from pyovn.kernel_datapath.connections import CONNECTION_INDEX, CONNECTIONS, SOURCE_INDEX, buckets_for, source_buckets_for
 from pyovn.kernel_datapath.counters import Reason
 from pyovn.kernel_datapath.flow_table import FLOW_INDEX, FLOWS, SHARDS, STATISTICS
 from pyovn.kernel_datapath.index import ENTRIES_IN_USE
@@ -35,7 +35,7 @@ from pyovn.vswitchd.ebpf import keys
 from pyovn.vswitchd.ebpf.fragments import KernelFragments
 
 UPLINK_NAME = "ovs-uplink"
-LAYOUT = 6
+LAYOUT = 7
 """Part of the names of programs and maps. It changes with the layout or the meaning of any map. A change of `Connection` also needs a
 conversion in `leftovers`."""
 RELEASE = [int(each) for each in re.findall(r"\d+", platform.release())[:2]]
@@ -114,7 +114,7 @@ class Kernel:
             if not name.startswith(prefix) or self.has_new_table:
                 os.close(found.pop(name).descriptor)
         lengths |= {CONNECTION_INDEX: buckets_for(slots), FLOW_INDEX: flow_slots // ENTRIES_IN_USE, STATISTICS: SHARDS * flow_slots}
-        return Maps(prefix, found, lengths | {ACTIONS: max(ACTIONS.length, flow_slots)})
+        return Maps(prefix, found, lengths | {SOURCE_INDEX: source_buckets_for(slots), ACTIONS: max(ACTIONS.length, flow_slots)})
 
     def _load(self, main: Callable[[Skb], int], opened: ExitStack) -> int:
         program = self.maps.load(compile_program(main, SHOT))

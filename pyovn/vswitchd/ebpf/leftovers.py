@@ -10,6 +10,7 @@ import re
 import socket
 from contextlib import closing, suppress
 from itertools import starmap
+from mmap import mmap
 
 from pyovn.ebpf.language import sizeof
 from pyovn.kernel_datapath.connections import CONNECTIONS, ZONES, Connection, Zone
@@ -19,6 +20,7 @@ from pyovn.runtime.linux.bpf_loader import SharedArray
 from pyovn.runtime.linux.netdev import NetdevError
 from pyovn.vswitch.conntrack import record
 from pyovn.vswitchd.devices import open_tap
+from pyovn.vswitchd.ebpf import old_slots
 from pyovn.vswitchd.ebpf.connections import pack, zones_with
 from pyovn.vswitchd.ebpf.kernel import UPLINK_NAME
 from pyovn.vswitchd.openvswitch.vports import delete_device
@@ -44,7 +46,7 @@ class Leftovers:
     def _keep_tables(self, maps: dict[str, bpf.Map]) -> None:
         for name, found in maps.items():
             is_table = (name, found.value_size) == (record.MAP_NAME, record.RECORD.size)
-            if is_table or (name.endswith(CONNECTIONS.name) and found.value_size == sizeof(Connection)):
+            if is_table or (name.endswith(CONNECTIONS.name) and found.value_size in (sizeof(Connection), old_slots.OLD_SIZE)):
                 self._tables[name] = found
             else:
                 self._note_limits(name, found)
@@ -75,7 +77,8 @@ class Leftovers:
     def _slots_of(self, name: str, table: bpf.Map) -> bytes:
         if name == record.MAP_NAME:
             return pack(record.read_record(stored, self._now) for _, stored in table.items())
-        return SharedArray(table, Connection).memory[:]
+        with mmap(table.descriptor, table.entries * table.value_size) as memory:
+            return old_slots.converted(memory[:]) if table.value_size == old_slots.OLD_SIZE else memory[:]
 
     def remove_tunnel_devices(self, but: int = -1) -> None:
         """Delete those that have one of the switch's programs, except `but`."""

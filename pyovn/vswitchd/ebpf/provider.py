@@ -34,9 +34,13 @@ log = logging.getLogger("bridge")
 TURN_S, PATH_MTU_S = 1.0, 10.0
 _MEMORY = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
 DEFAULT_SLOTS, MAX_SLOTS = 1 << max(16, (_MEMORY >> 16).bit_length() - 1), min(_MEMORY >> 10, 1 << 24)
-"""One connection for about 64 KB of the host's memory, and at most one for each KB. Each takes 192 bytes."""
+"""One connection for about 64 KB of the host's memory, and at most one for each KB. Each takes 264 bytes."""
 MIN_FLOW_SLOTS, MAX_FLOW_SLOTS = 1 << 16, min(_MEMORY >> 13, 1 << 22)
 """Each takes about 550 bytes, with its counters and one action."""
+_FIRST_WARNINGS = {
+    Reason.DROP_CONNTRACK_FULL: "the conntrack table is full, so new connections are dropped; dpctl/ct-set-maxconns enlarges it",
+    Reason.CONNTRACK_EVICTED: entry.FIRST_EVICTION,
+}
 
 
 class EbpfProvider:
@@ -125,7 +129,7 @@ class EbpfProvider:
             self._renew()
             return
         settings.vlan_limit, settings.usable_slots = self._switch.ofproto.vlan_limit, min(tracker.max_connections, self._kernel.slots)
-        fragments = tracker.fragments
+        settings.checks_sequence, fragments = tracker.checks_sequence, tracker.fragments
         settings.shortest_fragments[:], settings.max_fragments = (fragments.min_size[4], fragments.min_size[6]), fragments.max_waiting
         settings.gathered_families = sum(1 << version for version, is_enabled in fragments.enabled.items() if is_enabled)
         self._tunnels.close_unused()
@@ -156,8 +160,8 @@ class EbpfProvider:
         news = {reason for reason in Reason if self._counted[reason] != before[reason]}
         for reason in Reason:
             ours = counter(f"ebpf_{reason.name.lower()}")
-            if reason is Reason.DROP_CONNTRACK_FULL and reason in news and not ours.count:
-                log.warning("the conntrack table is full, so new connections are dropped; dpctl/ct-set-maxconns enlarges it")
+            if reason in _FIRST_WARNINGS and reason in news and not ours.count:
+                log.warning(_FIRST_WARNINGS[reason])
             ours.count += self._counted[reason] - before[reason]
         ofproto, kernel = self._switch.ofproto, self._kernel
         kernel.fragments.count(self._tracker.fragments)

@@ -36,7 +36,7 @@ _TCP_STATES = ("CLOSED", "SYN_SENT", "SYN_RECV", "ESTABLISHED", "FIN_WAIT_1", "C
 _TCP_TIMEOUTS = "syn_sent syn_recv established fin_wait close_wait last_ack time_wait close syn_sent2 retransmit unack"
 _TIMEOUT_KEYS = {
     TCP: tuple(f"tcp_{state}" for state in _TCP_TIMEOUTS.split()),
-    UDP: ("udp_first", "udp_multiple"),
+    UDP: ("udp_single", "udp_multiple"),
     ICMP: ("icmp_first",),
     ICMPV6: ("icmp_first",),
 }
@@ -183,8 +183,9 @@ class KernelConnections:
         """See `Connections`. The kernel keeps a policy that connections still have."""
         old, self._policies = self._policies, {}
         for zone, policy in policies.items():
+            seconds = {"udp_single": policy.get("udp_first"), **policy}
             for family, protocol in _KINDS:
-                self._set_timeouts((zone, family, protocol), [policy.get(key) for key in _TIMEOUT_KEYS[protocol]])
+                self._set_timeouts((zone, family, protocol), [seconds.get(key) for key in _TIMEOUT_KEYS[protocol]])
         unused = (old[kind] for kind in old.keys() - self._policies.keys())
         self._netfilter.send([(_TIMEOUT_DELETE, 0, _head(0) + attribute(_TIMEOUT_NAME, name + b"\0")) for name in unused])
 

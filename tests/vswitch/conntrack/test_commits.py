@@ -46,19 +46,17 @@ COMMITS = {
         "udp actions=ct(zone=1,table=1)", "table=1,udp actions=ct(commit,zone=1),ct(zone=2,table=2)", "table=2,udp actions=2",
     ],
 }  # fmt: skip
-LIMITS = {"conntrack_zone_full": ("dpctl/ct-set-limits", "zone=1,limit=10"), "conntrack_full": ("dpctl/ct-set-maxconns", "10")}
 
 
-@pytest.mark.parametrize("counter", LIMITS)
 @pytest.mark.parametrize("rules", COMMITS.values(), ids=COMMITS)
-def test_packets_beyond_a_limit_are_dropped_until_there_is_room(rules, counter):
-    board, before = make(*rules), coverage.ALL[counter].count
-    command(board, *LIMITS[counter])
+def test_packets_beyond_a_zones_limit_are_dropped_until_there_is_room(rules):
+    board, before = make(*rules), coverage.ALL["conntrack_zone_full"].count
+    command(board, "dpctl/ct-set-limits", "zone=1,limit=10")
     assert [port for _, port in sources(board, datagrams(range(2000, 2030)))] == list(range(2000, 2010))
     # New flows make the switch forget what it has cached, so that it meets the limit first.
     board.add("priority=40000,udp,tp_dst=7 actions=drop")
     assert sources(board, datagrams([3000] * 20)) == []
-    assert coverage.ALL[counter].count - before == 40
+    assert coverage.ALL["conntrack_zone_full"].count - before == 40
     command(board, "dpctl/flush-conntrack")
     assert len(sources(board, datagrams([3000, 3001]))) == 2
 

@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 import pytest
 
+from pyovn.kernel_datapath.stages import timeouts_of
 from pyovn.packet import slot
 from pyovn.packet.packet import Packet
 from pyovn.vswitch.conntrack import entry
@@ -13,7 +14,7 @@ from pyovn.vswitch.conntrack import table as ct
 from pyovn.vswitch.conntrack.entry import CommitError, Conntrack
 from pyovn.vswitch.conntrack.table import DNAT, ESTABLISHED, INVALID, NEW, RELATED, REPLY, SNAT, TRACKED
 from pyovn.vswitch.datapath.actions import Ct, Nat
-from tests.vswitch.board import address, icmp, ipv4, tcp, udp
+from tests.vswitch.board import address, icmp, ipv4, udp
 from tests.vswitch.conntrack import frames
 
 A, B, C = "10.0.0.1", "10.0.0.2", "192.0.2.9"
@@ -41,12 +42,13 @@ TUNNEL, TUNNEL_BACK = ipv4(A, B, 47, bytes(12)), ipv4(B, A, 47, bytes(4))
 PING, PONG = icmp(A, B, 8), icmp(B, A, 0)
 
 
-def segment(flags: int) -> bytes:
-    return tcp(A, B, 1000, 80, flags)
+def segment(flags: int, size: int = 0) -> bytes:
+    """Both ends begin at sequence number 1."""
+    return frames.tcp(4, 1, 2, (1000, 80), flags, seq=1 if flags & SYN else 2, ack=2, size=size)
 
 
-def answer(flags: int) -> bytes:
-    return tcp(B, A, 80, 1000, flags)
+def answer(flags: int, seq: int = 2) -> bytes:
+    return frames.tcp(4, 2, 1, (80, 1000), flags, seq=1 if flags & SYN else seq, ack=2)
 
 
 HANDSHAKE = [Step(segment(SYN), "new"), Step(answer(SYN | ACK), "est rpl"), Step(segment(ACK), "est")]
@@ -82,13 +84,21 @@ SEQUENCES: dict[str, list[Step]] = {
     "not IP": [Step(b"\2" * 12 + b"\x08\x06" + bytes(28), "inv")],
     "port 0": [Step(udp(A, B, 0, 53), "new")],
     "a stray reset is forgotten": [
-        *HANDSHAKE, Step(frames.tcp(4, 2, 1, (80, 1000), RST, seq=999), "est rpl"), Step(answer(ACK), "est rpl", at=200.0),
-        Step(segment(ACK), "est", at=9000.0),
+        *HANDSHAKE, Step(answer(RST, seq=999), "est rpl"), Step(answer(ACK), "est rpl", at=200.0), Step(segment(ACK), "est", at=450.0),
     ],
     "a reset with the right number is not": [*HANDSHAKE, Step(answer(RST), "est rpl"), Step(segment(ACK), "new", at=10.0)],
+    "a reset with an old number is invalid": [*HANDSHAKE, Step(answer(RST, seq=1), "inv")],
     "a handshake after a half close": [
         *HANDSHAKE, Step(segment(FIN | ACK), "est"), Step(answer(ACK), "est rpl"), Step(segment(SYN), "est"), *HANDSHAKE[1:],
         Step(answer(ACK), "est rpl", at=9000.0),
+    ],
+    "the server's side cannot open the connection again": [*HANDSHAKE, Step(answer(SYN), "inv")],
+    "unacknowledged data expire after five minutes": [*HANDSHAKE, Step(segment(ACK, size=9), "est"), Step(answer(ACK), "new", at=300.0)],
+    "a repeated SYN does not renew its connection": [
+        Step(segment(SYN), "new"), Step(segment(SYN), "new", at=100.0), Step(answer(SYN | ACK), "inv", at=120.0),
+    ],
+    "a reset with a wrong checksum changes nothing": [
+        *HANDSHAKE, Step(answer(RST)[:-1] + b"\1", "inv"), Step(segment(ACK), "est", at=9000.0),
     ],
 }  # fmt: skip
 
@@ -204,6 +214,31 @@ def test_force_turns_a_connection_round() -> None:
         packet = Packet(frame)
         ct.track(tracker, packet, how, 0.0)
         assert names(packet.flow[slot.CT_STATE]) == state
+
+
+def test_a_packet_that_passes_a_zone_twice_is_tracked_once() -> None:
+    tracker, snat = Conntrack(), Nat("src", number(C))
+    pass_through(tracker, segment(SYN), snat)
+    reset = Packet(frames.tcp(4, 1, 2, (1000, 80), RST, seq=2))
+    for how in (Ct(5), Ct(5, True, nat=snat), Ct(5, nat=Nat(""))):
+        ct.track(tracker, reset, how, 0.0)
+    assert (names(reset.flow[slot.CT_STATE]), ends(reset)) == ("new snat", (C, 1000, B, 80))
+
+
+@pytest.mark.parametrize("want", [Nat("src", number(C)), Nat("src", number(C), 0, 4000, 5000), Nat("src", number(C), number(C) + 99)])
+def test_a_source_keeps_its_translation_for_all_destinations(want: Nat) -> None:
+    tracker = Conntrack()
+    pass_through(tracker, udp("10.0.0.7", B, 1000, 53), want)
+    assert len({ends(pass_through(tracker, udp(A, f"10.0.0.{host}", 1000, 53), want))[:2] for host in range(2, 20)}) == 1
+    entry.flush(tracker, lambda connection: True)
+    assert not tracker.by_source and not tracker.unassured
+
+
+@pytest.mark.parametrize("key", ["udp_single", "udp_first"])
+def test_a_policy_sets_the_timeout_of_unanswered_udp(key: str) -> None:
+    tracker = Conntrack(policies={5: timeouts_of({key: 600})})
+    pass_through(tracker, OUT, None)
+    assert [each.expires for each in entry.connections(tracker)] == [600]
 
 
 def test_a_zone_takes_no_more_than_its_limit() -> None:

@@ -1,4 +1,4 @@
-"""Sequence numbers, where they are checked: what does not fit is invalid, and changes nothing."""
+"""TCP windows. tests/conntrack_oracle compares many more cases with Linux."""
 
 from __future__ import annotations
 
@@ -36,30 +36,39 @@ def connected(family: int, **how: bool) -> Conntrack:
 
 NEXT = ISN + 1001 & 0xFFFFFFFF
 WRONG = {
-    "behind the window": (ACK, NEXT + 70_000, THEIRS + 1, 10),
-    "long ago": (ACK, NEXT - 70_000 & 0xFFFFFFFF, THEIRS + 1, 10),
-    "an answer to what was never sent": (ACK, NEXT, THEIRS + 200_000, 10),
-    "a reset by guesswork": (RST, NEXT + 500, 0, 0),
-    "an end by guesswork": (FIN | ACK, NEXT + 90_000, THEIRS + 1, 0),
+    "beyond the window": (ACK, NEXT + 70_000, THEIRS + 1, 10),
+    "before the window": (ACK, NEXT - 70_000 & 0xFFFFFFFF, THEIRS + 1, 10),
+    "an acknowledgment of data that were never sent": (ACK, NEXT, THEIRS + 200_000, 10),
+    "a reset inside the window": (RST, NEXT + 500, 0, 0),
+    "a FIN beyond the window": (FIN | ACK, NEXT + 90_000, THEIRS + 1, 0),
 }
 
 
 @pytest.mark.parametrize("family", [4, 6])
 @pytest.mark.parametrize("what", WRONG)
-def test_what_does_not_fit_is_invalid(family: int, what: str) -> None:
+def test_only_a_strict_connection_rejects_segments_outside_its_windows(family: int, what: str) -> None:
     flags, seq, ack, size = WRONG[what]
     wrong = tcp(family, 1, 2, PORTS, flags, seq=seq, ack=ack, size=size)
     tracker = connected(family, checks_sequence=True)
     assert say(tracker, wrong) & INVALID
-    (connection,) = connections(tracker)
-    assert connection.expires == 432000
-    assert say(tracker, tcp(family, 1, 2, PORTS, ACK, seq=NEXT, ack=THEIRS + 1, size=1000)) & ESTABLISHED
-    assert say(tracker, tcp(family, 1, 2, PORTS, RST, seq=NEXT + 1000, ack=0)) & ESTABLISHED
+    assert say(tracker, tcp(family, 2, 1, BACK, ACK, seq=THEIRS + 1, ack=NEXT)) & ESTABLISHED
+    assert [each.expires for each in connections(tracker)] == [432000]
     assert say(connected(family), wrong) & ESTABLISHED
 
 
-def test_whoever_is_picked_up_in_mid_stream_may_have_any_window() -> None:
-    """How the windows are scaled was said before anybody looked."""
+def test_a_strict_connection_accepts_an_acknowledgment_of_some_data_that_it_has_not_seen() -> None:
+    assert say(connected(4, checks_sequence=True), tcp(4, 1, 2, PORTS, ACK, seq=NEXT, ack=THEIRS + 9)) & ESTABLISHED
+
+
+def test_a_handshake_is_always_checked() -> None:
+    tracker = Conntrack()
+    say(tracker, tcp(4, 1, 2, PORTS, SYN, seq=1000, ack=0))
+    assert say(tracker, tcp(4, 2, 1, BACK, SYN | ACK, seq=THEIRS, ack=2000)) & INVALID
+    assert say(tracker, tcp(4, 2, 1, BACK, SYN | ACK, seq=THEIRS, ack=1001)) & ESTABLISHED
+
+
+def test_a_connection_that_is_picked_up_in_midstream_may_have_any_window() -> None:
+    """The window scale is unknown."""
     tracker = Conntrack(checks_sequence=True)
     say(tracker, tcp(4, 1, 2, PORTS, ACK, seq=1000, ack=THEIRS))
     for start in range(0, 10_000_000, 1_000_000):

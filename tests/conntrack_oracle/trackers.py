@@ -1,0 +1,324 @@
+"""Connection trackers between a network inside, which has two links, and one outside. Each forwards all packets, also invalid ones, and
+writes the low five bits of `ct_state` into them."""
+
+from __future__ import annotations
+
+import json
+import os
+import socket
+import struct
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack, closing
+
+from pyovn.ebpf.language import Atomic
+from pyovn.kernel_datapath.connections import BUSY, CONNECTIONS, SECOND, STAGE, USED, Connection
+from pyovn.packet.flow import ICMP, ICMPV6
+from pyovn.runtime.linux import ingress_programs
+from pyovn.runtime.linux.bpf_loader import SharedArray
+from pyovn.runtime.linux.netlink import Netlink, Reply, attribute, attributes
+from pyovn.vswitch.conntrack import entry
+from pyovn.vswitch.conntrack.key import Key
+from pyovn.vswitch.datapath import interface
+from pyovn.vswitch.datapath.interface import Status
+from pyovn.vswitch.userspace.provider import describe
+from pyovn.vswitchd.ebpf.connections import SLOT_SIZE, unpack
+from pyovn.vswitchd.ebpf.kernel import UPLINK_NAME
+from pyovn.vswitchd.openvswitch import conntrack as ctnetlink
+from tests.conntrack_oracle.packets import NETWORK, Parsed, parsed
+from tests.conntrack_oracle.scripts import BACKEND, GATEWAY, REMOTES, VIPS, Script
+from tests.integration import traffic
+from tests.integration.conversations import raw_socket
+from tests.integration.test_system_ports import Veths
+from tests.integration.two_switches import ip
+from tests.vswitch.board import make_board
+from tests.waiting import eventually
+
+PORTS = "in0", "in1", "out"
+MAC = "02:00:00:00:00:01"
+ADDRESS = {"ip": "10.0.0.{}".format, "ipv6": "fd00::{:x}".format}
+LOSS_S = 3.0
+"""After so long, a packet counts as dropped. No script has such packets, unless there is a fault."""
+_STATE = 0x1F
+_SLOTS = 256
+
+Arrival = tuple[int, Parsed] | None
+"""A packet's `ct_state`, and the packet."""
+
+
+def flows() -> Iterator[str]:
+    """The first byte of the Ethernet source chooses how a packet passes `ct`: once, twice as in OVN's ACLs, or three times."""
+    for kind, address in ADDRESS.items():
+        field, bracketed = ("nw_dst", "{}") if kind == "ip" else ("ipv6_dst", "[{}]")
+        rules = {
+            f"priority=2,in_port={port},{field}={address(vip)}": f"dst={bracketed.format(address(BACKEND))}"
+            for vip in VIPS
+            for port in (1, 2)
+        }
+        rules |= {
+            f"priority=2,in_port={port},{field}={address(each)}": f"src={bracketed.format(address(GATEWAY))}"
+            for each in REMOTES
+            for port in (1, 2)
+        }
+        for match, nat in (*rules.items(), ("priority=1", "src")):
+            yield f"table=1,{kind},{match},dl_src=04:00:00:00:00:00 actions=ct(commit,zone=1,nat({nat})),ct(zone=1,nat,table=2)"
+            yield f"table=1,{kind},{match},dl_src=00:00:00:00:00:00/04:00:00:00:00:00 actions=ct(commit,zone=1,nat({nat}),table=2)"
+        yield f"{kind},dl_src=00:00:00:00:00:00 actions=resubmit(,1)"
+        yield f"{kind},dl_src=02:00:00:00:00:00 actions=ct(zone=1,table=1)"
+        yield f"{kind},dl_src=04:00:00:00:00:00 actions=ct(zone=1,nat,table=1)"
+        # In Linux, a second pass could call an invalid segment valid, because the first has left a note about it.
+        yield f"table=1,priority=3,{kind},ct_state=+trk+inv actions=resubmit(,2)"
+    for port, target in ((1, 3), (2, 3), (3, 1)):
+        yield f"table=2,in_port={port} actions=move:NXM_NX_CT_STATE[0..7]->NXM_OF_ETH_SRC[0..7],output:{target}"
+
+
+class Tracker:
+    """One of them. Its subclasses have the ways to a particular one."""
+
+    name: str
+    _pipeline = 0
+
+    def begin(self, script: Script) -> None:
+        """Forget all connections, and take the script's pipeline."""
+        self._pipeline = script.pipeline
+
+    def forward(self, is_from_outside: bool, packets: list[bytes]) -> Arrival:
+        """Send a packet, or its fragments by both links in turn."""
+        head = bytes.fromhex(MAC.replace(":", "")) + bytes((2 * self._pipeline, 0, 0, 0, 0, 0))
+        kind = b"\x08\x00" if packets[0][0] >> 4 == 4 else b"\x86\xdd"
+        sent = [("out" if is_from_outside else PORTS[number % 2], head + kind + each) for number, each in enumerate(packets)]
+        frames = []
+        for frame in self._exchange(sent, "in0" if is_from_outside else "out"):
+            frames.append(frame)
+            if (whole := parsed([each[14:] for each in frames])) is not None:
+                return self._state_of(frames[0]) & _STATE, whole
+        return None
+
+    def _exchange(self, frames: list[tuple[str, bytes]], port: str) -> Iterator[bytes]:
+        raise NotImplementedError
+
+    def _state_of(self, frame: bytes) -> int:
+        return frame[11]
+
+    def connections(self) -> list[interface.Connection]:
+        """All that are alive."""
+        raise NotImplementedError
+
+    def pause(self, seconds: int) -> None:
+        """Bring every connection so much nearer to its expiry."""
+        raise NotImplementedError
+
+
+class PythonDatapath(Tracker):
+    """A switch in this process, whose clock stands still."""
+
+    name = "Python"
+
+    def __init__(self) -> None:
+        self._board = make_board(*PORTS)
+        self._board.add(*flows())
+        self._tracker = self._board.switch.userspace.conntrack
+
+    def begin(self, script: Script) -> None:
+        super().begin(script)
+        entry.flush(self._tracker, lambda each: True)
+
+    def _exchange(self, frames: list[tuple[str, bytes]], port: str) -> Iterator[bytes]:
+        return iter([frame for sent in frames for name, frame in self._board.send(*sent) if name == port])
+
+    def connections(self) -> list[interface.Connection]:
+        return [describe(each, self._board.now) for each in entry.connections(self._tracker) if each.expires > self._board.now]
+
+    def pause(self, seconds: int) -> None:
+        for each in entry.connections(self._tracker):
+            each.expires -= seconds
+
+
+class _Host(Tracker):
+    """A network namespace. The other ends of its links are in a second one."""
+
+    def __init__(self, lab: Veths, host: str, opened: ExitStack) -> None:
+        lab.namespace(host)
+        lab.namespace(peers := f"{host}-peers")
+        for name in (host, peers):
+            lab.run("sysctl", "-qw", "net.ipv6.conf.default.addr_gen_mode=1", host=name)
+        ip(lab, host, *(f"link add {port} address {MAC} up type veth peer name {port} netns {lab.name}-{peers}" for port in PORTS))
+        ip(lab, peers, *(f"link set {port} up" for port in PORTS))
+        eventually(lambda: all(lab.run("ip", "link", host=name).count("state UP") == len(PORTS) for name in (host, peers)))
+        with traffic.inside(f"{lab.name}-{peers}"):
+            self._sockets = {port: opened.enter_context(raw_socket(port)) for port in PORTS}
+        for each in self._sockets.values():
+            each.settimeout(LOSS_S)
+
+    def _exchange(self, frames: list[tuple[str, bytes]], port: str) -> Iterator[bytes]:
+        for name, frame in frames:
+            self._sockets[name].send(frame)
+        while True:
+            try:
+                frame = self._sockets[port].recv(2000)
+            except TimeoutError:
+                return
+            # A router announces its multicast groups.
+            if not frame[0] & 1:
+                yield frame
+
+
+class _LinuxTable(_Host):
+    """The connections of a namespace, by ctnetlink. A dump would walk the table of the whole machine, so the tuple of each packet that has
+    been sent is looked up."""
+
+    _NEW, _GET, _DELETE, _NESTED = 0x100, 0x101, 0x102, 0x8000
+
+    def _open_table(self, namespace: str, zone: int, opened: ExitStack) -> None:
+        self._zone, self._keys = zone, set[Key]()
+        with traffic.inside(namespace):
+            self._netfilter = opened.enter_context(closing(Netlink(12)))
+
+    def begin(self, script: Script) -> None:
+        super().begin(script)
+        while self._keys:
+            self._request(self._DELETE, self._keys.pop())
+
+    def forward(self, is_from_outside: bool, packets: list[bytes]) -> Arrival:
+        family, protocol, src, dst, sport, dport = parsed(packets).ends
+        # Only an echo request begins a connection.
+        dport = {ICMP: 8, ICMPV6: 128}.get(protocol, dport)
+        self._keys.add(Key(self._zone, family, protocol, NETWORK[family] + src, NETWORK[family] + dst, sport, dport))
+        return super().forward(is_from_outside, packets)
+
+    def connections(self) -> list[interface.Connection]:
+        found = (ctnetlink._connection(dict(attributes(each.body[4:]))) for key in self._keys for each in self._request(self._GET, key))
+        by_key = {each.original: each for each in found}
+        self._keys = set(by_key)
+        return list(by_key.values())
+
+    def _request(self, command: int, key: Key, more: bytes = b"") -> list[Reply]:
+        zone = attribute(ctnetlink._ZONE, key.zone.to_bytes(2))
+        original = attribute(ctnetlink._TUPLE_ORIG | self._NESTED, ctnetlink._tuple(key))
+        try:
+            replies = self._netfilter.request(command, ctnetlink._head(key.family) + original + zone + more)
+        except FileNotFoundError:
+            return []
+        return [each for each in replies if each.kind == self._NEW]
+
+    def pause(self, seconds: int) -> None:
+        for each in self.connections():
+            if each.timeout_s > seconds:
+                self._request(self._NEW, each.original, attribute(ctnetlink._TIMEOUT, int(each.timeout_s + 1 - seconds).to_bytes(4)))
+            else:
+                self._request(self._DELETE, each.original)
+
+
+class Router(_LinuxTable):
+    """Linux with nftables. It writes the state into the DSCP."""
+
+    name = "nftables"
+    _LIBERAL = 8
+
+    def __init__(self, lab: Veths, host: str, opened: ExitStack) -> None:
+        super().__init__(lab, host, opened)
+        self._open_table(f"{lab.name}-{host}", 0, opened)
+        settings = "ipv4.ip_forward=1", "ipv6.conf.all.forwarding=1", *(f"ipv4.conf.{each}.rp_filter=0" for each in ("all", *PORTS))
+        lab.run("sysctl", "-qw", *(f"net.{each}" for each in settings), host=host)
+        for family, hop in ((4, "169.254.0.1"), (6, "fe80::1")):
+            for table, (sources, target) in enumerate(((PORTS[:2], "out"), (PORTS[2:], "in0")), 1):
+                route = f"-{family} route add default via {hop} dev {target} onlink table {table}"
+                rules = (f"-{family} rule add iif {source} table {table}" for source in sources)
+                ip(lab, host, f"neigh add {hop} lladdr 02:00:00:00:00:02 dev {target}", route, *rules)
+        for kind, address in zip(("ip", "ip6"), ADDRESS.values()):
+            vips, remotes = (", ".join(map(address, each)) for each in (VIPS, REMOTES))
+            states = {"invalid": 16, "new": 1, "established": 2, "related": 4}
+            marks = [f"ct state {state} {kind} dscp set {bits}" for state, bits in states.items()]
+            marks += [f"ct state {state} ct direction reply {kind} dscp set {states[state] | 8}" for state in ("established", "related")]
+            rules = f"""table {kind} oracle {{
+                chain show {{ type filter hook forward priority 0; {"; ".join(marks)}; }}
+                chain before {{ type nat hook prerouting priority -100;
+                    iifname != out {kind} daddr {{ {vips} }} dnat to {address(BACKEND)}; }}
+                chain after {{ type nat hook postrouting priority 100;
+                    oifname out {kind} daddr {{ {remotes} }} snat to {address(GATEWAY)}; }}
+            }}"""
+            lab.run("nft", rules, host=host)
+
+    def _exchange(self, frames: list[tuple[str, bytes]], port: str) -> Iterator[bytes]:
+        return super()._exchange([(name, frame[:6] + b"\2" * 6 + frame[12:]) for name, frame in frames], port)
+
+    def _state_of(self, frame: bytes) -> int:
+        return frame[15] >> 2 if frame[14] >> 4 == 4 else int.from_bytes(frame[14:16]) >> 6
+
+    def connections(self) -> list[interface.Connection]:
+        """This also makes established connections liberal, as the openvswitch module does after each packet."""
+        found = super().connections()
+        flags = b"".join(attribute(direction, struct.pack("BB", self._LIBERAL, self._LIBERAL)) for direction in (4, 5))
+        liberal = attribute(ctnetlink._PROTOINFO | self._NESTED, attribute(ctnetlink._PROTOINFO_TCP | self._NESTED, flags))
+        for each in found:
+            if each.status & Status.ASSURED and "ESTABLISHED" in each.tcp_states:
+                self._request(self._NEW, each.original, liberal)
+        return found
+
+
+class _Switch(_Host):
+    """A real `ovs-vswitchd`."""
+
+    def __init__(self, lab: Veths, host: str, opened: ExitStack) -> None:
+        super().__init__(lab, host, opened)
+        lab.start(host)
+        ports = (f"-- add-port br0 {port} -- set interface {port} ofport_request={number}" for number, port in enumerate(PORTS, 1))
+        provider = f"set open_vswitch . other_config:datapath-provider={self.name.lower()}"
+        lab.vsctl(host, *f"{provider} -- add-br br0 -- set-fail-mode br0 secure {' '.join(ports)}".split())
+        (path := lab.folder / host / "flows").write_text("\n".join(flows()))
+        lab.program("ovs_ofctl", "-O", "OpenFlow15", "--bundle", "add-flows", "br0", str(path), host=host)
+        self._control = opened.enter_context(socket.socket(socket.AF_UNIX))
+        self._control.connect(str(lab.folder / host / "ovs-vswitchd.ctl"))
+        self.provider = self._command("dpif/show-provider")
+        self.is_there = self.name in self.provider.partition("(")[0]
+
+    def _command(self, name: str, *words: str) -> str:
+        self._control.sendall(json.dumps({"method": name, "params": words, "id": 0}).encode())
+        reply = json.loads(self._control.recv(10_000))
+        assert reply.get("error") is None, reply
+        return reply["result"]
+
+
+class Module(_Switch, _LinuxTable):
+    """The openvswitch module."""
+
+    name = "module"
+
+    def __init__(self, lab: Veths, host: str, opened: ExitStack) -> None:
+        super().__init__(lab, host, opened)
+        self._open_table(f"{lab.name}-{host}", 1, opened)
+
+
+class EbpfDatapath(_Switch):
+    """Its connections are read and aged in the kernel's memory."""
+
+    name = "eBPF"
+
+    def __init__(self, lab: Veths, host: str, opened: ExitStack) -> None:
+        super().__init__(lab, host, opened)
+        self._command("dpctl/ct-set-maxconns", str(_SLOTS))
+        with traffic.inside(f"{lab.name}-{host}"):
+            maps = ingress_programs.maps_at(socket.if_nametoindex(UPLINK_NAME)) if self.is_there else {}
+        for name, found in maps.items():
+            if name.endswith(CONNECTIONS.name):
+                self._slots = SharedArray(found, Connection)
+            elif name.endswith(USED.name):
+                self._used = SharedArray(found, Atomic)[0]
+            os.close(found.descriptor)
+
+    def begin(self, script: Script) -> None:
+        super().begin(script)
+        # Expired connections count until a sweep finds them, and must not fill the table.
+        self.pause(10**6)
+        if self._used.value > _SLOTS // 2:
+            self._command("dpctl/flush-conntrack")
+
+    def connections(self) -> list[interface.Connection]:
+        now = time.monotonic()
+        return [describe(each, now) for each in unpack(self._slots.memory[: _SLOTS * SLOT_SIZE], now)]
+
+    def pause(self, seconds: int) -> None:
+        words, stride = self._slots.words, SLOT_SIZE // 8
+        for at in range(0, _SLOTS * stride, stride):
+            if 0 < (state := words[at]) < BUSY:
+                words[at] = max(state - seconds * SECOND, state & STAGE)

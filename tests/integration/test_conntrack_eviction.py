@@ -1,0 +1,92 @@
+"""One zone cannot keep the others from opening connections, on the eBPF and on the Python datapath."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+
+import pytest
+
+from pyovn.kernel_datapath.stages import ACK, SYN
+from tests.integration import traffic
+from tests.integration.conversations import raw_socket
+from tests.integration.test_ebpf_datapath import counter, hosts, set_flows  # noqa: F401
+from tests.integration.test_system_ports import veths  # noqa: F401
+from tests.integration.two_switches import appctl, silent_port
+from tests.vswitch.conntrack.frames import tcp, udp
+from tests.waiting import eventually
+
+pytestmark = [pytest.mark.integration, pytest.mark.slow]
+
+TABLE, SERVER, REMOTE, SHARED = 900, 200, 201, 9
+GREEDY, QUIET, BEHIND_ROUTER = 1, 2, 3
+"""Clients, each with the zone of its number."""
+MARKER = bytes.fromhex("02000000000902000000000188b5") + bytes(50)
+
+
+class Bridge:
+    """All packets go from p1 to p2. Connections to REMOTE also pass the zone SHARED."""
+
+    def __init__(self, lab, provider, near, far):
+        self.lab, self._near, self._far = lab, near, far
+        self.prefix = "ebpf_" * (provider == "ebpf")
+
+    def passes(self, frame):
+        """A marker follows the frame, so a drop needs no waiting."""
+        self._near.send(frame)
+        self._near.send(MARKER)
+        return len(list(iter(lambda: self._far.recv(2000), MARKER))) > 0
+
+    def connect(self, client, port, server=SERVER):
+        out, back = (port, 80), (80, port)
+        handshake = (client, server, out, SYN, 1), (server, client, back, SYN | ACK, 1), (client, server, out, ACK, 2)
+        return all(self.passes(tcp(4, src, dst, ports, flags, seq=seq, ack=2)) for src, dst, ports, flags, seq in handshake)
+
+    def established(self):
+        return Counter(map(int, re.findall(r"zone=(\d+).*ASSURED", appctl(self.lab, "a", "dpctl/dump-conntrack", "-m"))))
+
+
+@pytest.fixture(params=["ebpf", "python"])
+def bridge(hosts, request):  # noqa: F811
+    hosts.vsctl("a", "set", "open_vswitch", ".", f"other_config:datapath-provider={request.param}", "other_config:max-idle=600000")
+    for number in (1, 2):
+        silent_port(hosts, f"p{number}")
+    lines = ["priority=0 actions=output:p2", "table=1,priority=0 actions=output:p2"]
+    for client in (GREEDY, QUIET, BEHIND_ROUTER):
+        lines += [f"ip,nw_{end}=10.0.0.{client} actions=ct(commit,zone={client},table=1)" for end in ("src", "dst")]
+    lines += [f"table=1,ip,nw_{end}=10.0.0.{REMOTE} actions=ct(commit,zone={SHARED}),output:p2" for end in ("src", "dst")]
+    set_flows(hosts, "a", lines)
+    with traffic.inside(f"{hosts.name}-a"), raw_socket("p1-peer") as near, raw_socket("p2-peer") as far:
+        # Each megaflow is made before it matters whether a packet overtakes another.
+        for client in (GREEDY, QUIET, BEHIND_ROUTER):
+            frames = [udp(4, client, SERVER, 2000, 53), MARKER]
+            for server in (SERVER, REMOTE):
+                frames += [tcp(4, client, server, (2000, 80), SYN), tcp(4, server, client, (80, 2000), SYN | ACK, ack=2)]
+            for frame in frames:
+                near.send(frame)
+                far.recv(2000)
+        appctl(hosts, "a", "dpctl/flush-conntrack")
+        appctl(hosts, "a", "dpctl/ct-set-maxconns", str(TABLE))
+        yield Bridge(hosts, request.param, near, far)
+
+
+def test_a_flood_of_unanswered_datagrams_evicts_its_own_connections(bridge):
+    assert all(bridge.connect(QUIET, port) for port in range(2000, 2020))
+    assert bridge.passes(udp(4, QUIET, SERVER, 2000, 53))
+    assert all(bridge.passes(udp(4, GREEDY, SERVER, port, 53)) for port in range(2000, 2000 + 2 * TABLE))
+    assert "zone=2,limit=0,count=21" in appctl(bridge.lab, "a", "dpctl/ct-get-limits", "zone=2")
+    # More than the table has free.
+    assert all(bridge.connect(QUIET, port) for port in range(3000, 3200))
+    assert bridge.established() == {QUIET: 220}
+    eventually(lambda: counter(bridge.lab, f"{bridge.prefix}conntrack_evicted") > TABLE)
+    assert (bridge.lab.folder / "a/ovs-vswitchd.log").read_text().count("are evicted") == 1
+
+
+def test_established_connections_of_one_zone_leave_room_for_the_others(bridge):
+    assert all(bridge.connect(QUIET, port) for port in range(2000, 2020))
+    taken = sum(bridge.connect(GREEDY, port, REMOTE) for port in range(2000, 2000 + TABLE))
+    assert 0.45 * TABLE < taken < 0.5 * TABLE
+    assert all(bridge.connect(QUIET, port) for port in range(3000, 3010))
+    assert all(bridge.connect(BEHIND_ROUTER, port, REMOTE) for port in range(3000, 3010))
+    assert bridge.established() == {GREEDY: taken, QUIET: 30, BEHIND_ROUTER: 10, SHARED: taken + 10}
+    eventually(lambda: counter(bridge.lab, "ebpf_drop_conntrack_full" if bridge.prefix else "conntrack_full") >= TABLE - taken)
