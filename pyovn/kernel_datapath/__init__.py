@@ -3,7 +3,7 @@
 One program sits at the ingress of every port. It parses a frame into a *key*, finds the key's megaflow, and carries out its actions, which
 may send it through the flow table again. Actions change only the key; the frame is rewritten when it leaves. A packet that has no
 megaflow, or needs help, goes to the daemon by a TAP device, and comes back the same way. The daemon writes flows and actions in shared
-memory. Only programs write connections, and they take no locks for them.
+memory. Only programs write connections.
 
     programs     the way of a frame                  key, headers, skb    what is known about it
     parse        from frame to key                   rewrite              from key to frame

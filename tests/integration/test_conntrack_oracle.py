@@ -9,6 +9,7 @@ from itertools import islice
 import pytest
 
 from pyovn.schemas.__main__ import write
+from pyovn.vswitchd.ebpf.kernel import RELEASE
 from tests.conntrack_oracle.comparison import report
 from tests.conntrack_oracle.scripts import script_of
 from tests.conntrack_oracle.trackers import EbpfDatapath, Module, PythonDatapath, Router
@@ -23,6 +24,8 @@ SEEDS = range(*map(int, os.environ.get("PYOVN_CONNTRACK_SEEDS", "0:500").split("
 @pytest.fixture
 def lab(tmp_path):
     need("nft")
+    if RELEASE < [6, 12]:
+        pytest.skip("older kernels have other time-outs after a reset")
     write(tmp_path / "schemas")
     with ExitStack() as opened:
         opened.callback((made := Veths(tmp_path)).stop)

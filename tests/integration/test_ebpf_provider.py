@@ -342,7 +342,7 @@ def test_a_daemon_that_may_not_load_programs_says_so_and_forwards(pair):
 
 def test_arm64_gets_ebpf_only_on_request(pair):
     stop_switch(pair, "a", "--cleanup")
-    start_with(pair, "import platform; platform.machine = lambda: 'aarch64'")
+    start_with(pair, "import types, pyovn.vswitchd.choice as choice; choice.platform = types.SimpleNamespace(machine=lambda: 'aarch64')")
     eventually(lambda: re.match(r"Python \(.*untested on Arm64", ask(pair, "dpif/show-provider")))
     pair.vsctl("a", "set", "open_vswitch", ".", "other_config:datapath-provider=ebpf")
     eventually(lambda: ask(pair, "dpif/show-provider").startswith("eBPF"))
