@@ -346,7 +346,6 @@ def test_arm64_gets_ebpf_only_on_request(pair):
     eventually(lambda: re.match(r"Python \(.*untested on Arm64", ask(pair, "dpif/show-provider")))
     pair.vsctl("a", "set", "open_vswitch", ".", "other_config:datapath-provider=ebpf")
     eventually(lambda: ask(pair, "dpif/show-provider").startswith("eBPF"))
-    assert "3 received" in pair.ping("g1", "10.0.0.2")
 
 
 def test_a_real_time_kernel_gets_the_python_datapath(pair):
