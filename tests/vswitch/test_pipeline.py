@@ -100,6 +100,16 @@ def test_normal_with_provider_tags_priority_tags_and_protected_ports(board: Boar
     assert board.send("p1", tagged("81000005")) == [("p2", tagged("88a8000981000005"))]
 
 
+@pytest.mark.parametrize("actions", ["2,3", "FLOOD", "ALL", "NORMAL"])
+@pytest.mark.parametrize(("first", "second"), [("p1", "p2"), ("p2", "p1")])
+def test_no_action_forwards_between_protected_ports(board: Board, actions: str, first: str, second: str) -> None:
+    board.add(f"actions={actions}")
+    board.set(db.Port, first, protected=True)
+    for is_protected in (False, True, False):
+        board.set(db.Port, second, protected=is_protected)
+        assert [port for port, _ in board.send("p1", FRAME)] == (["p3"] if is_protected else ["p2", "p3"])
+
+
 def test_a_mirror_gets_a_packet_again_after_it_has_changed(board: Board) -> None:
     (watcher,) = (row.uuid for row in board.store.rows(db.Port).values() if row.name == "p3")
     mirror = Insert(db.Mirror, {"select_all": True, "output_port": watcher}, "m")

@@ -275,6 +275,7 @@ def update(applied: AppliedConfig, state: BridgeState, wanted: WantedPort, now: 
     if old.vlan != wanted.vlan:
         port.vlan = wanted.vlan
         invalidate(applied.ofproto.changes, ports_of(state.bridge))
+        invalidate(applied.ofproto.changes, port_of(state.bridge, port.number))
     if old.row.bfd != wanted.row.bfd:
         _configure_monitor(applied, state.bridge, port, wanted, now)
     if wanted.kind.is_device and wanted.row.options != old.row.options:

@@ -92,7 +92,7 @@ class VlanConfig(NamedTuple):
     outer_type: int = ETH_VLAN
     """The Ethernet type of the tag that its packets get on trunks."""
     protected: bool = False
-    """Whether NORMAL keeps its packets from other protected ports."""
+    """Whether its packets are kept from all protected ports."""
 
     @property
     def is_qinq(self) -> bool:

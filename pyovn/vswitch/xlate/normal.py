@@ -99,8 +99,7 @@ def _targets(xlate: Xlate, in_port: BridgePort | None, vlan: int) -> Iterator[Br
     else:
         remark(xlate, "no learned MAC for destination, flooding")
         ports = [port for port in whole_ports(bridge) if not port.config & PortConfig.NO_FLOOD and not is_reserved(bridge, port)]
-    is_protected = in_port is not None and in_port.vlan.protected
-    return (port for port in ports if port is not came_by and port.vlan.carries(vlan) and not (is_protected and port.vlan.protected))
+    return (port for port in ports if port is not came_by and port.vlan.carries(vlan))
 
 
 def _learned(xlate: Xlate, vlan: int, address: int) -> BridgePort | None:

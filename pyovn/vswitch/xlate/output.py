@@ -79,6 +79,9 @@ def _leave(xlate: Xlate, port: BridgePort, max_len: int = 0) -> None:
     if port.is_blocked:
         caution(xlate, f"{xlate.bridge.spanning_tree} not in forwarding state, skipping output")
         return
+    if port.vlan.protected and _is_from_protected_port(xlate):
+        caution(xlate, "Flow is between protected ports, skipping output.")
+        return
     depend(xlate, sent_by(port))
     mark = port.marks.get(peek(xlate, slot.SKB_PRIORITY)) if port.marks else None
     tos = _mark(xlate, mark) if mark is not None else None
@@ -96,6 +99,12 @@ def _leave(xlate: Xlate, port: BridgePort, max_len: int = 0) -> None:
     if tos is not None:
         store(xlate, slot.NW_TOS, tos, _DSCP)
     _mirror_output(xlate, port)
+
+
+def _is_from_protected_port(xlate: Xlate) -> bool:
+    number = xlate.flow[slot.IN_PORT]
+    depend(xlate, port_of(xlate.bridge, number))
+    return number in xlate.bridge.ports and xlate.bridge.ports[number].vlan.protected
 
 
 def _leave_whole(xlate: Xlate, port: BridgePort, max_len: int) -> None:
