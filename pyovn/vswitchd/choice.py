@@ -44,6 +44,13 @@ def open_provider(wanted: UseDatapath, around: Surroundings, present: Provider |
     return present
 
 
+def has_leftovers(now: float) -> bool:
+    """Whether the eBPF datapath of a previous process is still in the kernel."""
+    leftovers = Leftovers(now)
+    leftovers.take_connections(is_wanted=False)
+    return leftovers.are_there
+
+
 def _open_own(around: Surroundings, refusal: str) -> tuple[Provider, str]:
     """The eBPF datapath; or the Python datapath, with the reason against the other."""
     leftovers = Leftovers(around.loop.now())

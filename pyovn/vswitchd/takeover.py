@@ -1,8 +1,9 @@
 """How long the datapath flows of a previous process stay.
 
 They keep packets going while the bridges wait for their controllers. But nothing ties them to the tables, so they must go as soon as
-these have flows again. `flow-restore-wait` says when that is. Without it, the wait ends when the first bridge gets flows, since some
-may never get any. Then their successors are made (`vswitch/datapath/inheritance.py`), for a limited time, during which barriers wait.
+these have flows again. `flow-restore-wait` says when that is. Without it, the wait ends when the first bridge gets a flow in table 0,
+since some may never get any. Standalone bridges do not count. Then the successors are made (`vswitch/datapath/inheritance.py`), for a
+limited time, during which barriers wait.
 """
 
 from __future__ import annotations
@@ -30,11 +31,11 @@ class Takeover:
         self._steps: Steps | None = None
         self._renews_until = now
         ofproto.is_taking_over = self.is_renewing
-        self._were_empty: set[str] | None = None
+        self._is_configured = False
 
     def configured(self) -> None:
         """The bridges are there, with their ports."""
-        self._were_empty = self._empty_bridges()
+        self._is_configured = True
 
     def is_renewing(self) -> bool:
         """Whether the wait is over, but the inherited flows are still there."""
@@ -59,7 +60,5 @@ class Takeover:
     def _has_waited(self, now: float) -> bool:
         if self._ofproto.has_awaited_flows:
             return not self._ofproto.awaits_flows
-        return now >= self._until or self._were_empty == set() or not self._empty_bridges() >= (self._were_empty or set())
-
-    def _empty_bridges(self) -> set[str]:
-        return {name for name, bridge in self._ofproto.bridges.items() if not has_rules(bridge)}
+        filled = [bridge.is_alone or has_rules(bridge) for bridge in self._ofproto.bridges.values() if not bridge.has_default_flow]
+        return now >= self._until or any(filled) or (self._is_configured and not filled)

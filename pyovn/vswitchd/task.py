@@ -39,7 +39,7 @@ from pyovn.vswitch.effects import (
 from pyovn.vswitch.model.qos import Qos
 from pyovn.vswitch.switch import Switch
 from pyovn.vswitchd.bridge_sessions import Sessions
-from pyovn.vswitchd.choice import open_provider
+from pyovn.vswitchd.choice import has_leftovers, open_provider
 from pyovn.vswitchd.collectors import Collectors
 from pyovn.vswitchd.dummy.devices import Dummies
 from pyovn.vswitchd.host_claim import RETRY_S, HostClaim
@@ -173,9 +173,11 @@ class SwitchTask:
     # Providers
 
     def _use_datapath(self, wanted: UseDatapath) -> None:
-        """The choice is made at the first bridge, and again when its setting changes."""
-        is_same = wanted.provider == self._chosen.provider
-        if self._dummies is not None or (wanted.provider and (not wanted.bridges or (self._devices and is_same))):
+        """The choice is made at the first bridge, and again when its setting changes. Without a bridge, a provider is needed only to
+        end the forwarding that a previous process has left."""
+        if self._dummies is not None or (wanted.provider and self._devices and wanted.provider == self._chosen.provider):
+            return
+        if wanted.provider and not wanted.bridges and (self._provider is not None or not has_leftovers(self._now())):
             return
         self._chosen = wanted._replace(reason=wanted.reason or self._against_module)
         if wanted.provider:

@@ -10,6 +10,7 @@ import pytest
 
 from pyovn.vswitchd import takeover
 from pyovn.vswitchd.devices import open_packet
+from pyovn.vswitchd.ebpf.kernel import UPLINK_NAME
 from tests.integration import traffic
 from tests.integration.test_system_ports import send_bulk
 from tests.integration.test_system_ports import veths as veths
@@ -98,6 +99,15 @@ def test_old_connections_last_until_there_are_flows_and_then_obey_them(veths, co
 
 def test_old_connections_end_if_no_flows_come(veths, connection):
     start_waiting(veths, 0.5)
+    eventually(lambda: not passes(*connection))
+
+
+def test_old_connections_end_if_all_bridges_were_deleted(veths, connection):
+    if UPLINK_NAME not in veths.run("ip", "-brief", "link", host="a"):
+        pytest.skip("without a bridge, the module's datapath cannot be told from that of another switch")
+    assert traffic.answered(*connection, PATIENCE_S)
+    veths.vsctl("a", "--no-wait", "del-br", "br0", "--", "del-br", "unused")
+    start_waiting(veths, 3600)
     eventually(lambda: not passes(*connection))
 
 

@@ -12,7 +12,7 @@ from pyovn.vswitch.datapath.inheritance import InheritedFlow
 from pyovn.vswitch.effects import Connect, Transmit
 from pyovn.vswitch.switch import Switch
 from pyovn.vswitchd.takeover import MAX_RENEWAL_S, MAX_WAIT_S, Takeover
-from tests.vswitch.board import make_board, parse_rule, udp
+from tests.vswitch.board import bridge_operations, make_board, parse_rule, udp
 
 FRAME = udp("10.0.0.1", "10.0.0.2", 1, 2)
 
@@ -60,6 +60,18 @@ def test_inherited_flows_stay_exactly_as_long_as_the_wait():
     board.add("actions=drop")
     assert not takeover.turn(10 * MAX_WAIT_S)
     set_wait(board, "false")
+    assert takeover.turn(0.0)
+
+
+def test_flows_that_arrive_before_the_configuration_is_reported_end_the_wait():
+    board = make_board("p1")
+    board.transact(*bridge_operations("unused", [], fail_mode="secure"))
+    board.transact(*bridge_operations("standalone", [], fail_mode=None))
+    takeover = Takeover(board.switch.ofproto, 0.0, tuple)
+    assert not takeover.turn(0.0)
+    board.add("actions=drop")
+    assert takeover.is_renewing()
+    takeover.configured()
     assert takeover.turn(0.0)
 
 

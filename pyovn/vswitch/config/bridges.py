@@ -121,7 +121,7 @@ def _add_bridge(applied: AppliedConfig, wanted: WantedBridge, now: float) -> Non
 
 def _default_flow(applied: AppliedConfig, bridge: Bridge, wanted: WantedBridge, now: float) -> None:
     """A bridge without a controller forwards like an ordinary switch, unless its fail mode is secure."""
-    alone = not wanted.secure and not wanted.is_controlled
+    alone = bridge.has_default_flow = not wanted.secure and not wanted.is_controlled
     command = FlowCommand.ADD if alone else FlowCommand.DELETE_STRICT
     if alone or not wanted.secure:
         change_flows(applied.ofproto, bridge, FlowMod(command=command, priority=0, actions=(Output(of.NORMAL),)), now)

@@ -15,7 +15,7 @@ from pyovn.vswitch.datapath.interface import Datapath, DatapathError
 from pyovn.vswitch.effects import CloseDevice, DeviceChanged, DeviceOpened, Examined, OpenDevice, SetDevice, ShapeDevice
 from pyovn.vswitch.model import bonds, liveness, mac_learning, port_numbers
 from pyovn.vswitch.model.bonds import BondConfig
-from pyovn.vswitch.model.bridge import Bridge, mac_of, port_of, ports_of
+from pyovn.vswitch.model.bridge import Bridge, has_rules, mac_of, port_of, ports_of
 from pyovn.vswitch.model.changes import invalidate
 from pyovn.vswitch.model.ofproto import Ofproto, add_port, received_by, remove_port
 from pyovn.vswitch.model.port import BridgePort, Kind
@@ -224,7 +224,7 @@ def _configure_monitor(applied: AppliedConfig, bridge: Bridge, port: BridgePort,
     liveness.configure(applied.ofproto.liveness, port, wanted.row.bfd, turned, now)
     if port.monitor is not None and PortIds.ovn_chassis_id in wanted.owner.external_ids:
         # Other hosts send their traffic to an OVN gateway as soon as BFD is up, and a bridge without flows would drop it.
-        port.monitor.is_held = lambda: 0 not in bridge.tables or not bridge.tables[0].count
+        port.monitor.is_held = lambda: not has_rules(bridge)
     invalidate(applied.ofproto.changes, received_by(port))
     invalidate(applied.ofproto.changes, port_of(bridge, port.number))
 

@@ -71,6 +71,8 @@ class Bridge:
     datapath_id: int = 0
     datapath_type: str = "system"
     secure: bool = False
+    has_default_flow: bool = False
+    """Whether the switch has given it a NORMAL flow, because it is not secure and has no controller."""
     is_alone: bool = False
     """Whether it forwards like an ordinary switch, because no controller is connected."""
     ports: dict[int, BridgePort] = field(default_factory=dict)
@@ -124,8 +126,8 @@ def every_rule(bridge: Bridge) -> Iterator[Rule]:
 
 
 def has_rules(bridge: Bridge) -> bool:
-    """Whether the bridge has any flows."""
-    return bridge.is_alone or (0 in bridge.tables and bridge.tables[0].count > 0)
+    """Whether table 0, where packets start, has flows."""
+    return 0 in bridge.tables and bridge.tables[0].count > 0
 
 
 def ports_of(bridge: Bridge) -> tuple[str, str]:
