@@ -171,10 +171,21 @@ def add_condition(slots: dict[int, tuple[int, int]], key: str, text: str, names:
         require(text, f"field {key} missing value")
         field = FIELDS[key]
         value, mask = parse_value(field, text, names)
+        if field.slot in slots or field.parts > 1:
+            _forget_field(slots, field)
         if field.name == "vlan_vid" and "/" in text:
             field, mask = FIELDS["vlan_tci"], mask & 0x1FFF
         ask_field(slots, field, value, 0xFFFF if field.format is Format.PORT else mask)
     return True
+
+
+def _forget_field(slots: dict[int, tuple[int, int]], field: Field) -> None:
+    """Remove earlier conditions on a field, because the last one counts."""
+    whole: dict[int, tuple[int, int]] = {}
+    ask_field(whole, field, 0, field.full)
+    for at in whole.keys() & slots.keys():
+        (value, mask), kept = slots[at], ~whole[at][1]
+        slots[at] = (value & kept, mask & kept)
 
 
 def parse_match(text: str, names: Names = None) -> Match:
