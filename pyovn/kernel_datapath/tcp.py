@@ -310,7 +310,7 @@ def _after_reset(tcp: Conversation, segment: Segment, stage: int, direction: int
         after = stage
     # The answer to an ignored segment has numbers that the windows do not know.
     may_answer = status & REPLIED if tcp.last_kind == SYN else tcp.last_kind == ACK and not status & ASSURED
-    if may_answer and segment.acknowledgment == tcp.last_end:
+    if may_answer and tcp.last_direction != direction and segment.acknowledgment == tcp.last_end:
         return after | _TRUSTS
     if stage == _SYN_SENT and tcp.last_kind == ACK and tcp.last_direction and sequence == tcp.last_acknowledgment:
         return after | _TRUSTS
