@@ -114,6 +114,8 @@ class Subtable:
             self._count_key(key, 1)
         else:
             insort(rules, rule, key=_descending)
+            # Dumps list the newest flows of a subtable last, as upstream's do.
+            self.rules[key] = self.rules.pop(key)
         self.priorities[rule.priority] = self.priorities.get(rule.priority, 0) + 1
         self.max_priority = max(self.max_priority, rule.priority)
 
