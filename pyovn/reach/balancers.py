@@ -36,7 +36,7 @@ def vips_of(network: ReadNetwork, balancer: Row) -> Iterator[tuple[str, str]]:
 @remembered
 def hairpin_sources(network: ReadNetwork, switch: str, ipv6: bool) -> dict[int, int]:
     """The `hairpin_snat_ip` for each VIP of a switch that has one."""
-    northbound, found = network.northbound, {}
+    northbound, found = network.northbound, dict[int, int]()
     owner = network.datapath(switch).northbound
     rows = northbound.where("Logical_Switch", "_uuid", owner, columns="load_balancer load_balancer_group") if owner else []
     groups = northbound.among("Load_Balancer_Group", "_uuid", [uuid for row in rows for uuid in as_list(row["load_balancer_group"])])

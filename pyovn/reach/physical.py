@@ -11,7 +11,7 @@ gateway routers of all hosts.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from pyovn.logical.sets import Range, merge
@@ -62,7 +62,7 @@ def _always_tunnels(network: ReadNetwork) -> bool:
 
 
 @remembered
-def _tunnelled_ports(network: ReadNetwork, switch: str) -> list[Range]:
+def _tunnelled_ports(network: ReadNetwork, switch: str) -> Sequence[Range]:
     """The ports of migrating VMs and of network functions, which are always reached by a tunnel."""
     rows = network.southbound.where("Port_Binding", "datapath", switch)
     names = (row["logical_port"] for row in rows if as_list(row["additional_chassis"]) or SwitchPortOptions.is_nf(row["options"]))
@@ -92,8 +92,8 @@ class Attachment(NamedTuple):
     """A switch on a segment, with the addresses that its VMs and routers have there."""
 
     localnet: LogicalPort
-    macs: list[Range]
-    ips: dict[bool, list[Range]]
+    macs: Sequence[Range]
+    ips: dict[bool, Sequence[Range]]
     """By whether they are IPv6."""
     has_routers: bool
 
@@ -118,7 +118,7 @@ def _attachment(network: ReadNetwork, localnet: LogicalPort) -> Attachment:
 
 
 @remembered
-def floating_macs(network: ReadNetwork) -> list[Range]:
+def floating_macs(network: ReadNetwork) -> Sequence[Range]:
     """The MAC addresses of distributed floating IPs."""
     rows = network.northbound.where("NAT", "type", "dnat_and_snat", columns="external_mac")
     return merge((mac, mac) for mac in {mac_in((text,)) for row in rows for text in as_list(row["external_mac"])} - {SOMEBODY})
