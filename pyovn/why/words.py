@@ -13,9 +13,14 @@ _BLANK = re.compile(r"\b(?:DEVICE|EXTERNAL_IP|HOST|IP|IPV[46]|MAC|MATCH|NETWORK|
 _DIGITS = re.compile("[0-9]+")
 
 
+def command(*words: object) -> str:
+    """A command line, quoted for the shell."""
+    return " ".join(quote(str(word)) for word in words)
+
+
 def nbctl(*words: object) -> str:
     """An ovn-nbctl command line."""
-    return " ".join(["ovn-nbctl", *(quote(str(word)) for word in words)])
+    return command("ovn-nbctl", *words)
 
 
 def is_complete(remedy: Sequence[str]) -> bool:
@@ -35,7 +40,7 @@ def atom(text: str) -> str:
 
 def vsctl(*words: object) -> str:
     """An ovs-vsctl command line, for the host that the cause names."""
-    return " ".join(["ovs-vsctl", *(quote(str(word)) for word in words)])
+    return command("ovs-vsctl", *words)
 
 
 def called(datapath: Datapath) -> str:

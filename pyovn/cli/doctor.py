@@ -1,0 +1,93 @@
+"""The command line of `pyovn doctor`."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import TextIO
+
+from pyovn.cli.getopt import OptionError
+from pyovn.cli.options import Option, parse_options
+from pyovn.core.number import whole_number
+from pyovn.core.printable import printable
+from pyovn.doctor.node import TLS_OPTIONS, Node
+from pyovn.doctor.report import Result, examine
+from pyovn.doctor.system import System
+from pyovn.why.words import counted
+
+USAGE = """\
+usage: pyovn doctor [OPTIONS]
+
+Checks this host or central node, and prints each fault with its evidence and a command that fixes it.
+It changes nothing, and also works with upstream's daemons.
+
+OPTIONS
+  --probe             also send a few packets to the tunnel peers and to the routers' next hops
+  --json              print the results as JSON
+  --nb=REMOTE         also check the whole network, with this northbound database
+  --sb=REMOTE         the southbound database (default: that of ovn-controller, or this machine's)
+  -t, --timeout=SECS  wait this long for each daemon (default: 2)
+  -p, --private-key=FILE, -c, --certificate=FILE, -C, --ca-cert=FILE
+                      the TLS files (default: those of ovn-controller)
+  -h, --help          display this help message
+
+The exit status is 1 if there is a fault. Otherwise it is 2 if a check could not run, and 0 if all passed.
+"""
+_WITH_VALUES = {"nb": "", "sb": "", "timeout": "t", **dict(zip(TLS_OPTIONS, "pcC"))}
+OPTIONS = (
+    Option("probe"),
+    Option("json"),
+    Option("help", short="h"),
+    *(Option(name, "required", short=short) for name, short in _WITH_VALUES.items()),
+)
+HEALTHY, FAULTY, INCOMPLETE = 0, 1, 2
+TIMEOUT_S, MAX_TIMEOUT_S = 2, 3600
+
+
+def run(words: Sequence[str], env: Mapping[str, str], system_with: Callable[[int], System], out: TextIO, err: TextIO) -> int:
+    """Run a command line; returns the exit status. `system_with` takes the time-out."""
+    try:
+        options = parse_options(words, OPTIONS)
+        timeout_s = whole_number(options.last("timeout", str(TIMEOUT_S)))
+        if options.operands or not 0 < timeout_s <= MAX_TIMEOUT_S:
+            raise OptionError(f"unexpected argument {options.operands[0]}" if options.operands else "the timeout must be 1 to 3600 seconds")
+    except OptionError as error:
+        err.write(f"pyovn doctor: {printable(str(error))}\n")
+        return INCOMPLETE
+    if "help" in options:
+        out.write(USAGE)
+        return HEALTHY
+    given = {name: options.last(name, "") for name in _WITH_VALUES if name in options}
+    results = examine(Node(system_with(timeout_s), env, given), probe="probe" in options)
+    if not results:
+        err.write("pyovn doctor: found neither a switch with external_ids:ovn-remote nor a northbound database; are the daemons started?\n")
+        return INCOMPLETE
+    if "json" in options:
+        out.write(json.dumps({"checks": [_as_json(result) for result in results]}, indent=2) + "\n")
+    else:
+        out.write("".join(f"{printable(line)}\n" for line in _lines(results, has_probed="probe" in options)))
+    return FAULTY if any(each.findings for each in results) else INCOMPLETE if any(each.not_checked for each in results) else HEALTHY
+
+
+def _as_json(result: Result) -> dict[str, object]:
+    status = "failed" if result.findings else "not checked" if result.not_checked else "passed"
+    return {
+        "name": result.check,
+        "status": status,
+        "faults": [each._asdict() for each in result.findings],
+        "not_checked": result.not_checked,
+    }
+
+
+def _lines(results: list[Result], *, has_probed: bool) -> Iterator[str]:
+    findings = [finding for result in results for finding in result.findings]
+    for finding in findings:
+        yield from (f"fault: {finding.problem}", f"  evidence: {finding.evidence}", f"  fix:      {finding.fix}", "")
+    reasons: dict[str, list[str]] = {}
+    for result in (each for each in results if each.not_checked):
+        reasons.setdefault(result.not_checked, []).append(result.check)
+    yield from (f"not checked: {', '.join(checks)}: {reason}" for reason, checks in reasons.items())
+    if passed := [result.check for result in results if not result.findings and not result.not_checked]:
+        yield f"passed: {', '.join(passed)}"
+    summary = counted(len(findings), "fault") if findings else "No fault"
+    yield f"{summary} found." + ("" if has_probed else " No packets were sent; --probe also tests tunnels, path MTUs and next hops.")

@@ -1,0 +1,146 @@
+"""This machine as `pyovn doctor` sees it. No wait is longer than the time-out, even if a daemon hangs."""
+
+from __future__ import annotations
+
+import os
+import socket
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import Future
+from contextlib import closing
+from functools import partial
+from pathlib import Path
+from typing import TypeVar
+
+from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
+from pyovn.cli.why.servers import fetch_through
+from pyovn.core.paths import paths_of
+from pyovn.doctor.system import CannotCheck
+from pyovn.packet import arp, ethernet
+from pyovn.packet.address import format_mac, parse_ipv4
+from pyovn.programs.client import blocking, ctl
+from pyovn.programs.client.appctl import AppctlError, socket_of
+from pyovn.reach.rows import Fetch
+
+_Result = TypeVar("_Result")
+_FAILURES = (OSError, AppctlError, CommandError, ServerError, Unreachable, blocking.ConnectError)
+_ALL_PROTOCOLS, _ARP = 3, b"\x08\x06"
+ARP_TRIES, ARP_WAIT_S = 3, 0.3
+
+
+class LocalSystem:
+    """See `System`."""
+
+    def __init__(self, timeout_s: int) -> None:
+        self._timeout_s = timeout_s
+        self._silent: dict[str, CannotCheck] = {}
+
+    def _bounded(self, peer: str, call: Callable[[], _Result]) -> _Result:
+        """A peer that has not answered in time is not asked again. The thread that waits for it ends with the process."""
+        if peer in self._silent:
+            raise self._silent[peer]
+        future: Future[_Result] = Future()
+
+        def work() -> None:
+            try:
+                future.set_result(call())
+            except Exception as error:
+                future.set_exception(error)
+
+        threading.Thread(target=work, daemon=True).start()
+        try:
+            return future.result(self._timeout_s)
+        except TimeoutError:
+            self._silent[peer] = CannotCheck(f"{peer} gave no answer within {self._timeout_s} s")
+            raise self._silent[peer] from None
+        except blocking.CallError as error:
+            raise CannotCheck(f"{peer}: {str(error.error).strip()}") from None
+        except _FAILURES as error:
+            raise CannotCheck(f"{peer}: {error}") from None
+
+    def database(self, name: str, remote: str, tls: Mapping[str, str]) -> Fetch:
+        """See `System`."""
+        fetch = fetch_through(self._bounded(remote, partial(ctl.connect, Target(remote, name, leader_only=False, tls=dict(tls)))), name)
+        return lambda table, conditions, columns: self._bounded(remote, partial(fetch, table, conditions, columns))
+
+    def ask(self, daemon: str, *words: str) -> str:
+        """See `System`."""
+
+        def call() -> str:
+            with closing(blocking.connect(f"unix:{socket_of(f'{daemon[:3]}-appctl', daemon, os.environ)}")) as client:
+                return str(client.call(words[0], list(words[1:])))
+
+        return self._bounded(daemon, call)
+
+    def command_line(self, daemon: str) -> Sequence[str]:
+        """See `System`."""
+        pid = self.read(f"{paths_of(f'{daemon[:3]}-', os.environ).rundir}/{daemon}.pid").strip()
+        return self.read(f"/proc/{pid}/cmdline").split("\0")
+
+    def run(self, *words: str) -> str:
+        """See `System`. pyovn's own programs are found even if they are not on PATH."""
+        path = os.pathsep.join((*os.get_exec_path(), "/usr/sbin", "/sbin", os.path.dirname(sys.executable)))
+        try:
+            done = subprocess.run(
+                words, env=os.environ | {"PATH": path, "LC_ALL": "C"}, capture_output=True, text=True, timeout=self._timeout_s, check=False
+            )
+        except (OSError, subprocess.TimeoutExpired) as error:
+            raise CannotCheck(f"{words[0]}: {getattr(error, 'strerror', 'it took too long')}") from None
+        if done.returncode:
+            raise CannotCheck(f"{words[0]}: {(done.stderr.strip() or 'it failed').splitlines()[0]}")
+        return done.stdout
+
+    def read(self, path: str) -> str:
+        """See `System`."""
+        try:
+            return Path(path).read_text(errors="replace")
+        except OSError as error:
+            raise CannotCheck(f"{path}: {error.strerror}") from None
+
+    def exists(self, path: str) -> bool:
+        """See `System`."""
+        return os.path.exists(path)
+
+    def ask_for_mac(self, device: str, vlan: int, address: str) -> str:
+        """See `System`. The probe's sender address is 0.0.0.0, so it changes no neighbor's cache (RFC 5227, section 2.1.1)."""
+        wanted = parse_ipv4(address) or 0
+        try:
+            # Only a socket for all protocols sees the frames of a device that belongs to a switch.
+            with socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0) as sock:
+                sock.bind((device, _ALL_PROTOCOLS))
+                mac = int.from_bytes(sock.getsockname()[4])
+                frame = ethernet.build(
+                    ethernet.Ethernet(ethernet.BROADCAST, mac, int.from_bytes(_ARP), arp.build(arp.Arp(1, mac, 0, 0, wanted)))
+                )
+                for _ in range(ARP_TRIES):
+                    sock.send(frame[:12] + (b"\x81\x00" + vlan.to_bytes(2) if vlan else b"") + frame[12:])
+                    if answer := _arp_reply(sock, wanted):
+                        return answer
+        except OSError as error:
+            raise CannotCheck(f"cannot send on {device}: {error.strerror}") from None
+        return ""
+
+    def now(self) -> float:
+        """See `System`."""
+        return time.time()
+
+    def sleep(self, seconds: float) -> None:
+        """See `System`."""
+        time.sleep(seconds)
+
+
+def _arp_reply(sock: socket.socket, address: int) -> str:
+    """The kernel has already removed a VLAN tag."""
+    end = time.monotonic() + ARP_WAIT_S
+    while (left := end - time.monotonic()) > 0:
+        sock.settimeout(left)
+        try:
+            frame = sock.recv(64)
+        except TimeoutError:
+            break
+        if frame[12:14] == _ARP and frame[20:22] == b"\0\2" and frame[28:32] == address.to_bytes(4):
+            return format_mac(int.from_bytes(frame[22:28]))
+    return ""
