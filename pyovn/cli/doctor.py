@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import closing
 from typing import TextIO
 
 from pyovn.cli.getopt import OptionError
@@ -58,7 +59,8 @@ def run(words: Sequence[str], env: Mapping[str, str], system_with: Callable[[int
         out.write(USAGE)
         return HEALTHY
     given = {name: options.last(name, "") for name in _WITH_VALUES if name in options}
-    results = examine(Node(system_with(timeout_s), env, given), probe="probe" in options)
+    with closing(system_with(timeout_s)) as system:
+        results = examine(Node(system, env, given), probe="probe" in options)
     if not results:
         err.write("pyovn doctor: found neither a switch with external_ids:ovn-remote nor a northbound database; are the daemons started?\n")
         return INCOMPLETE

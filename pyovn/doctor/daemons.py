@@ -93,14 +93,15 @@ def central_daemons(node: Node) -> Iterator[Finding]:
     def counter(column: str) -> int:
         return int(sum(row[column] for row in node.rows(NORTHBOUND, "NB_Global", column)))
 
-    if node.has_northbound_server and (finding := _local_northd(node)):
+    if node.has_northbound_server and (finding := local_northd(node)):
         yield finding
     elif _stays_behind(node, wanted := counter("nb_cfg"), lambda: counter("sb_cfg")):
         evidence = f"NB_Global.sb_cfg is {counter('sb_cfg')}, and nb_cfg is {wanted}"
         yield Finding("ovn-northd has not compiled the latest changes", evidence, "ovn-ctl restart_northd")
 
 
-def _local_northd(node: Node) -> Finding | None:
+def local_northd(node: Node) -> Finding | None:
+    """The fault of this machine's `ovn-northd`, if it has one."""
     try:
         status = node.system.ask("ovn-northd", "status")
     except CannotCheck as error:

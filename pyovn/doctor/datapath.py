@@ -28,7 +28,12 @@ def conntrack(node: Node) -> Iterator[Finding]:
                 owner, doubled = owners.get(zone, ""), 2 * int(limit)
                 own = set_port(owner, "options:ct-zone-limit", str(doubled)) if owner in node.plugged else ""
                 fix = own or f"ovs-appctl dpctl/ct-set-limits zone={zone},limit={doubled}"
-                yield Finding(f"the conntrack zone of {owner or zone} is full", f"zone {zone} has {count} of {limit} connections", fix)
+                yield Finding(
+                    f"the conntrack zone of {owner or zone} is full",
+                    f"zone {zone} has {count} of {limit} connections",
+                    fix,
+                    owner if own else "",
+                )
         yield from _whole_table(node, datapath)
 
 

@@ -52,7 +52,7 @@ class Node:
     @property
     def is_central(self) -> bool:
         """Whether the whole network is to be checked."""
-        return self.has_northbound_server or "nb" in self._options
+        return self.has_northbound_server or bool(self._options.get("nb"))
 
     # Databases
 

@@ -95,4 +95,4 @@ def mac_bindings(node: Node) -> Iterator[Finding]:
 def stale(binding: Row, evidence: str) -> Finding:
     """The finding for a MAC binding with a wrong address."""
     problem = f"the MAC binding of {binding['logical_port']} for {binding['ip']} is stale: it has {binding['mac']}"
-    return Finding(problem, evidence, f"ovn-sbctl destroy MAC_Binding {binding['_uuid']}")
+    return Finding(problem, evidence, f"ovn-sbctl destroy MAC_Binding {binding['_uuid']}", binding["logical_port"])

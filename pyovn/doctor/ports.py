@@ -18,11 +18,13 @@ def devices(node: Node) -> Iterator[Finding]:
     for port, row in node.plugged.items():
         name = row["name"]
         if error := only(row["error"]):
-            yield Finding(f"the device {name} of {port} cannot be used", error, vsctl("del-port", name) + "  # if its VM is gone")
+            yield Finding(f"the device {name} of {port} cannot be used", error, vsctl("del-port", name) + "  # if its VM is gone", port)
         elif row["type"] != "internal" and "UP" not in node.devices.get(name, {"flags": ["UP"]})["flags"]:
-            yield Finding(f"the device {name} of {port} is down", "it lacks the flag UP", command("ip", "link", "set", name, "up"))
+            yield Finding(f"the device {name} of {port} is down", "it lacks the flag UP", command("ip", "link", "set", name, "up"), port)
         elif row["type"] != "internal" and only(row["link_state"]) == "down":
-            yield Finding(f"the device {name} of {port} is down", "it has no carrier", "ip link set DEVICE up  # in the VM or container")
+            yield Finding(
+                f"the device {name} of {port} is down", "it has no carrier", "ip link set DEVICE up  # in the VM or container", port
+            )
     for bridge, row in ((bridge, row) for bridge, rows in node.bridges.items() for row in rows if bridge != node.integration_bridge):
         if (port := InterfaceIds.iface_id(row["external_ids"])) and port not in node.plugged:
             plug = (
@@ -36,7 +38,7 @@ def devices(node: Node) -> Iterator[Finding]:
                 f"external_ids:iface-id={atom(port)}",
             )
             fix = vsctl("del-port", row["name"], "--", *plug)
-            yield Finding(f"the device {row['name']} of {port} is not on {node.integration_bridge}", f"it is on {bridge}", fix)
+            yield Finding(f"the device {row['name']} of {port} is not on {node.integration_bridge}", f"it is on {bridge}", fix, port)
 
 
 def bindings(node: Node) -> Iterator[Finding]:

@@ -17,7 +17,7 @@ from pyovn.reach.addresses import PortAddress, addresses_in
 from pyovn.reach.rows import only
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.trace.network import Row, as_list
-from pyovn.why.words import some_of
+from pyovn.why.words import command, some_of
 
 MAX_SWITCHES, MAX_ROUTERS = 8, 8
 TRIES, INTERVAL_S = 4, 0.4
@@ -128,11 +128,9 @@ def next_hops(node: Node) -> Iterator[Finding]:
         inside = {str(address) for row in node.ports_on([localnets[0]["datapath"]]) for address in _ipv4(row)} if hops else set()
         for hop in sorted(hops - inside):
             asked = *_uplink(node, localnets), hop
-            if asked not in answers:
-                answers[asked] = node.system.ask_for_mac(*asked)
-                if not answers[asked]:
-                    problem = f"the next hop {hop} of {port['logical_port']} does not answer"
-                    yield Finding(problem, f"an ARP request on {asked[0]} got no reply", f"tcpdump -eni {asked[0]} arp")
+            if asked not in answers and not answers.setdefault(asked, node.system.ask_for_mac(*asked)):
+                problem = f"the next hop {hop} of {port['logical_port']} does not answer"
+                yield Finding(problem, f"an ARP request on {asked[0]} got no reply", command("tcpdump", "-eni", asked[0], "arp"))
             if answers[asked] and hop in bindings and parse_mac(bindings[hop]["mac"]) != parse_mac(answers[asked]):
                 yield stale(bindings[hop], f"{answers[asked]} answers ARP requests for that address")
     if len(node.gateway_ports) > MAX_ROUTERS:

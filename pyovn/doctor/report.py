@@ -46,10 +46,11 @@ def examine(node: Node, *, probe: bool) -> list[Result]:
     """Run the checks that apply to the node. There are none if it runs neither a switch with OVN nor a northbound database."""
     checks = (CENTRAL if node.is_central else {}) | (HOST if node.is_host else {})
     checks |= (BOTH if checks else {}) | (PROBES if probe and node.is_host else {})
-    return [_result(name, check, node) for name, check in checks.items()]
+    return [result_of(name, check, node) for name, check in checks.items()]
 
 
-def _result(name: str, check: Check, node: Node) -> Result:
+def result_of(name: str, check: Check, node: Node) -> Result:
+    """Run one check."""
     findings: list[Finding] = []
     try:
         # Unlike `list`, this keeps the findings from before an exception.

@@ -19,6 +19,8 @@ class Finding(NamedTuple):
     evidence: str
     fix: str
     """A command; words in capitals must be replaced."""
+    port: str = ""
+    """The logical port, if the fault concerns only one."""
 
 
 class System(Protocol):
@@ -26,6 +28,9 @@ class System(Protocol):
 
     def database(self, name: str, remote: str, tls: Mapping[str, str]) -> Fetch:
         """Connect to a database."""
+
+    def close(self) -> None:
+        """End the connections to databases."""
 
     def ask(self, daemon: str, *words: str) -> str:
         """A local daemon's reply to a management command."""

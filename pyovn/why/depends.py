@@ -3,9 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import pairwise
 
+from pyovn.logical.symbols import SYMBOLS
 from pyovn.northd.pipeline import Stage
+from pyovn.packet import slot
+from pyovn.packet.address import format_mac
+from pyovn.reach.addresses import text_of
 from pyovn.reach.network import MACHINES, OUTWARD, PHYSICAL
+from pyovn.reach.values import OUTPORT, number_at, read
 from pyovn.trace.network import LogicalPort
 from pyovn.why.causes.hosts import tunnels
 from pyovn.why.causes.permissions import acl_behind
@@ -33,6 +39,7 @@ DECIDING: dict[Stage | None, tuple[str, ...]] = {
     Stage.LR_OUT_SNAT: ("NAT",),
 }
 """For the stages in which one of several rows decides: their tables."""
+_NEXT_HOP = {False: SYMBOLS["reg0"].subfield(), True: SYMBOLS["xxreg0"].subfield()}
 
 
 def depends(question: Question) -> Iterator[str]:
@@ -45,10 +52,21 @@ def depends(question: Question) -> Iterator[str]:
         elif len(routers) > 1 and leg.next_hop != leg.destination:
             yield f"a route of {leg.source} via {leg.next_hop}, one of {len(routers)} routers on its network"
         yield from (f"a machine with the address {address} behind {port}" for address, port in leg.assumed)
+        yield from _mac_bindings(question, leg)
         yield from _of_exit(question, leg, leg.departed) if leg.departed else ()
     for pair in (pair for leg in question.legs for pair in tunnels(question, leg)):
         names, mtu = sorted(host_name(question, host) for host in pair), machine_mtu(question)
         yield f"the tunnel {' – '.join(names)}, which needs an MTU of {mtu + overhead(question, max(pair))} if the VMs use {mtu}"
+
+
+def _mac_bindings(question: Question, leg: Leg) -> Iterator[str]:
+    """The MAC addresses that routers have learned for their next hops."""
+    for table, following in pairwise(leg.tables):
+        port = question.network.port_at(table.packet[OUTPORT]) if "get_arp(" in table.actions or "get_nd(" in table.actions else None
+        known = question.network.mac_bindings(port.name) if port else {}
+        hop = number_at(read(list(table.packet), _NEXT_HOP["get_nd(" in table.actions]), 0), "get_nd(" in table.actions
+        if port and known.get(hop) == following.packet[slot.ETH_DST]:
+            yield f"the MAC binding of {port.name}: {text_of(hop[0], ipv6=hop[1])} has {format_mac(known[hop])}"
 
 
 def _of_exit(question: Question, leg: Leg, port: LogicalPort) -> Iterator[str]:

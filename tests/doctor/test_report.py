@@ -40,6 +40,9 @@ class LabSystem:
             raise CannotCheck(f"{daemon} is not running")
         return done.out
 
+    def close(self):
+        pass
+
     def command_line(self, daemon):
         return self.arguments
 

@@ -112,3 +112,23 @@ def test_path_through_an_evpn_switch_is_unknown(lab):
     change(lab, "set Logical_Switch red other_config:dynamic-routing-vni=10")
     done = lab.sh("node1", "pyovn why a c tcp/80")
     assert done.status == 2 and "uses EVPN" in done.out
+
+
+def test_yes_names_the_learned_mac_address_that_it_depends_on(lab):
+    assert lab.sh("a", "ping -c 2 172.16.0.1").status == 0
+    mac = lab.must("node1", "ovn-sbctl --bare --columns=mac find MAC_Binding ip=172.16.0.1 logical_port=r1-outside").strip()
+    assert f"the MAC binding of r1-outside: 172.16.0.1 has {mac}" in lab.must("node1", "pyovn why a 172.16.0.1")
+
+
+def test_missing_uplink_makes_only_paths_to_the_outside_unknown(lab):
+    lab.must("node1", "ovs-vsctl del-port br-ex eth1")
+    done = lab.sh("node1", "pyovn why a internet")
+    assert done.status == 2 and "on node1, the bridge br-ex has no uplink" in done.out
+    assert "pyovn doctor" in lab.must("node1", "pyovn why a c")
+
+
+def test_no_says_that_northd_is_not_running(lab):
+    change(lab, "acl-add red to-lport 1000 tcp drop")
+    lab.stop("node1", "ovn-northd")
+    done = lab.sh("node1", "pyovn why a c tcp/80")
+    assert done.status == 1 and "ovn-northd does not answer" in done.out

@@ -9,10 +9,11 @@ from pyovn.core.number import whole_number
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Callable, Mapping, Sequence
 
     from pyovn.cli.client import Connect, Writer
     from pyovn.trace.network import Row
+    from pyovn.why.result import Answer
 
 USAGE = f"""\
 usage: pyovn why [OPTIONS] SRC DST [TRAFFIC...]
@@ -67,15 +68,33 @@ def _why(call: QuestionRun) -> int:
     interfaces = [] if "no-hosts" in options else _interfaces(call)
     request = [[call.remote(NORTHBOUND), call.remote(SOUTHBOUND)], words, list(options), interfaces]
     reply = None if "direct" in options else call.host.ask_compiler(text_of(request))
-    if reply:
-        status, text = value_at(reply)[0]
-    else:
+    result = value_at(reply)[0] if reply else None
+    # An answer from ovn-northd stands, unless it is a yes and this machine is a host with faults.
+    amend = _local_faults(call, as_host=bool(interfaces)) if result is None or (result[0] == YES and interfaces) else None
+    if result is None or amend:
         from pyovn.cli.why.replies import about_groups, about_pair
 
         network = call.network()
-        status, text = about_pair(network, words, options, interfaces, call.copy) or about_groups(network, words, options)
-    call.out.write(text)
-    return int(status)
+        pair = about_pair(network, words, options, interfaces, call.copy, amend=amend or (lambda found: found))
+        result = pair or result or about_groups(network, words, options)
+    call.out.write(result[1])
+    return int(result[0])
+
+
+def _local_faults(call: QuestionRun, *, as_host: bool) -> Callable[[Answer], Answer] | None:
+    """A function that adds this machine's faults to an answer; None if `pyovn doctor` finds none."""
+    system = None if "no-hosts" in call.options else call.host.system()
+    if system is None:
+        return None
+    from pyovn.doctor.node import Node
+    from pyovn.doctor.path import local_faults, with_faults
+
+    node = Node(system, {**call.env, "OVN_NB_DB": call.remote(NORTHBOUND)}, {**call.options, "nb": "", "sb": call.remote(SOUTHBOUND)})
+    try:
+        faults = list(local_faults(node, as_host=as_host))
+    finally:
+        system.close()
+    return (lambda found: with_faults(found, faults)) if faults else None
 
 
 def _interfaces(call: QuestionRun) -> list[Row]:

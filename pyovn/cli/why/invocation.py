@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from types import ModuleType
 
     from pyovn.cli.client import Client, Connect, Writer
+    from pyovn.doctor.system import System
     from pyovn.ovsdb.change import Change
     from pyovn.ovsdb.client.local import Local
     from pyovn.reach.network import ReadNetwork
@@ -55,6 +56,10 @@ class HostAccess:
     def database(self, schema: ModuleType, name: str) -> Local:
         """The database in a file. Raises `CommandError`."""
         raise CommandError(f"{name}: a remote begins with unix:, tcp: or ssl:")
+
+    def system(self) -> System | None:
+        """The machine for the checks of `pyovn doctor`; None if they cannot run here."""
+        return None
 
     def ask_compiler(self, request: str) -> str | None:
         """The reply of this machine's ovn-northd to `pyovn/why`; None if there is none."""

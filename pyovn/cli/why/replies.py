@@ -19,6 +19,7 @@ from pyovn.why.words import is_complete
 
 if TYPE_CHECKING:
     from pyovn.why.preview import Preview
+    from pyovn.why.result import Answer
 
 SMALL = {"Datapath_Binding": 40, "Port_Binding": 200}
 
@@ -29,7 +30,13 @@ def is_small(network: ReadNetwork) -> bool:
 
 
 def about_pair(
-    network: ReadNetwork, words: Sequence[str], options: Collection[str], interfaces: Sequence[Row], copy: Callable[[], Preview] | None
+    network: ReadNetwork,
+    words: Sequence[str],
+    options: Collection[str],
+    interfaces: Sequence[Row],
+    copy: Callable[[], Preview] | None,
+    *,
+    amend: Callable[[Answer], Answer] = lambda found: found,
 ) -> tuple[int, str] | None:
     """The answer about one packet between two ends. None if the question is about more, or if a remedy is to be tried without `copy`."""
     traffic = traffic_of(words[2:] or ["icmp"])
@@ -48,6 +55,7 @@ def about_pair(
         from pyovn.cli.why.remedy import tried
 
         found = tried(found, preview, words[0], words[1], thoroughly="preview" in options, on_hosts=question.on_hosts)
+    found = amend(found)
     status = WRONG if not found.certain else YES if found.reached else NO
     return status, as_json(found) if "json" in options else as_text(answer_lines(found))
 

@@ -40,6 +40,8 @@ def answer_lines(found: Answer) -> Iterator[str]:
     yield f"{verdicts[found.reached]}: {found.sentence}"
     yield ""
     yield from _details(found)
+    if found.reached and found.certain:
+        yield f"  {'scope:':8} the logical network; `pyovn doctor --probe` on each host checks devices and tunnels"
 
 
 def example_lines(found: Answer) -> Iterator[str]:

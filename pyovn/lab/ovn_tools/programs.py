@@ -13,6 +13,7 @@ from pyovn.cli.version import version_text
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.appctl import appctl, dpctl
 from pyovn.lab.ovn_tools.database_tools import graph, ovsdb_client, ovsdb_tool, undo
+from pyovn.lab.ovn_tools.doctor import doctor
 from pyovn.lab.ovn_tools.openflow import ofctl, open_switch
 from pyovn.lab.ovn_tools.questions import NodeAccess, check, why
 from pyovn.lab.ovn_tools.run import Main, NodeRun, as_program
@@ -29,7 +30,7 @@ def _observe(run: NodeRun) -> int:
     return observe(run)
 
 
-PYOVN: dict[str, Main] = {"check": check, "graph": graph, "observe": _observe, "undo": undo, "why": why}
+PYOVN: dict[str, Main] = {"check": check, "doctor": doctor, "graph": graph, "observe": _observe, "undo": undo, "why": why}
 """The commands of `pyovn`."""
 
 

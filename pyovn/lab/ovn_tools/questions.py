@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pyovn.cli.why import ask
 from pyovn.cli.why.invocation import HostAccess
+from pyovn.lab.ovn_tools.doctor import NodeSystem
 from pyovn.lab.ovn_tools.run import NodeRun
 
 
@@ -16,6 +17,10 @@ class NodeAccess(HostAccess):
     def read(self, name: str) -> str:
         """See `HostAccess`."""
         return self._run.read(name).decode(errors="replace")
+
+    def system(self) -> NodeSystem:
+        """See `HostAccess`."""
+        return NodeSystem(self._run.node)
 
 
 def why(run: NodeRun) -> int:

@@ -66,6 +66,9 @@ class LocalSystem:
         fetch = fetch_through(self._bounded(remote, partial(ctl.connect, Target(remote, name, leader_only=False, tls=dict(tls)))), name)
         return lambda table, conditions, columns: self._bounded(remote, partial(fetch, table, conditions, columns))
 
+    def close(self) -> None:
+        """The connections end with the process, because a thread may still wait on one."""
+
     def ask(self, daemon: str, *words: str) -> str:
         """See `System`."""
 
@@ -115,13 +118,10 @@ class LocalSystem:
                 frame = ethernet.build(
                     ethernet.Ethernet(ethernet.BROADCAST, mac, int.from_bytes(_ARP), arp.build(arp.Arp(1, mac, 0, 0, wanted)))
                 )
-                for _ in range(ARP_TRIES):
-                    sock.send(frame[:12] + (b"\x81\x00" + vlan.to_bytes(2) if vlan else b"") + frame[12:])
-                    if answer := _arp_reply(sock, wanted):
-                        return answer
+                tagged = frame[:12] + (b"\x81\x00" + vlan.to_bytes(2) if vlan else b"") + frame[12:]
+                return next(filter(None, (_arp_reply(sock, tagged, wanted) for _ in range(ARP_TRIES))), "")
         except OSError as error:
             raise CannotCheck(f"cannot send on {device}: {error.strerror}") from None
-        return ""
 
     def now(self) -> float:
         """See `System`."""
@@ -132,8 +132,9 @@ class LocalSystem:
         time.sleep(seconds)
 
 
-def _arp_reply(sock: socket.socket, address: int) -> str:
-    """The kernel has already removed a VLAN tag."""
+def _arp_reply(sock: socket.socket, request: bytes, address: int) -> str:
+    """Send a request, and wait for the reply. The kernel has already removed its VLAN tag."""
+    sock.send(request)
     end = time.monotonic() + ARP_WAIT_S
     while (left := end - time.monotonic()) > 0:
         sock.settimeout(left)

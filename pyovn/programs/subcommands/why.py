@@ -16,10 +16,12 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from types import ModuleType
 
+    from pyovn.doctor.system import System
     from pyovn.ovsdb.client.local import Local
 
 INTERRUPTED, PIPE_CLOSED = 130, 141
 """The exit status as shells show it for SIGINT and SIGPIPE."""
+DAEMON_TIMEOUT_S = 5
 
 
 class ThisHost(HostAccess):
@@ -39,6 +41,15 @@ class ThisHost(HostAccess):
             return read_database(schema, name)
         except CopyError as error:
             raise CommandError(str(error)) from None
+
+    def system(self) -> System:
+        """See `HostAccess`."""
+        from pyovn.cli.packages import reach_packages
+
+        reach_packages()
+        from pyovn.programs.client.local_system import LocalSystem
+
+        return LocalSystem(DAEMON_TIMEOUT_S)
 
     def ask_compiler(self, request: str) -> str | None:
         """See `HostAccess`."""

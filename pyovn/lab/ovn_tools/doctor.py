@@ -1,0 +1,78 @@
+"""`pyovn doctor` on a node."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING
+
+from pyovn.cli import doctor as command_line
+from pyovn.cli.client import Target, Unreachable
+from pyovn.cli.why.servers import fetch_through
+from pyovn.doctor.system import CannotCheck
+from pyovn.lab.node import Node
+from pyovn.lab.ovn_tools.run import NodeRun
+from pyovn.reach.rows import Fetch
+
+if TYPE_CHECKING:
+    from pyovn.cli.client import Client
+
+
+class NodeSystem:
+    """See `System`. Simulated hosts have no certificates, and cannot send ARP probes."""
+
+    def __init__(self, node: Node) -> None:
+        self._node = node
+        self._clients: list[Client] = []
+
+    def database(self, name: str, remote: str, tls: Mapping[str, str]) -> Fetch:
+        """See `System`."""
+        try:
+            self._clients.append(self._node.connect(Target(remote, name)))
+        except Unreachable as error:
+            raise CannotCheck(f"{remote}: {error}") from None
+        return fetch_through(self._clients[-1], name)
+
+    def close(self) -> None:
+        """See `System`."""
+        while self._clients:
+            self._clients.pop().close()
+
+    def ask(self, daemon: str, *words: str) -> str:
+        """See `System`."""
+        return self.run(f"{daemon[:3]}-appctl", "-t", daemon, *words)
+
+    def command_line(self, daemon: str) -> Sequence[str]:
+        """See `System`."""
+        return ()
+
+    def run(self, *words: str) -> str:
+        """See `System`."""
+        outcome = self._node.shell.call(list(words))
+        if outcome.status:
+            raise CannotCheck((outcome.err.strip() or f"{words[0]} failed").splitlines()[0])
+        return outcome.out
+
+    def read(self, path: str) -> str:
+        """See `System`."""
+        return self.run("cat", path)
+
+    def exists(self, path: str) -> bool:
+        """See `System`."""
+        return path.endswith("/db.sock") or (path.endswith("/ovnnb_db.sock") and self._node.central is not None)
+
+    def ask_for_mac(self, device: str, vlan: int, address: str) -> str:
+        """See `System`."""
+        raise CannotCheck("a simulated host cannot send ARP probes")
+
+    def now(self) -> float:
+        """See `System`."""
+        return self._node.world.now
+
+    def sleep(self, seconds: float) -> None:
+        """See `System`."""
+        self._node.world.run(seconds)
+
+
+def doctor(run: NodeRun) -> int:
+    """Run the command."""
+    return command_line.run(run.words, run.env, lambda timeout_s: NodeSystem(run.node), run.out, run.err)
