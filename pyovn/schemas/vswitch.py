@@ -114,7 +114,7 @@ class Bridge(Table, table="Bridge", indexes=(("name",),)):
 
     fail_mode: Annotated[str, OneOf("secure", "standalone")] | None
     """What happens without a connection to the controller: `standalone` forwards like an ordinary switch, `secure` uses only the existing
-    flows."""
+    flows. If the bridge has no controller, a change deletes its flows, groups and meters."""
 
     status: Annotated[dict[str, str], EPHEMERAL]
     """Spanning tree state."""

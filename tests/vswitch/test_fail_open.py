@@ -73,3 +73,17 @@ def test_one_that_has_no_controller_any_more_is_an_ordinary_switch() -> None:
     assert ports(board) == ["p2", "p3"], "the controller's flows went with it"
     board.ask(parse_rule("priority=40000,actions=drop"))
     assert ports(board) == []
+
+
+def test_changing_the_fail_mode_clears_the_flows_of_a_bridge_without_a_controller() -> None:
+    board = make_board("p1", "p2", "p3", fail_mode=None)
+    for mode, expected in (("standalone", ["p3"]), ("secure", []), (None, ["p2", "p3"])):
+        board.ask(parse_rule("in_port=1 actions=output:3"))
+        board.transact(Update(db.Bridge, EVERY, {"fail_mode": mode}))
+        assert ports(board) == expected
+
+
+def test_changing_the_fail_mode_keeps_the_flows_of_a_controller() -> None:
+    board = controlled("standalone")
+    board.transact(Update(db.Bridge, EVERY, {"fail_mode": "secure"}))
+    assert ports(board) == ["p3"]

@@ -202,7 +202,7 @@ def _configure_ports(applied: AppliedConfig, state: BridgeState, ports: Iterable
 
 def _configure_bridge(applied: AppliedConfig, state: BridgeState, wanted: WantedBridge, now: float) -> None:
     bridge = state.bridge
-    if wanted.is_controlled != state.wanted.is_controlled:
+    if wanted.is_controlled != state.wanted.is_controlled or (wanted.secure != state.wanted.secure and not wanted.is_controlled):
         _flush(applied.ofproto, bridge, now)
     if (wanted.secure, wanted.is_controlled) != (state.wanted.secure, state.wanted.is_controlled):
         bridge.secure = wanted.secure
@@ -222,7 +222,8 @@ def _configure_bridge(applied: AppliedConfig, state: BridgeState, wanted: Wanted
 
 
 def _flush(ofproto: Ofproto, bridge: Bridge, now: float) -> None:
-    """The first primary controller finds empty tables, and the last one leaves them empty (ovs-vswitchd.conf.db(5), Bridge controller)."""
+    """The first primary controller finds empty tables, and the last one leaves them empty. Without a controller, a change of the fail
+    mode empties them too (ovs-vswitchd.conf.db(5), Bridge controller and fail_mode)."""
     FLUSHED.count += 1
     change_flows(ofproto, bridge, FlowMod(command=FlowCommand.DELETE, table=ALL_TABLES), now)
     transaction = Transaction(ofproto, bridge, now)
