@@ -11,7 +11,7 @@ gateway routers of all hosts.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from pyovn.logical.sets import Range, merge
@@ -93,7 +93,7 @@ class Attachment(NamedTuple):
 
     localnet: LogicalPort
     macs: Sequence[Range]
-    ips: dict[bool, Sequence[Range]]
+    ips: Mapping[bool, Sequence[Range]]
     """By whether they are IPv6."""
     has_routers: bool
 
