@@ -72,7 +72,7 @@ class Observation:
             self._selection = Selection(senders, receivers, rest)
         except (OptionError, BadTraffic) as error:
             raise CommandError(str(error), WRONG) from None
-        self._around, self._has_begun, self._has_agent = around, False, True
+        self._around, self._has_begun, self._has_agent, self._has_switch = around, False, True, True
         self._connections: dict[tuple[object, ...], float] = {}
 
     def poll(self) -> None:
@@ -81,7 +81,8 @@ class Observation:
         names = [] if self._has_begun else [*self._selection.names()]
         if names and (unknown := self._describe([], names).unknown):
             raise CommandError(f"this host knows no port, switch or port group called {unknown[0]}; use an IP address instead", WRONG)
-        batch = json.decode(around.ask("ovs-vswitchd", ["observe/read", around.name]), type=Batch)
+        if (batch := self._read()) is None:
+            return
         if batch.began and self._has_begun:
             around.err.write("pyovn observe: the switch has restarted, or this command has paused; packets from that time are missing\n")
         self._has_begun = True
@@ -89,6 +90,20 @@ class Observation:
         lines += [text.left_out(batch.left_out, around.now(), around.clock, as_json=as_json)] if batch.left_out else []
         around.out.write("".join(f"{line}\n" for line in lines))
         around.out.flush()
+
+    def _read(self) -> Batch | None:
+        """None while a switch that has answered before is away."""
+        try:
+            reply = self._around.ask("ovs-vswitchd", ["observe/read", self._around.name])
+        except CommandError as error:
+            if not self._has_begun:
+                raise
+            if self._has_switch:
+                self._around.err.write(f"pyovn observe: {error}; waiting for it\n")
+            self._has_switch = False
+            return None
+        self._has_switch = True
+        return json.decode(reply, type=Batch)
 
     def close(self) -> None:
         """Let the switch end its samples."""
@@ -124,6 +139,9 @@ class Observation:
 
 
 def _is_traffic(words: Sequence[str]) -> bool:
+    """`any` is also a word for all traffic, but in the place of an end it means that end."""
+    if words[0] == ANY:
+        return False
     try:
         parse_traffic(words)
     except BadTraffic:

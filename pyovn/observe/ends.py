@@ -12,6 +12,7 @@ from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import DatapathIds, PortOptions
 from pyovn.schemas.vswitch_settings import InterfaceIds
+from pyovn.why.words import machine_names, pod_name
 
 
 def name_of(datapath: sb.DatapathBinding) -> str:
@@ -58,13 +59,16 @@ class Directory:
         datapath = None if port is None else self._db.get(sb.DatapathBinding, port.datapath or "")
         if port is None or datapath is None:
             return End(address)
-        return End(address, port.logical_port, name_of(datapath), self._groups(port.logical_port))
+        return End(address, port.logical_port, name_of(datapath), self._groups(port.logical_port), _names_of(port))
 
     def knows(self, name: str) -> bool:
-        """Whether a port, switch or port group is called so, with or without `switch:` or `@`."""
+        """Whether a port, VM, switch or port group has this name, with or without `switch:` or `@`."""
         switches = (name_of(row) for ref in self._db.every(sb.DatapathBinding) if (row := self._db.get(sb.DatapathBinding, ref)))
         groups = map(self._group_name, self._db.every(sb.PortGroup))
-        return self.port(name) is not None or name.removeprefix("switch:") in switches or name.removeprefix("@") in groups
+        machines = (own for ref in self._db.every(sb.PortBinding) if (row := self._db.get(sb.PortBinding, ref)) for own in _names_of(row))
+        return (
+            self.port(name) is not None or name.removeprefix("switch:") in switches or name.removeprefix("@") in groups or name in machines
+        )
 
     def _addresses_in(self, datapath: str) -> tuple[dict[str, sb.PortBinding], set[str]]:
         """A datapath's ports by their addresses, and the datapaths that it is connected to."""
@@ -81,6 +85,12 @@ class Directory:
         """Southbound groups are called KEY_NAME, one for each switch."""
         row = self._db.get(sb.PortGroup, ref)
         return "" if row is None else row.name.partition("_")[2]
+
+
+def _names_of(port: sb.PortBinding) -> tuple[str, ...]:
+    shown = port.external_ids.get("name") or pod_name(port.logical_port, port.external_ids)
+    others = machine_names(port.logical_port, port.external_ids, port.options)
+    return () if port.type not in ("", "virtual") else tuple(dict.fromkeys([shown or port.logical_port, *others]))
 
 
 def _addresses_of(port: sb.PortBinding) -> Iterator[str]:

@@ -45,6 +45,8 @@ class End(Struct, frozen=True):
     port: str = ""
     switch: str = ""
     groups: tuple[str, ...] = ()
+    names: tuple[str, ...] = ()
+    """The cloud system's names for the VM; the first one is shown."""
 
 
 class Cause(Struct, frozen=True):

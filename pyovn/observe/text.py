@@ -37,7 +37,7 @@ def left_out(count: int, now: float, clock: Callable[[float], str], *, as_json: 
 
 
 def _called(end: End) -> str:
-    return end.port or end.address
+    return next(iter(end.names), end.port or end.address)
 
 
 def _traffic(packet: Sampled) -> str:

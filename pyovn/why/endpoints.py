@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.reach.addresses import NO_UNICAST, SOMEBODY, PortAddress, addresses_in, allowed_by, is_within, mac_in, parse_address, text_of
@@ -11,10 +10,9 @@ from pyovn.reach.memory import remembered
 from pyovn.reach.network import MACHINES, PAIRED, ReadNetwork, is_dynamic
 from pyovn.reach.parties import PartyMember
 from pyovn.reach.rows import only
-from pyovn.schemas.nb_settings import SwitchPortOptions
-from pyovn.trace.network import LogicalPort, Row, as_list
+from pyovn.trace.network import LogicalPort, as_list
 from pyovn.why.result import Unclear
-from pyovn.why.words import nearest, pod_name, some_of
+from pyovn.why.words import machine_names, nearest, some_of
 
 LINK_LOCAL = PortAddress(0xA9FE0000, False, 0xFFFF0000)
 
@@ -146,17 +144,9 @@ def ports_called(network: ReadNetwork, text: str) -> list[LogicalPort]:
 def _machine_names(network: ReadNetwork) -> dict[str, list[str]]:
     found: dict[str, list[str]] = {}
     for row in network.northbound.where("Logical_Switch_Port", columns="name options external_ids"):
-        for name in _names(row) if row["options"] or row["external_ids"] else ():
+        for name in machine_names(row["name"], row["external_ids"], row["options"]) if row["options"] or row["external_ids"] else ():
             found.setdefault(name, []).append(row["name"])
     return found
-
-
-def _names(row: Row) -> Iterator[str]:
-    """What people may call a port's machine: names that cloud systems note, and the one that DHCP gives it."""
-    for key, value in (*row["external_ids"].items(), ("hostname", SwitchPortOptions.hostname(row["options"]))):
-        if value and key.endswith(("name", "pod", "vm")) and not key.endswith("network_name") and value != "true":
-            yield value
-    yield from filter(None, [pod_name(row["name"], row["external_ids"])])
 
 
 def unknown_name(network: ReadNetwork, text: str) -> Unclear:

@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from shlex import quote
 
+from pyovn.schemas.nb_settings import SwitchPortOptions
 from pyovn.trace.network import Datapath
 
 _BLANK = re.compile(r"\b(?:DEVICE|EXTERNAL_IP|HOST|IP|IPV[46]|MAC|MATCH|NETWORK|NEXTHOP|PORT|ROUTER(?:PORT)?|SUBNET|SWITCH|VLAN|VM)\b")
@@ -52,6 +53,13 @@ def pod_name(port: str, ids: Mapping[str, str]) -> str:
     """`NAMESPACE/POD` for the port of a pod; else empty."""
     namespace = ids.get("namespace") if ids.get("pod") == "true" else None
     return f"{namespace}/{port.rpartition(f'{namespace}_')[2]}" if namespace else ""
+
+
+def machine_names(port: str, ids: Mapping[str, str], options: Mapping[str, str]) -> list[str]:
+    """The names of a port's VM: those that cloud systems note, and the one that DHCP gives it."""
+    pairs = (*ids.items(), ("hostname", SwitchPortOptions.hostname(options)))
+    noted = (value for key, value in pairs if key.endswith(("name", "pod", "vm")) and not key.endswith("network_name") and value != "true")
+    return list(dict.fromkeys(filter(None, (*noted, pod_name(port, ids)))))
 
 
 def place(datapath: Datapath) -> str:

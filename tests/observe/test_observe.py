@@ -193,3 +193,39 @@ def test_without_the_agent_there_are_addresses_and_tables(net):
     assert re.search(
         r"10.0.1.2 → 10.0.2.2  tcp/5432  dropped  at or after the flow with cookie 0x\w+ in OpenFlow table", net.must("node1", "fg")
     )
+
+
+def test_any_as_receiver_keeps_the_filter_on_traffic(net):
+    net.must("node1", "ovn-nbctl acl-add db to-lport 1000 tcp drop")
+    assert seen(net, send(net, "tcp.dst == 81"), "--dropped vm1 any tcp/22") == []
+    assert len(seen(net, send(net, "tcp.dst == 22"), "--dropped vm1 any tcp/22")) == 1
+
+
+def test_names_of_the_cloud_system_are_shown_and_accepted(net):
+    net.must("node1", f"""ovn-nbctl {DROP_5432} -- set Logical_Switch_Port vm1 'external_ids:"neutron:port_name"=web1'""")
+    (line,) = seen(net, send(net, "tcp.dst == 5432"), "--dropped web1")
+    assert line.startswith("web1 → db1  tcp/5432")
+
+
+def test_observer_goes_on_after_a_restart_of_the_switch(net):
+    net.must("node1", f"ovn-nbctl {DROP_5432}")
+
+    def restart_and_send():
+        net.stop("node1", "ovs-vswitchd")
+        net.wait(2)
+        net.must("node1", "ovs-ctl start")
+        net.wait(10)
+        send(net, "tcp.dst == 5432")()
+
+    assert [line[:19] for line in seen(net, restart_and_send, "--dropped")] == ["vm1 → db1  tcp/5432"]
+
+
+def test_flood_from_a_remote_vm_does_not_hide_the_drops_of_its_neighbor(net):
+    net.must("node1", "ovn-nbctl acl-add web to-lport 1000 udp drop")
+
+    def flood_and_send():
+        for port in range(3 * PORT_RATE):
+            net.vms["vm1"].send(f"udp.dst == 7 && udp.src == {2000 + port}", to=net.vms["vm2"])
+        net.vms["db1"].send("udp.dst == 9", to=net.vms["vm2"])
+
+    assert any(line.startswith("db1 → vm2  udp/9") for line in seen(net, flood_and_send, "--dropped", "node2"))

@@ -1,6 +1,7 @@
 """Those who watch drops and new connections, and the packets that wait for them.
 
 Meters in the datapath bound the cost. Each port has one for drops and one for new connections, so a flood hides only its like.
+Behind a tunnel, each logical port has its own.
 """
 
 from __future__ import annotations
@@ -20,6 +21,8 @@ BURST_EVERY_S = 0.5
 """The samples of a port's flood come together, because waking the daemon costs several times as much as a sample. The host's meter fills
 steadily, so that quiet ports find tokens between the bursts."""
 MAX_OBSERVERS, MAX_WAITING = 16, 2000
+MAX_METERS = 1000
+"""Further senders behind tunnels share their tunnel's meter."""
 LEASE_S = 10.0
 """An observer that has not read for so long is gone."""
 OBSERVED = ("", "observed")
@@ -43,15 +46,18 @@ class Observers:
 
     by_name: dict[str, Observer] = field(default_factory=dict)
     has_zone_limits: bool = False
-    _meters: dict[tuple[str | None, bool], MeterState] = field(default_factory=dict)
+    _meters: dict[tuple[object, ...], MeterState] = field(default_factory=dict)
 
-    def limits(self, port: str, *, is_drop: bool) -> tuple[Meter, ...]:
-        """The actions that keep the samples of a port within its rate and the host's."""
-        for key, rate, step_s in (((port, is_drop), PORT_RATE, BURST_EVERY_S), ((None, is_drop), HOST_RATE, 0.0)):
+    def limits(self, port: str, sender: tuple[int, ...] = (), *, is_drop: bool) -> tuple[Meter, ...]:
+        """The actions that keep the samples of a port, or of one sender behind it, within its rate and the host's."""
+        own: tuple[object, ...] = (port, is_drop, *sender)
+        if own not in self._meters and len(self._meters) >= MAX_METERS:
+            own = port, is_drop
+        for key, rate, step_s in ((own, PORT_RATE, BURST_EVERY_S), ((None, is_drop), HOST_RATE, 0.0)):
             if key not in self._meters:
                 self._meters[key] = meters.make(0, MeterFlag.PKTPS, (Band(rate),), 0.0)
                 self._meters[key].step_s = step_s
-        return Meter(self._meters[port, is_drop]), Meter(self._meters[None, is_drop])
+        return Meter(self._meters[own]), Meter(self._meters[None, is_drop])
 
     @property
     def left_out(self) -> int:

@@ -49,7 +49,9 @@ def observe(xlate: Xlate) -> None:
     port = xlate.origin.name if xlate.origin else ""
     trail = tuple((rule.table, rule.cookie, rule.match.at(slot.METADATA)) for rule in xlate.rules[-TRAIL:])
     taken = with_userdata(xlate.ofproto, Sample(1.0, Observed(fate, port, "".join(outputs[:1]), trail, zones)))
-    xlate.actions.insert(0, dp.Clone((*observers.limits(port, is_drop=fate not in (Fate.NEW, Fate.GOES_ON)), taken)))
+    # OVN has the sender's logical datapath and port in these fields.
+    sender = (xlate.flow[slot.METADATA], xlate.flow[slot.REG0 + 14]) if xlate.origin and xlate.origin.tunnel else ()
+    xlate.actions.insert(0, dp.Clone((*observers.limits(port, sender, is_drop=fate not in (Fate.NEW, Fate.GOES_ON)), taken)))
 
 
 def _ending(actions: list[dp.DpAction]) -> Fate:
