@@ -105,6 +105,9 @@ def _at_target(scene: Scene, sent: PacketSet, last: PacketSet) -> list[Box]:
     anywhere, boxes = divide(last.boxes, TARGET, target.portless)
     if last.is_echo_reply:
         return equal(outport, scene.sender.port, anywhere)[0]
+    if ends_of(last.fields) == turned(ends_of(sent.fields)) and not any(each.mark for each in last.connections):
+        # A router has taken a packet without ports, sent to its own SNAT address, for a reply. Only a load balancer sets a mark.
+        return []
     if anywhere and _kind(scene, outport) in OUTWARD:
         if outport == scene.sender.port:
             anywhere = []

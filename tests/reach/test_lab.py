@@ -27,8 +27,8 @@ from tests.reach.wires import Packet, Wires
 
 NETWORKS = int(os.environ.get("PYOVN_LAB_NETWORKS", "4"))
 TRAFFIC = parse_traffic(["icmp", "tcp", "udp", "ip/47"])
-HARD_SEEDS = (11, 21, 31)
-"""A reply from another address; a stateless ACL after a commit on the same host; NAT back to the sender."""
+HARD_SEEDS = (11, 21, 31, 7003)
+"""A reply from another address; a stateless ACL after a commit on the same host; NAT back to the sender; GRE to its own SNAT address."""
 MAX_REMEDIES = 10
 BOXES = 3
 """Of so many boxes of each verdict a packet is sent, for each switch and family."""
