@@ -11,9 +11,10 @@ import pytest
 from pyovn.programs import ovs_ctl
 from pyovn.programs.services import service
 from tests.integration.test_ctl_commands import Machine
+from tests.integration.test_ovn_ctl import member
 from tests.integration.test_saved_flows import DUMMY, Host
 from tests.runtime.processes import command
-from tests.waiting import PATIENCE_S
+from tests.waiting import PATIENCE_S, eventually
 
 pytestmark = pytest.mark.integration
 
@@ -63,6 +64,20 @@ def test_restart_survives_the_loss_of_its_terminal(host):
     host.assert_complete()
 
 
+def test_restarted_cluster_member_ends_on_sigint_and_sighup(central):
+    for number in (signal.SIGINT, signal.SIGHUP):
+        central.ovn("restart_nb_ovsdb", *member("nb"))
+        os.kill(int((central.folder / "ovnnb_db.pid").read_text()), number)
+        eventually(lambda: central.ovn("status_ovnnb") == "not-running\n")
+
+
+def test_cluster_member_is_not_restarted_without_its_cluster_options(central):
+    central.ovn("restart_nb_ovsdb", *member("nb"))
+    assert_refused(central.run("ovn-ctl", "restart_nb_ovsdb"), "cluster-local-addr")
+    central.ovn("stop_nb_ovsdb")
+    assert_refused(central.run("ovn-ctl", "start_nb_ovsdb"), "cluster-local-addr")
+
+
 def test_second_restart_of_the_switch_waits_for_the_first(host):
     with begin(host, "ovs-ctl", *RESTART) as first:
         read_until(first, "Stopping ovs-vswitchd")
@@ -88,14 +103,16 @@ def test_restart_is_refused_if_a_daemon_would_refuse_its_options(host):
         assert_refused(host.ctl("restart", option), option.partition("=")[2])
 
 
-def test_damaged_file_is_not_left_without_its_server(central):
+@pytest.mark.parametrize("becomes_cluster", [False, True])
+def test_damaged_file_is_not_left_without_its_server(central, becomes_cluster):
+    restart = ["restart_nb_ovsdb", *(member("nb") if becomes_cluster else ())]
     file = central.folder / "ovnnb_db.db"
     with file.open("r+b") as stream:
         stream.seek(file.read_bytes().index(b"OVSDB JSON", 1))
         stream.write(b"damage")
-    assert_refused(central.run("ovn-ctl", "restart_nb_ovsdb"), "ovsdb-server/compact")
+    assert_refused(central.run("ovn-ctl", *restart), "ovsdb-server/compact")
     central.appctl("ovsdb-server/compact", target=str(central.folder / "ovnnb_db.ctl"))
-    central.ovn("restart_nb_ovsdb")
+    central.ovn(*restart)
     assert "web" in central.must("ovn-nbctl", "ls-list")
 
 

@@ -9,6 +9,8 @@ import subprocess
 import sys
 from typing import TextIO
 
+TERMINAL_SIGNALS = (signal.SIGHUP, signal.SIGINT)
+
 
 class ServiceError(Exception):
     """A step that failed, in words."""
@@ -40,16 +42,33 @@ def program(name: str) -> str:
     return f"{folder}/{name}" if is_ours and "/" not in name else shutil.which(name) or name
 
 
-def run(*command: str, umask: int = -1) -> str:
-    """Run a command; returns its output. `ServiceError` has the last line that it wrote if it fails."""
+def run(*command: str, umask: int = -1, detaches: bool = False) -> str:
+    """Run a command; returns its output. `ServiceError` has the last line that it wrote if it fails.
+
+    A command that `detaches` outlives this process, and must not inherit the signals that a restart ignores.
+    It gets its own session instead, where the terminal cannot signal it.
+    """
     try:
-        done = subprocess.run([program(command[0]), *command[1:]], capture_output=True, text=True, check=False, umask=umask)
+        done = subprocess.run(
+            [program(command[0]), *command[1:]],
+            capture_output=True,
+            text=True,
+            check=False,
+            umask=umask,
+            start_new_session=detaches,
+            preexec_fn=_reset_terminal_signals if detaches else None,
+        )
     except OSError as error:
         raise ServiceError(f"{command[0]}: {error.strerror}") from None
     if done.returncode:
         lines = (done.stderr or done.stdout).strip().splitlines()
         raise ServiceError(lines[-1] if lines else f"{command[0]} ended with status {done.returncode}")
     return done.stdout
+
+
+def _reset_terminal_signals() -> None:
+    for number in TERMINAL_SIGNALS:
+        signal.signal(number, signal.SIG_DFL)
 
 
 def run_in_foreground(*command: str) -> int:

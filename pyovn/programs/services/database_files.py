@@ -5,16 +5,17 @@ from __future__ import annotations
 import contextlib
 import os
 import shutil
-import subprocess
 from collections.abc import Callable
 from hashlib import sha1
 from itertools import chain, count
 
 from pyovn.cli.services.daemon import File
 from pyovn.core.number import whole_number
-from pyovn.programs.services.commands import ServiceError, program, run
+from pyovn.programs.services.commands import ServiceError, run
 from pyovn.runtime.io.folders import make_folders
 
+CLUSTER_HEADER = b"OVSDB CLUSTER "
+"""The first bytes of the file of a cluster member."""
 CLUSTER_S = 30.0
 """How long a member may take to reach its cluster."""
 
@@ -26,8 +27,9 @@ def prepare_file(file: File, say: Callable[[str], object]) -> None:
         say(f"Creating {file.path}.")
         run("ovsdb-tool", *(file.cluster or ("create", file.path, file.schema)))
     elif not file.cluster:
+        _refuse_clustered(file)
         _convert(file, say)
-    elif _is(file.path, "standalone"):
+    elif not _is_clustered(file.path):
         _make_clustered(file, say)
 
 
@@ -41,16 +43,22 @@ def need_folder(path: str) -> None:
 def check_file(file: File, server: str) -> None:
     """Refuse a file or schema with which a server would not start. A running `server` may have the only complete copy of the rows."""
     need_folder(file.path)
-    if file.cluster or not os.path.exists(file.path):
+    if not file.cluster:
+        _refuse_clustered(file)
+    if not os.path.exists(file.path) or _is_clustered(file.path):
         run("ovsdb-tool", "schema-name", file.schema)
-        return
-    if _is(file.path, "clustered"):
         return
     try:
         run("ovsdb-tool", "show-log", file.path)
     except ServiceError as error:
         raise ServiceError(f"{error}; if its server still runs, `ovs-appctl -t {server} ovsdb-server/compact` rewrites the file") from None
     _check_schema(file)
+
+
+def _refuse_clustered(file: File) -> None:
+    """pyovn's own server cannot open the file of a cluster member."""
+    if _is_clustered(file.path):
+        raise ServiceError(f"{file.path} belongs to a cluster; give ovn-ctl this member's options, such as --db-...-cluster-local-addr")
 
 
 def _check_schema(file: File) -> None:
@@ -62,10 +70,10 @@ def _check_schema(file: File) -> None:
 
 def check_backup(file: File, backup: str) -> None:
     """Refuse a backup that is damaged or of another database, or that would replace the file of a cluster's member."""
-    if file.cluster or (os.path.exists(file.path) and _is(file.path, "clustered")):
+    if file.cluster or _is_clustered(file.path):
         raise ServiceError(f"{file.path} belongs to a cluster; `ovsdb-client restore` restores those")
     wanted, name = run("ovsdb-tool", "schema-name", file.schema).strip(), run("ovsdb-tool", "db-name", backup).strip()
-    if name != wanted or not _is(backup, "standalone"):
+    if name != wanted or _is_clustered(backup):
         raise ServiceError(f"{backup} is no standalone backup of {wanted}")
     # A server would drop a record that is cut off, which in a backup holds all rows.
     records = 0
@@ -93,8 +101,13 @@ def replace_file(file: File, backup: str, say: Callable[[str], object]) -> None:
     os.replace(copy, path)
 
 
-def _is(path: str, kind: str) -> bool:
-    return subprocess.run([program("ovsdb-tool"), f"db-is-{kind}", path], capture_output=True, check=False).returncode == 0
+def _is_clustered(path: str) -> bool:
+    """False for a file that cannot be read, which a later step reports."""
+    try:
+        with open(path, "rb") as stream:
+            return stream.read(len(CLUSTER_HEADER)) == CLUSTER_HEADER
+    except OSError:
+        return False
 
 
 def _convert(file: File, say: Callable[[str], object]) -> None:

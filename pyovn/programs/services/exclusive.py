@@ -12,7 +12,7 @@ from contextlib import ExitStack, contextmanager
 from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Settings
 from pyovn.core.paths import lock_file_of
-from pyovn.programs.services.commands import ServiceError, warn
+from pyovn.programs.services.commands import TERMINAL_SIGNALS, ServiceError, warn
 from pyovn.runtime.io.folders import make_folders
 
 PATIENCE_S, STEP_S = 300.0, 0.05
@@ -60,7 +60,7 @@ def _try_lock(lock: int) -> bool:
 @contextmanager
 def uninterrupted() -> Iterator[None]:
     """Ignore a hangup and Ctrl-C, also in child processes. The operator's own connection may depend on the stopped daemon."""
-    before = {number: signal.signal(number, signal.SIG_IGN) for number in (signal.SIGHUP, signal.SIGINT)}
+    before = {number: signal.signal(number, signal.SIG_IGN) for number in TERMINAL_SIGNALS}
     try:
         yield
     finally:

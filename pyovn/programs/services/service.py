@@ -85,7 +85,7 @@ def start(daemon: Daemon, say: Callable[[str], object]) -> None:
         _prepare(daemon, say)
         say(f"Starting {daemon.name}.")
         with _priority(daemon.priority):
-            run(*daemon.command, umask=_umask(daemon.umask))
+            run(*daemon.command, umask=_umask(daemon.umask), detaches="--detach" in daemon.command)
     if daemon.oom_score:
         with open(f"/proc/{pid_of(daemon)}/oom_score_adj", "w", encoding="ascii") as file:
             file.write(daemon.oom_score)
