@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyovn.controller.controller import Controller
-from pyovn.controller.host.chassis import chassis_operations, chassis_ref
+from pyovn.controller.host.chassis import chassis_operations, chassis_ref, own_encapsulations
 from pyovn.controller.host.encaps import is_neighbor
 from pyovn.controller.host.settings import bridge_name, chassis_name, encap_ips, setting
 from pyovn.controller.network import foreign_version
@@ -46,4 +46,7 @@ def _failure(db: Engine) -> str:
         return f"chassis {others[0].chassis_name} cannot reach the tunnel endpoint {loopback}"
     if {":" in ip for ip in own}.isdisjoint(":" in encap.ip for encap in others):
         return f"no other chassis has a tunnel endpoint of the same IP version as {own[0]}"
+    kinds = {encap.type for encap in own_encapsulations(db)}
+    if kinds and kinds.isdisjoint(encap.type for encap in others):
+        return f"no other chassis uses the tunnel type {' or '.join(sorted(kinds))}"
     return ""

@@ -40,6 +40,8 @@ def test_join_fails_until_the_host_is_usable(hosts):
 
     assert "192.0.2.77 is not one of its addresses" in refusal(hosts, SECOND, "--encap-ip=192.0.2.77")
     assert "of the same IP version as fd00::2" in refusal(hosts, SECOND, "--encap-ip=fd00::2")
+    assert "no other chassis uses the tunnel type vxlan" in refusal(hosts, SECOND, "--encap-ip=192.0.2.2 --encap-type=vxlan")
+    run(hosts, SECOND, "ovn-ctl join --encap-type=geneve,vxlan")
 
 
 @pytest.mark.parametrize(
