@@ -65,7 +65,7 @@ class Directory:
         """Whether a port, VM, switch or port group has this name, with or without `switch:` or `@`."""
         switches = (name_of(row) for ref in self._db.every(sb.DatapathBinding) if (row := self._db.get(sb.DatapathBinding, ref)))
         groups = map(self._group_name, self._db.every(sb.PortGroup))
-        machines = (own for ref in self._db.every(sb.PortBinding) if (row := self._db.get(sb.PortBinding, ref)) for own in _names_of(row))
+        machines = (own for ref in self._db.every(sb.PortBinding) if (port := self._db.get(sb.PortBinding, ref)) for own in _names_of(port))
         return (
             self.port(name) is not None or name.removeprefix("switch:") in switches or name.removeprefix("@") in groups or name in machines
         )

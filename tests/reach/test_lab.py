@@ -27,8 +27,8 @@ from tests.reach.wires import Packet, Wires
 
 NETWORKS = int(os.environ.get("PYOVN_LAB_NETWORKS", "4"))
 TRAFFIC = parse_traffic(["icmp", "tcp", "udp", "ip/47"])
-HARD_SEEDS = (11, 21, 31, 7003)
-"""A reply from another address; a stateless ACL after a commit on the same host; NAT back to the sender; GRE to its own SNAT address."""
+HARD_SEEDS = (11, 21, 31)
+"""A reply from another address; a stateless ACL after a commit on the same host; NAT back to the sender."""
 MAX_REMEDIES = 10
 BOXES = 3
 """Of so many boxes of each verdict a packet is sent, for each switch and family."""
@@ -106,3 +106,17 @@ def test_what_passes_is_carried(seed: int) -> None:
 def test_what_is_translated_is_carried(seed: int) -> None:
     plan, targets = plan_gateways(Random(seed))
     compare(plan, [str(ip_address(each)) for each in targets], ("v4",))
+
+
+def test_gre_to_the_senders_own_snat_address_returns_to_the_sender() -> None:
+    """GRE has no ports, so the router takes the translated packet for its own reply."""
+    plan, _ = plan_gateways(Random(7003))
+    lab = bring_up(replace(plan, commands=[" -- ".join(plan.commands)]))
+    wires, network = Wires(lab, plan), read(lab)
+    sender = wires.machines["m1-11"]
+    packet = Packet(sender.v4, int(ip_address("10.0.9.1")), 47, 0, 0)
+    assert wires.carry(sender, packet, None) == (sender, packet._replace(source=packet.target, target=packet.source))
+    start = End(sender.name, sender.name, network.port(sender.name), (str(ip_address(sender.v4)),))
+    found = explain(Question(network, start, End("10.0.9.1", "10.0.9.1", None, ("10.0.9.1",)), PacketKind(47, 0, 0)))
+    assert not found.reached
+    assert found.sentence == "it arrives at m1-11 instead"
