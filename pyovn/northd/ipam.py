@@ -78,8 +78,8 @@ def good_prefix(text: str) -> str:
 def mac_prefix(db: Engine) -> str:
     """The first three octets of generated MAC addresses; empty as long as there is no NB_Global."""
     for ref in db.every(NBGlobal):
-        chosen = global_option(db, GlobalOptions.mac_prefix).lower()
-        return chosen if parse_mac(f"{chosen}:00:00:00") else made_mac(f"{ref} prefix")[:8]
+        octets = global_option(db, GlobalOptions.mac_prefix).split(":")[:3]
+        return (parse_mac(":".join([*octets, "00:00:00"])) or made_mac(f"{ref} prefix"))[:8]
     return ""
 
 

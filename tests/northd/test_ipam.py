@@ -46,6 +46,13 @@ def test_a_mac_is_made_of_the_address() -> None:
     check({"mac_only": "true"}, {"a": "dynamic"}, {"a": "0a:00:00:00:00:01"})
 
 
+@pytest.mark.parametrize("prefix", ["0a:00:00:00:00:00", "0A:00:00", "a:0:0"])
+def test_the_first_three_octets_of_mac_prefix_count(prefix: str) -> None:
+    pair = Pair()
+    pair.load([nb.NBGlobal("global", options={"mac_prefix": prefix}), *switch(port("a", "dynamic"), other_config={"mac_only": "true"})])
+    assert [row.dynamic_addresses for row in pair.northbound(nb.LogicalSwitchPort)] == ["0a:00:00:00:00:01"]
+
+
 def test_ipv6_follows_the_mac() -> None:
     check({"ipv6_prefix": "fd05::"}, {"a": f"{MAC} dynamic"}, {"a": f"{MAC} fd05::200:ff:fe00:1"})
 
