@@ -127,6 +127,17 @@ def test_links_are_waited_for() -> None:
     assert "\nmember m1: disabled\n  may_enable: false\n" in ask(board, "bond/show")
 
 
+def test_updelay_ends_when_the_last_enabled_member_fails() -> None:
+    board = bonded(bond_updelay=60_000)
+    for member in ("m1", "m2"):
+        link(board, member, False)
+        link(board, member, True)
+    assert ports(board.send("p1", frame(GUEST))) == {"p2", "m3"}
+    assert {port for port, _ in link(board, "m3", False)} == {"m1"}
+    assert ports(board.send("p1", frame(GUEST))) == {"p2", "m1"}
+    assert "\nmember m2: disabled\n" in ask(board, "bond/show")
+
+
 def test_a_moved_machine_is_found_and_our_own_announcements_move_nobody() -> None:
     """An ARP that tells everybody where a machine is comes back from the outside for a moment, or comes because it is there now."""
 

@@ -151,6 +151,7 @@ def tick(bonds: Bonds, changed: Changed, send: Callable[[BridgePort, bytes, bool
     bonds.at = NEVER
     for bond in bonds.every.values():
         turned = [member.port for member in bond.members.values() if _follow(bond, member, now)]
+        turned += _skip_updelay(bond, now)
         bond.active = _best(bond, turned)
         ways = (bond.active, bond.spreads, bond.config.basis, bond.is_negotiated, *enabled_ports(bond), *bond.moved.items())
         if ways != bond.ways:
@@ -172,14 +173,24 @@ def _follow(bond: Bond, member: Member, now: float) -> bool:
         member.turns_at = NEVER
         return False
     if member.turns_at == NEVER:
-        # Without another member there is no reason to wait.
-        delay = bond.config.updelay_s if wanted and enabled_ports(bond) else 0.0 if wanted else bond.config.downdelay_s
+        delay = bond.config.updelay_s if wanted else bond.config.downdelay_s
         member.turns_at = now if member.told is not None else now + delay
     if now < member.turns_at:
         return False
     member.enabled, member.turns_at = wanted, NEVER
     log.info("bond %s: member %s: %s", bond.config.name, member.port.name, "enabled" if wanted else "disabled")
     return True
+
+
+def _skip_updelay(bond: Bond, now: float) -> list[BridgePort]:
+    """If no member is enabled, enable the one whose link has been up for longest. Returns its port."""
+    waiting = [member for member in bond.members.values() if member.turns_at != NEVER]
+    if not waiting or enabled_ports(bond):
+        return []
+    first = min(waiting, key=lambda member: member.turns_at)
+    first.turns_at = now
+    _follow(bond, first, now)
+    return [first.port]
 
 
 def enabled_ports(bond: Bond) -> list[BridgePort]:
