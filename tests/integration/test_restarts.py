@@ -97,6 +97,38 @@ def test_old_connections_last_until_there_are_flows_and_then_obey_them(veths, co
     eventually(lambda: not passes(*connection))
 
 
+@pytest.mark.parametrize("restarts", [0, 1])
+def test_a_new_port_does_not_get_the_inherited_megaflows_of_a_deleted_port(veths, restarts):
+    need_fast_path(veths)
+    silent_port(veths, "p1", "set-fail-mode", "br0", "secure", "--")
+    silent_port(veths, "p2")
+    veths.program("ovs_ofctl", "add-flow", "br0", "actions=output:p1,output:p2", host="a")
+
+    def forwarded(source, target):
+        """Whether the kernel forwards a frame, which it does before `write` returns."""
+
+        def sent():
+            return json.loads(veths.run("ip", "-json", "-s", "link", "show", target, host="a"))[0]["stats64"]["tx"]["packets"]
+
+        before = sent()
+        with traffic.inside(f"{veths.name}-a"), closing(open_packet(f"{source}-peer", is_deaf=True)) as peer:
+            peer.write(FRAME)
+        return sent() > before
+
+    def restart():
+        stop_switch(veths, "a")
+        start_waiting(veths, 3600)
+
+    eventually(lambda: forwarded("p1", "p2") and forwarded("p2", "p1"))
+    restart()
+    assert forwarded("p1", "p2") and forwarded("p2", "p1")
+    veths.vsctl("a", "del-port", "p2")
+    for _ in range(restarts):
+        restart()
+    silent_port(veths, "p3")
+    assert (forwarded("p1", "p3"), forwarded("p3", "p1")) == (False, False)
+
+
 def test_old_connections_end_if_no_flows_come(veths, connection):
     start_waiting(veths, 0.5)
     eventually(lambda: not passes(*connection))

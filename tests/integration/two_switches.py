@@ -52,7 +52,7 @@ def stop_switch(veths: Veths, host: str, *options: str) -> None:
 def start_with(veths: Veths, code: str) -> None:
     """Start host a's switch, in a process that runs this code first."""
     site = veths.folder / "site"
-    site.mkdir()
+    site.mkdir(exist_ok=True)
     (site / "sitecustomize.py").write_text(code)
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("PYTHONPATH", str(site), prepend=":")

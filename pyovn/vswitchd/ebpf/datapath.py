@@ -1,10 +1,17 @@
-"""The eBPF datapath behind the datapath interface: megaflows become the kernel's flows, and its upcalls the switch's packets."""
+"""The eBPF datapath behind the datapath interface: megaflows become the kernel's flows, and its upcalls the switch's packets.
+
+A port has room for a limited number of masks at each recirculation id, and senders can provoke many: one for each combination of prefix
+lengths. So the last places are reserved. A megaflow whose mask does not fit is *narrowed*: the kernel gets a flow with whole fields
+instead of prefixes or, in the very last place, with the exact mask. Such a flow matches only packets that the megaflow matches, so it is
+always correct. But one megaflow can need many of them, which `flow-limit` does not count, so the oldest go beyond `MAX_NARROWED`.
+"""
 
 from __future__ import annotations
 
 import logging
 import secrets
 import time
+from collections import OrderedDict
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -30,12 +37,14 @@ from pyovn.vswitchd.ebpf.actions import UnsupportedError, encode
 from pyovn.vswitchd.ebpf.connections import KernelConnections
 from pyovn.vswitchd.ebpf.kernel import Kernel, Upcall
 from pyovn.vswitchd.ebpf.ports import Ports
-from pyovn.vswitchd.ebpf.tables import REST_S, Actions, ActionTable, FlowTable, FullError, KernelFlow
+from pyovn.vswitchd.ebpf.tables import REST_S, Actions, ActionTable, FlowTable, FullError, KernelFlow, MasksFullError
 from pyovn.vswitchd.ebpf.tunnels import Tunnels
 
 log = logging.getLogger("bridge")
 
 TABLE_FULL, STALE, REFUSED = counter("ebpf_flow_table_full"), counter("ebpf_drop_stale_upcall"), counter("ebpf_drop_execute_refused")
+NARROWED = counter("ebpf_flow_narrowed")
+RESERVED_MASKS, MAX_NARROWED = 32, 4096
 _DUMPED_AT_ONCE, _COUNTED_AT_ONCE = 200, 2000
 _TAG = keys.field("headers.inner_tag.tci")
 _FROM_THE_KERNEL = keys.IN_PORT.bits | keys.RECIRC_ID.bits | keys.field("tunnel").bits
@@ -48,9 +57,10 @@ class _Handle(NamedTuple):
 
 @dataclass(slots=True, eq=False)
 class _Installed:
-    """The kernel's flows for one megaflow, by masked key."""
+    """The kernel's flows for one megaflow, by mask and masked key."""
 
-    flows: dict[int, tuple[KernelFlow, Actions]] = field(default_factory=dict)
+    megaflow: Megaflow
+    flows: dict[tuple[int, int], tuple[KernelFlow, Actions]] = field(default_factory=dict)
     packets: int = 0
     octets: int = 0
     used: float = 0.0
@@ -71,10 +81,13 @@ class EbpfDatapath:
         self.description = "eBPF"
         self._flows, self._actions = FlowTable(kernel.maps, settings.secret), ActionTable(kernel.maps)
         self._installed: dict[Megaflow, _Installed] = {}
+        self._narrowed: OrderedDict[KernelFlow, tuple[_Installed, tuple[int, int]]] = OrderedDict()
+        """The oldest first, each with its place in `_Installed.flows`."""
         self.inherited = list(self._flows.inherit())
         """The flows of a previous process."""
         for flow in self.inherited:
             self._actions.inherit(self._flows.array[flow.number].first_action)
+        kernel.inherited_ports = self._flows.inherited_ports | self._actions.inherited_ports
         # A process that never had OpenFlow flows has only inherited ones that are worth keeping.
         settings.inherited_generation = (settings.inherited_generation or settings.generation) if self.inherited else 0
         settings.generation = settings.generation % 0xFFFF + 1
@@ -107,6 +120,7 @@ class EbpfDatapath:
             if not len(self.inherited) % _DUMPED_AT_ONCE:
                 yield
         self._actions.forget_inherited()
+        self._kernel.inherited_ports = set()
 
     def add_port(self, port: BridgePort) -> None:
         """See `Datapath`. Devices have their number since they were opened."""
@@ -120,8 +134,8 @@ class EbpfDatapath:
 
     def count_ports(self) -> None:
         """See `Datapath`. Ports count the packets of the megaflows that name them; of very many, as of the last `dump`."""
-        for megaflow, installed in self._installed.items() if len(self._installed) <= _COUNTED_AT_ONCE else ():
-            self._collect(megaflow, installed)
+        for installed in self._installed.values() if len(self._installed) <= _COUNTED_AT_ONCE else ():
+            self._collect(installed)
 
     def count_too_long(self, ports: Iterable[BridgePort]) -> None:
         """Take the frames that exceeded the ports' MTUs out of what these have sent."""
@@ -136,18 +150,45 @@ class EbpfDatapath:
         """See `Datapath`."""
         _count_received(megaflow, bool(packet.frame), len(packet.frame))
         key = packet.handle.key & ~keys.RECIRC_ID.bits | megaflow.point.recirc_id << keys.RECIRC_ID.shift
-        mask = keys.mask_of(megaflow.mask, key)
-        installed = self._installed.setdefault(megaflow, _Installed())
-        if key & mask in installed.flows:
-            return
+        installed = self._installed.get(megaflow) or self._installed.setdefault(megaflow, _Installed(megaflow))
         try:
-            actions = self._place(_actions_of(megaflow), keys.ETH_TYPE.of(key))
-            installed.flows[key & mask] = self._flows.put(key, mask, actions.first), actions
-            actions.users += 1
+            self._install(installed, key, keys.mask_of(megaflow.mask, key))
         except FullError:
             _count_full_table()
         except UnsupportedError:
             pass
+
+    def _install(self, installed: _Installed, key: int, wanted: int) -> None:
+        """Add a flow with the widest mask that fits. None fits only while the masks of a previous process fill the list."""
+        for mask, reserve in _masks_for(wanted, key):
+            if (place := (mask, key & mask)) in installed.flows:
+                return
+            actions = self._place(_actions_of(installed.megaflow), keys.ETH_TYPE.of(key))
+            try:
+                flow = self._flows.put(key, mask, actions.first, reserve)
+            except MasksFullError:
+                continue
+            installed.flows[place] = flow, actions
+            actions.users += 1
+            if mask != wanted:
+                self._add_narrowed(flow, installed, place)
+            return
+
+    def _add_narrowed(self, flow: KernelFlow, installed: _Installed, place: tuple[int, int]) -> None:
+        if not NARROWED.count:
+            log.info("the eBPF datapath has too many masks, so some megaflows are cached for single addresses or connections")
+        NARROWED.count += 1
+        self._narrowed[flow] = installed, place
+        if len(self._narrowed) > MAX_NARROWED:
+            owner, oldest = next(iter(self._narrowed.values()))
+            self._delete_flow(owner, oldest)
+
+    def _delete_flow(self, installed: _Installed, place: tuple[int, int]) -> None:
+        flow, actions = installed.flows.pop(place)
+        self._flows.delete(flow)
+        self._narrowed.pop(flow, None)
+        actions.users -= 1
+        self._collect_flow(installed, flow)
 
     def _place(self, actions: Sequence[DpAction], eth_type: int) -> Actions:
         return self._actions.place(encode(actions, eth_type, self._kernel.numbers))
@@ -158,17 +199,17 @@ class EbpfDatapath:
         for old, new in changes:
             installed = self._installed.get(old)
             if installed is not None and not new.is_slow:
-                usages.append(self._usage(old, installed))
+                usages.append(self._usage(installed))
                 with suppress(FullError, UnsupportedError):
                     self._change(installed, _actions_of(new))
-                    self._installed[new] = self._installed.pop(old)
+                    self._installed[new], installed.megaflow = self._installed.pop(old), new
         return [*(usage for usage in usages if usage.packets), *self.delete([old for old, _ in changes])]
 
     def _change(self, installed: _Installed, actions: Sequence[DpAction]) -> None:
-        for key, (flow, old) in installed.flows.items():
+        for (mask, key), (flow, old) in installed.flows.items():
             new = self._place(actions, keys.ETH_TYPE.of(key))
             self._flows.set_actions(flow, new.first)
-            installed.flows[key] = flow, new
+            installed.flows[mask, key] = flow, new
             old.users -= 1
             new.users += 1
 
@@ -177,33 +218,35 @@ class EbpfDatapath:
         usages = []
         for megaflow in megaflows:
             if (installed := self._installed.pop(megaflow, None)) is not None:
-                for flow, actions in installed.flows.values():
-                    self._flows.delete(flow)
-                    actions.users -= 1
-                usages.append(self._usage(megaflow, installed))
+                for place in list(installed.flows):
+                    self._delete_flow(installed, place)
+                usages.append(self._usage(installed))
         return [usage for usage in usages if usage.packets]
 
     def dump(self, now: float) -> Iterator[Usage | None]:
         """See `Datapath`."""
         self._actions.count_meters()
         for position, megaflow in enumerate(list(self._installed), 1):
-            if megaflow in self._installed and (usage := self._usage(megaflow, self._installed[megaflow])).packets:
+            if megaflow in self._installed and (usage := self._usage(self._installed[megaflow])).packets:
                 yield usage
             if not position % _DUMPED_AT_ONCE:
                 yield None
 
-    def _collect(self, megaflow: Megaflow, installed: _Installed) -> None:
+    def _collect(self, installed: _Installed) -> None:
         for flow, _ in installed.flows.values():
-            packets, octets, used = self._flows.take_usage(flow)
-            if packets:
-                installed.packets, installed.octets = installed.packets + packets, installed.octets + octets
-                installed.used = max(installed.used, used)
-                _count_received(megaflow, packets, octets)
-                _count_sent(megaflow.actions, packets, octets)
+            self._collect_flow(installed, flow)
 
-    def _usage(self, megaflow: Megaflow, installed: _Installed) -> Usage:
-        self._collect(megaflow, installed)
-        usage = Usage(megaflow, installed.packets, installed.octets, installed.used)
+    def _collect_flow(self, installed: _Installed, flow: KernelFlow) -> None:
+        packets, octets, used = self._flows.take_usage(flow)
+        if packets:
+            installed.packets, installed.octets = installed.packets + packets, installed.octets + octets
+            installed.used = max(installed.used, used)
+            _count_received(installed.megaflow, packets, octets)
+            _count_sent(installed.megaflow.actions, packets, octets)
+
+    def _usage(self, installed: _Installed) -> Usage:
+        self._collect(installed)
+        usage = Usage(installed.megaflow, installed.packets, installed.octets, installed.used)
         installed.packets = installed.octets = 0
         return usage
 
@@ -271,6 +314,13 @@ class EbpfDatapath:
         """Free what is not needed any more, and let packets find their masks sooner."""
         self._actions.tidy()
         self._flows.sort_masks()
+
+
+def _masks_for(wanted: int, key: int) -> Iterator[tuple[int, int]]:
+    """Ever narrower masks, each with the number of places that it must leave free in its list."""
+    yield wanted, RESERVED_MASKS
+    yield keys.whole_fields(wanted, key), 1
+    yield keys.EXACT, 0
 
 
 def _count_full_table() -> None:

@@ -99,6 +99,8 @@ class Kernel:
         """Of ports by name, also those of a previous process. 0 is for the switch's own packets."""
         self.names = {0: "", **{number: name for name, number in self.numbers.items()}}
         self._last_number = max(self.names)
+        self.inherited_ports: set[int] = set()
+        """The numbers that the flows of a previous process refer to. No new port gets one."""
         self.reclaim_tickets(0)
         for backlog in (self._urgent, *(self.ports[number].backlog for number in self.names)):
             backlog.served = backlog.sent.value
@@ -167,8 +169,8 @@ class Kernel:
     def add_port(self, name: str, ifindex: int = 0, mtu: int = 0) -> int:
         """The number of a port. A new one gets the number that has been free for longest."""
         if name not in self.numbers:
-            free = ((self._last_number + step) % MAX_PORTS for step in range(MAX_PORTS))
-            if (number := next((each for each in free if each not in self.names), None)) is None:
+            free = ((self._last_number + step) % MAX_PORTS for step in range(1, MAX_PORTS + 1))
+            if (number := next((each for each in free if each not in self.names and each not in self.inherited_ports), None)) is None:
                 raise NetdevError(f"the datapath has {MAX_PORTS - 1} ports")
             self.numbers[name], self.names[number], self._last_number = number, name, number
         port = self.ports[self.numbers[name]]

@@ -15,6 +15,8 @@ from pyovn.vswitch.datapath.interface import TunnelKey
 from pyovn.vswitch.tunnel.encap import decode_geneve, encode_geneve
 
 SIZE = sizeof(Key)
+EXACT = (1 << 8 * SIZE) - 1
+"""The mask with all bits."""
 _WORDS = Struct(f"={WORDS}q")
 
 
@@ -97,6 +99,11 @@ def mask_of(terms: Iterable[tuple[int, int]], key: int) -> int:
         else:
             has_tunnel |= slot.TUN_ID <= at <= slot.TUN_GBP_FLAGS or at >= slot.TUN_METADATA0
     return mask | _WHOLE_TUNNEL if has_tunnel and _FAMILY.of(key) else mask
+
+
+def whole_fields(mask: int, key: int) -> int:
+    """The mask with all bits of each field that `mask` has a bit of."""
+    return mask | sum(each.bits for each in fields_for(ETH_TYPE.of(key)).values() if each.of(mask))
 
 
 def read_metadata(key: int, flow: Flow) -> TunnelKey | None:

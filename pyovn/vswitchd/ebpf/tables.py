@@ -23,7 +23,7 @@ from pyovn.openflow.message import MeterFlag
 from pyovn.runtime.linux.bpf_loader import Maps, fence
 from pyovn.vswitch.model.meters import Bucket, MeterState
 from pyovn.vswitchd.ebpf.actions import Step, Steps
-from pyovn.vswitchd.ebpf.keys import words_of
+from pyovn.vswitchd.ebpf.keys import EXACT, IN_PORT, SIZE, words_of
 
 REST_S = 5.0
 """Also how long an upcall may wait that needs its action."""
@@ -34,6 +34,10 @@ _FEW_PACKETS = 100
 
 class FullError(Exception):
     """A table of the kernel has no room."""
+
+
+class MasksFullError(Exception):
+    """There is no room for a flow's mask."""
 
 
 class Numbers:
@@ -82,6 +86,8 @@ class ActionTable:
         self._known: dict[Steps, Actions] = {}
         self._meter_slots: dict[MeterState, int] = {}
         self._meter_users: Counter[MeterState] = Counter()
+        self.inherited_ports: set[int] = set()
+        """The output ports of a previous process's flows."""
 
     def place(self, steps: Steps) -> Actions:
         """These actions in the kernel. Without a user, they last until `REST_S` after the next `tidy`."""
@@ -172,6 +178,8 @@ class ActionTable:
                 self.inherit(action.other)
             elif action.kind == Kind.METER:
                 self._meter_numbers.inherited.add(action.number)
+            elif action.kind in (Kind.OUTPUT, Kind.TUNNEL):
+                self.inherited_ports.add(action.number)
             at = action.next
 
 
@@ -210,10 +218,23 @@ class FlowTable:
         self._mask_users: Counter[int] = Counter()
         self._hits: Counter[tuple[int, int]] = Counter()
         """Packets since `sort_masks`, by list and mask."""
+        self.inherited_ports: set[int] = set()
+        """The input ports of a previous process's flows."""
+        # The exact mask always exists, under the one number that `Numbers` does not hand out.
+        self._write_mask(0, EXACT)
+        self._mask_users[0] = 1
 
-    def put(self, key: int, mask: int, first_action: int) -> KernelFlow:
-        """Add a flow; `FullError` if there is no room."""
-        mask_number, parts = self._by_bits.get(mask) or self._new_mask(mask)
+    def put(self, key: int, mask: int, first_action: int, reserve: int) -> KernelFlow:
+        """Add a flow. `FullError` if there is no room for it. `MasksFullError` if there is none for its mask, or if that would leave
+        fewer than `reserve` free places in its list."""
+        known, list_number = self._by_bits.get(mask), list_of(words_of(key)[0])
+        is_listed = known is not None and (list_number, known[0]) in self._listed
+        if not is_listed and self._lists[list_number].count + reserve >= MAX_LISTED_MASKS:
+            raise MasksFullError
+        try:
+            mask_number, parts = known or self._write_mask(self._mask_numbers.take(), mask)
+        except FullError:
+            raise MasksFullError from None
         try:
             return self._put(key & mask, mask_number, parts, first_action)
         except FullError:
@@ -228,7 +249,7 @@ class FlowTable:
         start, listed = scaled(digest, len(self._index) // ENTRIES) * ENTRIES, (list_of(words[0]), mask_number)
         entry_at = next((at for at in range(start, start + ENTRIES) if self._index[at] in (0, DELETED)), None)
         masks = self._lists[listed[0]]
-        if entry_at is None or (listed not in self._listed and masks.count >= MAX_LISTED_MASKS):
+        if entry_at is None:
             raise FullError
         flow = KernelFlow(self._numbers.take(), entry_at, listed)
         self.take_usage(flow)
@@ -258,9 +279,8 @@ class FlowTable:
         self._listed[flow.listed] += 1
         self._mask_users[flow.listed[1]] += 1
 
-    def _new_mask(self, mask: int) -> tuple[int, list[tuple[int, int]]]:
+    def _write_mask(self, number: int, mask: int) -> tuple[int, list[tuple[int, int]]]:
         parts = [(word, bits) for word, bits in enumerate(words_of(mask)) if bits]
-        number = self._mask_numbers.take()
         self._masks[number] = pack(f"={1 + 2 * len(parts)}q", len(parts), *(each for part in parts for each in part))
         self._by_bits[mask] = number, parts
         return number, parts
@@ -312,16 +332,19 @@ class FlowTable:
     def inherit(self) -> Iterator[KernelFlow]:
         """The flows of a previous process. It may have ended in the middle of a change, so the lists of masks are made anew."""
         lists: dict[int, list[int]] = {}
+        first_words = set()
         for entry_at in compress(count(), self._index):
             if (entry := self._index[entry_at]) != DELETED:
                 stored = self.array[entry & NUMBER]
                 flow = KernelFlow(entry & NUMBER, entry_at, (list_of(stored.values[0]), stored.mask))
                 if flow.listed not in self._listed:
                     lists.setdefault(flow.listed[0], []).append(stored.mask)
+                first_words.add(stored.values[0])
                 self._count(flow)
                 self._numbers.inherited.add(flow.number)
                 self._mask_numbers.inherited.add(stored.mask)
                 yield flow
+        self.inherited_ports = {IN_PORT.of(int.from_bytes(pack("=q", word).ljust(SIZE, b"\0"))) for word in first_words}
         for number in range(self._lists.length):
             masks = lists.get(number, [])
             self._lists[number] = pack(f"={1 + len(masks)}H", len(masks), *masks)
