@@ -9,8 +9,11 @@ The index is read without a lock, so a slot that it leads to may have another co
 lock.
 
 A zone takes free slots only while it has its *share* (`has_share`). So some slots stay free for the other zones, whatever one zone does.
-Beyond its share, a zone's new connection replaces one that is not assured, in a zone that is at least as large. An assured connection is
-never evicted.
+Beyond its share, a zone's new connection replaces one that is not assured, in the same zone or in one that is `LARGER`. An assured
+connection is never evicted.
+
+VMs share the zones of their routers. So a connection that has a share in one zone takes a free slot in the next ones too. If such a zone
+is beyond its share, the connection is *spared* there for `SPARED_S`. Otherwise another VM's flood would evict it during its handshake.
 """
 
 from __future__ import annotations
@@ -34,6 +37,10 @@ NOWHERE = -1
 MAX_STAGES, MAX_POLICIES = 32, 1024
 SHARE = 8
 """A zone may hold so many times as many slots as are free."""
+LARGER = 2
+"""A zone evicts from another only if that holds so many times as many slots. A router's zone is always a little larger than that of its
+busiest VM, which must not grow at its expense."""
+SPARED_S = 10
 _SLOT_TRIES, _LOCK_TRIES = 128, 256
 _VICTIM_TRIES, _VICTIMS = 64, 8
 """An eviction looks at so many random slots at most, and chooses among so many connections."""
@@ -57,6 +64,7 @@ class Connection(Struct):
     is_assured: u8
     is_listed: u8
     """Whether `SOURCE_INDEX` may lead to it."""
+    is_spared: u8
     tcp: Conversation
 
 
@@ -85,6 +93,7 @@ class _Victim(Struct):
     """The best connection to evict so far."""
 
     slot: i64
+    for_zone: i64
     state: i64
     zone_count: i64
     candidates: i64
@@ -282,7 +291,7 @@ def take_slot(now: int) -> int:
 @separate
 def evict(zone: int, now: int) -> int:
     """Own the slot of a connection that has expired or is not assured, for a new one of this zone; NOWHERE if none is found soon."""
-    victim = _Victim(NOWHERE, 0, ZONES[zone].count.value)
+    victim = _Victim(NOWHERE, zone)
     for _ in range(_VICTIM_TRIES):
         if _consider_random_slot(victim, now):
             break
@@ -301,15 +310,23 @@ def _consider_random_slot(victim: _Victim, now: int) -> bool:
     slot = random32() * usable >> 32
     connection = CONNECTIONS[slot]
     state = connection.state.value
-    if not usable or state == BUSY or not connection.exists or (state > now and connection.is_assured):
+    if not usable or state == BUSY or not connection.exists or (state > now and not _may_evict(connection, victim.for_zone, now)):
         return False
     zone_count = ZONES[connection.tuples[ORIGINAL].zone].count.value
     if state <= now or zone_count >= victim.zone_count:
         victim.slot = slot
         victim.state = state
         victim.zone_count = zone_count
-    victim.candidates += victim.slot != NOWHERE
+    victim.candidates += 1
     return state <= now or victim.candidates >= _VICTIMS
+
+
+@separate
+def _may_evict(connection: Connection, for_zone: int, now: int) -> bool:
+    if connection.is_assured or (connection.is_spared and now // SECOND - connection.began_s < SPARED_S):
+        return False
+    zone = connection.tuples[ORIGINAL].zone
+    return zone == for_zone or ZONES[zone].count.value >= LARGER * ZONES[for_zone].count.value
 
 
 @separate

@@ -215,6 +215,7 @@ def _fill(packet: Packet, ct: Ct, slot: int, stage: int) -> None:
     connection.began_s = packet.now // SECOND
     connection.is_replied = False
     connection.is_assured = False
+    connection.is_spared = packet.has_share != 0 and not connections.has_share(ct.zone)
     connection.nat = nat_bits(connection)
     connection.exists = True
     outcome = stage | tcp.RENEWS

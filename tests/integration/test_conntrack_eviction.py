@@ -42,6 +42,16 @@ class Bridge:
         handshake = (client, server, out, SYN, 1), (server, client, back, SYN | ACK, 1), (client, server, out, ACK, 2)
         return all(self.passes(tcp(4, src, dst, ports, flags, seq=seq, ack=2)) for src, dst, ports, flags, seq in handshake)
 
+    def fill(self, ports):
+        return sum(self.connect(GREEDY, port, REMOTE) for port in ports)
+
+    def flood(self, ports):
+        for port in ports:
+            self.passes(tcp(4, GREEDY, REMOTE, (port, 80), SYN))
+
+    def count(self, zone, client):
+        return appctl(self.lab, "a", "dpctl/dump-conntrack", f"zone={zone}").count(f"orig=(src=10.0.0.{client},")
+
     def established(self):
         return Counter(map(int, re.findall(r"zone=(\d+).*ASSURED", appctl(self.lab, "a", "dpctl/dump-conntrack", "-m"))))
 
@@ -84,9 +94,25 @@ def test_a_flood_of_unanswered_datagrams_evicts_its_own_connections(bridge):
 
 def test_established_connections_of_one_zone_leave_room_for_the_others(bridge):
     assert all(bridge.connect(QUIET, port) for port in range(2000, 2020))
-    taken = sum(bridge.connect(GREEDY, port, REMOTE) for port in range(2000, 2000 + TABLE))
+    taken = bridge.fill(range(2000, 2000 + TABLE))
     assert 0.45 * TABLE < taken < 0.5 * TABLE
     assert all(bridge.connect(QUIET, port) for port in range(3000, 3010))
     assert all(bridge.connect(BEHIND_ROUTER, port, REMOTE) for port in range(3000, 3010))
     assert bridge.established() == {GREEDY: taken, QUIET: 30, BEHIND_ROUTER: 10, SHARED: taken + 10}
     eventually(lambda: counter(bridge.lab, "ebpf_drop_conntrack_full" if bridge.prefix else "conntrack_full") >= TABLE - taken)
+
+
+def test_a_flood_spares_the_handshakes_of_others_in_a_shared_zone(bridge):
+    assert bridge.fill(range(2000, 2400)) == 400
+    # The table is full after these, and the flood has few connections of its own to evict.
+    bridge.flood(range(3000, 3100))
+    assert all(bridge.passes(tcp(4, BEHIND_ROUTER, REMOTE, (port, 80), SYN)) for port in range(3000, 3010))
+    bridge.flood(range(5000, 5300))
+    assert bridge.count(SHARED, BEHIND_ROUTER) == 10
+
+
+def test_a_zone_does_not_grow_by_evicting_from_its_routers_zone(bridge):
+    """Otherwise every query of a neighbor would pass a free slot on to it, until none is left."""
+    assert all(bridge.passes(tcp(4, BEHIND_ROUTER, REMOTE, (port, 80), SYN)) for port in range(3000, 3020))
+    assert bridge.fill(range(2000, 2000 + TABLE // 2)) < TABLE // 2
+    assert bridge.count(SHARED, BEHIND_ROUTER) == 20

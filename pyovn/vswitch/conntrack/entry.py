@@ -17,7 +17,7 @@ from pyovn.core.coverage import counter
 from pyovn.core.machine import NEVER
 from pyovn.ebpf.language import as_dataclass
 from pyovn.kernel_datapath import stages, tcp
-from pyovn.kernel_datapath.connections import SHARE
+from pyovn.kernel_datapath.connections import LARGER, SHARE, SPARED_S
 from pyovn.kernel_datapath.stages import STREAM_S
 from pyovn.kernel_datapath.tcp import ASSURED, ASSURES, ENDS, LIMIT_SHIFT, REJECTS, RENEWS, REOPENS, STAGE, STRICT, Conversation
 from pyovn.packet.flow import TCP
@@ -39,6 +39,9 @@ MAX_CONNECTIONS = 3_000_000
 SHORT_SEARCH, SHORT_SEARCH_S = 128, 1.0
 """After NAT has searched a whole range in vain, it tries only so many tuples for each packet for so long: a flood must not take the
 daemon's time."""
+
+VICTIM_TRIES = 64
+"""An eviction skips at most so many spared connections of a zone."""
 
 FULL, ZONE_FULL, NAT_EXHAUSTED = counter("conntrack_full"), counter("conntrack_zone_full"), counter("conntrack_nat_exhausted")
 EVICTED = counter("conntrack_evicted")
@@ -72,6 +75,7 @@ class CtEntry:
     tcp: Conversation | None = None
     version: int = 0
     """Grows whenever its packets may get another answer than before: at its first reply, a new mark or label, and its end."""
+    is_spared: bool = False
     translated: bool = field(init=False)
 
     def __post_init__(self) -> None:
@@ -134,7 +138,7 @@ def begin(tracker: Conntrack, key: Key, segment: Segment, want: Nat | None, *, n
     if limit and len(tracker.zones.get(key.zone, ())) >= limit:
         ZONE_FULL.count += 1
         raise CommitError
-    if not (is_admitted and len(tracker.by_key) < 2 * tracker.max_connections) and not _evict(tracker, key.zone):
+    if not (is_admitted and len(tracker.by_key) < 2 * tracker.max_connections) and not _evict(tracker, key.zone, now):
         FULL.count += 1
         raise CommitError
     if key.protocol == TCP:
@@ -144,22 +148,35 @@ def begin(tracker: Conntrack, key: Key, segment: Segment, want: Nat | None, *, n
     seconds, stage = tracker.policies.get(key.zone, TIMEOUTS), outcome & STAGE
     expires = now + min(seconds[stage], seconds[outcome >> LIMIT_SHIFT & STAGE or stage])
     connection = CtEntry(key, _free_answer(tracker, key, want, now), stage, now, expires, tcp=conversation)
+    connection.is_spared = is_admitted and not has_share(tracker, key.zone)
     add(tracker, connection, now, has_chosen_address=want is not None and want.kind == "src" and want.last > want.first)
     return connection
 
 
-def _evict(tracker: Conntrack, zone: int) -> bool:
+def _evict(tracker: Conntrack, zone: int, now: float) -> bool:
     """Make room for a connection of this zone."""
-    largest = max(tracker.unassured, key=lambda each: len(tracker.zones[each]), default=None)
-    if largest is None or len(tracker.zones[largest]) < len(tracker.zones.get(zone, ())):
-        largest = zone
-    if largest not in tracker.unassured:
+    largest = max(tracker.unassured, key=lambda each: len(tracker.zones[each]), default=zone)
+    is_larger = len(tracker.zones.get(largest, ())) >= LARGER * len(tracker.zones.get(zone, ()))
+    victim = (_victim(tracker.unassured.get(largest), now) if is_larger else None) or _victim(tracker.unassured.get(zone), now)
+    if victim is None:
         return False
     if not EVICTED.count:
         log.warning(FIRST_EVICTION)
     EVICTED.count += 1
-    remove(tracker, next(iter(tracker.unassured[largest])))
+    remove(tracker, victim)
     return True
+
+
+def _victim(unassured: OrderedDict[CtEntry, None] | None, now: float) -> CtEntry | None:
+    """The first connection that is not spared. Those before it go to the end."""
+    if unassured is None:
+        return None
+    for _ in range(min(len(unassured), VICTIM_TRIES)):
+        connection = next(iter(unassured))
+        if not connection.is_spared or now - connection.began >= SPARED_S:
+            return connection
+        unassured.move_to_end(connection)
+    return None
 
 
 def _free_answer(tracker: Conntrack, key: Key, want: Nat | None, now: float) -> Key:
