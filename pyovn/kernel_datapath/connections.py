@@ -93,6 +93,8 @@ class _Victim(Struct):
     """The best connection to evict so far."""
 
     slot: i64
+    expired: i64
+    """A slot that may not be taken, but can be freed."""
     for_zone: i64
     state: i64
     zone_count: i64
@@ -290,11 +292,14 @@ def take_slot(now: int) -> int:
 
 @separate
 def evict(zone: int, now: int) -> int:
-    """Own the slot of a connection that has expired or is not assured, for a new one of this zone; NOWHERE if none is found soon."""
-    victim = _Victim(NOWHERE, zone)
+    """Own the slot of a connection that has expired or is not assured, for a new one of this zone; NOWHERE if none is found soon.
+    An expired connection of a zone that is not `LARGER` is only ended, or a flood would collect the slots of all other zones."""
+    victim = _Victim(NOWHERE, NOWHERE, zone)
     for _ in range(_VICTIM_TRIES):
         if _consider_random_slot(victim, now):
             break
+    if victim.expired != NOWHERE:
+        expire(victim.expired, now)
     is_alive = victim.state > now
     if victim.slot == NOWHERE or not _empty(victim.slot, victim.state, is_alive):
         return NOWHERE
@@ -310,9 +315,14 @@ def _consider_random_slot(victim: _Victim, now: int) -> bool:
     slot = random32() * usable >> 32
     connection = CONNECTIONS[slot]
     state = connection.state.value
-    if not usable or state == BUSY or not connection.exists or (state > now and not _may_evict(connection, victim.for_zone, now)):
+    if not usable or state == BUSY or not connection.exists or (state > now and _is_protected(connection, now)):
         return False
-    zone_count = ZONES[connection.tuples[ORIGINAL].zone].count.value
+    zone = connection.tuples[ORIGINAL].zone
+    zone_count = ZONES[zone].count.value
+    if zone != victim.for_zone and zone_count < LARGER * ZONES[victim.for_zone].count.value:
+        if state <= now:
+            victim.expired = slot
+        return False
     if state <= now or zone_count >= victim.zone_count:
         victim.slot = slot
         victim.state = state
@@ -321,12 +331,8 @@ def _consider_random_slot(victim: _Victim, now: int) -> bool:
     return state <= now or victim.candidates >= _VICTIMS
 
 
-@separate
-def _may_evict(connection: Connection, for_zone: int, now: int) -> bool:
-    if connection.is_assured or (connection.is_spared and now // SECOND - connection.began_s < SPARED_S):
-        return False
-    zone = connection.tuples[ORIGINAL].zone
-    return zone == for_zone or ZONES[zone].count.value >= LARGER * ZONES[for_zone].count.value
+def _is_protected(connection: Connection, now: int) -> bool:
+    return connection.is_assured != 0 or (connection.is_spared != 0 and now // SECOND - connection.began_s < SPARED_S)
 
 
 @separate

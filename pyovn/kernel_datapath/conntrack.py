@@ -185,8 +185,12 @@ def _find_room(packet: Packet, zone: int) -> int:
         slot = connections.take_slot(packet.now) if packet.has_share else NOWHERE
         if slot == NOWHERE:
             slot = connections.evict(zone, packet.now)
-        if slot != NOWHERE or not packet.has_share:
+        if slot != NOWHERE:
             return slot
+        # The search may have ended an expired connection.
+        packet.has_share |= connections.has_share(zone)
+        if not packet.has_share:
+            break
     return NOWHERE
 
 

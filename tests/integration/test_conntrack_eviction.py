@@ -7,7 +7,7 @@ from collections import Counter
 
 import pytest
 
-from pyovn.kernel_datapath.stages import ACK, SYN
+from pyovn.kernel_datapath.stages import ACK, RST, SYN
 from tests.integration import traffic
 from tests.integration.conversations import raw_socket
 from tests.integration.test_ebpf_datapath import counter, hosts, set_flows  # noqa: F401
@@ -116,3 +116,11 @@ def test_a_zone_does_not_grow_by_evicting_from_its_routers_zone(bridge):
     assert all(bridge.passes(tcp(4, BEHIND_ROUTER, REMOTE, (port, 80), SYN)) for port in range(3000, 3020))
     assert bridge.fill(range(2000, 2000 + TABLE // 2)) < TABLE // 2
     assert bridge.count(SHARED, BEHIND_ROUTER) == 20
+
+
+def test_a_zone_beyond_its_share_does_not_get_the_expired_connections_of_others(bridge):
+    assert sum(bridge.connect(GREEDY, port) for port in range(2000, 2820)) == 800
+    for port in range(2000, 2060):
+        assert bridge.passes(tcp(4, QUIET, SERVER, (port, 80), SYN))
+        assert bridge.passes(tcp(4, SERVER, QUIET, (80, port), RST | ACK, ack=2))
+        assert not bridge.connect(GREEDY, 1000 + port)
