@@ -59,6 +59,13 @@ class Copied(NamedTuple):
     datapath: str
 
 
+class Postponed(NamedTuple):
+    """A VM's port has arrived on this host while its datapath's changes are held, which may include its ACLs; the reference is the
+    port's."""
+
+    datapath: str
+
+
 class CtZone(NamedTuple):
     """The conntrack zone of a port or router; the reference is its name."""
 

@@ -3,26 +3,52 @@
 Datapaths share rows: one transaction may replace a flow of one switch by a flow that it shares with a waiting one. So a change is also held
 if it has a subject in common with a held change. Subjects are the uuids of datapaths and their groups, and the names of ports and sets.
 
+A packet crosses linked datapaths, and a transaction may move a filter from one to another. So linked datapaths wait together. Provider
+networks are the exception, because they link all tenants.
+
 The state of hosts has no subjects and is never held: chassis, gateway groups, BFD, MAC bindings, health checks, and changes of existing
-ports, such as claims.
+ports, such as claims. But a VM's port that arrives on a waiting datapath is postponed, because its ACLs may be among the held changes.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from itertools import chain
 from operator import attrgetter
 
-from pyovn.controller.binding.local_datapaths import local_datapaths, local_members
+from pyovn.controller.binding.local_datapaths import LINKS, is_local, local_datapaths, local_members, peer_of
+from pyovn.controller.binding.ports import VIF, is_here
+from pyovn.controller.facts import Fact, Postponed
+from pyovn.controller.host.interfaces import INTERFACES
 from pyovn.controller.lflow.address_sets import SET_NAMES
 from pyovn.controller.lflow.names import PORT_GROUP_NAMES
 from pyovn.controller.lflow.variables import expanded
 from pyovn.controller.needs import BALANCER_GROUPS, SET_USERS, Clause, names_sets
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.engine.history import NetChanges, add_to
-from pyovn.query import Engine
+from pyovn.query import Engine, each, index, some
 from pyovn.schemas import sb
 
 _identity = attrgetter("logical_port", "type", "datapath", "tunnel_key")
+
+
+def _plugged(db: Engine, name: str) -> Iterator[str]:
+    for ref in db.find(sb.PortBinding, "logical_port", name):
+        if (row := db.get(sb.PortBinding, ref)) and row.type == VIF and is_here(db, ref):
+            yield ref
+
+
+PLUGGED = each((INTERFACES, _plugged))
+"""The ports of this host's VMs."""
+
+
+def _localnet(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
+    if row := db.get(sb.PortBinding, ref):
+        yield row.datapath, ref
+
+
+LOCALNETS = index((some(sb.PortBinding, lambda row: row.type == "localnet"), _localnet))
+"""The localnet ports, by datapath."""
 
 
 class HeldChanges:
@@ -33,6 +59,7 @@ class HeldChanges:
         """The subjects whose changes are held."""
         self._db = db
         self._held: NetChanges = {}
+        self._postponed: dict[str, Postponed] = {}
 
     def hold(self, changes: Iterable[Change]) -> None:
         """Hold all of these changes, until the next `release`."""
@@ -50,22 +77,43 @@ class HeldChanges:
                 self._held[key] = free.pop(key)
         return list(free.values())
 
+    def postpone_ports(self) -> list[Fact]:
+        """Postpone the ports that have arrived on waiting datapaths, until these are released. Returns the changed facts."""
+        ended = [ref for ref, fact in self._postponed.items() if fact.datapath not in self.subjects]
+        facts = [Fact(Postponed, ref, self._postponed.pop(ref), None) for ref in ended]
+        for ref in self._db.take(PLUGGED).gained:
+            row = self._db.get(sb.PortBinding, ref)
+            if row and row.datapath in self.subjects and ref not in self._postponed:
+                self._postponed[ref] = Postponed(row.datapath)
+                facts.append(Fact(Postponed, ref, None, self._postponed[ref]))
+        return facts
+
     def _entangled(self, changes: NetChanges) -> dict[tuple[str, str], None]:
         """The changes that are connected to the waiting subjects, whose subjects then wait too."""
         subjects = {key: tuple(_subjects(self._db, change)) for key, change in changes.items()}
         by_subject: dict[str, list[tuple[str, str]]] = {}
-        for key, some in subjects.items():
-            for subject in some:
+        for key, own in subjects.items():
+            for subject in own:
                 by_subject.setdefault(subject, []).append(key)
         found: dict[tuple[str, str], None] = {}
         unvisited = sorted(self.subjects)
         while unvisited:
-            for key in by_subject.pop(unvisited.pop(), ()):
-                if key not in found:
-                    found[key] = None
-                    unvisited += subjects[key]
-                    self.subjects.update(subjects[key])
+            subject = unvisited.pop()
+            keys = [key for key in by_subject.pop(subject, ()) if key not in found]
+            found.update(dict.fromkeys(keys))
+            for other in chain(_linked(self._db, subject), *(subjects[key] for key in keys)):
+                if other not in self.subjects:
+                    self.subjects.add(other)
+                    unvisited.append(other)
         return found
+
+
+def _linked(db: Engine, subject: str) -> list[str]:
+    """The datapaths in use here that wait with this subject because of a link."""
+    if not is_local(db, subject) or LOCALNETS(db, subject):
+        return []
+    peers = (db.get(sb.PortBinding, peer_of(db, ref) or "") for ref in LINKS(db, subject))
+    return [peer.datapath for peer in peers if peer and is_local(db, peer.datapath) and not LOCALNETS(db, peer.datapath)]
 
 
 def _subjects(db: Engine, change: Change) -> Iterable[str]:

@@ -6,7 +6,8 @@ other queries get the rows with these invariants:
 - A datapath is in use only when the copy has its ports and flows, and the sets that these name (the fact `Copied`). So no port is claimed,
   forwards packets or is reported as installed before its ACLs. Nothing else waits for a new datapath.
 - A datapath in use always has a state that the database once had. If a change makes it need further rows, its changes are held until these
-  have come (`held_changes.py`). Claims, failover, BFD, MAC bindings and health checks go on meanwhile.
+  have come (`held_changes.py`). Linked datapaths and the ports that arrive on them wait too. Other claims, failover, BFD, MAC bindings and
+  health checks go on meanwhile.
 - Every wait ends after a bounded number of round trips, however fast the database changes. If each answer only leads to further needs, the
   host asks for a while for all rows of that kind, such as all address sets; then none can be missing. A new datapath waits only briefly for
   the new datapaths behind it. The start and `nb_cfg` wait only as long as it can take to get the rows that existed at the time.
@@ -107,11 +108,9 @@ class MonitorConditions:
         # A database in this process answers at once.
         if self._subscription.ask() and self._subscription.take_answer():
             is_answered = True
-        if not (changes or is_answered or is_news):
-            return []
-        released = self._release(changes)
+        released = self._release(changes) if changes or is_answered or is_news else []
         facts, self._facts = self._facts, []
-        return [*released, *facts]
+        return [*released, *facts, *self._held.postpone_ports()]
 
     def _follow_needs(self) -> bool:
         """Update the needs and the needed datapaths; returns whether any have changed."""

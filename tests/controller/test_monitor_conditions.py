@@ -353,6 +353,34 @@ def test_a_new_port_gets_no_flows_before_the_set_of_its_acl(both):
     assert binding_of(both, "new").up and guarded(both)
 
 
+@pytest.mark.parametrize("arrival", ["plugged", "moved", "migrating"])
+def test_an_arriving_port_gets_no_flows_before_the_set_of_its_acl(both, arrival):
+    (chassis,) = both.sb.rows(sb.Chassis).values()
+    names = {"plugged": "", "moved": chassis.name, "migrating": f"other,{chassis.name}"}[arrival]
+    port = {"logical_port": "new", "datapath": binding_of(both, "vm-a").datapath, "tunnel_key": 9}
+    commit(both, Insert(sb.PortBinding, {**port, "options": {"requested-chassis": "other"} if names else {}}))
+    if names:
+        both.near.plug("tap3", "new", 7)
+    both.run()
+    before = set(both.switch.rules)
+    stall(both, *new_set(both, 1), Update(sb.PortBinding, by_uuid(binding_of(both, "new").uuid), {"options": {"requested-chassis": names}}))
+    if not names:
+        both.near.plug("tap3", "new", 7)
+    seen = {(guarded(both), any(place[0] == 0 for place in set(both.switch.rules) - before)) for _ in both.turns()}
+    assert seen == {(0, False), (1, True)}
+
+
+@pytest.mark.parametrize("is_provider", [False, True])
+def test_a_router_waits_with_its_switch_unless_that_is_a_provider_network(both, is_provider):
+    localnet = {"logical_port": "ln", "type": "localnet", "datapath": binding_of(both, "vm-a").datapath, "tunnel_key": 8}
+    commit(both, *new_router(both, 9), *([Insert(sb.PortBinding, localnet)] if is_provider else []))
+    both.run()
+    stall(both, *new_set(both, 1), Delete(sb.LogicalFlow, [Condition("priority", "==", 5)]))
+    assert (guarded(both), has_flow(both, 5)) == (0, not is_provider)
+    both.run()
+    assert (guarded(both), has_flow(both, 5)) == (1, False)
+
+
 def test_a_host_stops_copying_all_sets_when_the_changes_have_ended(both):
     commit(both, Insert(sb.AddressSet, {"name": "foreign"}))
     list(busy_turns(both, new_set, 6))

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.controller.binding.ha import leads
-from pyovn.controller.facts import Ready, is_copied
+from pyovn.controller.facts import Postponed, Ready, is_copied
 from pyovn.controller.host.chassis import chassis_ref, hostname
 from pyovn.controller.host.interfaces import interface_of
 from pyovn.controller.host.settings import TUNNEL_TYPES, chassis_name
@@ -80,7 +80,7 @@ def outermost_of(db: Engine, ref: str) -> str | None:
 @query
 def is_here(db: Engine, ref: str) -> bool:
     """Whether the port belongs on this chassis: its interface is here, or it is assigned to this chassis. Not before its datapath's
-    rows have come."""
+    rows have come, nor while it is `Postponed`."""
     own = db.get(sb.PortBinding, ref)
     outermost = outermost_of(db, ref) if own and is_copied(db, own.datapath) else None
     row = db.get(sb.PortBinding, outermost) if outermost else None
@@ -89,7 +89,7 @@ def is_here(db: Engine, ref: str) -> bool:
     if outermost != ref:
         return is_here(db, outermost)
     if row.type == VIF:
-        return interface_of(db, row.logical_port) is not None and place_here(db, ref) is not None
+        return interface_of(db, row.logical_port) is not None and place_here(db, ref) is not None and not db.get(Postponed, ref)
     if row.type in PINNED:
         return bool(chassis_name(db)) and row.options.get(PINNED[row.type]) == chassis_name(db)
     if row.type in ("chassisredirect", "external"):
