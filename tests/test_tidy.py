@@ -25,7 +25,8 @@ MAX_FOLDERS = 2
 LAYERS = (
     ("core",), ("packet", "ebpf"), ("kernel_datapath",), ("ovsdb",), ("runtime",), ("schemas",), ("query",), ("edits",),
     ("openflow",), ("logical",),
-    ("northd", "controller", "vswitch", "trace", "interconnect", "vtep", "ipsec"), ("reach",), ("why", "picture"), ("map", "observe", "doctor"),
+    ("northd", "controller", "vswitch", "trace", "interconnect", "vtep", "ipsec"), ("reach",), ("why", "picture"),
+    ("map", "observe", "doctor"),
     ("cli",), ("daemons", "containers"), ("lab", "vswitchd"), ("programs",), ("forwards", "manual", "pytest_plugin"),
 )  # fmt: skip
 """The lowest first; a package imports those of earlier rows and itself, but no other of its own row.
