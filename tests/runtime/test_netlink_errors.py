@@ -2,6 +2,7 @@
 
 import errno
 import os
+from struct import Struct
 from types import SimpleNamespace
 
 import pytest
@@ -9,6 +10,7 @@ import pytest
 from pyovn.runtime.linux.netlink import attribute
 from pyovn.vswitchd.openvswitch.families import Families
 from pyovn.vswitchd.openvswitch.flows import FlowTable, KernelFlow
+from pyovn.vswitchd.openvswitch.key_shapes import KernelMask
 
 
 class Socket:
@@ -40,7 +42,7 @@ def kernel(monkeypatch):
 
 def put(table):
     megaflow = SimpleNamespace(handle=None, is_slow=False)
-    table.put(KernelFlow(megaflow, None, attribute(1, b"\xff"), 0.0), attribute(1, b"\1"), b"")
+    table.put(KernelFlow(megaflow, None, KernelMask(attribute(1, b"\xff"), Struct("4x1s"), 0xFF), 0.0), attribute(1, b"\1"), b"")
     table.flush()
     return megaflow
 
