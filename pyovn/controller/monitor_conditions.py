@@ -138,7 +138,9 @@ class MonitorConditions:
         answers, missing = self._subscription.answers, self._subscription.missing
         kinds = [(reason.datapath, wide) for reason, clause in missing if reason.is_essential and (wide := wider(clause))]
         waiting = {datapath for datapath, _ in kinds} | (self._held.subjects if kinds else set())
-        self._waiting_since = {datapath: self._waiting_since.get(datapath, answers) for datapath in waiting}
+        # Rows come before the answer to the request that asked for them, and that answer cannot meet the needs that follow from them.
+        since = self._subscription.answers_before_next_request
+        self._waiting_since = {datapath: self._waiting_since.get(datapath, since) for datapath in waiting}
         if kinds and (answers >= min(self._waiting_since.values()) + NARROW_ANSWERS or self._is_overdue()):
             for clause in dict.fromkeys(wide for _, wide in kinds if wide not in self._wide_until):
                 self._wide_until[clause] = now + WIDE_S

@@ -36,6 +36,11 @@ class Subscription:
         for table in PARTICULAR:
             store.set_conditions(table, ())
 
+    @property
+    def answers_before_next_request(self) -> int:
+        """The number of answers that will have come when a new need can be asked for."""
+        return self.answers + self._is_asking
+
     def note(self, gained: Iterable[Need], lost: Iterable[Need]) -> None:
         """Record new needs, and those that have ended."""
         for need in gained:
