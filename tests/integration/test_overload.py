@@ -5,10 +5,12 @@ from __future__ import annotations
 import re
 import socket
 from contextlib import closing
+from ipaddress import ip_address
 
 import pytest
 
 from pyovn.kernel_datapath.upcall import BUDGET
+from pyovn.packet.udp import Udp, build
 from pyovn.vswitchd.devices import open_packet
 from tests.integration.test_ebpf_datapath import counter, hosts, set_flows  # noqa: F401
 from tests.integration.test_lost_packets import stalled
@@ -50,6 +52,10 @@ def test_a_flooded_guest_leaves_room_for_its_neighbor_and_for_bfd(hosts, wire): 
     assert counter(hosts, "ebpf_upcall_protocol") > 20
 
 
+def udp6(source, target, source_port, port):
+    return ipv6(source, target, 17, build(Udp(source_port, port, b""), int(ip_address(source)), int(ip_address(target))))
+
+
 def test_the_kernel_hashes_selection_fields_like_the_daemon(hosts, wire):  # noqa: F811
     buckets = "".join(f",bucket=bucket_id:{each},actions=ct(commit,zone=1,exec(set_field:{each}->ct_mark))" for each in range(1, 28))
     group = f"group_id=1,type=select,selection_method=hash,fields(ip_src,ip_dst,ipv6_src,ipv6_dst,nw_proto,udp_src,udp_dst){buckets}"
@@ -57,7 +63,7 @@ def test_the_kernel_hashes_selection_fields_like_the_daemon(hosts, wire):  # noq
     set_flows(hosts, "a", [f"{kind} actions=ct(zone=1,table=1)" for kind in ("udp", "udp6")] + ["table=1,ip actions=group:1"])
     hosts.program("ovs_ofctl", "-O", "OpenFlow15", "add-flow", "br0", "table=1,ipv6 actions=group:1", host="a")
     frames = [udp(f"10.0.{number}.1", "10.0.0.2", 1000 + number, 9) for number in range(50)]
-    frames += [ipv6(f"fd00:{number}::1", "fd00::2", 17, bytes((4, number, 0, 9, 0, 8, 0, 1))) for number in range(50)]
+    frames += [udp6(f"fd00:{number}::1", "fd00::2", 1024 + number, 9) for number in range(50)]
 
     def choices():
         appctl(hosts, "a", "dpctl/flush-conntrack")
