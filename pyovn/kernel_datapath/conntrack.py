@@ -108,6 +108,9 @@ def _track_known(packet: Packet, ct: Ct, connection: Connection, direction: int,
     translated = earlier & (SNAT | DNAT)
     if translated:
         direction ^= 1
+    elif direction != (earlier & IS_REPLY != 0):
+        # Actions have turned the packet into its own reply, as a router does with a ping.
+        earlier = 0
     is_error = packet.current.quote.family
     state = connection.state.value
     # A reset that has ended its connection still needs it in later passes.

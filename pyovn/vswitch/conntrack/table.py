@@ -61,6 +61,8 @@ def track(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visit
         return
     if (connection := _find_again(tracker, key, now) if earlier else find(tracker, key, now)) is not None:
         is_reply = key != connection.key
+        # Actions may have turned the packet into its own reply, as a router does with a ping.
+        earlier *= is_reply == bool(earlier & REPLY)
         outcome = (
             REOPENS if is_reply and how.force and how.commit else 0 if earlier else advance(tracker, connection, is_reply, segment, now)
         )

@@ -1,0 +1,33 @@
+"""A packet that passes `ct` twice in one zone, on the eBPF and on the Python datapath."""
+
+import pytest
+
+from tests.integration import traffic
+from tests.integration.conversations import raw_socket
+from tests.integration.test_ebpf_datapath import hosts, set_flows  # noqa: F401
+from tests.integration.test_system_ports import veths  # noqa: F401
+from tests.integration.two_switches import appctl, silent_port
+from tests.vswitch.board import udp
+
+pytestmark = [pytest.mark.integration, pytest.mark.slow]
+
+
+@pytest.mark.parametrize("provider", ["ebpf", "python"])
+def test_a_packet_that_is_turned_into_its_own_reply_is_established(hosts, provider):  # noqa: F811
+    """A logical router answers a ping in this way."""
+    hosts.vsctl("a", "set", "open_vswitch", ".", f"other_config:datapath-provider={provider}")
+    for number in (1, 2):
+        silent_port(hosts, f"p{number}")
+    turn = "mod_nw_src:10.0.0.2,mod_nw_dst:10.0.0.1"
+    flows = [
+        f"udp actions=ct(commit,zone=1),ct_clear,{turn},ct(zone=1,table=1)",
+        "table=1,priority=2,udp,ct_state=+trk+est+rpl actions=mod_tp_dst:1,output:p2",
+        "table=1,priority=1,udp actions=mod_tp_dst:2,output:p2",
+    ]
+    set_flows(hosts, "a", flows)
+    with traffic.inside(f"{hosts.name}-a"), raw_socket("p1-peer") as near, raw_socket("p2-peer") as far:
+        # The second packet finds the megaflows of the first.
+        for _ in range(2):
+            appctl(hosts, "a", "dpctl/flush-conntrack")
+            near.send(udp("10.0.0.1", "10.0.0.2", 7, 7))
+            assert int.from_bytes(far.recv(2000)[36:38]) == 1
