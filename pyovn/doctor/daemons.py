@@ -5,6 +5,7 @@ from __future__ import annotations
 import calendar
 from collections.abc import Callable, Iterator
 from datetime import datetime
+from functools import partial
 
 from pyovn.doctor.node import NORTHBOUND, SOUTHBOUND, SWITCH, Node
 from pyovn.doctor.system import CannotCheck, Finding
@@ -25,6 +26,11 @@ def _failure(read: Callable[[], object]) -> str:
     return ""
 
 
+def _counter(node: Node, database: str, table: str, column: str) -> int:
+    """A sequence number in a table that has one row."""
+    return int(sum(row[column] for row in node.rows(database, table, column)))
+
+
 def _stays_behind(node: Node, wanted: int, reached: Callable[[], int]) -> bool:
     if reached() >= wanted:
         return False
@@ -39,10 +45,7 @@ def switch_daemons(node: Node) -> Iterator[Finding]:
     if reason := _failure(lambda: node.system.ask("ovs-vswitchd", "version")):
         yield Finding("ovs-vswitchd does not answer", reason, "ovs-ctl restart")
         return
-
-    def counter(column: str) -> int:
-        return int(sum(row[column] for row in node.rows(SWITCH, SWITCH, column)))
-
+    counter = partial(_counter, node, SWITCH, SWITCH)
     if _stays_behind(node, wanted := counter("next_cfg"), lambda: counter("cur_cfg")):
         evidence = f"cur_cfg is {counter('cur_cfg')}, and next_cfg is {wanted}"
         yield Finding("ovs-vswitchd has not applied the latest changes of its database", evidence, "ovs-ctl restart")
@@ -89,10 +92,7 @@ def central_daemons(node: Node) -> Iterator[Finding]:
     for database, table, short in ((NORTHBOUND, "NB_Global", "nb"), (SOUTHBOUND, "SB_Global", "sb")):
         if reason := _failure(lambda database=database, table=table: node.rows(database, table, "")):  # type: ignore[misc]
             yield Finding(f"the database {database} does not answer", reason, f"ovn-ctl restart_{short}_ovsdb")
-
-    def counter(column: str) -> int:
-        return int(sum(row[column] for row in node.rows(NORTHBOUND, "NB_Global", column)))
-
+    counter = partial(_counter, node, NORTHBOUND, "NB_Global")
     if node.has_northbound_server and (finding := local_northd(node)):
         yield finding
     elif _stays_behind(node, wanted := counter("nb_cfg"), lambda: counter("sb_cfg")):

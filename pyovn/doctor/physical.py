@@ -71,7 +71,8 @@ def _needed_localnets(node: Node) -> Iterator[tuple[list[Row], str]]:
     for name, switch in vms.items():
         if any(network_of(row) in elsewhere for row in node.localnets.get(switch, ())):
             yield node.localnets[switch], f"the switch of {name} is on that network"
-    unmapped = (switch for switch, rows in node.localnets.items() if all(network_of(row) not in mapped_bridges(node) for row in rows))
+    mapped = mapped_bridges(node)
+    unmapped = (switch for switch, rows in node.localnets.items() if all(network_of(row) not in mapped for row in rows))
     for row in node.ports_on(unmapped) if vms else ():
         for name in (name for text in as_list(row["nat_addresses"]) for name in RESIDENT.findall(text) if name in vms):
             yield node.localnets[row["datapath"]], f"{name} has a distributed floating IP there"

@@ -21,13 +21,14 @@ from pyovn.core.paths import paths_of
 from pyovn.doctor.system import CannotCheck
 from pyovn.packet import arp, ethernet
 from pyovn.packet.address import format_mac, parse_ipv4
+from pyovn.packet.flow import ETH_ARP
 from pyovn.programs.client import blocking, ctl
 from pyovn.programs.client.appctl import AppctlError, socket_of
 from pyovn.reach.rows import Fetch
 
 _Result = TypeVar("_Result")
 _FAILURES = (OSError, AppctlError, CommandError, ServerError, Unreachable, blocking.ConnectError)
-_ALL_PROTOCOLS, _ARP = 3, b"\x08\x06"
+_ALL_PROTOCOLS = 3
 ARP_TRIES, ARP_WAIT_S = 3, 0.3
 
 
@@ -115,9 +116,7 @@ class LocalSystem:
             with socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0) as sock:
                 sock.bind((device, _ALL_PROTOCOLS))
                 mac = int.from_bytes(sock.getsockname()[4])
-                frame = ethernet.build(
-                    ethernet.Ethernet(ethernet.BROADCAST, mac, int.from_bytes(_ARP), arp.build(arp.Arp(1, mac, 0, 0, wanted)))
-                )
+                frame = ethernet.build(ethernet.Ethernet(ethernet.BROADCAST, mac, ETH_ARP, arp.build(arp.Arp(1, mac, 0, 0, wanted))))
                 tagged = frame[:12] + (b"\x81\x00" + vlan.to_bytes(2) if vlan else b"") + frame[12:]
                 return next(filter(None, (_arp_reply(sock, tagged, wanted) for _ in range(ARP_TRIES))), "")
         except OSError as error:
@@ -142,6 +141,6 @@ def _arp_reply(sock: socket.socket, request: bytes, address: int) -> str:
             frame = sock.recv(64)
         except TimeoutError:
             break
-        if frame[12:14] == _ARP and frame[20:22] == b"\0\2" and frame[28:32] == address.to_bytes(4):
+        if int.from_bytes(frame[12:14]) == ETH_ARP and frame[20:22] == b"\0\2" and frame[28:32] == address.to_bytes(4):
             return format_mac(int.from_bytes(frame[22:28]))
     return ""
