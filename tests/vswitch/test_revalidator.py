@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from itertools import pairwise
 
 import pytest
 
@@ -11,11 +12,12 @@ from pyovn.openflow.action import Output
 from pyovn.openflow.text.match_text import parse_match
 from pyovn.ovsdb.operation import EVERY, Insert, Mutate, Mutation, Named, Update
 from pyovn.schemas import vswitch as db
+from pyovn.vswitch.commands.flows import purge
 from pyovn.vswitch.datapath import rounds
 from pyovn.vswitch.datapath.overlap import may_affect
 from pyovn.vswitch.datapath.revalidator import MAX_RULES, MAX_SWEEP_S, MODIFIED, REMOVED
 from pyovn.vswitch.datapath.rounds import FEW_MEGAFLOWS, MAX_ROUND_S, MIN_LIMIT, refresh
-from pyovn.vswitch.effects import DeviceChanged
+from pyovn.vswitch.effects import DeviceChanged, OpenDevice
 from pyovn.vswitch.model.changes import FlowChanges
 from pyovn.vswitch.xlate.hash_prefixes import choose
 from pyovn.vswitch.xlate.translate import TRANSLATIONS
@@ -204,12 +206,39 @@ def test_a_long_sweep_deletes_the_rest():
     assert {megaflow.actions[0].port.name for megaflow in megaflows(board)} == {"p3"}
 
 
-def test_megaflows_that_send_to_a_deleted_port_go_at_once():
+@pytest.mark.parametrize("name", ["p1", "p2"])
+def test_megaflows_of_a_deleted_port_go_in_slices_before_another_port_is_opened(name):
+    board = board_with_megaflows(2000)
+    port = next(row.uuid for row in board.store.rows(db.Port).values() if row.name == name)
+    operations = [
+        Insert(db.Interface, {"name": "p4"}, "interface"),
+        Insert(db.Port, {"name": "p4", "interfaces": (Named("interface"),)}, "port"),
+        Mutate(db.Bridge, EVERY, [Mutation("ports", "delete", (port,)), Mutation("ports", "insert", (Named("port"),))]),
+    ]
+    assert board.store.transact(operations).error is None
+    counts = [2000]
+    while not any(isinstance(effect, OpenDevice) for effect in board.switch.take()):
+        board.switch.tick(board.now)
+        counts.append(len(megaflows(board)))
+    assert counts[-1] == 0
+    assert max(before - after for before, after in pairwise(counts)) <= 400
+
+
+def test_megaflows_that_wait_for_their_deletion_send_nothing_to_a_deleted_port():
     board = board_with_megaflows(2000)
     port = next(row.uuid for row in board.store.rows(db.Port).values() if row.name == "p2")
     assert board.store.transact([Mutate(db.Bridge, EVERY, [Mutation("ports", "delete", (port,))])]).error is None
     while "p2" in board.switch.ofproto.by_device:
         board.switch.tick(board.now)
+    board.switch.take()
+    board.switch.receive("p1", udp("10.0.0.1", "10.0.0.2", 1999, 2), board.now)
+    assert len(megaflows(board)) > 1000
+    assert not board.switch.take()
+
+
+def test_purge_deletes_megaflows_in_slices():
+    board = board_with_megaflows(2000)
+    assert len(list(purge(board.switch, [], board.now))) >= 9
     assert not megaflows(board)
 
 

@@ -14,6 +14,7 @@ from pyovn.vswitch.datapath import revalidator
 from pyovn.vswitch.datapath.megaflow import Megaflow
 from pyovn.vswitch.datapath.rounds import in_effect, refresh_in_slices
 from pyovn.vswitch.model.bridge import every_rule
+from pyovn.vswitch.model.changes import invalidate_all
 from pyovn.vswitch.model.dp_ports import datapath_name
 from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.model.port import BridgePort
@@ -127,14 +128,15 @@ def detrace(switch: Switch, words: list[str], now: float) -> str:
     return "".join(f"{line}\n" for line in lines)
 
 
-def purge(switch: Switch, words: list[str], now: float) -> str:
+def purge(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`dpctl/del-flows` and `revalidator/purge`: deletes all megaflows."""
     if words:
         asked_datapath(switch, words)
-    revalidator.purge(switch.ofproto)
+    invalidate_all(switch.ofproto.changes, removes=True)
     # Packets that are paused still find their points by id.
     switch.ofproto.recirc_points.clear()
-    return ""
+    while revalidator.remove_obsolete(switch.ofproto):
+        yield ""
 
 
 COMMANDS = (

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from functools import partial
 
 from pyovn.vswitch.commands.command import Command, bridge_of
@@ -36,11 +37,11 @@ def show_memory(switch: Switch, words: list[str], now: float) -> str:
     return f"ofconns:{len(switch.agent.sessions)} ports:{sum(len(bridge.ports) for bridge in bridges)} rules:{rules}"
 
 
-def set_wildcards(enabled: bool, switch: Switch, words: list[str], now: float) -> str:
+def set_wildcards(enabled: bool, switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`upcall/enable-megaflows` and `upcall/disable-megaflows`: without wildcards, dumps show every field of every packet."""
     switch.ofproto.has_wildcards = enabled
-    purge(switch, words, now)
-    return f"megaflows {'enabled' if enabled else 'disabled'}"
+    yield from purge(switch, words, now)
+    yield f"megaflows {'enabled' if enabled else 'disabled'}"
 
 
 def reconnect(switch: Switch, words: list[str], now: float) -> str:

@@ -22,7 +22,7 @@ from pyovn.vswitch.config.interfaces import close, configure_bonds, open_missing
 from pyovn.vswitch.config.report import CAPABILITIES, CONFIGURATION
 from pyovn.vswitch.config.wanted import WantedBridge, WantedPort, wanted_bridges, wanted_interfaces
 from pyovn.vswitch.datapath.counters import settle
-from pyovn.vswitch.datapath.revalidator import forget_points
+from pyovn.vswitch.datapath.revalidator import forget_points, remove_obsolete
 from pyovn.vswitch.effects import CloseBridge, Connect, Disconnect, OpenBridge
 from pyovn.vswitch.model import classifier
 from pyovn.vswitch.model.bridge import Bridge, Mirror
@@ -105,7 +105,14 @@ def _configure(applied: AppliedConfig, store: Store, wanted: dict[str, WantedBri
     # A controller that finds a bridge finds all its ports.
     for state in applied.bridges.values():
         _configure_controllers(applied, state)
+    yield from _await_obsolete(applied.ofproto)
     applied.cfg = cfg
+
+
+def _await_obsolete(ofproto: Ofproto) -> Iterator[int]:
+    """Pause until no megaflow has the number of a deleted port."""
+    while remove_obsolete(ofproto):
+        yield MAX_COST
 
 
 def _add_bridge(applied: AppliedConfig, wanted: WantedBridge, now: float) -> None:
@@ -193,6 +200,7 @@ def _configure_ports(applied: AppliedConfig, state: BridgeState, ports: Iterable
     missing = sorted(state.missing.values(), key=lambda entry: (entry.wanted.kind.is_device, entry.wanted.name != state.bridge.name))
     # A bond's members come in one turn, or it would choose its active one among the first.
     for _, members in groupby(missing, key=lambda entry: entry.wanted.owner.uuid):
+        yield from _await_obsolete(applied.ofproto)
         entries = [entry for entry in members if not entry.opening and not entry.refused]
         for entry in entries:
             open_missing(applied, state, entry, applied.now)

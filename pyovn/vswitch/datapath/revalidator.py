@@ -6,12 +6,15 @@ packets never miss. Changes that come during a sweep are collected for the next 
 
 Until a sweep ends, a datapath in the kernel forwards some packets by outdated megaflows, as with Open vSwitch. So a barrier is answered
 only afterwards (`sessions/dispatch.py`). The daemon itself never uses an outdated megaflow: `find` checks it first.
+
+*Obsolete* megaflows, such as those of a deleted port, are deleted in slices before a sweep goes on. No port is added until they are gone
+(`config/bridges.py`), because it could get the datapath's number of a deleted one.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import chain
+from itertools import chain, islice
 
 from pyovn.core.coverage import counter
 from pyovn.packet.flow import Flow
@@ -86,15 +89,16 @@ def _credit_last_packets(ofproto: Ofproto, gone: Iterable[Megaflow]) -> None:
     credit_flows(ofproto, gone)
 
 
-def remove_obsolete(ofproto: Ofproto) -> None:
-    """Delete the megaflows that must not see another packet."""
-    if obsolete := list(ofproto.changes.obsolete):
-        REMOVED.count += len(obsolete)
-        remove(ofproto, obsolete)
+def remove_obsolete(ofproto: Ofproto) -> bool:
+    """Delete one slice of the obsolete megaflows; returns whether any are left."""
+    if some := list(islice(ofproto.changes.obsolete, SLICE // DELETE_COST)):
+        REMOVED.count += len(some)
+        remove(ofproto, some)
+    return bool(ofproto.changes.obsolete)
 
 
 def purge(ofproto: Ofproto) -> None:
-    """Delete all megaflows."""
+    """Delete all megaflows without a pause."""
     invalidate_all(ofproto.changes, removes=True)
     revalidate(ofproto)
 
@@ -112,7 +116,6 @@ def find(ofproto: Ofproto, point: RecircPoint, flow: Flow) -> Megaflow | None:
     changes = ofproto.changes
     if changes.revalidated == changes.version:
         return megaflow_cache.find(point.cache, flow)
-    remove_obsolete(ofproto)
     while (megaflow := megaflow_cache.find(point.cache, flow)) is not None and _is_affected(changes, megaflow):
         _update(ofproto, iter((megaflow,)), translates=True)
     return megaflow
@@ -127,9 +130,8 @@ def revalidate(ofproto: Ofproto) -> None:
 def advance(ofproto: Ofproto, now: float) -> None:
     """Do one slice of a sweep, if there are changes to follow."""
     changes, rounds = ofproto.changes, ofproto.rounds
-    if changes.revalidated == changes.version:
+    if changes.revalidated == changes.version or remove_obsolete(ofproto):
         return
-    remove_obsolete(ofproto)
     if rounds.sweep is None:
         flows = changes.flows[0]
         changes.flows.append(FlowChanges())
@@ -142,7 +144,7 @@ def advance(ofproto: Ofproto, now: float) -> None:
 
 
 def _is_affected(changes: Changes[Megaflow], megaflow: Megaflow) -> bool:
-    if megaflow in changes.invalidated:
+    if megaflow in changes.invalidated or megaflow in changes.obsolete:
         return True
     for flows in changes.flows:
         if megaflow.version < flows.version and may_affect(flows, megaflow):
@@ -160,7 +162,8 @@ def _update(ofproto: Ofproto, suspects: Iterator[Megaflow], *, translates: bool)
         work += CHECK_COST
         if old not in changes.every or not _is_affected(changes, old):
             continue
-        new = translate(ofproto, old.point, old.key)[0] if translates and _is_worth_keeping(old) else None
+        may_stay = translates and old not in changes.obsolete and _is_worth_keeping(old)
+        new = translate(ofproto, old.point, old.key)[0] if may_stay else None
         work += DELETE_COST if new is None else TRANSLATION_COST + len(new.partitions)
         is_unchanged = new is not None and old not in changes.invalidated and _has_same_effect(old, new)
         _forget(ofproto, old)
@@ -222,4 +225,4 @@ def credit(ofproto: Ofproto, usages: Iterable[Usage]) -> None:
 def is_current(ofproto: Ofproto, megaflow: Megaflow) -> bool:
     """Whether a megaflow is kept and agrees with the tables. Outdated megaflows must teach nothing."""
     changes = ofproto.changes
-    return megaflow in changes.every and megaflow not in changes.obsolete and not _is_affected(changes, megaflow)
+    return megaflow in changes.every and not _is_affected(changes, megaflow)

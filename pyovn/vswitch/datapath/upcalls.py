@@ -31,7 +31,7 @@ from pyovn.vswitch.datapath.interface import DpPacket, TunnelKey
 from pyovn.vswitch.datapath.learning import learn
 from pyovn.vswitch.datapath.megaflow import Megaflow
 from pyovn.vswitch.datapath.recirc import RecircPoint
-from pyovn.vswitch.datapath.revalidator import find, install, remove_obsolete
+from pyovn.vswitch.datapath.revalidator import find, install
 from pyovn.vswitch.model import liveness
 from pyovn.vswitch.model.dp_ports import datapath_name
 from pyovn.vswitch.model.frozen_state import FrozenState
@@ -53,7 +53,6 @@ MAX_LINK_FRAMES = 8
 
 def handle_upcall(ofproto: Ofproto, packet: DpPacket, now: float) -> None:
     """A miss gets a megaflow and its actions; the packet of a `Userspace` action goes where that says."""
-    remove_obsolete(ofproto)
     ingress = ingress_of(ofproto, packet)
     number = packet.userdata or packet.recirc_id
     found = ofproto.by_id.get(number) if number else None if ingress is None else ingress.point

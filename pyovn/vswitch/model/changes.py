@@ -69,7 +69,7 @@ class Changes(Generic[Follower]):
     invalidated: dict[Follower, None] = field(default_factory=dict)
     """The megaflows that must be translated again."""
     obsolete: dict[Follower, None] = field(default_factory=dict)
-    """The megaflows that must be deleted before the next packet, because their key or a port number may mean something else now."""
+    """The megaflows that must be deleted, because their key or a port number may mean something else now."""
     flows: list[FlowChanges] = field(default_factory=lambda: [FlowChanges()])
     """The last one collects new changes. The revalidator works on the one before, if there is one."""
     version: int = 0

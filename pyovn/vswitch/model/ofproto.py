@@ -231,7 +231,7 @@ def remove_port(ofproto: Ofproto, bridge: Bridge, port: BridgePort) -> None:
         ofproto.tunnels[remote].remove(ingress)
         if not ofproto.tunnels[remote]:
             del ofproto.tunnels[remote]
-    # The datapath may give its number to the next port before a sweep has reached the megaflows that send to it.
+    # The datapath may give its number to the next port.
     invalidate(ofproto.changes, sent_by(port), removes=True)
     _invalidate_port(ofproto, bridge, port)
 
