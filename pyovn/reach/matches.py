@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from functools import lru_cache, partial
 
 from pyovn.logical.actions.environment import Action
@@ -19,11 +19,11 @@ from pyovn.reach.addresses import parse_address
 from pyovn.reach.condition import ALWAYS, NEVER, Sieve, among, every, sieve_of
 from pyovn.reach.conjuncts import KEPT, conjuncts, port_group_of
 from pyovn.reach.memory import remembered
-from pyovn.reach.network import ReadNetwork
+from pyovn.reach.network import ANY_HOST, NO_HOST, ReadNetwork
 from pyovn.reach.packets import PacketSet
 from pyovn.reach.space import Box, Divided
-from pyovn.reach.values import few_numbers, within
-from pyovn.trace.network import as_list
+from pyovn.reach.values import HOST, INPORT, cases, few_numbers, within
+from pyovn.trace.network import Row, as_list
 
 _IN_SET = re.compile(r"ip([46])\.(src|dst) == \$([A-Za-z_][\w.]*)")
 _SET = re.compile(r"([$@])([A-Za-z_][\w.]*)")
@@ -61,11 +61,31 @@ def _sift_plain(part: str, network: ReadNetwork, packets: PacketSet, boxes: list
 
 
 def _sift_named(part: str, network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
-    return _named(network, part, packets.datapath.key if "@" in part else 0)(network, packets, boxes)
+    key = packets.datapath.key if "@" in part else 0
+    if key and "inport" in part and packets.pipeline is Pipeline.EGRESS:
+        return _on_each_host(packets, boxes, lambda host, some: _named(network, part, key, host)(network, packets, some))
+    return _named(network, part, key, ANY_HOST)(network, packets, boxes)
 
 
 def _sift_group(at: int, name: str, network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
-    return within(packets.fields[at], _members(network, packets.datapath.key, name), boxes)
+    port, key = packets.fields[at], packets.datapath.key
+    if at == INPORT and packets.pipeline is Pipeline.EGRESS:
+        return _on_each_host(packets, boxes, lambda host, some: within(port, _members(network, key, name, host), some))
+    return within(port, _members(network, key, name, ANY_HOST), boxes)
+
+
+def _on_each_host(packets: PacketSet, boxes: list[Box], divide: Callable[[int, list[Box]], Divided]) -> Divided:
+    results = [divide(host, some) for host, some in cases(packets.fields[HOST], boxes)]
+    return [box for inside, _ in results for box in inside], [box for _, outside in results for box in outside]
+
+
+def _ports_for_host(network: ReadNetwork, group: Row, host: int) -> list[str]:
+    """ovn-controller leaves the VMs of other hosts out of a port group. So `inport == @GROUP` matches no packet from a tunnel."""
+    names = as_list(group["ports"])
+    if host <= NO_HOST:
+        return names
+    network.southbound.prefetch("Port_Binding", "logical_port", names)
+    return [port.name for port in map(network.port, names) if port and network.host_of(port) in (ANY_HOST, NO_HOST, host)]
 
 
 def groups_of(network: ReadNetwork, packets: PacketSet, at: int, names: Collection[str]) -> Collection[str]:
@@ -87,10 +107,10 @@ def _groups_by_port(network: ReadNetwork, datapath_key: int, names: tuple[str, .
 
 
 @remembered
-def _members(network: ReadNetwork, datapath_key: int, name: str) -> tuple[Range, ...]:
-    """The numbers of a group's ports on one datapath."""
+def _members(network: ReadNetwork, datapath_key: int, name: str, host: int) -> tuple[Range, ...]:
+    """The numbers of a group's ports on one datapath, as a host knows them."""
     rows = network.southbound.where("Port_Group", "name", f"{datapath_key}_{name}")
-    return merge((port, port) for row in rows for port in map(network.port_number, as_list(row["ports"])))
+    return merge((port, port) for row in rows for port in map(network.port_number, _ports_for_host(network, row, host)))
 
 
 @lru_cache(maxsize=KEPT)
@@ -106,14 +126,14 @@ def _parsed(part: str, scope: Scope) -> Sieve:
 
 
 @remembered
-def _named(network: ReadNetwork, part: str, datapath_key: int) -> Sieve:
+def _named(network: ReadNetwork, part: str, datapath_key: int, host: int) -> Sieve:
     """A part with address sets or port groups. The members of a port group on one datapath are a row of their own."""
     sets: dict[str, dict[str, list[str]]] = {"$": {}, "@": {}}
     for sign, name in _SET.findall(part):
-        table, column, own = ("Address_Set", "addresses", name) if sign == "$" else ("Port_Group", "ports", f"{datapath_key}_{name}")
+        table, own = ("Address_Set", name) if sign == "$" else ("Port_Group", f"{datapath_key}_{name}")
         row = network.southbound.named(table, own)
         if row is not None:
-            sets[sign][name] = as_list(row[column])
+            sets[sign][name] = as_list(row["addresses"]) if sign == "$" else _ports_for_host(network, row, host)
     if (simple := _IN_SET.fullmatch(part)) and (sieve := _in_addresses(simple[1], simple[2], tuple(sets["$"].get(simple[3], ())))):
         return sieve
     return _parsed(part, Scope(sets["$"], sets["@"]))

@@ -18,8 +18,7 @@ def entry_of(network: ReadNetwork, goal: End) -> LogicalPort | None:
     asked = parse_address(goal.addresses[0]) if goal.addresses else None
     near = external_addresses(network).get(str(asked), []) + ([goal.port.datapath] if goal.port else [])
     if asked is not None and not near:
-        ports = sorted((own.ip != asked.ip, name) for name, own in _router_addresses(network) if own.covers(asked))
-        near = [port.datapath for _, name in ports[:1] if (port := network.port(name))]
+        near = [port.datapath for name in _router_port_for(network, asked) if (port := network.port(name))]
     if asked is not None and not near and str(asked) in balanced(network):
         return next(iter(physical_ports(network).values()), [None])[0]
     found = next(filter(None, (_nearest_outside(network, datapath) for datapath in near)), [])
@@ -36,6 +35,39 @@ def external_addresses(network: ReadNetwork) -> dict[str, list[str]]:
     for row in network.southbound.where("Datapath_Binding") if rules else ():
         for uuid in rules.keys() & routers.get(DatapathIds.logical_router(row["external_ids"]), ()):
             found.setdefault(plain_address(rules[uuid]["external_ip"]), []).append(row["_uuid"])
+    return found
+
+
+def _router_port_for(network: ReadNetwork, address: PortAddress) -> list[str]:
+    """The router port that has an address. Else one on its subnet, preferably of a router that has a load balancer for it."""
+    ports = sorted((own.ip != address.ip, name) for name, own in _router_addresses(network) if own.covers(address))
+    names = [name for _, name in ports]
+    if len(ports) > 1 and ports[0][0] and str(address) in balanced(network):
+        owners = _balancers_by_address(network)[str(address)]
+        names.sort(key=lambda name: owners.isdisjoint(_balancers_by_router_port(network).get(name, ())))
+    return names[:1]
+
+
+@remembered
+def _balancers_by_address(network: ReadNetwork) -> dict[str, set[str]]:
+    """The uuids of the load balancers for each VIP, and of their groups."""
+    groups, found = network.northbound.where("Load_Balancer_Group"), dict[str, set[str]]()
+    members = {group["_uuid"]: set(as_list(group["load_balancer"])) for group in groups}
+    for row in network.northbound.where("Load_Balancer"):
+        owners = {row["_uuid"], *(group for group, balancers in members.items() if row["_uuid"] in balancers)}
+        for vip, _ in vips_of(network, row):
+            found.setdefault(without_port(vip), set()).update(owners)
+    return found
+
+
+@remembered
+def _balancers_by_router_port(network: ReadNetwork) -> dict[str, set[str]]:
+    """The uuids of the load balancers and groups of each port's router."""
+    names = {row["_uuid"]: row["name"] for row in network.northbound.where("Logical_Router_Port", columns="name networks")}
+    found: dict[str, set[str]] = {}
+    for router in network.northbound.where("Logical_Router", columns="ports load_balancer load_balancer_group"):
+        attached = {*as_list(router["load_balancer"]), *as_list(router["load_balancer_group"])}
+        found |= {names[port]: attached for port in as_list(router["ports"]) if port in names}
     return found
 
 

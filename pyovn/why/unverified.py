@@ -1,4 +1,4 @@
-"""Features that forward packets outside the logical flows, and whose model has not been compared with real packets.
+"""Features that change where packets go, and whose model has not been compared with real packets.
 
 An answer whose path uses one of them is *unknown*.
 """
@@ -7,12 +7,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.northd.pipeline import Stage
+from pyovn.reach.network import ReadNetwork
 from pyovn.reach.values import INPORT, OUTPORT
 from pyovn.schemas.nb_settings import SwitchConfig, SwitchPortOptions
+from pyovn.trace.network import LogicalPort
 from pyovn.why.question import Question
 from pyovn.why.words import called
 
-_GATEWAYS = {"vtep": "a VTEP gateway", "l2gateway": "an L2 gateway"}
+_PORT_TYPES = {"vtep": "the port of a VTEP gateway", "l2gateway": "the port of an L2 gateway", "external": "an external port"}
+_ACTIONS = {"fwd_group(": "a forwarding group", "ct_lb_mark_local(": "a distributed load balancer"}
 
 
 def unverified_features(question: Question) -> Iterator[str]:
@@ -20,9 +24,26 @@ def unverified_features(question: Question) -> Iterator[str]:
     network, tables = question.network, [table for leg in question.legs for table in leg.tables]
     numbers = dict.fromkeys(table.packet[at] for table in tables for at in (INPORT, OUTPORT))
     for port in filter(None, map(network.port_at, numbers)):
-        if feature := "a network function" if SwitchPortOptions.is_nf(port.options) else _GATEWAYS.get(port.kind):
-            yield f"the path depends on {port.name}, the port of {feature}, which is not analyzed"
+        if feature := _feature_of(network, port):
+            yield f"the path depends on {port.name}, {feature}, which is not analyzed"
+    for table in tables:
+        yield from (f"the path depends on {name}, which is not analyzed" for action, name in _ACTIONS.items() if action in table.actions)
+        if table.stage is Stage.LR_IN_IP_ROUTING and (route := network.southbound.hinted("Learned_Route", table.hint)):
+            yield f"the path depends on a learned route to {route['ip_prefix']}, which is not analyzed"
     switches = {table.datapath.northbound: table.datapath for table in tables if not table.datapath.is_router and table.datapath.northbound}
     for row in network.northbound.among("Logical_Switch", "_uuid", list(switches), columns="other_config"):
         if SwitchConfig.dynamic_routing_vni in row["other_config"]:
             yield f"switch {called(switches[row['_uuid']])} uses EVPN, whose remote addresses are in no database"
+
+
+def _feature_of(network: ReadNetwork, port: LogicalPort) -> str:
+    if SwitchPortOptions.is_nf(port.options):
+        return "the port of a network function"
+    if SwitchPortOptions.ethtype(port.options) == "802.1ad":
+        return "a port with 802.1ad tags"
+    if SwitchPortOptions.activation_strategy in port.options and "," in SwitchPortOptions.requested_chassis(port.options):
+        return "the port of a migrating VM"
+    peer = network.peer(port)
+    if peer and not any(network.datapath(each.datapath).is_router for each in (port, peer)):
+        return "a link between two switches"
+    return _PORT_TYPES.get(port.kind, "")

@@ -7,6 +7,7 @@ It prints each wrong answer, the northbound columns and options that no cloud ha
 
 from __future__ import annotations
 
+import gc
 import sys
 from collections import Counter
 from ipaddress import ip_address
@@ -26,14 +27,19 @@ from pyovn.why.groups import grouped
 from pyovn.why.question import PacketKind, Question
 from pyovn.why.survey import SurveyTerms, survey
 from tests.lab.networks import Machine
+from tests.reach.cloud_options import PHYSICAL_ROUTER_MAC, add_options
 from tests.reach.clouds import PROVIDER, PUBLIC, PUBLIC6, ROUTER, bring_up, plan_cloud
 from tests.reach.networks import read
 from tests.reach.wires import Packet, Wires
 
 KINDS = (PacketKind(ICMP), *(PacketKind(TCP, CLIENT_PORT, port) for port in (80, 80, 22, 8080)), PacketKind(UDP, CLIENT_PORT, 53))
 TRAFFIC = parse_traffic(["icmp", "tcp", "udp"])
-OUTSIDE = Machine("internet", "", PROVIDER, 0x0200000000FE, *(int(ip_address(each)) for each in INTERNET.addresses))
+OUTSIDE = Machine("internet", "", PROVIDER, PHYSICAL_ROUTER_MAC, *(int(ip_address(each)) for each in INTERNET.addresses))
 PHYSICAL_ROUTER = Machine("internet", "", PROVIDER, OUTSIDE.mac, *(int(ip_address(each)) for each in ROUTER))
+
+
+def _tag(vlan):
+    return b"\x81\x00" + vlan.to_bytes(2) if vlan else b""
 
 
 class CloudWires(Wires):
@@ -42,8 +48,17 @@ class CloudWires(Wires):
     def __init__(self, lab, cloud):
         super().__init__(lab, cloud)
         self.machines["internet"] = OUTSIDE
-        self._tag = b"\x81\x00" + cloud.vlan.to_bytes(2) if cloud.vlan else b""
+        self._tag = _tag(cloud.vlan)
         self._to_wire = lab.lans["physnet"].plug(("outside", "eth0"), self._from_wire)
+        for machine in cloud.announcing:
+            self._mac_of(machine, machine.v4)
+        lab.wait(0.5)
+
+    def _tap(self, device, data):
+        for child, (parent, vlan) in self.plan.trunks.items():
+            if device == parent and data[12:16] == _tag(vlan):
+                device, data = child, data[:12] + data[16:]
+        super()._tap(device, data)
 
     def _from_wire(self, frame):
         if frame[12:].startswith(self._tag) and (self._tag or frame[12:14] != b"\x81\x00"):
@@ -52,6 +67,9 @@ class CloudWires(Wires):
     def _inject(self, machine, frame):
         if machine is OUTSIDE:
             self._to_wire(frame[:12] + self._tag + frame[12:])
+        elif machine.name in self.plan.trunks:
+            parent, vlan = self.plan.trunks[machine.name]
+            super()._inject(self.machines[parent], frame[:12] + _tag(vlan) + frame[12:])
         else:
             super()._inject(machine, frame)
 
@@ -72,6 +90,7 @@ class CloudWires(Wires):
 def ask(seed, count):
     """Ask random questions in one cloud. Returns how often each result came up, a line for each wrong answer, and `settings_in`."""
     cloud = plan_cloud(seed)
+    add_options(cloud)
     lab, random = bring_up(cloud), cloud.random
     wires, network, results, wrong = CloudWires(lab, cloud), read(lab), Counter(), []
     questions = []
@@ -128,6 +147,7 @@ def _compare(wires, network, part, question):
 
 
 def main():
+    gc.set_threshold(100_000)
     total, unset = Counter(), all_settings()
     for seed in range(*map(int, sys.argv[1].split(":"))):
         results, wrong, used = ask(seed, int(sys.argv[2]) if sys.argv[2:] else 200)

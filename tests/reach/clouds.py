@@ -33,6 +33,10 @@ class Cloud(Plan):
     vlan: int = 0
     """The VLAN of the physical router."""
     has_ipv6: bool = False
+    trunks: dict[str, tuple[str, int]] = field(default_factory=dict)
+    """For a machine without a device of its own: the machine whose device it uses, and its VLAN."""
+    announcing: list[Machine] = field(default_factory=list)
+    """The machines that send a gratuitous ARP at the start."""
 
     def run(self, *commands):
         self.commands += commands
@@ -331,7 +335,7 @@ def bring_up(cloud):
     for number, host in enumerate(HOSTS, 1):
         own = (f"system-id={host}", "ovn-remote=tcp:192.168.0.1:6642", f"ovn-encap-ip=192.168.0.{number}")
         settings = " ".join(f"external_ids:{each}" for each in (*own, *cloud.settings[host]))
-        plugged = (each.name for each in cloud.machines if each.node == host)
+        plugged = (each.name for each in cloud.machines if each.node == host and each.name not in cloud.trunks)
         ports = (f"add-port br-int {name} -- set interface {name} type=internal external_ids:iface-id={name}" for name in plugged)
         lab.must(host, " -- ".join(["ovs-vsctl add-br br-ex", "add-port br-ex eth1", f"set open . {settings}"]))
         lab.wait(0.1)

@@ -71,6 +71,33 @@ def test_only_geneve_carries_the_input_port(lab, way, passes):
     assert lab.sh("node1", "echo never a c tcp/80 | pyovn check --well-behaved -").status == passes
 
 
+@pytest.mark.parametrize("senders", ["inport == @tenants", "(inport == @tenants || udp)"])
+@pytest.mark.parametrize(("source", "passes"), [("a", True), ("d", False)])
+def test_port_group_of_senders_has_only_the_ports_of_the_receiving_host(senders, source, passes):
+    lab = load(TENANTS.replace("router:", "  d: {switch: red, host: node2, address: 10.0.1.4}\nrouter:"))
+    lab.vms["c"].serve(80)
+    change(
+        lab, f"""pg-add tenants a d -- acl-add red to-lport 1000 '{senders} && outport == "c" && ip' drop -- lr-policy-add r1 1 ip drop"""
+    )
+    assert verdicts(lab, source, "10.0.1.3") == (passes,) * 3
+    assert lab.sh("node1", f"echo never {source} c tcp/80 | pyovn check --well-behaved -").status == passes
+
+
+@pytest.mark.parametrize(
+    ("commands", "target", "feature"),
+    [
+        ("set Logical_Switch_Port c options:requested-chassis=node2,node1 options:activation-strategy=rarp", "c", "a migrating VM"),
+        ("fwd-group-add group red 10.0.1.9 02:00:00:00:00:09 c", "10.0.1.9", "a forwarding group"),
+        ("lb-add web 10.0.5.9 10.0.1.3 -- set Load_Balancer web options:distributed=true ip_port_mappings:10.0.1.3=c -- lr-lb-add r1 web",
+         "10.0.5.9", "a distributed load balancer"),
+    ],
+)  # fmt: skip
+def test_path_through_an_unverified_feature_is_unknown(lab, commands, target, feature):
+    change(lab, commands)
+    done = lab.sh("node1", f"pyovn why a {target} tcp/80")
+    assert done.status == 2 and feature in done.out
+
+
 def test_node_port_with_a_template_address_is_seen(lab):
     change(lab, "lrp-del-gateway-chassis r1-outside node1 -- set Logical_Router r1 options:chassis=node1")
     change(lab, "create Chassis_Template_Var chassis=node1 variables:NODEIP=172.16.0.10")
