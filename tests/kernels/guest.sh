@@ -19,7 +19,7 @@ cache=${GUEST_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/guest-kernel}
 readable=(/usr) writable=() first=/job/main clock=() limit=1800
 while getopts r:w:sct: option; do
     case $option in
-        r) readable+=("$(realpath -s "$OPTARG")") ;;
+        r) [ "$OPTARG" = /usr ] || readable+=("$(realpath -s "$OPTARG")") ;;
         w) writable+=("$(realpath -s "$OPTARG")") ;;
         s) first="/lib/systemd/systemd --unit=job.service" ;;
         c) clock=(-icount shift=0) ;;
