@@ -6,8 +6,10 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, TypeAlias, TypeVar
 
+from pyovn.logical.actions.dhcp import DHCPV4_ENCODERS, DHCPV6_ENCODERS
 from pyovn.logical.actions.environment import Action
 from pyovn.logical.actions.learned import Endpoint
+from pyovn.logical.actions.options import DHCPV4_OPTIONS, DHCPV6_OPTIONS, Option
 from pyovn.logical.actions.read import Parsed, parse_actions
 from pyovn.logical.actions.reader import ActionContext
 from pyovn.logical.annotate import annotate
@@ -171,7 +173,17 @@ def _expression(step: Step, flow: LogicalFlow) -> Expression | None:
 
 
 def _parse(step: Step, flow: LogicalFlow) -> Parsed:
-    return parse_actions(flow.actions, ActionContext(step.pipeline, flow.table, step.scope()))
+    options = _dhcp_options(step.trace.network) if "put_dhcp" in flow.actions else (DHCPV4_OPTIONS, DHCPV6_OPTIONS)
+    return parse_actions(flow.actions, ActionContext(step.pipeline, flow.table, step.scope(), *options))
+
+
+def _dhcp_options(network: Network) -> tuple[dict[str, Option], dict[str, Option]]:
+    """The DHCPv4 and DHCPv6 options by name. As in `ovn-controller`, the database's rows add to the built-in list, or change it."""
+    dhcpv4, dhcpv6 = (
+        {row["name"]: Option(row["name"], row["code"], row["type"]) for row in rows if row["type"] in kinds}
+        for rows, kinds in zip(network.dhcp_options, (DHCPV4_ENCODERS, DHCPV6_ENCODERS))
+    )
+    return DHCPV4_OPTIONS | dhcpv4, DHCPV6_OPTIONS | dhcpv6
 
 
 def _matching(step: Step, flows: Sequence[LogicalFlow]) -> LogicalFlow | None:

@@ -196,6 +196,11 @@ class Network:
         rows = self._select("FDB", [["dp_key", "==", datapath.key], ["mac", "==", mac]], ("port_key",))
         return rows[0]["port_key"] if rows else None
 
+    @cached_property
+    def dhcp_options(self) -> list[list[Row]]:
+        """The DHCPv4 and the DHCPv6 options that `ovn-northd` has published."""
+        return [self._select(table, [], ("name", "code", "type")) for table in ("DHCP_Options", "DHCPv6_Options")]
+
     @property
     def address_sets(self) -> Mapping[str, tuple[str, ...]]:
         """The address sets, `$name`."""
