@@ -4,17 +4,17 @@ Datapaths share rows: one transaction may replace a flow of one switch by a flow
 if it has a subject in common with a held change. Subjects are the uuids of datapaths and their groups, and the names of ports and sets.
 
 A packet crosses linked datapaths, and a transaction may move a filter from one to another. So linked datapaths wait together. Provider
-networks are the exception, because they link all tenants.
+networks link all tenants, so less is held across them: only the changes that came in the same update as a held one. The server never
+splits a transaction, so each takes effect as a whole.
 
-The state of hosts has no subjects and is never held: chassis, gateway groups, BFD, MAC bindings, health checks, and changes of existing
-ports, such as claims. But a VM's port that arrives on a waiting datapath is postponed, because its ACLs may be among the held changes.
+The state of hosts has no subjects and is never held: chassis, gateway groups, BFD, MAC bindings, health checks, and the claims of
+existing ports. But a VM's port that arrives on a waiting datapath is postponed, because its ACLs may be among the held changes.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from itertools import chain
-from operator import attrgetter
+from itertools import chain, count
 
 from pyovn.controller.binding.local_datapaths import LINKS, is_local, local_datapaths, local_members, peer_of
 from pyovn.controller.binding.ports import VIF, is_here
@@ -26,10 +26,26 @@ from pyovn.controller.lflow.variables import expanded
 from pyovn.controller.needs import BALANCER_GROUPS, SET_USERS, Clause, names_sets
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.engine.history import NetChanges, add_to
-from pyovn.query import Engine, each, index, some
+from pyovn.query import Engine, each, index, query, some
 from pyovn.schemas import sb
+from pyovn.schemas.sb_settings import PortOptions
 
-_identity = attrgetter("logical_port", "type", "datapath", "tunnel_key")
+Key = tuple[str, str]
+"""The table and uuid of a row."""
+
+
+def _settings(row: sb.PortBinding) -> tuple[object, ...]:
+    """The columns that decide which packets a port lets into which datapath."""
+    return (
+        row.logical_port,
+        row.type,
+        row.datapath,
+        row.tunnel_key,
+        row.port_security,
+        row.parent_port,
+        row.tag,
+        PortOptions.peer(row.options),
+    )
 
 
 def _plugged(db: Engine, name: str) -> Iterator[str]:
@@ -51,6 +67,18 @@ LOCALNETS = index((some(sb.PortBinding, lambda row: row.type == "localnet"), _lo
 """The localnet ports, by datapath."""
 
 
+@query
+def _joined_to_providers(db: Engine) -> frozenset[str]:
+    """The provider networks in use here, and the datapaths from which links lead to them."""
+    found = {datapath for datapath in local_datapaths(db) if LOCALNETS(db, datapath)}
+    unvisited = list(found)
+    while unvisited:
+        new = set(_peers(db, unvisited.pop())) - found
+        found |= new
+        unvisited += new
+    return frozenset(found)
+
+
 class HeldChanges:
     """The changes that the agent has not seen yet. `db` has the newest rows."""
 
@@ -59,6 +87,9 @@ class HeldChanges:
         """The subjects whose changes are held."""
         self._db = db
         self._held: NetChanges = {}
+        self._updates: dict[Key, list[str]] = {}
+        """For held rows, the updates that changed them, as further subjects."""
+        self._numbers = count()
         self._postponed: dict[str, Postponed] = {}
 
     def hold(self, changes: Iterable[Change]) -> None:
@@ -73,8 +104,12 @@ class HeldChanges:
         self.hold(changes)
         free, self._held = self._held, {}
         if waiting:
+            update = f"update {next(self._numbers)}"
+            for change in changes:
+                self._updates.setdefault((change.table.__table__, change.uuid), []).append(update)
             for key in self._entangled(free):
                 self._held[key] = free.pop(key)
+        self._updates = {key: self._updates[key] for key in self._held if key in self._updates}
         return list(free.values())
 
     def postpone_ports(self) -> list[Fact]:
@@ -88,14 +123,17 @@ class HeldChanges:
                 facts.append(Fact(Postponed, ref, None, self._postponed[ref]))
         return facts
 
-    def _entangled(self, changes: NetChanges) -> dict[tuple[str, str], None]:
+    def _entangled(self, changes: NetChanges) -> dict[Key, None]:
         """The changes that are connected to the waiting subjects, whose subjects then wait too."""
         subjects = {key: tuple(_subjects(self._db, change)) for key, change in changes.items()}
-        by_subject: dict[str, list[tuple[str, str]]] = {}
+        by_subject: dict[str, list[Key]] = {}
+        joined = _joined_to_providers(self._db)
         for key, own in subjects.items():
-            for subject in own:
+            if not joined.isdisjoint(own):
+                subjects[key] = (*own, *self._updates.get(key, ()))
+            for subject in subjects[key]:
                 by_subject.setdefault(subject, []).append(key)
-        found: dict[tuple[str, str], None] = {}
+        found: dict[Key, None] = {}
         unvisited = sorted(self.subjects)
         while unvisited:
             subject = unvisited.pop()
@@ -112,13 +150,18 @@ def _linked(db: Engine, subject: str) -> list[str]:
     """The datapaths in use here that wait with this subject because of a link."""
     if not is_local(db, subject) or LOCALNETS(db, subject):
         return []
-    peers = (db.get(sb.PortBinding, peer_of(db, ref) or "") for ref in LINKS(db, subject))
-    return [peer.datapath for peer in peers if peer and is_local(db, peer.datapath) and not LOCALNETS(db, peer.datapath)]
+    return [peer for peer in _peers(db, subject) if not LOCALNETS(db, peer)]
+
+
+def _peers(db: Engine, datapath: str) -> list[str]:
+    """The datapaths in use here that are linked to this one."""
+    peers = (db.get(sb.PortBinding, peer_of(db, ref) or "") for ref in LINKS(db, datapath))
+    return [peer.datapath for peer in peers if peer and is_local(db, peer.datapath)]
 
 
 def _subjects(db: Engine, change: Change) -> Iterable[str]:
     table, uuid, old, new = change
-    if table is sb.PortBinding and old and new and _identity(old) == _identity(new):
+    if isinstance(old, sb.PortBinding) and isinstance(new, sb.PortBinding) and _settings(old) == _settings(new):
         return ()
     if table is sb.LogicalDPGroup:
         before, after = (set(row.datapaths) if isinstance(row, sb.LogicalDPGroup) else set() for row in (old, new))

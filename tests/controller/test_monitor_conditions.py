@@ -6,6 +6,7 @@ import os
 from collections.abc import Iterator
 from itertools import count
 from random import Random
+from unittest import mock
 
 import pytest
 
@@ -22,7 +23,7 @@ from pyovn.controller.needs import MANY
 from pyovn.controller.ofctrl.desired import every_flow
 from pyovn.controller.pinctrl import advertiser, bfd, garp, mcast_snooping, next_hops, prefix_delegation, service_monitor
 from pyovn.controller.rules import take_rules
-from pyovn.controller.subscription import MAX_CLAUSES
+from pyovn.controller.subscription import MAX_CLAUSES, Subscription
 from pyovn.controller.tables import OFTable
 from pyovn.openflow.connection import channel_pair
 from pyovn.ovsdb.client.local import Local
@@ -370,15 +371,58 @@ def test_an_arriving_port_gets_no_flows_before_the_set_of_its_acl(both, arrival)
     assert seen == {(0, False), (1, True)}
 
 
+def unanswered():
+    """A context in which the server sends updates, but gets no change of conditions."""
+    return mock.patch.object(Subscription, "ask", return_value=False)
+
+
+def localnet(far, port):
+    """The operation that makes a port's switch a provider network."""
+    columns = {"logical_port": f"ln-{port}", "type": "localnet", "datapath": binding_of(far, port).datapath, "tunnel_key": 8}
+    return Insert(sb.PortBinding, columns)
+
+
 @pytest.mark.parametrize("is_provider", [False, True])
-def test_a_router_waits_with_its_switch_unless_that_is_a_provider_network(both, is_provider):
-    localnet = {"logical_port": "ln", "type": "localnet", "datapath": binding_of(both, "vm-a").datapath, "tunnel_key": 8}
-    commit(both, *new_router(both, 9), *([Insert(sb.PortBinding, localnet)] if is_provider else []))
+@pytest.mark.parametrize("is_one_transaction", [False, True])
+def test_a_router_waits_with_its_switch_but_on_a_provider_network_only_for_shared_transactions(both, is_provider, is_one_transaction):
+    commit(both, *new_router(both, 9), *([localnet(both, "vm-a")] if is_provider else []))
     both.run()
-    stall(both, *new_set(both, 1), Delete(sb.LogicalFlow, [Condition("priority", "==", 5)]))
-    assert (guarded(both), has_flow(both, 5)) == (0, not is_provider)
+    removal = Delete(sb.LogicalFlow, [Condition("priority", "==", 5)])
+    if is_one_transaction:
+        stall(both, *new_set(both, 1), removal)
+    else:
+        with unanswered():
+            stall(both, *new_set(both, 1))
+            stall(both, removal)
+    assert (guarded(both), has_flow(both, 5)) == (0, is_one_transaction or not is_provider)
     both.run()
     assert (guarded(both), has_flow(both, 5)) == (1, False)
+
+
+def test_a_transaction_is_held_as_a_whole_across_provider_networks(both):
+    commit(both, *new_router(both, 9), localnet(both, "vm-a"), localnet(both, "vm-b"))
+    both.run()
+    router = binding_of(both, "r9").datapath
+    with unanswered():
+        stall(both, *guard(both, "vm-b", "b", ("10.0.0.1",)), flow(router, 88))
+        stall(both, flow(binding_of(both, "vm-a").datapath, 99))
+    assert (guarded(both), has_flow(both, 88), has_flow(both, 99)) == (0, False, True)
+    assert {(guarded(both), has_flow(both, 88)) for _ in both.turns()} == {(0, False), (1, True)}
+
+
+@pytest.mark.parametrize(
+    "columns",
+    [{"port_security": ()}, {"parent_port": "vm-a"}, {"tag": 8}, {"options": {"peer": "other"}}],
+    ids=lambda columns: min(columns),
+)
+def test_the_settings_of_a_port_change_with_the_acl_of_their_transaction(both, columns):
+    port = {"logical_port": "old", "datapath": binding_of(both, "vm-a").datapath, "tunnel_key": 9, "tag": 7}
+    commit(both, Insert(sb.PortBinding, {**port, "port_security": ("02:00:00:00:00:01",)}))
+    both.run()
+    ref, ((column, value),) = binding_of(both, "old").uuid, columns.items()
+    stall(both, *new_set(both, 1), Update(sb.PortBinding, by_uuid(ref), columns))
+    seen = {(guarded(both), getattr(both.agent.db.get(sb.PortBinding, ref), column) == value) for _ in both.turns()}
+    assert seen == {(0, False), (1, True)}
 
 
 def test_a_host_stops_copying_all_sets_when_the_changes_have_ended(both):
