@@ -117,6 +117,15 @@ class IpsecMonitor(NamedTuple):
 IPSEC_MONITOR = "ipsec"
 
 
+class Expiring(NamedTuple):
+    """A sentence for each of this host's certificates that expires soon."""
+
+    lines: tuple[str, ...]
+
+
+CERTIFICATES = "certificates"
+
+
 class Activated(NamedTuple):
     """The VM of a migrating port has sent packets here; the reference is the Port_Binding's."""
 

@@ -13,7 +13,7 @@ from pyovn.controller.binding.ports import VIF, is_here, place_here
 from pyovn.controller.evpn.switches import SWITCHES, config_of, local_address, parse_local_address
 from pyovn.controller.evpn.tunnels import udp_port
 from pyovn.controller.evpn.vteps import UDP_PORTS, Vtep
-from pyovn.controller.facts import IPSEC_MONITOR, Contested, IpsecMonitor
+from pyovn.controller.facts import IPSEC_MONITOR, Contested, Expiring, IpsecMonitor
 from pyovn.controller.host.chassis import chassis_ref, holder_of, own_encapsulations, private_ref, set_keys
 from pyovn.controller.host.encaps import common_type, is_neighbor
 from pyovn.controller.host.interfaces import interface_of, ofport, wanted_version
@@ -119,6 +119,13 @@ def _of_encryption(db: Engine, ref: str) -> Iterator[Problem]:
         yield Problem("encaps", logging.ERROR, fact, remedy)
     if monitor is not None and not monitor.is_running:
         yield Problem("encaps", logging.ERROR, f"{clear}: ovs-monitor-ipsec does not run on this host", "systemctl start openvswitch-ipsec")
+
+
+def _of_certificates(db: Engine, ref: str) -> Iterator[Problem]:
+    """Certificates that expire soon. The daemon logs those daily."""
+    expiring = db.get(Expiring, ref)
+    for line in expiring.lines if expiring else ():
+        yield Problem("main", logging.DEBUG, line, "ovn-ctl renew-central  # and then on each host: ovn-ctl renew-host")
 
 
 def _of_evpn(db: Engine, _: str) -> Iterator[Problem]:
@@ -239,6 +246,7 @@ PROBLEMS = each(
     (SETTINGS, _of_setting),
     (vswitch.OpenvSwitch, tunnel_problems),
     (vswitch.OpenvSwitch, _of_encryption),
+    (Expiring, _of_certificates),
     (vswitch.OpenvSwitch, _of_mappings),
     (vswitch.OpenvSwitch, _of_evpn),
     (SWITCHES, _of_vni),

@@ -10,6 +10,10 @@ MANY = 1000
 
 LEFT_OUT, REMOTE_ERRORS = "debug/left-out", "ovsdb-server/remote-errors"
 """The commands by which `ovn-ctl status_…` learns what keeps a daemon from its work."""
+EXPIRING = "list-expiring-certificates"
+"""The command that prints a line for each of a daemon's certificates that expires within 30 days."""
+REVOCATION_FILE = "ovsdb-server/get-revocation-file"
+"""The command by which `ovn-ctl remove-host` learns whether a server refuses revoked certificates."""
 CHASSIS_STATUS, CHASSIS_READY, CHASSIS_FAILED = "chassis-status", "ready", "failed: "
 """The command by which ovn-controller tells whether its host is a usable chassis, its answer if so, and how a lasting failure begins."""
 CHASSIS_UNREGISTERED = f"{CHASSIS_FAILED}not registered: "

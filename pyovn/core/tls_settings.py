@@ -3,7 +3,15 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from datetime import UTC, datetime
 from typing import Protocol
+
+EXPIRY_WARNING_S = 30 * 86400
+
+
+def format_time(seconds: float) -> str:
+    """A Unix time, for messages about certificates."""
+    return f"{datetime.fromtimestamp(seconds, UTC):%Y-%m-%d %H:%M} UTC"
 
 
 class GivenOptions(Protocol):
@@ -54,6 +62,20 @@ class Identity:
     def version(self) -> int:
         """A number that grows when existing connections use an old certificate or CA."""
         return 0
+
+    @property
+    def revocation_file(self) -> str:
+        """The file with the revoked certificates of clients, which need not exist; "" if clients are not verified."""
+        return ""
+
+    def expiry_times(self) -> dict[str, int]:
+        """The Unix time at which the certificate and the CA certificate expire, by their files."""
+        return {}
+
+    def expiring(self, wall_s: float) -> tuple[str, ...]:
+        """A sentence for each of those that expires within 30 days, or has expired."""
+        soon = sorted((file, end) for file, end in self.expiry_times().items() if end < wall_s + EXPIRY_WARNING_S)
+        return tuple(f"the certificate {file} {'expired' if end < wall_s else 'expires'} at {format_time(end)}" for file, end in soon)
 
     def withdraw_deleted(self, now: float) -> None:
         """Stop using a key or certificate whose file has been missing for some seconds, as seen by repeated calls."""

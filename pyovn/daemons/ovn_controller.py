@@ -8,7 +8,7 @@ from dataclasses import replace as with_fields
 from pyovn.cli.options import Option
 from pyovn.controller.commands import register
 from pyovn.controller.controller import Controller
-from pyovn.controller.facts import IPSEC_MONITOR, IpsecMonitor
+from pyovn.controller.facts import CERTIFICATES, IPSEC_MONITOR, Expiring, IpsecMonitor
 from pyovn.controller.facts import Process as Facts
 from pyovn.controller.host.settings import bridge_name, integration_bridge, is_on, setting
 from pyovn.controller.injection import injected
@@ -16,6 +16,7 @@ from pyovn.controller.network import is_encrypted
 from pyovn.core.machine import NEVER
 from pyovn.core.management import CommandError
 from pyovn.core.tls_settings import TlsSettings
+from pyovn.daemons.expiry import ExpiryWatch
 from pyovn.daemons.process import DaemonProcess, SwitchSession
 from pyovn.daemons.standby import offer_cluster_reset, offer_left_out
 from pyovn.logical.lexer import LogicalError
@@ -52,6 +53,7 @@ class Agent:
         self._tls_version = 0
         self._look_again_at = 0.0
         self._monitor_at = 0.0
+        self.expiry = ExpiryWatch(process)
 
     def turn(self, now: float) -> bool:
         """See `Task`."""
@@ -59,6 +61,7 @@ class Agent:
         if now >= self._monitor_at:
             self._monitor_at = now + LOOK_AGAIN_S
             self.machine.know(IpsecMonitor, IPSEC_MONITOR, IpsecMonitor(self._process.is_running("ovs-monitor-ipsec")))
+            self.machine.know(Expiring, CERTIFICATES, Expiring(lines) if (lines := self.expiry.lines()) else None)
         self.machine.tick(now)
         if self.machine.is_catching_up:
             return True
@@ -129,7 +132,9 @@ def setup(process: DaemonProcess) -> Controller:
     name, world = process.options.last("chassis", "") or overriding_name(process), process.world
     facts = Facts(name, process.hostname, world.now_ms(), _local_mac(world.new_uuid()))
     machine = Controller(southbound, switchdb, switch.channel, facts, world.now_ms)
-    process.add_timed("flow-generation", Agent(process, machine, southbound, switch))
+    agent = Agent(process, machine, southbound, switch)
+    process.add_timed("flow-generation", agent)
+    process.loop.add(agent.expiry)
     register(process.commands, machine, lambda: southbound.connected, process.exit)
     offer_cluster_reset(process.commands, {"sb": southbound})
     offer_left_out(process.commands, lambda: (*machine.sb.left_out, *machine.ovs.left_out))

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from pyovn.cli.options import Option
+from pyovn.core.management import REVOCATION_FILE
 from pyovn.daemons.dbserver import DatabaseServer, exists
+from pyovn.daemons.expiry import ExpiryWatch
 from pyovn.daemons.ovsdb_server_commands import Desk, RestartState, register
 from pyovn.daemons.process import DaemonProcess, ProgramError
 from pyovn.ovsdb.errors import OvsdbError
@@ -28,6 +30,8 @@ def setup(process: DaemonProcess, memory: RestartState | None = None) -> Databas
     file = process.options.last("config-file", "")
     desk = Desk(process, databases, memory, process.absolute(file) if file else "")
     register(process.commands, desk)
+    process.commands.register(REVOCATION_FILE, lambda _: f"{process.network.tls.revocation_file}\n")
+    process.loop.add(ExpiryWatch(process))
     if desk.file:
         _read_file(process, desk)
     elif not desk.recall():

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from datetime import datetime
 from functools import partial
 
+from pyovn.core.tls_settings import EXPIRY_WARNING_S
 from pyovn.doctor.node import NORTHBOUND, SOUTHBOUND, SWITCH, Node
 from pyovn.doctor.system import CannotCheck, Finding
 from pyovn.schemas.sb_settings import GlobalOptions
@@ -15,7 +16,7 @@ from pyovn.why.words import some_of
 
 SETTLING_S = 0.5
 """A daemon that is behind gets this much time to catch up."""
-EXPIRY_WARNING_DAYS, DAY_S = 30, 86400
+DAY_S = 86400
 
 
 def _failure(read: Callable[[], object]) -> str:
@@ -117,6 +118,6 @@ def certificates(node: Node) -> Iterator[Finding]:
     for path in sorted(set(files) - {"none"}):
         end = node.system.run("openssl", "x509", "-noout", "-enddate", "-in", path).strip().partition("=")[2]
         days = (calendar.timegm(datetime.strptime(end, "%b %d %H:%M:%S %Y GMT").timetuple()) - node.system.now()) / DAY_S
-        if days < EXPIRY_WARNING_DAYS:
+        if days * DAY_S < EXPIRY_WARNING_S:
             problem = f"the certificate {path} " + (f"expires in {int(days)} days" if days > 0 else "has expired")
-            yield Finding(problem, f"it is valid until {end}", "ovs-pki req+sign NAME  # on the machine with the certificate authority")
+            yield Finding(problem, f"it is valid until {end}", "ovn-ctl renew-central  # and then on each host: ovn-ctl renew-host")

@@ -7,19 +7,21 @@ import os
 import sys
 from collections.abc import Callable, Container, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from pyovn.cli.services import ovn, ovs
 from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, ovn_defaults, ovs_defaults
 from pyovn.core.number import whole_number
-from pyovn.programs.services import commands, invite, service, systemd
+from pyovn.programs.services import commands, invitation_server, invite, renewal, service, systemd
 from pyovn.programs.services.command_line import check_restart, folders, own_folders, run_command, start, stop
 from pyovn.programs.services.commands import ServiceError, say
 from pyovn.programs.services.database_files import check_backup, replace_file
 from pyovn.programs.services.exclusive import exclusive, uninterrupted
-from pyovn.programs.services.invitation import parse_token
-from pyovn.programs.services.join import Membership, redeem
+from pyovn.programs.services.invitation import MAX_TOKEN, parse_token
+from pyovn.programs.services.join import Membership, external_id, redeem, vsctl
+from pyovn.programs.services.remove_host import remove_host
 from pyovn.programs.services.tunnel_endpoint import LOOPBACK, check_options, check_own, choose_endpoint
 from pyovn.runtime.io.folders import make_folders
 
@@ -42,11 +44,22 @@ Other commands:
   restore_X FILE      replace one server's database file with a backup, and restart it; the old file is kept
   join [REMOTE]       make this machine a host: start the switch and ovn-controller, connect to the southbound
                       database at REMOTE, and wait until the host is registered there
-  invite HOST         on the central node: enable TLS and RBAC for hosts, and print a one-time token for HOST
-  join TOKEN          join as that host, with a new key and certificate; - reads the token from standard input
   status_ovnnb        show whether a server is active or a backup; also status_ovnsb, status_ic_nb, status_ic_sb
   promote_ovnnb       make a backup active; demote_ovnnb: the reverse; also ..._ovnsb, ..._ic_nb, ..._ic_sb
   install-units [DIR] write units for systemd (default: /etc/systemd/system)
+
+Certificates and hosts, on the central node:
+  invite HOST         enable TLS and RBAC for hosts, and print a one-time token for HOST
+  list-invitations    print the unused invitations
+  cancel-invitation HOST
+                      make the unused tokens for HOST invalid
+  remove-host HOST    revoke the certificates of a chassis, and delete it; HOST is its name or its hostname
+  list-certificates   print when the certificates of the CAs, this node and the hosts expire
+  renew-central       renew the certificates of the CAs and this node, and let hosts renew theirs
+
+On a host:
+  join TOKEN          join as the invited host, with a new key and certificate; - reads the token from standard input
+  renew-host          renew this host's certificates, after renew-central
 
 Options:
   --enable                            start_northd, start_controller, join: start it under systemd, now and at every boot
@@ -64,8 +77,11 @@ Options:
                                       with --ovn-northd-... and --ovn-nb-db-...
   --encap-ip=IP, --encap-type=TYPE    join: this host's tunnel endpoint, and the tunnel type (default: geneve)
   --timeout=SECONDS                   join: how long to wait for the registration (default: 30); 0 does not wait
-  --valid-for=SECONDS                 invite: how long the token is valid (default: 3600)
-  --invite-port=PORT                  invite: the port for redeeming tokens (default: 6649)
+  --ovn-controller-system-id=NAME     the chassis name; join stores it
+  --valid-for=SECONDS                 invite, renew-central: how long hosts have time (default: 3600)
+  --invite-port=PORT                  invite, renew-central, renew-host: the port for getting certificates (default: 6649)
+  --replace                           invite: allow a name that is in use; using the token revokes its earlier certificates
+  --force                             remove-host: revoke a name that has neither a chassis nor a recorded certificate
   --invite-remote=REMOTES             invite: the southbound servers that the host will use (default: this one)
   --rotate[=SIZE[,FILES]]             begin a new log at this size, and keep this many old ones (default: 10M,5)
   --no-monitor                        do not restart a daemon that crashes
@@ -76,8 +92,10 @@ Options:
 SERVERS = {"nb_ovsdb": "nb", "sb_ovsdb": "sb", "ic_nb_ovsdb": "ic-nb", "ic_sb_ovsdb": "ic-sb", "sb_relay_ovsdb": "sb-relay"}
 GROUPS = {"ovsdb": ("nb_ovsdb", "sb_ovsdb"), "ic_ovsdb": ("ic_nb_ovsdb", "ic_sb_ovsdb")}
 ROLES = {"ovnnb": "nb", "ovnsb": "sb", "ic_nb": "ic-nb", "ic_sb": "ic-sb"}
+SOUTHBOUND_SERVER = "ovsdb-server-sb"
+"""The invitation server starts and stops with this daemon."""
 UNITS = {"northd": "ovn-central", "controller": "ovn-host"}
-OF_THIS_CALL = {"enable": "no", "encap-ip": "", "encap-type": "", "timeout": "30", **invite.OPTIONS}
+OF_THIS_CALL = {"enable": "no", "encap-ip": "", "encap-type": "", "timeout": "30", "force": "no", **invite.OPTIONS}
 """Options that are not passed on to units, with their defaults."""
 FOR_THE_SWITCH = ("db-sock", "monitor", "rotate")
 """Options that `join` passes on to ovs-ctl."""
@@ -136,11 +154,15 @@ class Control:
             self._stop_for_restart(what)
         for daemon in self.daemons(what):
             start(daemon, self.settings, self.ovn)
+            if daemon.name == SOUTHBOUND_SERVER:
+                invitation_server.resume(self.ovn)
         return 0
 
     def stop(self, what: str, *words: str) -> int:
         """Stop daemons."""
         for daemon in reversed(self.daemons(what)):
+            if daemon.name == SOUTHBOUND_SERVER:
+                invitation_server.stop(self.ovn)
             stop(daemon, self.settings, *words)
         return 0
 
@@ -177,6 +199,8 @@ class Control:
         options = {**self.settings.options, f"db-{SERVERS[what]}-detach": "no"}
         server = ovn.server(SERVERS[what], Settings(options, extra=self.settings.extra))
         own_folders(server, self.ovn)
+        if server.name == SOUTHBOUND_SERVER:
+            invitation_server.resume(self.ovn)
         service.become(server, say)
         return 0
 
@@ -233,22 +257,28 @@ class Control:
         check_options("" if is_token else remote, self.settings["encap-ip"], self.settings["encap-type"])
         if (timeout_s := whole_number(self.settings["timeout"], -1)) not in range(86400):
             raise ServiceError("--timeout must be a number of seconds, less than a day")
+        if not (name := self.settings["ovn-controller-system-id"]).isprintable() or {*name} & {*'"\\'}:
+            raise ServiceError("--ovn-controller-system-id: a name cannot have quotes, backslashes or control characters")
+        if self.settings.is_on("enable"):
+            systemd.need_systemd()
         if is_token:
-            remote, tls_files = self._redeem(sys.stdin.readline().strip() if remote == "-" else remote)
+            name, (remote, tls_files) = self._redeem(sys.stdin.readline(2 * MAX_TOKEN).strip() if remote == "-" else remote, name)
+        if name:
+            self._take_name(name)
         if self.settings.is_on("enable"):
             defaults = Settings(ovs_defaults(self.ovs))
             daemons = ovs.server(defaults, self.ovs), ovs.switch(defaults, self.ovs)
             systemd.enable("openvswitch-switch", self._given(FOR_THE_SWITCH), daemons)
         commands.run("ovs-ctl", "start", *self._given(FOR_THE_SWITCH))
         if tls_files:
-            self._vsctl("set-ssl", *tls_files)
-        before = self._external_id
+            vsctl(self.settings, "set-ssl", *tls_files)
+        before = partial(external_id, self.settings)
         remote = remote or before("ovn-remote") or self.settings["ovn-northd-sb-db"]
         kept = before("ovn-encap-ip") if remote == before("ovn-remote") else ""
         address = self.settings["encap-ip"] or (kept if kept != LOOPBACK else "") or choose_endpoint(remote)
         kind = self.settings["encap-type"] or before("ovn-encap-type") or "geneve"
         ids = {"ovn-remote": remote, "ovn-encap-type": kind, "ovn-encap-ip": address}
-        self._vsctl("set", "Open_vSwitch", ".", *(f'external_ids:{key}="{value}"' for key, value in ids.items()))
+        vsctl(self.settings, "set", "Open_vSwitch", ".", *(f'external_ids:{key}="{value}"' for key, value in ids.items()))
         say(f"This host uses the southbound database {remote}. Its tunnel endpoint is {address}.")
         if address == LOOPBACK and not self.settings["encap-ip"]:
             say("This host has no default route. Before other hosts join, name its address: ovn-ctl join --encap-ip=IP")
@@ -258,30 +288,33 @@ class Control:
             bridge = before("ovn-bridge") or "br-int"
             service.await_chassis(ovn.controller(self.settings, self.ovn), timeout_s)
             check_own(address)
-            self._vsctl(f"--timeout={timeout_s}", "wait-until", "bridge", bridge)
+            vsctl(self.settings, f"--timeout={timeout_s}", "wait-until", "bridge", bridge)
             say(f"VMs can be added to {bridge}.")
         return 0
 
-    def _redeem(self, text: str) -> Membership:
-        """Get a certificate, and take its name for the chassis, as RBAC demands."""
-        token, name = parse_token(text), ""
-        if self.settings.is_on("enable"):
-            systemd.need_systemd()
-        with contextlib.suppress(ServiceError):
-            name = self._external_id("ovn-remote") and self._external_id("system-id")
-        if name not in ("", token.host):
-            raise ServiceError(f"the token is for {token.host}, but this host is the chassis {name}: invite it by that name")
-        membership = redeem(token, Path(self.ovn.settings).absolute())
-        service.hand_over(self.settings["ovn-user"], membership.tls_files[0])
+    def _take_name(self, name: str) -> None:
+        """Store the chassis name for ovs-ctl. A running ovn-controller first deletes the chassis of another name."""
+        controller = self.daemons("controller")
+        if any(map(service.pid_of, controller)) and external_id(self.settings, "system-id") != name:
+            with exclusive(controller, self.settings):
+                self.stop("controller")
         make_folders(self.ovs.settings)
-        Path(self.ovs.settings, "system-id.conf").write_text(f"{token.host}\n")
-        return membership
+        Path(self.ovs.settings, "system-id.conf").write_text(f"{name}\n")
 
-    def _vsctl(self, *words: str) -> str:
-        return commands.run("ovs-vsctl", f"--db=unix:{self.settings['db-sock']}", "--no-wait", *words)
-
-    def _external_id(self, key: str) -> str:
-        return self._vsctl("--if-exists", "get", "Open_vSwitch", ".", f"external_ids:{key}").strip().strip('"')
+    def _redeem(self, text: str, name: str) -> tuple[str, Membership]:
+        """Get a certificate for the chassis name, as RBAC demands. A host keeps its name, and a new one takes the token's."""
+        token = parse_token(text)
+        with contextlib.suppress(ServiceError):
+            name = name or (external_id(self.settings, "ovn-remote") and external_id(self.settings, "system-id"))
+        name = name or token.host
+        try:
+            membership = redeem(token, Path(self.ovn.settings).absolute(), name)
+        except ServiceError as error:
+            if name == token.host:
+                raise
+            raise ServiceError(f"the token is for {token.host}, and this host is the chassis {name}: {error}") from None
+        service.hand_over(self.settings["ovn-user"], membership.tls_files[0])
+        return name, membership
 
 
 def role_of(server: Daemon) -> str:
@@ -301,6 +334,23 @@ def run(arguments: Sequence[str], env: Mapping[str, str]) -> int:
     return run_command(NAME, HELP, arguments, defaults, lambda settings: command(Control(settings, ovn_, ovs_), settings.words))
 
 
+ABOUT_HOSTS: dict[str, Callable[[Settings, Folders], None]] = {
+    "invite": invite.invite, "list-invitations": invite.list_invitations, "cancel-invitation": invite.cancel_invitation,
+    "remove-host": remove_host, "list-certificates": renewal.list_certificates, "renew-central": renewal.renew_central,
+    "renew-host": renewal.renew_host,
+}  # fmt: skip
+
+
+def _about_hosts(control: Control, words: Sequence[str]) -> int:
+    if control.settings.unknown and words[0] != "invite":
+        # The unknown option has been reported. Older commands go on after that, as upstream's do.
+        return 1
+    if len(words) > 1 and words[0].startswith(("list-", "renew-")):
+        raise ServiceError(f"{words[0]} takes no arguments")
+    ABOUT_HOSTS[words[0]](control.settings, control.ovn)
+    return 0
+
+
 def command(control: Control, words: Sequence[str]) -> int:
     """Carry out a command."""
     if not words:
@@ -309,9 +359,8 @@ def command(control: Control, words: Sequence[str]) -> int:
         raise ServiceError("--enable is for start_northd, start_controller and join")
     if words[0] == "join":
         return control.join()
-    if words[0] == "invite":
-        say(invite.invite(control.settings, control.ovn))
-        return 0
+    if words[0] in ABOUT_HOSTS:
+        return _about_hosts(control, words)
     if words[0] == "install-units":
         for file in systemd.install_units(Path(words[1] if len(words) > 1 else systemd.UNIT_FOLDER)):
             say(f"Wrote {file}.")

@@ -11,6 +11,8 @@ import uuid
 from pathlib import Path
 from tempfile import NamedTemporaryFile, TemporaryDirectory
 
+from pyovn.runtime.certificates import Certificate, read_certificate
+
 AUTHORITIES = {"controller": "controllerca", "switch": "switchca"}
 DAYS = "3650"
 BITS = 2048
@@ -76,7 +78,7 @@ def openssl(*words: str, text: str = "") -> str:
     """Run openssl with `text` as its input; returns its output."""
     if shutil.which("openssl") is None:
         raise PkiError("openssl is missing (Debian: apt install openssl)")
-    done = subprocess.run(["openssl", *words], input=text, capture_output=True, text=True, check=False)
+    done = subprocess.run(["openssl", *words], input=text, capture_output=True, text=True, errors="replace", check=False)
     if done.returncode:
         lines = done.stderr.strip().splitlines()
         reason = next((line for line in lines if "error" in line.lower()), "failed")
@@ -125,21 +127,28 @@ def make_authorities(pki: Path, bits: int, *, force: bool) -> None:
     """Make both authorities, one for switches' certificates and one for controllers'."""
     if pki.exists() and not force:
         raise PkiError(f"{pki} already exists and --force not specified")
-    for authority in AUTHORITIES.values():
-        private = pki / authority / "private"
-        private.mkdir(parents=True, exist_ok=True)
-        private.chmod(0o700)
-        _new_key(private / "cakey.pem", bits)
-        (pki / authority / "newcerts").mkdir(exist_ok=True)
-        (pki / authority / "index.txt").write_text("")
-        (pki / authority / "ca.cnf").write_text(SIGNING)
-        with TemporaryDirectory() as folder:
-            name = f"OVS {authority} CA Certificate ({time.strftime('%Y %b %d %H:%M:%S')})"
-            configuration = _configuration(folder, authority, name, "none")
-            openssl(
-                "req", "-x509", "-new", "-config", configuration, "-extensions", "authority", "-sha512", "-days", DAYS,
-                "-key", str(private / "cakey.pem"), "-out", str(pki / authority / "cacert.pem"),
-            )  # fmt: skip
+    for kind in AUTHORITIES:
+        make_authority(pki, kind, bits)
+
+
+def make_authority(pki: Path, kind: str, bits: int) -> None:
+    """Make the authority for switches or controllers. Its certificate is written last."""
+    authority = AUTHORITIES[kind]
+    private = pki / authority / "private"
+    private.mkdir(parents=True, exist_ok=True)
+    private.chmod(0o700)
+    _new_key(private / "cakey.pem", bits)
+    (pki / authority / "newcerts").mkdir(exist_ok=True)
+    (pki / authority / "index.txt").write_text("")
+    (pki / authority / "ca.cnf").write_text(SIGNING)
+    with TemporaryDirectory() as folder:
+        name = f"OVS {authority} CA Certificate ({time.strftime('%Y %b %d %H:%M:%S')})"
+        configuration = _configuration(folder, authority, name, "none")
+        certificate = openssl(
+            "req", "-x509", "-new", "-config", configuration, "-extensions", "authority", "-sha512", "-days", DAYS,
+            "-key", str(private / "cakey.pem"),
+        )  # fmt: skip
+    write(pki / authority / "cacert.pem", certificate, is_private=False)
 
 
 def request(name: str, bits: int, *, force: bool, is_unique: bool) -> None:
@@ -150,9 +159,14 @@ def request(name: str, bits: int, *, force: bool, is_unique: bool) -> None:
     with_id = f"{subject} id:{uuid.uuid4()}"
     common = subject if is_unique or len(with_id) > MAX_NAME else with_id
     _new_key(key, bits)
+    wanted.write_text(request_for(key, subject, common))
+
+
+def request_for(key: Path, subject: str, common: str = "") -> str:
+    """The text of a request for an existing key."""
     with TemporaryDirectory() as folder:
-        configuration = _configuration(folder, UNIT, common, subject)
-        openssl("req", "-new", "-config", configuration, "-reqexts", "request", "-key", str(key), "-out", str(wanted))
+        configuration = _configuration(folder, UNIT, common or subject, subject)
+        return openssl("req", "-new", "-config", configuration, "-reqexts", "request", "-key", str(key))
 
 
 def authority_of(pki: Path, kind: str) -> Path:
@@ -172,31 +186,72 @@ def sign(name: str, pki: Path, kind: str, *, force: bool) -> None:
     if not wanted.exists():
         raise PkiError(f"{wanted} does not exist")
     _free(certificate, force=force)
+    certificate.write_text(_sign_request(wanted.read_text(), _subject_of(name), authority)[0])
+
+
+def _fresh() -> tuple[str, ...]:
+    """The options of `openssl x509` for a certificate that begins now."""
+    return "-set_serial", f"0x{uuid.uuid4().hex}", "-sha512", "-days", DAYS
+
+
+def _sign_request(wanted: str, dns: str, authority: Path) -> tuple[str, Certificate]:
+    """Sign the text of a request, and record the result in `newcerts` and `index.txt`, as `openssl ca` does."""
+    signer = "-CA", str(authority / "cacert.pem"), "-CAkey", str(authority / "private" / "cakey.pem")
     with TemporaryDirectory() as folder:
-        configuration = _configuration(folder, "", "", _subject_of(name))
-        openssl(
-            "x509", "-req", "-in", str(wanted), "-CA", str(authority / "cacert.pem"), "-CAkey", str(authority / "private" / "cakey.pem"),
-            "-set_serial", f"0x{uuid.uuid4().hex}", "-sha512", "-days", DAYS, "-extfile", configuration, "-extensions", "member",
-            "-out", str(certificate),
-        )  # fmt: skip
+        extensions = "-extfile", _configuration(folder, "", "", dns), "-extensions", "member"
+        text = openssl("x509", "-req", *signer, *extensions, *_fresh(), text=wanted)
+    said = openssl("x509", "-noout", "-serial", "-subject", "-nameopt", "compat", text=text)
+    serial, subject = (line.partition("=")[2] for line in said.splitlines())
+    copy = authority / "newcerts" / f"{serial}.pem"
+    copy.parent.mkdir(exist_ok=True)
+    write(copy, text, is_private=False)
+    certificate = read_certificate(copy)
+    end = time.gmtime(certificate.ends)
+    stamp = time.strftime(f"{'%y' if end.tm_year < 2050 else '%Y'}%m%d%H%M%SZ", end)
+    with (authority / "index.txt").open("a") as index:
+        index.write(f"V\t{stamp}\t\t{serial}\tunknown\t{subject}\n")
+    return text, certificate
 
 
-def certify(wanted: str, host: str, pki: Path) -> str:
+def requested_name(wanted: str) -> str:
+    """The host that the text of a request is for; empty if its subject has any other form than that of `request_for`."""
+    subject = openssl("req", "-noout", "-subject", "-nameopt", "RFC2253", text=wanted).strip()
+    found = re.fullmatch(rf"subject=CN=([\w.-]+),OU={UNIT},O=Open vSwitch", subject)
+    return found[1] if found else ""
+
+
+def certify(wanted: str, host: str, pki: Path) -> tuple[str, Certificate]:
     """A switch's certificate for the text of a request, which must be for this name and no other. Its extensions are not taken."""
-    if openssl("req", "-noout", "-subject", "-nameopt", "RFC2253", text=wanted).strip() != f"subject=CN={host},OU={UNIT},O=Open vSwitch":
+    if not host or requested_name(wanted) != host:
         raise PkiError(f"the request is not for {host}")
-    with TemporaryDirectory() as folder:
-        Path(folder, f"{host}-req.pem").write_text(wanted)
-        sign(f"{folder}/{host}", pki, "switch", force=False)
-        return Path(folder, f"{host}-cert.pem").read_text()
+    return _sign_request(wanted, host, authority_of(pki, "switch"))
+
+
+def renewed(certificate: str, key: str, pki: Path, kind: str) -> str:
+    """A certificate with the same name and key as that in a file, whose validity begins now."""
+    wanted = openssl("x509", "-x509toreq", "-in", certificate, "-signkey", key)
+    return _sign_request(wanted, read_certificate(certificate).name, authority_of(pki, kind))[0]
+
+
+def renewed_authority(pki: Path, kind: str) -> str:
+    """The same for an authority's own certificate."""
+    authority = authority_of(pki, kind)
+    return openssl("x509", "-in", str(authority / "cacert.pem"), "-signkey", str(authority / "private" / "cakey.pem"), *_fresh())
 
 
 def write(file: Path, text: str, *, is_private: bool) -> None:
-    """Replace a file at once. Only its owner can read a private one, also while it is written."""
+    """Replace a file at once, and durably. Only its owner can read a private one, also while it is written."""
     with NamedTemporaryFile("w", encoding="utf-8", dir=file.parent, prefix=".", delete=False) as new:
         new.write(text)
+        new.flush()
         os.fchmod(new.fileno(), 0o600 if is_private else 0o644)
+        os.fsync(new.fileno())
     os.replace(new.name, file)
+    folder = os.open(file.parent, os.O_RDONLY)
+    try:
+        os.fsync(folder)
+    finally:
+        os.close(folder)
 
 
 def self_sign(name: str, *, force: bool) -> None:

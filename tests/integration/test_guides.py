@@ -9,7 +9,8 @@ from tests.waiting import PATIENCE_S, eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
-REPLACE = "docs/guides/replace-host.md"
+TLS, REPLACE = "docs/guides/tls.md", "docs/guides/replace-host.md"
+CHASSIS = "ovn-sbctl --bare --columns=_uuid,name find Chassis hostname=host2"
 FLOATING_IP = f"ping -c 1 -w {PATIENCE_S} 203.0.113.20"
 
 
@@ -37,15 +38,14 @@ def test_provider_network_firewall_tls_and_replacing_a_host():
         assert not is_open(hosts, "198.51.100.9")
         eventually(lambda: is_open(hosts, "192.0.2.4"))
 
-        follow(hosts, blocks("docs/guides/tls.md", "Close the unencrypted port", "Invite a host"))
-        assert run(hosts, "host1", "ovn-nbctl --wait=hv sync; ovn-sbctl --bare --columns=target list Connection").startswith("pssl:")
+        chassis = run(hosts, "host1", CHASSIS)
+        follow(hosts, blocks(TLS, "Invite a host", "Close the unencrypted port", "Renew certificates"))
+        assert run(hosts, "host1", "ovn-nbctl --wait=hv sync; ovn-sbctl --bare --columns=target list Connection") == "pssl:6652:192.0.2.1\n"
+        assert run(hosts, "host1", CHASSIS) == chassis
         run(hosts, "outside", FLOATING_IP)
 
-        follow(hosts, blocks(REPLACE, "Remove a running host"))
-        eventually(lambda: hostnames(hosts) == ["host1"])
-        run(hosts, "host2", "ovn-ctl join")
-        eventually(lambda: hostnames(hosts) == ["host1", "host2"])
-        run(hosts, "host2", "ovn-appctl -t ovn-controller exit --restart; ip link set eth0 down")
-        follow(hosts, blocks(REPLACE, "Remove a failed host", "Join the new host"))
+        follow(hosts, blocks(REPLACE, "Remove the host"))
+        eventually(lambda: "no connection to the southbound database" in run(hosts, "host2", "ovn-ctl status_controller"))
+        follow(hosts, blocks(REPLACE, "Stop the old machine", "Join the new host"))
         assert hostnames(hosts) == ["host1", "host3"]
         run(hosts, "outside", FLOATING_IP)

@@ -163,6 +163,7 @@ ip netns exec vm1 sh "$PINGS" 3 -i 0.2 10.0.0.2
 ovs-appctl dpif/show-provider
 for file in /run/*/RUN/*.pid; do echo "${file##*/}" $(awk '/^(Uid|CapEff|CapPrm)/ { print $2 }' "/proc/$(cat "$file")/status"); done
 grep -h 'Permission denied\\|not permitted' /run/*/LOG/*.log || true
+find /run/*/RUN /run/*/DB -name '*lock*' ! -user nobody -printf '%p is denied to the user\\n'
 """
 
 

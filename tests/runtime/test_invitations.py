@@ -1,74 +1,37 @@
 """`ovn-ctl invite` with a real southbound server on loopback: a token works once, for its name, until it expires, and only there."""
 
+import json
 import shutil
 import socket
-import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
-from pyovn.programs import ovn_ctl
 from pyovn.programs.services.commands import ServiceError
-from pyovn.programs.services.invitation import Application, Refusal, format_token, parse_token
-from pyovn.programs.services.invitation_server import Invitations
+from pyovn.programs.services.invitation import Application, Refusal, Token, format_token
 from pyovn.programs.services.join import apply, redeem
+from pyovn.programs.services.open_invitations import UNKNOWN
 from pyovn.runtime import pki
-from tests.runtime.processes import Place
+from tests.runtime.central import Central, running_central
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.skipif(not shutil.which("openssl"), reason="there is no openssl")
 
-
-class Central(Place):
-    @property
-    def env(self):
-        return {**super().env, "OVN_SYSCONFDIR": str(self.folder), "OVS_SYSCONFDIR": str(self.folder)}
-
-    @property
-    def invitations(self):
-        return Invitations(self.folder / "ovn/pki")
-
-    def ctl(self, *words):
-        return self.program([sys.executable, "-m", "pyovn.programs.ovn_ctl", *words])
-
-    def invite(self, host, *options):
-        ports = f"--db-sb-port={self.ports[0]}", f"--invite-port={self.ports[1]}"
-        done = self.ctl("invite", host, "--db-sb-addr=127.0.0.1", *ports, *options)
-        assert done.returncode == 0, done.stderr
-        return parse_token(done.stdout.strip())
-
-    def is_listening(self):
-        with socket.socket() as probe:
-            return probe.connect_ex(("127.0.0.1", self.ports[1])) == 0
-
-    def files(self):
-        return {path: path.read_bytes() for path in (self.folder / "ovn").rglob("*") if path.is_file()}
+EARLIER = Path(__file__).parents[1] / "api/data/invitations.json"
 
 
 @pytest.fixture(scope="module")
 def server(tmp_path_factory):
-    made = Central(tmp_path_factory.mktemp("central"))
-    # A socket that is bound but does not listen keeps its port from others, and yet lets a server with SO_REUSEADDR have it.
-    with socket.socket() as first, socket.socket() as second:
-        for holder in (first, second):
-            holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            holder.bind(("127.0.0.1", 0))
-        made.ports = first.getsockname()[1], second.getsockname()[1]
-        try:
-            assert made.ctl("start_sb_ovsdb", "--no-monitor").returncode == 0
-            yield made
-        finally:
-            made.ctl("stop_sb_ovsdb")
+    with running_central(tmp_path_factory.mktemp("central")) as made:
+        yield made
 
 
 @pytest.fixture
 def central(server):
     yield server
-    for file in server.invitations.folder.glob("*.json"):
-        file.unlink(missing_ok=True)
-    eventually(lambda: not server.is_listening())
+    server.forget_hosts()
 
 
 def request_for(folder, name):
@@ -84,8 +47,9 @@ def test_a_host_gets_tls_and_may_write_only_its_own_rows(central, tmp_path):
     client = f"--db={remote}", f"--private-key={key}", f"--certificate={certificate}", f"--ca-cert={authority}"
     assert central.run("ovn-sbctl", *client, "list", "SB_Global").returncode == 0
     assert "permission error" in central.run("ovn-sbctl", *client, "set", "SB_Global", ".", "nb_cfg=7").stderr
+    assert "CN=host1" in (central.folder / "ovn/pki/switchca/index.txt").read_text()
     eventually(lambda: not central.is_listening())
-    with pytest.raises(ServiceError, match="has been used, or has expired"):
+    with pytest.raises(ServiceError, match="has been used"):
         redeem(token, tmp_path / "again")
 
 
@@ -93,7 +57,7 @@ def test_of_many_that_try_at_once_one_gets_the_certificate(central, tmp_path):
     token, other, request = central.invite("host1"), central.invite("host2"), request_for(tmp_path, "host1")
     with ThreadPoolExecutor(6) as pool:
         tries = [pool.submit(apply, token, request) for _ in range(6)]
-    assert sorted(str(each.exception()) for each in tries) == ["None", *["the invitation is unknown, has been used, or has expired"] * 5]
+    assert sorted(str(each.exception()) for each in tries) == ["None", *[UNKNOWN] * 5]
     assert pki.name_in(apply(other, request_for(tmp_path, "host2")).certificate) == "host2"
 
 
@@ -109,7 +73,7 @@ def test_a_wrong_token_or_request_changes_nothing(central, tmp_path):
     }
     host = Central(tmp_path)
     for reason, text in wrong.items():
-        done = host.ctl("join", text)
+        done = host.run("ovn-ctl", "join", text)
         assert (done.returncode, done.stderr.count("\n")) == (1, 1) and reason in done.stderr
     with pytest.raises(ServiceError, match="openssl req"):
         apply(token, "no request")
@@ -128,7 +92,77 @@ def test_an_invitation_expires(central, tmp_path, monkeypatch):
     eventually(lambda: not central.is_listening())
 
 
-@pytest.mark.parametrize("words", [[], ["a b"], ["../a"], ["a" * 65], ["a", "--valid-for=0"], ["a", "--db-sb-addr=x"]])
-def test_a_wrong_command_line_makes_nothing(words, tmp_path, capsys):
-    assert ovn_ctl.run(["invite", *words], Central(tmp_path).env) == 1
-    assert list(tmp_path.iterdir()) == [] and capsys.readouterr().err.count("\n") == 1
+def test_invitations_are_listed_and_cancelled(central, tmp_path):
+    token, _ = central.invite("host1"), central.invite("host2")
+    assert [line.partition(": valid until ")[0] for line in central.must("list-invitations").splitlines()] == ["host1", "host2"]
+    central.must("cancel-invitation", "host1")
+    assert "host1" not in central.must("list-invitations")
+    with pytest.raises(ServiceError, match=UNKNOWN):
+        redeem(token, tmp_path)
+
+
+def test_a_name_in_use_needs_replace_and_loses_its_earlier_certificate(central, tmp_path):
+    token, spare = central.invite("host1"), central.invite("host1")
+    first = redeem(token, tmp_path / "first")
+    with pytest.raises(ServiceError, match="has been used"):
+        redeem(spare, tmp_path / "spare")
+    central.sbctl("chassis-add", "host2", "geneve", "192.0.2.2")
+    assert "host1 has a valid certificate" in central.refusal("invite", "host1")
+    assert "the chassis host2 exists" in central.refusal("invite", "host2")
+    token = central.invite("host1", "--replace")
+    assert central.accepts(first)
+    second = redeem(token, tmp_path / "second")
+    assert central.accepts(second) and not central.accepts(first)
+
+
+def test_a_token_for_a_hostname_certifies_that_hosts_chassis_name(central, tmp_path):
+    central.sbctl("chassis-add", "4f1c", "geneve", "192.0.2.2", "--", "set", "Chassis", "4f1c", "hostname=host2")
+    token = central.invite("host2")
+    with pytest.raises(ServiceError, match="the request is not for host2 or 4f1c"):
+        redeem(token, tmp_path, "other")
+    assert pki.name_in(Path(redeem(token, tmp_path, "4f1c").tls_files[1]).read_text()) == "4f1c"
+
+
+def test_each_listener_without_tls_is_reported_with_the_way_to_close_it(central):
+    central.sbctl("--id=@c", "create", "Connection", 'target="ptcp:0:127.0.0.1"', "--", "add", "SB_Global", ".", "connections", "@c")
+    central.start_server("nb", "--db-nb-create-insecure-remote=yes", "--db-nb-addr=127.0.0.1", "--db-nb-port=0")
+    northbound, southbound = (line for line in central.ctl("invite", "host1", *central.options).stderr.splitlines() if "Warning" in line)
+    central.must("stop_nb_ovsdb")
+    assert "OVN_Northbound accepts anybody at ptcp:0:127.0.0.1" in northbound and "--db-nb-create-insecure-remote" in northbound
+    central.sbctl(*southbound.partition("run: ovn-sbctl ")[2].split())
+    assert "Warning" not in central.ctl("invite", "host1", *central.options).stderr
+
+
+def test_an_invitation_of_an_earlier_release_is_served_whenever_the_database_starts(tmp_path):
+    """The sample has the files that `invite host1` of 26.3.3 wrote, with a later expiry, and its token. Its keys protect nothing."""
+    sample = json.loads(EARLIER.read_text())
+    with running_central(tmp_path / "central", is_started=False) as central:
+        for name, text in sample["files"].items():
+            file = central.folder / "ovn" / name.replace("PORT", str(central.ports[1]))
+            file.parent.mkdir(parents=True, exist_ok=True)
+            file.write_text(text)
+        central.start_server("sb")
+        central.must("stop_sb_ovsdb")
+        assert not central.is_listening()
+        central.start_server("sb")
+        _, (_, certificate, _) = redeem(Token(*sample["token"])._replace(port=central.ports[1]), tmp_path / "host")
+        pki.openssl("verify", "-no_check_time", "-CAfile", str(central.folder / "ovn/pki/switchca/cacert.pem"), certificate)
+
+
+BAD_COMMANDS = (
+    "invite", "invite ../a", f"invite {'a' * 65}", "invite a b", "invite a --valid-for=0", "invite a --db-sb-addr=x",
+    "invite a --invite-port=65536", "invite a --invite-remote=192.0.2.1", "list-invitations a", "list-invitations --all",
+    "cancel-invitation", "cancel-invitation ../a", "cancel-invitation nobody", "remove-host", "remove-host a b", "remove-host *",
+    "remove-host nobody", "remove-host host1 --dry-run", "list-certificates a", "renew-central a", "renew-central --valid-for=soon",
+    "renew-central --invite-port=0", "renew-central --db-sb-addr=x", "renew-central --days=9", "renew-host", "renew-host a",
+    "renew-host --invite-port=x", 'join --ovn-controller-system-id=a"b',
+)  # fmt: skip
+
+
+def test_a_wrong_command_line_gets_one_line_and_changes_nothing(central, tmp_path):
+    central.invite("host1")
+    before = central.files()
+    for line in BAD_COMMANDS:
+        for machine in (central, Central(tmp_path)):
+            machine.refusal(*line.split())
+    assert list(tmp_path.iterdir()) == [] and central.files() == before

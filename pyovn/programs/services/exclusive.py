@@ -13,6 +13,7 @@ from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Settings
 from pyovn.core.paths import lock_file_of
 from pyovn.programs.services.commands import TERMINAL_SIGNALS, ServiceError, warn
+from pyovn.programs.services.service import hand_over
 from pyovn.runtime.io.folders import make_folders
 
 PATIENCE_S, STEP_S = 300.0, 0.05
@@ -34,6 +35,7 @@ def exclusive(daemons: Iterable[Daemon], settings: Settings) -> Iterator[None]:
                 # The command itself reports a run directory that it cannot use.
                 continue
             locks.callback(os.close, lock)
+            hand_over(daemon.user, lock_file_of(daemon.pidfile))
             _acquire(lock, daemon)
         yield
 

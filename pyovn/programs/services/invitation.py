@@ -2,6 +2,8 @@
 
 The host connects by TLS, and checks the central node's certificate against the token's fingerprint before it says anything. Then it sends
 the token's secret with a request for a certificate, and gets a `Welcome` or a `Refusal`. Each message is a JSON array on a line.
+
+To renew its certificate, a host sends an empty secret. Both ends then verify each other's certificates by their CAs.
 """
 
 from __future__ import annotations
@@ -9,7 +11,8 @@ from __future__ import annotations
 import base64
 import json
 import re
-import ssl
+import socket
+import time
 from contextlib import suppress
 from hashlib import sha256
 from ipaddress import ip_address
@@ -19,10 +22,12 @@ from pyovn.programs.services.commands import ServiceError
 
 PORT = 6649
 TIMEOUT_S = 30.0
-MAX_MESSAGE = 1 << 16
+MAX_MESSAGE, MAX_TOKEN = 1 << 16, 1024
+"""Longer input is refused unparsed."""
 HOST_NAME = re.compile(r"\A[A-Za-z0-9][A-Za-z0-9_.-]{0,63}\Z")
 
 _PREFIX = "ovn1."
+_ADDRESS = re.compile(r"\A(?=.{1,61}\Z)[0-9A-Fa-f.:]+(%[\w-]+(\.\w+)?)?\Z")
 
 T = TypeVar("T", bound=tuple[object, ...])
 
@@ -68,7 +73,8 @@ def encode(message: tuple[object, ...]) -> bytes:
 def decode(data: bytes, kind: type[T]) -> T | None:
     """A message of this kind; None for anything else."""
     with suppress(ValueError, RecursionError):
-        if isinstance(values := json.loads(data), list) and [*map(type, values)] == [*get_type_hints(kind).values()]:
+        values = json.loads(data) if len(data) <= MAX_MESSAGE else None
+        if isinstance(values, list) and [*map(type, values)] == [*get_type_hints(kind).values()]:
             return kind(*values) if all(str(value).isascii() for value in values) else None
     return None
 
@@ -81,8 +87,9 @@ def format_token(token: Token) -> str:
 def parse_token(text: str) -> Token:
     """The token in a word."""
     with suppress(ValueError):
-        token = decode(base64.urlsafe_b64decode(text.removeprefix(_PREFIX) + "=="), Token)
-        if token is not None and HOST_NAME.match(token.host) and ip_address(token.address) and 0 < token.port <= 0xFFFF:
+        token = decode(base64.urlsafe_b64decode(text.removeprefix(_PREFIX) + "=="), Token) if len(text) <= MAX_TOKEN else None
+        if token and HOST_NAME.match(token.host) and _ADDRESS.match(token.address) and 0 < token.port <= 0xFFFF and token.secret:
+            ip_address(token.address)
             return token
     raise ServiceError("this is neither a remote such as tcp:IP:6642, nor a complete token from `ovn-ctl invite`")
 
@@ -92,12 +99,20 @@ def fingerprint_of(certificate: bytes) -> str:
     return sha256(certificate).hexdigest()
 
 
-def send(stream: ssl.SSLSocket, message: Application | Welcome | Refusal) -> None:
+def send(stream: socket.socket, message: Application | Welcome | Refusal) -> None:
     """Send a message."""
     stream.sendall(encode(message) + b"\n")
 
 
-def receive(stream: ssl.SSLSocket) -> bytes:
-    """Receive a message's line."""
-    with stream.makefile("rb") as lines:
-        return lines.readline(MAX_MESSAGE)
+def receive(stream: socket.socket) -> bytes:
+    """Receive a message's line, or the beginning of a line that is too long. The timeout is for the whole line."""
+    data, ends = bytearray(), time.monotonic() + TIMEOUT_S
+    while len(data) <= MAX_MESSAGE:
+        if (left_s := ends - time.monotonic()) <= 0:
+            raise TimeoutError("timed out")
+        stream.settimeout(left_s)
+        part, newline, _ = stream.recv(MAX_MESSAGE + 1 - len(data)).partition(b"\n")
+        data += part
+        if newline or not part:
+            break
+    return bytes(data)

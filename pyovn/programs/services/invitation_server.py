@@ -1,6 +1,7 @@
-"""The central node's end of invitations: a process that listens while some are open, and signs a certificate for each.
+"""The central node's end of invitations and renewals: a process that listens while some are open.
 
-An open invitation is a file named after the digest of its secret. Whoever deletes the file has used it, so it works once.
+Each address and port at which hosts have been invited has a file `server-ADDRESS-PORT` among the invitations. Its server holds a lock on
+it. The file outlasts the server, so that ovn-ctl can start that again with the southbound database, as after a reboot.
 """
 
 from __future__ import annotations
@@ -8,164 +9,184 @@ from __future__ import annotations
 import fcntl
 import logging
 import os
-import secrets
 import select
+import signal
 import socket
 import ssl
 import threading
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
-from hashlib import sha256
 from pathlib import Path
-from typing import NamedTuple
+from typing import BinaryIO, NamedTuple
 
-from pyovn.programs.services.commands import ServiceError
+from pyovn.cli.services.settings import Folders
+from pyovn.core.number import whole_number
+from pyovn.programs.services import service
+from pyovn.programs.services.authorities import HOSTS, Authorities
+from pyovn.programs.services.commands import ServiceError, warn
 from pyovn.programs.services.invitation import TIMEOUT_S, Application, Refusal, Welcome, decode, encode, receive, send
+from pyovn.programs.services.open_invitations import Invitations
 from pyovn.runtime import pki
+from pyovn.runtime.certificates import certificate_of
 
 MAX_CLIENTS = 64
 LOOK_S = 1.0
-UNKNOWN = "the invitation is unknown, has been used, or has expired"
+IP_FREEBIND = 15
 
 log = logging.getLogger("invitations")
 
 
-class Invitation(NamedTuple):
-    """An open invitation."""
+class Record(NamedTuple):
+    """The content of a server's file: the central node's key and certificate, and the process."""
 
-    host: str
-    remote: str
-    expires: float
-
-
-@dataclass(frozen=True, slots=True)
-class Invitations:
-    """The open invitations of a folder of authorities."""
-
-    authorities: Path
-
-    @property
-    def folder(self) -> Path:
-        """Where they are."""
-        return self.authorities / "invitations"
-
-    def add(self, invitation: Invitation) -> str:
-        """Open an invitation; returns its secret."""
-        secret = secrets.token_urlsafe(24)
-        pki.write(self._file(secret), encode(invitation).decode(), is_private=True)
-        return secret
-
-    def answer(self, application: Application) -> Welcome | Refusal:
-        """Use an invitation up for a certificate. A refusal changes nothing."""
-        file = self._file(application.secret)
-        if (invitation := _read(file)) is None:
-            return Refusal(UNKNOWN)
-        try:
-            certificate = pki.certify(application.request, invitation.host, self.authorities)
-            file.unlink()
-        except pki.PkiError as error:
-            return Refusal(str(error))
-        except FileNotFoundError:
-            return Refusal(UNKNOWN)
-        log.info("%s has received its certificate", invitation.host)
-        hosts, central = ((pki.authority_of(self.authorities, kind) / "cacert.pem").read_text() for kind in ("switch", "controller"))
-        return Welcome(certificate, hosts, central, invitation.remote)
-
-    def expire(self) -> bool:
-        """Delete expired invitations; returns whether any is left."""
-        for file in [file for file in self.folder.glob("*.json") if _read(file) is None]:
-            file.unlink(missing_ok=True)
-        return any(self.folder.glob("*.json"))
-
-    @contextmanager
-    def locked(self) -> Iterator[None]:
-        """One `invite` at a time; it also keeps a server from ending just when it is needed again."""
-        lock = os.open(self.authorities.parent, os.O_RDONLY)
-        try:
-            fcntl.flock(lock, fcntl.LOCK_EX)
-            yield
-        finally:
-            # A forked server shares the lock, so closing the file would not end it.
-            fcntl.flock(lock, fcntl.LOCK_UN)
-            os.close(lock)
-
-    def _file(self, secret: str) -> Path:
-        return self.folder / f"{sha256(secret.encode()).hexdigest()}.json"
+    key: str
+    certificate: str
+    pid: int = 0
 
 
-def _read(file: Path) -> Invitation | None:
+def listen(address: str, port: int, *, may_be_absent: bool = False) -> socket.socket:
+    """A listening socket. At boot, the address `may_be_absent` for a while."""
+    listener = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET)
     try:
-        invitation = decode(file.read_bytes(), Invitation)
-    except FileNotFoundError:
-        return None
-    return invitation if invitation and time.time() < invitation.expires else None
-
-
-def listen(address: str, port: int) -> socket.socket:
-    """A listening socket."""
-    try:
-        return socket.create_server((address, port), family=socket.AF_INET6 if ":" in address else socket.AF_INET)
+        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        listener.setsockopt(socket.SOL_IP, IP_FREEBIND, may_be_absent)
+        listener.bind((address, port))
+        listener.listen()
     except OSError as error:
-        raise ServiceError(f"cannot listen on port {port} of {address}: {os.strerror(error.errno or 0)}") from None
+        listener.close()
+        raise ServiceError(f"cannot listen on port {port} of {address}: {error.strerror}") from None
+    return listener
 
 
-def start(invitations: Invitations, end: tuple[str, int], context: ssl.SSLContext, log_file: str) -> None:
-    """Start a server at an address and port, unless ours is there. The caller has the lock of the invitations."""
+def known_ends(invitations: Invitations) -> dict[tuple[str, int], Path]:
+    """The addresses and ports at which hosts have been invited, with their servers' files."""
+    named = ((file.name.removeprefix("server-").rpartition("-"), file) for file in sorted(invitations.folder.glob("server-*")))
+    return {(address, whole_number(port)): file for (address, _, port), file in named}
+
+
+def _record(invitations: Invitations, file: Path) -> Record:
+    """Releases before 26.3.6 left the file empty."""
+    usual = invitations.authorities.folder.with_name("central")
+    return decode(file.read_bytes(), Record) or Record(f"{usual}-privkey.pem", f"{usual}-cert.pem")
+
+
+def _is_served(file: BinaryIO) -> bool:
+    """Whether a server holds the lock of its file. Otherwise this process gets it."""
+    try:
+        fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return True
+    return False
+
+
+def start(invitations: Invitations, end: tuple[str, int], record: Record, logs: str, *, is_resumed: bool = False) -> None:
+    """Start a server at an address and port, unless ours is there. The caller has the lock of the CAs."""
     invitations.folder.mkdir(mode=0o700, exist_ok=True)
-    with open(invitations.folder / f"server-{end[0]}-{end[1]}", "wb") as running:
-        try:
-            fcntl.flock(running, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            return
-        with listen(*end) as listener:
-            if child := os.fork():
-                os.waitpid(child, 0)
+    file = invitations.folder / f"server-{end[0]}-{end[1]}"
+    if file.exists():
+        with file.open("rb") as existing:
+            if _is_served(existing):
                 return
-            try:
-                _detach(log_file)
-                _serve(invitations, listener, context, running.fileno())
-            except Exception:
-                log.exception("the invitation server has failed")
-            finally:
-                os._exit(0)
+    _context(invitations, record)
+    with listen(*end, may_be_absent=is_resumed) as listener, file.open("wb", buffering=0) as running:
+        fcntl.flock(running, fcntl.LOCK_EX)
+        if child := os.fork():
+            os.waitpid(child, 0)
+            return
+        try:
+            os.setsid()
+            if server := os.fork():
+                running.write(encode(record._replace(pid=server)))
+            else:
+                _detach(f"{logs}/ovn-invitations.log", kept=(listener.fileno(), running.fileno()))
+                _serve(invitations, listener, record, running.fileno())
+        except Exception:
+            log.exception("the invitation server has failed")
+        finally:
+            os._exit(0)
 
 
-def _detach(log_file: str) -> None:
-    os.setsid()
-    if os.fork():
-        os._exit(0)
+def resume(folders: Folders) -> None:
+    """Start the servers again if invitations are open. A failure is only a warning, because the database matters more."""
+    invitations = Invitations(Authorities.of(folders))
+    if not (ends := known_ends(invitations)):
+        return
+    with _as_warning(), invitations.authorities.locked():
+        for end, file in ends.items() if invitations.expire() else ():
+            with _as_warning():
+                start(invitations, end, _record(invitations, file), folders.logs, is_resumed=True)
+
+
+@contextmanager
+def _as_warning() -> Iterator[None]:
+    try:
+        yield
+    except (ServiceError, OSError) as error:
+        warn(f"Warning: invitations cannot be used: {error}")
+
+
+def stop(folders: Folders) -> None:
+    """End the servers; the invitations stay."""
+    invitations = Invitations(Authorities.of(folders))
+    for file in known_ends(invitations).values():
+        with suppress(OSError), invitations.authorities.locked(), file.open("rb") as running:
+            if _is_served(running) and (pid := _record(invitations, file).pid):
+                os.kill(pid, signal.SIGKILL)
+                service.has_ended(pid, service.KILL_S)
+
+
+def _detach(log_file: str, kept: tuple[int, int]) -> None:
+    """Leave the terminal, and close the command's other files, whose locks would otherwise stay."""
     nothing = os.open(os.devnull, os.O_RDWR)
     for number in range(3):
         os.dup2(nothing, number)
+    for number in set(map(int, os.listdir("/proc/self/fd"))) - {0, 1, 2, *kept}:
+        with suppress(OSError):
+            os.close(number)
     logging.basicConfig(filename=log_file, level=logging.INFO, format="%(asctime)s|%(levelname)s|%(message)s", force=True)
 
 
-def _serve(invitations: Invitations, listener: socket.socket, context: ssl.SSLContext, running: int) -> None:
+def _serve(invitations: Invitations, listener: socket.socket, record: Record, running: int) -> None:
     clients: list[threading.Thread] = []
     while True:
         clients = [client for client in clients if client.is_alive()]
-        with invitations.locked():
+        with invitations.authorities.locked():
             if not invitations.expire():
                 listener.close()
                 os.close(running)
                 break
         if select.select([listener] * (len(clients) < MAX_CLIENTS), [], [], LOOK_S)[0]:
             with suppress(ConnectionError):
-                clients.append(threading.Thread(target=_attend, args=(invitations, context, *listener.accept())))
+                clients.append(threading.Thread(target=_attend, args=(invitations, record, *listener.accept())))
                 clients[-1].start()
     for client in clients:
         client.join(TIMEOUT_S)
 
 
-def _attend(invitations: Invitations, context: ssl.SSLContext, connection: socket.socket, peer: tuple[str, int]) -> None:
+def _context(invitations: Invitations, record: Record) -> ssl.SSLContext:
+    """It is made for each client, because the files may have been renewed."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.minimum_version, context.verify_mode = ssl.TLSVersion.TLSv1_3, ssl.CERT_OPTIONAL
+    context.load_cert_chain(record.certificate, record.key)
+    context.load_verify_locations(invitations.authorities.ca_cert(HOSTS))
+    return context
+
+
+def _answer(invitations: Invitations, stream: ssl.SSLSocket) -> Welcome | Refusal:
+    if (application := decode(receive(stream), Application)) is None:
+        return Refusal("that is not a valid certificate request")
+    shown = stream.getpeercert()
+    with invitations.authorities.locked():
+        return invitations.answer(application, certificate_of(shown) if shown else None)
+
+
+def _attend(invitations: Invitations, record: Record, connection: socket.socket, peer: tuple[str, int]) -> None:
     connection.settimeout(TIMEOUT_S)
     try:
-        with connection, context.wrap_socket(connection, server_side=True) as stream:
-            application = decode(receive(stream), Application)
-            answer = invitations.answer(application) if application else Refusal("that is not a valid certificate request")
-            log.info("%s: %s", peer[0], answer.reason if isinstance(answer, Refusal) else "welcome")
+        with connection, _context(invitations, record).wrap_socket(connection, server_side=True) as stream:
+            answer = _answer(invitations, stream)
+            said = answer.reason if isinstance(answer, Refusal) else f"{pki.name_in(answer.certificate)} has received its certificate"
+            log.info("%s: %s", peer[0], said)
             send(stream, answer)
     except OSError as error:
         log.info("%s: %s", peer[0], error)

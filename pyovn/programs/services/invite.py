@@ -1,134 +1,128 @@
-"""`ovn-ctl invite HOST`: lets the southbound database take hosts by TLS in their RBAC role, and opens an invitation for one."""
+"""`ovn-ctl invite HOST` enables TLS and RBAC for hosts, and opens an invitation. Two more commands list and cancel invitations."""
 
 from __future__ import annotations
 
-import json
 import os
-import socket
 import ssl
-import sys
 import time
 from contextlib import suppress
 from ipaddress import ip_address
-from pathlib import Path
 
 from pyovn.cli.services.settings import Folders, Settings
 from pyovn.core.number import whole_number
-from pyovn.programs.services import commands, invitation_server, service
-from pyovn.programs.services.commands import ServiceError
-from pyovn.programs.services.invitation import HOST_NAME, PORT, TIMEOUT_S, Token, fingerprint_of, format_token
-from pyovn.programs.services.invitation_server import Invitation, Invitations
-from pyovn.programs.services.tunnel_endpoint import ANY_OTHER_HOSTS, source_address
+from pyovn.core.tls_settings import format_time
+from pyovn.programs.services import invitation_server
+from pyovn.programs.services.authorities import Authorities
+from pyovn.programs.services.commands import ServiceError, say, warn
+from pyovn.programs.services.invitation import HOST_NAME, PORT, Token, fingerprint_of, format_token
+from pyovn.programs.services.invitation_server import Record
+from pyovn.programs.services.open_invitations import Invitation, Invitations
+from pyovn.programs.services.southbound import ROLE, Southbound, bracketed, number_of, plain_text_warnings
+from pyovn.programs.services.tunnel_endpoint import ANY_OTHER_HOSTS, check_options, source_address
 from pyovn.runtime import pki
+from pyovn.runtime.certificates import read_certificate
 from pyovn.runtime.io.folders import make_folders
 
-OPTIONS = {"valid-for": "3600", "invite-port": str(PORT), "invite-remote": ""}
+OPTIONS = {"valid-for": "3600", "invite-port": str(PORT), "invite-remote": "", "replace": "no"}
 """With their defaults."""
-ROLE = "ovn-controller"
+MAX_VALID_S = 366 * 86400
 
 
-def invite(settings: Settings, folders: Folders) -> str:
-    """Carry out the command; returns the token."""
-    if len(settings.words) != 2 or not HOST_NAME.match(host := settings.words[1]):
-        raise ServiceError("invite needs the host's name: up to 64 letters, digits, dots and dashes")
-    seconds, port = _number(settings, "valid-for", 366 * 86400), _number(settings, "invite-port", 65535)
-    address, invitations = _address(settings), Invitations(Path(folders.settings, "pki").absolute())
+def named_host(settings: Settings) -> str:
+    """The one argument of a command about a host."""
+    if len(settings.words) != 2 or not HOST_NAME.match(settings.words[1]):
+        raise ServiceError(f"{settings.words[0]} needs the host's name: up to 64 letters, digits, dots and dashes")
+    return settings.words[1]
+
+
+def invite(settings: Settings, folders: Folders) -> None:
+    """Print a token."""
+    host, seconds, port = named_host(settings), number_of(settings, "valid-for", MAX_VALID_S), number_of(settings, "invite-port", 65535)
+    check_options(settings["invite-remote"], "", "")
+    given = given_address(settings)
+    southbound, authorities = Southbound(settings), Authorities.of(folders)
+    invitations, hostnames = Invitations(authorities), southbound.hostnames()
     make_folders(folders.settings, folders.logs)
-    with invitations.locked():
-        southbound = Southbound(settings)
-        sb_port, is_new = southbound.port_for_hosts(address)
-        key, certificate = southbound.identity(invitations.authorities)
-        if is_new:
+    with authorities.locked():
+        names = _names(host, hostnames, authorities, may_replace=settings.is_on("replace"))
+        listeners = southbound.tls_listeners(ROLE)
+        address = given or address_for_hosts(listeners)
+        sb_port = whole_number(listeners[0].split(":")[1]) if listeners else southbound.free_port(address)
+        key, certificate = southbound.enable_tls(authorities)
+        if read_certificate(certificate).ends < time.time():
+            raise ServiceError(f"{certificate} has expired; run `ovn-ctl renew-central` first")
+        if not listeners:
             southbound.listen(address, sb_port)
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.minimum_version = ssl.TLSVersion.TLSv1_3
-        context.load_cert_chain(certificate, key)
-        invitation_server.start(invitations, (address, port), context, f"{folders.logs}/ovn-invitations.log")
-        remote = settings["invite-remote"] or f"ssl:{_bracketed(address)}:{sb_port}"
-        secret = invitations.add(Invitation(host, remote, time.time() + seconds))
-    sys.stderr.write(f"Within {seconds} s, run `ovn-ctl join TOKEN` on {host}; it connects to port {port} of {address}. The token is:\n")
-    fingerprint = fingerprint_of(ssl.PEM_cert_to_DER_cert(pki.openssl("x509", "-in", certificate)))
-    return format_token(Token(host, address, port, fingerprint, secret))
+        invitation_server.start(invitations, (address, port), Record(key, certificate), folders.logs)
+        remote = settings["invite-remote"] or f"ssl:{bracketed(address)}:{sb_port}"
+        secret = invitations.add(Invitation(" ".join(names), remote, time.time() + seconds))
+        fingerprint = fingerprint_of(ssl.PEM_cert_to_DER_cert(pki.openssl("x509", "-in", certificate)))
+    for target in southbound.tls_listeners(""):
+        warn(f"Warning: {target} has no RBAC role, so a host that connects there can write every row.")
+    for line in plain_text_warnings(settings):
+        warn(line)
+    if settings.is_on("replace") and (gap := southbound.revocation_gap(authorities)):
+        warn(f"Warning: earlier certificates of {host} will go on working: {gap}.")
+    warn(f"Within {seconds} s, run `ovn-ctl join TOKEN` on {host}. It connects to port {port} of {address}, and then to {remote}.")
+    say(format_token(Token(host, address, port, fingerprint, secret)))
 
 
-def _bracketed(address: str) -> str:
-    return f"[{address}]" if ":" in address else address
+def _names(host: str, hostnames: dict[str, str], authorities: Authorities, *, may_replace: bool) -> list[str]:
+    """The names that the token can certify: `host`, and the chassis with that hostname, whose machine keeps its chassis name."""
+    named = [] if host in hostnames else [name for name, hostname in hostnames.items() if hostname == host and HOST_NAME.match(name)]
+    names, certified = [host, *named[: len(named) == 1]], authorities.certified_names()
+    uses = [f"{name} has a valid certificate" for name in names if name in certified]
+    if host in hostnames:
+        uses.insert(0, f"the chassis {host} exists, with the hostname {hostnames[host] or '(none)'}")
+    if uses and not may_replace:
+        raise ServiceError(f"the name is in use: {uses[0]}. With --replace, the token revokes the name's earlier certificates")
+    return names
 
 
-def _number(settings: Settings, option: str, maximum: int) -> int:
-    if not 0 < (number := whole_number(settings[option])) <= maximum:
-        raise ServiceError(f"--{option} must be a number from 1 to {maximum}")
-    return number
-
-
-def _address(settings: Settings) -> str:
-    """The address at which hosts reach this node."""
-    with suppress(ValueError, ServiceError):
+def given_address(settings: Settings) -> str:
+    """The address in `--db-sb-addr`; empty if it stands for all."""
+    try:
         given = ip_address(settings["db-sb-addr"].strip("[]"))
-        return source_address(ANY_OTHER_HOSTS[0]) if given.is_unspecified else str(given)
-    raise ServiceError("give the address at which hosts reach this node with --db-sb-addr=IP")
+    except ValueError:
+        raise ServiceError(f"--db-sb-addr: {settings['db-sb-addr']} is not an IP address") from None
+    return "" if given.is_unspecified else str(given)
 
 
-class Southbound:
-    """The settings of the running southbound database."""
+def address_for_hosts(listeners: list[str]) -> str:
+    """The address at which hosts reach this node: that of their listener, or else the source address of the default route."""
+    for target in listeners[:1]:
+        with suppress(ValueError):
+            if not (bound := ip_address(target.split(":", 2)[-1].strip("[]"))).is_unspecified:
+                return str(bound)
+    try:
+        return source_address(ANY_OTHER_HOSTS[0])
+    except ServiceError:
+        raise ServiceError("give the address at which hosts reach this node with --db-sb-addr=IP") from None
 
-    def __init__(self, settings: Settings) -> None:
-        self._settings = settings
 
-    def _sbctl(self, *words: str) -> str:
-        database = f"--db=unix:{self._settings['db-sb-sock']}"
-        return commands.run("ovn-sbctl", database, "--no-leader-only", f"--timeout={TIMEOUT_S:.0f}", *words)
+def list_invitations(settings: Settings, folders: Folders) -> None:
+    """Print the unused invitations, and the time for renewals."""
+    invitations = _readable(folders)
+    for invitation in sorted(invitations.unused().values()):
+        say(f"{' or '.join(invitation.names)}: valid until {format_time(invitation.expires)}, for {invitation.remote}")
+    if end := invitations.renewals_end():
+        say(f"Hosts can renew their certificates until {format_time(end)}.")
 
-    def _rows(self, table: str, columns: str) -> list[list[str]]:
-        rows: list[list[str]] = json.loads(self._sbctl("--format=json", f"--columns={columns}", "list", table))["data"]
-        return rows
 
-    def port_for_hosts(self, address: str) -> tuple[int, bool]:
-        """The port with TLS and the hosts' role, and whether it has yet to be opened."""
-        with_tls = {target: role for target, role in self._rows("Connection", "target,role") if target.startswith("pssl:")}
-        ports = [whole_number(target.split(":")[1]) for target, role in sorted(with_tls.items()) if role == ROLE]
-        port = ports[0] if ports else _number(self._settings, "db-sb-port", 65535)
-        if not ports:
-            try:
-                invitation_server.listen(address, port).close()
-            except ServiceError as error:
-                raise ServiceError(f"{error}; hosts need a port with TLS and RBAC, so choose another by --db-sb-port") from None
-        for target in sorted(target for target, role in with_tls.items() if not role):
-            sys.stderr.write(f"Warning: {target} has no RBAC role, so a host that connects there can write every row.\n")
-        return port, not ports
+def cancel_invitation(settings: Settings, folders: Folders) -> None:
+    """Make the unused tokens for a host invalid."""
+    host, invitations, count = named_host(settings), _readable(folders), 0
+    if invitations.folder.exists():
+        with invitations.authorities.locked():
+            count = invitations.cancel(host)
+    if not count:
+        raise ServiceError(f"there is no unused invitation for {host}")
+    say(f"Cancelled {count} invitation{'s' * (count > 1)} for {host}.")
 
-    def identity(self, authorities: Path) -> tuple[str, str]:
-        """The files of the database's key and certificate; they and the authorities are made if it has none."""
-        for key, certificate, trusted in self._rows("SSL", "private_key,certificate,ca_cert"):
-            try:
-                pki.openssl("verify", "-CAfile", str(pki.authority_of(authorities, "controller") / "cacert.pem"), certificate)
-                if (pki.authority_of(authorities, "switch") / "cacert.pem").read_text() in Path(trusted).read_text():
-                    return key, certificate
-            except (pki.PkiError, OSError):
-                pass
-            raise ServiceError(f"the southbound database uses TLS with CAs other than those in {authorities}")
-        if not authorities.exists():
-            pki.make_authorities(authorities, pki.BITS, force=False)
-        name = str(authorities.with_name("central"))
-        key, certificate = f"{name}-privkey.pem", f"{name}-cert.pem"
-        if not os.path.exists(certificate):
-            pki.request(name, pki.BITS, force=False, is_unique=True)
-            pki.sign(name, authorities, "controller", force=False)
-        pki.verify(name, authorities, "controller")
-        server = os.stat(self._settings["db-sb-sock"])
-        os.chown(key, server.st_uid, server.st_gid, follow_symlinks=False)
-        self._sbctl("set-ssl", key, certificate, str(pki.authority_of(authorities, "switch") / "cacert.pem"))
-        return key, certificate
 
-    def listen(self, address: str, port: int) -> None:
-        """Add a connection for hosts, and wait until the server listens there."""
-        target = f"pssl:{port}:{_bracketed(address)}" if "db-sb-addr" in self._settings.given else f"pssl:{port}"
-        create = "--id=@c", "create", "Connection", f'target="{target}"', f"role={ROLE}"
-        self._sbctl("--", *create, "--", "add", "SB_Global", ".", "connections", "@c")
-        give_up_at = time.monotonic() + TIMEOUT_S
-        while time.monotonic() < give_up_at:
-            try:
-                return socket.create_connection((address, port), TIMEOUT_S).close()
-            except ConnectionError:
-                time.sleep(service.STEP_S)
-        raise ServiceError(f"the southbound database does not listen at {target}; `ovn-ctl status_sb_ovsdb` may say why")
+def _readable(folders: Folders) -> Invitations:
+    """Raises `PermissionError` where a search for files would find nothing."""
+    invitations = Invitations(Authorities.of(folders))
+    with suppress(FileNotFoundError):
+        os.listdir(invitations.folder)
+    return invitations

@@ -9,6 +9,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
+from pyovn.cli.services.settings import Settings
+from pyovn.programs.services import commands
 from pyovn.programs.services.commands import ServiceError
 from pyovn.programs.services.invitation import TIMEOUT_S, Application, Refusal, Token, Welcome, decode, fingerprint_of, receive, send
 from pyovn.runtime import pki
@@ -23,37 +25,68 @@ class Membership(NamedTuple):
     """The arguments of `ovs-vsctl set-ssl`."""
 
 
-def redeem(token: Token, folder: Path) -> Membership:
-    """Get a certificate, and put it into a folder with its key and both authorities. A refusal changes nothing."""
+def vsctl(settings: Settings, *words: str) -> str:
+    """Run ovs-vsctl on this host's database."""
+    return commands.run("ovs-vsctl", f"--db=unix:{settings['db-sock']}", "--no-wait", *words)
+
+
+def external_id(settings: Settings, key: str) -> str:
+    """A setting of this host; empty if it is not set."""
+    return vsctl(settings, "--if-exists", "get", "Open_vSwitch", ".", f"external_ids:{key}").strip().strip('"')
+
+
+def tls_files(folder: Path) -> list[Path]:
+    """An invited host's key and certificate, the CA certificate of the central node, and that of the hosts."""
+    return [folder / f"{name}.pem" for name in ("host-privkey", "host-cert", "central-cacert", "host-cacert")]
+
+
+def redeem(token: Token, folder: Path, name: str = "") -> Membership:
+    """Get a certificate for `name`, or else for the token's, and put it into a folder with its key and both CA certificates.
+    A refusal changes nothing."""
     if not os.access(next(place for place in (folder, *folder.parents) if place.exists()), os.W_OK):
         raise ServiceError(f"{folder}: Permission denied")
     with TemporaryDirectory() as scratch:
-        pki.request(f"{scratch}/{token.host}", pki.BITS, force=False, is_unique=True)
-        key, request = (Path(scratch, f"{token.host}-{part}.pem").read_text() for part in ("privkey", "req"))
+        pki.request(f"{scratch}/{name or token.host}", pki.BITS, force=False, is_unique=True)
+        key, request = (Path(scratch, f"{name or token.host}-{part}.pem").read_text() for part in ("privkey", "req"))
     welcome = apply(token, request)
     make_folders(str(folder))
-    files = {"host-privkey": key, "host-cert": welcome.certificate, "central-cacert": welcome.central_authority}
-    for name, text in (files | {"host-cacert": welcome.host_authority}).items():
-        pki.write(folder / f"{name}.pem", text, is_private=text is key)
-    return Membership(welcome.remote, tuple(f"{folder}/{name}.pem" for name in files))
+    files = tls_files(folder)
+    for file, text in zip(files, (key, welcome.certificate, welcome.central_authority, welcome.host_authority), strict=True):
+        pki.write(file, text, is_private=text is key)
+    return Membership(welcome.remote, tuple(map(str, files[:3])))
 
 
 def apply(token: Token, request: str) -> Welcome:
     """Send a request for a certificate to the central node that the token names, and to no other."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    # The host knows no authority yet: the fingerprint takes its place.
-    context.check_hostname, context.verify_mode, context.minimum_version = False, ssl.CERT_NONE, ssl.TLSVersion.TLSv1_3
-    where = f"port {token.port} of {token.address}"
     try:
-        with socket.create_connection((token.address, token.port), TIMEOUT_S) as connection, context.wrap_socket(connection) as stream:
-            if fingerprint_of(stream.getpeercert(binary_form=True) or b"") != token.fingerprint:
+        return exchange((token.address, token.port), client_context(), Application(token.secret, request), token.fingerprint)
+    except ConnectionRefusedError:
+        reasons = "the token has been used, has been cancelled or has expired, or the southbound database does not run"
+        raise ServiceError(f"there is no unused invitation at port {token.port} of {token.address}: {reasons}") from None
+
+
+def client_context() -> ssl.SSLContext:
+    """A context that does not verify the server: a new host knows no CA yet, and the token's fingerprint takes its place."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode, context.minimum_version = False, ssl.CERT_NONE, ssl.TLSVersion.TLSv1_3
+    return context
+
+
+def exchange(end: tuple[str, int], context: ssl.SSLContext, application: Application, fingerprint: str = "") -> Welcome:
+    """Send an application to a server that the context verifies, or that has this fingerprint. `ConnectionRefusedError` if no
+    server listens, and `ServiceError` for other failures."""
+    where = f"port {end[1]} of {end[0]}"
+    try:
+        with socket.create_connection(end, TIMEOUT_S) as connection, context.wrap_socket(connection) as stream:
+            if context.verify_mode is ssl.CERT_NONE and fingerprint_of(stream.getpeercert(binary_form=True) or b"") != fingerprint:
                 raise ServiceError(f"{where} is not the central node that issued this token")
-            send(stream, Application(token.secret, request))
+            send(stream, application)
             answer = receive(stream)
     except ConnectionRefusedError:
-        raise ServiceError(f"there is no unused invitation at {where}: the token has been used, or has expired") from None
+        raise
     except OSError as error:
         raise ServiceError(f"{where}: {error.strerror or error}") from None
     if (welcome := decode(answer, Welcome)) is None:
-        raise ServiceError((decode(answer, Refusal) or Refusal(f"{where} does not answer")).reason)
+        refusal = decode(answer, Refusal)
+        raise ServiceError(refusal.reason if refusal and refusal.reason.isprintable() else f"{where} does not answer")
     return welcome

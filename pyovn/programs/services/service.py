@@ -12,7 +12,7 @@ from collections.abc import Callable, Container, Iterable, Iterator
 
 from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.units import WATCHDOG_S
-from pyovn.core.management import CHASSIS_FAILED, CHASSIS_READY, CHASSIS_STATUS, LEFT_OUT, REMOTE_ERRORS
+from pyovn.core.management import CHASSIS_FAILED, CHASSIS_READY, CHASSIS_STATUS, EXPIRING, LEFT_OUT, REMOTE_ERRORS
 from pyovn.core.paths import lock_file_of
 from pyovn.programs.client.blocking import CallError, ConnectError, connect
 from pyovn.programs.services.commands import ServiceError, program, run
@@ -174,18 +174,18 @@ def stop(daemon: Daemon, say: Callable[[str], object], *words: str, is_hung: boo
     if not pid:
         return
     say(f"Stopping {daemon.name} ({pid}).")
-    if not is_hung and answers(daemon, "exit", *words) and _ends(pid, EXIT_S):
+    if not is_hung and answers(daemon, "exit", *words) and has_ended(pid, EXIT_S):
         return
     for number, patience_s in ((signal.SIGTERM, TERM_S), (signal.SIGKILL, KILL_S)):
         say(f"{daemon.name} ({pid}) does not stop; sending {number.name}.")
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, number)
-        if _ends(pid, patience_s):
+        if has_ended(pid, patience_s):
             return
     raise ServiceError(f"{daemon.name} ({pid}) cannot be stopped")
 
 
-def _ends(pid: int, patience_s: float) -> bool:
+def has_ended(pid: int, patience_s: float) -> bool:
     """Wait for a process to end. It need not be reaped: in a container, nobody may do that."""
     try:
         process = pidfd_open(pid)
@@ -215,7 +215,7 @@ def report(daemons: Iterable[Daemon], say: Callable[[str], object]) -> int:
 
 
 def _troubles(daemon: Daemon) -> Iterator[str]:
-    """A switch's datapath; the addresses that a daemon cannot listen on, rows that it cannot write, databases that it cannot reach."""
+    """A switch's datapath; addresses that a daemon cannot listen on, rows that it cannot write, expiring certificates, lost databases."""
     try:
         # The reference's daemons do not have every command.
         known = ask(daemon, "list-commands").split()
@@ -223,8 +223,8 @@ def _troubles(daemon: Daemon) -> Iterator[str]:
             yield f"its datapath: {ask(daemon, 'dpif/show-provider').strip()}"
         if REMOTE_ERRORS in known:
             yield from (f"{line}; it keeps trying" for line in ask(daemon, REMOTE_ERRORS).splitlines())
-        if LEFT_OUT in known:
-            yield from ask(daemon, LEFT_OUT).splitlines()
+        for command in (LEFT_OUT, EXPIRING):
+            yield from ask(daemon, command).splitlines() if command in known else ()
         if CHASSIS_STATUS in known and (chassis := ask(daemon, CHASSIS_STATUS).strip()).startswith(CHASSIS_FAILED):
             yield f"this host is unusable: {chassis.removeprefix(CHASSIS_FAILED)}"
         for database in _unreached(daemon, known):

@@ -69,8 +69,13 @@ def default_address() -> str:
 def choose_endpoint(remotes: str) -> str:
     """The address by which this host reaches the southbound database. If that is on this machine, the address of the default route,
     and only without one the loopback address."""
-    for kind, _, target in (remote.partition(":") for remote in _listed(remotes)):
-        host = target[1:].partition("]")[0] if target.startswith("[") else target.partition(":")[0]
-        if kind in ("tcp", "ssl") and not is_loopback(address := source_address(host)):
+    for host in hosts_in(remotes, "tcp", "ssl"):
+        if not is_loopback(address := source_address(host)):
             return address
     return default_address() or LOOPBACK
+
+
+def hosts_in(remotes: str, *kinds: str) -> list[str]:
+    """The addresses or host names in the remotes of these kinds."""
+    targets = (target for kind, _, target in (remote.partition(":") for remote in _listed(remotes)) if kind in kinds)
+    return [target[1:].partition("]")[0] if target.startswith("[") else target.partition(":")[0] for target in targets]

@@ -20,6 +20,7 @@ from pyovn.core.coverage import counter
 from pyovn.core.machine import NEVER
 from pyovn.core.remote import Remote, RemoteError, format_address
 from pyovn.core.transport import StreamUser
+from pyovn.runtime.certificates import certificate_of
 from pyovn.runtime.io.dial import closed_on_failure, dial, is_numeric, look_up, new_socket, note_silence, reason_of
 from pyovn.runtime.io.loop import READ_SIZE, Loop
 from pyovn.runtime.io.replay import Player
@@ -70,6 +71,8 @@ class Stream:
         """Called when the peer has taken bytes that the kernel had no room for."""
         self.certified_name = ""
         """The common name on the peer's verified certificate, "" without one."""
+        self._refusal: Callable[[], str] | None = None
+        """Says why a client must no longer be served. It is asked before each read and write, so a revocation takes effect at once."""
         self._recorder = loop.recorder
         self._number = loop.recorder.number() if loop.recorder is not None else loop.player.add(self) if loop.player is not None else 0
 
@@ -77,6 +80,17 @@ class Stream:
         shown = self._sock.getpeercert() if isinstance(self._sock, ssl.SSLSocket) else None
         fields = (shown or {}).get("subject", ())
         return next((str(pair[1]) for part in fields for pair in part if pair[0] == "commonName"), "")
+
+    def check_client(self, tls: Tls, sock: ssl.SSLSocket) -> str:
+        """The `on_handshake` of an accepted stream."""
+        if shown := sock.getpeercert():
+            self._refusal = partial(tls.refusal, certificate_of(shown))
+        return self._refused()
+
+    def _refused(self) -> str:
+        if reason := self._refusal() if self._refusal is not None else "":
+            tls_log.warning("%s: %s", self.name, reason)
+        return reason
 
     def send(self, data: bytes) -> None:
         """Buffer `data` for sending; `flush` sends it."""
@@ -89,6 +103,9 @@ class Stream:
         if self._loop.player is not None:
             self._play_loss(self._loop.player)
         if not self.open or self._sock is None:
+            return
+        if self._refusal is not None and (reason := self._refused()):
+            self.fail(reason)
             return
         try:
             while self._queue and self._write_some(self._sock):
@@ -251,7 +268,8 @@ class Stream:
 
     def _shake_on(self) -> None:
         assert isinstance(self._sock, ssl.SSLSocket)
-        refusal = "" if self.on_handshake is None else self.on_handshake(self._sock)
+        check, self.on_handshake = self.on_handshake, None
+        refusal = "" if check is None else check(self._sock)
         if refusal:
             self.fail(refusal)
         else:
@@ -259,6 +277,9 @@ class Stream:
 
     def _read(self) -> None:
         assert self._sock is not None
+        if self._refusal is not None and (reason := self._refused()):
+            self.fail(reason)
+            return
         try:
             size = self._sock.recv_into(self._loop.buffer, self.read_size)
         except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
@@ -389,8 +410,9 @@ class Listener:
             if self._loop.recorder is not None:
                 self._loop.recorder.write("accepted", self._number, self._loop.recorder.now, name)
             stream = Stream(self._loop, sock, name)
-            if context is not None:
+            if self.tls is not None and context is not None:
                 stream.secure = partial(context.wrap_socket, server_side=True, do_handshake_on_connect=False)
+                stream.on_handshake = partial(stream.check_client, self.tls)
             self._accept(stream)
 
 

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from pyovn.core.tls_settings import Identity, TlsSettings
+from pyovn.runtime.certificates import Certificate, Revocation, is_revoked, read_certificate, read_revocations, revocation_file
 from pyovn.runtime.process.descriptors import memfd_create
 
 log = logging.getLogger("stream_ssl")
@@ -38,6 +39,33 @@ class Tls(Identity):
         self._made_of: object = None
         self._version = 0
         self._missing_since: float | None = None
+        self._expiry_times: dict[str, int] = {}
+        self._revocations: dict[str, Revocation] | None = None
+        self._revocations_of: object = None
+
+    @property
+    def revocation_file(self) -> str:
+        """See `Identity`."""
+        return "" if self.settings.authority in ("", "none") else revocation_file(self.settings.authority)
+
+    def refusal(self, client: Certificate) -> str:
+        """Why a verified client must not be served; "" if it may. While the list of revocations is unreadable, its last content stays
+        in use. If it has never been read, all clients are refused."""
+        file = self.revocation_file
+        if (stamp := (file, _stamp(file))) != self._revocations_of:
+            try:
+                self._revocations = read_revocations(file)
+            except (OSError, ValueError) as error:
+                log.error("%s", error)
+            self._revocations_of = stamp
+        if self._revocations is None:
+            return f"{file} cannot be read"
+        return f"the certificate of {client.name} has been revoked" if is_revoked(client, self._revocations) else ""
+
+    def expiry_times(self) -> dict[str, int]:
+        """See `Identity`."""
+        self._current()
+        return self._expiry_times
 
     def withdraw_deleted(self, now: float) -> None:
         """See `Identity`."""
@@ -93,6 +121,7 @@ class Tls(Identity):
             self._made_of, before = made_of, self._contexts
             try:
                 self._contexts = _contexts(self.settings, self.bootstrapping)
+                self._expiry_times = dict(_expiry_times(self.settings)) if any(self._contexts) else {}
             except (OSError, ValueError) as error:
                 log.error("SSL_use_certificate_file: %s: %s", ", ".join(self.settings.files), error)
             self._version += self._contexts is not before
@@ -112,6 +141,13 @@ def _version(word: str, text: str) -> ssl.TLSVersion:
     if word not in VERSIONS:
         raise ValueError(f"{text}: SSL/TLS protocol not recognized")
     return VERSIONS[word]
+
+
+def _expiry_times(settings: TlsSettings) -> Iterator[tuple[str, int]]:
+    for file in {settings.certificate, settings.authority} & {*settings.files}:
+        # A CA certificate that is yet to be bootstrapped does not exist.
+        with contextlib.suppress(OSError):
+            yield file, read_certificate(file).ends
 
 
 def _stamp(name: str) -> object:

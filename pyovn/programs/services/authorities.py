@@ -1,0 +1,111 @@
+"""The central node's two CAs: the certificates that they have issued to hosts, and the revocation of those."""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+from pyovn.cli.services.settings import Folders
+from pyovn.programs.services.commands import ServiceError
+from pyovn.runtime import pki
+from pyovn.runtime.certificates import (
+    Certificate,
+    Revocation,
+    format_revocations,
+    is_revoked,
+    read_certificate,
+    read_revocations,
+    revocation_file,
+)
+
+HOSTS, CENTRAL = "switch", "controller"
+"""The kinds of CA, as ovs-pki names them."""
+
+
+@dataclass(frozen=True, slots=True)
+class Authorities:
+    """A directory that `ovs-pki init` could have made. Callers that change it hold `locked`."""
+
+    folder: Path
+
+    @classmethod
+    def of(cls, folders: Folders) -> Authorities:
+        """The CAs of invitations."""
+        return cls(Path(folders.settings, "pki").absolute())
+
+    def ca_cert(self, kind: str) -> Path:
+        """The certificate of a CA."""
+        return self.folder / pki.AUTHORITIES[kind] / "cacert.pem"
+
+    @property
+    def can_sign(self) -> bool:
+        """Whether the key of the hosts' CA is here. Other members of a cluster have only its certificate."""
+        return self.ca_cert(HOSTS).with_name("private").exists()
+
+    def need_keys(self) -> None:
+        """Refuse a machine without the CAs."""
+        if not self.can_sign:
+            raise ServiceError(f"{self.folder} has no CAs; run this on the central node that has invited the hosts")
+
+    @property
+    def revocation_file(self) -> str:
+        """The list of revoked certificates."""
+        return revocation_file(self.ca_cert(HOSTS))
+
+    def revocations(self) -> dict[str, Revocation]:
+        """The lines of that list."""
+        try:
+            return read_revocations(self.revocation_file)
+        except ValueError as error:
+            raise ServiceError(str(error)) from None
+
+    def issued(self) -> list[Certificate]:
+        """The hosts' certificates, oldest first. Releases before 26.3.6 kept no record."""
+        found = []
+        for file in self.ca_cert(HOSTS).with_name("newcerts").glob("*.pem"):
+            with suppress(OSError):
+                found.append(read_certificate(file))
+        return sorted(found, key=lambda certificate: certificate.ends)
+
+    def certified_names(self) -> set[str]:
+        """The hosts that are known to have a valid certificate."""
+        revocations, now = self.revocations(), time.time()
+        return {each.name for each in self.issued() if each.ends > now and not is_revoked(each, revocations)}
+
+    def revoke(self, name: str) -> None:
+        """Revoke all certificates that have been issued for a name, even if the clock has been set back since."""
+        revocations = self.revocations()
+        until = max([int(time.time()), *(each.begins for each in self.issued() if each.name == name)])
+        self._store(revocations | {name: Revocation(max(until, revocations.get(name, Revocation(0)).until))})
+
+    def certify(self, request: str, name: str, *, replaces: bool) -> str:
+        """Sign a host's request. If the certificate `replaces` the earlier ones for its name, those are revoked."""
+        revocations = self.revocations()
+        text, certificate = pki.certify(request, name, self.folder)
+        if replaces:
+            self.revoke(name)
+            revocations = self.revocations()
+        if is_revoked(certificate, revocations):
+            until, kept = revocations[name]
+            self._store(revocations | {name: Revocation(until, (*kept, certificate.serial))})
+        return text
+
+    def _store(self, revocations: dict[str, Revocation]) -> None:
+        pki.write(Path(self.revocation_file), format_revocations(revocations), is_private=False)
+
+    @contextmanager
+    def locked(self) -> Iterator[None]:
+        """Exclude other commands, and the threads of the invitation server."""
+        lock = os.open(self.folder.parent, os.O_RDONLY)
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            yield
+        finally:
+            # A forked server may still share the lock, so closing the file would not end it.
+            fcntl.flock(lock, fcntl.LOCK_UN)
+            os.close(lock)

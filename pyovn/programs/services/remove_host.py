@@ -1,0 +1,39 @@
+"""`ovn-ctl remove-host HOST`: revokes a host's certificates, cancels its invitations and deletes its chassis."""
+
+from __future__ import annotations
+
+from pyovn.cli.services.settings import Folders, Settings
+from pyovn.programs.services.authorities import Authorities
+from pyovn.programs.services.commands import ServiceError, say, warn
+from pyovn.programs.services.invite import named_host
+from pyovn.programs.services.open_invitations import Invitations
+from pyovn.programs.services.southbound import Southbound, plain_text_warnings
+
+
+def remove_host(settings: Settings, folders: Folders) -> None:
+    """The revocation comes first, so that the host cannot register again. If the command is interrupted, it can be repeated."""
+    host, southbound, authorities = named_host(settings), Southbound(settings), Authorities.of(folders)
+    hostnames = southbound.hostnames()
+    chassis = [host] if host in hostnames else sorted(name for name, hostname in hostnames.items() if hostname == host)
+    if len(chassis) > 1:
+        raise ServiceError(f"several chassis have the hostname {host}; name one of them: {', '.join(chassis)}")
+    # A host that has stopped has no chassis, and earlier releases kept no record of its certificate.
+    is_known = chassis or host in {each.name for each in authorities.issued()} or host in authorities.revocations()
+    if not is_known and not settings.is_on("force"):
+        raise ServiceError(f"there is no chassis or recorded certificate for {host}; --force revokes the name all the same")
+    if not chassis:
+        authorities.need_keys()
+    name = "".join(chassis) or host
+    gap = southbound.revocation_gap(authorities) if authorities.can_sign else f"{authorities.folder} has no CAs, so nothing is revoked"
+    if authorities.can_sign:
+        with authorities.locked():
+            authorities.revoke(name)
+            Invitations(authorities).cancel(name)
+        say(f"Revoked the certificates of {name}.")
+    if chassis:
+        southbound.ctl("--if-exists", "chassis-del", name)
+        say(f"Deleted the chassis {name}.")
+    if gap:
+        warn(f"Warning: {name} can come back: {gap}.")
+    for line in plain_text_warnings(settings):
+        warn(line)

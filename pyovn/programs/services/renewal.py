@@ -1,0 +1,119 @@
+"""Renewal of certificates: `ovn-ctl renew-central`, `renew-host` and `list-certificates`.
+
+A renewed certificate has the key and the name of the old one. So old and new certificates of a CA verify the same peers, machines can
+renew in any order, and each file can be replaced on its own.
+"""
+
+from __future__ import annotations
+
+import os
+import ssl
+import time
+from pathlib import Path
+
+from pyovn.cli.services.settings import Folders, Settings
+from pyovn.core.tls_settings import EXPIRY_WARNING_S, format_time
+from pyovn.programs.services import invitation_server, join
+from pyovn.programs.services.authorities import CENTRAL, HOSTS, Authorities
+from pyovn.programs.services.commands import ServiceError, say
+from pyovn.programs.services.invitation import Application, Welcome
+from pyovn.programs.services.invitation_server import Record
+from pyovn.programs.services.invite import MAX_VALID_S, address_for_hosts, given_address
+from pyovn.programs.services.open_invitations import NO_RENEWAL, Invitations
+from pyovn.programs.services.southbound import ROLE, Southbound, number_of
+from pyovn.programs.services.tunnel_endpoint import hosts_in
+from pyovn.runtime import pki
+from pyovn.runtime.certificates import Certificate, is_revoked, read_certificate
+from pyovn.runtime.io.folders import make_folders
+
+
+def renew_central(settings: Settings, folders: Folders) -> None:
+    """Renew both CAs and the central node's certificate, and let hosts renew theirs for a while."""
+    seconds, port, address = (
+        number_of(settings, "valid-for", MAX_VALID_S),
+        number_of(settings, "invite-port", 65535),
+        given_address(settings),
+    )
+    southbound, authorities = Southbound(settings), Authorities.of(folders)
+    invitations = Invitations(authorities)
+    authorities.need_keys()
+    with authorities.locked():
+        if names := sorted({invitation.names[0] for invitation in invitations.unused().values()}):
+            raise ServiceError(f"the tokens for {', '.join(names)} need the current certificate; use or cancel them first")
+        if not (files := southbound.tls_files(authorities)):
+            raise ServiceError("the southbound database does not use TLS; `ovn-ctl invite` enables it")
+        key, certificate, trusted = files
+        # Hosts look for the server at the address of their database, which is where they were invited.
+        known = sorted({known for known, _ in invitation_server.known_ends(invitations)})
+        make_folders(folders.logs)
+        for each in [address] if address else known or [address_for_hosts(southbound.tls_listeners(ROLE))]:
+            invitation_server.start(invitations, (each, port), Record(key, certificate), folders.logs, is_resumed=not address)
+        before = authorities.ca_cert(HOSTS).read_text()
+        for kind in (CENTRAL, HOSTS):
+            _replace(authorities.ca_cert(kind), pki.renewed_authority(authorities.folder, kind))
+        if before in (text := Path(trusted).read_text()):
+            _replace(Path(trusted), text.replace(before, authorities.ca_cert(HOSTS).read_text()))
+        _replace(Path(certificate), pki.renewed(certificate, key, authorities.folder, CENTRAL), key)
+        invitations.allow_renewals(time.time() + seconds)
+    say(f"Within {seconds} s, run `ovn-ctl renew-host` on every host. It connects to port {port} of this node.")
+
+
+def renew_host(settings: Settings, folders: Folders) -> None:
+    """Renew this host's certificate, and fetch those of the CAs, from the first southbound server that has the CAs."""
+    port = number_of(settings, "invite-port", 65535)
+    key, certificate, central_ca, host_ca = join.tls_files(Path(folders.settings).absolute())
+    if not certificate.exists() or not (servers := hosts_in(join.external_id(settings, "ovn-remote"), "ssl")):
+        raise ServiceError("this host has not joined by an invitation")
+    if not os.access(certificate.parent, os.W_OK):
+        raise ServiceError(f"{certificate.parent}: Permission denied")
+    own = read_certificate(certificate)
+    if min(own.ends, read_certificate(central_ca).ends) < time.time():
+        raise ServiceError(f"the certificates have expired; run `ovn-ctl invite --replace {own.name}` on the central node")
+    context = join.client_context()
+    context.verify_mode = ssl.CERT_REQUIRED
+    context.load_verify_locations(central_ca)
+    context.load_cert_chain(certificate, key)
+    welcome = _ask_any(servers, port, context, Application("", pki.request_for(key, own.name)))
+    _replace(central_ca, welcome.central_authority)
+    _replace(host_ca, welcome.host_authority)
+    _replace(certificate, welcome.certificate, key)
+
+
+def _ask_any(servers: list[str], port: int, context: ssl.SSLContext, application: Application) -> Welcome:
+    """Only one member of a cluster has the CAs."""
+    failures = []
+    for server in servers:
+        try:
+            return join.exchange((server, port), context, application)
+        except ConnectionRefusedError:
+            continue
+        except ServiceError as error:
+            failures.append(str(error))
+    raise ServiceError("; ".join(failures) or NO_RENEWAL)
+
+
+def _replace(file: Path, certificate: str, key: str | Path = "") -> None:
+    """Upstream's daemons load a certificate again only when its key has changed, too."""
+    pki.write(file.resolve(), certificate, is_private=False)
+    if key:
+        os.utime(key)
+    say(f"{file} is now valid until {format_time(read_certificate(file).ends)}.")
+
+
+def list_certificates(settings: Settings, folders: Folders) -> None:
+    """Print the expiry of the CAs, of the central node's certificate, and of each host's latest one."""
+    authorities = Authorities.of(folders)
+    authorities.need_keys()
+    southbound, revocations = Southbound(settings), authorities.revocations()
+    own = (*map(authorities.ca_cert, (CENTRAL, HOSTS)), *map(Path, southbound.tls_files(authorities)[1:2]))
+    lines = {str(file): _validity(read_certificate(file)) for file in own}
+    hosts = dict.fromkeys(southbound.hostnames(), "no certificate is recorded")
+    hosts |= dict.fromkeys(revocations, "revoked")
+    hosts |= {each.name: _validity(each) for each in authorities.issued() if not is_revoked(each, revocations)}
+    for name, state in (*lines.items(), *sorted(hosts.items())):
+        say(f"{name}: {state}")
+
+
+def _validity(certificate: Certificate) -> str:
+    left_s, end = certificate.ends - time.time(), format_time(certificate.ends)
+    return f"expired at {end}" if left_s < 0 else f"valid until {end}{', which is soon' * (left_s < EXPIRY_WARNING_S)}"

@@ -1,0 +1,160 @@
+"""The central node's running database servers, as the commands for certificates and hosts read and set them up."""
+
+from __future__ import annotations
+
+import json
+import os
+import socket
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from pyovn.cli.services import ovn
+from pyovn.cli.services.settings import Settings
+from pyovn.core.management import REVOCATION_FILE
+from pyovn.core.number import whole_number
+from pyovn.programs.services import commands, invitation_server, service
+from pyovn.programs.services.authorities import CENTRAL, HOSTS, Authorities
+from pyovn.programs.services.commands import ServiceError
+from pyovn.programs.services.invitation import TIMEOUT_S
+from pyovn.runtime import pki
+
+ROLE = "ovn-controller"
+SECOND_PORT = 6652
+"""The port for hosts while another listener has the usual one."""
+
+
+def number_of(settings: Settings, option: str, maximum: int) -> int:
+    """The value of an option that is a positive number."""
+    if not 0 < (number := whole_number(settings[option])) <= maximum:
+        raise ServiceError(f"--{option} must be a number from 1 to {maximum}")
+    return number
+
+
+def bracketed(address: str) -> str:
+    """An address as a remote has it."""
+    return f"[{address}]" if ":" in address else address
+
+
+class Database:
+    """A database of this machine, by its name in ovn-ctl's options."""
+
+    def __init__(self, settings: Settings, name: str) -> None:
+        self.settings, self.name = settings, name
+        self.server = ovn.server(name, settings)
+        self.schema, self._top, self._client = ovn.SCHEMAS[name]
+
+    def ctl(self, *words: str) -> str:
+        """Run the database's command-line tool."""
+        database = f"--db=unix:{self.settings[f'db-{self.name}-sock']}"
+        return commands.run(self._client, database, "--no-leader-only", f"--timeout={TIMEOUT_S:.0f}", *words)
+
+    def rows(self, table: str, columns: str) -> list[list[Any]]:
+        """Some columns of a table's rows."""
+        rows: list[list[Any]] = json.loads(self.ctl("--format=json", f"--columns={columns}", "list", table))["data"]
+        return rows
+
+    def plain_listeners(self) -> Iterator[tuple[str, str]]:
+        """The targets at which the server listens without TLS, each with the way to close it."""
+        remotes = service.ask(self.server, "ovsdb-server/list-remotes").split()
+        for remote in remotes:
+            if remote.startswith("ptcp:"):
+                yield remote, f"restart the server without --db-{self.name}-create-insecure-remote or --remote"
+        for (_, uuid), target in self.rows("Connection", "_uuid,target") if any(each.startswith("db:") for each in remotes) else ():
+            if target.startswith("ptcp:"):
+                yield target, f"run: {self._client} remove {self._top} . connections {uuid}"
+
+
+def plain_text_warnings(settings: Settings) -> Iterator[str]:
+    """A line for each listener without TLS of the OVN database servers on this machine."""
+    for database in (Database(settings, name) for name in ovn.SCHEMAS):
+        try:
+            for target, remedy in database.plain_listeners() if service.pid_of(database.server) else ():
+                yield f"Warning: {database.schema} accepts anybody at {target}, without TLS. To close that port, {remedy}"
+        except ServiceError as error:
+            yield f"Warning: the listeners of {database.schema} could not be checked: {error}"
+
+
+class Southbound(Database):
+    """The southbound database."""
+
+    def __init__(self, settings: Settings) -> None:
+        super().__init__(settings, "sb")
+
+    def hostnames(self) -> dict[str, str]:
+        """The hostname of each chassis."""
+        return dict(self.rows("Chassis", "name,hostname"))
+
+    def tls_listeners(self, role: str) -> list[str]:
+        """The targets with TLS and this RBAC role."""
+        return sorted(target for target, its in self.rows("Connection", "target,role") if target.startswith("pssl:") and its == role)
+
+    def free_port(self, address: str) -> int:
+        """A port on which the server can listen for hosts."""
+        first = number_of(self.settings, "db-sb-port", 65535)
+        for port in (first,) if "db-sb-port" in self.settings.given else (first, SECOND_PORT):
+            try:
+                invitation_server.listen(address, port).close()
+            except ServiceError as error:
+                failure = error
+            else:
+                return port
+        raise ServiceError(f"{failure}; hosts need a port with TLS and RBAC, so choose another by --db-sb-port")
+
+    def tls_files(self, authorities: Authorities) -> list[str]:
+        """The server's key, certificate and CA certificate; empty if it has none. Those of other CAs are refused."""
+        for files in self.rows("SSL", "private_key,certificate,ca_cert"):
+            own = authorities.ca_cert(HOSTS)
+            try:
+                pki.openssl("verify", "-no_check_time", "-CAfile", str(authorities.ca_cert(CENTRAL)), files[1])
+                if Path(files[2]) == own or own.read_text() in Path(files[2]).read_text():
+                    return files
+            except (pki.PkiError, OSError):
+                pass
+            raise ServiceError(f"the southbound database uses TLS with CAs other than those in {authorities.folder}")
+        return []
+
+    def enable_tls(self, authorities: Authorities) -> tuple[str, str]:
+        """The files of the server's key and certificate. Those and the CAs are made if they are missing."""
+        files = self.tls_files(authorities)
+        for kind in (CENTRAL, HOSTS):
+            if not authorities.ca_cert(kind).exists():
+                pki.make_authority(authorities.folder, kind, pki.BITS)
+        if files:
+            return files[0], files[1]
+        name = str(authorities.folder.with_name("central"))
+        key, certificate = f"{name}-privkey.pem", f"{name}-cert.pem"
+        if not os.path.exists(certificate):
+            pki.request(name, pki.BITS, force=True, is_unique=True)
+            pki.sign(name, authorities.folder, CENTRAL, force=False)
+        pki.verify(name, authorities.folder, CENTRAL)
+        server = os.stat(self.settings["db-sb-sock"])
+        os.chown(key, server.st_uid, server.st_gid, follow_symlinks=False)
+        self.ctl("set-ssl", key, certificate, str(authorities.ca_cert(HOSTS)))
+        return key, certificate
+
+    def listen(self, address: str, port: int) -> None:
+        """Add a connection for hosts, and wait until the server listens there."""
+        target = f"pssl:{port}:{bracketed(address)}" if "db-sb-addr" in self.settings.given else f"pssl:{port}"
+        create = "--id=@c", "create", "Connection", f'target="{target}"', f"role={ROLE}"
+        self.ctl("--", *create, "--", "add", "SB_Global", ".", "connections", "@c")
+        give_up_at = time.monotonic() + TIMEOUT_S
+        while time.monotonic() < give_up_at:
+            try:
+                return socket.create_connection((address, port), TIMEOUT_S).close()
+            except ConnectionError:
+                time.sleep(service.STEP_S)
+        raise ServiceError(f"the southbound database does not listen at {target}; `ovn-ctl status_sb_ovsdb` may say why")
+
+    def revocation_gap(self, authorities: Authorities) -> str:
+        """Why the server would accept a revoked certificate; empty if it refuses those."""
+        if REVOCATION_FILE not in service.ask(self.server, "list-commands").split():
+            return (
+                "this southbound server ignores revocations, because it is Open vSwitch's or that of an earlier release."
+                ' To exclude a host, replace the hosts\' CA: see "Excluding a host from the upstream server" in the guide to TLS'
+            )
+        file = service.ask(self.server, REVOCATION_FILE).strip()
+        if file and os.path.realpath(file) != os.path.realpath(authorities.revocation_file):
+            return f"the southbound server reads revocations from {file}; make that a link to {authorities.revocation_file}"
+        return ""

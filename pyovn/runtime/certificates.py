@@ -1,0 +1,72 @@
+"""The facts of a certificate that pyovn needs, and the list of revoked host certificates.
+
+The list is the file `CA-CERT.revoked` beside a CA's certificate. It revokes by name, because a CRL needs serial numbers, and a CA need
+not have a record of what it has signed. A line `NAME SECONDS [SERIAL...]` revokes the certificates for NAME whose validity began up to
+that Unix time, except those with these serial numbers. Certificates that are signed later are valid.
+"""
+
+from __future__ import annotations
+
+import ssl
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any, NamedTuple
+
+
+class Certificate(NamedTuple):
+    """A certificate; times are Unix times."""
+
+    name: str
+    """The common name, without the id that ovs-pki adds."""
+    serial: str
+    begins: int
+    ends: int
+
+
+def certificate_of(fields: Mapping[str, Any]) -> Certificate:
+    """The certificate that `SSLSocket.getpeercert` describes."""
+    name = next((value for part in fields["subject"] for key, value in part if key == "commonName"), "")
+    begins, ends = (ssl.cert_time_to_seconds(fields[key]) for key in ("notBefore", "notAfter"))
+    return Certificate(name.partition(" id:")[0], fields["serialNumber"], begins, ends)
+
+
+def read_certificate(file: str | Path) -> Certificate:
+    """The first certificate of a PEM file; `OSError` if there is none."""
+    # The standard library's only reader of certificate files. Daemons cannot wait for `openssl`.
+    module: Any = ssl
+    return certificate_of(module._ssl._test_decode_cert(str(file)))
+
+
+class Revocation(NamedTuple):
+    """A line of the list."""
+
+    until: int
+    kept: tuple[str, ...] = ()
+
+
+def revocation_file(ca_cert: str | Path) -> str:
+    """The list that belongs to a CA's certificate."""
+    return f"{ca_cert}.revoked"
+
+
+def read_revocations(file: str) -> dict[str, Revocation]:
+    """The lines of a list by name; none if the file does not exist. `ValueError` for a malformed line."""
+    try:
+        lines = [line.split() for line in Path(file).read_text().splitlines()]
+    except FileNotFoundError:
+        return {}
+    for number, words in enumerate(lines, 1):
+        if words and not "".join(words[1:2]).isdecimal():
+            raise ValueError(f"{file}:{number}: expected NAME SECONDS [SERIAL...]")
+    return {name: Revocation(int(until), tuple(kept)) for name, until, *kept in filter(None, lines)}
+
+
+def format_revocations(revocations: Mapping[str, Revocation]) -> str:
+    """The text of a list."""
+    return "".join(" ".join((name, str(until), *kept)) + "\n" for name, (until, kept) in sorted(revocations.items()))
+
+
+def is_revoked(certificate: Certificate, revocations: Mapping[str, Revocation]) -> bool:
+    """Whether a list revokes a certificate."""
+    line = revocations.get(certificate.name)
+    return line is not None and certificate.begins <= line.until and certificate.serial not in line.kept

@@ -1,0 +1,114 @@
+"""`ovn-ctl remove-host`, `renew-central` and `renew-host`, with a real southbound server on loopback."""
+
+import shutil
+import time
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+
+from pyovn.core.tls_settings import TlsSettings
+from pyovn.programs.services import join
+from pyovn.programs.services.join import Membership, redeem
+from pyovn.runtime import pki
+from pyovn.runtime.certificates import Certificate, read_certificate
+from pyovn.runtime.io.tls import Tls
+from tests.runtime.central import Central, is_served, running_central
+
+pytestmark = pytest.mark.skipif(not shutil.which("openssl"), reason="there is no openssl")
+
+DAY_S = 86400
+
+
+@contextmanager
+def valid_for(days):
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(pki, "DAYS", str(days))
+        yield
+
+
+@pytest.fixture(scope="module")
+def central(tmp_path_factory):
+    """Its CAs expire in 20 days, and its own certificate in 40."""
+    with running_central(tmp_path_factory.mktemp("central")) as made:
+        with valid_for(20):
+            pki.make_authorities(made.folder / "ovn/pki", pki.BITS, force=False)
+        with valid_for(40):
+            signed_without_record(made, made.folder / "ovn", "central", "controller")
+        yield made
+
+
+def signed_without_record(central, folder, name, kind="switch"):
+    """A certificate as releases before 26.3.6 issued it."""
+    authorities = central.folder / "ovn/pki"
+    pki.request(f"{folder}/{name}", pki.BITS, force=True, is_unique=True)
+    pki.sign(f"{folder}/{name}", authorities, kind, force=True)
+    (pki.authority_of(authorities, kind) / f"newcerts/{read_certificate(f'{folder}/{name}-cert.pem').serial}.pem").unlink()
+    return Membership("", (f"{folder}/{name}-privkey.pem", f"{folder}/{name}-cert.pem", f"{authorities}/controllerca/cacert.pem"))
+
+
+def test_a_removed_host_is_cut_off_and_others_stay_connected(central, tmp_path):
+    staying = redeem(central.invite("staying"), tmp_path / "staying")
+    leaving = signed_without_record(central, tmp_path, "4f1c")
+    central.sbctl("chassis-add", "4f1c", "geneve", "192.0.2.2", "--", "set", "Chassis", "4f1c", "hostname=leaving")
+    central.invite("leaving")
+    with central.connect(staying) as kept, central.connect(leaving) as ended:
+        assert is_served(kept) and is_served(ended)
+        assert central.ctl("remove-host", "leaving").stderr == ""
+        assert is_served(kept) and not is_served(ended)
+    assert not central.accepts(leaving)
+    assert central.sbctl("list", "Chassis") == central.must("list-invitations") == ""
+    assert "4f1c: revoked\n" in central.must("list-certificates")
+    assert central.accepts(redeem(central.invite("4f1c"), tmp_path / "again")) and not central.accepts(leaving)
+
+    stopped = signed_without_record(central, tmp_path, "stopped")
+    assert "--force" in central.refusal("remove-host", "stopped") and central.accepts(stopped)
+    central.must("remove-host", "--force", "stopped")
+    assert not central.accepts(stopped)
+
+
+def test_expiry_is_reported_until_the_certificates_are_renewed(central, tmp_path, monkeypatch):
+    monkeypatch.setattr(join, "external_id", lambda *_: f"ssl:127.0.0.1:{central.ports[0]}")
+    host, removed, renew = Central(tmp_path / "host"), Central(tmp_path / "removed"), ("renew-host", f"--invite-port={central.ports[1]}")
+    membership = redeem(central.invite("host"), host.folder / "ovn")
+    redeem(central.invite("removed"), removed.folder / "ovn")
+    central.must("remove-host", "removed")
+    (warning,) = central.must("status_sb_ovsdb").splitlines()[1:]
+    assert "switchca/cacert.pem expires at" in warning and warning.strip() in (central.folder / "ovsdb-server-sb.log").read_text()
+    assert central.must("list-certificates").count("which is soon") == 2
+    assert "run `ovn-ctl renew-central`" in host.refusal(*renew)
+
+    central.invite("later")
+    assert "the tokens for later" in central.refusal("renew-central")
+    central.must("cancel-invitation", "later")
+    with central.connect(membership) as stream:
+        central.must("renew-central", *central.options)
+        assert is_served(stream) and central.accepts(membership)
+    assert "expires" not in central.must("status_sb_ovsdb") and "Hosts can renew" in central.must("list-invitations")
+    assert "has been revoked" in removed.refusal(*renew)
+
+    before = read_certificate(membership.tls_files[1])
+    host.must(*renew)
+    assert read_certificate(membership.tls_files[1]).serial != before.serial and central.accepts(membership)
+    in_nine_years = "-attime", str(int(time.time()) + 9 * 365 * DAY_S)
+    _, own, central_ca, host_ca = map(str, join.tls_files(host.folder / "ovn"))
+    for authority, certificate in ((host_ca, own), (central_ca, f"{central.folder}/ovn/central-cert.pem")):
+        pki.openssl("verify", *in_nine_years, "-CAfile", authority, certificate)
+    assert pki.name_in(Path(own).read_text()) == "host"
+    central.must("remove-host", "host")
+    assert not central.accepts(membership)
+
+
+def test_a_damaged_list_of_revocations_lets_no_revoked_host_in(tmp_path):
+    settings, file = TlsSettings(ca_cert=f"{tmp_path}/ca.pem"), tmp_path / "ca.pem.revoked"
+    old, kept, later, other = (
+        Certificate("a", "01", 9, 0),
+        Certificate("a", "02", 9, 0),
+        Certificate("a", "03", 10, 0),
+        Certificate("b", "04", 9, 0),
+    )
+    tls = Tls(settings)
+    for text in ("a 9 02\n", "a\n"):
+        file.write_text(text)
+        assert [bool(tls.refusal(each)) for each in (old, kept, later, other)] == [True, False, False, False]
+    assert "cannot be read" in Tls(settings).refusal(other)
