@@ -8,19 +8,21 @@ tries its action again. No processor holds two locks. A processor that meets an 
 The index is read without a lock, so a slot that it leads to may have another connection by then. Its tuple is compared again under the
 lock.
 
-A zone takes free slots only while it has its *share* (`has_share`). So some slots stay free for the other zones, whatever one zone does.
-Beyond its share, a zone's new connection replaces one that is not assured, in the same zone or in one that is `LARGER`. An assured
+A *client* is a source address in a zone. Its *load* counts the zone's connections, and its own `CLIENT_WEIGHT` times more. It takes free
+slots only while its load is within its *share* (`has_share`). So some slots stay free for other zones, whatever one zone does, and for the
+zone's other clients, whatever one client does. Beyond its share, a client's new connection replaces one that is not assured, in the same
+zone or in one that is `LARGER`. It ends a second one if it is still beyond its share, so a flood shrinks when others grow. An assured
 connection is never evicted.
 
-VMs share the zones of their routers. So a connection that has a share in one zone takes a free slot in the next ones too. If such a zone
-is beyond its share, the connection is *spared* there for `SPARED_S`. Otherwise another VM's flood would evict it during its handshake.
+VMs share the zones of their routers. So a connection that has a share in one zone takes a free slot in the next ones too. If it is beyond
+its share in such a zone, it is *spared* there for `SPARED_S`. Otherwise another VM's flood would evict it during its handshake.
 """
 
 from __future__ import annotations
 
 from typing import Annotated
 
-from pyovn.ebpf.language import Array, Atomic, PerCpu, Struct, be32, i64, random32, separate, sizeof, u8, u32, view
+from pyovn.ebpf.language import Array, Atomic, PerCpu, Struct, be32, i64, random32, separate, sizeof, u8, u16, u32, view
 from pyovn.kernel_datapath.counters import Reason, count
 from pyovn.kernel_datapath.index import ENTRIES, ENTRIES_IN_USE, NUMBER, Bucket, entry_of, mix, scaled
 from pyovn.kernel_datapath.key import Label, Tuple
@@ -35,11 +37,11 @@ ORIGINAL, REPLY = 0, 1
 NOWHERE = -1
 """A *place* is twice the number of a slot, plus a direction."""
 MAX_STAGES, MAX_POLICIES = 32, 1024
-SHARE = 8
-"""A zone may hold so many times as many slots as are free."""
+SHARE, CLIENT_WEIGHT = 16, 4
+"""A client's load may be `SHARE` times the number of free slots."""
 LARGER = 2
 """A zone evicts from another only if that holds so many times as many slots. A router's zone is always a little larger than that of its
-busiest VM, which must not grow at its expense."""
+busiest VM, which must not grow at its expense. And no client evicts from one whose load is so many times smaller."""
 SPARED_S = 10
 _SLOT_TRIES, _LOCK_TRIES = 128, 256
 _VICTIM_TRIES, _VICTIMS = 64, 8
@@ -65,6 +67,8 @@ class Connection(Struct):
     is_listed: u8
     """Whether `SOURCE_INDEX` may lead to it."""
     is_spared: u8
+    client: u16
+    """Its counter in `CLIENTS`; 0 for a connection of release 26.3.5, which did not count clients."""
     tcp: Conversation
 
 
@@ -96,8 +100,9 @@ class _Victim(Struct):
     expired: i64
     """A slot that may not be taken, but can be freed."""
     for_zone: i64
+    for_load: i64
     state: i64
-    zone_count: i64
+    load: i64
     candidates: i64
 
 
@@ -122,6 +127,8 @@ SOURCE_INDEX = Array("ct_sources", Bucket, source_buckets_for(CONNECTIONS.length
 USED = Array("ct_used", Atomic, 1)
 """The sum of the zones' counts."""
 ZONES = Array("ct_zones", Zone, 1 << 16)
+CLIENTS = Array("ct_clients", Atomic, 1 << 16)
+"""The numbers of connections by `client_of`. Clients with the same digest count as one."""
 POLICIES = Array("ct_policy", Policy, MAX_POLICIES)
 _HAND = PerCpu("ct_hand", Hand, 1)
 
@@ -266,15 +273,27 @@ def _wait_for(held: Atomic) -> bool:
     return False
 
 
-def add_to_count(zone: int, amount: int) -> None:
-    """Count connections that begin or end."""
-    ZONES[zone].count.add(amount)
+def client_of(original: Tuple) -> int:
+    """The number of a connection's counter in `CLIENTS`, which is not 0."""
+    at = view(original, _TupleWords).at
+    return 1 + scaled(mix(mix(mix(SETTINGS[0].secret, at[0]), at[1]), original.zone), CLIENTS.length - 1)
+
+
+def add_to_count(connection: Connection, amount: int) -> None:
+    """Count a connection that begins or ends."""
+    ZONES[connection.tuples[ORIGINAL].zone].count.add(amount)
     USED[0].add(amount)
+    if connection.client:
+        CLIENTS[connection.client].add(amount)
 
 
-def has_share(zone: int) -> bool:
-    """Whether a zone may take a free slot."""
-    return ZONES[zone].count.value < SHARE * (SETTINGS[0].usable_slots - USED[0].value)
+def _load_of(zone: int, client: int) -> int:
+    return ZONES[zone].count.value + CLIENT_WEIGHT * CLIENTS[client].value
+
+
+def has_share(zone: int, client: int) -> bool:
+    """Whether a client may take a free slot."""
+    return _load_of(zone, client) < SHARE * (SETTINGS[0].usable_slots - USED[0].value)
 
 
 @separate
@@ -291,10 +310,10 @@ def take_slot(now: int) -> int:
 
 
 @separate
-def evict(zone: int, now: int) -> int:
-    """Own the slot of a connection that has expired or is not assured, for a new one of this zone; NOWHERE if none is found soon.
-    An expired connection of a zone that is not `LARGER` is only ended, or a flood would collect the slots of all other zones."""
-    victim = _Victim(NOWHERE, NOWHERE, zone)
+def evict(zone: int, client: int, now: int) -> int:
+    """Own the slot of a connection that has expired or is not assured, for a new one of this client; NOWHERE if none is found soon.
+    An expired connection that the client may not evict is only ended, or a flood would collect the slots of all others."""
+    victim = _Victim(NOWHERE, NOWHERE, zone, _load_of(zone, client))
     for _ in range(_VICTIM_TRIES):
         if _consider_random_slot(victim, now):
             break
@@ -318,15 +337,16 @@ def _consider_random_slot(victim: _Victim, now: int) -> bool:
     if not usable or state == BUSY or not connection.exists or (state > now and _is_protected(connection, now)):
         return False
     zone = connection.tuples[ORIGINAL].zone
-    zone_count = ZONES[zone].count.value
-    if zone != victim.for_zone and zone_count < LARGER * ZONES[victim.for_zone].count.value:
+    load = _load_of(zone, connection.client)
+    is_small_zone = zone != victim.for_zone and ZONES[zone].count.value < LARGER * ZONES[victim.for_zone].count.value
+    if is_small_zone or LARGER * load < victim.for_load:
         if state <= now:
             victim.expired = slot
         return False
-    if state <= now or zone_count >= victim.zone_count:
+    if state <= now or load >= victim.load:
         victim.slot = slot
         victim.state = state
-        victim.zone_count = zone_count
+        victim.load = load
     victim.candidates += 1
     return state <= now or victim.candidates >= _VICTIMS
 
@@ -349,7 +369,8 @@ def _empty(slot: int, state: int, spares_assured: int) -> bool:
         withdraw(connection.tuples[ORIGINAL], 2 * slot)
         if connection.is_listed:
             _unlist_source(slot)
-        add_to_count(connection.tuples[ORIGINAL].zone, -1)
+        add_to_count(connection, -1)
+        connection.client = 0
     return is_owned
 
 

@@ -125,7 +125,7 @@ def _track_known(packet: Packet, ct: Ct, connection: Connection, direction: int,
         if outcome & tcp.REJECTS:
             return _tell_invalid(packet.current.key.ct, ct)
     if ct.commit and not connection.is_replied:
-        packet.has_share |= connections.has_share(ct.zone)
+        packet.has_share |= connections.has_share(ct.zone, connection.client)
     _tell(packet, ct, connection, direction, translated | (RELATED if is_error else ESTABLISHED if connection.is_replied else NEW))
     return GO_ON
 
@@ -176,25 +176,38 @@ def _track_new(packet: Packet, ct: Ct) -> int:
     limit = zone.limit - 1 if zone.limit else SETTINGS[0].default_zone_limit
     if limit and zone.count.value >= limit:
         return drop(Reason.DROP_ZONE_FULL)
-    slot = _find_room(packet, ct.zone)
-    return drop(Reason.DROP_CONNTRACK_FULL) if slot == NOWHERE else _commit(packet, ct, slot, stage)
+    client = connections.client_of(packet.wanted)
+    slot = _find_room(packet, ct.zone, client)
+    if slot == NOWHERE:
+        return drop(Reason.DROP_CONNTRACK_FULL)
+    CONNECTIONS[slot].client = client
+    return _commit(packet, ct, slot, stage)
 
 
 @separate
-def _find_room(packet: Packet, zone: int) -> int:
+def _find_room(packet: Packet, zone: int, client: int) -> int:
     """Own a slot. VMs share the zones of their routers, so a packet that has had room in one zone gets a free slot in the next ones too."""
-    packet.has_share |= connections.has_share(zone)
+    packet.has_share |= connections.has_share(zone, client)
     for _ in range(_SEARCHES):
         slot = connections.take_slot(packet.now) if packet.has_share else NOWHERE
         if slot == NOWHERE:
-            slot = connections.evict(zone, packet.now)
+            slot = _evict(packet, zone, client)
         if slot != NOWHERE:
             return slot
         # The search may have ended an expired connection.
-        packet.has_share |= connections.has_share(zone)
+        packet.has_share |= connections.has_share(zone, client)
         if not packet.has_share:
             break
     return NOWHERE
+
+
+def _evict(packet: Packet, zone: int, client: int) -> int:
+    slot = connections.evict(zone, client, packet.now)
+    if slot != NOWHERE and not connections.has_share(zone, client):
+        second = connections.evict(zone, client, packet.now)
+        if second != NOWHERE:
+            CONNECTIONS[second].state.change(BUSY, FREE)
+    return slot
 
 
 def _commit(packet: Packet, ct: Ct, slot: int, stage: int) -> int:
@@ -222,7 +235,7 @@ def _fill(packet: Packet, ct: Ct, slot: int, stage: int) -> None:
     connection.began_s = packet.now // SECOND
     connection.is_replied = False
     connection.is_assured = False
-    connection.is_spared = packet.has_share != 0 and not connections.has_share(ct.zone)
+    connection.is_spared = packet.has_share != 0 and not connections.has_share(ct.zone, connection.client)
     connection.nat = nat_bits(connection)
     connection.exists = True
     outcome = stage | tcp.RENEWS
@@ -232,7 +245,7 @@ def _fill(packet: Packet, ct: Ct, slot: int, stage: int) -> None:
     # A connection that has the only address and its own port needs no record: the next one makes the same choice.
     if keeps_mappings(ct.nat) and (ct.nat.addresses > 1 or has_new_source_port(connection)):
         connections.list_source(slot)
-    connections.add_to_count(ct.zone, 1)
+    connections.add_to_count(connection, 1)
     _tell(packet, ct, connection, ORIGINAL, NEW)
     connection.state.change(BUSY, _state_after(outcome, 0, ct.zone, packet.now))
 

@@ -109,7 +109,8 @@ def _adopt(slot: int, now: int) -> None:
     connection.is_listed = False
     if connection.exists and now < state < BUSY and connections.claim(connection.tuples[ORIGINAL], 2 * slot, now) == CLAIMED:
         if connections.claim(connection.tuples[REPLY], 2 * slot + REPLY, now) == CLAIMED:
-            connections.add_to_count(connection.tuples[ORIGINAL].zone, 1)
+            connection.client = connections.client_of(connection.tuples[ORIGINAL])
+            connections.add_to_count(connection, 1)
             if has_new_source_port(connection):
                 connections.list_source(slot)
             return

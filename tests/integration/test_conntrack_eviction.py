@@ -1,4 +1,4 @@
-"""One zone cannot keep the others from opening connections, on the eBPF and on the Python datapath."""
+"""One zone or client cannot keep the others from opening connections, on the eBPF and on the Python datapath."""
 
 from __future__ import annotations
 
@@ -21,6 +21,8 @@ pytestmark = [pytest.mark.integration, pytest.mark.slow]
 TABLE, SERVER, REMOTE, SHARED = 900, 200, 201, 9
 GREEDY, QUIET, BEHIND_ROUTER = 1, 2, 3
 """Clients, each with the zone of its number."""
+FAR_GREEDY, FAR_QUIET, CROWD = 4, 5, range(64, 192)
+"""Clients on other hosts, which have no zone here."""
 MARKER = bytes.fromhex("02000000000902000000000188b5") + bytes(50)
 
 
@@ -42,12 +44,11 @@ class Bridge:
         handshake = (client, server, out, SYN, 1), (server, client, back, SYN | ACK, 1), (client, server, out, ACK, 2)
         return all(self.passes(tcp(4, src, dst, ports, flags, seq=seq, ack=2)) for src, dst, ports, flags, seq in handshake)
 
-    def fill(self, ports):
-        return sum(self.connect(GREEDY, port, REMOTE) for port in ports)
+    def fill(self, ports, client=GREEDY):
+        return sum(self.connect(client, port, REMOTE) for port in ports)
 
-    def flood(self, ports):
-        for port in ports:
-            self.passes(tcp(4, GREEDY, REMOTE, (port, 80), SYN))
+    def flood(self, ports, client=GREEDY):
+        return sum(self.passes(tcp(4, client, REMOTE, (port, 80), SYN)) for port in ports)
 
     def count(self, zone, client):
         return appctl(self.lab, "a", "dpctl/dump-conntrack", f"zone={zone}").count(f"orig=(src=10.0.0.{client},")
@@ -61,14 +62,14 @@ def bridge(hosts, request):  # noqa: F811
     hosts.vsctl("a", "set", "open_vswitch", ".", f"other_config:datapath-provider={request.param}", "other_config:max-idle=600000")
     for number in (1, 2):
         silent_port(hosts, f"p{number}")
-    lines = ["priority=0 actions=output:p2", "table=1,priority=0 actions=output:p2"]
+    lines = ["priority=0 actions=output:p2", "priority=1,ip actions=resubmit(,1)", "table=1,priority=0 actions=output:p2"]
     for client in (GREEDY, QUIET, BEHIND_ROUTER):
         lines += [f"ip,nw_{end}=10.0.0.{client} actions=ct(commit,zone={client},table=1)" for end in ("src", "dst")]
     lines += [f"table=1,ip,nw_{end}=10.0.0.{REMOTE} actions=ct(commit,zone={SHARED}),output:p2" for end in ("src", "dst")]
     set_flows(hosts, "a", lines)
     with traffic.inside(f"{hosts.name}-a"), raw_socket("p1-peer") as near, raw_socket("p2-peer") as far:
         # Each megaflow is made before it matters whether a packet overtakes another.
-        for client in (GREEDY, QUIET, BEHIND_ROUTER):
+        for client in (GREEDY, QUIET, BEHIND_ROUTER, FAR_GREEDY, FAR_QUIET, CROWD[0], CROWD[-1]):
             frames = [udp(4, client, SERVER, 2000, 53), MARKER]
             for server in (SERVER, REMOTE):
                 frames += [tcp(4, client, server, (2000, 80), SYN), tcp(4, server, client, (80, 2000), SYN | ACK, ack=2)]
@@ -95,16 +96,16 @@ def test_a_flood_of_unanswered_datagrams_evicts_its_own_connections(bridge):
 def test_established_connections_of_one_zone_leave_room_for_the_others(bridge):
     assert all(bridge.connect(QUIET, port) for port in range(2000, 2020))
     taken = bridge.fill(range(2000, 2000 + TABLE))
-    assert 0.45 * TABLE < taken < 0.5 * TABLE
+    assert 0.4 * TABLE < taken < 0.44 * TABLE
+    assert bridge.fill(range(3000, 3040), BEHIND_ROUTER) == 40
     assert all(bridge.connect(QUIET, port) for port in range(3000, 3010))
-    assert all(bridge.connect(BEHIND_ROUTER, port, REMOTE) for port in range(3000, 3010))
-    assert bridge.established() == {GREEDY: taken, QUIET: 30, BEHIND_ROUTER: 10, SHARED: taken + 10}
+    assert bridge.established() == {GREEDY: taken, QUIET: 30, BEHIND_ROUTER: 40, SHARED: taken + 40}
     eventually(lambda: counter(bridge.lab, "ebpf_drop_conntrack_full" if bridge.prefix else "conntrack_full") >= TABLE - taken)
 
 
 def test_a_flood_spares_the_handshakes_of_others_in_a_shared_zone(bridge):
-    assert bridge.fill(range(2000, 2400)) == 400
-    # The table is full after these, and the flood has few connections of its own to evict.
+    assert bridge.fill(range(2000, 2350)) == 350
+    # The client has used its share after these, and has few connections of its own to evict.
     bridge.flood(range(3000, 3100))
     assert all(bridge.passes(tcp(4, BEHIND_ROUTER, REMOTE, (port, 80), SYN)) for port in range(3000, 3010))
     bridge.flood(range(5000, 5300))
@@ -119,8 +120,36 @@ def test_a_zone_does_not_grow_by_evicting_from_its_routers_zone(bridge):
 
 
 def test_a_zone_beyond_its_share_does_not_get_the_expired_connections_of_others(bridge):
-    assert sum(bridge.connect(GREEDY, port) for port in range(2000, 2820)) == 800
+    assert sum(bridge.connect(GREEDY, port) for port in range(2000, 2700)) == 686
     for port in range(2000, 2060):
         assert bridge.passes(tcp(4, QUIET, SERVER, (port, 80), SYN))
         assert bridge.passes(tcp(4, SERVER, QUIET, (80, port), RST | ACK, ack=2))
         assert not bridge.connect(GREEDY, 1000 + port)
+
+
+def test_one_client_leaves_room_for_the_others_in_its_zone(bridge):
+    assert bridge.fill(range(2000, 2600), FAR_GREEDY) == 600
+    assert bridge.flood(range(3000, 3020), FAR_QUIET) == 20
+    bridge.flood(range(3000, 3400), FAR_GREEDY)
+    assert bridge.count(SHARED, FAR_QUIET) == 20
+    taken = 600 + bridge.fill(range(4000, 4300), FAR_GREEDY)
+    assert taken < 0.77 * TABLE
+    assert all(bridge.connect(QUIET, port) for port in range(3000, 3080))
+    assert bridge.fill(range(4000, 4040), FAR_QUIET) == 40
+    assert bridge.established() == {QUIET: 80, SHARED: taken + 40}
+
+
+def test_a_flood_shrinks_when_others_grow(bridge):
+    """Otherwise its client could turn all that it had once into established connections."""
+    bridge.flood(range(2000, 2500))
+    assert bridge.fill(range(2000, 2045), BEHIND_ROUTER) == 45
+    bridge.fill(range(3000, 3500))
+    assert bridge.fill(range(3000, 3025), BEHIND_ROUTER) == 25
+
+
+def test_a_flood_from_many_addresses_leaves_room_in_its_zone_and_in_others(bridge):
+    assert bridge.fill(range(2000, 2020), FAR_QUIET) == 20
+    for client in CROWD:
+        bridge.flood(range(2000, 2008), client)
+    assert bridge.fill(range(3000, 3020), FAR_QUIET) == 20
+    assert all(bridge.connect(QUIET, port) for port in range(3000, 3100))

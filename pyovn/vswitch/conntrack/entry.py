@@ -17,7 +17,7 @@ from pyovn.core.coverage import counter
 from pyovn.core.machine import NEVER
 from pyovn.ebpf.language import as_dataclass
 from pyovn.kernel_datapath import stages, tcp
-from pyovn.kernel_datapath.connections import LARGER, SHARE, SPARED_S
+from pyovn.kernel_datapath.connections import CLIENT_WEIGHT, LARGER, SHARE, SPARED_S
 from pyovn.kernel_datapath.stages import STREAM_S
 from pyovn.kernel_datapath.tcp import ASSURED, ASSURES, ENDS, LIMIT_SHIFT, REJECTS, RENEWS, REOPENS, STAGE, STRICT, Conversation
 from pyovn.packet.flow import TCP
@@ -41,7 +41,7 @@ SHORT_SEARCH, SHORT_SEARCH_S = 128, 1.0
 daemon's time."""
 
 VICTIM_TRIES = 64
-"""An eviction skips at most so many spared connections of a zone."""
+"""An eviction skips at most so many connections of a zone."""
 
 FULL, ZONE_FULL, NAT_EXHAUSTED = counter("conntrack_full"), counter("conntrack_zone_full"), counter("conntrack_nat_exhausted")
 EVICTED = counter("conntrack_evicted")
@@ -89,6 +89,8 @@ class Conntrack:
     by_key: dict[Key, CtEntry] = field(default_factory=dict)
     """Each connection twice: by its key and by that of its replies."""
     zones: dict[int, set[CtEntry]] = field(default_factory=dict)
+    clients: dict[tuple[int, int], int] = field(default_factory=dict)
+    """The numbers of connections by zone and source address."""
     unassured: dict[int, OrderedDict[CtEntry, None]] = field(default_factory=dict)
     """The connections that may be evicted by zone, the oldest first."""
     by_source: dict[tuple[int, ...], dict[CtEntry, None]] = field(default_factory=dict)
@@ -126,21 +128,28 @@ class Conntrack:
         return {zone: len(members) for zone, members in self.zones.items()}
 
 
-def has_share(tracker: Conntrack, zone: int) -> bool:
-    """Whether a zone may take a free place in the table."""
-    return len(tracker.zones.get(zone, ())) < SHARE * (tracker.max_connections - len(tracker.by_key) // 2)
+def _load_of(tracker: Conntrack, key: Key) -> int:
+    return len(tracker.zones.get(key.zone, ())) + CLIENT_WEIGHT * tracker.clients.get((key.zone, key.src), 0)
+
+
+def has_share(tracker: Conntrack, key: Key) -> bool:
+    """Whether the client of a connection may take a free place in the table."""
+    return _load_of(tracker, key) < SHARE * (tracker.max_connections - len(tracker.by_key) // 2)
 
 
 def begin(tracker: Conntrack, key: Key, segment: Segment, want: Nat | None, *, now: float, is_admitted: bool) -> CtEntry:
     """Create a connection for a packet that may begin one; `CommitError` if there is no room or no free tuple. `is_admitted`: the packet
-    has found a zone with its share, this one or an earlier one."""
+    has found a zone in which it has a share, this one or an earlier one."""
     limit = tracker.limits.get(key.zone, tracker.default_limit)
     if limit and len(tracker.zones.get(key.zone, ())) >= limit:
         ZONE_FULL.count += 1
         raise CommitError
-    if not (is_admitted and len(tracker.by_key) < 2 * tracker.max_connections) and not _evict(tracker, key.zone, now):
-        FULL.count += 1
-        raise CommitError
+    if not (is_admitted and len(tracker.by_key) < 2 * tracker.max_connections):
+        if not _evict(tracker, key, now):
+            FULL.count += 1
+            raise CommitError
+        if not has_share(tracker, key):
+            _evict(tracker, key, now)
     if key.protocol == TCP:
         outcome = tcp.begin(conversation := new_conversation(), segment)
     else:
@@ -148,16 +157,16 @@ def begin(tracker: Conntrack, key: Key, segment: Segment, want: Nat | None, *, n
     seconds, stage = tracker.policies.get(key.zone, TIMEOUTS), outcome & STAGE
     expires = now + min(seconds[stage], seconds[outcome >> LIMIT_SHIFT & STAGE or stage])
     connection = CtEntry(key, _free_answer(tracker, key, want, now), stage, now, expires, tcp=conversation)
-    connection.is_spared = is_admitted and not has_share(tracker, key.zone)
+    connection.is_spared = is_admitted and not has_share(tracker, key)
     add(tracker, connection, now, has_chosen_address=want is not None and want.kind == "src" and want.last > want.first)
     return connection
 
 
-def _evict(tracker: Conntrack, zone: int, now: float) -> bool:
-    """Make room for a connection of this zone."""
-    largest = max(tracker.unassured, key=lambda each: len(tracker.zones[each]), default=zone)
-    is_larger = len(tracker.zones.get(largest, ())) >= LARGER * len(tracker.zones.get(zone, ()))
-    victim = (_victim(tracker.unassured.get(largest), now) if is_larger else None) or _victim(tracker.unassured.get(zone), now)
+def _evict(tracker: Conntrack, key: Key, now: float) -> bool:
+    """Make room for a connection with this key."""
+    largest = max(tracker.unassured, key=lambda each: len(tracker.zones[each]), default=key.zone)
+    is_larger = len(tracker.zones.get(largest, ())) >= LARGER * len(tracker.zones.get(key.zone, ()))
+    victim = (_victim(tracker, largest, key, now) if is_larger else None) or _victim(tracker, key.zone, key, now)
     if victim is None:
         return False
     if not EVICTED.count:
@@ -167,13 +176,15 @@ def _evict(tracker: Conntrack, zone: int, now: float) -> bool:
     return True
 
 
-def _victim(unassured: OrderedDict[CtEntry, None] | None, now: float) -> CtEntry | None:
-    """The first connection that is not spared. Those before it go to the end."""
+def _victim(tracker: Conntrack, zone: int, key: Key, now: float) -> CtEntry | None:
+    """The first connection of a zone that may be evicted for this key. Those before it go to the end."""
+    unassured, load = tracker.unassured.get(zone), _load_of(tracker, key)
     if unassured is None:
         return None
     for _ in range(min(len(unassured), VICTIM_TRIES)):
         connection = next(iter(unassured))
-        if not connection.is_spared or now - connection.began >= SPARED_S:
+        is_spared = connection.is_spared and now - connection.began < SPARED_S
+        if not is_spared and LARGER * _load_of(tracker, connection.key) >= load:
             return connection
         unassured.move_to_end(connection)
     return None
@@ -204,6 +215,7 @@ def add(tracker: Conntrack, connection: CtEntry, now: float, *, has_chosen_addre
     key = connection.key
     tracker.by_key[key] = tracker.by_key[connection.answer] = connection
     tracker.zones.setdefault(key.zone, set()).add(connection)
+    tracker.clients[client] = tracker.clients.get(client := (key.zone, key.src), 0) + 1
     if not connection.assured:
         (tracker.unassured.get(key.zone) or tracker.unassured.setdefault(key.zone, OrderedDict()))[connection] = None
     if connection.answer.dst != key.src and (has_chosen_address or reversed_key(connection.answer).sport != key.sport):
@@ -287,6 +299,8 @@ def remove(tracker: Conntrack, connection: CtEntry) -> None:
         _unlist(tracker.unassured, connection.key.zone, connection)
     if connection.translated and connection in tracker.by_source.get(source := nat.source_of(connection.key), ()):
         _unlist(tracker.by_source, source, connection)
+    if count := tracker.clients.pop(client := (connection.key.zone, connection.key.src)) - 1:
+        tracker.clients[client] = count
     members = tracker.zones[connection.key.zone]
     members.remove(connection)
     if not members:

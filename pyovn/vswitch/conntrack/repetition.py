@@ -10,7 +10,7 @@ from functools import cache
 from typing import NamedTuple, TypeAlias
 
 from pyovn.kernel_datapath import stages
-from pyovn.kernel_datapath.connections import SHARE
+from pyovn.kernel_datapath.connections import CLIENT_WEIGHT, SHARE
 from pyovn.vswitch.conntrack.entry import Conntrack, begin
 from pyovn.vswitch.conntrack.key import make_key
 from pyovn.vswitch.conntrack.table import Visit, Visits
@@ -83,7 +83,7 @@ def _has_room(tracker: Conntrack, how: Repetition, ports: tuple[int, ...]) -> bo
         if (zone, family, protocol, dst, src, ports[1], ports[0]) in tracker.by_key:
             return False
     used = len(tracker.by_key) // 2 + len(how.made)
-    return used < SHARE * (tracker.max_connections - used)
+    return (1 + CLIENT_WEIGHT) * used < SHARE * (tracker.max_connections - used)
 
 
 def repeat(

@@ -72,7 +72,7 @@ def track(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visit
             return
         if not outcome & REOPENS:
             _tell(packet, key, connection, how, ESTABLISHED | REPLY * is_reply if connection.replied else NEW)
-            visits.has_share |= how.commit and not connection.replied and has_share(tracker, how.zone)
+            visits.has_share |= how.commit and not connection.replied and has_share(tracker, connection.key)
             if earlier:
                 _visit_again(visits, connection)
             else:
@@ -115,7 +115,7 @@ def _track_new(tracker: Conntrack, packet: Packet, key: Key, segment: Segment, h
     elif not how.commit:
         _describe(packet.flow, TRACKED | NEW, key, 0, 0)
     else:
-        visits.has_share |= has_share(tracker, key.zone)
+        visits.has_share |= has_share(tracker, key)
         connection = begin(tracker, key, segment, how.nat, now=now, is_admitted=visits.has_share)
         visits.made.append(connection)
         _tell(packet, key, connection, how, NEW)

@@ -231,7 +231,7 @@ def test_a_source_keeps_its_translation_for_all_destinations(want: Nat) -> None:
     pass_through(tracker, udp("10.0.0.7", B, 1000, 53), want)
     assert len({ends(pass_through(tracker, udp(A, f"10.0.0.{host}", 1000, 53), want))[:2] for host in range(2, 20)}) == 1
     entry.flush(tracker, lambda connection: True)
-    assert not tracker.by_source and not tracker.unassured
+    assert not tracker.by_source and not tracker.unassured and not tracker.clients
 
 
 @pytest.mark.parametrize("key", ["udp_single", "udp_first"])
