@@ -1,6 +1,7 @@
 """The action `ct`: find a packet's connection, tell the key about it, and commit new ones.
 
-A packet may pass `ct` several times in one zone. Only the first pass advances its connection; the key shows that it has happened.
+A packet may pass `ct` several times in one zone. Only the first pass advances its connection; the key shows that it has happened. If
+actions have changed its addresses or ports since, the key names another connection or direction, and the packet is tracked anew.
 """
 
 from __future__ import annotations
@@ -108,9 +109,9 @@ def _track_known(packet: Packet, ct: Ct, connection: Connection, direction: int,
     translated = earlier & (SNAT | DNAT)
     if translated:
         direction ^= 1
-    elif direction != (earlier & IS_REPLY != 0):
-        # Actions have turned the packet into its own reply, as a router does with a ping.
-        earlier = 0
+    if earlier and not _was_told(packet.current.key.ct, connection.tuples[ORIGINAL], direction):
+        packet.current.key.ct.state = 0
+        return AGAIN
     is_error = packet.current.quote.family
     state = connection.state.value
     # A reset that has ended its connection still needs it in later passes.
@@ -128,6 +129,14 @@ def _track_known(packet: Packet, ct: Ct, connection: Connection, direction: int,
         packet.has_share |= connections.has_share(ct.zone, connection.client)
     _tell(packet, ct, connection, direction, translated | (RELATED if is_error else ESTABLISHED if connection.is_replied else NEW))
     return GO_ON
+
+
+def _was_told(tracked: Tracked, original: Tuple, direction: int) -> bool:
+    """Whether the key's fields are those of this connection and direction."""
+    told = tracked.original
+    if direction != (tracked.state & IS_REPLY != 0) or told.src != original.src or told.dst != original.dst:
+        return False
+    return (told.sport == original.sport and told.dport == original.dport) or is_icmp(original.protocol)
 
 
 @separate

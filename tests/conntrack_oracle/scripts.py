@@ -13,7 +13,7 @@ from pyovn.packet.flow import ICMP, ICMPV6, TCP, UDP
 CLIENTS, BACKEND, VIPS, REMOTES, GATEWAY, ROUTER = (1, 2), 10, (20, 21), (30, 31), 99, 200
 """The last bytes of addresses. Connections to VIPS are translated to BACKEND, and those to REMOTES come from GATEWAY."""
 CLIENT_PORTS, SERVER_PORTS = (5060, 40000), (80, 443)
-PIPELINES = 3
+PIPELINES = 4
 """The number of ways in which a switch's flows pass `ct`."""
 PAUSE_S = 22
 """No multiple of it is close to a time-out, so a connection does not expire on one tracker and live on another."""

@@ -47,7 +47,8 @@ Arrival = tuple[int, Parsed] | None
 
 
 def flows() -> Iterator[str]:
-    """The first byte of the Ethernet source chooses how a packet passes `ct`: once, twice as in OVN's ACLs, or three times."""
+    """The first byte of the Ethernet source chooses how a packet passes `ct`: once, twice as in OVN's ACLs, three times, or
+    first with another source address."""
     for kind, address in ADDRESS.items():
         field, bracketed = ("nw_dst", "{}") if kind == "ip" else ("ipv6_dst", "[{}]")
         rules = {
@@ -67,7 +68,11 @@ def flows() -> Iterator[str]:
         yield f"{kind},dl_src=02:00:00:00:00:00 actions=ct(zone=1,table=1)"
         yield f"{kind},dl_src=04:00:00:00:00:00 actions=ct(zone=1,nat,table=1)"
         # In Linux, a second pass could call an invalid segment valid, because the first has left a note about it.
-        yield f"table=1,priority=3,{kind},ct_state=+trk+inv actions=resubmit(,2)"
+        for first in ("02", "04"):
+            yield f"table=1,priority=3,{kind},dl_src={first}:00:00:00:00:00,ct_state=+trk+inv actions=resubmit(,2)"
+        bit = "NXM_OF_IP_SRC[20]" if kind == "ip" else "NXM_NX_IPV6_SRC[20]"
+        yield f"{kind},dl_src=06:00:00:00:00:00 actions=load:1->{bit},ct(zone=1,table=3)"
+        yield f"table=3,{kind} actions=load:0->{bit},mod_dl_src:00:00:00:00:00:00,resubmit(,1)"
     for port, target in ((1, 3), (2, 3), (3, 1)):
         yield f"table=2,in_port={port} actions=move:NXM_NX_CT_STATE[0..7]->NXM_OF_ETH_SRC[0..7],output:{target}"
 

@@ -215,7 +215,8 @@ def add(tracker: Conntrack, connection: CtEntry, now: float, *, has_chosen_addre
     key = connection.key
     tracker.by_key[key] = tracker.by_key[connection.answer] = connection
     tracker.zones.setdefault(key.zone, set()).add(connection)
-    tracker.clients[client] = tracker.clients.get(client := (key.zone, key.src), 0) + 1
+    client = key.zone, key.src
+    tracker.clients[client] = tracker.clients.get(client, 0) + 1
     if not connection.assured:
         (tracker.unassured.get(key.zone) or tracker.unassured.setdefault(key.zone, OrderedDict()))[connection] = None
     if connection.answer.dst != key.src and (has_chosen_address or reversed_key(connection.answer).sport != key.sport):

@@ -1,7 +1,8 @@
 """Tracks a packet: finds its connection, sets its ct_state, commits new connections and translates addresses.
 
 ct_state bits are those of Open vSwitch. A packet may pass `ct` several times in one zone. Only the first pass advances its connection;
-the flow shows that it has happened.
+the flow shows that it has happened. If actions have changed its addresses or ports since, the flow names another connection or direction,
+and the packet is tracked anew.
 """
 
 from __future__ import annotations
@@ -59,10 +60,11 @@ def track(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visit
         if inner is not None and _validated(packet, flow[slot.NW_PROTO], is_known=bool(earlier)) is not None:
             _track_error(tracker, packet, inner, how=how, now=now)
         return
-    if (connection := _find_again(tracker, key, now) if earlier else find(tracker, key, now)) is not None:
+    connection = _find_again(tracker, key, now) if earlier else None
+    if connection is None or not _was_told(flow, connection, is_reply=key != connection.key):
+        connection, earlier = find(tracker, key, now), 0
+    if connection is not None:
         is_reply = key != connection.key
-        # Actions may have turned the packet into its own reply, as a router does with a ping.
-        earlier *= is_reply == bool(earlier & REPLY)
         outcome = (
             REOPENS if is_reply and how.force and how.commit else 0 if earlier else advance(tracker, connection, is_reply, segment, now)
         )
@@ -101,6 +103,11 @@ def _find_again(tracker: Conntrack, key: Key, now: float) -> CtEntry | None:
     """A reset that has ended its connection still needs it in later passes."""
     connection = tracker.by_key.get(key)
     return connection if connection is not None and connection.stage == stages.Stage.TCP_CLOSE else find(tracker, key, now)
+
+
+def _was_told(flow: Flow, connection: CtEntry, *, is_reply: bool) -> bool:
+    """Whether the ct fields are those of this connection and direction."""
+    return is_reply == bool(flow[slot.CT_STATE] & REPLY) and tuple(flow[_ORIGINAL_SLOTS]) == _fields_of(connection.key)
 
 
 def _visit_again(visits: Visits, connection: CtEntry) -> None:
@@ -154,13 +161,15 @@ def _stays_translated(tracker: Conntrack, packet: Packet, how: Ct, now: float, v
     if connection is None:
         visits.absent.append(wanted)
         return False
+    _visit_again(visits, connection)
+    if not _was_told(flow, connection, is_reply=wanted == connection.key):
+        return False
     if how.force and how.commit and wanted == connection.key:
         remove(tracker, connection)
         return False
     if how.commit:
         write_marks(connection, how)
     flow[slot.CT_MARK], flow[slot.CT_LABEL] = connection.mark, connection.label
-    _visit_again(visits, connection)
     return True
 
 
@@ -190,10 +199,14 @@ def _track_error(tracker: Conntrack, packet: Packet, inner: Inner, *, how: Ct, n
 
 def _describe(flow: Flow, state: int, original: Key, mark: int, label: int) -> None:
     """Set all ct fields of a packet."""
-    zone, family, protocol, src, dst, sport, dport = original
+    flow[_CT_SLOTS] = state, original.zone, mark, label, *_fields_of(original)
+
+
+def _fields_of(original: Key) -> tuple[int, ...]:
+    _, family, protocol, src, dst, sport, dport = original
     addresses = (src, dst, 0, 0) if family == 4 else (0, 0, src, dst)
     ports = (dport, 0) if protocol in (ICMP, ICMPV6) else (sport, dport)
-    flow[_CT_SLOTS] = state, zone, mark, label, protocol, *addresses, *ports
+    return protocol, *addresses, *ports
 
 
 def _translate(packet: Packet, key: Key, connection: CtEntry) -> None:
@@ -217,5 +230,5 @@ def forget(flow: Flow) -> None:
     flow[_CT_SLOTS] = _UNTRACKED
 
 
-_CT_SLOTS = slice(slot.CT_STATE, slot.CT_TP_DST + 1)
+_CT_SLOTS, _ORIGINAL_SLOTS = slice(slot.CT_STATE, slot.CT_TP_DST + 1), slice(slot.CT_NW_PROTO, slot.CT_TP_DST + 1)
 _UNTRACKED = [0] * (slot.CT_TP_DST + 1 - slot.CT_STATE)
