@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import logging
 from collections import OrderedDict
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from copy import copy
 from dataclasses import dataclass, field
 from functools import cache
 from itertools import chain, islice
@@ -19,7 +20,7 @@ from pyovn.ebpf.language import as_dataclass
 from pyovn.kernel_datapath import stages, tcp
 from pyovn.kernel_datapath.connections import CLIENT_WEIGHT, LARGER, SHARE, SPARED_S
 from pyovn.kernel_datapath.stages import STREAM_S
-from pyovn.kernel_datapath.tcp import ASSURED, ASSURES, ENDS, LIMIT_SHIFT, REJECTS, RENEWS, REOPENS, STAGE, STRICT, Conversation
+from pyovn.kernel_datapath.tcp import ASSURED, ASSURES, ENDS, LIMIT_SHIFT, REJECTS, RENEWS, REOPENS, REPLIED, STAGE, STRICT, Conversation
 from pyovn.packet.flow import TCP
 from pyovn.vswitch.conntrack import fragments, nat
 from pyovn.vswitch.conntrack.fragments import Fragments
@@ -76,6 +77,9 @@ class CtEntry:
     version: int = 0
     """Grows whenever its packets may get another answer than before: at its first reply, a new mark or label, and its end."""
     is_spared: bool = False
+    twin: CtEntry | None = None
+    """The same TCP connection in another zone, while both have had the same segments. They then have one `tcp`, which saves half of the
+    work. The first segment that passes only one of them, or passes the megaflows, separates them."""
     translated: bool = field(init=False)
 
     def __post_init__(self) -> None:
@@ -95,7 +99,7 @@ class Conntrack:
     """The connections that may be evicted by zone, the oldest first."""
     by_source: dict[tuple[int, ...], dict[CtEntry, None]] = field(default_factory=dict)
     """The connections for which SNAT has made a choice, by `nat.source_of`."""
-    advanced: dict[CtEntry, int] = field(default_factory=dict)
+    advanced: dict[tuple[CtEntry, bool], int] = field(default_factory=dict)
     """See `advance_all`."""
     limits: dict[int, int] = field(default_factory=dict)
     """The maximum number of connections by zone; 0 for no limit."""
@@ -150,16 +154,34 @@ def begin(tracker: Conntrack, key: Key, segment: Segment, want: Nat | None, *, n
             raise CommitError
         if not has_share(tracker, key):
             _evict(tracker, key, now)
+    connection = new_entry(tracker, key, _free_answer(tracker, key, want, now), segment, now)
+    connection.is_spared = is_admitted and not has_share(tracker, key)
+    add(tracker, connection, now, has_chosen_address=want is not None and want.kind == "src" and want.last > want.first)
+    return connection
+
+
+def new_entry(tracker: Conntrack, key: Key, answer: Key, segment: Segment, now: float) -> CtEntry:
+    """A connection after its first packet, which is not in the table yet."""
     if key.protocol == TCP:
         outcome = tcp.begin(conversation := new_conversation(), segment)
     else:
         outcome, conversation = int(stages.first_stage(key.protocol, 0, key.dport)), None
     seconds, stage = tracker.policies.get(key.zone, TIMEOUTS), outcome & STAGE
     expires = now + min(seconds[stage], seconds[outcome >> LIMIT_SHIFT & STAGE or stage])
-    connection = CtEntry(key, _free_answer(tracker, key, want, now), stage, now, expires, tcp=conversation)
-    connection.is_spared = is_admitted and not has_share(tracker, key)
-    add(tracker, connection, now, has_chosen_address=want is not None and want.kind == "src" and want.last > want.first)
-    return connection
+    return CtEntry(key, answer, stage, now, expires, False, 0, 0, False, conversation)
+
+
+def new_twin(first: CtEntry, key: Key, answer: Key) -> CtEntry:
+    """The same as `new_entry` for the packet that has begun `first`, if both zones have the same time-outs."""
+    second = first.twin = CtEntry(key, answer, first.stage, first.began, first.expires, False, 0, 0, False, first.tcp, 0, False, first)
+    return second
+
+
+def _separate(connection: CtEntry, twin: CtEntry) -> None:
+    connection.twin = twin.twin = None
+    own = connection.tcp = copy(twin.tcp)
+    assert own is not None
+    own.sides = [copy(side) for side in own.sides]
 
 
 def _evict(tracker: Conntrack, key: Key, now: float) -> bool:
@@ -213,13 +235,18 @@ def _free_answer(tracker: Conntrack, key: Key, want: Nat | None, now: float) -> 
 def add(tracker: Conntrack, connection: CtEntry, now: float, *, has_chosen_address: bool = False) -> None:
     """Add a connection whose keys are free."""
     key = connection.key
+    zone = key.zone
     tracker.by_key[key] = tracker.by_key[connection.answer] = connection
-    tracker.zones.setdefault(key.zone, set()).add(connection)
-    client = key.zone, key.src
+    (tracker.zones.get(zone) or tracker.zones.setdefault(zone, set())).add(connection)
+    client = zone, key.src
     tracker.clients[client] = tracker.clients.get(client, 0) + 1
     if not connection.assured:
-        (tracker.unassured.get(key.zone) or tracker.unassured.setdefault(key.zone, OrderedDict()))[connection] = None
-    if connection.answer.dst != key.src and (has_chosen_address or reversed_key(connection.answer).sport != key.sport):
+        (tracker.unassured.get(zone) or tracker.unassured.setdefault(zone, OrderedDict()))[connection] = None
+    if (
+        connection.translated
+        and connection.answer.dst != key.src
+        and (has_chosen_address or reversed_key(connection.answer).sport != key.sport)
+    ):
         tracker.by_source.setdefault(nat.source_of(key), {})[connection] = None
     if tracker.sweep_at > now + tracker.sweep_s:
         tracker.sweep_at = now + tracker.sweep_s
@@ -236,25 +263,39 @@ def find(tracker: Conntrack, key: Key, now: float) -> CtEntry | None:
 
 def advance(tracker: Conntrack, connection: CtEntry, is_reply: bool, segment: Segment, now: float) -> int:
     """Update a connection for a packet; returns an outcome as in `tcp`."""
-    if tracker.advanced and connection in tracker.advanced:
-        return tracker.advanced.pop(connection)
+    if tracker.advanced and (connection, is_reply) in tracker.advanced:
+        return tracker.advanced.pop((connection, is_reply))
+    if connection.twin is not None:
+        _separate(connection, connection.twin)
+    return _advance(tracker, connection, is_reply, segment, now)
+
+
+def _advance(tracker: Conntrack, connection: CtEntry, is_reply: bool, segment: Segment, now: float) -> int:
+    """Its twin advances with it."""
+    replied, assured, twin = connection.replied, connection.assured, connection.twin
     if connection.tcp is None:
-        outcome = _datagram_outcome(connection.stage, is_reply, connection.replied, now // 1 - connection.began // 1 > STREAM_S)
+        outcome = _datagram_outcome(connection.stage, is_reply, replied, now // 1 - connection.began // 1 > STREAM_S)
     else:
-        status = connection.replied | connection.assured * ASSURED | tracker.checks_sequence * STRICT
+        status = (REPLIED if replied else 0) + (ASSURED if assured else 0) + (STRICT if tracker.checks_sequence else 0)
         outcome = tcp.advance(connection.tcp, segment, connection.stage, is_reply, status)
-    seconds = tracker.policies.get(connection.key[0], TIMEOUTS)
+    seconds = tracker.policies.get(connection.key[0], TIMEOUTS) if tracker.policies else TIMEOUTS
     stage = connection.stage = outcome & STAGE
-    if outcome & (RENEWS | ENDS):
-        connection.expires = now + seconds[stage] if outcome & RENEWS else now
+    if outcome & RENEWS:
+        connection.expires = now + seconds[stage]
+    elif outcome & ENDS:
+        connection.expires = now
     if outcome & _LIMIT and (latest := now + seconds[outcome >> LIMIT_SHIFT & STAGE]) < connection.expires:
         connection.expires = latest
-    if outcome & ASSURES and not connection.assured:
-        connection.assured = True
-        _unlist(tracker.unassured, connection.key[0], connection)
-    if is_reply and not connection.replied and not outcome & _DEVIATES:
-        connection.replied = True
-        connection.version += 1
+    if twin is not None:
+        twin.stage, twin.expires = stage, connection.expires
+    if not assured and outcome & ASSURES:
+        for each in (connection,) if twin is None else (connection, twin):
+            each.assured = True
+            _unlist(tracker.unassured, each.key[0], each)
+    if is_reply and not replied and not outcome & _DEVIATES:
+        for each in (connection,) if twin is None else (connection, twin):
+            each.replied = True
+            each.version += 1
     return outcome
 
 
@@ -267,12 +308,19 @@ def _datagram_outcome(stage: int, is_reply: bool, was_replied: bool, is_old: boo
     return stage | RENEWS | stages.is_lasting(stage) * ASSURES
 
 
-def advance_all(tracker: Conntrack, found: Iterable[tuple[CtEntry, bool, int]], segment: Segment, now: float) -> bool:
+def advance_all(tracker: Conntrack, found: Sequence[tuple[CtEntry, bool, int]], segment: Segment, now: float) -> bool:
     """For a cached segment: whether it continues all its connections. If not, it has to pass the megaflows. `advanced` then keeps the
     outcomes so far, so that no connection sees the segment twice; the caller clears it afterwards."""
+    if len(found) == 2:
+        (first, is_reply, _), (second, is_second_reply, _) = found
+        if first.twin is second and is_reply == is_second_reply and not tracker.policies:
+            if (outcome := _advance(tracker, first, is_reply, segment, now)) & _DEVIATES:
+                tracker.advanced = {(first, is_reply): outcome, (second, is_reply): outcome}
+                return False
+            return True
     outcomes = {}
     for connection, is_reply, _ in found:
-        outcome = outcomes[connection] = advance(tracker, connection, is_reply, segment, now)
+        outcome = outcomes[connection, is_reply] = advance(tracker, connection, is_reply, segment, now)
         if outcome & _DEVIATES:
             tracker.advanced = outcomes
             return False
@@ -294,6 +342,9 @@ def write_marks(connection: CtEntry, how: Ct) -> None:
 def remove(tracker: Conntrack, connection: CtEntry) -> None:
     """Delete a connection."""
     connection.version += 1
+    if connection.twin is not None:
+        connection.twin.twin = None
+        connection.twin = None
     del tracker.by_key[connection.key]
     tracker.by_key.pop(connection.answer, None)
     if not connection.assured:

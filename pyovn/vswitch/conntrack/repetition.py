@@ -11,7 +11,8 @@ from typing import NamedTuple, TypeAlias
 
 from pyovn.kernel_datapath import stages
 from pyovn.kernel_datapath.connections import CLIENT_WEIGHT, SHARE
-from pyovn.vswitch.conntrack.entry import Conntrack, begin
+from pyovn.packet.flow import TCP
+from pyovn.vswitch.conntrack.entry import Conntrack, add, new_entry, new_twin
 from pyovn.vswitch.conntrack.key import make_key
 from pyovn.vswitch.conntrack.table import Visit, Visits
 from pyovn.vswitch.conntrack.validation import Segment
@@ -67,7 +68,7 @@ def find_alike(tracker: Conntrack, how: Repetition, ports: tuple[int, ...], kind
         each = by_key.get(key := make_key(hosts + ports))
         if each is None or each.translated or each.expires <= now:
             return None
-        if (key != each.key, each.replied or is_reply, each.mark, each.label) != (is_reply, replied, mark, label):
+        if (key != each.key) != is_reply or (each.replied or is_reply) != replied or each.mark != mark or each.label != label:
             return None
         found.append((each, is_reply, each.version))
     for hosts in how.absent:
@@ -90,12 +91,19 @@ def repeat(
     tracker: Conntrack, how: Repetition, found: list[Visit], ports: tuple[int, ...], segment: Segment, *, now: float
 ) -> Visits | None:
     """Commit the new connections of a packet that has advanced the others. Returns its visits, if the next packets can rely on them."""
-    for hosts, mark, label in how.made:
-        connection = begin(tracker, make_key(hosts + ports), segment, None, now=now, is_admitted=True)
+    if not how.made:
+        absent = [make_key(hosts + ports) for hosts in how.absent] if how.absent else []
+        return Visits([(each, is_reply, each.version) for each, is_reply, _ in found], absent, [])
+    (sport, dport), first = ports, None
+    for (zone, family, protocol, src, dst), mark, label in how.made:
+        key, answer = make_key((zone, family, protocol, src, dst, sport, dport)), make_key((zone, family, protocol, dst, src, dport, sport))
+        if first is not None and protocol == TCP and len(how.made) == 2 and not tracker.policies:
+            connection = new_twin(first, key, answer)
+        else:
+            connection = first = new_entry(tracker, key, answer, segment, now)
         connection.mark, connection.label = mark, label
-    if how.made:
-        return None
-    return Visits([(each, is_reply, each.version) for each, is_reply, _ in found], [make_key(hosts + ports) for hosts in how.absent])
+        add(tracker, connection, now)
+    return None
 
 
 @cache

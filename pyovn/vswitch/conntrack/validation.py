@@ -24,6 +24,8 @@ NO_SEGMENT = _make_segment()
 CHECKSUM_AT = {TCP: 16, UDP: 6, ICMP: 2, ICMPV6: 2}
 """The offset of the checksum by protocol."""
 _KINDS = tuple(map(stages.kind_of, range(256)))
+_COUNTED = tuple(int(flags & (SYN | FIN) != 0) for flags in range(256))
+"""The sequence numbers that the flags take."""
 _TIMESTAMPS = TIMESTAMPS.to_bytes(4)
 _read_header: Callable[[bytes, int], tuple[int, int, int, int, int]] = Struct(">4xIIBBH").unpack_from
 
@@ -32,7 +34,7 @@ def read_segment(frame: bytes, l4: int, end: int) -> Segment:
     """From a complete TCP header; `end` is that of the IP packet. The segment's kind is `stages.INVALID` if its flags are."""
     sequence, acknowledgment, offset, flags, window = _read_header(frame, l4)
     size = offset >> 4 << 2
-    after = sequence + end - l4 - size + (flags & (SYN | FIN) != 0) & NUMBERS
+    after = sequence + (end - l4 - size + _COUNTED[flags]) & NUMBERS
     segment = _make_segment(
         _KINDS[flags], flags, window, sequence, after, acknowledgment, acknowledgment, HAS_OPTIONS if size > HEADER else 0
     )

@@ -187,7 +187,9 @@ class ExactMatchCache:
         changes = self._ofproto.changes
         if changes.revalidated != changes.version and not all(is_current(self._ofproto, each) for each, _ in chain.passes):
             return False
-        if (offload is not None and offload[:2] != how.offloaded) or not _has_same_connections(tracker, visits, now):
+        if offload is not None and offload[:2] != how.offloaded:
+            return False
+        if alike is None and not _has_same_connections(tracker, visits, now):
             return False
         if chain.longest and (len(frame) if offload is None else offloads.longest(frame, offload)) > chain.longest:
             return False
@@ -197,10 +199,15 @@ class ExactMatchCache:
         elif offload is not None and not how.tcp_at:
             for connection, is_reply, _ in visits.found:
                 advance(tracker, connection, is_reply, NO_SEGMENT, now)
-        elif (visits.found or visits.absent) and not _continues(tracker, visits, _validated(how, frame, offload), now):
-            return False
+        elif visits.found or visits.absent:
+            segment = _validated(how, frame, offload)
+            # In a zone without a connection, only plain TCP segments get the same answer as the entry's first.
+            if segment is None or (visits.absent and segment.kind not in (0, ACK)) or not advance_all(tracker, visits.found, segment, now):
+                return False
         self._count(entry, 1, len(frame), now)
-        frame, offload = apply(how, frame, is_open=offload is not None), offload and _moved(how, offload)
+        frame = apply(how, frame, is_open=offload is not None)
+        if offload is not None and how.network != how.skip:
+            offload = _moved(how, offload)
         if isinstance(way, Output):
             way.port.tx_packets += 1
             way.port.tx_bytes += len(frame)
@@ -298,13 +305,6 @@ def _validated(how: Rewriting, frame: bytes, offload: Offload | None) -> Segment
         return NO_SEGMENT
     segment = read_segment(frame, l4, end)
     return segment if segment.kind else None
-
-
-def _continues(tracker: Conntrack, visits: Visits, segment: Segment | None, now: float) -> bool:
-    """Advance a packet's connections. In a zone without one, only plain TCP segments get the same answer as the entry's first."""
-    if segment is None or (visits.absent and segment.kind not in (0, ACK)):
-        return False
-    return advance_all(tracker, visits.found, segment, now)
 
 
 def _rewriting_of(trail: Trail) -> Rewriting | None:

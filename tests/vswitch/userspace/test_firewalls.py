@@ -7,7 +7,9 @@ import pytest
 from pyovn.vswitch.conntrack.entry import connections
 from pyovn.vswitch.datapath.rounds import refresh
 from pyovn.vswitch.userspace import exact_match, forward
-from tests.vswitch.board import Board, ipv6, make_board, parse_rule, tcp, udp
+from tests.conntrack_oracle.packets import packets_of
+from tests.conntrack_oracle.scripts import Step, script_of
+from tests.vswitch.board import Board, ethernet, ipv6, make_board, parse_rule, tcp, udp
 from tests.vswitch.userspace.test_exact_match import counters, make_pair
 
 ACK, SYN, SYN_ACK, FIN_ACK, RST = 0x10, 0x02, 0x12, 0x11, 0x04
@@ -92,6 +94,22 @@ def test_the_cache_changes_nothing(seed):
                 board.settle()
     assert counters(pair[0]) == counters(pair[1])
     assert tracked(pair[0]) == tracked(pair[1])
+
+
+def test_the_cache_changes_nothing_in_conversations_with_faults():
+    """Here the two zones mostly have one state of the TCP windows."""
+    pair, twins = make_pair(), set()
+    for board in pair:
+        board.ask(*(parse_rule(rule) for rule in (*FIREWALL, *beginning())))
+    for seed in range(60):
+        for step in (each for each in script_of(seed).steps if isinstance(each, Step) and not each.fault):
+            ends = step.ends._replace(src=1, dst=2, sport=1000 + seed)
+            is_reply, (packet, *fragments) = packets_of(step._replace(ends=ends), ends, 0)
+            frame = ethernet(1, 2, 0x0800 if ends.family == 4 else 0x86DD, packet)
+            assert fragments or pair[0].send(f"p{1 + is_reply}", frame) == pair[1].send(f"p{1 + is_reply}", frame), f"seed {seed}"
+            twins |= {each for each in connections(pair[0].switch.userspace.conntrack) if each.twin and each.assured}
+        assert tracked(pair[0]) == tracked(pair[1]), f"seed {seed}"
+    assert len(twins) > 20
 
 
 def test_only_the_handshake_passes_the_megaflows(monkeypatch):
