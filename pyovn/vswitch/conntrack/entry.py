@@ -177,6 +177,14 @@ def new_twin(first: CtEntry, key: Key, answer: Key) -> CtEntry:
     return second
 
 
+def join(first: CtEntry, second: CtEntry) -> None:
+    """Make twins of two assured TCP connections, if they have the same state."""
+    if first.tcp is None or first is second or first.twin or second.twin or not (first.assured and second.assured):
+        return
+    if (first.stage, first.expires, first.replied, first.tcp) == (second.stage, second.expires, second.replied, second.tcp):
+        first.twin, second.twin, second.tcp = second, first, first.tcp
+
+
 def _separate(connection: CtEntry, twin: CtEntry) -> None:
     connection.twin = twin.twin = None
     own = connection.tcp = copy(twin.tcp)

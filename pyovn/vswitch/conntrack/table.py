@@ -40,6 +40,8 @@ class Visits:
     has_share: bool = False
     """Whether a zone has had room for the packet's connection. VMs share the zones of their routers, so it then gets room in the next
     ones too."""
+    segment: Segment | None = None
+    """That of the packet, once a pass has found it valid."""
 
 
 def track(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visits | None = None) -> None:
@@ -52,7 +54,7 @@ def track(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visit
             return
         earlier = 0
     key = key_of(flow, *packet.as_written, how.zone)
-    segment = None if key is None else _validated(packet, key.protocol, is_known=bool(earlier))
+    segment = visits.segment = None if key is None else visits.segment or _validated(packet, key.protocol, is_known=bool(earlier))
     if key is None or segment is None:
         visits.is_unique = True
         _tell_invalid(flow, how.zone)
@@ -74,7 +76,7 @@ def track(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visit
             return
         if not outcome & REOPENS:
             _tell(packet, key, connection, how, ESTABLISHED | REPLY * is_reply if connection.replied else NEW)
-            visits.has_share |= how.commit and not connection.replied and has_share(tracker, connection.key)
+            visits.has_share = visits.has_share or (how.commit and not connection.replied and has_share(tracker, connection.key))
             if earlier:
                 _visit_again(visits, connection)
             else:
@@ -122,7 +124,7 @@ def _track_new(tracker: Conntrack, packet: Packet, key: Key, segment: Segment, h
     elif not how.commit:
         _describe(packet.flow, TRACKED | NEW, key, 0, 0)
     else:
-        visits.has_share |= has_share(tracker, key)
+        visits.has_share = visits.has_share or has_share(tracker, key)
         connection = begin(tracker, key, segment, how.nat, now=now, is_admitted=visits.has_share)
         visits.made.append(connection)
         _tell(packet, key, connection, how, NEW)
@@ -204,9 +206,9 @@ def _describe(flow: Flow, state: int, original: Key, mark: int, label: int) -> N
 
 def _fields_of(original: Key) -> tuple[int, ...]:
     _, family, protocol, src, dst, sport, dport = original
-    addresses = (src, dst, 0, 0) if family == 4 else (0, 0, src, dst)
-    ports = (dport, 0) if protocol in (ICMP, ICMPV6) else (sport, dport)
-    return protocol, *addresses, *ports
+    if protocol in (ICMP, ICMPV6):
+        sport, dport = dport, 0
+    return (protocol, src, dst, 0, 0, sport, dport) if family == 4 else (protocol, 0, 0, src, dst, sport, dport)
 
 
 def _translate(packet: Packet, key: Key, connection: CtEntry) -> None:

@@ -20,7 +20,7 @@ from pyovn.packet import offload as offloads
 from pyovn.packet import slot
 from pyovn.packet.flow import TCP, UDP
 from pyovn.packet.offload import Offload, completed, whole_frames
-from pyovn.vswitch.conntrack.entry import PLAIN, Conntrack, advance, advance_all
+from pyovn.vswitch.conntrack.entry import PLAIN, Conntrack, advance, advance_all, join
 from pyovn.vswitch.conntrack.repetition import Repetition, find_alike, repeat, repetition_of
 from pyovn.vswitch.conntrack.table import Visit, Visits
 from pyovn.vswitch.conntrack.validation import NO_SEGMENT, Segment, addresses_at, is_intact, read_segment
@@ -126,6 +126,8 @@ class ExactMatchCache:
             return
         if is_fresh:
             self._keep(entries, trail.key, Entry(source, chain, visits, how))
+            if len(visits.found) == 2:
+                join(visits.found[0][0], visits.found[1][0])
         if tracking and how.protocol in (TCP, UDP):
             (sport, dport), masks = _read_ports(trail.key[-4:]), _port_masks(trail)
             entry = Entry(source, chain, Visits(), how)
