@@ -49,6 +49,7 @@ test-uplinks: $(VENV)/.developing system
 test-kernel-%:
 	tests/kernels/run.sh $* bash tests/kernels/module.sh
 	tests/kernels/run.sh $* bash tests/kernels/ebpf.sh
+	tests/kernels/run.sh $* bash tests/kernels/oracle.sh
 
 # Other people's software on the Debian package, each in a machine of its own: CLIENTS="package podman" chooses some.
 test-clients: $(VENV)/.developing

@@ -46,7 +46,7 @@ Arrival = tuple[int, Parsed] | None
 """A packet's `ct_state`, and the packet."""
 
 
-def flows() -> Iterator[str]:
+def flows(*, is_module: bool = False) -> Iterator[str]:
     """The first byte of the Ethernet source chooses how a packet passes `ct`: once, twice as in OVN's ACLs, three times, or
     first with another source address."""
     for kind, address in ADDRESS.items():
@@ -72,7 +72,8 @@ def flows() -> Iterator[str]:
             yield f"table=1,priority=3,{kind},dl_src={first}:00:00:00:00:00,ct_state=+trk+inv actions=resubmit(,2)"
         bit = "NXM_OF_IP_SRC[20]" if kind == "ip" else "NXM_NX_IPV6_SRC[20]"
         yield f"{kind},dl_src=06:00:00:00:00:00 actions=load:1->{bit},ct(zone=1,table=3)"
-        yield f"table=3,{kind} actions=load:0->{bit},mod_dl_src:00:00:00:00:00:00,resubmit(,1)"
+        # Without `ct_clear`, the module would keep the state of the first pass.
+        yield f"table=3,{kind} actions={'ct_clear,' * is_module}load:0->{bit},mod_dl_src:00:00:00:00:00:00,resubmit(,1)"
     for port, target in ((1, 3), (2, 3), (3, 1)):
         yield f"table=2,in_port={port} actions=move:NXM_NX_CT_STATE[0..7]->NXM_OF_ETH_SRC[0..7],output:{target}"
 
@@ -270,7 +271,7 @@ class _Switch(_Host):
         ports = (f"-- add-port br0 {port} -- set interface {port} ofport_request={number}" for number, port in enumerate(PORTS, 1))
         provider = f"set open_vswitch . other_config:datapath-provider={self.name.lower()}"
         lab.vsctl(host, *f"{provider} -- add-br br0 -- set-fail-mode br0 secure {' '.join(ports)}".split())
-        (path := lab.folder / host / "flows").write_text("\n".join(flows()))
+        (path := lab.folder / host / "flows").write_text("\n".join(flows(is_module=self.name == "module")))
         lab.program("ovs_ofctl", "-O", "OpenFlow15", "--bundle", "add-flows", "br0", str(path), host=host)
         self._control = opened.enter_context(socket.socket(socket.AF_UNIX))
         self._control.connect(str(lab.folder / host / "ovs-vswitchd.ctl"))

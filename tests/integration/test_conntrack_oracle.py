@@ -19,6 +19,8 @@ from tests.integration.test_system_ports import Veths
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 SEEDS = range(*map(int, os.environ.get("PYOVN_CONNTRACK_SEEDS", "0:500").split(":")))
+KNOWN_DIFFERENCES = {2839: "Python chooses the same SNAT port again", 4027: "the source of an ICMP error about a ping that collided"}
+"""Seeds that show a row of the table in docs/reference/datapath.md."""
 
 
 @pytest.fixture
@@ -41,7 +43,8 @@ def ours(lab):
 
 
 def compare(oracle, others):
-    reports = (f"seed {seed}: {text}" for seed in SEEDS if (text := report(script_of(seed), oracle, others)))
+    seeds = (seed for seed in SEEDS if seed not in KNOWN_DIFFERENCES)
+    reports = (f"seed {seed}: {text}" for seed in seeds if (text := report(script_of(seed), oracle, others)))
     if failures := list(islice(reports, 5)):
         pytest.fail("\n\n".join(failures), pytrace=False)
 
