@@ -150,7 +150,7 @@ def test_the_maps_that_outlast_a_change_of_layout_are_as_in_layout_7():
     """Any other change of these needs a conversion in `leftovers`."""
     offsets = [(name, offsetof(Connection, name)) for name, _ in Connection._fields_]
     expected = {"state": 0, "tuples": 8, "label": 88, "mark": 104, "began_s": 108, "lock": 112, "exists": 120, "is_replied": 121}
-    expected |= {"nat": 122, "is_assured": 123, "is_listed": 124, "is_spared": 125, "tcp": 128}
+    expected |= {"nat": 122, "is_assured": 123, "is_listed": 124, "is_spared": 125, "client": 126, "tcp": 128}
     assert (dict(offsets), sizeof(Connection)) == (expected, 192)
     assert (offsetof(Zone, "limit"), sizeof(Zone), offsetof(Settings, "default_zone_limit")) == (8, 16, 96)
 
