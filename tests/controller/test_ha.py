@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from pyovn.controller.binding.ha import SESSIONS, bfd_operations, leads
+from pyovn.controller.facts import CONDITIONAL, Conditional, Copied, Fact
 from pyovn.query import Engine
 from pyovn.schemas import sb
 from tests.controller.rows import OURS, chassis, feed, host, tunnel, uuid
@@ -60,6 +61,24 @@ def test_members_watch_each_other_and_those_who_send_to_them() -> None:
     assert SESSIONS(db, uuid(0x10)) == (GROUP,)
     assert SESSIONS(db, uuid(0x20)) == (GROUP,)
     assert len(bfd_operations(db)) == 2
+
+
+def test_a_gateway_starts_sessions_that_attract_traffic_only_with_the_rows_of_a_router() -> None:
+    db, router = peers("down", "down"), uuid(0xD0)
+    db.feed([Fact(Conditional, CONDITIONAL, None, Conditional())])
+    group(db, 20, 10, (uuid(0x20),))
+    assert bfd_operations(db) == []
+    feed(db, sb.PortBinding, uuid(0xD1), logical_port="cr", type="chassisredirect", datapath=router, ha_chassis_group=GROUP)
+    assert bfd_operations(db) == []
+    db.feed([Fact(Copied, router, None, Copied(router))])
+    assert len(bfd_operations(db)) == 2
+
+
+def test_a_new_backup_starts_its_session_with_the_active_gateway_at_once() -> None:
+    db = peers("down", "down")
+    db.feed([Fact(Conditional, CONDITIONAL, None, Conditional())])
+    group(db, 10, 20, (uuid(0x20),))
+    assert len(bfd_operations(db)) == 1
 
 
 def test_a_lone_gateway_needs_no_sessions() -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.controller.facts import SWITCH, SwitchAway
+from pyovn.controller.facts import CONDITIONAL, SWITCH, Conditional, SwitchAway, is_copied
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.interfaces import TUNNELS_TO, parse_tunnel_id
 from pyovn.controller.network import network_option
@@ -14,6 +14,9 @@ from pyovn.query import Engine, each, index, query
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import GlobalOptions
 from pyovn.schemas.vswitch_settings import BFDConfig, PortIds
+
+GATEWAY_TYPES = ("chassisredirect", "external")
+"""The types of the ports that the active chassis of their group binds."""
 
 TIMINGS = {
     BFDConfig.min_rx: GlobalOptions.bfd_min_rx,
@@ -65,8 +68,27 @@ def _wrong(db: Engine, ref: str) -> Iterator[Session]:
     wanted = bfd_settings(db) if chassis is not None and SESSIONS(db, chassis) else {}
     for interface in port.interfaces:
         row = db.get(vswitch.Interface, interface)
-        if row and row.bfd != wanted:
+        if row and row.bfd != wanted and (row.bfd or not _is_premature(db, chassis or "")):
             yield Session(interface, tuple(wanted.items()))
+
+
+def _is_premature(db: Engine, chassis: str) -> bool:
+    """Whether a new session would make the chassis leave gateways to this host before it has the rows of any of them.
+
+    One group with its rows is enough, so new routers cannot delay a session for ever.
+    """
+    ours = chassis_ref(db)
+    attracting = []
+    for group in SESSIONS(db, chassis) if db.get(Conditional, CONDITIONAL) else ():
+        order = [member.chassis for member in members_of(db, group)]
+        if ours in order and chassis not in order[: order.index(ours)]:
+            attracting.append(group)
+    return bool(attracting) and not any(_has_rows(db, group) for group in attracting)
+
+
+def _has_rows(db: Engine, group: str) -> bool:
+    ports = (db.get(sb.PortBinding, ref) for ref in db.find(sb.PortBinding, "ha_chassis_group", group))
+    return any(port and (port.type not in GATEWAY_TYPES or is_copied(db, port.datapath)) for port in ports)
 
 
 WRONG = each((vswitch.Port, _wrong))

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.controller.binding.ha import leads
+from pyovn.controller.binding.ha import GATEWAY_TYPES, leads
 from pyovn.controller.facts import Postponed, Ready, is_copied
 from pyovn.controller.host.chassis import chassis_ref, hostname
 from pyovn.controller.host.interfaces import interface_of
@@ -92,7 +92,7 @@ def is_here(db: Engine, ref: str) -> bool:
         return interface_of(db, row.logical_port) is not None and place_here(db, ref) is not None and not db.get(Postponed, ref)
     if row.type in PINNED:
         return bool(chassis_name(db)) and row.options.get(PINNED[row.type]) == chassis_name(db)
-    if row.type in ("chassisredirect", "external"):
+    if row.type in GATEWAY_TYPES:
         return row.ha_chassis_group is not None and leads(db, row.ha_chassis_group)
     return False
 
@@ -119,7 +119,7 @@ def is_seed(db: Engine, ref: str) -> bool:
     row = db.get(sb.PortBinding, ref)
     if row is None:
         return False
-    return serves(db, ref) if row.type in ("chassisredirect", "external") else is_here(db, ref)
+    return serves(db, ref) if row.type in GATEWAY_TYPES else is_here(db, ref)
 
 
 @query
