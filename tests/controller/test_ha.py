@@ -81,6 +81,14 @@ def test_a_new_backup_starts_its_session_with_the_active_gateway_at_once() -> No
     assert len(bfd_operations(db)) == 1
 
 
+def test_sessions_with_compute_hosts_outlast_the_chassis_row_of_the_backup() -> None:
+    db = peers("down", "up")
+    feed_member(db, 0xF1, OURS, 20)
+    feed(db, sb.HAChassis, uuid(0xF2), chassis=None, priority=10)
+    feed(db, sb.HAChassisGroup, GROUP, name="g", ha_chassis=(uuid(0xF1), uuid(0xF2)), ref_chassis=(uuid(0x20),))
+    assert SESSIONS(db, uuid(0x20)) == (GROUP,)
+
+
 def test_a_lone_gateway_needs_no_sessions() -> None:
     db = peers("down", "down")
     group(db, 20, None, (uuid(0x20),))
