@@ -5,7 +5,7 @@ from __future__ import annotations
 import importlib
 from collections.abc import Iterator, Mapping
 
-from pyovn.cli import detrace, doctor, observe, ovn_debug, ovsdb_tool, trace
+from pyovn.cli import detrace, doctor, inspection, observe, ovn_debug, ovsdb_tool, trace
 from pyovn.cli.ctl.grammar import global_options
 from pyovn.cli.ctl.program import Program as CtlProgram
 from pyovn.cli.ctl.usage import GLOBAL_HELP, option_words
@@ -82,7 +82,7 @@ DAEMONS: Mapping[Program, str] = {
 CTL = ("nbctl", "sbctl", "icnbctl", "icsbctl", "vsctl", "vtepctl")
 """The packages of programs that edit a database."""
 
-_PYOVN_PAGES = "See pyovn-why(1), pyovn-check(1), pyovn-doctor(1) and pyovn-observe(1), and `--preview` in ovn-nbctl(8)."
+_PYOVN_PAGES = "See pyovn-why(1), pyovn-check(1), pyovn-problems(1), pyovn-preview(1), pyovn-doctor(1) and pyovn-observe(1)."
 
 
 def pages() -> Iterator[Page]:
@@ -98,6 +98,8 @@ def pages() -> Iterator[Page]:
     yield _ofctl()
     yield Page("pyovn", 1, "simulates, checks and explains virtual networks", (Example(pyovn.usage()), Paragraph(_PYOVN_PAGES)))
     yield Page("pyovn-why", 1, "explains whether traffic passes, and which row blocks it", (Example(ask.USAGE),))
+    yield Page("pyovn-problems", 1, "lists the configuration errors of a network", (Example(inspection.PROBLEMS_USAGE),))
+    yield Page("pyovn-preview", 1, "shows the effect of a change without committing it", (Example(inspection.PREVIEW_USAGE),))
     yield Page("pyovn-doctor", 1, "finds the faults of a host or central node", (Example(doctor.USAGE),))
     yield Page("pyovn-observe", 1, "prints a host's drops and new connections as they happen", (Example(observe.USAGE),))
     yield Page("pyovn-check", 1, "checks a network against a file of expectations", (Example(check.USAGE), Paragraph("See pyovn-why(1).")))

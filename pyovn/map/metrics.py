@@ -93,7 +93,7 @@ def _network(network: Picture) -> Iterator[Metric]:
 def _problems(problems: Sequence[Problem]) -> Metric:
     found = Counter((problem.table, "idle" if problem.is_idle else "mistake") for problem in problems)
     samples = [({"table": table, "kind": kind}, found[table, kind]) for table, kind in sorted(found)] or [({"table": "", "kind": ""}, 0)]
-    return Metric("ovn_problems", "gauge", "Invalid rows, and rows that have no effect yet; ovn-nbctl problems lists them.", samples)
+    return Metric("ovn_problems", "gauge", "Invalid rows, and rows that have no effect yet; pyovn problems lists them.", samples)
 
 
 def _lines(metric: Metric) -> Iterator[str]:

@@ -15,6 +15,8 @@ COMMANDS = {
     "lab": ("pyovn.programs.subcommands.lab:main", "run a simulated network: at a prompt, from a topology file, or from a tutorial page"),
     "why": ("pyovn.programs.subcommands.why:main", "explain whether one VM reaches another, and which row blocks the traffic"),
     "check": ("pyovn.programs.subcommands.why:check", "check the network against a file of required and forbidden traffic"),
+    "problems": ("pyovn.programs.subcommands.inspection:problems", "list configuration errors, with commands that fix them"),
+    "preview": ("pyovn.programs.subcommands.inspection:preview", "show what commands of ovn-nbctl would change, without committing them"),
     "doctor": (
         "pyovn.programs.subcommands.doctor:main",
         "find the faults of this host or central node, and print the commands that fix them",

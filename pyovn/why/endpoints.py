@@ -154,7 +154,7 @@ def unknown_name(network: ReadNetwork, text: str) -> Unclear:
     rows = [row for row in network.northbound.where("Logical_Switch_Port", columns="name type") if row["type"] != "router"]
     if any(row["name"] == text for row in rows):
         return Unclear(
-            f"{text} is not in the southbound database; is ovn-northd running? `ovn-nbctl problems` shows whether it skipped the port"
+            f"{text} is not in the southbound database; is ovn-northd running? `pyovn problems` shows whether it skipped the port"
         )
     if router := network.northbound.named("Logical_Router", text):
         ports = network.northbound.among("Logical_Router_Port", "_uuid", as_list(router["ports"]))

@@ -81,4 +81,4 @@ def _lines(changes: Sequence[TrafficChange]) -> Iterator[str]:
         ends = " → ".join(some_of(names, MAX_NAMES) for names in (line.senders_briefly, line.targets_briefly))
         yield f"{ends}  {', '.join([line.traffic, *marks, *[f'such as {line.how}'] * bool(line.how)])}"
     if rest := changes[MAX_LINES:]:
-        yield f"… and {counted(sum(each.line.pairs for each in rest), 'more pair')}; ovn-nbctl --preview=all shows them"
+        yield f"… and {counted(sum(each.line.pairs for each in rest), 'more pair')}; pyovn preview --all shows them"

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 MAX_NAMES, MAX_LINES, WIDEST_COLUMN = 4, 12, 48
 HEADING = "LINE  RESULT   EXPECTATION"
-NOT_TRIED = "not tested; ovn-nbctl --preview shows the other traffic that it opens"
+NOT_TRIED = "not tested; pyovn preview shows the other traffic that it opens"
 
 
 def as_text(lines: Iterable[str]) -> str:

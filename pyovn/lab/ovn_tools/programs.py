@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 
-from pyovn.cli import detrace, icnbctl, icsbctl, nbctl, ovn_debug, sbctl, trace, vsctl, vtepctl
+from pyovn.cli import detrace, icnbctl, icsbctl, inspection, nbctl, ovn_debug, sbctl, trace, vsctl, vtepctl
 from pyovn.cli.ctl import session
 from pyovn.cli.ctl.program import Program as CtlProgram
 from pyovn.cli.version import version_text
@@ -30,7 +30,15 @@ def _observe(run: NodeRun) -> int:
     return observe(run)
 
 
-PYOVN: dict[str, Main] = {"check": check, "doctor": doctor, "graph": graph, "observe": _observe, "undo": undo, "why": why}
+def _inspect(command: Callable[..., int], run: NodeRun) -> int:
+    run_ctl = partial(session.run, out=run.out, err=run.err, connect=run.node.connect, read_file=NodeAccess(run).read)
+    return command(run.words, run.env, run.out, run.err, run_ctl)
+
+
+PYOVN: dict[str, Main] = {
+    "check": check, "doctor": doctor, "graph": graph, "observe": _observe, "preview": partial(_inspect, inspection.preview),
+    "problems": partial(_inspect, inspection.problems), "undo": undo, "why": why,
+}  # fmt: skip
 """The commands of `pyovn`."""
 
 

@@ -93,8 +93,6 @@ def read_file(name: str) -> str:
 
 def run_as_process(program: Program) -> NoReturn:
     """Run a ctl program on the arguments of this process, and end it."""
-    from pyovn.cli.ctl.session import run
-
     # Objects live as long as the command, so garbage collection would only cost time.
     gc.disable()
     words, encoding = sys.argv[1:], sys.getfilesystemencoding()
@@ -107,11 +105,17 @@ def run_as_process(program: Program) -> NoReturn:
         status = run_by_daemon(program, words, env, out=sys.stdout, err=sys.stderr)
         if status is not None:
             end(status)
-    status = run(
+    end(run_here(program, words, env))
+
+
+def run_here(program: Program, words: list[str], env: Mapping[str, str]) -> int:
+    """Run a ctl program with the streams, sockets and files of this process; returns the exit status."""
+    from pyovn.cli.ctl.session import run
+
+    return run(
         program, words, env, out=sys.stdout, err=sys.stderr, connect=connect, open_switch=open_switch, read_file=read_file,
         ask_compiler=ask_for_preview, ask_controller=ask_controller,
     )  # fmt: skip
-    end(status)
 
 
 def complete(program: Program, words: list[str], env: Mapping[str, str]) -> int:

@@ -1,0 +1,101 @@
+"""`pyovn problems` and `pyovn preview`: the read-only additions of `ovn-nbctl`, for machines whose `ovn-nbctl` is upstream's."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from copy import copy
+from typing import TYPE_CHECKING
+
+from pyovn.cli.ctl.grammar import global_options
+from pyovn.cli.ctl.program import Program, takes
+from pyovn.cli.getopt import SHORT, OptionError, getopt
+from pyovn.cli.nbctl import PROGRAM
+
+if TYPE_CHECKING:
+    from pyovn.cli.client import Writer
+
+RunCtl = Callable[[Program, list[str], Mapping[str, str]], int]
+"""Runs a ctl program in this process, on a command line and an environment; returns the exit status."""
+
+_COMMON_HELP = """\
+  --nb=REMOTE|FILE    the northbound database (default: $OVN_NB_DB, or this machine's)
+  --sb=REMOTE|FILE    the southbound database (default: $OVN_SB_DB, or this machine's)
+  --no-leader-only    accept any cluster member, not just the leader
+  -t, --timeout=SECS  give up after this time
+  -p, --private-key=FILE, -c, --certificate=FILE, -C, --ca-cert=FILE
+  -h, --help          display this help message"""
+
+PROBLEMS_USAGE = f"""\
+usage: pyovn problems [OPTIONS]
+
+Print errors and unused rows in the northbound database, and problems of hosts,
+with commands that fix them. This is the same as `ovn-nbctl problems`.
+
+OPTIONS
+{_COMMON_HELP}
+
+The exit status is 0 if the database was examined, even if it has problems.
+"""
+
+PREVIEW_USAGE = f"""\
+usage: pyovn preview [OPTIONS] COMMAND [ARG...] [-- COMMAND [ARG...]]...
+
+Show the rows, logical flows and reachability that commands of ovn-nbctl would change.
+Nothing is committed. This is the same as `ovn-nbctl --preview`, and takes its options.
+
+OPTIONS
+  --all               show all changes; write `-- --all destroy` for the option of `destroy`
+  --json              print the preview as JSON
+  --check=FILE        also list the lines of this `pyovn check` file that would newly fail
+  --well-behaved      for --check, assume that senders use their own addresses and ordinary headers
+{_COMMON_HELP}
+
+The exit status is 1 if the commands would fail or would break a line of the file, and 0 otherwise.
+"""
+
+
+def problems(words: Sequence[str], env: Mapping[str, str], out: Writer, err: Writer, run_ctl: RunCtl) -> int:
+    """Run `pyovn problems`; returns the exit status."""
+    try:
+        options, variables, operands = _parse(words)
+        if "--help" in options:
+            out.write(PROBLEMS_USAGE)
+            return 0
+        if operands:
+            raise OptionError(f"'{operands[0]}' is not understood; use --help for usage")
+    except OptionError as error:
+        err.write(f"pyovn problems: {error}\n")
+        return 1
+    # Without --dry-run, every command creates a missing NB_Global row.
+    return run_ctl(_named("pyovn problems"), ["--dry-run", *options, "problems"], {**env, **variables})
+
+
+def preview(words: Sequence[str], env: Mapping[str, str], out: Writer, err: Writer, run_ctl: RunCtl) -> int:
+    """Run `pyovn preview`; returns the exit status."""
+    try:
+        options, variables, operands = _parse(words)
+    except OptionError as error:
+        err.write(f"pyovn preview: {error}\n")
+        return 1
+    if "--help" in options:
+        out.write(PREVIEW_USAGE)
+        return 0
+    options = ["--preview=all" if option == "--all" else option for option in options]
+    return run_ctl(_named("pyovn preview"), ["--preview", *options, *operands], {**env, **variables})
+
+
+def _parse(words: Sequence[str]) -> tuple[list[str], dict[str, str], list[str]]:
+    """The options for `ovn-nbctl`, the environment variable that stands for --sb, and the words from the first command on."""
+    known = PROGRAM.options | global_options(_named("")) | takes("nb= sb=")
+    given, operands = getopt(known, SHORT, words, stop_at_operand=True)
+    given = [("db" if name == "nb" else name, value) for name, value in given]
+    options = [f"--{name}={value}" if value or known[name] else f"--{name}" for name, value in given if name != "sb"]
+    variables = {"OVN_SB_DB": value for name, value in given if name == "sb"}
+    return options, variables, ["--", *operands] if operands and operands[0].startswith("-") else operands
+
+
+def _named(name: str) -> Program:
+    """`ovn-nbctl` under another name, and without its daemon mode."""
+    program = copy(PROGRAM)
+    program.name, program.daemon_variable = name, ""
+    return program

@@ -1,0 +1,32 @@
+"""`pyovn problems` and `pyovn preview`."""
+
+from __future__ import annotations
+
+import gc
+import os
+import sys
+from collections.abc import Callable
+
+from pyovn.cli import inspection
+from pyovn.programs.client.ctl import run_here
+
+INTERRUPTED = 130
+
+
+def problems(words: list[str]) -> int:
+    """Run `pyovn problems`; returns the exit status."""
+    return _run(inspection.problems, words)
+
+
+def preview(words: list[str]) -> int:
+    """Run `pyovn preview`; returns the exit status."""
+    return _run(inspection.preview, words)
+
+
+def _run(command: Callable[..., int], words: list[str]) -> int:
+    # Objects live as long as the command, so garbage collection would only cost time.
+    gc.disable()
+    try:
+        return command(words, os.environ, sys.stdout, sys.stderr, run_here)
+    except KeyboardInterrupt:
+        return INTERRUPTED
