@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import io
 import json
 import os
 import signal
 import subprocess
+import tarfile
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -142,6 +144,15 @@ class Central:
             rows = [dict(zip(table["headings"], row)) for row in table["data"]]
             tables[table["caption"].removesuffix(" table")] = {row.pop("_uuid")[1]: row for row in rows}
         return tables
+
+    def archive(self, path: Path) -> None:
+        """Write both databases as `nb.db` and `sb.db` into a compressed tar file."""
+        with tarfile.open(path, "w:xz") as archive:
+            for name in ("nb", "sb"):
+                data = self.run("ovsdb-client", "backup", self.remote(name)).encode()
+                member = tarfile.TarInfo(f"{name}.db")
+                member.size = len(data)
+                archive.addfile(member, io.BytesIO(data))
 
     def stop(self) -> None:
         """End what was started; a compiler that a test was too much for has ended already."""

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import io
 import sys
-import tarfile
 
 from tests.histories.releases import FOLDER
 from tests.northd.reference import central
@@ -44,9 +42,4 @@ ovn-sbctl --id=@d get Datapath_Binding lr0 -- create MAC_Binding logical_port=rp
 with central() as node:
     node.shell(NETWORK)
     node.settle()
-    with tarfile.open(FOLDER / f"{sys.argv[1]}.tar.xz", "w:xz") as archive:
-        for name in ("nb", "sb"):
-            data = node.run("ovsdb-client", "backup", node.remote(name)).encode()
-            member = tarfile.TarInfo(f"{name}.db")
-            member.size = len(data)
-            archive.addfile(member, io.BytesIO(data))
+    node.archive(FOLDER / f"{sys.argv[1]}.tar.xz")
