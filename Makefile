@@ -13,7 +13,7 @@ KERNELS ?= 6.1 6.12
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: demo test test-long test-kernels test-migration test-uplinks test-clients deb check check-compiled compiled pure lint tidy system bench simulate clean
+.PHONY: demo test test-long test-kernels test-migration test-uplinks test-clients deb deb-tools check check-compiled compiled pure lint tidy system bench simulate clean
 
 # The demo needs only msgspec, so the first time it plays while the package is installed.
 demo:
@@ -60,6 +60,10 @@ test-clients: $(VENV)/.developing
 deb:
 	sh debian/build.sh dist
 
+# The Debian package that has only the command `pyovn`.
+deb-tools:
+	sh debian/build.sh dist pyovn-tools
+
 check: lint test
 
 # Compiles the modules that setup.py lists with mypyc, in place. Python imports them instead of the sources until `make pure`.
@@ -76,8 +80,8 @@ check-compiled: $(VENV)/.developing
 	$(PYTEST) tests/test_tidy.py::test_compiled_modules_are_those_of_the_sources $(COMPILED_TESTS); status=$$?; $(MAKE) pure; exit $$status
 
 lint: $(VENV)/.developing
-	$(BIN)/ruff check pyovn tests bench setup.py
-	$(BIN)/ruff format --check pyovn tests bench setup.py
+	$(BIN)/ruff check pyovn tests bench setup.py tools/setup.py
+	$(BIN)/ruff format --check pyovn tests bench setup.py tools/setup.py
 	$(BIN)/mypy
 
 tidy: $(VENV)/.developing
@@ -110,4 +114,4 @@ $(VENV)/.developing: pyproject.toml setup.py launchers/launcher.sh | $(VENV)/bin
 	@touch $@ $(VENV)/.installed
 
 clean: pure
-	rm -rf $(VENV) dist *.egg-info .mypy_cache .ruff_cache .pytest_cache .hypothesis
+	rm -rf $(VENV) dist *.egg-info tools/build tools/*.egg-info .mypy_cache .ruff_cache .pytest_cache .hypothesis

@@ -17,6 +17,10 @@ from distutils.command.build_scripts import build_scripts  # isort: skip  (setup
 from distutils.command.install_data import install_data  # isort: skip
 
 ROOT = Path(__file__).resolve().parent
+sys.path.insert(0, str(ROOT))
+
+from pyovn.runtime.commit import record_commit  # noqa: E402
+
 TEMPLATE = "launchers/launcher.sh"
 
 COMPILER = "mypy>=1.18,<3"
@@ -75,16 +79,6 @@ SCRIPTS = ("ovn-ctl", "ovs-ctl", "ovs-monitor-ipsec")
 LIBRARIES = [(f"{place}/scripts", [f"launchers/{project}-lib"]) for project, place in SHARE.items()]
 
 
-def record_commit(folder: str) -> None:
-    """Write the commit, for `pyovn --version`, into a copy of the package."""
-    sys.path.insert(0, str(ROOT))
-    from pyovn.runtime.commit import RECORD, commit
-
-    record = Path(folder, "pyovn", RECORD)
-    record.unlink(missing_ok=True)  # It may be a link to the source.
-    record.write_text(f"{commit()}\n")
-
-
 class BuildPackage(build_py):
     """Copies the package, with its commit."""
 
@@ -109,7 +103,6 @@ class InstallManual(install_data):
 
     def run(self) -> None:
         """Write the files, and install the pages where `man` looks."""
-        sys.path.insert(0, str(ROOT))
         from pyovn.manual.__main__ import write
         from pyovn.schemas import FILES, schema_of_file
 

@@ -1,8 +1,10 @@
 #!/bin/sh
 # Build the package from a copy of this checkout, and put it into FOLDER. Every commit is a release, so the version has its time.
 #
-#   build.sh FOLDER
+#   build.sh FOLDER [pyovn-tools]
 set -eu
+package=${2:-pyovn}
+[ "$package" = pyovn ] || export DEB_BUILD_PROFILES=pkg.pyovn.tools
 mkdir -p "$1"
 folder=$(realpath "$1")
 cd "$(dirname "$0")/.."
@@ -10,7 +12,8 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 mkdir "$work/pyovn"
-tar -c --exclude=__pycache__ --exclude='*.so' debian docs launchers pyovn setup.py pyproject.toml LICENSE ./*.md | tar -x -C "$work/pyovn"
+tar -c --exclude=__pycache__ --exclude='*.so' debian docs launchers pyovn setup.py pyproject.toml LICENSE NOTICE ./*.md \
+    tools/setup.py tools/pyproject.toml tools/LICENSE tools/NOTICE | tar -x -C "$work/pyovn"
 /usr/bin/python3 -B -c 'from pyovn.runtime.commit import commit; print(commit())' >"$work/pyovn/pyovn/commit.txt"
 version=$(/usr/bin/python3 -B -c 'import pyovn; print(pyovn.__version__)')
 if [ -e .git ]; then
@@ -21,5 +24,5 @@ sed -i "1s/(.*)/($version)/" "$work/pyovn/debian/changelog"
 
 cd "$work/pyovn"
 PATH=/usr/sbin:/usr/bin:/sbin:/bin dpkg-buildpackage --build=binary --no-sign
-rm -f "$folder"/pyovn_*.deb
-mv ../pyovn_*.deb "$folder"
+rm -f "$folder/$package"_*.deb
+mv "../$package"_*.deb "$folder"

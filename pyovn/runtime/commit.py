@@ -22,3 +22,10 @@ def commit(package: Path = PACKAGE) -> str:
         return subprocess.run(describe, capture_output=True, text=True).stdout.strip()
     except OSError:
         return ""
+
+
+def record_commit(folder: str) -> None:
+    """Write the commit, for `pyovn --version`, into the copy of the package in a build directory."""
+    record = Path(folder, "pyovn", RECORD)
+    record.unlink(missing_ok=True)  # It may be a link to the source.
+    record.write_text(f"{commit()}\n")

@@ -18,7 +18,13 @@ def package(tmp_path_factory):
         pytest.skip(reason)
     if file := os.environ.get("PYOVN_PACKAGE"):
         return Path(file)
-    subprocess.run(["sh", Path(__file__).parents[2] / "debian/build.sh", folder], env={**os.environ, "PYOVN_COMPILED": "0"}, check=True)
+    return build(folder, "pyovn")
+
+
+def build(folder, name):
+    """Build a Debian package of this checkout; returns its file."""
+    script = Path(__file__).parents[2] / "debian/build.sh"
+    subprocess.run(["sh", script, folder, name], env={**os.environ, "PYOVN_COMPILED": "0"}, check=True)
     return next(folder.glob("*.deb"))
 
 

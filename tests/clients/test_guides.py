@@ -1,5 +1,6 @@
 """The guides about installations work as they are written, under systemd, with the Debian package and with pipx."""
 
+import re
 import shutil
 
 import pytest
@@ -22,7 +23,7 @@ LAYER = Layer(
 )
 INSTALL, BACKUP, UPGRADE = "docs/guides/install.md", "docs/guides/backup.md", "docs/guides/upgrade.md"
 MIGRATE, UNINSTALL = "docs/guides/migrate.md", "docs/guides/uninstall.md"
-SOURCES = ("pyovn", "launchers", "debian", "setup.py", "pyproject.toml", "README.md", "LICENSE", "NOTICE")
+SOURCES = ("pyovn", "launchers", "debian", "tools", "setup.py", "pyproject.toml", "README.md", "LICENSE", "NOTICE")
 SWITCH = "ovn-nbctl get Logical_Switch sw0 _uuid"
 PROCESSES = "systemctl show --value --property=MainPID ovs-vswitchd ovn-controller ovn-northd ovn-ovsdb-server-nb"
 OLDER = "sed -i '/^Package: pyovn$/,/^$/s/^Version: .*/Version: 26.3.0/' /var/lib/dpkg/status"
@@ -36,7 +37,7 @@ def checkout(machine, package):
     shutil.copy(package, machine.path("/root/dist"))
     for name in SOURCES:
         if (ROOT / name).is_dir():
-            shutil.copytree(ROOT / name, machine.path(f"/root/{name}"), ignore=shutil.ignore_patterns("__pycache__", "*.so"))
+            shutil.copytree(ROOT / name, machine.path(f"/root/{name}"), ignore=shutil.ignore_patterns("__pycache__", "*.so", "build"))
         else:
             shutil.copy(ROOT / name, machine.path("/root"))
     return machine
@@ -44,7 +45,7 @@ def checkout(machine, package):
 
 def type_in(machine, code):
     """The fixture `package` has run the build, so apt only resolves its dependencies."""
-    return machine.sh("".join(code).replace("apt-get build-dep", "apt-get --simulate build-dep").replace("make deb\n", ""))
+    return machine.sh(re.sub(r"make deb.*\n", "", "".join(code).replace("apt-get build-dep", "apt-get --simulate build-dep")))
 
 
 def follow(machine, page, *headings):

@@ -52,9 +52,9 @@ def test_the_network_in_one_process(capsys):
 
 
 def test_the_diagnosis_changes_nothing(net):
-    (block,) = blocks("README.md", "Diagnose an existing OVN")
+    _, block = blocks("README.md", "Diagnose an existing OVN")
     before = net.nbctl("show")
-    why, problems, preview = (net.must("node1", line.removeprefix(".venv/bin/")) for line in block.splitlines())
+    why, problems, preview = (net.must("node1", line) for line in block.splitlines())
     assert (why.startswith("yes: "), problems, "lost" in preview, net.nbctl("show")) == (True, "", True, before)
 
 
