@@ -90,7 +90,7 @@ def _parse(words: Sequence[str]) -> tuple[list[str], dict[str, str], list[str]]:
     given, operands = getopt(known, SHORT, words, stop_at_operand=True)
     given = [("db" if name == "nb" else name, value) for name, value in given]
     options = [f"--{name}={value}" if value or known[name] else f"--{name}" for name, value in given if name != "sb"]
-    variables = {"OVN_SB_DB": value for name, value in given if name == "sb"}
+    variables = {"OVN_SB_DB": remote} if (remote := dict(given).get("sb")) else {}
     return options, variables, ["--", *operands] if operands and operands[0].startswith("-") else operands
 
 

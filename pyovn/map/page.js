@@ -1,10 +1,12 @@
-// The map: draws what the server sends, follows changes, and asks whether one machine reaches another.
+// The map: draws what the server sends, follows changes, and asks whether one VM reaches another.
+// The URL's parameters are the whole state of the page: the view (by, group, box, row) and the question (from, to, traffic).
 "use strict";
 
 const byId = id => document.getElementById(id);
 const area = byId("picture"), form = byId("why"), answer = byId("answer"), detail = byId("place");
-const search = byId("search"), MAX_LISTED = 200;
-let state = { ports: [], problems: [], rules: {}, places: {} }, scale = 0, way = null;
+const search = byId("search"), MAX_LISTED = 200, VIEW = ["by", "group", "box", "row"], QUESTION = ["from", "to", "traffic"];
+// `zoom` is 0 while the picture is fitted to the window. `way` is the answer to the URL's question.
+let state = { ports: [], problems: [], rules: {}, places: {}, tiles: [] }, zoom = 0, way = null, found = null;
 
 // Elements are made with text, never with markup, for names are chosen by users.
 function element(tag, text, ...children) {
@@ -24,32 +26,128 @@ const drawing = () => area.querySelector("svg");
 const place = id => area.querySelector(`.place[data-id="${CSS.escape(id)}"]`);
 const items = () => [...area.querySelectorAll(".place, .port")];
 
+// Returns a function that fetches JSON, or null if it has been called again meanwhile.
+function latestOnly(path) {
+  let calls = 0;
+  return async parameters => {
+    const call = ++calls, response = await fetch(`${path}?${new URLSearchParams(parameters)}`);
+    if (!response.headers.get("Content-Type").includes("json")) throw new Error(await response.text());
+    const value = await response.json();
+    return call === calls ? value : null;
+  };
+}
+
+const fetchState = latestOnly("state"), fetchAnswer = latestOnly("why"), fetchFound = latestOnly("search"), fetchPorts = latestOnly("search");
+const showError = error => showStatus("lost", error.message);
+
+// Views and the URL
+
+const inUrl = names => Object.fromEntries([...new URLSearchParams(location.search)].filter(([name]) => names.includes(name)));
+const urlOf = parameters => `?${new URLSearchParams(parameters)}`;
+
+function link(text, view, ...children) {
+  const made = element("a", text, ...children);
+  made.href = urlOf(view);
+  return made;
+}
+
+function go(parameters) {
+  if (urlOf(parameters) !== location.search) history.pushState(null, "", urlOf(parameters));
+  return showUrl();
+}
+
+document.addEventListener("click", event => {
+  const target = event.target.closest("a");
+  if (!target || event.ctrlKey || event.metaKey || event.shiftKey) return;
+  event.preventDefault();
+  go(new URL(target.href).searchParams);
+});
+addEventListener("popstate", showUrl);
+
+// Shows what the URL says. The view of a question is its path, once the answer has come.
+async function showUrl() {
+  const question = inUrl(QUESTION), isAsked = question.from && question.to;
+  if (isAsked) for (const name of QUESTION) form[name].value = question[name] ?? "icmp";
+  forget();
+  if (isAsked && state.number === undefined) refresh().catch(showError);
+  if (isAsked && !await ask(question)) return;
+  zoom = 0;
+  detail.replaceChildren();
+  await refresh().catch(showError);
+  byId("tiles").scrollTo(0, 0);
+}
+
+function wantedView() {
+  if (!way?.places.length) return { by: "", ...inUrl(VIEW) };
+  const ends = [inUrl(QUESTION).from, inUrl(QUESTION).to, ...way.way.filter(hop => hop.kind === "port").map(hop => hop.title)];
+  return { way: [...way.places, ...way.back].join("\n"), ends: ends.join("\n"), row: way.uuid };
+}
+
 async function refresh() {
-  const response = await fetch("state");
-  if (!response.ok) throw new Error(await response.text());
-  state = await response.json();
+  const fetched = await fetchState(wantedView());
+  if (!fetched) return;
+  state = fetched;
+  showViews();
+  showTiles();
+  showPicture();
+  byId("counts").textContent = counted(state.counts) || "no switches or routers";
+  showProblems();
+  showWay();
+  showChosen();
+  markFound();
+  if (!state.connected) showStatus("lost", "no connection to a database; this is the last known state");
+  else showStatus(...(state.live ? ["live", "live"] : ["file", "from a file"]));
+}
+
+// Replaces the links in an element, and keeps the focus at its position.
+function replaceLinks(parent, links) {
+  const focus = [...parent.children].indexOf(document.activeElement);
+  parent.replaceChildren(...links);
+  links[focus]?.focus({ preventScroll: true });
+}
+
+function showViews() {
+  const names = { router: "Routers", project: "Projects", namespace: "Namespaces", host: "Hosts", all: "Whole network" };
+  replaceLinks(byId("views"), state.views.map(by => {
+    const made = link(names[by], { by });
+    if (by === state.by) made.setAttribute("aria-current", "true");
+    return made;
+  }));
+  const { from, to } = inUrl(QUESTION), title = way?.places.length ? `${from} → ${to}` : state.title;
+  byId("title").textContent = title;
+  byId("notice").textContent = state.notice;
+  document.title = title ? `${title} – Network map` : "Network map";
+}
+
+// A search leaves only the groups that contain a result.
+function showTiles() {
+  const places = new Set(found?.places), owners = new Set(found?.owners);
+  const fits = tile => !found || owners.has(`${tile.kind} ${tile.title}`) || tile.places.some(id => places.has(id));
+  replaceLinks(byId("tiles"), state.tiles.filter(fits).map(tile => {
+    const counts = element("p", [counted(tile.counts) || "no ports", ...(tile.down ? [`${tile.down} down`] : [])].join(", "));
+    const note = element("p", tile.mistakes ? counted({ problem: tile.mistakes }) : tile.note);
+    note.className = tile.mistakes ? "mistakes" : "soft";
+    const made = link("", tile.view, element("h3", `${tile.title} `, soft(tile.kind)), counts, note);
+    made.title = `${tile.kind} ${tile.title}`;
+    made.classList.toggle("wrong", tile.mistakes > 0);
+    return made;
+  }));
+}
+
+function showPicture() {
   const { scrollLeft, scrollTop } = area, focus = items().indexOf(document.activeElement);
-  area.replaceChildren(document.importNode(new DOMParser().parseFromString(state.picture, "image/svg+xml").documentElement, true));
+  area.replaceChildren();
+  if (!state.picture) return;
+  area.append(document.importNode(new DOMParser().parseFromString(state.picture, "image/svg+xml").documentElement, true));
   for (const item of items()) {
     item.setAttribute("role", "button");
     item.tabIndex = -1;
   }
-  (items()[Math.max(focus, 0)] ?? area).tabIndex = 0;
-  if (focus >= 0) items()[focus]?.focus();
-  resize(scale);
+  const first = items()[Math.min(Math.max(focus, 0), items().length - 1)];
+  first.tabIndex = 0;
+  if (focus >= 0) first.focus({ preventScroll: true });
+  resize(zoom);
   area.scrollTo(scrollLeft, scrollTop);
-  byId("ports").replaceChildren(...state.ports.map(port => {
-    const option = element("option", [port.switch, ...port.addresses].join(" "));
-    option.value = port.ask;
-    return option;
-  }), element("option", "internet"));
-  showCounts();
-  showProblems();
-  showWay();
-  showChosen();
-  showFound();
-  if (!state.connected) showStatus("lost", "no connection to a database; this is the last known state");
-  else showStatus(...(state.live ? ["live", "live"] : ["file", "from a file"]));
 }
 
 function showStatus(kind, text) {
@@ -57,62 +155,80 @@ function showStatus(kind, text) {
   byId("status").textContent = text;
 }
 
-function showCounts() {
-  const names = { router: "router", switch: "switch", host: "host", port: "port" };
-  byId("counts").textContent = Object.entries(names).filter(([kind]) => state.counts[kind]).map(([kind, name]) => {
-    const count = state.counts[kind];
-    return `${count.toLocaleString("en")} ${name}${count === 1 ? "" : name === "switch" ? "es" : "s"}`;
-  }).join(", ") || "no switches or routers";
+function counted(counts) {
+  return ["router", "switch", "host", "port", "problem"].filter(name => counts[name]).map(name => {
+    return `${counts[name].toLocaleString("en")} ${name}${counts[name] === 1 ? "" : name === "switch" ? "es" : "s"}`;
+  }).join(", ");
 }
 
 function showProblems() {
   const mistakes = state.problems.filter(problem => !problem.idle), idle = state.problems.filter(problem => problem.idle);
-  byId("problems").querySelector("h2").textContent = mistakes.length ? `Problems: ${mistakes.length}` : "No problems";
+  const elsewhere = state.mistakes - mistakes.length, here = mistakes.length ? `Problems: ${mistakes.length}` : "No problems";
+  byId("problems").querySelector("h2").textContent = elsewhere ? `${here} here, ${elsewhere} elsewhere` : here;
   byId("idle").querySelector("h2").textContent = `Rows without effect: ${idle.length}`;
   byId("idle").hidden = !idle.length;
   listProblems(byId("problems"), mistakes);
   listProblems(byId("idle"), idle);
 }
 
-function listProblems(section, problems) {
-  const list = problems.map(problem => {
-    const text = element(problem.place ? "button" : "p", problem.text);
-    if (problem.place) {
-      text.type = "button";
-      text.onclick = () => goTo(problem.place);
-    }
-    return element("li", "", text, ...(problem.remedy ? [element("pre", problem.remedy)] : []));
-  });
-  section.querySelector("ul").replaceChildren(...list);
+function button(text, action, ...children) {
+  const made = element("button", text, ...children);
+  made.type = "button";
+  made.onclick = action;
+  return made;
 }
 
-function goTo(id) {
-  const found = place(id);
-  if (!found) return;
-  found.scrollIntoView({ block: "center", inline: "center" });
-  focusOn(found);
+// The items of a list, which ends with the number of those that are left out.
+function listed(things, show, count = things.length) {
+  const shown = things.slice(0, MAX_LISTED).map(thing => element("li", "", ...show(thing)));
+  return count > shown.length ? [...shown, element("li", "", soft(`and ${(count - shown.length).toLocaleString("en")} more`))] : shown;
+}
+
+function listProblems(section, problems) {
+  section.querySelector("ul").replaceChildren(...listed(problems, problem => [
+    problem.place ? button(problem.text, () => goTo({ box: problem.place })) : element("p", problem.text),
+    ...(problem.remedy ? [element("pre", problem.remedy)] : []),
+  ]));
+}
+
+// Selects a box. The view changes unless it is the whole network.
+async function goTo(view) {
+  if (state.by !== "all" || !place(view.box ?? "")) await go(view);
+  const box = place(view.box ?? "");
+  if (!box) return;
+  box.scrollIntoView({ block: "center", inline: "center" });
+  focusOn(box);
+  showPlace(box);
 }
 
 // Size
 
+function fitted() {
+  const { width, height } = drawing().viewBox.baseVal;
+  return Math.min(1.25, (area.offsetWidth - 2) / width, (area.offsetHeight - 2) / height);
+}
+
 function resize(wanted) {
   const svg = drawing();
   if (!svg) return;
-  const { width, height } = svg.viewBox.baseVal;
-  scale = wanted || Math.min(1, Math.max((area.clientWidth - 2) / width, 0.35));
-  svg.setAttribute("width", width * scale);
-  svg.setAttribute("height", height * scale);
+  zoom = wanted;
+  for (const side of ["width", "height"]) svg.setAttribute(side, svg.viewBox.baseVal[side] * (zoom || fitted()));
+}
+
+function zoomBy(factor) {
+  if (drawing()) resize(factor && Math.min(Math.max((zoom || fitted()) * factor, 0.02), 4));
 }
 
 byId("zoom").onclick = event => {
   const factor = { in: 1.25, out: 0.8, fit: 0 }[event.target.dataset.zoom];
-  if (factor !== undefined) resize(Math.min(scale * factor, 4));
+  if (factor !== undefined) zoomBy(factor);
 };
 area.addEventListener("wheel", event => {
   if (!event.ctrlKey) return;
   event.preventDefault();
-  resize(Math.min(Math.max(scale * (event.deltaY < 0 ? 1.1 : 0.9), 0.05), 4));
+  zoomBy(event.deltaY < 0 ? 1.1 : 0.9);
 }, { passive: false });
+addEventListener("resize", () => resize(zoom));
 
 // Choosing machines
 
@@ -120,9 +236,8 @@ function choose(port) {
   const next = form.from.value && !form.to.value ? form.to : form.from;
   if (next === form.from) form.to.value = "";
   next.value = port.ask;
-  forget();
   showChosen();
-  if (next === form.to) ask();
+  if (next === form.to) form.requestSubmit();
 }
 
 function showChosen() {
@@ -134,15 +249,13 @@ function showChosen() {
 function showPlace(item) {
   const title = item.querySelector("title").textContent.split("\n"), id = item.dataset.id;
   const ports = state.ports.filter(port => port.places.includes(id));
-  const list = ports.map(port => {
-    const button = element("button", port.title, soft([...port.addresses.slice(0, 1), port.state === "up" ? "" : port.state].join(" ")));
-    button.type = "button";
-    button.onclick = () => choose(port);
-    return element("li", "", button);
+  const list = listed(ports, port => {
+    return [button(port.title, () => choose(port), soft([...port.addresses.slice(0, 1), port.state === "up" ? "" : port.state].join(" ")))];
   });
-  detail.replaceChildren(element("h2", title[0]), ...title.slice(1).map(text => element("p", text)), element("ul", "", ...list));
+  const notes = title.slice(1).map(text => element("p", text)), own = element("p", "", link("Show with its surroundings", { box: id }));
+  detail.replaceChildren(element("h2", title[0]), ...notes, ...(inUrl(VIEW).box === id ? [] : [own]), element("ul", "", ...list));
   for (const some of rulesOf(id)) {
-    const rules = some.rules.slice(0, MAX_LISTED).map(rule => element("li", "", element("p", `${rule.title} `, soft(rule.detail))));
+    const rules = listed(some.rules, rule => [element("p", `${rule.title} `, soft(rule.detail))]);
     detail.append(element("h2", `${some.kind}s${some.title && ` of ${some.title}`}: ${some.rules.length}`), element("ul", "", ...rules));
   }
   detail.dataset.id = id;
@@ -152,43 +265,27 @@ const rulesOf = id => (state.places[id] ?? []).map(key => state.rules[key]);
 
 // Search
 
-// Each place, port, ACL and load balancer in which all words occur, with the places that have it.
-function* matches(words) {
-  const fits = (...texts) => words.every(word => texts.join(" ").toLowerCase().includes(word));
-  for (const item of area.querySelectorAll(".place")) {
-    const [title, ...notes] = item.querySelector("title").textContent.split("\n");
-    if (fits(title, ...notes)) yield { title, detail: "", places: [item.dataset.id] };
-  }
-  for (const port of state.ports) {
-    if (fits(port.title, port.name, ...port.addresses)) yield { title: port.title, detail: port.switch, places: port.places.slice(0, 1), port };
-  }
-  for (const [key, some] of Object.entries(state.rules)) {
-    const rules = some.rules.filter(rule => fits(some.kind, some.title, rule.title, rule.detail));
-    const places = rules.length ? Object.keys(state.places).filter(id => state.places[id].includes(key)) : [];
-    for (const rule of rules) yield { title: `${some.kind} ${rule.title}`, detail: rule.detail, places };
-  }
+async function showFound() {
+  const words = search.value.trim(), fetched = words ? await fetchFound({ q: words }) : null;
+  if (words !== search.value.trim() || (words && !fetched)) return;
+  found = fetched;
+  const list = listed(found?.results ?? [], each => [button(each.title, () => goTo(each.view), soft(each.detail))], found?.count);
+  byId("found").replaceChildren(...(found ? [element("h2", `Found: ${found.count}`), element("ul", "", ...list)] : []));
+  showTiles();
+  markFound();
 }
 
-function showFound() {
-  const words = search.value.toLowerCase().split(/\s+/).filter(Boolean), found = words.length ? [...matches(words)] : [];
-  const places = new Set([...new Set(found.map(each => each.places))].flat()), ports = new Set(found.map(each => each.port?.name ?? null));
-  drawing()?.classList.toggle("searched", words.length > 0);
+function markFound() {
+  const places = new Set(found?.places), ports = new Set(found?.ports);
   for (const item of items()) item.classList.toggle("found", places.has(item.dataset.id) || ports.has(item.dataset.port));
-  const list = found.slice(0, MAX_LISTED).map(each => {
-    const button = element("button", each.title, soft(each.detail));
-    button.type = "button";
-    button.onclick = () => {
-      goTo(each.places[0]);
-      showPlace(place(each.places[0]));
-    };
-    return element("li", "", button);
-  });
-  byId("found").replaceChildren(...(words.length ? [element("h2", `Found: ${found.length}`), element("ul", "", ...list)] : []));
+  drawing()?.classList.toggle("searched", Boolean(found) && (state.by === "all" || Boolean(area.querySelector(".found"))));
 }
 
-search.oninput = showFound;
-search.onkeydown = event => {
-  if (event.key === "Enter") byId("found").querySelector("button")?.click();
+search.oninput = () => showFound().catch(showError);
+search.onkeydown = async event => {
+  if (event.key !== "Enter") return;
+  await showFound().catch(showError);
+  byId("found").querySelector("button")?.click();
 };
 document.addEventListener("keydown", event => {
   if (event.key !== "/" || event.target.matches("input")) return;
@@ -243,43 +340,39 @@ function forget() {
   showWay();
 }
 
-async function ask() {
-  const asked = new URLSearchParams(new FormData(form));
-  forget();
+// Returns false if the page has gone on to something else before the answer came.
+async function ask(question) {
+  const url = location.search;
+  answer.className = "";
   answer.replaceChildren(element("p", "asking…"));
-  let found;
-  try {
-    found = await (await fetch(`why?${asked}`)).json();
-  } catch {
-    found = { refused: "The server does not answer." };
-  }
-  if (asked.toString() !== new URLSearchParams(new FormData(form)).toString()) return;
-  showAnswer(found);
+  const reply = await fetchAnswer(question).catch(() => ({ refused: "The server does not answer." }));
+  if (!reply || url !== location.search) return false;
+  showAnswer(reply);
+  return true;
 }
 
-function showAnswer(found) {
-  if (found.refused) {
+function showAnswer(reply) {
+  if (reply.refused) {
     answer.className = "no";
-    answer.replaceChildren(element("p", found.refused));
+    answer.replaceChildren(element("p", reply.refused));
     return;
   }
-  answer.className = verdictOf(found);
-  const verdict = element("p", { yes: "Yes. ", no: "No. ", unknown: "Unknown. " }[verdictOf(found)], element("span", found.sentence));
+  answer.className = verdictOf(reply);
+  const verdict = element("p", { yes: "Yes. ", no: "No. ", unknown: "Unknown. " }[verdictOf(reply)], element("span", reply.sentence));
   verdict.className = "verdict";
-  const steps = found.way.map(hop => element("li", hop.kind === "port" ? hop.title : `${hop.kind} ${hop.title}`, soft(hop.host ? ` on ${hop.host}` : "")));
+  const steps = reply.way.map(hop => element("li", hop.kind === "port" ? hop.title : `${hop.kind} ${hop.title}`, soft(hop.host ? ` on ${hop.host}` : "")));
   answer.replaceChildren(verdict, element("ol", "", ...steps));
-  if (found.row) answer.append(element("p", `Row: ${found.row}`));
-  if (found.owner.length) answer.append(element("p", `Owner: ${found.owner[0]}`), ...found.owner.slice(1).map(text => element("pre", text)));
-  if (found.remedy.length) {
-    answer.append(element("p", "Fix:"), element("pre", found.remedy.join("\n")), element("p", `Effect: ${found.effect || "not tested"}`));
+  if (reply.row) answer.append(element("p", `Row: ${reply.row}`));
+  if (reply.owner.length) answer.append(element("p", `Owner: ${reply.owner[0]}`), ...reply.owner.slice(1).map(text => element("pre", text)));
+  if (reply.remedy.length) {
+    answer.append(element("p", "Fix:"), element("pre", reply.remedy.join("\n")), element("p", `Effect: ${reply.effect || "not tested"}`));
   }
-  for (const kind of ["opens", "closes"]) answer.append(...found[kind].map(text => element("p", `The fix also ${kind} ${text}`)));
-  for (const text of [...found.depends, ...found.notes]) answer.append(element("p", text));
-  way = found;
-  showWay();
+  for (const kind of ["opens", "closes"]) answer.append(...reply[kind].map(text => element("p", `The fix also ${kind} ${text}`)));
+  for (const text of [...reply.depends, ...reply.notes]) answer.append(element("p", text));
+  way = reply;
 }
 
-const verdictOf = found => !found.certain ? "unknown" : found.reached ? "yes" : "no";
+const verdictOf = reply => !reply.certain ? "unknown" : reply.reached ? "yes" : "no";
 
 function markStop(box) {
   const words = document.createElementNS(box.namespaceURI, "text");
@@ -307,17 +400,24 @@ function showWay() {
 
 form.addEventListener("submit", event => {
   event.preventDefault();
-  showChosen();
-  ask();
+  go({ ...inUrl(VIEW), ...Object.fromEntries(new FormData(form)) });
 });
+
+async function suggest(input) {
+  const ports = await fetchPorts({ q: input.value, only: "ports" });
+  if (!ports) return;
+  byId("ports").replaceChildren(...ports.results.map(port => new Option(port.detail, port.ask)), new Option("internet"));
+}
+
+for (const input of [form.from, form.to]) input.onfocus = input.oninput = () => suggest(input).catch(showError);
 
 // Changes
 
 function follow() {
   const events = new EventSource("events");
-  let isLost = true;
+  let isLost = false;
   events.onmessage = event => {
-    if (isLost || Number(event.data) !== state.number) refresh().catch(error => showStatus("lost", error.message));
+    if (isLost || Number(event.data) !== state.number) refresh().then(() => found && showFound()).catch(showError);
     isLost = false;
   };
   events.onerror = () => {
@@ -326,4 +426,5 @@ function follow() {
   };
 }
 
+showUrl();
 follow();

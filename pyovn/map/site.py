@@ -42,8 +42,11 @@ class Seen(Protocol):
     def look(self) -> int:
         """The number of the picture, which changes with it."""
 
-    def state(self) -> bytes:
-        """Everything that the page shows, as JSON."""
+    def state(self, query: Mapping[str, str]) -> bytes:
+        """The view of the page that the parameters choose, as JSON."""
+
+    def search(self, query: Mapping[str, str]) -> bytes:
+        """The results of a search, as JSON."""
 
 
 @dataclass(slots=True)
@@ -141,11 +144,13 @@ class Site:
         elif request.path == "/why":
             self._question(port, stream, request)
         else:
-            self._send(port, self._page(request.path))
+            self._send(port, self._page(request.path, request.query))
 
-    def _page(self, path: str) -> Response:
+    def _page(self, path: str, query: Mapping[str, str]) -> Response:
         if path == "/state":
-            return Response(self._view.state(), JSON)
+            return Response(self._view.state(query), JSON)
+        if path == "/search":
+            return Response(self._view.search(query), JSON)
         if path == "/metrics":
             return Response(self._metrics().encode(), "text/plain; version=0.0.4; charset=utf-8")
         if path in FILES:

@@ -3,20 +3,20 @@
 from __future__ import annotations
 
 import json
-from collections import Counter
-from collections.abc import Iterator, Sequence
-from typing import Any
+from collections.abc import Mapping, Sequence
 
+from pyovn.map.content import content
+from pyovn.map.parts import Parts
+from pyovn.map.search import Index
 from pyovn.northd.problems.finder import Finder
 from pyovn.ovsdb.store import Store
-from pyovn.picture.layout import draw
-from pyovn.picture.network import METADATA, picture
-from pyovn.picture.picture import Picture, RuleSet, ShownPort
-from pyovn.picture.svg import svg
+from pyovn.picture.network import picture
+from pyovn.picture.picture import Picture
 from pyovn.why.result import Answer, Hop
 
 PLACES = {"outside": "physical network", "switch": "switch", "router": "router"}
 """Kinds of places on a packet's way, and how the picture calls them."""
+KEPT_VIEWS = 16
 
 
 class View:
@@ -28,7 +28,10 @@ class View:
         """Changes with the picture."""
         self._is_live = is_live
         self._connected: list[bool] = []
-        self._state = (-1, b"")
+        self._parts = Parts(self.picture)
+        self._index: Index | None = None
+        self._states: dict[frozenset[tuple[str, str]], bytes] = {}
+        """The latest views of this picture, by their parameters."""
         self.show(northbound, southbound)
 
     def show(self, northbound: Store, southbound: Store | None) -> None:
@@ -42,51 +45,33 @@ class View:
         connected = [store.connected for store in self.stores]
         if self._finder.hear() or connected != self._connected:
             found = picture(self.northbound, self.southbound, self._finder.find())
-            self.number += found != self.picture or connected != self._connected
-            self.picture, self._connected = found, connected
+            if found != self.picture or connected != self._connected:
+                self.number, self.picture, self._connected = self.number + 1, found, connected
+                self._parts, self._index, self._states = Parts(found), None, {}
         return self.number
+
+    def is_connected(self) -> bool:
+        """Whether the rows of all databases are up to date."""
+        return all(store.connected for store in self.stores)
 
     def seen(self) -> Picture:
         """The picture as it is."""
         self.look()
         return self.picture
 
-    def state(self) -> bytes:
-        """Everything that the page shows, as JSON."""
-        number = self.look()
-        if self._state[0] != number:
-            self._state = number, json.dumps(self._content()).encode()
-        return self._state[1]
+    def state(self, query: Mapping[str, str]) -> bytes:
+        """One view of the page, as JSON; `content.py` describes the parameters."""
+        status = {"number": self.look(), "connected": all(self._connected), "live": self._is_live}
+        key = frozenset(query.items())
+        if key not in self._states:
+            self._states = dict(list(self._states.items())[-KEPT_VIEWS:])
+            self._states[key] = json.dumps(status | content(self._parts, query)).encode()
+        return self._states[key]
 
-    def _content(self) -> dict[str, Any]:
-        ports = [(port, place.id) for place in self.picture.places if place.kind == "switch" for port in place.ports]
-        names = Counter(port.title for port, _ in ports if port.title != METADATA)
-        hosts = {place.title: place.id for place in self.picture.places if place.kind == "host"}
-        return {
-            "number": self.number,
-            "connected": all(self._connected),
-            "live": self._is_live,
-            "picture": svg(draw(self.picture)),
-            "counts": Counter(place.kind for place in self.picture.places) | {"port": len(ports)},
-            "ports": [
-                _port(port, port.title if names[port.title] == 1 else port.name) | {"places": [switch, hosts.get(port.host, "")]}
-                for port, switch in ports
-            ],
-            "rules": {each.id: _rules(each) for each in {each.id: each for place in self.picture.places for each in place.rules}.values()},
-            "places": {place.id: [each.id for each in place.rules] for place in self.picture.places if place.rules},
-            "problems": list(self._problems()),
-        }
-
-    def _problems(self) -> Iterator[dict[str, Any]]:
-        """Each problem with the place that it is marked at, if there is one."""
-        where = {}
-        for place in self.picture.places:
-            ports = () if place.kind == "host" else place.ports
-            where.update({problem: place.id for port in ports for problem in port.problems} | dict.fromkeys(place.problems, place.id))
-            rules = (rule for each in place.rules for rule in each.rules) if self.picture.problems else ()
-            where.update({problem: place.id for rule in rules for problem in rule.problems})
-        for problem in self.picture.problems:
-            yield {"text": problem.text, "remedy": problem.remedy, "idle": problem.is_idle, "place": where.get(problem, "")}
+    def search(self, query: Mapping[str, str]) -> bytes:
+        """The results for the words in the parameter `q`, as JSON; with `only=ports`, only ports."""
+        self._index = self._index or Index(self._parts)
+        return json.dumps(self._index.search(query.get("q", ""), only_ports=query.get("only") == "ports")).encode()
 
     def answer(self, found: Answer) -> bytes:
         """An answer of `pyovn why` with the places on its way, as JSON."""
@@ -94,6 +79,7 @@ class View:
         last = [] if found.reached else self._places(found.back or found.way)
         return json.dumps({
             "reached": found.reached, "sentence": found.sentence, "way": way, "places": self._places(found.way),
+            "back": self._places(found.back),
             "row": f"{found.row.table} {found.row.name}, column {found.row.column}" if found.row else "",
             "remedy": found.remedy, "depends": found.depends, "notes": found.notes, "certain": found.certain,
             "stop": "".join(last[-1:]), "uuid": found.row.uuid if found.row else "", "owner": found.owner, "effect": found.effect,
@@ -104,17 +90,6 @@ class View:
         """The ids of the places on a way. Several switches or routers may have one name."""
         named = {(str(place.kind), place.title): place.id for place in self.picture.places}
         return [ref for hop in way if (ref := hop.uuid or named.get((PLACES.get(hop.kind, ""), hop.name)))]
-
-
-def _port(port: ShownPort, asked: str) -> dict[str, Any]:
-    """A port for the page; `asked` is the name by which it can be asked about."""
-    return {
-        "name": port.name, "title": port.title, "ask": asked, "switch": port.switch, "state": port.state, "addresses": port.addresses,
-    }  # fmt: skip
-
-
-def _rules(some: RuleSet) -> dict[str, Any]:
-    return {"kind": some.kind, "title": some.title, "rules": [{"title": rule.title, "detail": rule.detail} for rule in some.rules]}
 
 
 def refusal(text: str) -> bytes:

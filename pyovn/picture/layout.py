@@ -12,6 +12,7 @@ from typing import NamedTuple
 from unicodedata import east_asian_width
 
 from pyovn.core.printable import printable
+from pyovn.picture.matches import LONGEST
 from pyovn.picture.picture import Element, Line, Link, Picture, limit_of, lines
 from pyovn.picture.tree import Trees, trees
 
@@ -22,7 +23,7 @@ TITLE_LETTER, NAME_LETTER, NOTE_LETTER = 9.0, 7.6, 7.0
 TITLE_ROOM, LINE_ROOM, NOTE_ROOM = 64, 52, 24
 """What a box needs beside its title, beside the two texts of a line, and beside a note."""
 RULE_LETTERS = 30
-"""Of matches and backends, a box shows at least so many letters."""
+"""Of backends, a box shows at least so many letters."""
 HEAD, NOTE, LINE, FOOT = 30, 17, 22, 8
 """The heights of a box's title, of a note, of a port, and of the space below."""
 MARGIN, HEADING = 24, 44
@@ -78,9 +79,9 @@ class _Block(NamedTuple):
     """The places below, with the corners of their rectangles."""
 
 
-def draw(picture: Picture) -> Drawing:
-    """Lay out a picture: the logical network above the hosts."""
-    limit = limit_of(picture)
+def draw(picture: Picture, limit: int | None = None) -> Drawing:
+    """Lay out a picture: the logical network above the hosts. A box lists up to `limit` ports; the default depends on their total."""
+    limit = limit_of(picture) if limit is None else limit
     hosts = [place for place in picture.places if place.kind == "host"]
     network = [place for place in picture.places if place.kind != "host"]
     boxes, wires, headings, y, width = dict[str, Box](), list[Wire](), list[tuple[str, int]](), 0, MIN_WIDTH
@@ -89,7 +90,7 @@ def draw(picture: Picture) -> Drawing:
             continue
         headings.append((heading, y + HEADING * 2 // 3))
         forest = trees(places, picture.links)
-        listed = {ref: tuple(lines(place, shown)) for ref, place in forest.places.items()}
+        listed = {ref: tuple(lines(place, shown, picture.pinned)) for ref, place in forest.places.items()}
         sizes = {ref: _size(forest.places[ref], listed[ref]) for ref in listed}
         blocks = _blocks(forest, sizes)
         # The hosts are as wide as the network above them.
@@ -111,10 +112,16 @@ def letters(text: str) -> int:
 
 def _size(place: Element, listed: Sequence[Line]) -> Point:
     """Names are shown whole."""
-    details = (min(letters(line.detail), RULE_LETTERS) if line.uuid else letters(line.detail) for line in listed)
+    details = map(_detail_letters, listed)
     needs = [LINE_ROOM + letters(line.title) * NAME_LETTER + detail * NOTE_LETTER for line, detail in zip(listed, details)]
     needs += [TITLE_ROOM + letters(place.title) * TITLE_LETTER, *(NOTE_ROOM + letters(note) * NOTE_LETTER for note in place.notes)]
     return min(max(WIDTH, ceil(max(needs)) + 1), MAX_WIDTH), HEAD + NOTE * len(place.notes) + LINE * len(listed) + FOOT
+
+
+def _detail_letters(line: Line) -> int:
+    if line.brief:
+        return min(letters(line.brief), LONGEST)
+    return min(letters(line.detail), RULE_LETTERS) if line.uuid else letters(line.detail)
 
 
 def _room(blocks: Sequence[_Block]) -> int:

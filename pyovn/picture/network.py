@@ -112,7 +112,8 @@ def _port(row: nb.LogicalSwitchPort, switch: str, hosts: _Hosts, faults: Faults)
     addresses = tuple(word for text in texts for word in split_words(text)[1:])
     is_up = bool(host) or row.type not in BOUND or (not hosts.is_known and row.up is not False)
     state: State = "disabled" if row.enabled is False else "up" if is_up else "down"
-    return ShownPort(row.name, title(row), switch, addresses, host, state, tuple(faults.get(row.uuid, ())))
+    owners = row.external_ids.get("neutron:project_id", ""), row.external_ids.get("namespace", "")
+    return ShownPort(row.name, title(row), switch, addresses, host, state, tuple(faults.get(row.uuid, ())), *owners)
 
 
 def _routers(store: Store, hosts: _Hosts, faults: Faults, rules: Rules) -> Iterator[Element]:

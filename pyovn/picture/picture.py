@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from itertools import islice
-from typing import Literal, NamedTuple
+from collections.abc import Callable, Container, Sequence
+from typing import Literal, NamedTuple, TypeVar
 
 from pyovn.northd.flow import Problem
+from pyovn.picture.matches import shortened
 
 Kind = Literal["physical network", "switch", "router", "host"]
 State = Literal["up", "down", "disabled"]
@@ -28,6 +29,10 @@ class ShownPort(NamedTuple):
     """The title of the host that it is bound to; empty if there is none."""
     state: State
     problems: tuple[Problem, ...] = ()
+    project: str = ""
+    """The OpenStack project that owns it."""
+    namespace: str = ""
+    """The Kubernetes namespace of its pod."""
 
 
 class Rule(NamedTuple):
@@ -47,6 +52,8 @@ class RuleSet(NamedTuple):
     title: str
     """Empty for a place's own."""
     rules: tuple[Rule, ...]
+    problems: tuple[Problem, ...] = ()
+    """Those of all its rules."""
 
 
 class Element(NamedTuple):
@@ -79,6 +86,8 @@ class Picture(NamedTuple):
     links: tuple[Link, ...]
     problems: tuple[Problem, ...] = ()
     """All mistakes, also those that belong to no place."""
+    pinned: frozenset[str] = frozenset()
+    """The names of ports and the uuids of rules that their boxes list even among many others."""
 
 
 class Line(NamedTuple):
@@ -92,8 +101,11 @@ class Line(NamedTuple):
     """The port's name; empty for several ports."""
     uuid: str = ""
     """The row of an ACL or load balancer."""
+    brief: str = ""
+    """For an ACL, the part of `detail` in which it differs from the other ACLs of the box."""
 
 
+Item = TypeVar("Item", ShownPort, Rule)
 FEW, SEVERAL, MANY = 4, 12, 300
 """A box shows this many ports one by one: SEVERAL, or FEW in a picture with more than MANY ports."""
 
@@ -103,34 +115,40 @@ def limit_of(picture: Picture) -> int:
     return SEVERAL if sum(len(place.ports) for place in picture.places if place.kind == "switch") <= MANY else FEW
 
 
-def lines(place: Element, limit: int) -> list[Line]:
-    """What a box lists: its ports, load balancers and ACLs. Of more than `limit`, only those with problems are shown one by one."""
-    return [*_ports(place, limit), *_rules(place, "load balancer", limit), *_rules(place, "ACL", limit)]
+def lines(place: Element, limit: int, pinned: Container[str] = ()) -> list[Line]:
+    """What a box lists: its ports, load balancers and ACLs. Of more than `limit`, it names only those that are pinned or have problems."""
+    return [*_ports(place, limit, pinned), *_rules(place, "load balancer", limit, pinned), *_rules(place, "ACL", limit, pinned)]
 
 
-def _rules(place: Element, kind: RuleKind, limit: int) -> list[Line]:
+def _rules(place: Element, kind: RuleKind, limit: int, pinned: Container[str]) -> list[Line]:
     sets = [each for each in place.rules if each.kind == kind]
-    count, groups = sum(len(each.rules) for each in sets), [each.title for each in sets if each.title]
-    shown = list(islice((rule for each in sets for rule in each.rules if rule.problems or count <= limit), SEVERAL))
-    found, rest = [Line(rule.title, rule.detail, kind, rule.problems, uuid=rule.uuid) for rule in shown], count - len(shown)
+    rules, groups = [rule for each in sets for rule in each.rules], [each.title for each in sets if each.title]
+    shown = rules if len(rules) <= limit else _singled_out(rules, lambda rule: rule.uuid in pinned)
+    briefs = shortened([rule.detail for rule in shown]) if kind == "ACL" else [""] * len(shown)
+    found = [Line(rule.title, rule.detail, kind, rule.problems, uuid=rule.uuid, brief=brief) for rule, brief in zip(shown, briefs)]
+    rest = len(rules) - len(shown)
     where = f"of {len(groups)} groups" if len(groups) > 1 else "".join(groups)
     return [*found, Line(f"{rest:,} {kind}{'s' * (rest > 1)}", where, kind)] if rest else found
 
 
-def _ports(place: Element, limit: int) -> list[Line]:
+def _singled_out(items: Sequence[Item], is_pinned: Callable[[Item], bool]) -> list[Item]:
+    return sorted((item for item in items if item.problems or is_pinned(item)), key=lambda item: not is_pinned(item))[:SEVERAL]
+
+
+def _ports(place: Element, limit: int, pinned: Container[str]) -> list[Line]:
     """The ports, or how many there are in each switch or on each host."""
     if len(place.ports) <= limit:
         return [_line(port, place) for port in place.ports]
-    wrong = [port for port in place.ports if port.problems][:SEVERAL]
+    named = _singled_out(place.ports, lambda port: port.name in pinned)
     groups = defaultdict[tuple[State, str], set[ShownPort]](set)
-    for port in set(place.ports) - set(wrong):
+    for port in set(place.ports) - set(named):
         groups[port.state, _beside(port, place)].add(port)
     if len(groups) > FEW:
         states = {state for state, _ in groups}
         for state in states:
             groups[state, ""] = set[ShownPort]().union(*(groups.pop(key) for key in list(groups) if key[0] == state))
     ordered = sorted(groups.items(), key=lambda item: (-len(item[1]), item[0]))
-    return [*(_line(port, place) for port in wrong), *(_group(place, state, name, ports) for (state, name), ports in ordered)]
+    return [*(_line(port, place) for port in named), *(_group(place, state, name, ports) for (state, name), ports in ordered)]
 
 
 def _beside(port: ShownPort, place: Element) -> str:

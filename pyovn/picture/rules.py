@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from pyovn.northd.flow import Problem
 from pyovn.ovsdb.row import Ref
 from pyovn.ovsdb.store import Store
-from pyovn.picture.picture import Rule, RuleSet
+from pyovn.picture.picture import Rule, RuleKind, RuleSet
 from pyovn.schemas import nb
 
 
@@ -36,13 +36,17 @@ class Rules:
         rows = list(filter(None, map(self._store.rows(nb.ACL).get, refs)))
         rows.sort(key=lambda row: (row.direction, row.tier, -row.priority, row.match))
         rules = (self._rule(row.uuid, f"{row.direction} {row.priority} {row.action}", row.match) for row in rows)
-        return RuleSet(f"{holder} acls", "ACL", title, tuple(rules))
+        return _rule_set(f"{holder} acls", "ACL", title, tuple(rules))
 
     def _balancers(self, holder: str, title: str, refs: Iterable[Ref[nb.LoadBalancer]]) -> RuleSet:
         rows = list(filter(None, map(self._store.rows(nb.LoadBalancer).get, refs)))
         details = ("; ".join(f"{vip} → {backends or 'no backends'}" for vip, backends in row.vips.items()) for row in rows)
         rules = (self._rule(row.uuid, row.name or row.uuid[:8], detail) for row, detail in zip(rows, details))
-        return RuleSet(f"{holder} load balancers", "load balancer", title, tuple(sorted(rules, key=lambda rule: rule.title)))
+        return _rule_set(f"{holder} load balancers", "load balancer", title, tuple(sorted(rules, key=lambda rule: rule.title)))
 
     def _rule(self, uuid: str, title: str, detail: str) -> Rule:
         return Rule(uuid, title, detail, tuple(self._faults.get(uuid, ())))
+
+
+def _rule_set(ref: str, kind: RuleKind, title: str, rules: tuple[Rule, ...]) -> RuleSet:
+    return RuleSet(ref, kind, title, rules, tuple(problem for rule in rules for problem in rule.problems))

@@ -111,7 +111,7 @@ def _notes(box: Box) -> Iterator[str]:
 
 def _line(line: Line, width: int, y: int) -> str:
     name = cut(line.title, (width - LINE_ROOM) / NAME_LETTER)
-    detail = cut(line.detail, (width - LINE_ROOM - letters(name) * NAME_LETTER) / NOTE_LETTER)
+    detail = cut(line.brief or line.detail, (width - LINE_ROOM - letters(name) * NAME_LETTER) / NOTE_LETTER)
     data = f' data-port="{attribute(line.port)}"' if line.port else f' data-uuid="{attribute(line.uuid)}"' if line.uuid else ""
     if line.state in ICONS:
         kind, sign = "rule", f'<path class="icon" transform="translate({PADDING - 2} 5) scale(.75)" d="{ICONS[line.state]}"/>'

@@ -161,6 +161,9 @@ def unknown_name(network: ReadNetwork, text: str) -> Unclear:
         return Unclear(f"{text} is a router; name one of its ports: {some_of(sorted(row['name'] for row in ports))}")
     groups = [row["name"] for row in network.northbound.where("Port_Group", columns="name")]
     switches = [each.friendly or each.name for each in network.switches()]
+    if text in (*groups, *switches):
+        kind = "port group" if text in groups else "switch"
+        return Unclear(f"{text} is a {kind}; name one of its VMs, or ask about all of them with `pyovn why --from` and `--to`")
     near = nearest(text, {*(row["name"] for row in rows), *_machine_names(network), *groups, *switches, INTERNET.key}, 0.6)
     advice = f"did you mean {' or '.join(near)}?" if near else "`ovn-nbctl show` lists the ports"
     return Unclear(f"there is no port, VM or address {text}; {advice}")

@@ -73,7 +73,7 @@ class Page:
         end = time.monotonic() + PATIENCE_S
         while not self.run(f"!!({script})"):
             assert time.monotonic() < end, f"{script} never held; the page said {self.messages}"
-            time.sleep(0.1)
+            time.sleep(0.03)
 
     def press(self, key: str) -> None:
         """Press a key."""

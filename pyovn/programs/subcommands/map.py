@@ -164,7 +164,11 @@ def _serve(options: Options) -> int:
     loop.catch_signals()
     sys.stdout.write(f"http://{format_address(address, listener.port)}/\n")
     sys.stdout.flush()
-    loop.run()
+    # The first picture of a large network takes seconds, so it is made before a browser asks for it.
+    loop.run(until=view.is_connected)
+    if view.is_connected():
+        view.look()
+        loop.run()
     return 0
 
 

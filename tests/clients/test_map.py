@@ -1,0 +1,42 @@
+"""The map of 1,000 tenants, with real servers and a real browser. `pytest -s` prints the time of each step."""
+
+import subprocess
+import sys
+from contextlib import ExitStack, closing
+from pathlib import Path
+from urllib.request import urlopen
+
+import pytest
+
+from pyovn.programs.client import blocking
+from tests.map.browser import PROGRAM, Page
+from tests.map.tenants import northbound, southbound, visit
+from tests.waiting import eventually
+from tests.why.test_processes import Central
+
+TENANTS, HOSTS = 1000, 50
+
+
+def transact(central, name, database, operations):
+    with closing(blocking.connect(f"unix:{central.folder}/ovn{name}_db.sock")) as client:
+        assert not [result for result in client.call("transact", [database, *operations]) if "error" in result]
+    eventually(lambda: not central.sh("ovn-nbctl --wait=sb --timeout=100 sync").returncode)
+
+
+@pytest.mark.skipif(not PROGRAM, reason="Chromium")
+def test_a_thousand_tenants(tmp_path):
+    central = Central(tmp_path)
+    with ExitStack() as stack:
+        central.start()
+        stack.callback(central.stop)
+        transact(central, "nb", "OVN_Northbound", northbound(TENANTS))
+        transact(central, "sb", "OVN_Southbound", southbound(TENANTS, HOSTS))
+        command = [Path(sys.executable).parent / "pyovn", "map", "--port=0"]
+        server = stack.enter_context(subprocess.Popen(command, env=central.env, stdout=subprocess.PIPE, text=True))
+        stack.callback(server.terminate)
+        address = server.stdout.readline().strip()
+        eventually(lambda: urlopen(f"{address}metrics").read().count(b'bound"} 1\n') == 2)
+        page = stack.enter_context(closing(Page(tmp_path / "browser")))
+        for step, seconds in visit(page, address, TENANTS):
+            print(f"{step}: {seconds:.2f} s")
+            page.shot(tmp_path / f"{step}.png")
