@@ -33,7 +33,7 @@ OPTIONS
   --json              print one JSON object on each line
   -h, --help          display this help message
 
-The switch takes at most 50 samples of drops a second from each port, and 200 in all,
+The switch takes at most 50 samples of drops a second from each sender, and 200 in all,
 and the same number for new connections. An extra line counts the packets that were not shown.
 """
 OPTIONS = (*map(Option, ("dropped", "new", "json")), Option("from", "required"), Option("to", "required"), Option("help", short="h"))

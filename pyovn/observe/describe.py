@@ -60,13 +60,16 @@ def _describe(db: Engine, directory: Directory, packet: Sampled, passed: Sequenc
         return None
     source, destination = packet.src or packet.eth_src, packet.dst or packet.eth_dst
     receiver = directory.behind(packet.out_port) or directory.owner(destination, near)
+    to = directory.end(destination, receiver)
     cause = by_switch(packet) or (cause_of(db, packet, passed) if passed else by_table(packet))
     if cause.kind == "undelivered" and receiver is not None and not receiver.type and receiver.chassis is None:
-        cause = Cause("unbound", f"port {receiver.logical_port} is not bound to a host", logical_flow=cause.logical_flow)
+        cause = Cause(
+            "unbound", f"port {next(iter(to.names), receiver.logical_port)} is not bound to a host", logical_flow=cause.logical_flow
+        )
     if (is_chatter(packet) and cause.kind not in _ON_PURPOSE) or (passed and _answers_too_big(passed[-1])):
         return None
     sender = directory.end(source, directory.behind(packet.in_port) or directory.owner(source, near))
-    return Described(sender, directory.end(destination, receiver), packet.fate != "new", cause)
+    return Described(sender, to, packet.fate != "new", cause)
 
 
 def without_agent(packet: Sampled) -> Described | None:

@@ -20,6 +20,10 @@ def name_of(datapath: sb.DatapathBinding) -> str:
     return DatapathIds.name2(datapath.external_ids) or DatapathIds.name(datapath.external_ids) or str(datapath.tunnel_key)
 
 
+def _switch_names(datapath: sb.DatapathBinding) -> tuple[str, ...]:
+    return tuple(dict.fromkeys(filter(None, (name_of(datapath), DatapathIds.name(datapath.external_ids)))))
+
+
 class Directory:
     """The ports that a host has rows of, at one moment."""
 
@@ -59,11 +63,12 @@ class Directory:
         datapath = None if port is None else self._db.get(sb.DatapathBinding, port.datapath or "")
         if port is None or datapath is None:
             return End(address)
-        return End(address, port.logical_port, name_of(datapath), self._groups(port.logical_port), _names_of(port))
+        return End(address, port.logical_port, name_of(datapath), self._groups(port.logical_port), _names_of(port), _switch_names(datapath))
 
     def knows(self, name: str) -> bool:
         """Whether a port, VM, switch or port group has this name, with or without `switch:` or `@`."""
-        switches = (name_of(row) for ref in self._db.every(sb.DatapathBinding) if (row := self._db.get(sb.DatapathBinding, ref)))
+        datapaths = (row for ref in self._db.every(sb.DatapathBinding) if (row := self._db.get(sb.DatapathBinding, ref)))
+        switches = (each for row in datapaths for each in _switch_names(row))
         groups = map(self._group_name, self._db.every(sb.PortGroup))
         machines = (own for ref in self._db.every(sb.PortBinding) if (port := self._db.get(sb.PortBinding, ref)) for own in _names_of(port))
         return (

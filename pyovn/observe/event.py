@@ -47,6 +47,8 @@ class End(Struct, frozen=True):
     groups: tuple[str, ...] = ()
     names: tuple[str, ...] = ()
     """The cloud system's names for the VM; the first one is shown."""
+    switch_names: tuple[str, ...] = ()
+    """Both names of a Neutron network."""
 
 
 class Cause(Struct, frozen=True):

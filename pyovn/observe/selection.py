@@ -46,9 +46,8 @@ def _means(word: str, end: End) -> bool:
         return word == ANY or (not end.port and _network(end.address) is not None and ip_address(end.address).is_global)
     if (network := _network(word)) is not None:
         return _network(end.address) is not None and ip_address(end.address) in network
-    return bool(end.port) and (
-        word in (end.port, *end.names) or word.removeprefix("switch:") == end.switch or word.removeprefix("@") in end.groups
-    )
+    is_switch = word.removeprefix("switch:") in (end.switch, *end.switch_names)
+    return bool(end.port) and (word in (end.port, *end.names) or is_switch or word.removeprefix("@") in end.groups)
 
 
 def _network(word: str) -> IPv4Network | IPv6Network | None:

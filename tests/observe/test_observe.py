@@ -6,7 +6,7 @@ import re
 import pytest
 
 from pyovn.lab import load
-from pyovn.vswitch.sampling.observers import LEASE_S, PORT_RATE
+from pyovn.vswitch.sampling.observers import HOST_RATE, LEASE_S, PORT_RATE
 
 TOPOLOGY = """
 switch:
@@ -220,12 +220,51 @@ def test_observer_goes_on_after_a_restart_of_the_switch(net):
     assert [line[:19] for line in seen(net, restart_and_send, "--dropped")] == ["vm1 → db1  tcp/5432"]
 
 
-def test_flood_from_a_remote_vm_does_not_hide_the_drops_of_its_neighbor(net):
+def test_a_neutron_network_is_accepted_by_both_of_its_names(net):
+    net.must("node1", f"""ovn-nbctl {DROP_5432} -- set Logical_Switch web 'external_ids:"neutron:network_name"=front'""")
+    assert [len(seen(net, send(net, "tcp.dst == 5432"), f"--dropped {name}")) for name in ("front", "web")] == [1, 1]
+
+
+def test_an_unbound_port_is_named_as_in_the_cloud_system(net):
+    port = "lsp-add db 7f3a -- lsp-set-addresses 7f3a '02:00:00:00:09:09 10.0.2.9'"
+    net.must("node1", f"""ovn-nbctl {port} -- set Logical_Switch_Port 7f3a 'external_ids:"neutron:port_name"=db2'""")
+    assert seen(net, send(net, "udp.dst == 9", "10.0.2.9")) == ["vm1 → db2  udp/9  dropped  port db2 is not bound to a host"]
+
+
+@pytest.fixture
+def rapidly(monkeypatch):
+    """Makes `send` return before the meters have refilled."""
+    monkeypatch.setattr("pyovn.lab.vm.TRAVEL_S", 0.0001)
+
+
+@pytest.mark.parametrize(
+    ("flooder", "encap"),
+    [("vm1", "geneve"), ("db2", "geneve"), ("vm1", "vxlan")],
+    ids=["from different logical ports", "through one router", "by VXLAN, which carries no input port"],
+)
+def test_flood_from_a_remote_vm_does_not_hide_the_drops_of_its_neighbor(rapidly, flooder, encap):
+    net = load(f"{TOPOLOGY}  db2: {{switch: db, host: node1}}\n")
+    for node in ("node1", "node2"):
+        net.must(node, f"ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-type={encap}")
     net.must("node1", "ovn-nbctl acl-add web to-lport 1000 udp drop")
+    net.wait(2)
 
     def flood_and_send():
-        for port in range(3 * PORT_RATE):
-            net.vms["vm1"].send(f"udp.dst == 7 && udp.src == {2000 + port}", to=net.vms["vm2"])
+        for port in range(PORT_RATE + 10):
+            net.vms[flooder].send(f"udp.dst == 7 && udp.src == {2000 + port}", to=net.vms["vm2"])
         net.vms["db1"].send("udp.dst == 9", to=net.vms["vm2"])
 
-    assert any(line.startswith("db1 → vm2  udp/9") for line in seen(net, flood_and_send, "--dropped", "node2"))
+    lines = "\n".join(seen(net, flood_and_send, "--dropped", "node2"))
+    assert "db1 → vm2  udp/9" in lines and "not shown" in lines
+
+
+def test_flood_with_forged_addresses_does_not_hide_the_drops_of_other_ports(net, rapidly):
+    net.must("node1", "ovn-nbctl clear Logical_Switch_Port vm1 port_security")
+
+    def flood_and_send():
+        for number in range(HOST_RATE + 10):
+            net.vms["vm1"].send(f"ip4.src == 10.7.{number % 8}.{number // 8} && ip4.dst == 8.8.8.8 && udp.dst == 7")
+        net.vms["db1"].send("ip4.dst == 8.8.8.8 && udp.dst == 9")
+
+    lines = "\n".join(seen(net, flood_and_send, "--dropped"))
+    assert "db1 → 8.8.8.8  udp/9" in lines and "not shown" in lines

@@ -1,7 +1,8 @@
 """Those who watch drops and new connections, and the packets that wait for them.
 
 Meters in the datapath bound the cost. Each port has one for drops and one for new connections, so a flood hides only its like.
-Behind a tunnel, each logical port has its own.
+Behind a tunnel, each logical port has its own. Many senders may share a port, such as an uplink or a router's, so drops first pass a meter
+for their source address. The port's meter then allows more, but leaves half of the host's rate to the other ports.
 """
 
 from __future__ import annotations
@@ -15,14 +16,14 @@ from pyovn.vswitch.model import meters
 from pyovn.vswitch.model.changes import Changes, invalidate
 from pyovn.vswitch.model.meters import MeterState
 
-PORT_RATE, HOST_RATE = 50, 200
-"""The samples a second of drops, and as many of new connections."""
+PORT_RATE, SHARED_RATE, HOST_RATE = 50, 100, 200
+"""The samples a second of one sender, of all source addresses on a port, and of the host."""
 BURST_EVERY_S = 0.5
 """The samples of a port's flood come together, because waking the daemon costs several times as much as a sample. The host's meter fills
 steadily, so that quiet ports find tokens between the bursts."""
 MAX_OBSERVERS, MAX_WAITING = 16, 2000
 MAX_METERS = 1000
-"""Further senders behind tunnels share their tunnel's meter."""
+"""Further senders share their port's meter."""
 LEASE_S = 10.0
 """An observer that has not read for so long is gone."""
 OBSERVED = ("", "observed")
@@ -48,16 +49,18 @@ class Observers:
     has_zone_limits: bool = False
     _meters: dict[tuple[object, ...], MeterState] = field(default_factory=dict)
 
-    def limits(self, port: str, sender: tuple[int, ...] = (), *, is_drop: bool) -> tuple[Meter, ...]:
-        """The actions that keep the samples of a port, or of one sender behind it, within its rate and the host's."""
-        own: tuple[object, ...] = (port, is_drop, *sender)
+    def limits(self, port: str, sender: tuple[int, ...] = (), source: int | None = None, *, is_drop: bool) -> tuple[Meter, ...]:
+        """The actions that keep samples within their rates. `sender` is a logical port behind a tunnel, and `source` part of an address."""
+        own: tuple[object, ...] = (port, is_drop, sender, source)
         if own not in self._meters and len(self._meters) >= MAX_METERS:
-            own = port, is_drop
-        for key, rate, step_s in ((own, PORT_RATE, BURST_EVERY_S), ((None, is_drop), HOST_RATE, 0.0)):
+            own, source = (port, is_drop, (), None), None
+        shared = [] if source is None else [((port, is_drop, sender), SHARED_RATE, 0.0)]
+        chain = [(own, PORT_RATE, BURST_EVERY_S), *shared, ((None, is_drop), HOST_RATE, 0.0)]
+        for key, rate, step_s in chain:
             if key not in self._meters:
                 self._meters[key] = meters.make(0, MeterFlag.PKTPS, (Band(rate),), 0.0)
                 self._meters[key].step_s = step_s
-        return Meter(self._meters[own]), Meter(self._meters[None, is_drop])
+        return tuple(Meter(self._meters[key]) for key, _, _ in chain)
 
     @property
     def left_out(self) -> int:

@@ -17,6 +17,8 @@ TRAIL = 24
 """So many of the last flows are enough to say what decided."""
 COLLECTORS = ("", "collectors")
 """The dependency on which collector sets there are."""
+_SOURCE_BITS = {ETH_IPV4: (slot.NW_SRC, 0x071F), ETH_IPV6: (slot.IPV6_SRC, 0xFF)}
+"""The bits that tell senders apart. They are few, because a flood with forged addresses makes a megaflow for each value."""
 _EGRESS = 2
 _ICMP_FATES = {
     ICMP: {(8, 0): Fate.NEW, (3, 4): Fate.TOO_BIG},
@@ -51,7 +53,17 @@ def observe(xlate: Xlate) -> None:
     taken = with_userdata(xlate.ofproto, Sample(1.0, Observed(fate, port, "".join(outputs[:1]), trail, zones)))
     # OVN has the sender's logical datapath and port in these fields.
     sender = (xlate.flow[slot.METADATA], xlate.flow[slot.REG0 + 14]) if xlate.origin and xlate.origin.tunnel else ()
-    xlate.actions.insert(0, dp.Clone((*observers.limits(port, sender, is_drop=fate not in (Fate.NEW, Fate.GOES_ON)), taken)))
+    is_drop = fate not in (Fate.NEW, Fate.GOES_ON)
+    xlate.actions.insert(0, dp.Clone((*observers.limits(port, sender, _source(xlate) if is_drop else None, is_drop=is_drop), taken)))
+
+
+def _source(xlate: Xlate) -> int | None:
+    """Some bits of the source address; None if the packet is not IP."""
+    if xlate.flow[slot.ETH_TYPE] not in _SOURCE_BITS:
+        return None
+    at, mask = _SOURCE_BITS[xlate.flow[slot.ETH_TYPE]]
+    consult(xlate, at, mask)
+    return xlate.flow[at] & mask
 
 
 def _ending(actions: list[dp.DpAction]) -> Fate:
