@@ -1,5 +1,6 @@
 """The map of 1,000 tenants, with real servers and a real browser. `pytest -s` prints the time of each step."""
 
+import os
 import subprocess
 import sys
 from contextlib import ExitStack, closing
@@ -9,12 +10,22 @@ from urllib.request import urlopen
 import pytest
 
 from pyovn.programs.client import blocking
+from tests.leftovers import children
 from tests.map.browser import PROGRAM, Page
 from tests.map.tenants import northbound, southbound, visit
 from tests.waiting import eventually
 from tests.why.test_processes import Central
 
 TENANTS, HOSTS = 1000, 50
+
+
+def cpu_s(pid):
+    """The processor time of a process and its descendants."""
+    try:
+        ticks = sum(map(int, Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[11:15]))
+        return ticks / os.sysconf("SC_CLK_TCK") + sum(map(cpu_s, children(pid)))
+    except OSError:
+        return 0.0
 
 
 def transact(central, name, database, operations):
@@ -37,6 +48,9 @@ def test_a_thousand_tenants(tmp_path):
         address = server.stdout.readline().strip()
         eventually(lambda: urlopen(f"{address}metrics").read().count(b'bound"} 1\n') == 2)
         page = stack.enter_context(closing(Page(tmp_path / "browser")))
+        print(f"the map's start: {cpu_s(server.pid):.2f} s of CPU")
+        before = cpu_s(os.getpid())
         for step, seconds in visit(page, address, TENANTS):
-            print(f"{step}: {seconds:.2f} s")
+            print(f"{step}: {seconds:.2f} s, and {cpu_s(os.getpid()) - before:.2f} s of CPU in the browser and all servers", flush=True)
             page.shot(tmp_path / f"{step}.png")
+            before = cpu_s(os.getpid())

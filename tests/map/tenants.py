@@ -78,7 +78,10 @@ def _tenant(number: int) -> Iterator[dict[str, Any]]:
         "row": {"gateway_chassis": ["uuid", uuid_of(f"{name}-gateway")]},
     }
     yield _insert("NAT", f"{name}-nat", type="snat", external_ip=f"172.16.{high}.{low}", logical_ip="10.0.0.0/16")
-    yield _insert("Logical_Router", router, name=f"neutron-{uuid_of(router)}", ports=ports, nat=[f"{name}-nat"], external_ids=ids)
+    options = {"always_learn_from_arp_request": "false", "dynamic_neigh_routers": "true"}
+    yield _insert(
+        "Logical_Router", router, name=f"neutron-{uuid_of(router)}", ports=ports, nat=[f"{name}-nat"], options=options, external_ids=ids
+    )
 
 
 def northbound(tenants: int) -> list[dict[str, Any]]:
