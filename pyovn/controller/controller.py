@@ -29,6 +29,7 @@ from pyovn.controller.host.encaps import MISSING as MISSING_TUNNELS
 from pyovn.controller.host.flow_tables import flow_table_operations, max_prefixes
 from pyovn.controller.host.interfaces import TUNNEL_PORTS, UNNUMBERED
 from pyovn.controller.host.mirrors import mirror_operations
+from pyovn.controller.host.ownership import Ownership
 from pyovn.controller.host.patch import MISSING as MISSING_PATCHES
 from pyovn.controller.host.patch import patch_operations
 from pyovn.controller.host.qos import qos_operations
@@ -103,6 +104,7 @@ class Controller:
         self._whole = False
         """Whether the southbound rows have come. Only then may unknown flows and ports be removed from the switch."""
         self._claims = Claims(self.db)
+        self.ownership = Ownership(self.db)
         self._leaving = False
         self._bridge = ""
         """The name of the integration bridge."""
@@ -156,13 +158,14 @@ class Controller:
         """Read changes and set up the host; returns whether flows and southbound rows may be changed."""
         self._feed()
         self._follow_bridge()
+        self.ownership.follow(now, is_connected=self.sb.store.connected)
         if self._leaving:
             self._leave()
             return False
         self._complain()
-        if foreign_version(self.db) is not None:
+        if self.ownership.rival or foreign_version(self.db) is not None:
             if self._may_write_network(now):
-                self.sb.send([problem_operations(self.db)], now)
+                self.sb.send([self.ownership.operations(), () if self.ownership.rival else problem_operations(self.db)], now)
             return False
         if self.ovs.store.synced and self._write_host(now):
             self._feed()
@@ -173,7 +176,7 @@ class Controller:
         if self._is_computing or self.desk.is_behind:
             return self._now
         desk = self.desk.due() if self.switch.connected else NEVER
-        others = (self.progress, self._claims, self.zones, self.sb, self.ovs)
+        others = (self.progress, self._claims, self.ownership, self.zones, self.sb, self.ovs)
         return min(self.switch.due(), desk, *(other.due(self._now) for other in others))
 
     def take(self) -> list[object]:
@@ -397,7 +400,7 @@ class Controller:
         """Write this host's rows in the southbound database, unless a copy is behind: a port may have left the host meanwhile."""
         if not (self._may_write_network(now) and self.sb.store.connected and self.ovs.store.connected):
             return
-        units: list[Unit] = [self._unit(chassis_operations)]
+        units: list[Unit] = [self._unit(chassis_operations), self.ownership.operations()]
         if chassis_ref(self.db):
             told = (*self._bind(now), *self._acknowledge(), *problem_operations(self.db), *self._unit(route_operations))
             if self.sb.take_loss():
@@ -414,6 +417,8 @@ class Controller:
                 row = self.db.get(sb.PortBinding, binding.port)
                 assert row is not None
                 self._tell(binding, row)
+                if binding.chassis is None:
+                    self.ownership.released(binding.port, now)
                 operations.append(binding_operation(binding, row.chassis))
         return [*operations, *companion_operations(self.db)]
 
@@ -449,7 +454,7 @@ class Controller:
             self.ovs.send([self._take_down()], self._now)
 
     def _farewell(self) -> list[Operation]:
-        return list(cleanup_operations(self.db))
+        return [] if self.ownership.rival else list(cleanup_operations(self.db))
 
     def _take_down(self) -> list[Operation]:
         """Remove the tunnels and their index. Patch ports stay, because physical networks do not depend on the agent."""

@@ -22,6 +22,8 @@ def chassis_status(machine: Controller, *, is_connected: bool) -> str:
         return f"waiting: no connection to the southbound database at {setting(db, HostIds.ovn_remote) or '(ovn-remote is not set)'}"
     if machine.is_catching_up or not machine.interest.is_complete:
         return "waiting: the southbound database is being read"
+    if machine.ownership.rival:
+        return f"{CHASSIS_UNREGISTERED if machine.ownership.has_lost else 'waiting: '}{machine.ownership.explanation()}"
     if failure := _failure(db):
         return f"{CHASSIS_FAILED if chassis_ref(db) else CHASSIS_UNREGISTERED}{failure}"
     if chassis_ref(db) is None or chassis_operations(db):

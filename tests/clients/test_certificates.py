@@ -86,3 +86,25 @@ def test_join_stores_the_chassis_name():
         run(hosts, "host1", "ovn-ctl start_northd; ovn-ctl join; ovn-ctl join --ovn-controller-system-id=compute1")
         run(hosts, "host1", "ovn-ctl stop_controller; ovs-ctl restart; ovn-ctl join")
         assert chassis(hosts) == ["compute1"]
+
+
+def test_a_second_machine_with_the_same_name_claims_no_ports():
+    with machines("host1", "host2", "host3") as hosts:
+        run(hosts, "host1", "ovn-ctl start_northd; ovn-nbctl ls-add net0 -- lsp-add net0 vm1 -- lsp-add net0 vm2")
+        join(hosts, "host2", "compute1")
+        run(hosts, "host2", "ovs-vsctl add-port br-int vm1 -- set interface vm1 type=internal external_ids:iface-id=vm1")
+        run(hosts, "host1", "ovn-nbctl wait-until Logical_Switch_Port vm1 up=true")
+        before = run(hosts, "host1", "ovn-sbctl show")
+        names = "host-privkey.pem", "host-cert.pem", "central-cacert.pem"
+        for name in names:
+            run(hosts, "host3", f"mkdir -p /etc/ovn; printf %s {shlex.quote(run(hosts, 'host2', f'cat /etc/ovn/{name}'))} >/etc/ovn/{name}")
+        run(hosts, "host3", "ovs-ctl start; ovs-vsctl set-ssl " + " ".join(f"/etc/ovn/{name}" for name in names))
+        reason = "another machine uses the chassis name compute1 (host2 at 192.0.2.2)"
+        assert reason in run(hosts, "host3", "! ovn-ctl join --ovn-controller-system-id=compute1 ssl:192.0.2.1:6642 2>&1")
+        assert reason in run(hosts, "host3", "ovn-ctl status_controller")
+        assert run(hosts, "host1", "ovn-sbctl show") == before
+
+        token = run(hosts, "host1", "ovn-ctl invite compute2 2>/dev/null")
+        run(hosts, "host3", f"ovn-ctl join --ovn-controller-system-id=compute2 {token}")
+        assert chassis(hosts) == ["compute1", "compute2"]
+        run(hosts, "host1", "ovn-nbctl wait-until Logical_Switch_Port vm1 up=true")

@@ -93,9 +93,9 @@ class Host:
         self.configure(Insert(vswitch.OpenvSwitch, {"external_ids": settings}))
         self.start()
 
-    def start(self) -> None:
+    def start(self, startup_ms: int = STARTUP_MS) -> None:
         """A new agent, as after a restart."""
-        process = Process("", "host.example", STARTUP_MS, "0e:00:00:00:00:01")
+        process = Process("", "host.example", startup_ms, "0e:00:00:00:00:01")
         self.agent = Controller(Local(self.southbound), Local(self.switchdb), self.channel, process, self.wall_ms)
 
     def wall_ms(self) -> int:

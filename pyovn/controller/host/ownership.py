@@ -1,0 +1,201 @@
+"""Decides which machine keeps a chassis name that two use, so that they do not undo each other's writes forever.
+
+A Chassis row that describes another machine is either left over, as after a change of address, or in use. To find out, an agent starts
+an election: it writes a key with its rank into `Chassis_Private.external_ids`, and every live agent of that name adds its own. An agent
+that already uses the row ranks first, and among those the one that started first. An agent that sees a better rank loses. One that
+has not lost after `ELECTION_S` wins, and deletes the keys.
+
+- An agent that has not used the row writes nothing but its key until it has won. The others go on working meanwhile.
+- The first write of each agent deletes the keys that it has seen, and live agents write theirs again. So no dead agent wins.
+- The loser writes nothing until the Chassis row is deleted, its own name changes, or it is restarted.
+- If the holder answers too late, both use the row. Each then notices the other's writes, and a new election ends that.
+- Upstream's agent never answers. A winner whose row is overwritten right after the election therefore gives up.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections import Counter
+from typing import NamedTuple
+
+from pyovn.controller.facts import process
+from pyovn.controller.host.chassis import hostname
+from pyovn.controller.host.settings import chassis_name, encap_ips
+from pyovn.core.machine import NEVER
+from pyovn.ovsdb.operation import Mutate, Mutation, Operation, by_uuid
+from pyovn.query import Engine, query
+from pyovn.schemas import sb
+
+log = logging.getLogger("chassis")
+
+ELECTION_S = 5.0
+KEY_PREFIX = "ovn-candidate-"
+MAX_RELEASES = 3
+"""A clone has the same hostname and addresses. It shows when this host has to release one port so often within `ELECTION_S`."""
+
+
+class Machine(NamedTuple):
+    """A machine as a Chassis row describes it."""
+
+    hostname: str
+    ips: frozenset[str]
+
+    def __str__(self) -> str:
+        return f"{self.hostname} at {','.join(sorted(self.ips))}"
+
+    def resembles(self, other: Machine) -> bool:
+        """Whether both have the same hostname and, if they have tunnel endpoints, share one."""
+        return self.hostname == other.hostname and not (self.ips and other.ips and self.ips.isdisjoint(other.ips))
+
+
+class Registered(NamedTuple):
+    """The rows of this host's chassis name."""
+
+    chassis: str
+    machine: Machine
+    private: str | None
+    candidates: dict[str, str]
+    """The keys of an election. A value is a rank, which sorts as text, a space, and a description of the machine."""
+
+
+@query
+def this_machine(db: Engine) -> Machine:
+    """As its Chassis row should describe it."""
+    return Machine(hostname(db), frozenset(encap_ips(db)))
+
+
+@query
+def registered(db: Engine) -> Registered | None:
+    """None if there is no chassis of this name."""
+    name = chassis_name(db) or ""
+    row = next((db.get(sb.Chassis, ref) for ref in db.find(sb.Chassis, "name", name)), None)
+    private = next((db.get(sb.ChassisPrivate, ref) for ref in db.find(sb.ChassisPrivate, "name", name)), None)
+    if row is None:
+        return None
+    ips = frozenset(encap.ip for encap in (db.get(sb.Encap, ref) for ref in row.encaps) if encap)
+    keys = {key: value for key, value in private.external_ids.items() if key.startswith(KEY_PREFIX)} if private else {}
+    return Registered(row.uuid, Machine(row.hostname, ips), private.uuid if private else None, keys)
+
+
+class Ownership:
+    """This agent's part in elections."""
+
+    def __init__(self, db: Engine) -> None:
+        self._db = db
+        self.rival = ""
+        """The machine that has the name, or may have it. Unless this is empty, the agent writes only `operations`."""
+        self._lost_row = ""
+        self._name: str | None = None
+        self._own: set[Machine] = set()
+        """The descriptions that this machine has had."""
+        self._is_holder = False
+        self._elections = 0
+        self._ends = NEVER
+        """The end of the current election."""
+        self._stale: set[str] = set()
+        """Keys to delete: those that were there when the election began or ended."""
+        self._leftover: Machine | None = None
+        """The description in a row that this agent has won, until it is overwritten."""
+        self._took_over_at = -NEVER
+        self._releases: Counter[str] = Counter()
+        self._releases_since = 0.0
+
+    @property
+    def has_lost(self) -> bool:
+        """Whether `rival` is certain."""
+        return bool(self._lost_row)
+
+    @property
+    def _key(self) -> str:
+        """The MAC address is random for each process."""
+        facts = process(self._db)
+        return f"{KEY_PREFIX}{facts.startup_ms}-{facts.bridge_mac}-{self._elections}"
+
+    def follow(self, now: float, *, is_connected: bool) -> None:
+        """Look at the rows. Without a connection nobody can answer, so an election starts again afterwards."""
+        rows, name = registered(self._db), chassis_name(self._db)
+        if name != self._name or (self._lost_row and (rows is None or rows.chassis != self._lost_row)):
+            self._name, self._own, self._is_holder, self._lost_row, self._ends = name, set(), False, "", NEVER
+        self._own.add(this_machine(self._db))
+        if rows is None or not is_connected:
+            self._ends = NEVER
+        if rows is None:
+            self.rival = ""
+        elif not self._lost_row:
+            self._follow_rows(rows, now, is_connected=is_connected)
+
+    def _follow_rows(self, rows: Registered, now: float, *, is_connected: bool) -> None:
+        # `ovn-sbctl chassis-add` leaves the hostname empty.
+        is_own = not rows.machine.hostname or any(map(rows.machine.resembles, self._own))
+        if is_own and self._leftover:
+            self._leftover, self._took_over_at = None, now
+        if not is_own and now < self._took_over_at + ELECTION_S:
+            self._lose(rows, str(rows.machine))
+            return
+        self._is_holder |= is_own
+        self._stale &= rows.candidates.keys()
+        if is_connected and (rows.candidates.keys() - self._stale or not (is_own or rows.machine == self._leftover)):
+            self._begin(rows, now)
+        if self._ends != NEVER:
+            self._count(rows, now)
+        if not self._lost_row:
+            self.rival = "" if self._is_holder else str(rows.machine)
+
+    def released(self, port: str, now: float) -> None:
+        """This host has released a port that was bound to its chassis."""
+        if now > self._releases_since + ELECTION_S:
+            self._releases, self._releases_since = Counter(), now
+        self._releases[port] += 1
+        if self._releases[port] >= MAX_RELEASES and (rows := registered(self._db)):
+            self._begin(rows, now)
+
+    def _begin(self, rows: Registered, now: float) -> None:
+        if self._ends == NEVER:
+            self._ends, self._stale = now + ELECTION_S, set(rows.candidates)
+            self._elections += 1
+
+    def _count(self, rows: Registered, now: float) -> None:
+        if self._key in rows.candidates:
+            self._stale = set()
+            if (best := min(rows.candidates.values())) < rows.candidates[self._key]:
+                self._lose(rows, best.partition(" ")[2])
+        elif rows.private:
+            # The others' time to answer begins when they can see the key.
+            self._ends = now + ELECTION_S
+        if now < self._ends:
+            return
+        for key in sorted(rows.candidates.keys() - {self._key}):
+            log.warning("another machine has tried to use the chassis name %s: %s", self._name, rows.candidates[key].partition(" ")[2])
+        if not self._is_holder:
+            log.info("taking over the chassis %s from %s, which does not answer", self._name, rows.machine)
+            self._leftover = rows.machine
+        self._is_holder, self._ends, self._stale = True, NEVER, set(rows.candidates)
+
+    def _lose(self, rows: Registered, winner: str) -> None:
+        self.rival, self._lost_row, self._ends, self._stale, self._took_over_at = winner, rows.chassis, NEVER, set(), -NEVER
+        log.error("%s", self.explanation())
+
+    def explanation(self) -> str:
+        """Why this host does nothing while it has a `rival`."""
+        if not self.has_lost:
+            return f"the chassis {self._name} is registered by {self.rival}, which has {ELECTION_S:.0f} s to answer"
+        return (
+            f"another machine uses the chassis name {self._name} ({self.rival}), so this host claims no ports."
+            " Give it a name of its own, with `ovn-ctl join --ovn-controller-system-id=NAME` or a new invitation"
+        )
+
+    def operations(self) -> list[Operation]:
+        """The change of the keys."""
+        rows = registered(self._db)
+        if rows is None or rows.private is None:
+            return []
+        changes = [Mutation("external_ids", "delete", tuple(sorted(self._stale)))] if self._stale else []
+        if self._ends != NEVER and self._key not in rows.candidates:
+            facts = process(self._db)
+            rank = f"{int(not self._is_holder)}-{facts.startup_ms:015}-{facts.bridge_mac}"
+            changes.append(Mutation("external_ids", "insert", {self._key: f"{rank} {this_machine(self._db)}"}))
+        return [Mutate(sb.ChassisPrivate, by_uuid(rows.private), changes)] if changes else []
+
+    def due(self, now: float) -> float:
+        """When the election ends. A paused agent does not end it."""
+        return self._ends if self._ends > now else NEVER
