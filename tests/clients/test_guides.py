@@ -82,7 +82,7 @@ def test_the_debian_package(checkout):
     checkout.sh(OLDER)
     upgrade(checkout, "Debian package")
 
-    checkout.sh("ovn-ctl --enable join $(ovn-ctl invite --db-sb-addr=127.0.0.1 $(cat /etc/openvswitch/system-id.conf))")
+    checkout.sh("ovn-ctl --enable join $(ovn-ctl invite --replace --db-sb-addr=127.0.0.1 $(cat /etc/openvswitch/system-id.conf))")
     follow(checkout, "docs/guides/ipsec.md", "Enable IPsec")
     checkout.until("ovs-ctl status-ovs-ipsec && ovn-nbctl --wait=hv --timeout=5 sync && ! ovn-nbctl problems | grep -i encrypted")
     uninstall(checkout, "Debian package")
