@@ -13,30 +13,17 @@ from tests.clients.releases import FOLDER
 from tests.clients.releases.tools import COMMANDS
 from tests.integration.needs import OVSDB_SERVER
 from tests.waiting import PATIENCE_S, eventually
-from tests.why.test_releases import RELEASES, unpacked
+from tests.why.test_releases import unpacked
 
 BIN = Path(sys.executable).parent
 SERVER = OVSDB_SERVER if Path(OVSDB_SERVER).exists() else BIN / "ovsdb-server"
-
-
-def databases_of(version, folder):
-    """For 22.03, those of 23.03 in the schemas of 22.03. `tests/why/test_releases.py` has the flows of that release."""
-    if version != "22.03":
-        return unpacked(FOLDER / f"{version}.tar.xz", folder)
-    for file in unpacked(RELEASES[0], folder):
-        file.with_suffix(".ovsschema").write_text(file.read_text().splitlines()[1])
-    files = databases_of("23.03", folder)
-    for file in files:
-        subprocess.run([BIN / "ovsdb-tool", "convert", file, file.with_suffix(".ovsschema")], check=True)
-    assert '"6.1.0"' in files[0].read_text().splitlines()[1]
-    return files
 
 
 @pytest.fixture(scope="module", params=["22.03", "23.03", "24.03", "25.03", "26.03"])
 def sh(request, tmp_path_factory):
     """Runs lines of shell beside the servers. None of them may write to a database."""
     folder = tmp_path_factory.mktemp("release")
-    files = databases_of(request.param, folder)
+    files = unpacked(FOLDER / f"{request.param}.tar.xz", folder)
     env = {"PATH": f"{BIN}:{os.environ['PATH']}", "OVN_RUNDIR": str(folder), "OVS_RUNDIR": str(folder)}
     with ExitStack() as servers:
         for file in files:
