@@ -36,8 +36,8 @@ from pyovn.vswitchd.ebpf.fragments import KernelFragments
 
 UPLINK_NAME = "ovs-uplink"
 LAYOUT = 7
-"""Part of the names of programs and maps. It changes with the layout or the meaning of any map. A change of `Connection` also needs a
-conversion in `leftovers`."""
+"""Part of the names of programs and maps. It changes with the layout or the meaning of any map, unless zeros are right for a new map or
+field. A change of `Connection` also needs a conversion in `leftovers`."""
 RELEASE = [int(each) for each in re.findall(r"\d+", platform.release())[:2]]
 """Linux's."""
 _TAG, _TAG_TYPE = Struct(">HH"), 0x88A8
