@@ -14,7 +14,7 @@ from pyovn.reach.connections import ends_of, put_ends, same_ends, turned
 from pyovn.reach.network import ANY_HOST, NO_HOST, OUTWARD, PHYSICAL
 from pyovn.reach.origins import BitSource, Tabulated
 from pyovn.reach.packets import PacketSet, entering
-from pyovn.reach.physical import physical_routers
+from pyovn.reach.physical import has_disabled_gateway, physical_routers
 from pyovn.reach.space import PORT, PROTOCOL, SOURCE_PORT, TARGET, Box, Divided, divide, lowest, members, spread, subtract, tidy
 from pyovn.reach.values import HOST, INPORT, OUTPORT, Bits, bits_of, dimension_of, equal, having, number_at
 from pyovn.reach.walk import Scene, SetWalk
@@ -113,6 +113,9 @@ def _at_target(scene: Scene, sent: PacketSet, last: PacketSet) -> list[Box]:
             anywhere = []
         elif last.destination == sent.destination:
             anywhere = divide(anywhere, TARGET, target.virtual)[1]
+    elif anywhere and last.destination == sent.destination and any(address == last.destination for address, _ in last.assumed):
+        # No VM with unknown addresses has the address of a router or a load balancer.
+        anywhere = divide(anywhere, TARGET, target.virtual)[1]
     return equal(outport, target.port, boxes)[0] + anywhere
 
 
@@ -175,10 +178,11 @@ def _on_link(packets: PacketSet, routers: list[PortAddress], boxes: list[Box], *
 def _beside(scene: Scene, packets: PacketSet) -> Divided:
     """Divide packets of machines without a router by whether their receiver may be on the same switch, or on one joined to it."""
     ports, peers = scene.network.ports(packets.datapath.uuid), scene.network.peers(packets.datapath.uuid)
-    if any(port.kind in PHYSICAL for port in ports) or not all(scene.network.datapath(peer.datapath).is_router for peer in peers):
+    leads_outside = any(port.kind in PHYSICAL for port in ports) and not has_disabled_gateway(scene.network, packets.datapath.uuid)
+    if leads_outside or not all(scene.network.datapath(peer.datapath).is_router for peer in peers):
         return packets.boxes, []
     found: list[Box] = []
-    for port in ports:
+    for port in (each for each in ports if each.kind not in PHYSICAL):
         more, packets.boxes = output.owned(scene, port, packets)
         found += more
     return found, packets.boxes

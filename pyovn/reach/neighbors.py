@@ -9,25 +9,30 @@ from pyovn.logical.actions.nested import Nested
 from pyovn.logical.actions.reader import subfield_of
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_ARP, ETH_IPV6, ICMPV6
-from pyovn.reach.addresses import addresses_in, mac_in
+from pyovn.reach.addresses import PortAddress, addresses_in, mac_in
 from pyovn.reach.assignments import general
-from pyovn.reach.network import PHYSICAL
+from pyovn.reach.network import ANY_HOST, NO_HOST, PHYSICAL
 from pyovn.reach.output import owned
 from pyovn.reach.packets import PacketSet, entering
+from pyovn.reach.physical import distributed_addresses
 from pyovn.reach.space import Box, subtract, tidy
 from pyovn.reach.values import HOST, INPORT, OUTPORT, Bits, cases, cut, equal, is_chosen, join, looked_up, number_at, read, write
 from pyovn.reach.walk import Scene, SetWalk, effect
 from pyovn.schemas.sb_settings import PortOptions
+from pyovn.trace.network import LogicalPort
 
 BROADCAST, GROUPS, SOLICITED_NODE = 0xFFFFFFFFFFFF, 0x3333FF, 0xFF0200000000000000000001FF
 SOLICIT, ADVERT, REQUEST, REPLY = 135, 136, 1, 2
 
 
 class Resolution:
-    """What a port learns when it asks for the next hop of packets. `asker` has the port, its host, and the source addresses."""
+    """What a port learns when it asks for the next hop of packets. `asker` has the port, its host, and the source addresses.
 
-    def __init__(self, scene: Scene, asker: PacketSet, target: Bits) -> None:
-        self._scene, self._port, self._target = scene, asker.fields[INPORT], target
+    A distributed gateway port takes replies only on its `gateway` chassis.
+    """
+
+    def __init__(self, scene: Scene, asker: PacketSet, target: Bits, gateway: int = ANY_HOST) -> None:
+        self._scene, self._port, self._target, self._gateway = scene, asker.fields[INPORT], target, gateway
         self.left = asker.boxes
         """The packets for whose next hop nobody answers,"""
         self.found: list[tuple[Bits, list[Box], tuple[tuple[Bits, str], ...]]] = []
@@ -55,13 +60,15 @@ class Resolution:
         """Take the replies that have come to the asker. The first one counts, and a watched port's may be the first."""
         for packets in filter(_is_reply, self.walk.delivered):
             boxes = equal(packets.fields[OUTPORT], self._port, packets.boxes)[0]
+            if self._gateway > NO_HOST and packets.fields[HOST] not in (ANY_HOST, NO_HOST):
+                boxes = equal(packets.fields[HOST], self._gateway, boxes)[0]
             boxes = boxes if is_watched else subtract(boxes, (box for _, known, _ in self.found for box in known))
             if boxes:
                 self.found.append((packets.fields[slot.ARP_THA if packets.ipv6 else slot.ARP_SHA], boxes, assumed))
                 self.left = subtract(self.left, boxes)
 
     def _owners(self, delivered: list[PacketSet]) -> list[tuple[PacketSet, tuple[tuple[Bits, str], ...]]]:
-        """Who hears the request and may reply: the owner, else the physical network, else a machine of unknown address."""
+        """The ports that may reply, in this order: the owner, its virtual port, the physical network, a VM of unknown address."""
         found: list[tuple[int, PacketSet, tuple[tuple[Bits, str], ...]]] = []
         for heard in (each for each in delivered if not _is_reply(each)):
             for number, boxes in cases(heard.fields[OUTPORT], heard.boxes):
@@ -70,9 +77,9 @@ class Resolution:
                 there = heard.copy(boxes)
                 there.fields[OUTPORT] = number
                 own, others = owned(self._scene, port, there)
-                found.append((0, there.copy(own), ()))
+                found.append((int(port.kind == "virtual"), there.copy(own), ()))
                 if port.kind in PHYSICAL or "unknown" in port.addresses:
-                    found.append((1 if port.kind in PHYSICAL else 2, there.copy(others), ((self._target, port.name),)))
+                    found.append((2 if port.kind in PHYSICAL else 3, there.copy(others), ((self._target, port.name),)))
         return [(heard, assumed) for _, heard, assumed in sorted(found, key=lambda each: each[0])]
 
     def _reply(self, heard: PacketSet) -> PacketSet:
@@ -146,14 +153,25 @@ def get_mac(walk: SetWalk, packets: PacketSet, action: neighbors.GetMac) -> Sequ
     peer, own = network.peer(port), next((each for each in addresses_in(port.addresses) if each.ipv6 == ipv6), None)
     if left and peer is not None and own is not None:
         # A distributed gateway port asks on its gateway chassis.
-        gateway = network.port(PortOptions.chassis_redirect_port(port.options)) or port
-        host = network.host_of(gateway) or packets.fields[HOST]
-        asker = entering(network.datapath(peer.datapath), network.port_number(peer.name), host, left)
-        asker.fields[slot.ETH_SRC], asker.fields[slot.ETH_TYPE], asker.hops = own.mac, ETH_IPV6 if ipv6 else 0, packets.hops + 1
-        asker.fields[slot.IPV6_SRC if ipv6 else slot.NW_SRC] = own.ip
-        resolution = Resolution(walk.scene, asker, target)
+        gateway = network.host_of(network.port(PortOptions.chassis_redirect_port(port.options)) or port)
+        resolution = Resolution(walk.scene, _asker(walk.scene, packets.copy(left), peer, own, gateway), target, gateway)
         found, left = [*found, *resolution.packets(packets)], resolution.left
+        # For a VM with a distributed floating IP it asks on the VM's chassis, from that address.
+        for inner, floating in distributed_addresses(network, port.datapath) if left and gateway > NO_HOST else ():
+            boxes, others = equal(packets.source, inner.ip, left) if inner.ipv6 == packets.ipv6 == ipv6 else ([], left)
+            if boxes:
+                resolution = Resolution(walk.scene, _asker(walk.scene, packets.copy(boxes), peer, floating, ANY_HOST), target)
+                found, left = [*found, *resolution.packets(packets)], others + resolution.left
     return [*found, packets.copy(tidy(left))] if left else found
+
+
+def _asker(scene: Scene, waiting: PacketSet, side: LogicalPort, source: PortAddress, host: int) -> PacketSet:
+    """A router as it asks by a switch's port. Without a host, it asks where the waiting packets are."""
+    network = scene.network
+    asker = entering(network.datapath(side.datapath), network.port_number(side.name), host or waiting.fields[HOST], waiting.boxes)
+    asker.fields[slot.ETH_SRC], asker.fields[slot.ETH_TYPE], asker.hops = source.mac, ETH_IPV6 if source.ipv6 else 0, waiting.hops + 1
+    asker.fields[slot.IPV6_SRC if source.ipv6 else slot.NW_SRC] = source.ip
+    return asker
 
 
 @effect(neighbors.GetFdb)

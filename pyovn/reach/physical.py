@@ -19,7 +19,7 @@ from pyovn.packet import slot
 from pyovn.reach.addresses import SOMEBODY, PortAddress, addresses_in, mac_in, parse_address, text_of
 from pyovn.reach.hosts import is_mapped
 from pyovn.reach.memory import remembered
-from pyovn.reach.network import ANY_HOST, NO_HOST, ReadNetwork
+from pyovn.reach.network import ANY_HOST, NO_HOST, PAIRED, ReadNetwork
 from pyovn.reach.outside import physical_ports
 from pyovn.reach.packets import PacketSet
 from pyovn.reach.parties import on_segments
@@ -27,6 +27,7 @@ from pyovn.reach.space import Box, divide, subtract, tidy
 from pyovn.reach.values import HOST, Bits, cases, cut, within
 from pyovn.reach.walk import MULTICAST_BIT, Scene
 from pyovn.schemas.nb_settings import GlobalOptions, SwitchPortOptions
+from pyovn.schemas.sb_settings import PortOptions
 from pyovn.trace.network import LogicalPort, as_list
 
 _DEFAULT_ROUTES = ("0.0.0.0/0", "::/0")
@@ -124,6 +125,19 @@ def floating_macs(network: ReadNetwork) -> Sequence[Range]:
     return merge((mac, mac) for mac in {mac_in((text,)) for row in rows for text in as_list(row["external_mac"])} - {SOMEBODY})
 
 
+@remembered
+def distributed_addresses(network: ReadNetwork, router: str) -> list[tuple[PortAddress, PortAddress]]:
+    """The logical and the external address of each distributed floating IP of a router. The external one has its MAC address."""
+    owner = network.datapath(router).northbound
+    routers = network.northbound.where("Logical_Router", "_uuid", owner, columns="nat") if owner else []
+    found = []
+    for row in network.northbound.among("NAT", "_uuid", [uuid for each in routers for uuid in as_list(each["nat"])]):
+        inner = parse_address(row["logical_ip"])
+        outer = addresses_in(tuple(f"{mac} {row['external_ip']}" for mac in as_list(row["external_mac"])))
+        found += [(inner, outer[0])] if inner and outer and as_list(row["logical_port"]) else []
+    return found
+
+
 class Distribution(NamedTuple):
     """Where frames go that have left by a localnet port."""
 
@@ -180,3 +194,11 @@ def physical_routers(network: ReadNetwork, switch: str) -> list[PortAddress]:
     inside |= {(address.ip, address.ipv6) for _, address in routers}
     hops = filter(None, map(parse_address, sorted({row["nexthop"] for row in routes})))
     return [hop for hop in hops if (hop.ip, hop.ipv6) not in inside and any(address.covers(hop) for _, address in routers)]
+
+
+@remembered
+def has_disabled_gateway(network: ReadNetwork, switch: str) -> bool:
+    """Whether the default gateway of a switch's VMs is a disabled router. A router whose uplink is on the switch is not their gateway."""
+    names = [PortOptions.peer(port.options) for port in network.ports(switch) if port.kind in PAIRED and network.peer(port) is None]
+    rows = network.northbound.among("Logical_Router_Port", "name", names)
+    return any(not as_list(row["gateway_chassis"]) and not as_list(row["ha_chassis_group"]) for row in rows)

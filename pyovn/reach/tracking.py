@@ -130,10 +130,13 @@ def ct_clear(walk: SetWalk, packets: PacketSet, action: conntrack.CtClear) -> No
 @effect(conntrack.CtCommit)
 def ct_commit(walk: SetWalk, packets: PacketSet, action: conntrack.CtCommit) -> Sequence[PacketSet]:
     """`ct_commit { … };`: mark and label are set in the connection, and the packets go on untracked."""
-    inner, zone, parts = packets.copy(), _zone(packets, "dnat"), []
-    walk.act(inner, action.actions)
+    zone, parts = _zone(packets, "dnat"), []
     for found, known, _ in _find(packets, zone, translated=True):
         old = known or _commit(found, zone, ends_of(found.fields))
+        # Bits that the actions do not set keep the connection's values.
+        inner = found.copy()
+        inner.fields[slot.CT_MARK], inner.fields[slot.CT_LABEL] = old.mark, old.label
+        walk.act(inner, action.actions)
         new = old._replace(mark=inner.fields[slot.CT_MARK], label=inner.fields[slot.CT_LABEL])
         found.connections = tuple(new if each is old else each for each in found.connections)
         ct_clear(walk, found, conntrack.CtClear())
@@ -166,7 +169,8 @@ def ct_nat(walk: SetWalk, packets: PacketSet, action: conntrack.CtNat) -> None:
     side, register = conntrack.NAT_WORDS[action.keyword]
     zone = nat_zone(packets, "snat" if register == SNAT_ZONE else "dnat")
     for further in _look_up(packets, zone, nat=True):
-        if action.address and further.fields[slot.CT_STATE] == _UNKNOWN:
+        # A connection that has been committed without a translation does not get one afterwards.
+        if action.address and further.fields[slot.CT_STATE] == _UNKNOWN and not any(known for _, known, _ in _find(further, zone)):
             _translate(further, zone, side, (action.address, 0))
         walk.go_on(further)
 

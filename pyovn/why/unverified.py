@@ -34,6 +34,8 @@ def unverified_features(question: Question) -> Iterator[str]:
     for row in network.northbound.among("Logical_Switch", "_uuid", list(switches), columns="other_config"):
         if SwitchConfig.dynamic_routing_vni in row["other_config"]:
             yield f"switch {called(switches[row['_uuid']])} uses EVPN, whose remote addresses are in no database"
+        if SwitchConfig.vlan_passthru(row["other_config"]) and network.localnets(switches[row["_uuid"]].uuid):
+            yield f"switch {called(switches[row['_uuid']])} has vlan-passthru and a localnet port, so several hosts may answer for a router"
 
 
 def _feature_of(network: ReadNetwork, port: LogicalPort) -> str:
@@ -43,6 +45,8 @@ def _feature_of(network: ReadNetwork, port: LogicalPort) -> str:
         return "a port with 802.1ad tags"
     if SwitchPortOptions.activation_strategy in port.options and "," in SwitchPortOptions.requested_chassis(port.options):
         return "the port of a migrating VM"
+    if SwitchPortOptions.arp_proxy in port.options and network.localnets(port.datapath):
+        return "an ARP proxy on a physical network, where several hosts may answer"
     peer = network.peer(port)
     if peer and not any(network.datapath(each.datapath).is_router for each in (port, peer)):
         return "a link between two switches"

@@ -10,6 +10,8 @@ from pyovn.packet.address import format_mac
 from tests.reach.clouds import PROVIDER, PUBLIC, ROUTER
 
 PHYSICAL_ROUTER_MAC = 0x0200000000FE
+PROBE_SOURCE = 250
+"""The last byte of the address from which health checks come."""
 CHANCE = 0.12
 FOR_ONE_ROW = ("enabled", "options:snat-ct-zone")
 
@@ -17,7 +19,7 @@ OPTIONS = {
     "NB_Global": "options:acl_ct_translation=true options:default_acl_drop=true options:ignore_lsp_down=false"
     " options:install_ls_lb_from_router=true options:use_common_zone=true options:use_ct_inv_match=false options:vxlan_mode=false",
     "Logical_Switch": "other_config:broadcast-arps-to-all-routers=false other_config:enable-stateless-acl-with-lb=true"
-    " other_config:vlan-passthru=true other_config:mcast_snoop=true other_config:fdb_age_threshold=300",
+    " other_config:mcast_flood_unregistered=true other_config:mcast_snoop=true other_config:fdb_age_threshold=300",
     "Logical_Router": "enabled=false options:ct-commit-all=true options:mac_binding_age_threshold=300"
     " options:disable_garp_rarp=true options:snat-ct-zone=77",
     "Logical_Router_Port": "enabled=false options:gateway_mtu=1400 options:route_table=blue",
@@ -26,7 +28,7 @@ OPTIONS = {
     "machine": "options:disable_arp_nd_rsp=true options:force_fdb_lookup=true options:lsp_learn_fdb=false"
     " options:pkt_clone_type=mc_unknown options:disable_garp_rarp=true",
     "localnet": "options:localnet_learn_fdb=true options:mcast_flood=true",
-    "router port": "options:enable_router_port_acl=true options:exclude-router-ips-from-garp=true options:arp_proxy=10.0.0.0/16",
+    "router port": "options:enable_router_port_acl=true options:exclude-router-ips-from-garp=true options:disable_garp_rarp=true",
 }
 """Settings that need no other row, by table or by kind of switch port."""
 NAMES = {
@@ -69,6 +71,12 @@ def _uplink(cloud):
     return cloud.random.choice(_planned(cloud, rf"^lrp-add (\S+) (\S+-s{PROVIDER}) "))
 
 
+def _next_hops(cloud, port):
+    """Two addresses of the physical router. It answers ARP only for the first."""
+    cloud.run(f"--may-exist static-mac-binding-add {port} {PUBLIC}2 {format_mac(PHYSICAL_ROUTER_MAC)}")
+    return [ROUTER[0], f"{PUBLIC}2"]
+
+
 def _address_set(cloud, name):
     chosen = (str(ip_address(each.v4)) for each in cloud.some(cloud.machines))
     addresses = ",".join([*chosen, *cloud.some([f"{PUBLIC}0/24", "8.0.0.0/8"], 0)])
@@ -98,7 +106,7 @@ def marked_packets(cloud):
 
 def rerouting_policy(cloud):
     (router, port), machine = _uplink(cloud), cloud.random.choice(cloud.machines)
-    hops = ",".join(cloud.some([ROUTER[0], f"{PUBLIC}2"]))
+    hops = ",".join(cloud.some(_next_hops(cloud, port)))
     row = (
         f"priority=800 action=reroute nexthops={hops} options:pkt_mark=6 match='\"{_from(machine)}\"' {'output_port=@out' * cloud.chance()}"
     )
@@ -118,7 +126,7 @@ def policy_chain(cloud):
 def ecmp_routes(cloud):
     router, port = _uplink(cloud)
     symmetric = "--ecmp-symmetric-reply" * cloud.chance()
-    cloud.run(*(f"--ecmp {symmetric} lr-route-add {router} 0.0.0.0/1 {hop} {port}" for hop in (ROUTER[0], f"{PUBLIC}2")))
+    cloud.run(*(f"--ecmp {symmetric} lr-route-add {router} 0.0.0.0/1 {hop} {port}" for hop in _next_hops(cloud, port)))
 
 
 def route_options(cloud):
@@ -187,18 +195,29 @@ def health_check(cloud):
     machine = _tenant_machine(cloud)[0]
     cloud.addresses.append("10.97.0.2")
     cloud.run(f"lb-add checked 10.97.0.2:80 {ip_address(machine.v4)}:8080 tcp", f"ls-lb-add s{machine.switch} checked")
-    cloud.run(
-        "--id=@check create Load_Balancer_Health_Check vip='\"10.97.0.2:80\"' options:interval=1 options:timeout=1 options:failure_count=1"
-    )
-    cloud.run(
-        f"set Load_Balancer checked health_check=@check ip_port_mappings:{ip_address(machine.v4)}={machine.name}:10.0.{machine.switch}.250"
-    )
+    timers = "options:interval=1 options:timeout=1 options:failure_count=1"
+    cloud.run(f"--id=@check create Load_Balancer_Health_Check vip='\"10.97.0.2:80\"' {timers}")
+    mapping = f"{ip_address(machine.v4)}={machine.name}:10.0.{machine.switch}.{PROBE_SOURCE}"
+    cloud.run(f"set Load_Balancer checked health_check=@check ip_port_mappings:{mapping}")
 
 
 def unknown_addresses(cloud):
     """As Neutron writes a port without port security."""
     machine = cloud.random.choice(cloud.machines)
     cloud.run(f"add Logical_Switch_Port {machine.name} addresses unknown", f"lsp-set-port-security {machine.name}")
+
+
+def _overlay_switches(cloud):
+    return sorted(set(_planned(cloud, NAMES["Logical_Switch"])) - set(_planned(cloud, r"^lsp-add-localnet-port (\S+)")))
+
+
+def vlan_passthru(cloud):
+    cloud.run(*(f"set Logical_Switch {name} other_config:vlan-passthru=true" for name in _overlay_switches(cloud)))
+
+
+def arp_proxy(cloud):
+    ports = (port for name in _overlay_switches(cloud) for port in _planned(cloud, rf"^lsp-add-router-port {name} (\S+)"))
+    cloud.run(*[f"set Logical_Switch_Port {port} options:arp_proxy=10.0.0.0/16" for port in ports])
 
 
 def dynamic_addresses(cloud):
@@ -232,5 +251,5 @@ def virtual_port(cloud):
 FEATURES = (
     switch_acls, acl_options, marked_packets, rerouting_policy, policy_chain, ecmp_routes, route_options, other_routes, static_mac_bindings,
     snat_for_some_destinations, nat_options, forced_snat, load_balancer_group, health_check, unknown_addresses, dynamic_addresses, trunk,
-    virtual_port,
+    virtual_port, vlan_passthru, arp_proxy,
 )  # fmt: skip

@@ -27,12 +27,13 @@ from pyovn.why.groups import grouped
 from pyovn.why.question import PacketKind, Question
 from pyovn.why.survey import SurveyTerms, survey
 from tests.lab.networks import Machine
-from tests.reach.cloud_options import PHYSICAL_ROUTER_MAC, add_options
+from tests.reach.cloud_options import PHYSICAL_ROUTER_MAC, PROBE_SOURCE, add_options
 from tests.reach.clouds import PROVIDER, PUBLIC, PUBLIC6, ROUTER, bring_up, plan_cloud
 from tests.reach.networks import read
 from tests.reach.wires import Packet, Wires
 
 KINDS = (PacketKind(ICMP), *(PacketKind(TCP, CLIENT_PORT, port) for port in (80, 80, 22, 8080)), PacketKind(UDP, CLIENT_PORT, 53))
+BFD_PORT = 3784
 TRAFFIC = parse_traffic(["icmp", "tcp", "udp"])
 OUTSIDE = Machine("internet", "", PROVIDER, PHYSICAL_ROUTER_MAC, *(int(ip_address(each)) for each in INTERNET.addresses))
 PHYSICAL_ROUTER = Machine("internet", "", PROVIDER, OUTSIDE.mac, *(int(ip_address(each)) for each in ROUTER))
@@ -48,6 +49,8 @@ class CloudWires(Wires):
     def __init__(self, lab, cloud):
         super().__init__(lab, cloud)
         self.machines["internet"] = OUTSIDE
+        # A load balancer with affinity drops the first packet of a client while it stores the backend.
+        self.attempts = 1 + any("affinity_timeout" in command for command in cloud.commands)
         self._tag = _tag(cloud.vlan)
         self._to_wire = lab.lans["physnet"].plug(("outside", "eth0"), self._from_wire)
         for machine in cloud.announcing:
@@ -77,6 +80,8 @@ class CloudWires(Wires):
         return PHYSICAL_ROUTER if machine is OUTSIDE else machine
 
     def _accepts(self, machine, flow):
+        if flow[slot.NW_SRC] & 0xFF == PROBE_SOURCE or flow[slot.TP_DST] == BFD_PORT:
+            return False
         return machine is not OUTSIDE or OUTSIDE.v4 == flow[slot.NW_DST] or OUTSIDE.v6 == flow[slot.IPV6_DST]
 
     def _hops(self, sender, target):
@@ -135,7 +140,7 @@ def _compare(wires, network, part, question):
     answer, must = explain(Question(network, start, goal, kind)), holds(part.answered, _point(*question))
     target = (goal if start.port else seen_from_outside(network, goal)).addresses[0]
     packet = Packet(int(ip_address(start.addresses[0])), int(ip_address(target)), kind.number, kind.source_port, kind.port)
-    real = wires.exchange(wires.machines[start.key], packet, wires.machines.get(goal.key))[1]
+    real = any(wires.exchange(wires.machines[start.key], packet, wires.machines.get(goal.key))[1] for _ in range(wires.attempts))
     line = f"{start.key} → {goal.key} ({target}) {kind}: {answer.sentence}"
     if not answer.certain:
         return "wrong yes of must" if must and not real and not answer.reached else "unknown", line

@@ -98,6 +98,14 @@ def test_path_through_an_unverified_feature_is_unknown(lab, commands, target, fe
     assert done.status == 2 and feature in done.out
 
 
+def test_vlan_does_not_replace_a_disabled_router(lab):
+    change(lab, "lsp-add-localnet-port red wire outside -- set logical_switch_port wire tag_request=7")
+    change(lab, "set Logical_Router r1 enabled=false")
+    assert lab.sh("node1", "echo must a internet | pyovn check -").status == 1
+    assert "router r1 is disabled" in lab.sh("node1", "pyovn why a internet").out
+    assert verdicts(lab, "a", "10.0.1.3") == (True, True, True)
+
+
 def test_node_port_with_a_template_address_is_seen(lab):
     change(lab, "lrp-del-gateway-chassis r1-outside node1 -- set Logical_Router r1 options:chassis=node1")
     change(lab, "create Chassis_Template_Var chassis=node1 variables:NODEIP=172.16.0.10")
