@@ -113,9 +113,6 @@ def _at_target(scene: Scene, sent: PacketSet, last: PacketSet) -> list[Box]:
             anywhere = []
         elif last.destination == sent.destination:
             anywhere = divide(anywhere, TARGET, target.virtual)[1]
-    elif anywhere and last.destination == sent.destination and any(address == last.destination for address, _ in last.assumed):
-        # No VM with unknown addresses has the address of a router or a load balancer.
-        anywhere = divide(anywhere, TARGET, target.virtual)[1]
     return equal(outport, target.port, boxes)[0] + anywhere
 
 

@@ -15,7 +15,8 @@ from pyovn.reach.network import ANY_HOST, NO_HOST, PHYSICAL
 from pyovn.reach.output import owned
 from pyovn.reach.packets import PacketSet, entering
 from pyovn.reach.physical import distributed_addresses
-from pyovn.reach.space import Box, subtract, tidy
+from pyovn.reach.rows import only
+from pyovn.reach.space import Box, divide, subtract, tidy
 from pyovn.reach.values import HOST, INPORT, OUTPORT, Bits, cases, cut, equal, is_chosen, join, looked_up, number_at, read, write
 from pyovn.reach.walk import Scene, SetWalk, effect
 from pyovn.schemas.sb_settings import PortOptions
@@ -68,8 +69,9 @@ class Resolution:
                 self.left = subtract(self.left, boxes)
 
     def _owners(self, delivered: list[PacketSet]) -> list[tuple[PacketSet, tuple[tuple[Bits, str], ...]]]:
-        """The ports that may reply, in this order: the owner, its virtual port, the physical network, a VM of unknown address."""
+        """The ports that may reply, in this order: the owner, the physical network, a VM of unknown address."""
         found: list[tuple[int, PacketSet, tuple[tuple[Bits, str], ...]]] = []
+        receiver = self._scene.receiver
         for heard in (each for each in delivered if not _is_reply(each)):
             for number, boxes in cases(heard.fields[OUTPORT], heard.boxes):
                 port = self._scene.network.port_at(number)
@@ -77,9 +79,12 @@ class Resolution:
                 there = heard.copy(boxes)
                 there.fields[OUTPORT] = number
                 own, others = owned(self._scene, port, there)
-                found.append((int(port.kind == "virtual"), there.copy(own), ()))
+                found.append((0, _at_parent(self._scene, port, there.copy(own)), ()))
                 if port.kind in PHYSICAL or "unknown" in port.addresses:
-                    found.append((2 if port.kind in PHYSICAL else 3, there.copy(others), ((self._target, port.name),)))
+                    # No machine has the address of a router, a NAT rule or a load balancer.
+                    inside = equal(receiver.ip, self._target, divide(others, receiver.dimension, receiver.virtual)[0])[0]
+                    others = subtract(others, inside) if inside else others
+                    found.append((1 if port.kind in PHYSICAL else 2, there.copy(others), ((self._target, port.name),)))
         return [(heard, assumed) for _, heard, assumed in sorted(found, key=lambda each: each[0])]
 
     def _reply(self, heard: PacketSet) -> PacketSet:
@@ -90,6 +95,14 @@ class Resolution:
         reply.fields[: slot.REG0] = heard.fields[: slot.REG0]
         _turn(reply, mac_in(port.addresses))
         return reply
+
+
+def _at_parent(scene: Scene, port: LogicalPort, heard: PacketSet) -> PacketSet:
+    """A request for the address of a virtual port is answered by the VM that has claimed it, with its own MAC address."""
+    row = scene.network.southbound.one("Port_Binding", "logical_port", port.name) if port.kind == "virtual" else None
+    if row and (parent := scene.network.port(only(row["virtual_parent"]) or "")):
+        heard.fields[OUTPORT] = scene.network.port_number(parent.name)
+    return heard
 
 
 def _request(asker: PacketSet, target: Bits) -> PacketSet:

@@ -181,10 +181,13 @@ class History:
                 detail = f"{row.logical_port} is on {names[row.chassis]}, not on {host}"
                 self.require("the physical switch knows where each gateway is", host == names[row.chassis], detail)
 
-    def _check_packets(self):
-        # A port that was created again has another MAC address.
+    def flush_neighbors(self):
+        """Empty the VMs' ARP caches, because a port that was created again has another MAC address."""
         for place in self.site.guests:
             self.net.nodes[place.host].shell.call(["ip", "-n", place.vm, "neigh", "flush", "all"])
+
+    def _check_packets(self):
+        self.flush_neighbors()
         right = expected(self.plan)
         private = [probe for probe in right if probe.to.startswith(("10.0.", "fd00"))]
         probes = [*self.random.sample(private, min(PROBES, len(private))), *(probe for probe in right if probe not in private)]

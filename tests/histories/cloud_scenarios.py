@@ -61,6 +61,7 @@ def check_connections(history, accident, host):
     """An accident of a host's control plane leaves the VMs' conntrack entries, and their TCP connections go on."""
     site, net = history.site, history.net
     history.recover("")
+    history.flush_neighbors()
     allowed = [
         probe for probe, answers in expected(history.plan).items() if probe.kind == "tcp" and probe.to.startswith("10.0.") and all(answers)
     ]

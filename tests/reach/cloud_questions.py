@@ -92,7 +92,7 @@ class CloudWires(Wires):
         return super()._hops(sender, target)
 
 
-def ask(seed, count):
+def ask(seed, count, is_wanted=lambda source, target, kind: True):
     """Ask random questions in one cloud. Returns how often each result came up, a line for each wrong answer, and `settings_in`."""
     cloud = plan_cloud(seed)
     add_options(cloud)
@@ -105,6 +105,7 @@ def ask(seed, count):
         targets = [*ends, *(End(each, each, None, (each,)) for each in cloud.addresses if (":" in each) == bool(at))]
         for part in survey(network, grouped(ends), grouped(targets), SurveyTerms(TRAFFIC)):
             questions += [(part, start, goal, kind) for start in part.senders for goal in part.targets if start != goal for kind in KINDS]
+    questions = [each for each in questions if is_wanted(each[0].senders[each[1]].key, each[0].targets[each[2]].key, each[3])]
     # Half of the questions are about traffic that is said to pass, because most traffic between tenants does not.
     random.shuffle(questions)
     passing = [each for each in questions if holds(each[0].answered, _point(*each[1:]))][: count // 2]

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.histories.seeds import seeds
-from tests.reach.cloud_questions import ask
+from tests.reach.cloud_questions import KINDS, ask
 
 
 @pytest.mark.parametrize("seed", seeds(5))
@@ -11,3 +11,22 @@ def test_answers_agree_with_packets(seed):
     results, wrong, _ = ask(seed, 60)
     assert not wrong
     assert results["yes"] and results["no"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("seed", "source", "target", "kind"),
+    [
+        pytest.param(7, "internet", "203.0.113.104", "tcp", id="VIP of one of several routers on a physical network"),
+        pytest.param(18, "m1-10", "internet", "tcp", id="no SNAT after a commit in the same zone"),
+        pytest.param(82, "m9-20", "10.0.2.200", "icmp", id="a VM with unknown addresses does not have a VIP"),
+        pytest.param(93, "m1-12", "203.0.113.12", "tcp", id="a commit keeps the mark of a load balancer"),
+        pytest.param(106, "m4-10", "203.0.113.102", "icmp", id="ARP for a distributed floating IP does not need the gateway"),
+        pytest.param(112, "m1-41", "10.0.1.1", "icmp", id="the parent of a virtual port answers ARP"),
+    ],
+)
+def test_answer_agrees_with_packets(seed, source, target, kind):
+    wanted = (source, target, KINDS[kind == "tcp"])
+    results, wrong, _ = ask(seed, 1, lambda *question: question == wanted)
+    assert not wrong
+    assert results["yes"] + results["no"] + results["sometimes"] == 1
