@@ -14,6 +14,7 @@ PROBE_SOURCE = 250
 """The last byte of the address from which health checks come."""
 CHANCE = 0.12
 FOR_ONE_ROW = ("enabled", "options:snat-ct-zone")
+BLOCK_MOST_TRAFFIC = ("enabled", "options:default_acl_drop")
 
 OPTIONS = {
     "NB_Global": "options:acl_ct_translation=true options:default_acl_drop=true options:ignore_lsp_down=false"
@@ -46,7 +47,7 @@ def add_options(cloud):
     """Call this after the cloud's own rows are planned."""
     for kind, settings in OPTIONS.items():
         for setting in settings.split():
-            if cloud.chance(CHANCE / 4 if setting.startswith("enabled") else CHANCE):
+            if cloud.chance(CHANCE / 4 if setting.startswith(BLOCK_MOST_TRAFFIC) else CHANCE):
                 names = ["."] if kind == "NB_Global" else cloud.some(_planned(cloud, NAMES[kind]))
                 table = kind if kind[0].isupper() else "Logical_Switch_Port"
                 cloud.run(*(f"set {table} {name} {setting}" for name in (names[:1] if setting.startswith(FOR_ONE_ROW) else names)))
