@@ -108,11 +108,12 @@ def _at_target(scene: Scene, sent: PacketSet, last: PacketSet) -> list[Box]:
     if ends_of(last.fields) == turned(ends_of(sent.fields)) and not any(each.mark for each in last.connections):
         # A router has taken a packet without ports, sent to its own SNAT address, for a reply. Only a load balancer sets a mark.
         return []
-    if anywhere and _kind(scene, outport) in OUTWARD:
-        if outport == scene.sender.port:
-            anywhere = []
-        elif last.destination == sent.destination:
-            anywhere = divide(anywhere, TARGET, target.virtual)[1]
+    port = scene.network.port_at(outport) if anywhere and isinstance(outport, int) else None
+    if port and port.kind in OUTWARD and outport == scene.sender.port:
+        anywhere = []
+    elif port and (port.kind in OUTWARD or "unknown" in port.addresses) and last.destination == sent.destination:
+        # No machine has the address of a router, a NAT rule or a load balancer.
+        anywhere = divide(anywhere, TARGET, target.virtual)[1]
     return equal(outport, target.port, boxes)[0] + anywhere
 
 
