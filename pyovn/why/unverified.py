@@ -47,7 +47,4 @@ def _feature_of(network: ReadNetwork, port: LogicalPort) -> str:
         return "the port of a migrating VM"
     if SwitchPortOptions.arp_proxy in port.options and network.localnets(port.datapath):
         return "an ARP proxy on a physical network, where several hosts may answer"
-    peer = network.peer(port)
-    if peer and not any(network.datapath(each.datapath).is_router for each in (port, peer)):
-        return "a link between two switches"
     return _PORT_TYPES.get(port.kind, "")
