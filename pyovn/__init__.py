@@ -5,7 +5,7 @@ docs/api.md says what programs may rely on. This module keeps earlier import pat
 
 import sys
 
-__version__ = "26.3.6"
+__version__ = "26.3.7"
 
 
 def forward(module: str, **names: str) -> None:
