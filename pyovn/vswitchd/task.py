@@ -229,6 +229,8 @@ class SwitchTask:
         except (NetdevError, OSError) as error:
             provider.close_device(name, delete=False)
             self._fail(name, str(netdev.refusal(error) if isinstance(error, OSError) else error))
+            if self._refusals[name] != os.strerror(errno.ENODEV):
+                self._links_changed(failed=name)
             return
         link = provider.link(name)
         refused = "" if link is None else _set(_missing(link, wanted))
@@ -270,7 +272,12 @@ class SwitchTask:
         if self._provider is not None:
             self._provider.close_device(name, delete=delete)
 
-    def _links_changed(self) -> None:
+    def _links_changed(self, failed: str = "") -> None:
+        """Check the changed devices, and retry the ports that have none.
+
+        An attempt to open a device changes it, for example to promiscuous mode and back. So the changes right after the attempt for the
+        port `failed` cause a retry only if they concern another port. Otherwise each failure would cause the next, without end.
+        """
         news = self._watch.news()
         if news == [] or self._provider is None:
             return
@@ -279,7 +286,8 @@ class SwitchTask:
         for name, device in list(self._devices.items()):
             if news is None or name in keys or device.queued in keys or device.link.ifindex in keys:
                 self._check_device(name)
-        self.switch.receive(None, DevicesChanged(), self._now())
+        if not failed or news is None or not self._refusals.keys().isdisjoint(keys - {failed}):
+            self.switch.receive(None, DevicesChanged(), self._now())
 
     def _check_device(self, name: str) -> None:
         if self._provider is None or (device := self._devices.get(name)) is None:

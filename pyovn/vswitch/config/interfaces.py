@@ -319,10 +319,12 @@ def renumber(applied: AppliedConfig, state: BridgeState, fresh: Container[int | 
 
 
 def close(applied: AppliedConfig, state: BridgeState, entry: PortState) -> None:
-    """Close an interface that was removed."""
-    del state.ports[entry.wanted.name]
-    if entry.wanted.kind.is_device and (entry.port is not None or entry.opening):
-        applied.ofproto.effects.append(CloseDevice(entry.wanted.name))
+    """Close an interface that was removed. Even if its device is gone, the provider may still hold a port number or a veth pair for it."""
+    wanted = entry.wanted
+    del state.ports[wanted.name]
+    is_in_other_bridge = any(other.port is not None or other.opening for _, other in applied.entries(wanted.name))
+    if wanted.kind.is_device and not wanted.error and not is_in_other_bridge:
+        applied.ofproto.effects.append(CloseDevice(wanted.name))
     _leave(applied, state, entry)
 
 
