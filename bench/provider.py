@@ -210,8 +210,8 @@ class Churn:
         """Add an ACL and a port a second for each host, while the foreign changes go on."""
         for host, tenant in zip(self._hosts, self._own):
             host.plug([f"p{tenant}-{PORTS + number}" for number in range(seconds)])
-        first = self._central.count_up([]) + 1
         self._rest()
+        first = self._central.count_up([]) + 1
         self._proxies[1].delay_s = DELAY_S
         southbound = Arrivals(self._central, "sb", sb.SCHEMA, {"table": "SB_Global", "where": [], "columns": ["nb_cfg"]}, int)
         acknowledged = list(map(_acknowledgements, self._hosts))
