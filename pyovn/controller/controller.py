@@ -419,7 +419,7 @@ class Controller:
                 self._tell(binding, row)
                 if binding.chassis is None:
                     self.ownership.released(binding.port, now)
-                operations.append(binding_operation(binding, row.chassis))
+                operations.append(binding_operation(binding, row))
         return [*operations, *companion_operations(self.db)]
 
     def _tell(self, binding: Binding, row: sb.PortBinding) -> None:

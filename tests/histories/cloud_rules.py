@@ -11,6 +11,7 @@ from pyovn.schemas import nb, sb, vswitch
 from tests.histories.cloud_config import DENY
 from tests.histories.cloud_flows import flows_of
 from tests.histories.cloud_plan import CENTRAL, HOSTS, VMS, exists
+from tests.histories.cloud_site import LATENCIES_S
 from tests.histories.seeds import Broken
 
 PRIVATE = re.compile(rb"from ([ab])\d to (10\.|fd00)")
@@ -32,6 +33,7 @@ class Rules:
         """The switch of each VM's host at the time when it was plugged."""
         self._created_ms = {}
         """When each port has got its row in the southbound database."""
+        self._unplugged_at = {}
         self._acknowledged = None
         self._has_lost_keys = False
 
@@ -143,6 +145,8 @@ class Rules:
                 self.require("a port keeps its address", old.dynamic_addresses == new.dynamic_addresses, (old, new))
             elif type(new) is vswitch.Interface and _is_installed(new) and not _is_installed(old):
                 self._installed(host, new.name, int(new.external_ids["ovn-installed-ts"]))
+            elif type(old) is vswitch.Interface and new is None:
+                self._unplugged_at[host, old.name] = self.site.net.now
 
     def _keeps(self, owner, key):
         self.require("a port or datapath keeps its key", self._keys.setdefault(owner, key) == key, (owner, self._keys[owner], key))
@@ -152,7 +156,11 @@ class Rules:
         if old is None:
             self._created_ms[new.logical_port] = now_ms
         elif new.up and not old.up and new.chassis:
-            self._installed(self.site.central.sb.tables["Chassis"].rows[new.chassis].name, new.logical_port, now_ms)
+            host = self.site.central.sb.tables["Chassis"].rows[new.chassis].name
+            # The VM may have been unplugged while the report was on its way.
+            sent_at = self.site.net.now - (self.site.server_delay_s or max(LATENCIES_S))
+            if self._unplugged_at.get((host, new.logical_port), 0) < sent_at:
+                self._installed(host, new.logical_port, now_ms)
 
     def _installed(self, host, vm, said_ms):
         """A port that has been protected since its host could know of it must have the flows of its ACL. A switch that has been

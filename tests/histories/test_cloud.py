@@ -28,6 +28,7 @@ FOUND = {
     "a port is created again while its interface is reported": (209, draw(Random(209))),
     "a problem expires while the compiler restarts": (276, draw(Random(276))),
     "zones are stored as soon as the host's database is back": (324, draw(Random(324))),
+    "a port moves to another switch while its host reports it": (132, draw(Random(132))),
     "gateways lose each other for a while": (1, [["wait", 20], ["cut node2 node3", "on"], ["wait", 20]]),
     "a port returns while its host is disconnected": (1, port_returns_while_disconnected(Random(1))),
     "other tenants keep the server busy": (1, [["busy-cloud", "a1 node2"]]),

@@ -189,14 +189,19 @@ UNBOUND = each((some(sb.PortBinding, lambda row: row.type != "patch" or row.chas
 """Port_Bindings with wrong values."""
 
 
-def binding_operation(binding: Binding, holder: str | None) -> Operation:
-    """The update of a Port_Binding that `holder` has. Releasing a virtual port clears its parent, until its address is seen again."""
+def binding_operation(binding: Binding, row: sb.PortBinding) -> Operation:
+    """The update of a Port_Binding, which has no effect if the server's row differs from `row` in a way that makes it wrong."""
+    where = [*by_uuid(binding.port)]
     columns: dict[str, object] = {"chassis": binding.chassis, "encap": binding.encap, "up": binding.up}
-    if binding.chassis is not None:
-        return Update(sb.PortBinding, by_uuid(binding.port), columns)
-    # A port that migrates may be claimed by its new host before this arrives.
-    unchanged = Condition("chassis", "==", holder)
-    return Update(sb.PortBinding, [*by_uuid(binding.port), unchanged], {**columns, "virtual_parent": None})
+    if binding.chassis is None:
+        # A port that migrates may be claimed by its new host before this arrives.
+        where.append(Condition("chassis", "==", row.chassis))
+        # A virtual port stays released until its address is seen again.
+        columns["virtual_parent"] = None
+    elif binding.up:
+        # The installed flows are for this datapath and key. The port may have moved to another switch since.
+        where += [Condition("datapath", "==", row.datapath), Condition("tunnel_key", "==", row.tunnel_key)]
+    return Update(sb.PortBinding, where, columns)
 
 
 class Marked(NamedTuple):
