@@ -157,9 +157,9 @@ class Rules:
             self._created_ms[new.logical_port] = now_ms
         elif new.up and not old.up and new.chassis:
             host = self.site.central.sb.tables["Chassis"].rows[new.chassis].name
-            # The VM may have been unplugged while the report was on its way.
-            sent_at = self.site.net.now - (self.site.server_delay_s or max(LATENCIES_S))
-            if self._unplugged_at.get((host, new.logical_port), 0) < sent_at:
+            # The report takes time to arrive, and its sender may not have heard yet that the VM was unplugged.
+            known_at = self.site.net.now - self.site.server_delay_s - 2 * max(LATENCIES_S)
+            if self._unplugged_at.get((host, new.logical_port), 0) < known_at:
                 self._installed(host, new.logical_port, now_ms)
 
     def _installed(self, host, vm, said_ms):
