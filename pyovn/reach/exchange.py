@@ -14,9 +14,9 @@ from pyovn.reach.connections import ends_of, put_ends, same_ends, turned
 from pyovn.reach.network import ANY_HOST, NO_HOST, OUTWARD, PHYSICAL
 from pyovn.reach.origins import BitSource, Tabulated
 from pyovn.reach.packets import PacketSet, entering
-from pyovn.reach.physical import has_disabled_gateway, physical_routers
+from pyovn.reach.physical import has_disabled_gateway, physical_routers, vm_addresses
 from pyovn.reach.space import PORT, PROTOCOL, SOURCE_PORT, TARGET, Box, Divided, divide, lowest, members, spread, subtract, tidy
-from pyovn.reach.values import HOST, INPORT, OUTPORT, Bits, bits_of, dimension_of, equal, having, number_at
+from pyovn.reach.values import HOST, INPORT, OUTPORT, Bits, bits_of, dimension_of, equal, having, number_at, within
 from pyovn.reach.walk import Scene, SetWalk
 
 EFFECTS = (assignments, lookups, neighbors, output, tracking)
@@ -114,6 +114,9 @@ def _at_target(scene: Scene, sent: PacketSet, last: PacketSet) -> list[Box]:
     elif port and (port.kind in OUTWARD or "unknown" in port.addresses) and last.destination == sent.destination:
         # No machine has the address of a router, a NAT rule or a load balancer.
         anywhere = divide(anywhere, TARGET, target.virtual)[1]
+    elif port and port.kind in PHYSICAL:
+        # A backend or NAT rule has the address of a VM, but a route or policy has sent the packet outside.
+        anywhere = within(last.destination, vm_addresses(scene.network, last.ipv6), anywhere)[1]
     return equal(outport, target.port, boxes)[0] + anywhere
 
 

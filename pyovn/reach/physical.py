@@ -119,6 +119,13 @@ def _attachment(network: ReadNetwork, localnet: LogicalPort) -> Attachment:
 
 
 @remembered
+def vm_addresses(network: ReadNetwork, ipv6: bool) -> Sequence[Range]:
+    """The IPv4 or IPv6 addresses of all VMs."""
+    rows = network.southbound.where("Port_Binding", "type", "", columns="mac")
+    return merge((each.ip, each.ip) for row in rows for each in addresses_in(tuple(as_list(row["mac"]))) if each.ipv6 == ipv6)
+
+
+@remembered
 def floating_macs(network: ReadNetwork) -> Sequence[Range]:
     """The MAC addresses of distributed floating IPs."""
     rows = network.northbound.where("NAT", "type", "dnat_and_snat", columns="external_mac")

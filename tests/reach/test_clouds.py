@@ -30,3 +30,17 @@ def test_answer_agrees_with_packets(seed, source, target, kind):
     results, wrong, _ = ask(seed, 1, lambda *question: question == wanted)
     assert not wrong
     assert results["yes"] + results["no"] + results["sometimes"] == 1
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("seed", "source", "target"),
+    [
+        pytest.param(150, "m3-10", "203.0.113.105", id="a policy sends a backend's packets outside"),
+        pytest.param(154, "m1-10", "10.0.1.200", id="several hosts answer for a VIP on a VLAN"),
+        pytest.param(174, "m9-20", "m3-11", id="ct-commit-all with a distributed floating IP"),
+    ],
+)
+def test_blocked_traffic_does_not_get_a_yes(seed, source, target):
+    results, _, _ = ask(seed, 1, lambda *question: question == (source, target, KINDS[1]))
+    assert results["no"] + results["unknown"] == 1
