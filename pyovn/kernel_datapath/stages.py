@@ -48,7 +48,7 @@ INVALID = 0
 def timeouts_of(policy: Mapping[str, int]) -> dict[int, int]:
     """Seconds until an idle connection expires, by stage, under a timeout policy; not for programs. For unanswered UDP, Open vSwitch uses
     `udp_single` with the kernel module and `udp_first` in userspace."""
-    seconds: dict[int, int] = {stage: policy.get(stage.name.lower()) or default for stage, default in _TIMEOUTS_S.items()}
+    seconds = {int(stage): policy.get(stage.name.lower()) or default for stage, default in _TIMEOUTS_S.items()}
     seconds[Stage.UDP_SINGLE] = policy.get("udp_single") or policy.get("udp_first") or seconds[Stage.UDP_SINGLE]
     return seconds
 

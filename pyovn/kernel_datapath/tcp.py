@@ -31,6 +31,7 @@ _SYN_SENT2, _RETRANSMIT = int(Stage.TCP_SYN_SENT2), int(Stage.TCP_RETRANSMIT)
 
 REPLIED, ASSURED, STRICT = 1, 2, 4
 """The *status* of a connection."""
+_ASSURED_AND_STRICT, _SYN_OR_RST = ASSURED | STRICT, SYN | RST
 
 STAGE, LIMIT_SHIFT = 0xFF, 8
 """An *outcome* has the next stage in its low byte. The next byte is a stage whose time-out also limits the connection's life."""
@@ -39,6 +40,8 @@ RENEWS, ASSURES, ENDS, REJECTS, REOPENS = (1 << bit for bit in range(16, 21))
 invalid; the segment begins a new connection with the same tuple, and has not changed this one."""
 _IGNORES, _TRUSTS = 1 << 21, 1 << 22
 """Of `_next_stage`: the segment passes and changes nothing; its numbers need no check."""
+_UNCHANGED = REJECTS | REOPENS | _IGNORES
+_RENEWS_UNACK, _RENEWS_RETRANSMIT = (RENEWS | limit << LIMIT_SHIFT for limit in (_UNACK, _RETRANSMIT))
 
 SCALE, SCALES, SELECTS, HAS_OPTIONS = 0xF, 0x10, 0x20, 0x40
 """The options of a SYN: the window scale (RFC 7323), whether it has one, and whether it permits selective acknowledgments (RFC 2018)."""
@@ -129,7 +132,7 @@ def begin(tcp: Conversation, segment: Segment) -> int:
         _start(sender, segment)
         tcp.sides[1].limit = sender.window
         tcp.last_kind = SYN
-        return _SYN_SENT | _RETRANSMIT << LIMIT_SHIFT | RENEWS
+        return _SYN_SENT | _RENEWS_RETRANSMIT
     sender.end = segment.end
     sender.window = max(segment.window, 1)
     sender.limit = segment.end + sender.window & NUMBERS
@@ -138,7 +141,7 @@ def begin(tcp: Conversation, segment: Segment) -> int:
     _make_liberal(tcp)
     tcp.last_kind = ACK
     _check_windows(tcp, segment, _ESTABLISHED, 0, False)
-    return _ESTABLISHED | _UNACK << LIMIT_SHIFT | RENEWS
+    return _ESTABLISHED | _RENEWS_UNACK
 
 
 def take_over(tcp: Conversation) -> None:
@@ -153,14 +156,17 @@ def take_over(tcp: Conversation) -> None:
 def advance(tcp: Conversation, segment: Segment, stage: int, direction: int, status: int) -> int:
     """The outcome of a segment of a valid kind. `status` is the one before it."""
     kind = segment.kind
-    after = stage
-    if stage == _ESTABLISHED and status & (ASSURED | STRICT) == ASSURED and not tcp.sides[0].is_liberal:
-        _make_liberal(tcp)
-    if kind != ACK or stage != _ESTABLISHED:
-        after = _next_stage(tcp, segment, stage, direction, status)
-        if after & (REJECTS | REOPENS | _IGNORES):
-            return after & ~_IGNORES | stage
-    is_strict = status & (ASSURED | STRICT) == ASSURED | STRICT
+    mode = status & _ASSURED_AND_STRICT
+    if stage == _ESTABLISHED and mode == ASSURED:
+        if not tcp.sides[0].is_liberal:
+            _make_liberal(tcp)
+        if kind == ACK:
+            _check_windows(tcp, segment, stage, direction, False)
+            return _accept(tcp, segment, stage, direction)
+    after = _next_stage(tcp, segment, stage, direction, status)
+    if after & _UNCHANGED:
+        return after & ~_IGNORES | stage
+    is_strict = mode == _ASSURED_AND_STRICT
     if is_strict and kind == RST and after == _ESTABLISHED:
         return REJECTS | stage
     fit = _FITS if after & _TRUSTS else _check_windows(tcp, segment, stage, direction, is_strict)
@@ -175,7 +181,7 @@ def advance(tcp: Conversation, segment: Segment, stage: int, direction: int, sta
     # A client that repeats its SYN for ever must not keep a translation that leads nowhere.
     if kind == SYN:
         return after
-    return after | _UNACK << LIMIT_SHIFT | RENEWS if after == _ESTABLISHED else outcome
+    return after | _RENEWS_UNACK if after == _ESTABLISHED else outcome
 
 
 def _make_liberal(tcp: Conversation) -> None:
@@ -190,10 +196,10 @@ def _accept(tcp: Conversation, segment: Segment, stage: int, direction: int) -> 
     if stage == _FIN_WAIT:
         tcp.is_closing = True
     if tcp.repeats >= _MAX_REPEATS:
-        return stage | (_RETRANSMIT << LIMIT_SHIFT | RENEWS)
+        return stage | _RENEWS_RETRANSMIT
     if segment.kind == RST or tcp.sides[0].is_waiting or tcp.sides[1].is_waiting:
-        return stage | (_UNACK << LIMIT_SHIFT | RENEWS)
-    return stage | RENEWS if tcp.last_window else stage | (_RETRANSMIT << LIMIT_SHIFT | RENEWS)
+        return stage | _RENEWS_UNACK
+    return stage | RENEWS if tcp.last_window else stage | _RENEWS_RETRANSMIT
 
 
 def _reject(tcp: Conversation, kind: int, direction: int, status: int) -> int:
@@ -372,25 +378,29 @@ def _check_windows(tcp: Conversation, segment: Segment, stage: int, direction: i
     """_FITS, and then the segment has moved the windows; _STALE for a segment that a real endpoint may send; or _IMPOSSIBLE."""
     sender = tcp.sides[direction]
     receiver = tcp.sides[1 - direction]
-    flags = segment.flags
     sequence = segment.sequence
     end = segment.end
     acknowledgment = segment.acknowledgment
     highest = segment.highest if receiver.options & SELECTS else acknowledgment
-    if not sender.window or (flags & SYN and stage <= _SYN_RECV and sender.end - end & _BEFORE):
-        _introduce(tcp, segment, direction, highest)
-        if direction and segment.kind == SYN:
-            return _FITS
-    if not flags & ACK or (flags & RST and not acknowledgment):
-        acknowledgment = receiver.end
-        highest = acknowledgment
-    if flags & RST and not sequence and stage == _SYN_SENT:
-        sequence = sender.end
-        end = sequence
-    if receiver.end + is_strict * _MIN_ACK_LAG - highest & _BEFORE:
-        return _IMPOSSIBLE
-    lag = sender.window if sender.window > _MIN_ACK_LAG else _MIN_ACK_LAG
-    is_old = highest + lag - receiver.end & _BEFORE | (end + receiver.window - sender.end & _BEFORE if receiver.window else 0)
+    if segment.flags & _SYN_OR_RST or not sender.window:
+        flags = segment.flags
+        if not sender.window or (flags & SYN and stage <= _SYN_RECV and sender.end - end & _BEFORE):
+            _introduce(tcp, segment, direction, highest)
+            if direction and segment.kind == SYN:
+                return _FITS
+        if not flags & ACK or (flags & RST and not acknowledgment):
+            acknowledgment = receiver.end
+            highest = acknowledgment
+        if flags & RST and not sequence and stage == _SYN_SENT:
+            sequence = sender.end
+            end = sequence
+    is_old = 0
+    if highest != receiver.end:
+        if receiver.end + is_strict * _MIN_ACK_LAG - highest & _BEFORE:
+            return _IMPOSSIBLE
+        is_old = highest + (sender.window if sender.window > _MIN_ACK_LAG else _MIN_ACK_LAG) - receiver.end & _BEFORE
+    if sequence != sender.end and receiver.window:
+        is_old |= end + receiver.window - sender.end & _BEFORE
     if sender.limit - sequence & _BEFORE:
         if is_old or is_strict or end + 1 - sender.limit & NUMBERS > receiver.window:
             return _IMPOSSIBLE
@@ -400,10 +410,10 @@ def _check_windows(tcp: Conversation, segment: Segment, stage: int, direction: i
         return _STALE
     if is_old:
         return _STALE
-    if sender.end - end & _BEFORE:
+    if end != sender.end and sender.end - end & _BEFORE:
         sender.end = end
         sender.is_waiting = True
-    if receiver.window and sender.limit - end & _BEFORE:
+    if end != sequence and sender.limit - end & _BEFORE and receiver.window:
         receiver.window = receiver.window + end - sender.limit & NUMBERS
     _take_acknowledgment(sender, receiver, segment, acknowledgment, highest)
     if segment.kind == ACK:
@@ -413,7 +423,7 @@ def _check_windows(tcp: Conversation, segment: Segment, stage: int, direction: i
 
 def _take_acknowledgment(sender: Side, receiver: Side, segment: Segment, acknowledgment: int, highest: int) -> None:
     window = segment.window if segment.flags & SYN else segment.window << (sender.options & SCALE)
-    reach = window + highest - acknowledgment & NUMBERS
+    reach = window if highest == acknowledgment else window + highest - acknowledgment & NUMBERS
     if reach > sender.window:
         sender.window = reach
     if segment.flags & ACK and (not sender.has_acknowledged or sender.acknowledged - acknowledgment & _BEFORE):

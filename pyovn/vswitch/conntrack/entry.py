@@ -20,11 +20,24 @@ from pyovn.ebpf.language import as_dataclass
 from pyovn.kernel_datapath import stages, tcp
 from pyovn.kernel_datapath.connections import CLIENT_WEIGHT, LARGER, SHARE, SPARED_S
 from pyovn.kernel_datapath.stages import STREAM_S
-from pyovn.kernel_datapath.tcp import ASSURED, ASSURES, ENDS, LIMIT_SHIFT, REJECTS, RENEWS, REOPENS, REPLIED, STAGE, STRICT, Conversation
+from pyovn.kernel_datapath.tcp import (
+    ASSURED,
+    ASSURES,
+    ENDS,
+    LIMIT_SHIFT,
+    REJECTS,
+    RENEWS,
+    REOPENS,
+    REPLIED,
+    STAGE,
+    STRICT,
+    Conversation,
+    Side,
+)
 from pyovn.packet.flow import TCP
 from pyovn.vswitch.conntrack import fragments, nat
 from pyovn.vswitch.conntrack.fragments import Fragments
-from pyovn.vswitch.conntrack.key import Key, reversed_key
+from pyovn.vswitch.conntrack.key import WITH_PORTS, Key, reversed_key
 from pyovn.vswitch.conntrack.validation import Segment
 from pyovn.vswitch.datapath.actions import Ct, Nat
 
@@ -51,7 +64,12 @@ FIRST_EVICTION = "the conntrack table is nearly full, so connections that are no
 PLAIN = None, Nat(""), Nat("src")
 """The kinds of NAT that change nothing about a new connection, unless they must. OVN's ACLs commit with the last."""
 
-new_conversation = as_dataclass(Conversation)
+_Conversation, _Side = as_dataclass(Conversation), as_dataclass(Side)
+
+
+def new_conversation() -> Conversation:
+    """That of a connection without a segment."""
+    return _Conversation([_Side(), _Side()])
 
 
 class CommitError(Exception):
@@ -83,7 +101,8 @@ class CtEntry:
     translated: bool = field(init=False)
 
     def __post_init__(self) -> None:
-        self.translated = reversed_key(self.answer) != self.key
+        _, _, protocol, src, dst, sport, dport = self.key
+        self.translated = self.answer[3:] != (dst, src, dport, sport) if protocol in WITH_PORTS else reversed_key(self.answer) != self.key
 
 
 @dataclass(slots=True, eq=False)
@@ -163,12 +182,17 @@ def begin(tracker: Conntrack, key: Key, segment: Segment, want: Nat | None, *, n
 def new_entry(tracker: Conntrack, key: Key, answer: Key, segment: Segment, now: float) -> CtEntry:
     """A connection after its first packet, which is not in the table yet."""
     if key.protocol == TCP:
-        outcome = tcp.begin(conversation := new_conversation(), segment)
+        stage, limit, _, _ = _parts_of(tcp.begin(conversation := new_conversation(), segment))
     else:
-        outcome, conversation = int(stages.first_stage(key.protocol, 0, key.dport)), None
-    seconds, stage = tracker.policies.get(key.zone, TIMEOUTS), outcome & STAGE
-    expires = now + min(seconds[stage], seconds[outcome >> LIMIT_SHIFT & STAGE or stage])
+        stage, limit, conversation = _first_stage(key.protocol, key.dport if key.protocol not in WITH_PORTS else 0), 0, None
+    seconds = tracker.policies.get(key.zone, TIMEOUTS)
+    expires = now + (min(seconds[stage], seconds[limit]) if limit else seconds[stage])
     return CtEntry(key, answer, stage, now, expires, False, 0, 0, False, conversation)
+
+
+@cache
+def _first_stage(protocol: int, icmp_type: int) -> int:
+    return int(stages.first_stage(protocol, 0, icmp_type))
 
 
 def new_twin(first: CtEntry, key: Key, answer: Key) -> CtEntry:
@@ -178,8 +202,8 @@ def new_twin(first: CtEntry, key: Key, answer: Key) -> CtEntry:
 
 
 def join(first: CtEntry, second: CtEntry) -> None:
-    """Make twins of two assured TCP connections, if they have the same state."""
-    if first.tcp is None or first is second or first.twin or second.twin or not (first.assured and second.assured):
+    """Make twins of two TCP connections, if they have the same state."""
+    if first.tcp is None or first is second or first.twin or second.twin or first.assured != second.assured:
         return
     if (first.stage, first.expires, first.replied, first.tcp) == (second.stage, second.expires, second.replied, second.tcp):
         first.twin, second.twin, second.tcp = second, first, first.tcp
@@ -271,49 +295,72 @@ def find(tracker: Conntrack, key: Key, now: float) -> CtEntry | None:
 
 def advance(tracker: Conntrack, connection: CtEntry, is_reply: bool, segment: Segment, now: float) -> int:
     """Update a connection for a packet; returns an outcome as in `tcp`."""
+    if connection.tcp is None:
+        advance_datagram(tracker, connection, is_reply, now)
+        return connection.stage | RENEWS
     if tracker.advanced and (connection, is_reply) in tracker.advanced:
         return tracker.advanced.pop((connection, is_reply))
     if connection.twin is not None:
         _separate(connection, connection.twin)
-    return _advance(tracker, connection, is_reply, segment, now)
+    return _advance_tcp(tracker, connection, is_reply, segment, now)
 
 
-def _advance(tracker: Conntrack, connection: CtEntry, is_reply: bool, segment: Segment, now: float) -> int:
-    """Its twin advances with it."""
-    replied, assured, twin = connection.replied, connection.assured, connection.twin
-    if connection.tcp is None:
-        outcome = _datagram_outcome(connection.stage, is_reply, replied, now // 1 - connection.began // 1 > STREAM_S)
-    else:
-        status = (REPLIED if replied else 0) + (ASSURED if assured else 0) + (STRICT if tracker.checks_sequence else 0)
-        outcome = tcp.advance(connection.tcp, segment, connection.stage, is_reply, status)
+def advance_datagram(tracker: Conntrack, connection: CtEntry, is_reply: bool, now: float) -> None:
+    """Update a connection that is not TCP. All its packets continue it."""
+    stage, is_lasting = _next_datagram_stage(connection.stage, is_reply, connection.replied, now // 1 - connection.began // 1 > STREAM_S)
     seconds = tracker.policies.get(connection.key[0], TIMEOUTS) if tracker.policies else TIMEOUTS
-    stage = connection.stage = outcome & STAGE
-    if outcome & RENEWS:
-        connection.expires = now + seconds[stage]
-    elif outcome & ENDS:
-        connection.expires = now
-    if outcome & _LIMIT and (latest := now + seconds[outcome >> LIMIT_SHIFT & STAGE]) < connection.expires:
-        connection.expires = latest
-    if twin is not None:
-        twin.stage, twin.expires = stage, connection.expires
-    if not assured and outcome & ASSURES:
-        for each in (connection,) if twin is None else (connection, twin):
-            each.assured = True
-            _unlist(tracker.unassured, each.key[0], each)
-    if is_reply and not replied and not outcome & _DEVIATES:
-        for each in (connection,) if twin is None else (connection, twin):
-            each.replied = True
-            each.version += 1
-    return outcome
-
-
-_LIMIT, _DEVIATES = STAGE << LIMIT_SHIFT, REJECTS | REOPENS
+    connection.stage, connection.expires = stage, now + seconds[stage]
+    if is_lasting and not connection.assured:
+        _assure(tracker, connection)
+    if is_reply and not connection.replied:
+        connection.replied = True
+        connection.version += 1
 
 
 @cache
-def _datagram_outcome(stage: int, is_reply: bool, was_replied: bool, is_old: bool) -> int:
-    stage = stages.next_datagram_stage(stage, is_reply, was_replied, is_old)
-    return stage | RENEWS | stages.is_lasting(stage) * ASSURES
+def _next_datagram_stage(stage: int, is_reply: bool, was_replied: bool, is_old: bool) -> tuple[int, bool]:
+    stage = int(stages.next_datagram_stage(stage, is_reply, was_replied, is_old))
+    return stage, stages.is_lasting(stage)
+
+
+def _assure(tracker: Conntrack, connection: CtEntry) -> None:
+    connection.assured = True
+    _unlist(tracker.unassured, connection.key[0], connection)
+
+
+def _advance_tcp(tracker: Conntrack, connection: CtEntry, is_reply: bool, segment: Segment, now: float) -> int:
+    """Its twin advances with it."""
+    conversation, twin = connection.tcp, connection.twin or connection
+    assert conversation is not None
+    status = (REPLIED if connection.replied else 0) + (ASSURED if connection.assured else 0)
+    outcome = tcp.advance(
+        conversation, segment, connection.stage, 1 if is_reply else 0, status + STRICT if tracker.checks_sequence else status
+    )
+    seconds = tracker.policies.get(connection.key[0], TIMEOUTS) if tracker.policies else TIMEOUTS
+    stage, limit, renews, ends = _parts_of(outcome)
+    expires = now + seconds[stage] if renews else now if ends else connection.expires
+    if limit and now + seconds[limit] < expires:
+        expires = now + seconds[limit]
+    connection.stage = twin.stage = stage
+    connection.expires = twin.expires = expires
+    if status != _SETTLED:
+        if outcome & ASSURES and not connection.assured:
+            _assure(tracker, connection)
+            if twin is not connection:
+                _assure(tracker, twin)
+        if is_reply and not (connection.replied or outcome & _DEVIATES):
+            connection.replied = twin.replied = True
+            connection.version += 1
+            twin.version += 1
+    return outcome
+
+
+_SETTLED, _DEVIATES = REPLIED | ASSURED, REJECTS | REOPENS
+
+
+@cache
+def _parts_of(outcome: int) -> tuple[int, int, bool, bool]:
+    return outcome & STAGE, outcome >> LIMIT_SHIFT & STAGE, bool(outcome & RENEWS), bool(outcome & ENDS)
 
 
 def advance_all(tracker: Conntrack, found: Sequence[tuple[CtEntry, bool, int]], segment: Segment, now: float) -> bool:
@@ -321,8 +368,8 @@ def advance_all(tracker: Conntrack, found: Sequence[tuple[CtEntry, bool, int]], 
     outcomes so far, so that no connection sees the segment twice; the caller clears it afterwards."""
     if len(found) == 2:
         (first, is_reply, _), (second, is_second_reply, _) = found
-        if first.twin is second and is_reply == is_second_reply and not tracker.policies:
-            if (outcome := _advance(tracker, first, is_reply, segment, now)) & _DEVIATES:
+        if first.twin is second and is_reply is is_second_reply and not (tracker.policies or tracker.advanced):
+            if (outcome := _advance_tcp(tracker, first, is_reply, segment, now)) & _DEVIATES:
                 tracker.advanced = {(first, is_reply): outcome, (second, is_reply): outcome}
                 return False
             return True

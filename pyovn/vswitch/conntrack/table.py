@@ -10,6 +10,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TypeAlias
 
+from pyovn.core.coverage import counter
 from pyovn.kernel_datapath import stages
 from pyovn.kernel_datapath.tcp import REJECTS, REOPENS
 from pyovn.packet import slot
@@ -18,10 +19,13 @@ from pyovn.packet.packet import Packet
 from pyovn.vswitch.conntrack import nat
 from pyovn.vswitch.conntrack.entry import Conntrack, CtEntry, advance, begin, find, has_share, remove, write_marks
 from pyovn.vswitch.conntrack.key import Inner, Key, key_of, quoted, reversed_key
-from pyovn.vswitch.conntrack.validation import NO_SEGMENT, Segment, addresses_at, is_intact, read_segment
+from pyovn.vswitch.conntrack.validation import NO_SEGMENT, Segment, addresses_at, is_intact, new_segment, read_segment
 from pyovn.vswitch.datapath.actions import Ct
 
 NEW, ESTABLISHED, RELATED, REPLY, INVALID, TRACKED, SNAT, DNAT = (1 << bit for bit in range(8))
+
+BAD_CHECKSUM = counter("conntrack_bad_checksum")
+"""Also counts wrong lengths of UDP."""
 
 Visit: TypeAlias = tuple[CtEntry, bool, int]
 """A connection, whether the packet was a reply, and the connection's `version` then."""
@@ -94,11 +98,9 @@ def _validated(packet: Packet, protocol: int, *, is_known: bool) -> Segment | No
     if not (is_known or packet.has_offload or packet.flow[slot.NW_FRAG]):
         addresses = addresses_at(layers.l3, is_ipv4=packet.flow[slot.ETH_TYPE] == ETH_IPV4)
         if not is_intact(frame, addresses, layers.l4, layers.end, protocol):
+            BAD_CHECKSUM.count += 1
             return None
-    if protocol != TCP:
-        return NO_SEGMENT
-    segment = read_segment(frame, layers.l4, layers.end)
-    return segment if segment.kind else None
+    return read_segment(new_segment(), frame, layers.l4, layers.end) if protocol == TCP else NO_SEGMENT
 
 
 def _find_again(tracker: Conntrack, key: Key, now: float) -> CtEntry | None:

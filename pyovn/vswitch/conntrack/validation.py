@@ -2,23 +2,21 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from struct import Struct
 from typing import TypeAlias
 
-from pyovn.core.coverage import counter
 from pyovn.ebpf.language import as_dataclass
 from pyovn.kernel_datapath import key, stages, tcp
 from pyovn.kernel_datapath.stages import FIN, SYN
-from pyovn.kernel_datapath.tcp import HAS_OPTIONS, HEADER, NUMBERS, TIMESTAMPS, WITH_TIMESTAMPS
+from pyovn.kernel_datapath.tcp import HAS_OPTIONS, HEADER, MAX_SCALE, NUMBERS, SCALES, SELECTS, TIMESTAMPS, WITH_TIMESTAMPS
 from pyovn.packet.checksum import ones_sum
 from pyovn.packet.flow import ICMP, ICMPV6, TCP, UDP
 
-BAD_CHECKSUM = counter("conntrack_bad_checksum")
-
 Segment: TypeAlias = key.Segment
-_make_segment = as_dataclass(Segment)
-NO_SEGMENT = _make_segment()
+new_segment = as_dataclass(Segment)
+NO_SEGMENT = new_segment()
 """For the other protocols."""
 
 CHECKSUM_AT = {TCP: 16, UDP: 6, ICMP: 2, ICMPV6: 2}
@@ -27,22 +25,33 @@ _KINDS = tuple(map(stages.kind_of, range(256)))
 _COUNTED = tuple(int(flags & (SYN | FIN) != 0) for flags in range(256))
 """The sequence numbers that the flags take."""
 _TIMESTAMPS = TIMESTAMPS.to_bytes(4)
+_SIZES = tuple(offset >> 4 << 2 for offset in range(256))
+_match_usual_syn = re.compile(rb"\x02\x04..\x04\x02\x08\x0a.{8}\x01\x03\x03.", re.DOTALL).fullmatch
+"""The options of Linux's SYN: segment size, selective acknowledgments, timestamps and the window scale."""
 _read_header: Callable[[bytes, int], tuple[int, int, int, int, int]] = Struct(">4xIIBBH").unpack_from
 
 
-def read_segment(frame: bytes, l4: int, end: int) -> Segment:
-    """From a complete TCP header; `end` is that of the IP packet. The segment's kind is `stages.INVALID` if its flags are."""
-    sequence, acknowledgment, offset, flags, window = _read_header(frame, l4)
-    size = offset >> 4 << 2
-    after = sequence + (end - l4 - size + _COUNTED[flags]) & NUMBERS
-    segment = _make_segment(
-        _KINDS[flags], flags, window, sequence, after, acknowledgment, acknowledgment, HAS_OPTIONS if size > HEADER else 0
-    )
-    if size != WITH_TIMESTAMPS or not frame.startswith(_TIMESTAMPS, l4 + HEADER):
-        header, at = frame[l4 : l4 + size], HEADER
-        while at < size:
-            at = tcp.read_option(segment, header, at, size)
-    return segment
+def read_segment(segment: Segment, frame: bytes, l4: int, end: int) -> Segment | None:
+    """Fill a segment from a complete TCP header, and return it; None if its flags are invalid. `end` is that of the IP packet."""
+    sequence, segment.acknowledgment, offset, flags, segment.window = _read_header(frame, l4)
+    size = _SIZES[offset]
+    segment.flags, segment.sequence, segment.highest = flags, sequence, segment.acknowledgment
+    length = end - l4 - size + _COUNTED[flags]
+    segment.end = sequence + length & NUMBERS if length else sequence
+    segment.options = HAS_OPTIONS if size > HEADER else 0
+    if size != WITH_TIMESTAMPS or frame[l4 + HEADER : l4 + HEADER + 4] != _TIMESTAMPS:
+        _read_options(segment, frame[l4 : l4 + size], size)
+    segment.kind = _KINDS[flags]
+    return segment if segment.kind else None
+
+
+def _read_options(segment: Segment, header: bytes, size: int) -> None:
+    if _match_usual_syn(header, HEADER):
+        segment.options |= SELECTS | SCALES | min(header[-1], MAX_SCALE)
+        return
+    at = HEADER
+    while at < size:
+        at = tcp.read_option(segment, header, at, size)
 
 
 def is_intact(frame: bytes, addresses: slice, l4: int, end: int, protocol: int) -> bool:
@@ -58,10 +67,7 @@ def is_intact(frame: bytes, addresses: slice, l4: int, end: int, protocol: int) 
             return True
     pseudo_header = 0 if protocol == ICMP else int.from_bytes(frame[addresses]) + protocol + end - l4
     # A sender that leaves the checksum to a network card writes the sum of the pseudo-header in its place.
-    if not (pseudo_header + ones_sum(frame[l4:end])) % 0xFFFF or (pseudo_header and not (pseudo_header - checksum) % 0xFFFF):
-        return True
-    BAD_CHECKSUM.count += 1
-    return False
+    return (pseudo_header != 0 and not (pseudo_header - checksum) % 0xFFFF) or not (pseudo_header + ones_sum(frame[l4:end])) % 0xFFFF
 
 
 def addresses_at(l3: int, *, is_ipv4: bool) -> slice:

@@ -13,17 +13,18 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from itertools import islice
 from struct import Struct
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
-from pyovn.kernel_datapath.stages import ACK
+from pyovn.kernel_datapath.stages import ACK, kind_of
 from pyovn.packet import offload as offloads
 from pyovn.packet import slot
 from pyovn.packet.flow import TCP, UDP
 from pyovn.packet.offload import Offload, completed, whole_frames
-from pyovn.vswitch.conntrack.entry import PLAIN, Conntrack, advance, advance_all, join
-from pyovn.vswitch.conntrack.repetition import Repetition, find_alike, repeat, repetition_of
+from pyovn.vswitch.conntrack.entry import Conntrack, advance_all, advance_datagram, join
+from pyovn.vswitch.conntrack.key import Key, make_key
+from pyovn.vswitch.conntrack.repetition import Repetition, find_alike, has_one_choice, may_begin, repeat, repetition_of
 from pyovn.vswitch.conntrack.table import Visit, Visits
-from pyovn.vswitch.conntrack.validation import NO_SEGMENT, Segment, addresses_at, is_intact, read_segment
+from pyovn.vswitch.conntrack.validation import NO_SEGMENT, Segment, addresses_at, is_intact, new_segment, read_segment
 from pyovn.vswitch.datapath.actions import CheckPktLen, Ct, CtClear, Output, Recirc, Reshape, SetFields, TunnelOutput, flattened
 from pyovn.vswitch.datapath.learning import learn
 from pyovn.vswitch.datapath.megaflow import LearnAddress, Megaflow, hit
@@ -46,9 +47,10 @@ MAX_CHAINS = 2 * MAX_ENTRIES
 _SIMPLE = (SetFields, Output, TunnelOutput, Ct, CtClear, CheckPktLen, Reshape, Recirc)
 """Actions that do the same to every packet of a connection."""
 _ENDS = frozenset((slot.NW_SRC, slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST, slot.TP_SRC, slot.TP_DST))
+_PORTS = slot.TP_SRC, slot.TP_DST, slot.CT_TP_SRC, slot.CT_TP_DST
 _read_ports = Struct(">HH").unpack
-_Alike: TypeAlias = tuple[list[Visit], Segment]
-"""For the entry of a pattern: the packet's connections, and its segment."""
+_SEGMENT = new_segment()
+"""That of the frame at hand."""
 
 
 @dataclass(slots=True, eq=False)
@@ -75,7 +77,11 @@ class Chain:
     longest: int
     """The maximum length to which this applies; 0: any."""
     allows_patterns: bool
-    """Whether they keep addresses and ports, and hash none."""
+    """Whether they set no addresses or ports except by NAT, and hash none."""
+    has_one_choice: bool
+    """Whether this holds for all their NAT."""
+    port_bits: tuple[int, ...]
+    """The bits of `_PORTS` on which they depend."""
     packets: int = 0
     bytes: int = 0
     used: float = 0.0
@@ -88,8 +94,10 @@ class Entry:
 
     source: BridgePort
     chain: Chain
-    visits: Visits
     rewriting: Rewriting
+    found: Sequence[Visit] = ()
+    absent: Sequence[Key] = ()
+    """See `Visits`."""
 
 
 class Pattern(NamedTuple):
@@ -121,17 +129,18 @@ class ExactMatchCache:
         chain = self._chain_of(tuple(trail.passes)) if self.is_enabled and not visits.is_unique else None
         if chain is None or chain.exit is None:
             return
-        is_fresh, tracking = _has_same_connections(tracker, visits, 0.0), repetition_of(visits) if chain.allows_patterns else None
+        if len(pair := visits.made or [each for each, _, _ in visits.found]) == 2:
+            join(*pair)
+        is_fresh = all(each.version == version for each, _, version in visits.found) and tracker.by_key.keys().isdisjoint(visits.absent)
+        tracking = repetition_of(visits) if chain.allows_patterns and (chain.has_one_choice or not visits.made) else None
         if not (is_fresh or tracking) or (how := _rewriting_of(trail)) is None:
             return
         if is_fresh:
-            self._keep(entries, trail.key, Entry(source, chain, visits, how))
-            if len(visits.found) == 2:
-                join(visits.found[0][0], visits.found[1][0])
-        if tracking and how.protocol in (TCP, UDP):
-            (sport, dport), masks = _read_ports(trail.key[-4:]), _port_masks(trail)
-            entry = Entry(source, chain, Visits(), how)
-            self._keep_pattern(trail.key, Pattern((sport & masks[0], dport & masks[1]), masks, tracking, entry))
+            self._keep(entries, trail.key, Entry(source, chain, how, visits.found, visits.absent))
+        sport, dport = _read_ports(trail.key[-4:])
+        if tracking and how.protocol in (TCP, UDP) and sport != dport:
+            masks = _port_masks(chain, visits)
+            self._keep_pattern(trail.key, Pattern((sport & masks[0], dport & masks[1]), masks, tracking, Entry(source, chain, how)))
 
     def _keep(self, entries: dict[bytes, Entry], key: bytes, entry: Entry) -> None:
         if not entries:
@@ -153,18 +162,33 @@ class ExactMatchCache:
         """The same as `forward` for a key, its frame and their offloads, by a pattern."""
         key, frame, offload = received
         ports = sport, dport = _read_ports(key[-4:])
-        segment = None
+        if sport == dport:
+            return False
         for wanted, masks, tracking, entry in self._patterns.get((source, key[:-4]), ()):
             if sport & masks[0] != wanted[0] or dport & masks[1] != wanted[1]:
                 continue
-            how = entry.rewriting
-            if any(tracking) and (segment := segment or _validated(how, frame, offload)) is None:
-                return False
-            found = find_alike(tracker, tracking, ports, segment.kind if segment else 0, now)
-            if found is not None and self.forward(tracker, entry, frame, offload, now, alike=(found, segment or NO_SEGMENT)):
-                if (visits := repeat(tracker, tracking, found, ports, segment or NO_SEGMENT, now=now)) is not None:
-                    self._keep(entries, key, Entry(source, entry.chain, visits, how))
+            if (found := find_alike(tracker, tracking, ports, now)) is None:
+                continue
+            how, segment = entry.rewriting, NO_SEGMENT
+            if tracking.absent:
+                if (offload is None and not _is_intact(how, frame)) or (how.tcp_at and not _read_segment(how, frame)):
+                    return False
+                segment = _SEGMENT if how.tcp_at else NO_SEGMENT
+                if not may_begin(how.protocol, segment.kind):
+                    continue
+            own = Entry(source, entry.chain, how, found)
+            if not self.forward(tracker, own, frame, offload, now):
+                continue
+            if tracking.made:
+                repeat(tracker, tracking, ports, segment, now=now)
                 return True
+            own.found = [(each, is_reply, each.version) for each, is_reply, _ in found]
+            if tracking.absent:
+                own.absent = [make_key(hosts + ports) for hosts in tracking.absent]
+            if len(found) == 2 and found[0][0].twin is None:
+                join(found[0][0], found[1][0])
+            self._keep(entries, key, own)
+            return True
         return False
 
     def _chain_of(self, passes: tuple[tuple[Megaflow, int], ...]) -> Chain | None:
@@ -179,41 +203,44 @@ class ExactMatchCache:
                 megaflow.handle.append(chain)
         return chain
 
-    def forward(
-        self, tracker: Conntrack, entry: Entry, frame: bytes, offload: Offload | None, now: float, *, alike: _Alike | None = None
-    ) -> bool:
+    def forward(self, tracker: Conntrack, entry: Entry, frame: bytes, offload: Offload | None, now: float) -> bool:
         """Forward a frame with the entry's key; False if it has to pass the megaflows. Then nothing is done, but see `advance_all`."""
-        chain, how, visits, way = entry.chain, entry.rewriting, entry.visits, entry.chain.exit
-        if way is None:
+        chain, how, found = entry.chain, entry.rewriting, entry.found
+        way, changes, size = chain.exit, self._ofproto.changes, len(frame)
+        if way is None or (offload is not None and offload[:2] != how.offloaded):
             return False
-        changes = self._ofproto.changes
-        if changes.revalidated != changes.version and not all(is_current(self._ofproto, each) for each, _ in chain.passes):
+        if changes.revalidated != changes.version and not _is_current(self._ofproto, chain):
             return False
-        if offload is not None and offload[:2] != how.offloaded:
-            return False
-        if alike is None and not _has_same_connections(tracker, visits, now):
-            return False
-        if chain.longest and (len(frame) if offload is None else offloads.longest(frame, offload)) > chain.longest:
-            return False
-        if alike is not None:
-            if not advance_all(tracker, *alike, now):
+        for connection, _, version in found:
+            if connection.version != version or connection.expires <= now:
                 return False
-        elif offload is not None and not how.tcp_at:
-            for connection, is_reply, _ in visits.found:
-                advance(tracker, connection, is_reply, NO_SEGMENT, now)
-        elif visits.found or visits.absent:
-            segment = _validated(how, frame, offload)
-            # In a zone without a connection, only plain TCP segments get the same answer as the entry's first.
-            if segment is None or (visits.absent and segment.kind not in (0, ACK)) or not advance_all(tracker, visits.found, segment, now):
-                return False
-        self._count(entry, 1, len(frame), now)
-        frame = apply(how, frame, is_open=offload is not None)
-        if offload is not None and how.network != how.skip:
+        if chain.longest and (size if offload is None else offloads.longest(frame, offload)) > chain.longest:
+            return False
+        if entry.absent and not _stays_absent(tracker, entry, frame):
+            return False
+        if offload is None and (found or entry.absent) and not _is_intact(how, frame):
+            return False
+        if not how.tcp_at:
+            for connection, is_reply, _ in found:
+                advance_datagram(tracker, connection, is_reply, now)
+        elif found and not (_read_segment(how, frame) and advance_all(tracker, found, _SEGMENT, now)):
+            return False
+        source = entry.source
+        source.rx_packets += 1
+        source.rx_bytes += size
+        if not chain.packets:
+            self._uncounted.append(chain)
+        chain.packets += 1
+        chain.bytes += size
+        chain.used = now
+        frame = apply(how, frame, offload is not None)
+        if how.network != how.skip and offload is not None:
             offload = _moved(how, offload)
         if isinstance(way, Output):
-            way.port.tx_packets += 1
-            way.port.tx_bytes += len(frame)
-            self._ofproto.effects.append(make_transmit((way.port.name, frame, offload, way.queue)))
+            port = way.port
+            port.tx_packets += 1
+            port.tx_bytes += len(frame)
+            self._ofproto.effects.append(make_transmit((port.name, frame, offload, way.queue)))
         else:
             self._ofproto.effects += encap.datagrams(way, [frame] if offload is None else whole_frames(frame, offload), now)
         return True
@@ -232,15 +259,18 @@ class ExactMatchCache:
         how, way, frames = entry.rewriting, entry.chain.exit, []
         read = header_reader(how.skip, how.is_ipv4)
         length, headers = len(first), read(first)
-        is_checked = offload is None and bool(entry.visits.found or entry.visits.absent)
+        is_checked = offload is None and bool(entry.found or entry.absent)
         for got in islice(received, 1, None):
             frame, own = got if isinstance(got, OffloadedFrame) else (got, None)
             if own != offload or len(frame) != length or read(frame) != headers:
                 break
-            if is_checked and _validated(how, frame, None) is None:
+            if is_checked and not _is_intact(how, frame):
                 break
-            frames.append(apply(how, frame, is_open=offload is not None))
-        self._count(entry, len(frames), len(frames) * length, now)
+            frames.append(apply(how, frame, offload is not None))
+        entry.source.rx_packets += len(frames)
+        entry.source.rx_bytes += len(frames) * length
+        entry.chain.packets += len(frames)
+        entry.chain.bytes += len(frames) * length
         offload = offload and _moved(how, offload)
         if isinstance(way, Output):
             way.port.tx_packets += len(frames)
@@ -249,16 +279,6 @@ class ExactMatchCache:
         elif way is not None and frames:
             self._ofproto.effects += encap.datagrams(way, frames if offload is None else [completed(each, offload) for each in frames], now)
         return 1 + len(frames)
-
-    def _count(self, entry: Entry, packets: int, length: int, now: float) -> None:
-        chain = entry.chain
-        entry.source.rx_packets += packets
-        entry.source.rx_bytes += length
-        if not chain.packets:
-            self._uncounted.append(chain)
-        chain.packets += packets
-        chain.bytes += length
-        chain.used = now
 
     def forget(self, megaflows: Iterable[Megaflow]) -> None:
         """These megaflows are gone."""
@@ -297,16 +317,27 @@ class ExactMatchCache:
                 megaflow.handle = None
 
 
-def _validated(how: Rewriting, frame: bytes, offload: Offload | None) -> Segment | None:
-    """The segment of a frame for an entry; None if connection tracking would call the frame invalid."""
+def _is_intact(how: Rewriting, frame: bytes) -> bool:
+    """Whether connection tracking accepts the checksum of a frame without offloads."""
     l3, l4 = how.skip, how.offloaded[0]
-    end = l3 + (frame[l3 + 2] << 8 | frame[l3 + 3]) if how.is_ipv4 else l4 + (frame[l3 + 4] << 8 | frame[l3 + 5])
-    if offload is None and not is_intact(frame, addresses_at(l3, is_ipv4=how.is_ipv4), l4, end, how.protocol):
-        return None
-    if not how.tcp_at:
-        return NO_SEGMENT
-    segment = read_segment(frame, l4, end)
-    return segment if segment.kind else None
+    end = l3 + frame[l3 + 2] * 256 + frame[l3 + 3] if how.is_ipv4 else l4 + frame[l3 + 4] * 256 + frame[l3 + 5]
+    return is_intact(frame, addresses_at(l3, is_ipv4=how.is_ipv4), l4, end, how.protocol)
+
+
+def _read_segment(how: Rewriting, frame: bytes) -> Segment | None:
+    l3, l4 = how.skip, how.tcp_at
+    end = l3 + frame[l3 + 2] * 256 + frame[l3 + 3] if how.is_ipv4 else l4 + frame[l3 + 4] * 256 + frame[l3 + 5]
+    return read_segment(_SEGMENT, frame, l4, end)
+
+
+def _stays_absent(tracker: Conntrack, entry: Entry, frame: bytes) -> bool:
+    """In a zone without a connection, only plain TCP segments get the same answer as the entry's first."""
+    at = entry.rewriting.tcp_at
+    return tracker.by_key.keys().isdisjoint(entry.absent) and (not at or kind_of(frame[at + 13]) == ACK)
+
+
+def _is_current(ofproto: Ofproto, chain: Chain) -> bool:
+    return all(is_current(ofproto, each) for each, _ in chain.passes)
 
 
 def _rewriting_of(trail: Trail) -> Rewriting | None:
@@ -315,14 +346,7 @@ def _rewriting_of(trail: Trail) -> Rewriting | None:
     if before is None or after is None or (before.eth_type, before.protocol) != (after.eth_type, after.protocol):
         return None
     how = compare(before, after)
-    return how if apply(how, trail.received, is_open=trail.offload is not None) == trail.sent else None
-
-
-def _has_same_connections(tracker: Conntrack, visits: Visits, now: float) -> bool:
-    for connection, _, version in visits.found:
-        if connection.version != version or connection.expires <= now:
-            return False
-    return not visits.absent or tracker.by_key.keys().isdisjoint(visits.absent)
+    return how if apply(how, trail.received, trail.offload is not None) == trail.sent else None
 
 
 def _moved(how: Rewriting, offload: Offload) -> Offload:
@@ -340,17 +364,21 @@ def _analysed(passes: tuple[tuple[Megaflow, int], ...]) -> Chain:
     is_simple = all(isinstance(action, _SIMPLE) for action in actions) and not any(_needs_each_packet(each) for each, _ in passes)
     way = exits[0] if is_fixed and is_simple and len(exits) == 1 and not exits[0].max_len else None
     longest = min((action.length for action in actions if isinstance(action, CheckPktLen)), default=0)
-    is_plain = all(each.nat in PLAIN and not each.force for each in actions if isinstance(each, Ct))
-    return Chain(passes, way, longest, is_plain and written.isdisjoint(_ENDS) and slot.DP_HASH not in read)
+    tracks = [each for each in actions if isinstance(each, Ct)]
+    allows_patterns = not any(each.force for each in tracks) and written.isdisjoint(_ENDS) and slot.DP_HASH not in read
+    bits = dict.fromkeys(_PORTS, 0)
+    for at, mask in (term for megaflow, _ in passes for term in megaflow.mask if term[0] in bits):
+        bits[at] |= mask
+    if any(each.nat and each.nat.first_port and each.nat.kind == "dst" for each in tracks):
+        # Such NAT keeps only that port.
+        bits[slot.TP_DST] = 0xFFFF
+    return Chain(passes, way, longest, allows_patterns, all(has_one_choice(each.nat) for each in tracks), tuple(bits.values()))
 
 
-def _port_masks(trail: Trail) -> tuple[int, int]:
+def _port_masks(chain: Chain, visits: Visits) -> tuple[int, int]:
     """The bits of a packet's ports that its megaflows have read, also as those of its connections."""
-    read = dict.fromkeys((slot.TP_SRC, slot.TP_DST, slot.CT_TP_SRC, slot.CT_TP_DST), 0)
-    for at, bits in (term for megaflow, _ in trail.passes for term in megaflow.mask if term[0] in read):
-        read[at] |= bits
-    source, target, first_source, first_target = read.values()
-    if any(is_reply for _, is_reply, _ in trail.visits.found):
+    source, target, first_source, first_target = chain.port_bits
+    if any(is_reply for _, is_reply, _ in visits.found):
         first_source = first_target = first_source | first_target
     return source | first_source, target | first_target
 

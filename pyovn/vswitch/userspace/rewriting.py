@@ -29,7 +29,7 @@ class Rewriting:
     header_change: int
     """The change of the IPv4 header's sum."""
     endpoints: bytes
-    """The new addresses and ports; empty if unchanged."""
+    """The new addresses, and the ports if those change; empty if nothing does."""
     checksum_at: int
     address_change: int
     """The change of the pseudo-header's sum."""
@@ -60,7 +60,7 @@ def compare(before: Headers, after: Headers) -> Rewriting:
         after.tos,
         after.ttl,
         addresses + (after.tos - before.tos) + ((after.ttl - before.ttl) << 8) if is_ipv4 else 0,
-        after.addresses + (b"" if is_ping else after.ports) if moved else b"",
+        after.addresses + (b"" if is_ping or before.ports == after.ports else after.ports) if moved else b"",
         len(link) + header + CHECKSUM_AT[protocol],
         0 if protocol == ICMP else addresses,
         ports,
@@ -82,12 +82,13 @@ _READ_IPV4, _WRITE_IPV4 = Struct(">2x6sxBH").unpack_from, Struct(">BB6sBBH").pac
 """The header up to the addresses."""
 
 
-def apply(how: Rewriting, frame: bytes, *, is_open: bool = False) -> bytes:
+def apply(how: Rewriting, frame: bytes, is_open: bool) -> bytes:
     """The new frame; `is_open`: its checksum is unfinished and contains only the pseudo-header's sum."""
-    if how.is_ipv4 and not how.endpoints and len(frame) <= SHORT:
+    if how.is_ipv4 and not how.endpoints:
         same, protocol, total = _READ_IPV4(frame, how.skip)
         total = (total - how.header_change) % 0xFFFF if how.header_change else total
-        return how.link + _WRITE_IPV4(0x45, how.tos, same, how.ttl, protocol, total) + frame[how.skip + 12 :]
+        head = how.link + _WRITE_IPV4(0x45, how.tos, same, how.ttl, protocol, total)
+        return head + frame[how.skip + 12 :] if len(frame) <= SHORT else head + memoryview(frame)[how.skip + 12 :]
     out = bytearray(how.link + frame[how.skip : SHORT])
     at = how.network
     if how.is_ipv4:

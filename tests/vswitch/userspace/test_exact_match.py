@@ -1,12 +1,15 @@
 """Whatever goes by the exact-match cache must come out as it would by the tables, however tables, connections and packets change."""
 
+from ipaddress import ip_address
 from random import Random
+from struct import unpack_from
 
 import pytest
 
 from pyovn.openflow.message import FlowStatsRequest
-from pyovn.vswitch.conntrack.repetition import repeat
-from pyovn.vswitch.userspace import exact_match
+from pyovn.vswitch.conntrack.repetition import find_alike
+from pyovn.vswitch.conntrack.table import BAD_CHECKSUM
+from pyovn.vswitch.userspace import exact_match, forward
 from tests.vswitch.board import Board, icmp, make_board, parse_rule, tcp, udp
 
 PORTS = ("p1", "p2", "p3")
@@ -90,7 +93,7 @@ def test_the_cache_changes_nothing(seed):
 def test_patterns_change_nothing(seed, monkeypatch):
     """Many short connections between two hosts, in both directions, through two zones; some go wrong, and some are marked or refused."""
     random, pair, repeated = Random(seed), make_pair(), []
-    monkeypatch.setattr(exact_match, "repeat", lambda *arguments, now: (repeated.append(1), repeat(*arguments, now=now))[1])
+    monkeypatch.setattr(exact_match, "find_alike", lambda *arguments: (repeated.append(found := find_alike(*arguments)), found)[1])
     show, nat = "move:ct_state[0..7]->eth_src[0..7],move:ct_mark[0..7]->eth_src[8..15]", random.choice(("", ",nat(src)"))
     for board in pair:
         board.switch.userspace.conntrack.max_connections = 1000 if seed % 3 else 40
@@ -117,7 +120,76 @@ def test_patterns_change_nothing(seed, monkeypatch):
             board.now += pause
         ours, theirs = (list(filter(None, board.switch.userspace.connections.dump(None, board.now))) for board in pair)
         assert sorted(ours) == sorted(theirs)
-    assert counters(pair[0]) == counters(pair[1]) and len(repeated) > 10
+    assert counters(pair[0]) == counters(pair[1]) and sum(found is not None for found in repeated) > 10
+
+
+def translating(nat: str) -> list[str]:
+    """A firewall and a router that translates the connections from the first port."""
+    return [
+        "ip actions=ct(zone=1,nat,table=1)",
+        f"table=1,priority=2,ip,ct_state=+new+trk,in_port=1 actions=ct(commit,zone=2),ct(commit,zone=1,nat({nat}),table=2)",
+        "table=1,priority=1,ip actions=move:ct_state[0..7]->eth_src[0..7],ct(zone=2,table=2)",
+        "table=2,ip actions=move:ct_state[0..7]->eth_dst[0..7],3",
+    ]
+
+
+def ends_of_reply(frame: bytes) -> tuple[str, str, int, int]:
+    src, dst, sport, dport = unpack_from(">IIHH", frame, 26)
+    return str(ip_address(dst)), str(ip_address(src)), dport, sport
+
+
+TRANSLATIONS = (
+    "src=10.9.0.1", "src=10.9.0.1-10.9.0.2", "src=10.9.0.1:1000-1004", "src=10.9.0.1,random", "src=10.0.0.1",
+    "dst=10.0.1.1", "dst=10.0.1.1-10.0.1.2", "dst=10.0.1.1:80", "dst=10.0.1.1:80-81",
+)  # fmt: skip
+
+
+@pytest.mark.parametrize("nat", TRANSLATIONS)
+@pytest.mark.parametrize("seed", range(3))
+def test_patterns_change_nothing_with_nat(nat, seed):
+    """Two clients and two servers have few ports, so that translations collide."""
+    random, pair = Random(seed), make_pair()
+    for board in pair:
+        board.add(*translating(nat))
+    for _ in range(150):
+        ports = random.choice((80, *range(1000, 1008))), random.choice((80, 80, 81, 82))
+        ends = [(random.choice(HOSTS[:2]), random.choice(("10.0.1.1", "10.0.1.2")), *ports)]
+        is_tcp = random.random() < 0.5
+        for turn, flags in enumerate((SYN, SYN_ACK, ACK, ACK, FIN_ACK, FIN_ACK, ACK)[: random.randrange(1, 8)]):
+            frame = tcp(*ends[turn % 2], flags) if is_tcp else udp(*ends[turn % 2])
+            sent, expected = (board.send(PORTS[turn % 2], frame) for board in pair)
+            assert sent == expected
+            if not sent:
+                break
+            ends.append(ends_of_reply(sent[0][1]))
+        pause = random.choice((0,) * 30 + (31,))
+        for board in pair:
+            board.now += pause
+        ours, theirs = (list(filter(None, board.switch.userspace.connections.dump(None, board.now))) for board in pair)
+        assert sorted(ours) == sorted(theirs)
+    assert counters(pair[0]) == counters(pair[1])
+
+
+@pytest.mark.parametrize("nat", ["src=10.9.0.1", "dst=10.0.1.2", "dst=10.0.1.2:80"])
+def test_only_the_first_translated_connection_passes_the_megaflows(nat, monkeypatch):
+    board, passed, enter = make_board(*PORTS), set(), forward._by_megaflows
+    board.add(*translating(nat))
+    monkeypatch.setattr(forward, "_by_megaflows", lambda *arguments: (passed.add(port), enter(*arguments)))
+    for port in range(1000, 1004):
+        ends = HOSTS[0], HOSTS[2], port, 80
+        for turn in range(4):
+            ((_, frame),) = board.send(PORTS[turn % 2], udp(*ends))
+            ends = ends_of_reply(frame)
+    assert passed == {1000}
+
+
+def test_a_wrong_checksum_is_counted_once():
+    board, frame = make_board(*PORTS), udp(HOSTS[0], HOSTS[1], 1000, 80)
+    board.add("ip actions=ct(commit,zone=1),2")
+    before = BAD_CHECKSUM.count
+    for each in (frame, frame, frame, frame[:-1] + b"?"):
+        board.send("p1", each)
+    assert BAD_CHECKSUM.count == before + 1
 
 
 def counters(board: Board) -> list[tuple[int, int, int]]:
