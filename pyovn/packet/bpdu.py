@@ -17,6 +17,9 @@ ROLE, ALTERNATE_OR_BACKUP, ROOT, DESIGNATED = 0x0C, 0x04, 0x08, 0x0C
 """The flags; `ROLE` is the mask of the three behind it."""
 TIME_UNIT_S = 1 / 256
 
+MAX_LENGTH = 1500
+"""A greater value in the length field is an EtherType."""
+
 _LLC_AND_PROTOCOL = b"\x42\x42\3\0\0"
 _BODY = Struct("!BQIQHHHHH")
 _BODY_LENGTHS = {TCN: 0, CONFIGURATION: _BODY.size, RST: _BODY.size + 1}
@@ -53,7 +56,7 @@ def parse(frame: bytes) -> Bpdu:
     """Parse a frame; `Malformed` for those that 9.3.4 discards. A BPDU of MSTP is read as one of RSTP."""
     header = ethernet.parse(frame)
     data = header.payload[: header.type]
-    if len(data) < 7 or not data.startswith(_LLC_AND_PROTOCOL):
+    if header.type > MAX_LENGTH or len(data) < 7 or not data.startswith(_LLC_AND_PROTOCOL):
         raise Malformed("bpdu", "another protocol")
     kind, body = data[6], data[7:]
     if kind not in _BODY_LENGTHS or len(body) < _BODY_LENGTHS[kind]:
