@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from itertools import chain
 
+from pyovn.controller import stopwatches
 from pyovn.controller.binding.additional import companion_operations
 from pyovn.controller.binding.claims import Claims
 from pyovn.controller.binding.ha import bfd_operations
@@ -79,10 +80,9 @@ MIN_REMOVED = 5000
 not with its age."""
 
 HOST_QUERIES: tuple[Callable[[Engine], Iterable[Operation]], ...] = (
-    flow_table_operations, tunnel_operations, evpn_tunnel_operations, patch_operations, mirror_operations, qos_operations,
-    limit_operations,
+    flow_table_operations, tunnel_operations, evpn_tunnel_operations, mirror_operations, qos_operations, limit_operations,
 )  # fmt: skip
-"""What the host's database needs besides the bridge itself."""
+"""What the host's database needs besides the bridge, its patch ports and BFD."""
 
 
 class Controller:
@@ -150,7 +150,8 @@ class Controller:
         self.desk.count(self.switch.take_counts())
         if is_following:
             self._program(now)
-        self._serve(now)
+        with stopwatches.SERVICES:
+            self._serve(now)
         if is_following:
             self._write_network(now)
 
@@ -292,7 +293,10 @@ class Controller:
         units: list[Unit] = [self._unit(bridge_operations)]
         if integration_bridge(self.db) and self._whole:
             units += [self._unit(query) for query in HOST_QUERIES]
-            units += [[operation] for operation in self._unit(bfd_operations)]
+            with stopwatches.PATCH_PORTS:
+                units.append(self._unit(patch_operations))
+            with stopwatches.BFD:
+                units += [[operation] for operation in self._unit(bfd_operations)]
             units += [[self._mark(marked)] for marked in self.db.items(UNMARKED)]
             units.append(self._remember())
         return self.ovs.send(units, now)
@@ -322,7 +326,8 @@ class Controller:
         bridge = self.db.get(vswitch.Bridge, ref) if ref else None
         if bridge is None or not self.zones.restored:
             return []
-        operations = self.zones.operations(bridge, self.switch.stale)
+        with stopwatches.ZONES:
+            operations = self.zones.operations(bridge, self.switch.stale)
         if self.progress.told > 0 and bridge.external_ids.get(BridgeIds.ovn_nb_cfg) != str(self.progress.told):
             told: dict[str, str] = {BridgeIds.ovn_nb_cfg: str(self.progress.told), BridgeIds.ovn_nb_cfg_ts: str(self.progress.at_ms)}
             operations.append(set_keys(vswitch.Bridge, bridge.uuid, "external_ids", bridge.external_ids, told))
@@ -344,15 +349,18 @@ class Controller:
         if not chassis_ref(self.db) and not was_busy:
             return
         if was_busy or self._compute():
-            self.switch.flush(now)
+            with stopwatches.INSTALLATION:
+                self.switch.flush(now)
             self._take_back_numbers()
             # What has changed while the switch was busy is computed next.
             self._is_computing = self.switch.is_sending or (was_busy and not self.switch.is_busy)
             if not was_busy:
-                self.progress.follow(*self.db.take(CLAIMED), self.interest.is_current)
+                with stopwatches.PORT_PROGRESS:
+                    self.progress.follow(*self.db.take(CLAIMED), self.interest.is_current)
                 wanted = None if self._awaits_ports() else self.interest.nb_cfg
         if self.switch.connected:
-            self.progress.confirm(wanted, now)
+            with stopwatches.SEQUENCE_NUMBERS:
+                self.progress.confirm(wanted, now)
 
     def _awaits_ports(self) -> bool:
         """Whether tunnels or patch ports are on their way to the switch. Their flows follow when they have numbers."""
@@ -402,7 +410,9 @@ class Controller:
             return
         units: list[Unit] = [self._unit(chassis_operations), self.ownership.operations()]
         if chassis_ref(self.db):
-            told = (*self._bind(now), *self._acknowledge(), *problem_operations(self.db), *self._unit(route_operations))
+            with stopwatches.PORT_STATUS:
+                bindings = self._bind(now)
+            told = (*bindings, *self._acknowledge(), *problem_operations(self.db), *self._unit(route_operations))
             if self.sb.take_loss():
                 self.desk.repeat()
             told = (*told, *self.desk.operations(self.wall_ms()))

@@ -7,6 +7,6 @@ system provides both (`runtime/io/`), and so does the lab.
     value.py        immutable values; `plain_value.py` is the same for commands, which must start quickly
     json_values.py  JSON for such commands
     failure.py      an exception costs one row or packet, not the daemon
-    management.py   the commands of `ovs-appctl`; `coverage.py` has their counters
+    management.py   the commands of `ovs-appctl`; `coverage.py` has their counters, `stopwatch.py` their stopwatches
     timer_queue.py  the earliest of many deadlines
 """

@@ -1,4 +1,7 @@
-"""Event counters for `coverage/show` (ovs-appctl(8)). Each is declared in the module that increments it."""
+"""Event counters for `coverage/show` (ovs-appctl(8)). Each is declared in the module that increments it.
+
+A name of Open vSwitch or OVN is used only for the event that it has there; docs/reference/counters.md lists those that exporters read.
+"""
 
 from __future__ import annotations
 
@@ -6,17 +9,28 @@ from __future__ import annotations
 class Counter:
     """How often something has happened since the program began."""
 
-    __slots__ = ("count", "name")
+    __slots__ = ("count", "name", "parts")
 
     def __init__(self, name: str) -> None:
         self.name = name
         self.count = 0
+        self.parts: list[Counter] = []
+        """Other counters whose events are events of this one, too. They are added when it is read, so each event is counted once."""
+
+    @property
+    def total(self) -> int:
+        """Its own count and those of its parts."""
+        return self.count + sum(part.total for part in self.parts)
 
 
 ALL: dict[str, Counter] = {}
 """The counters of the modules that are loaded, by name."""
 
 
-def counter(name: str) -> Counter:
-    """The counter with this name, created on first use."""
-    return ALL.setdefault(name, Counter(name))
+def counter(name: str, *part_of: str) -> Counter:
+    """The counter with this name, created on first use. Its events also count for the counters named in `part_of`."""
+    found = ALL.setdefault(name, Counter(name))
+    for whole in map(counter, part_of):
+        if found not in whole.parts:
+            whole.parts.append(found)
+    return found

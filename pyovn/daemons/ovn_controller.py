@@ -6,6 +6,7 @@ import logging
 from dataclasses import replace as with_fields
 
 from pyovn.cli.options import Option
+from pyovn.controller import stopwatches
 from pyovn.controller.commands import register
 from pyovn.controller.controller import Controller
 from pyovn.controller.facts import CERTIFICATES, IPSEC_MONITOR, Expiring, IpsecMonitor
@@ -133,7 +134,7 @@ def setup(process: DaemonProcess) -> Controller:
     facts = Facts(name, process.hostname, world.now_ms(), _local_mac(world.new_uuid()))
     machine = Controller(southbound, switchdb, switch.channel, facts, world.now_ms)
     agent = Agent(process, machine, southbound, switch)
-    process.add_timed("flow-generation", agent)
+    process.add_timed("flow-generation", agent, *stopwatches.ALL)
     process.loop.add(agent.expiry)
     register(process.commands, machine, lambda: southbound.connected, process.exit)
     offer_cluster_reset(process.commands, {"sb": southbound})

@@ -13,7 +13,7 @@ from pyovn.core.paths import default_nb_db, default_sb_db
 from pyovn.daemons.process import DaemonProcess
 from pyovn.daemons.standby import follow_lock, offer_left_out, offer_standby
 from pyovn.logical.version import INTERNAL_VERSION
-from pyovn.northd import chassis_features
+from pyovn.northd import chassis_features, stopwatches
 from pyovn.northd.flow import Problem
 from pyovn.northd.global_options import global_option
 from pyovn.northd.northd import LOCK, Northd
@@ -149,7 +149,8 @@ def drive(process: DaemonProcess, nb_store: Store, sb_store: Store, want_lock: C
     """Run a compiler whenever something changed; `want_lock` as for `register`."""
     machine = Northd(nb_store, sb_store, process.world.now_ms() / 1000 - process.loop.now())
     machine.paused = "dry-run" in process.options
-    process.add_timed(LOOP, Compiling(machine, [store for store in (nb_store, sb_store) if isinstance(store, Replica)], process.trim))
+    replicas = [store for store in (nb_store, sb_store) if isinstance(store, Replica)]
+    process.add_timed(LOOP, Compiling(machine, replicas, process.trim), *stopwatches.ALL)
     # Log this only once the loop runs: console output during start-up is taken for an error.
     process.loop.post(lambda: log.info("OVN internal version is : [%s]", INTERNAL_VERSION))
     register(process, machine, want_lock)

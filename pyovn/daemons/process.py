@@ -14,6 +14,7 @@ from pyovn.core.loop import Task, TaskLoop
 from pyovn.core.machine import Machine
 from pyovn.core.management import Commands, Later
 from pyovn.core.paths import paths_of
+from pyovn.core.stopwatch import Stopwatch
 from pyovn.core.transport import Transport
 from pyovn.daemons.link import Link, remotes_of
 from pyovn.openflow.channel import Channel
@@ -88,8 +89,8 @@ class DaemonProcess(ABC):
         return None
 
     @abstractmethod
-    def add_timed(self, name: str, task: Task) -> None:
-        """Add a task whose turns `stopwatch/show` reports under this name, if they take time."""
+    def add_timed(self, name: str, task: Task, *parts: Stopwatch) -> None:
+        """Add a task whose turns `stopwatch/show` reports under this name, with the stopwatches of their parts, if they take time."""
 
     @abstractmethod
     def switch_session(self) -> SwitchSession:

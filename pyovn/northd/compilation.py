@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pyovn.northd import stopwatches
 from pyovn.northd.allotments import Allotments
 from pyovn.northd.contents import COLLECTIONS, MEMBERS
 from pyovn.northd.southbound.ageing import DEADLINES, Deadlines
@@ -42,19 +43,23 @@ class Compilation:
     def compile(self) -> None:
         """Update the wanted southbound rows from the changes that the engine was fed."""
         db = self._db
-        self.allotments.allot()
-        self.ledger.want(db.take(ROWS))
-        self.flows.move(db.take(MEMBERS))
-        for collection in COLLECTIONS:
-            self.flows.want(db.take(collection))
+        with stopwatches.ROWS:
+            self.allotments.allot()
+            self.ledger.want(db.take(ROWS))
+        with stopwatches.FLOWS:
+            self.flows.move(db.take(MEMBERS))
+            for collection in COLLECTIONS:
+                self.flows.want(db.take(collection))
         self.deadlines.want(db.take(DEADLINES))
 
     def operations(self, wall_ms: int) -> list[Operation]:
         """What the southbound database is missing. A difference is reported until it is seen to be gone."""
         db, ledger = self._db, self.ledger
+        operations = [*ledger.operations()]
+        with stopwatches.FLOW_OPERATIONS:
+            operations += self.flows.operations(self.southbound.rows(sb.LogicalFlow))
         return [
-            *ledger.operations(),
-            *self.flows.operations(self.southbound.rows(sb.LogicalFlow)),
+            *operations,
             *leftovers(db, ledger.spare),
             *self.deadlines.expired(db, wall_ms),
             *(() if ledger.is_replacing else progress(db)),

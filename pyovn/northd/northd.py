@@ -13,6 +13,7 @@ from functools import partial
 from typing import Any
 
 from pyovn.core.machine import NEVER
+from pyovn.northd import stopwatches
 from pyovn.northd.allotments import Fed
 from pyovn.northd.allotted import Report
 from pyovn.northd.compilation import Compilation
@@ -178,9 +179,10 @@ class Northd:
 
     def compile(self) -> Compilation:
         """Update the wanted southbound rows from the changes read so far."""
-        if self._compilation is None:
-            self._compilation = Compilation(self.db, self.sb)
-        self._compilation.compile()
+        with stopwatches.COMPILATION:
+            if self._compilation is None:
+                self._compilation = Compilation(self.db, self.sb)
+            self._compilation.compile()
         return self._compilation
 
     def _hear(self) -> int:
@@ -232,7 +234,9 @@ class Northd:
         lines = tuple(line for line in self.left_out if not re.search("external_ids.* in NB_Global", line))
         if lines != self._report.left_out:
             self._tell(replace(self._report, left_out=lines))
-        sent_back = term.nb.write(write_backs(self.db, self.nb.schema), now, partial(stamped, self.db, wall_ms))
+        with stopwatches.WRITE_BACKS:
+            outdated = write_backs(self.db, self.nb.schema)
+        sent_back = term.nb.write(outdated, now, partial(stamped, self.db, wall_ms))
         self.transactions += sent + sent_back
         return sent or sent_back
 

@@ -30,7 +30,8 @@ __all__ = ["Channel", "Connection", "LocalChannel", "channel_pair"]
 
 log, traffic_log = logging.getLogger("rconn"), logging.getLogger("vconn")
 
-SENT, RECEIVED, OPENED = counter("rconn_sent"), counter("vconn_received"), counter("vconn_open")
+SENT, HELLOS = counter("rconn_sent", "rconn_queued", "vconn_sent"), counter("vconn_sent")
+RECEIVED, OPENED = counter("vconn_received"), counter("vconn_open")
 
 HELLO_S = 5.0
 READ_SIZE = 16 * 1024
@@ -180,6 +181,7 @@ class Connection:
         self._buffer.clear()
         hello = encode(Hello(self._versions), max(self._versions), 1)
         self._effects.append(hello)
+        HELLOS.count += 1
         self._show("sent (Success)", hello)
 
     def _show(self, what: str, data: bytes) -> None:

@@ -43,7 +43,7 @@ from pyovn.vswitch.effects import (
 from pyovn.vswitch.model import bonds, liveness, mac_learning
 from pyovn.vswitch.model.bonds import Bond
 from pyovn.vswitch.model.bridge import mac_of, ports_of
-from pyovn.vswitch.model.changes import invalidate
+from pyovn.vswitch.model.changes import BOND_CHANGED, MAC_LEARNED, invalidate
 from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.sessions import dispatch as agents
 from pyovn.vswitch.sessions.notices import follow_listeners, tell_packet_ins
@@ -249,7 +249,7 @@ class Switch:
 
     def _bond_changed(self, bond: Bond) -> None:
         """A bond changed its active member: update the database."""
-        invalidate(self.ofproto.changes, ports_of(self.ofproto.bridges[bond.bridge]))
+        invalidate(self.ofproto.changes, ports_of(self.ofproto.bridges[bond.bridge]), BOND_CHANGED)
         self._news = True
 
     def take(self) -> list[Effect]:
@@ -287,7 +287,7 @@ class Switch:
         self._macs_at = NEVER
         for bridge in self.ofproto.bridges.values():
             for gone_key in mac_learning.expire(bridge.macs, now):
-                invalidate(self.ofproto.changes, mac_of(bridge, *gone_key))
+                invalidate(self.ofproto.changes, mac_of(bridge, *gone_key), MAC_LEARNED)
             self._macs_at = min(self._macs_at, mac_learning.next_expiry(bridge.macs))
 
     def _expire_rules(self, now: float) -> None:

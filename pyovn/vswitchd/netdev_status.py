@@ -11,6 +11,7 @@ import struct
 from ipaddress import IPv4Address, IPv6Address
 from itertools import filterfalse, islice
 
+from pyovn.core.coverage import counter
 from pyovn.runtime.linux.links import IFLA_STATS64
 from pyovn.runtime.linux.netdev import NetdevError, name_field, owner_in, read_attributes, read_link
 from pyovn.runtime.linux.netlink import Netlink, attribute, attributes
@@ -20,6 +21,8 @@ from pyovn.vswitch.model.port import Kind, LinkModes
 from pyovn.vswitch.switch import Switch
 from pyovn.vswitchd.openvswitch.datapath import ModuleDatapath
 from pyovn.vswitchd.openvswitch.provider import NAME as MODULE
+
+ETHTOOL_REQUESTS, STATISTICS_READ = counter("netdev_get_ethtool"), counter("netdev_get_stats")
 
 _GET_ROUTE = 26
 _RTA_DST, _RTA_OIF = 1, 4
@@ -112,6 +115,7 @@ class Examiner:
             owner = owner_in(said) if kind is Kind.SYSTEM else ""
         except OSError:
             return None
+        STATISTICS_READ.count += 1
         counted = said.get(IFLA_STATS64, b"")
         counters = {key: struct.unpack_from("=Q", counted, 8 * at)[0] for key, at in _COUNTERS.items() if len(counted) >= 8 * at + 8}
         speed, duplex, modes = _link(name)
@@ -166,6 +170,7 @@ def _features(modes: int) -> int:
 
 def _ethtool(name: str, command: int, size: int) -> bytes:
     """The answer to an ethtool request, empty if the driver does not support it."""
+    ETHTOOL_REQUESTS.count += 1
     memory = array.array("B", struct.pack("=I", command) + bytes(size - 4))
     try:
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:

@@ -17,6 +17,7 @@ from functools import partial
 from operator import attrgetter
 from typing import Any, Protocol, TypeAlias
 
+from pyovn.core.coverage import counter
 from pyovn.core.fair_queue import RoundRobin
 from pyovn.core.machine import NEVER
 from pyovn.runtime.io.loop import Loop
@@ -24,6 +25,8 @@ from pyovn.runtime.linux.netdev import NetdevError
 from pyovn.vswitch.effects import Datagram, OffloadedFrame
 from pyovn.vswitch.model.ofproto import count_lost
 from pyovn.vswitch.switch import Switch
+
+BATCHES = counter("netdev_received")
 
 STAY_S = 0.01
 """Under continuous traffic, the loop's other tasks run only at this interval, because a turn costs as much as several packets."""
@@ -227,6 +230,7 @@ class Intake:
             if queue.lose is not None:
                 queue.lose(str(error))
             return
+        BATCHES.count += bool(queue.packets)
         self._heard.add(source)
         self._waiting.add(queue)
 

@@ -8,6 +8,7 @@ import os
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from pyovn.core.coverage import counter
 from pyovn.core.failure import LeftOut
 from pyovn.core.machine import NEVER
 from pyovn.daemons.real.program import Process
@@ -47,6 +48,8 @@ from pyovn.vswitchd.netdev_status import Survey
 from pyovn.vswitchd.provider import Provider, Surroundings
 from pyovn.vswitchd.rx import Intake
 from pyovn.vswitchd.shaping import remove_policer, shape
+
+ALL_PORTS_CHECKED = counter("ofproto_reinit_ports")
 
 log = logging.getLogger("bridge")
 
@@ -281,6 +284,7 @@ class SwitchTask:
         news = self._watch.news()
         if news == [] or self._provider is None:
             return
+        ALL_PORTS_CHECKED.count += news is None
         # Names and indexes only tell which ports to check. Both can be reused, so the provider decides whether a device is the same.
         keys = {key for reply in news or () for key in netdev.index_and_name(reply.body)}
         for name, device in list(self._devices.items()):

@@ -7,6 +7,7 @@ from collections import defaultdict
 from contextlib import suppress
 from functools import partial
 
+from pyovn.core.coverage import counter
 from pyovn.core.machine import NEVER
 from pyovn.runtime.linux import ingress_programs
 from pyovn.runtime.linux.netdev import LinkState
@@ -20,6 +21,8 @@ from pyovn.vswitchd.host_devices import HostDevices
 from pyovn.vswitchd.provider import Surroundings
 from pyovn.vswitchd.steering import link_protocols
 from pyovn.vswitchd.tunnel_sockets import TunnelSockets
+
+BATCHES = counter("netdev_sent")
 
 log = logging.getLogger("bridge")
 
@@ -94,6 +97,7 @@ class UserspaceProvider:
             else:
                 others.append(effect)
         unsent, devices = self._tunnels.send(datagrams) if datagrams else [], self._devices.open
+        BATCHES.count += len(frames) + bool(datagrams)
         for name, some in frames.items():
             unsent += map(Unsent, transmit(devices[name].io, some) if name in devices else some)
         for each in unsent:

@@ -2,19 +2,46 @@
 
 from __future__ import annotations
 
+import time
+from contextlib import closing
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from pyovn.core.coverage import ALL, Counter, counter
 from pyovn.core.management import CommandError
 from pyovn.daemons.real.coverage import Coverage
+from pyovn.runtime.io.loop import LONG_ITERATIONS, Loop
 from tests.ovsdb.reference import program
 from tests.runtime.processes import Place
 
 
 def test_there_is_one_counter_of_a_name() -> None:
     assert counter("test_only") is counter("test_only") is ALL.pop("test_only")
+
+
+def test_a_counter_includes_its_parts_once() -> None:
+    counter("test_part", "test_whole").count += 2
+    counter("test_part", "test_whole").count += 3
+    counter("test_whole").count += 1
+    counters = {name: ALL.pop(name) for name in ("test_part", "test_whole")}
+    assert [Coverage(0.0, counters).read(name) for name in counters] == ["5\n", "6\n"]
+
+
+def test_long_iterations_are_counted_and_long_waits_are_not(monkeypatch: pytest.MonkeyPatch) -> None:
+    now = [0.0]
+
+    def take(seconds: float) -> list[object]:
+        now[0] += seconds
+        return []
+
+    monkeypatch.setattr(time, "monotonic", lambda: now[0])
+    before, durations = LONG_ITERATIONS.count, [0.1, 2.0, 0.9, 1.5, 0.0]
+    with closing(Loop()) as loop, monkeypatch.context() as patch:
+        patch.setattr(loop, "_epoll", SimpleNamespace(poll=lambda _: take(100.0)))
+        loop.run(until=lambda: take(durations.pop(0)) or not durations)
+    assert LONG_ITERATIONS.count - before == 2
 
 
 Rise = tuple[float, int]

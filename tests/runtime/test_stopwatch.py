@@ -5,23 +5,26 @@ from __future__ import annotations
 import pytest
 
 from pyovn.core.management import CommandError, Commands
-from pyovn.daemons.real.stopwatch import Stopwatch, Stopwatches
+from pyovn.core.stopwatch import Stopwatch
+from pyovn.daemons.real.stopwatch import offer_stopwatches
 
 
 def test_figures_of_samples() -> None:
-    watch = Stopwatch()
+    watch = Stopwatch("loop")
     for ms in (2.0, 4.0, 1.0):
         watch.sample(ms)
-    assert watch.shown("loop").splitlines() == [
+    assert watch.shown().splitlines() == [
         "Statistics for 'loop'", "  Total samples: 3", "  Maximum: 4 msec", "  Minimum: 1 msec",
         "  95th percentile: 4.000000 msec", "  Short term average: 2.000000 msec", "  Long term average: 2.009800 msec",
     ]  # fmt: skip
 
 
 def test_commands() -> None:
-    watches, commands = Stopwatches("loop"), Commands()
-    watches.offer(commands)
-    with watches.timed("loop"):
+    watch, commands = Stopwatch("loop"), Commands()
+    with watch:
+        assert watch.clock is None
+    offer_stopwatches(commands, [watch, Stopwatch("other")])
+    with watch:
         pass
     assert "Total samples: 1" in str(commands.call("stopwatch/show", ["loop"]))
     commands.call("stopwatch/reset", [])

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from pyovn.controller.pinctrl.learning import find_neighbor, port_by_key
 from pyovn.controller.pinctrl.request import METADATA, OUTPORT, Request
+from pyovn.core.coverage import counter
 from pyovn.core.machine import NEVER
 from pyovn.openflow.fields import FIELDS
 from pyovn.openflow.message import PacketIn, Resume
@@ -16,6 +17,8 @@ from pyovn.packet.address import parse_mac
 from pyovn.query import Engine
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import PortOptions
+
+OVERFLOW = counter("pinctrl_drop_buffered_packets_map")
 
 WAIT_S = 10.0
 """Maximum seconds that a packet waits."""
@@ -53,6 +56,7 @@ def hold(buffers: Buffers, hop: Hop, packet: PacketIn, now: float) -> None:
     """Buffer a paused packet."""
     queue = buffers.setdefault(hop, Queue(now + WAIT_S))
     while len(buffers) > MAX_HOPS:
+        OVERFLOW.count += 1
         del buffers[next(iter(buffers))]
     depth = min(MIN_DEPTH * MAX_HOPS // len(buffers), MAX_DEPTH)
     queue.packets = [*queue.packets, packet][-depth:]

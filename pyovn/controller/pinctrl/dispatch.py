@@ -54,7 +54,7 @@ from pyovn.query import Engine
 
 log = logging.getLogger("pinctrl")
 
-PACKET_INS = counter("pinctrl_total_pin_pkts")
+PACKET_INS = counter("pinctrl_total_pin_pkts", "flow_extract")
 
 PACKETS_A_TURN = 32
 """So many packet-ins are served before further ones are read, and get their turn among those that wait."""

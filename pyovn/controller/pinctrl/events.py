@@ -9,10 +9,13 @@ from typing import NamedTuple
 
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.pinctrl.request import Request
+from pyovn.core.coverage import counter
 from pyovn.logical.actions.services import EVENT_OPTIONS, EVENTS
 from pyovn.ovsdb.operation import Insert, Operation
 from pyovn.query import Engine
 from pyovn.schemas import sb
+
+DROPPED = counter("pinctrl_drop_controller_event")
 
 LIMIT = 1000
 """Maximum number of different events that wait to be written."""
@@ -56,6 +59,7 @@ class Events:
         """Record an event; False if it is invalid."""
         event = read(request.payload)
         if event is None or len(self.waiting) >= LIMIT:
+            DROPPED.count += event is not None
             return False
         self.waiting[event] = None
         return True

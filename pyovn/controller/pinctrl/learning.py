@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from pyovn.controller.host.chassis import chassis_ref, set_keys
 from pyovn.controller.pinctrl.request import INPORT, METADATA, Request
+from pyovn.core.coverage import counter
 from pyovn.core.number import whole_number
 from pyovn.openflow.fields import FIELDS
 from pyovn.ovsdb.operation import Condition, Insert, Operation, Update, by_uuid
@@ -52,6 +53,11 @@ class Moved(NamedTuple):
 
 Thing = Neighbor | Station | Moved
 """A learned entry."""
+DROPPED = {
+    Neighbor: counter("pinctrl_drop_put_mac_binding"),
+    Station: counter("pinctrl_drop_put_fdb"),
+    Moved: counter("pinctrl_drop_put_vport_binding"),
+}
 
 BACKOFF_MS, MAX_BACKOFF_MS = 1000, 10_000
 """A virtual port can be claimed again only after a delay, which grows with each claim."""
@@ -99,7 +105,9 @@ def remember(waiting: dict[Thing, None], thing: Thing | None) -> None:
     waiting.pop(thing, None)
     waiting[thing] = None
     while len(waiting) > LIMIT:
-        del waiting[next(iter(waiting))]
+        oldest = next(iter(waiting))
+        DROPPED[type(oldest)].count += 1
+        del waiting[oldest]
 
 
 def port_by_key(db: Engine, datapath: int, key: int) -> sb.PortBinding | None:

@@ -53,8 +53,8 @@ class Coverage:
     def show(self, now: float) -> str:
         """The nonzero counters, and the number of the others."""
         self.turn(now)
-        risen = {name: each for name, each in self._counters.items() if each.count}
-        ranked = sorted(risen.values(), key=lambda each: (-each.count, each.name))
+        risen = {name: each for name, each in self._counters.items() if each.total}
+        ranked = sorted(risen.values(), key=lambda each: (-each.total, each.name))
         kind = crc32(" ".join(each.name for each in ranked).encode())
         lines = [f"Event coverage, avg rate over last: {INTERVAL_S:g} seconds, last minute, last hour,  hash={kind:08x}:"]
         lines += [_line(each, self._past.get(name) or Past()) for name, each in risen.items()]
@@ -64,7 +64,7 @@ class Coverage:
         """The total of one counter."""
         if name not in self._counters:
             raise CommandError("No such counter")
-        return f"{self._counters[name].count}\n"
+        return f"{self._counters[name].total}\n"
 
     def _sample(self, now: float) -> None:
         passed = int((now - self._sampled) / INTERVAL_S)
@@ -72,7 +72,7 @@ class Coverage:
         shares = min(passed, MINUTE * HOUR)
         for name, each in self._counters.items():
             past = self._past.setdefault(name, Past())
-            share, past.known = (each.count - past.known) / passed, each.count
+            share, past.known = (each.total - past.known) / passed, each.total
             for number in range(self._samples, self._samples + shares):
                 past.samples.append(share)
                 if (number + 1) % MINUTE == 0:
@@ -82,7 +82,7 @@ class Coverage:
 
 def _line(counter: Counter, past: Past) -> str:
     lately, minute, hour = past.samples[-1] / INTERVAL_S, sum(past.samples) / 60, sum(past.minutes) / 3600
-    return f"{counter.name:<24} {lately:5.1f}/sec {minute:9.3f}/sec {hour:13.4f}/sec   total: {counter.count}"
+    return f"{counter.name:<24} {lately:5.1f}/sec {minute:9.3f}/sec {hour:13.4f}/sec   total: {counter.total}"
 
 
 def offer_coverage(commands: Commands, loop: Loop) -> None:

@@ -26,6 +26,7 @@ from pyovn.core.machine import Machine
 from pyovn.core.management import Later
 from pyovn.core.paths import Paths, in_folder, ovs_paths, paths_of
 from pyovn.core.remote import OVSDB_PORT, RemoteError
+from pyovn.core.stopwatch import Stopwatch
 from pyovn.core.tls_settings import settings_from
 from pyovn.core.transport import ByteStream, StreamListener
 from pyovn.daemons.link import Link, listen_on
@@ -33,7 +34,7 @@ from pyovn.daemons.process import DaemonProcess, ProgramError, SwitchSession
 from pyovn.daemons.real import logging as vlog
 from pyovn.daemons.real.coverage import offer_coverage
 from pyovn.daemons.real.replay_options import tape_of
-from pyovn.daemons.real.stopwatch import Stopwatches, TimedTask
+from pyovn.daemons.real.stopwatch import TimedTask, offer_stopwatches
 from pyovn.daemons.real.unixctl import serve_commands, socket_file
 from pyovn.daemons.real.vlog_commands import offer_log_commands
 from pyovn.openflow.versions import OF15
@@ -108,11 +109,11 @@ class Process(DaemonProcess):
         """Tick `machine` when it is due and pass its effects to `carry`."""
         self.loop.add(Drive(machine, carry))
 
-    def add_timed(self, name: str, task: Task) -> None:
+    def add_timed(self, name: str, task: Task, *parts: Stopwatch) -> None:
         """See `DaemonProcess`."""
-        stopwatches = Stopwatches(name)
-        stopwatches.offer(self.commands)
-        self.loop.add(TimedTask(task, stopwatches, name))
+        whole = Stopwatch(name)
+        offer_stopwatches(self.commands, (whole, *parts))
+        self.loop.add(TimedTask(task, whole))
 
     def switch_session(self) -> SwitchSession:
         """See `DaemonProcess`. Few daemons need OpenFlow's modules."""

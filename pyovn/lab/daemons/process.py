@@ -13,6 +13,7 @@ from pyovn.core.loop import Task
 from pyovn.core.machine import NEVER
 from pyovn.core.paths import ovs_paths
 from pyovn.core.remote import OVSDB_PORT, Remote, RemoteError
+from pyovn.core.stopwatch import Stopwatch
 from pyovn.core.tls_settings import Identity
 from pyovn.core.transport import ByteStream, StreamUser
 from pyovn.daemons.process import DaemonProcess, SwitchSession
@@ -156,7 +157,7 @@ class LabProcess(DaemonProcess):
                 life.backoff_s = 0.0
                 self.loop.ring()
 
-    def add_timed(self, name: str, task: Task) -> None:
+    def add_timed(self, name: str, task: Task, *parts: Stopwatch) -> None:
         self.loop.add(task)
 
     def switch_session(self) -> SwitchSession:

@@ -40,6 +40,8 @@ Then = Callable[[Reply], None]
 log, connection_log = logging.getLogger("ovsdb_idl"), logging.getLogger("reconnect")
 
 TXN_SUCCESS, TXN_ERROR, TXN_TRY_AGAIN = counter("txn_success"), counter("txn_error"), counter("txn_try_again")
+TXN_INCOMPLETE = counter("txn_incomplete")
+TXN_BY_ERROR = {"not owner": counter("txn_not_locked"), "timed out": TXN_TRY_AGAIN}
 
 SERVER_COLUMNS = ["name", "model", "leader", "connected", "index"]
 
@@ -148,6 +150,7 @@ class Replica:
             return pending
         guarded = list(operations) if self.lock is None else [Assert(self.lock), *operations]
         self._ask_to_omit(operations)
+        TXN_INCOMPLETE.count += 1
         self._under_way[self._next_id] = (pending, guarded, len(guarded) - len(operations))
         self._request("transact", [self.name, *encodable_operations(guarded)])
         return pending
@@ -451,7 +454,7 @@ class Replica:
         elif reply.id in self._under_way:
             pending, operations, skipped = self._under_way[reply.id]
             _settle(pending, operations, reply, skipped=skipped)
-            (TXN_SUCCESS if pending.error is None else TXN_ERROR).count += 1
+            (TXN_SUCCESS if pending.error is None else TXN_BY_ERROR.get(pending.error.tag, TXN_ERROR)).count += 1
             del self._under_way[reply.id]
 
     def _hear(self, message: Notify) -> None:

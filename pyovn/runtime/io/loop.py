@@ -19,6 +19,8 @@ from pyovn.core.machine import NEVER, Machine
 from pyovn.runtime.io.replay import Player, Recorder
 
 WAKEUPS, ZERO_TIMEOUTS = counter("poll_wakeup"), counter("poll_zero_timeout")
+LONG_ITERATIONS = counter("long_poll_interval")
+LONG_ITERATION_S = 1.0
 
 MAX_WAIT_S = 3600.0
 READ_SIZE = 256 * 1024
@@ -40,6 +42,7 @@ class Loop:
         self.buffer = memoryview(bytearray(READ_SIZE))
         """Where its streams read to. A new one for each read would be mapped and unmapped, which costs five times the read."""
         self._running = True
+        self._woke_at = 0.0
         self._epoll = select.epoll()
         self._readers: dict[int, Callable[[], None]] = {}
         self._writers: dict[int, Callable[[], None]] = {}
@@ -95,7 +98,7 @@ class Loop:
         if self.player is not None:
             return self._play(self.player)
         end = self.now() + timeout_s
-        wait_s = 0.0
+        wait_s, self._woke_at = 0.0, time.monotonic()
         while self._running:
             WAKEUPS.count += 1
             if not wait_s:
@@ -163,7 +166,11 @@ class Loop:
     def _dispatch(self, wait_s: float) -> None:
         if self.recorder is not None:
             self.recorder.write("wait")
-        for fd, events in self._epoll.poll(wait_s):
+        if time.monotonic() - self._woke_at >= LONG_ITERATION_S:
+            LONG_ITERATIONS.count += 1
+        ready = self._epoll.poll(wait_s)
+        self._woke_at = time.monotonic()
+        for fd, events in ready:
             if self.recorder is not None:
                 self.recorder.stamp()
             if events & ~select.EPOLLOUT and (read := self._readers.get(fd)) is not None:

@@ -9,7 +9,19 @@ from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from typing import TypeAlias
 
-from pyovn.runtime.linux.netlink import DONE, DUMP, ERROR, REQUEST, SOL_NETLINK, attribute, attributes, error_in, message, messages_in
+from pyovn.runtime.linux.netlink import (
+    DONE,
+    DUMP,
+    ERROR,
+    OVERFLOWS,
+    REQUEST,
+    SOL_NETLINK,
+    attribute,
+    attributes,
+    error_in,
+    message,
+    messages_in,
+)
 from pyovn.runtime.linux.socket_buffers import set_buffer_size
 
 NETLINK_GENERIC = 16
@@ -81,6 +93,7 @@ class Channel:
             except OSError as error:
                 if error.errno != errno.ENOBUFS:
                     raise
+                OVERFLOWS.count += 1
                 overflow = error
                 continue
             for number, (kind, body) in messages_in(data):

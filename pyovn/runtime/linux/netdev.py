@@ -11,8 +11,11 @@ from array import array
 from contextlib import closing, suppress
 from dataclasses import dataclass
 
+from pyovn.core.coverage import counter
 from pyovn.runtime.linux import links
 from pyovn.runtime.linux.netlink import Netlink, attribute, attributes
+
+LINKS_READ, MACS_SET = counter("netdev_get_ifindex", "netdev_get_hwaddr"), counter("netdev_set_hwaddr")
 
 _SIOCGIFFLAGS, _SIOCSIFFLAGS = 0x8913, 0x8914
 _SIOCGIFMTU, _SIOCSIFMTU = 0x8921, 0x8922
@@ -42,6 +45,7 @@ class LinkState:
 
 def read_link(name: str) -> LinkState | None:
     """The state of the device `name`, None if it does not exist in this namespace."""
+    LINKS_READ.count += 1
     try:
         (ifindex,) = struct.unpack_from("i", _ioctl(_SIOCGIFINDEX, name), 16)
         (flags,) = struct.unpack_from("H", _ioctl(_SIOCGIFFLAGS, name), 16)
@@ -119,6 +123,7 @@ def set_up(name: str, up: bool = True) -> None:
 
 def set_mac(name: str, mac: str) -> None:
     """Set the Ethernet address (`aa:bb:cc:dd:ee:ff`)."""
+    MACS_SET.count += 1
     try:
         _ioctl(_SIOCSIFHWADDR, name, struct.pack("H6s", ARPHRD_ETHER, bytes.fromhex(mac.replace(":", ""))))
     except OSError as error:

@@ -12,6 +12,11 @@ import struct
 from collections import namedtuple
 from collections.abc import Iterator
 
+from pyovn.core.coverage import counter
+
+SENT, RECEIVED = counter("netlink_sent"), counter("netlink_received")
+OVERFLOWS, NOTIFICATIONS = counter("netlink_overflow"), counter("nln_changed")
+
 REQUEST, ACK, ECHO, REPLACE, EXCLUSIVE, CREATE, DUMP = 0x1, 0x4, 0x8, 0x100, 0x200, 0x400, 0x300
 """Flags of a request."""
 LINKS, NEIGHBORS, IPV4_ADDRESSES, IPV4_ROUTES, IPV4_RULES, IPV6_ADDRESSES, IPV6_ROUTES = 0x1, 0x4, 0x10, 0x40, 0x80, 0x100, 0x400
@@ -60,6 +65,7 @@ def attribute_spans(data: bytes, at: int, end: int) -> Iterator[tuple[int, int, 
 
 def messages_in(data: bytes) -> Iterator[tuple[int, Reply]]:
     """The messages in one datagram, each with the sequence number of its request."""
+    RECEIVED.count += 1
     at = 0
     while at + _HEADER.size <= len(data):
         size, kind, _, number, _ = _HEADER.unpack_from(data, at)
@@ -69,6 +75,7 @@ def messages_in(data: bytes) -> Iterator[tuple[int, Reply]]:
 
 def message(kind: int, flags: int, number: int, body: bytes) -> bytes:
     """A request with its header (struct nlmsghdr)."""
+    SENT.count += 1
     return _HEADER.pack(_HEADER.size + len(body), kind, flags, number, 0) + body
 
 
@@ -135,11 +142,11 @@ class Watch:
         while True:
             try:
                 news += (reply for _, reply in messages_in(self._sock.recv(65536)))
-            except BlockingIOError:
-                return news if is_complete else None
             except OSError as error:
                 if error.errno != errno.ENOBUFS:
+                    NOTIFICATIONS.count += len(news)
                     return news if is_complete else None
+                OVERFLOWS.count += 1
                 is_complete = False
 
     def close(self) -> None:

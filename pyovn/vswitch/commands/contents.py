@@ -13,6 +13,7 @@ from pyovn.vswitch.commands import (
     mac_tables,
     monitors,
     observing,
+    pmd_threads,
     refused,
     snooping,
     spanning_trees,
@@ -38,5 +39,6 @@ COMMANDS: tuple[Command, ...] = (
     *upkeep.COMMANDS,
     *features.COMMANDS,
     *snooping.COMMANDS,
+    *pmd_threads.COMMANDS,
     *refused.COMMANDS,
 )

@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain, islice
 
+from pyovn.core.coverage import counter
 from pyovn.openflow.text.action_text import format_actions
 from pyovn.openflow.text.match_text import format_match, parse_match
 from pyovn.vswitch.commands.command import Command, CommandRefused, bridge_of
@@ -21,6 +22,8 @@ from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.switch import Switch
 from pyovn.vswitch.text.datapath_actions import Words
 from pyovn.vswitch.text.megaflows import match_text, megaflow_text, ufid
+
+FLUSHED, FETCHED = counter("dpif_flow_flush"), counter("dpif_flow_get")
 
 LINES_PER_TURN = 100
 
@@ -109,6 +112,7 @@ def _named(switch: Switch, words: Sequence[str], now: float) -> Megaflow:
 
 def show_megaflow(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/get-flow [-m] [DATAPATH] ufid:UFID`."""
+    FETCHED.count += 1
     return "".join(_lines(switch, [_named(switch, words, now)], words, now, ", "))
 
 
@@ -132,6 +136,7 @@ def purge(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`dpctl/del-flows` and `revalidator/purge`: deletes all megaflows."""
     if words:
         asked_datapath(switch, words)
+    FLUSHED.count += 1
     invalidate_all(switch.ofproto.changes, removes=True)
     # Packets that are paused still find their points by id.
     switch.ofproto.recirc_points.clear()

@@ -8,7 +8,7 @@ from pyovn.packet.address import format_mac
 from pyovn.vswitch.commands.command import Command, CommandRefused, bridge_of, with_json
 from pyovn.vswitch.model import mac_learning
 from pyovn.vswitch.model.bridge import macs_of
-from pyovn.vswitch.model.changes import invalidate
+from pyovn.vswitch.model.changes import MAC_LEARNED, invalidate
 from pyovn.vswitch.model.mac_learning import Counts
 from pyovn.vswitch.switch import Switch
 
@@ -35,7 +35,7 @@ def flush_fdb(switch: Switch, words: list[str], now: float) -> str:
     """`fdb/flush [BRIDGE]`: deletes learned addresses, but not static ones."""
     for bridge in [bridge_of(switch, words[0])] if words else list(switch.ofproto.bridges.values()):
         mac_learning.flush(bridge.macs)
-        invalidate(switch.ofproto.changes, macs_of(bridge))
+        invalidate(switch.ofproto.changes, macs_of(bridge), MAC_LEARNED)
     return "table successfully flushed"
 
 
@@ -56,7 +56,7 @@ def add_address(switch: Switch, words: list[str], now: float) -> str:
         raise CommandRefused("no such port")
     old = bridge.macs.learned.get(key)
     mac_learning.tell(bridge.macs, key, port.number, now)
-    invalidate(switch.ofproto.changes, macs_of(bridge))
+    invalidate(switch.ofproto.changes, macs_of(bridge), MAC_LEARNED)
     if old is None or (old.is_static and old.port == port.number):
         return ""
     return f"Overriding already existing {'static' if old.is_static else 'dynamic'} entry on {old.port}\n"
@@ -69,7 +69,7 @@ def remove_address(switch: Switch, words: list[str], now: float) -> str:
     if found is None or not found.is_static:
         raise CommandRefused("could not find static mac entry")
     mac_learning.forget(bridge.macs, key)
-    invalidate(switch.ofproto.changes, macs_of(bridge))
+    invalidate(switch.ofproto.changes, macs_of(bridge), MAC_LEARNED)
     return ""
 
 

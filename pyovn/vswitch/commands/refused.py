@@ -12,8 +12,7 @@ SENTENCES = {
     "CFM is not supported: see bfd/show": "cfm/show cfm/set-fault",
     "LLDP is not supported": "lldp/neighbor autoattach/status autoattach/show-isid autoattach/statistics",
     "DPDK is not supported, and there are no PMD threads: see dpctl/show": (
-        "dpif-netdev/pmd-stats-show dpif-netdev/pmd-stats-clear dpif-netdev/pmd-rxq-show dpif-netdev/pmd-perf-show "
-        "dpif-netdev/pmd-perf-log-set dpif-netdev/pmd-rxq-rebalance dpif-netdev/pmd-sleep-show"
+        "dpif-netdev/pmd-stats-show dpif-netdev/pmd-stats-clear dpif-netdev/pmd-perf-log-set dpif-netdev/pmd-rxq-rebalance"
     ),
     "hardware offload is not supported: dpif/show-provider shows the datapath in use": "dpctl/offload-stats-show dpif/offload/show",
     "datapaths and their ports follow the database: use ovs-vsctl": "dpctl/add-dp dpctl/del-dp dpctl/add-if dpctl/del-if dpctl/set-if",

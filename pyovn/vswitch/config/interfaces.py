@@ -6,6 +6,7 @@ import logging
 from collections.abc import Container, Iterator
 from itertools import product
 
+from pyovn.core.coverage import Counter
 from pyovn.openflow import ports as of
 from pyovn.openflow.message import PortReason
 from pyovn.schemas.vswitch_settings import PortIds
@@ -16,7 +17,7 @@ from pyovn.vswitch.effects import CloseDevice, DeviceChanged, DeviceOpened, Exam
 from pyovn.vswitch.model import bonds, liveness, mac_learning, port_numbers
 from pyovn.vswitch.model.bonds import BondConfig
 from pyovn.vswitch.model.bridge import Bridge, has_rules, mac_of, port_of, ports_of
-from pyovn.vswitch.model.changes import invalidate
+from pyovn.vswitch.model.changes import MAC_LEARNED, PORT_TOGGLED, invalidate
 from pyovn.vswitch.model.ofproto import Ofproto, add_port, received_by, remove_port
 from pyovn.vswitch.model.port import BridgePort, Kind
 from pyovn.vswitch.model.qos import Qos, Service, police
@@ -208,10 +209,10 @@ def _add(applied: AppliedConfig, state: BridgeState, entry: PortState, port: Bri
     return True
 
 
-def port_turned(applied: AppliedConfig, bridge: Bridge, port: BridgePort) -> None:
+def port_turned(applied: AppliedConfig, bridge: Bridge, port: BridgePort, cause: Counter = PORT_TOGGLED) -> None:
     """BFD, LACP or a spanning tree has changed a port's state: megaflows, groups and bonds follow, and controllers are told."""
     for what in (ports_of(bridge), port_of(bridge, port.number), received_by(port)):
-        invalidate(applied.ofproto.changes, what)
+        invalidate(applied.ofproto.changes, what, cause)
     applied.ofproto.bonds.at = 0.0
     port_changed(applied.agent, bridge, port, PortReason.MODIFY)
 
@@ -346,5 +347,5 @@ def _leave(applied: AppliedConfig, state: BridgeState, entry: PortState) -> None
     for key, bridge in product(mac_learning.forget_port(state.bridge.macs, port.number), applied.ofproto.bridges.values()):
         if key in bridge.macs.learned and not bridge.macs.learned[key].is_static:
             mac_learning.forget(bridge.macs, key)
-            invalidate(applied.ofproto.changes, mac_of(bridge, *key))
+            invalidate(applied.ofproto.changes, mac_of(bridge, *key), MAC_LEARNED)
     port_changed(applied.agent, state.bridge, port, PortReason.DELETE)

@@ -16,7 +16,7 @@ from pyovn.vswitch.config.interfaces import port_turned
 from pyovn.vswitch.config.wanted import mac_number
 from pyovn.vswitch.model import mac_learning
 from pyovn.vswitch.model.bridge import mac_of
-from pyovn.vswitch.model.changes import invalidate
+from pyovn.vswitch.model.changes import MAC_LEARNED, RSTP_CHANGED, STP_CHANGED, invalidate
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.spanning_tree.rstp import Rstp
 from pyovn.vswitch.spanning_tree.stp import Stp
@@ -176,11 +176,11 @@ def _set_state(applied: AppliedConfig, state: BridgeState, port: BridgePort, new
     if new not in (None, State.LEARNING, State.FORWARDING):
         _flush(applied, state, port)
     applied.unreported[port.name] = None
-    port_turned(applied, state.bridge, port)
+    port_turned(applied, state.bridge, port, STP_CHANGED if protocol == "STP" else RSTP_CHANGED)
 
 
 def _flush(applied: AppliedConfig, state: BridgeState, port: BridgePort) -> None:
     macs = state.bridge.macs
     for key in list(macs.behind.get(port.number, ())):
         mac_learning.forget(macs, key)
-        invalidate(applied.ofproto.changes, mac_of(state.bridge, *key))
+        invalidate(applied.ofproto.changes, mac_of(state.bridge, *key), MAC_LEARNED)

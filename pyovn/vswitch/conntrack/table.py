@@ -24,7 +24,8 @@ from pyovn.vswitch.datapath.actions import Ct
 
 NEW, ESTABLISHED, RELATED, REPLY, INVALID, TRACKED, SNAT, DNAT = (1 << bit for bit in range(8))
 
-BAD_CHECKSUM = counter("conntrack_bad_checksum")
+INVALID_FLAGS = counter("conntrack_invalid_tcp_flags")
+BAD_CHECKSUM = counter("conntrack_bad_checksum", "conntrack_l4csum_err")
 """Also counts wrong lengths of UDP."""
 
 Visit: TypeAlias = tuple[CtEntry, bool, int]
@@ -100,7 +101,10 @@ def _validated(packet: Packet, protocol: int, *, is_known: bool) -> Segment | No
         if not is_intact(frame, addresses, layers.l4, layers.end, protocol):
             BAD_CHECKSUM.count += 1
             return None
-    return read_segment(new_segment(), frame, layers.l4, layers.end) if protocol == TCP else NO_SEGMENT
+    segment = read_segment(new_segment(), frame, layers.l4, layers.end) if protocol == TCP else NO_SEGMENT
+    if segment is None:
+        INVALID_FLAGS.count += 1
+    return segment
 
 
 def _find_again(tracker: Conntrack, key: Key, now: float) -> CtEntry | None:

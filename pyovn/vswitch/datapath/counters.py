@@ -29,6 +29,8 @@ def settle(ofproto: Ofproto) -> None:
         for tally in megaflow.tallies:
             tally.packets += packets
             tally.bytes += length
+        if megaflow.drops is not None:
+            megaflow.drops.count += packets
         for near, far in megaflow.patches:
             near.tx_packets += packets
             near.tx_bytes += length

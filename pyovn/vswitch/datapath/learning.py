@@ -5,7 +5,7 @@ from __future__ import annotations
 from pyovn.vswitch.datapath.megaflow import LearnAddress, LearnRule, Megaflow
 from pyovn.vswitch.model import mac_learning
 from pyovn.vswitch.model.bridge import mac_of
-from pyovn.vswitch.model.changes import invalidate
+from pyovn.vswitch.model.changes import MAC_LEARNED, invalidate
 from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.tables.lifetimes import is_learned, learn_rule, may_learn, shorten_timeouts
 
@@ -33,4 +33,4 @@ def _learn_address(ofproto: Ofproto, seen: LearnAddress, now: float) -> None:
     if seen.hold and mac_learning.hold(macs, *key, now):
         news = (*news, key)
     for changed in news:
-        invalidate(ofproto.changes, mac_of(seen.bridge, *changed))
+        invalidate(ofproto.changes, mac_of(seen.bridge, *changed), MAC_LEARNED)

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple, TypeAlias
 
+from pyovn.core.coverage import Counter
 from pyovn.openflow.message import FlowMod
 from pyovn.packet import slot
 from pyovn.packet.flow import Flow
@@ -91,6 +92,8 @@ class Megaflow:
     """The values that translation has put into slots: a slot, its value, the next slot, and so on."""
     version: int = 0
     """It agrees with the flows of this `Changes.version`."""
+    drops: Counter | None = None
+    """The counter of its packets, if it drops them."""
     origin: BridgePort | None = None
     """The port against whose share of the flow limit it counts."""
     packets: int = 0

@@ -42,7 +42,9 @@ MAX_RULES = 250
 PORT_SHARE = 4
 """A port may have this many megaflows for each free place in the table, so one port can fill at most 80 % of it."""
 
-CHECKED, MODIFIED, REMOVED = counter("megaflow_revalidated"), counter("megaflow_modified"), counter("megaflow_invalidated")
+CHECKED, REMOVED = counter("megaflow_revalidated"), counter("megaflow_invalidated")
+MODIFIED = counter("megaflow_modified", "dpif_flow_put")
+INSTALLED, DELETED = counter("dpif_flow_put"), counter("dpif_flow_del")
 
 
 def install(ofproto: Ofproto, megaflow: Megaflow, now: float) -> bool:
@@ -52,6 +54,7 @@ def install(ofproto: Ofproto, megaflow: Megaflow, now: float) -> bool:
     if rounds.by_port.get(megaflow.point.origin, 0) >= PORT_SHARE * room:
         return False
     _keep(ofproto, megaflow)
+    INSTALLED.count += not megaflow.point.is_packet_out
     rounds.schedule(now + rounds.interval_s)
     return True
 
@@ -80,8 +83,13 @@ def remove(ofproto: Ofproto, megaflows: Sequence[Megaflow]) -> None:
     """Delete megaflows, here and in the datapath."""
     for megaflow in megaflows:
         _forget(ofproto, megaflow)
-    credit(ofproto, ofproto.datapath.delete(megaflows))
+    _delete(ofproto, megaflows)
     _credit_last_packets(ofproto, megaflows)
+
+
+def _delete(ofproto: Ofproto, megaflows: Sequence[Megaflow]) -> None:
+    DELETED.count += sum(not megaflow.point.is_packet_out for megaflow in megaflows)
+    credit(ofproto, ofproto.datapath.delete(megaflows))
 
 
 def _credit_last_packets(ofproto: Ofproto, gone: Iterable[Megaflow]) -> None:
@@ -133,6 +141,8 @@ def advance(ofproto: Ofproto, now: float) -> None:
     if changes.revalidated == changes.version or remove_obsolete(ofproto):
         return
     if rounds.sweep is None:
+        while changes.causes:
+            changes.causes.pop().count += 1
         flows = changes.flows[0]
         changes.flows.append(FlowChanges())
         followers = (taken(list(route.followers)) for route in routes_through(changes, flows))
@@ -186,7 +196,7 @@ def _tell_datapath(ofproto: Ofproto, modified: list[tuple[Megaflow, Megaflow]], 
     MODIFIED.count += len(modified)
     REMOVED.count += len(deleted)
     if deleted:
-        credit(ofproto, ofproto.datapath.delete(deleted))
+        _delete(ofproto, deleted)
     if modified:
         credit(ofproto, ofproto.datapath.modify(modified))
     if deleted or modified:
@@ -209,7 +219,7 @@ def _reads_no_more(new: Megaflow, old: Megaflow) -> bool:
 
 
 def _has_same_effect(old: Megaflow, new: Megaflow) -> bool:
-    counted = (old.rules, old.missed, old.tallies, old.patches) == (new.rules, new.missed, new.tallies, new.patches)
+    counted = (old.rules, old.missed, old.tallies, old.patches, old.drops) == (new.rules, new.missed, new.tallies, new.patches, new.drops)
     return counted and (old.actions, old.policers, old.is_slow, old.learning) == (new.actions, new.policers, new.is_slow, new.learning)
 
 

@@ -32,6 +32,7 @@ SPARE_IDS = 10_000
 """The number of recent ids that stay although no megaflow has them: their packets may be in flight, or paused."""
 
 EXPIRED = counter("megaflow_expired")
+LIMIT_GREW, LIMIT_SCALED = counter("upcall_flow_limit_grew"), counter("upcall_flow_limit_scaled")
 
 
 def tick(ofproto: Ofproto, now: float) -> None:
@@ -142,10 +143,13 @@ def _end_round(ofproto: Ofproto, now: float) -> None:
     rounds.at = now + rounds.interval_s if megaflows else NEVER
     if rounds.requested > rounds.counted:
         rounds.schedule(now + min(rounds.duration_s, MAX_ROUND_S))
+    limit = rounds.limit
     if rounds.duration_s > MAX_ROUND_S:
         rounds.bearable = max(MIN_LIMIT, rounds.limit // 2, int(megaflows * MAX_ROUND_S / rounds.duration_s))
     elif 2 * rounds.duration_s < MAX_ROUND_S:
         rounds.bearable = min(rounds.bearable * 5 // 4, 1 << 32)
+    LIMIT_GREW.count += rounds.limit > limit
+    LIMIT_SCALED.count += rounds.limit < limit
 
 
 def _forget_ids(ofproto: Ofproto) -> Steps:

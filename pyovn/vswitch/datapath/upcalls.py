@@ -44,8 +44,11 @@ from pyovn.vswitch.tunnel.arrivals import accepts
 from pyovn.vswitch.xlate.packet_ins import Punt, metadata_of
 from pyovn.vswitch.xlate.translate import translate
 
-NO_PORT, NO_ID, UNKNOWN_OPTION = counter("upcall_no_port"), counter("upcall_unknown_id"), counter("upcall_unknown_tunnel_option")
-FLOW_LIMIT, SLOW_ACTIONS = counter("upcall_flow_limit_hit"), counter("upcall_slow_actions")
+NO_PORT = counter("upcall_no_port", "datapath_drop_upcall_error")
+NO_ID = counter("upcall_unknown_id", "drop_action_no_recirculation_context")
+UNKNOWN_OPTION = counter("upcall_unknown_tunnel_option", "drop_action_invalid_tunnel_metadata")
+PARSED, EXECUTED = counter("flow_extract"), counter("dpif_execute")
+FLOW_LIMIT, SLOW_ACTIONS = counter("upcall_flow_limit_hit"), counter("upcall_slow_actions", "dpif_execute_with_help")
 
 MAX_LINK_FRAMES = 8
 """Of more LACPDUs or BPDUs that one port receives in a turn, the latest are taken."""
@@ -53,6 +56,7 @@ MAX_LINK_FRAMES = 8
 
 def handle_upcall(ofproto: Ofproto, packet: DpPacket, now: float) -> None:
     """A miss gets a megaflow and its actions; the packet of a `Userspace` action goes where that says."""
+    PARSED.count += 1
     ingress = ingress_of(ofproto, packet)
     number = packet.userdata or packet.recirc_id
     found = ofproto.by_id.get(number) if number else None if ingress is None else ingress.point
@@ -108,6 +112,7 @@ def new_megaflow(ofproto: Ofproto, point: RecircPoint, flow: Flow, length: int, 
 def _follow(ofproto: Ofproto, megaflow: Megaflow, packet: DpPacket, now: float) -> None:
     count(ofproto, megaflow, len(packet.frame), now)
     learn(ofproto, megaflow, now)
+    EXECUTED.count += 1
     actions = (*map(Meter, megaflow.policers), *megaflow.actions)
     if (megaflow.is_slow and packet.port) or not ofproto.datapath.execute(packet, actions, now):
         execute_slowly(ofproto, packet, actions, now)
@@ -203,6 +208,7 @@ def packet_out(ofproto: Ofproto, state: FrozenState, packet: Packet, now: float)
     """Send a packet of a controller, or of the host, through the tables. Its megaflow is kept for others like it."""
     if state.bridge not in ofproto.bridges:
         return
+    PARSED.count += 1
     point = ofproto.packet_out_points.get(state) or RecircPoint(state, 0, is_packet_out=True)
     megaflow = find(ofproto, point, packet.flow) or new_megaflow(ofproto, point, packet.flow, packet.length, now)
     _follow(ofproto, megaflow, DpPacket(packet.frame, packet.flow), now)
@@ -212,10 +218,12 @@ def send_own(ofproto: Ofproto, now: float, port: BridgePort, frame: bytes, oam: 
     """Send a frame of the switch itself, bypassing the tables."""
     packet = DpPacket(frame, Packet(frame).flow)
     if port.kind.is_device:
+        EXECUTED.count += 1
         ofproto.datapath.execute(packet, (Output(port),), now)
     elif port.tunnel is not None and port.tunnel.remote:
         config = port.tunnel
         action = TunnelOutput(port, port.tunnel.remote, config.local or 0, config.family, config.out_key or 0, (), oam)
+        EXECUTED.count += 1
         ofproto.datapath.execute(packet, (action,), now)
     elif port.peer in ofproto.patches and (peer := ofproto.ingress_ports[port.peer]).port.peer == port.name:
         port.tx_packets, port.tx_bytes = port.tx_packets + 1, port.tx_bytes + len(frame)

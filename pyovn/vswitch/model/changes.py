@@ -12,10 +12,16 @@ from collections.abc import Hashable, Iterable
 from dataclasses import dataclass, field
 from typing import Any, Generic, TypeAlias, TypeVar
 
+from pyovn.core.coverage import Counter, counter
 from pyovn.openflow.match import Match
 from pyovn.packet import slot
 from pyovn.vswitch.model.bits import WIDTHS
 from pyovn.vswitch.model.classifier import Classifier, Partition
+
+RECONFIGURED, FLOWS_CHANGED, PORT_TOGGLED = counter("rev_reconfigure"), counter("rev_flow_table"), counter("rev_port_toggled")
+MAC_LEARNED, BOND_CHANGED = counter("rev_mac_learning"), counter("rev_bond")
+STP_CHANGED, RSTP_CHANGED = counter("rev_stp"), counter("rev_rstp")
+"""The causes of the revalidator's sweeps."""
 
 Follower = TypeVar("Follower")
 
@@ -76,13 +82,16 @@ class Changes(Generic[Follower]):
     """Grows with each change that concerns a megaflow."""
     revalidated: int = 0
     """All megaflows have followed the changes up to this version."""
+    causes: set[Counter] = field(default_factory=set)
+    """Why the next sweep is needed."""
 
 
-def invalidate(changes: Changes[Follower], what: Dependency, *, removes: bool = False) -> None:
+def invalidate(changes: Changes[Follower], what: Dependency, cause: Counter = RECONFIGURED, *, removes: bool = False) -> None:
     """Record a change of `what`; `removes`: its followers cannot be kept."""
     # Followers stay listed, so that a later change can still make them obsolete.
     if followers := changes.followers.get(what):
         (changes.obsolete if removes else changes.invalidated).update(followers)
+        changes.causes.add(cause)
         changes.version += 1
 
 
@@ -90,6 +99,7 @@ def invalidate_all(changes: Changes[Follower], *, removes: bool = False) -> None
     """Record a change that any megaflow may depend on; `removes`: none can be kept."""
     if changes.every:
         (changes.obsolete if removes else changes.invalidated).update(changes.every)
+        changes.causes.add(RECONFIGURED)
         changes.version += 1
 
 
@@ -104,6 +114,7 @@ def flows_changed(changes: Changes[Follower], new: FlowChanges) -> None:
                 pending.add((table, metadata), match)
             pending.version = changes.version = changes.version + 1
             pending.by_route.clear()
+            changes.causes.add(FLOWS_CHANGED)
 
 
 def routes_through(changes: Changes[Follower], flows: FlowChanges) -> dict[Route[Follower], None]:

@@ -10,7 +10,10 @@ import re
 from collections import Counter
 from itertools import count, filterfalse
 
+from pyovn.core.coverage import counter
 from pyovn.vswitch.model.port import BridgePort, Kind
+
+ADDED, DELETED = counter("dpif_port_add"), counter("dpif_port_del")
 
 FIRST_OF_BRIDGES = 100
 """The first number for the local ports of dummy bridges."""
@@ -38,6 +41,7 @@ class DatapathPorts:
         name = datapath_name(port)
         self._users[name] += 1
         if name not in self.numbers:
+            ADDED.count += 1
             taken = set(self.numbers.values())
             wanted = _number_in(name) if dummy else 0
             self.numbers[name] = wanted if wanted and wanted not in taken else next(filterfalse(taken.__contains__, count(1)))
@@ -49,6 +53,7 @@ class DatapathPorts:
         name = datapath_name(port)
         self._users[name] -= 1
         if not self._users[name]:
+            DELETED.count += 1
             del self._users[name], self.numbers[name]
 
 

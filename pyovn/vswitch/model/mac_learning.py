@@ -17,8 +17,8 @@ MAX_ADDRESSES = 8192
 HOLD_S = 5.0
 """After a gratuitous ARP, an address is not moved behind a bond for this many seconds, because the partner may return its own packets."""
 
-
-NOT_MOVED = counter("mac_learning_static_none_move")
+LEARNED, EXPIRED, EVICTED = counter("mac_learning_learned"), counter("mac_learning_expired"), counter("mac_learning_evicted")
+MOVED, NOT_MOVED = counter("mac_learning_moved"), counter("mac_learning_static_none_move")
 
 Key: TypeAlias = tuple[int, int]
 """VLAN and address."""
@@ -77,8 +77,10 @@ def learn(table: MacTable, vlan: int, address: int, port: int, *, now: float) ->
     table.behind.setdefault(port, {})[key] = None
     if old is not None:
         table.counts.moved += old.port != port
+        MOVED.count += old.port != port
         return (key,) if old.port != port else ()
     table.counts.learned += 1
+    LEARNED.count += 1
     return (key, *evicted)
 
 
@@ -123,6 +125,7 @@ def _make_room(table: MacTable) -> tuple[Key, ...]:
     oldest = next(iter(table.behind[fullest]))
     forget(table, oldest)
     table.counts.evicted += 1
+    EVICTED.count += 1
     return (oldest,)
 
 
@@ -138,6 +141,7 @@ def expire(table: MacTable, now: float) -> list[Key]:
     for key in silent:
         forget(table, key)
     table.counts.expired += len(silent)
+    EXPIRED.count += len(silent)
     over = [key for key, until in table.held.items() if until <= now]
     for key in over:
         del table.held[key]

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from pyovn.core.coverage import counter
 from pyovn.openflow.message import Band, MeterFlag
+
+DROPPED = counter("datapath_drop_meter")
 
 CONTROLLER_METER = 0xFFFFFFFE
 """The meter for all packet-ins that have none of their own."""
@@ -68,4 +71,6 @@ def admits(meter: MeterState, length: int, now: float) -> bool:
     exceeded.packets += 1
     exceeded.bytes += length
     # Only drop bands are supported; a band that marks packets lets them pass.
-    return exceeded.band.kind != 1
+    is_dropped = exceeded.band.kind == 1
+    DROPPED.count += is_dropped
+    return not is_dropped

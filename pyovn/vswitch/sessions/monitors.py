@@ -10,6 +10,7 @@ from functools import reduce
 from itertools import islice, repeat
 from operator import or_
 
+from pyovn.core.coverage import counter
 from pyovn.core.value import replace
 from pyovn.openflow import message as of
 from pyovn.openflow import ports
@@ -20,6 +21,8 @@ from pyovn.vswitch.model.rule import FlowChange, Rule, leads_to
 from pyovn.vswitch.sessions.session import Call, Handlers, Session
 from pyovn.vswitch.tables.flow_mods import is_within, select
 from pyovn.vswitch.tables.transaction import Steps
+
+PAUSED, RESUMED = counter("ofmonitor_pause"), counter("ofmonitor_resume")
 
 UPDATES_AT_ONCE = 100
 """The number of flows in one message."""
@@ -103,6 +106,7 @@ def pace(session: Session) -> bool:
     if session.held:
         session.tell(of.FlowMonitorReply(tuple(session.held.values())))
     pauses = session.held is None
+    (PAUSED if pauses else RESUMED).count += 1
     session.held = {} if pauses else None
     if session.channel.version >= OF14:
         session.tell(of.FlowMonitorReply((of.FlowUpdate(of.FlowEvent.PAUSED if pauses else of.FlowEvent.RESUMED),)))

@@ -30,7 +30,7 @@ MAX_WAITING = 16
 MAX_RELEASED, MAX_FLUSHED = 8, 200
 """So many waiting packet-ins are sent in one turn, and before the reply to a barrier."""
 
-OVERFLOW = counter("packet_in_overflow")
+OVERFLOW, UNSENT, PORT_UPDATES = counter("packet_in_overflow"), counter("connmgr_async_unsent"), counter("ofproto_update_port")
 
 
 def _hears(session: Session, masks: tuple[int, int], reason: int) -> bool:
@@ -66,15 +66,18 @@ def tell_packet_ins(agent: Agent, port: str | None = None) -> None:
     punts, agent.ofproto.packet_ins = agent.ofproto.packet_ins, []
     for punt in punts:
         assert isinstance(punt, Punt)
+        is_wanted = False
         for session in agent.sessions_of(punt.tell.bridge):
             reason = _reason_for(session, punt.tell.reason)
             if reason is None or session.controller_id != punt.tell.controller_id:
                 continue
+            is_wanted = True
             if not session.packet_ins and _has_room(agent, session):
                 session.tell(packet_in(punt, reason))
             elif dropped := session.packet_ins.append(port, (punt.tell.state.head, destination_of(punt.frame)), (port, punt, reason)):
                 OVERFLOW.count += 1
                 count_lost(agent.ofproto, _sender_of(agent, *dropped[:2]), 1)
+        UNSENT.count += not is_wanted
 
 
 def _sender_of(agent: Agent, port: str | None, punt: Punt) -> str | None:
@@ -114,6 +117,7 @@ def port_changed(agent: Agent, bridge: Bridge, port: BridgePort, reason: of.Port
     old, new = port.announced, describe_port(port)
     if reason is of.PortReason.MODIFY and old in (None, new):
         return
+    PORT_UPDATES.count += 1
     port.announced = _without_liveness(new) if reason is of.PortReason.ADD else new
     # OpenFlow 1.0 has no liveness.
     min_version = OF11 if reason is of.PortReason.MODIFY and old and _without_liveness(old) == _without_liveness(new) else OF10

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict, deque
 from collections.abc import Iterator
 
+from pyovn.core.coverage import counter
 from pyovn.openflow import message as of
 from pyovn.openflow import ports
 from pyovn.openflow.action import Group, Meter
@@ -19,6 +20,8 @@ from pyovn.vswitch.sessions.descriptions import asked_ports, describe_port, last
 from pyovn.vswitch.sessions.session import Call, Handlers
 from pyovn.vswitch.tables.flow_mods import select
 from pyovn.vswitch.tables.transaction import Steps
+
+QUEUE_REQUESTS, METERS_READ = counter("ofproto_queue_req"), counter("dpif_meter_get")
 
 AT_ONCE = 100
 """The number of flows per message, which must not exceed 64 KiB."""
@@ -111,6 +114,7 @@ def _queues(bridge: Bridge, message: of.QueueStatsRequest | of.QueueConfigReques
 
 def _queue_stats(call: Call, message: of.QueueStatsRequest) -> Message:
     """Only the kernel counts the packets of queues; `qos/show` asks it."""
+    QUEUE_REQUESTS.count += 1
     return of.QueueStatsReply(tuple(of.QueueStats(*each, NOT_COUNTED, NOT_COUNTED, NOT_COUNTED) for each in _queues(call.bridge, message)))
 
 
@@ -174,6 +178,7 @@ def _meter_config(call: Call, message: of.MeterConfigRequest) -> Message:
 def _meter_stats(call: Call, message: of.MeterStatsRequest) -> Message:
     told = []
     for number in _meter_numbers(call.bridge, message.meter_id):
+        METERS_READ.count += 1
         meter = call.bridge.meters[number]
         users = len(call.bridge.users.get(Meter(number), ()))
         seconds, nanoseconds = lasted(call.now - meter.created)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 
+from pyovn.core.coverage import counter
 from pyovn.core.machine import NEVER
 from pyovn.openflow.error import OpenFlowError
 from pyovn.openflow.message import FlowMod, RemovedReason
@@ -14,6 +15,8 @@ from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.model.rule import Rule
 from pyovn.vswitch.tables.flow_mods import change_flows, take_out
 from pyovn.vswitch.tables.transaction import Steps, Transaction, finish, start_timer
+
+EXPIRED = counter("ofproto_dpif_expired")
 
 
 def learn_rule(ofproto: Ofproto, bridge: Bridge, command: FlowMod, *, limit: int, now: float) -> None:
@@ -57,6 +60,7 @@ def expire_rules(ofproto: Ofproto, now: float) -> None:
     for bridge in ofproto.bridges.values():
         transaction = Transaction(ofproto, bridge, now)
         for rule in [rule for rule in bridge.timed if now >= rule.expires]:
+            EXPIRED.count += 1
             is_hard = rule.hard_timeout and now >= rule.modified + rule.hard_timeout
             take_out(transaction, rule, RemovedReason.HARD_TIMEOUT if is_hard else RemovedReason.IDLE_TIMEOUT)
         finish(transaction.run())

@@ -10,12 +10,15 @@ from collections import deque
 from collections.abc import Iterable, Iterator
 from typing import TypeAlias, TypeVar
 
+from pyovn.core.coverage import counter
 from pyovn.vswitch.model import classifier
 from pyovn.vswitch.model.bridge import Bridge, GroupEntry, cookie_of, group_of, meter_of, table_of
-from pyovn.vswitch.model.changes import FlowChanges, flows_changed, invalidate, unlist
+from pyovn.vswitch.model.changes import FLOWS_CHANGED, FlowChanges, flows_changed, invalidate, unlist
 from pyovn.vswitch.model.meters import MeterState
 from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.model.rule import GONE, FlowChange, LearnedFlows, Rule, Visibility
+
+METERS_SET, METERS_DELETED = counter("dpif_meter_set"), counter("dpif_meter_del")
 
 T = TypeVar("T")
 
@@ -129,13 +132,14 @@ class Transaction:
         flows_changed(changes, self._touched)
         self.ofproto.segments.forget(self._touched)
         for cookie in self._cookies & bridge.counted_cookies:
-            invalidate(changes, cookie_of(bridge, cookie))
+            invalidate(changes, cookie_of(bridge, cookie), FLOWS_CHANGED)
         for number, group in self.groups.items():
             _place(bridge.groups, number, group)
-            invalidate(changes, group_of(bridge, number))
+            invalidate(changes, group_of(bridge, number), FLOWS_CHANGED)
         for number, meter in self.meters.items():
             _place(bridge.meters, number, meter)
-            invalidate(changes, meter_of(bridge, number))
+            (METERS_DELETED if meter is None else METERS_SET).count += 1
+            invalidate(changes, meter_of(bridge, number), FLOWS_CHANGED)
         bridge.journal += self.journal
         bridge.unused |= self._unused
         self.journal.clear()

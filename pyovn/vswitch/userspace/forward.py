@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from pyovn.core.coverage import counter
 from pyovn.packet import slot
 from pyovn.packet.fragmentation import fragment
 from pyovn.packet.gro import coalesce
@@ -47,6 +48,9 @@ from pyovn.vswitch.userspace.exact_match import Trail
 from pyovn.vswitch.userspace.headers import exact_key
 from pyovn.vswitch.userspace.state import DatapathState, PortCache
 
+RUNTS, TOO_DEEP = counter("datapath_drop_rx_invalid_packet"), counter("datapath_drop_recirc_error")
+BAD_TUNNEL_OPTIONS, CONGESTED = counter("drop_action_invalid_tunnel_metadata"), counter("drop_action_congestion")
+
 MAX_RECIRC_DEPTH = 32
 """Maximum number of recirculations of a packet before it is dropped."""
 
@@ -63,6 +67,7 @@ def receive_frame(dp: DatapathState, interface: str, frame: bytes, now: float, o
         port.rx_dropped += 1
         return
     if len(frame) < MIN_FRAME or (offload is not None and offload.kind and is_cut_fine(frame, offload)):
+        RUNTS.count += 1
         port.rx_errors += 1
         return
     if port.policers and not all(admits(policer, len(frame), now) for policer in port.policers):
@@ -139,6 +144,7 @@ def _receive_inner(dp: DatapathState, datagram: Datagram, arrival: Arrival, fram
     port, got = arrival.port, arrival.got
     ingress = dp.ports[port.name]
     if len(frame) < MIN_FRAME:
+        RUNTS.count += 1
         port.rx_errors += 1
         return
     key = exact_key(frame) if arrival.is_steady else b""
@@ -160,7 +166,9 @@ def _receive_inner(dp: DatapathState, datagram: Datagram, arrival: Arrival, fram
     flow = packet.flow
     encap.write_fields(flow, got, family=datagram.family, remote=datagram.remote, local=datagram.local)
     flow[slot.TUN_TOS], flow[slot.TUN_TTL] = datagram.tos, datagram.ttl
-    if not encap.write_options(flow, got, arrival.bridge.tlv.values()) or not encap.take_congestion(flow, datagram.tos):
+    has_valid_options = encap.write_options(flow, got, arrival.bridge.tlv.values())
+    if not has_valid_options or not encap.take_congestion(flow, datagram.tos):
+        (CONGESTED if has_valid_options else BAD_TUNNEL_OPTIONS).count += 1
         port.rx_dropped += 1
         return
     port.rx_packets += 1
@@ -181,6 +189,7 @@ def _by_megaflows(dp: DatapathState, ingress: PortCache, packet: Packet, key: by
 def enter(dp: DatapathState, point: RecircPoint, packet: Packet, now: float, depth: int = 0) -> None:
     """Find or make the megaflow of a packet at a point, and follow it."""
     if depth > MAX_RECIRC_DEPTH:
+        TOO_DEEP.count += 1
         return
     ofproto, length = dp.ofproto, packet.length
     megaflow = find(ofproto, point, packet.flow)

@@ -11,7 +11,7 @@ from pyovn.vswitch.model.bits import terms_of
 from pyovn.vswitch.model.frozen_state import FROM_THE_START
 from pyovn.vswitch.model.ofproto import Ofproto, received_by
 from pyovn.vswitch.xlate import actions
-from pyovn.vswitch.xlate.context import Xlate, begin, depend
+from pyovn.vswitch.xlate.context import Excess, Xlate, begin, depend
 from pyovn.vswitch.xlate.ingress import is_discarded, to_protocol
 from pyovn.vswitch.xlate.output import arrive
 from pyovn.vswitch.xlate.pipeline import PERFORM, run
@@ -21,6 +21,12 @@ from pyovn.vswitch.xlate.tracking import note_if_new
 assert actions.__name__ and PERFORM, "the actions are registered when their module is imported"
 
 TRANSLATIONS = counter("xlate_actions")
+DROPS = {
+    None: counter("drop_action_of_pipeline"),
+    Excess.DEPTH: counter("drop_action_recursion_too_deep"),
+    Excess.RESUBMITS: counter("drop_action_too_many_resubmit"),
+    Excess.STACK: counter("drop_action_stack_too_deep"),
+}
 
 
 def translate(ofproto: Ofproto, point: RecircPoint, flow: Flow, *, explain: bool = False) -> tuple[Megaflow, Xlate]:
@@ -33,14 +39,16 @@ def translate(ofproto: Ofproto, point: RecircPoint, flow: Flow, *, explain: bool
     port = None if point.recirc_id else point.origin
     if port is not None:
         depend(xlate, received_by(port))
-    if port is None or not (port.is_deaf or to_protocol(xlate, port) or is_discarded(xlate, port)):
+    is_admitted = port is None or not (port.is_deaf or to_protocol(xlate, port) or is_discarded(xlate, port))
+    if is_admitted:
         if point.state.todo is FROM_THE_START:
             arrive(xlate)
         if point.state.was_committed:
             note_if_new(xlate)
         run(xlate)
-        if ofproto.observers.by_name and not explain:
-            observe(xlate)
+    drops = DROPS[xlate.failed] if xlate.failed or not xlate.actions else None
+    if is_admitted and ofproto.observers.by_name and not explain:
+        observe(xlate)
     megaflow = Megaflow(
         point,
         flow.copy(),
@@ -57,5 +65,6 @@ def translate(ofproto: Ofproto, point: RecircPoint, flow: Flow, *, explain: bool
         tuple(xlate.missed),
         tuple(xlate.writes),
         ofproto.changes.version,
+        drops,
     )
     return megaflow, xlate

@@ -42,7 +42,8 @@ from pyovn.vswitchd.ebpf.tunnels import Tunnels
 
 log = logging.getLogger("bridge")
 
-TABLE_FULL, STALE, REFUSED = counter("ebpf_flow_table_full"), counter("ebpf_drop_stale_upcall"), counter("ebpf_drop_execute_refused")
+TABLE_FULL, STALE = counter("ebpf_flow_table_full", "dpif_flow_put_error"), counter("ebpf_drop_stale_upcall")
+REFUSED = counter("ebpf_drop_execute_refused", "dpif_execute_error")
 NARROWED = counter("ebpf_flow_narrowed")
 RESERVED_MASKS, MAX_NARROWED = 32, 4096
 _DUMPED_AT_ONCE, _COUNTED_AT_ONCE = 200, 2000

@@ -29,6 +29,16 @@ from pyovn.vswitchd.provider import Surroundings, tunnel_name
 from pyovn.vswitchd.rx import URGENT
 from pyovn.vswitchd.takeover import Takeover
 
+_PART_OF = {
+    Reason.DROP_RUNT: ("datapath_drop_rx_invalid_packet",),
+    Reason.DROP_NO_PORT: ("datapath_drop_invalid_port",),
+    Reason.DROP_METER: ("datapath_drop_meter",),
+    Reason.DROP_CONNTRACK_FULL: ("conntrack_full",),
+    Reason.CONNTRACK_BAD_CHECKSUM: ("conntrack_l4csum_err",),
+}
+"""Open vSwitch's counters for the same events."""
+_COUNTERS = {reason: counter(f"ebpf_{reason.name.lower()}", *_PART_OF.get(reason, ())) for reason in Reason}
+
 log = logging.getLogger("bridge")
 
 TURN_S, PATH_MTU_S = 1.0, 10.0
@@ -158,8 +168,7 @@ class EbpfProvider:
     def _count(self) -> None:
         before, self._counted = self._counted, {reason: self._counters[reason].value for reason in Reason}
         news = {reason for reason in Reason if self._counted[reason] != before[reason]}
-        for reason in Reason:
-            ours = counter(f"ebpf_{reason.name.lower()}")
+        for reason, ours in _COUNTERS.items():
             if reason in _FIRST_WARNINGS and reason in news and not ours.count:
                 log.warning(_FIRST_WARNINGS[reason])
             ours.count += self._counted[reason] - before[reason]

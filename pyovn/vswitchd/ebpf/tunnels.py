@@ -37,7 +37,7 @@ from pyovn.vswitchd.tunnel_sockets import TunnelSockets
 
 log = logging.getLogger("bridge")
 
-INVALID = counter("ebpf_drop_invalid_datagram")
+INVALID = counter("ebpf_drop_invalid_datagram", "datapath_drop_tunnel_pop_error")
 
 
 class Tunnels:

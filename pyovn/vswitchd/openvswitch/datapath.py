@@ -43,7 +43,7 @@ _VPORT_STATS = struct.Struct("=8Q")
 _MIN_FRAME = 14
 SHARED_SOCKETS = 16
 MAX_PORTS = 0xFFFF
-UNSENT = counter("datapath_execute_refused")
+UNSENT = counter("datapath_execute_refused", "dpif_execute_error")
 
 
 class Received(NamedTuple):

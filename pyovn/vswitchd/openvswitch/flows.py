@@ -26,7 +26,7 @@ _MAGIC = b"pyo"
 _STATS, _USED = struct.Struct("=QQ"), struct.Struct("=Q")
 _ONLY_STATS = u32(FlowAttr.UFID_FLAGS, uapi.UFID_F_OMIT_ALL)
 IN_A_TURN = 2000
-REFUSED = counter("datapath_flow_refused")
+REFUSED = counter("datapath_flow_refused", "dpif_flow_put_error")
 _TEMPORARY = (errno.ENOMEM, errno.ENOBUFS, errno.EAGAIN, errno.EINTR)
 """After these errors, the same request can succeed later."""
 

@@ -14,7 +14,7 @@ from struct import Struct
 from pyovn.packet.destination import destination_of
 from pyovn.runtime.linux import batch, netdev
 from pyovn.runtime.linux.genetlink import open_socket
-from pyovn.runtime.linux.netlink import SOL_NETLINK, attributes
+from pyovn.runtime.linux.netlink import RECEIVED, SOL_NETLINK, attributes
 from pyovn.vswitchd.openvswitch.uapi import Key, PacketAttr, Tunnel
 
 MAX_READ = 4 * batch.NUMBER
@@ -44,6 +44,7 @@ class UpcallSocket:
             messages += [message for _, message, _ in some]
             if len(some) < batch.NUMBER:
                 break
+        RECEIVED.count += len(messages)
         return messages
 
     def dropped(self) -> int:
