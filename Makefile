@@ -10,10 +10,11 @@ TESTS ?= tests
 COMPILED_TESTS := tests/ovsdb tests/query tests/northd tests/runtime
 WORKERS ?= 2
 KERNELS ?= 6.1 6.12
+LOCK := requirements-dev.txt
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: demo test test-long test-kernels test-migration test-uplinks test-clients deb deb-tools check check-compiled compiled pure lint tidy system bench simulate clean
+.PHONY: demo test coverage lock test-long test-kernels test-migration test-uplinks test-clients deb deb-tools check check-compiled compiled pure lint tidy system bench simulate clean
 
 # The demo needs only msgspec, so the first time it plays while the package is installed.
 demo:
@@ -26,6 +27,10 @@ demo:
 
 test: $(VENV)/.developing system
 	$(PYTEST) $(TESTS) -m 'not long'
+
+# The lines and branches that the tests of `make test` run in pytest's processes; daemons that they start are not measured.
+coverage: $(VENV)/.developing system
+	$(PYTEST) $(TESTS) -m 'not long' --cov --cov-report=term:skip-covered --cov-report=html
 
 # Networks of real processes, more seeds and the slower comparisons with Open vSwitch; tests/schedule.py says which.
 test-long: $(VENV)/.developing system
@@ -109,9 +114,17 @@ $(VENV)/.installed: pyproject.toml setup.py launchers/launcher.sh | $(VENV)/bin/
 	sh -c '$(BIN)/python -m pip --version >/dev/null 2>&1 && exec $(BIN)/python -m pip install -q --disable-pip-version-check -e . || exec $(PYTHON) -m pip --python $(BIN)/python install -q --disable-pip-version-check -e .'
 	@touch $@
 
-$(VENV)/.developing: pyproject.toml setup.py launchers/launcher.sh | $(VENV)/bin/python
-	sh -c '$(BIN)/python -m pip --version >/dev/null 2>&1 && exec $(BIN)/python -m pip install -q --disable-pip-version-check -e ".[dev]" || exec $(PYTHON) -m pip --python $(BIN)/python install -q --disable-pip-version-check -e ".[dev]"'
+$(VENV)/.developing: $(LOCK) pyproject.toml setup.py launchers/launcher.sh | $(VENV)/bin/python
+	sh -c '$(BIN)/python -m pip --version >/dev/null 2>&1 && exec $(BIN)/python -m pip install -q --disable-pip-version-check -c $(LOCK) -e ".[dev]" || exec $(PYTHON) -m pip --python $(BIN)/python install -q --disable-pip-version-check -c $(LOCK) -e ".[dev]"'
 	@touch $@ $(VENV)/.installed
 
+# Locks the newest versions that pyproject.toml allows. Run it with the oldest supported Python.
+lock:
+	$(PYTHON) -m venv --clear build/lock
+	build/lock/bin/python -m pip install -q --disable-pip-version-check --upgrade -c debian/requirements.txt -e ".[dev]"
+	{ echo '# The versions that `make` installs for development. `make lock` writes this file.'; \
+	  build/lock/bin/python -m pip freeze --all --exclude pip --exclude-editable; } >build/lock/versions
+	mv build/lock/versions $(LOCK)
+
 clean: pure
-	rm -rf $(VENV) dist *.egg-info tools/build tools/*.egg-info .mypy_cache .ruff_cache .pytest_cache .hypothesis
+	rm -rf $(VENV) dist *.egg-info tools/build tools/*.egg-info .mypy_cache .ruff_cache .pytest_cache .hypothesis .coverage

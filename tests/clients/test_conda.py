@@ -12,11 +12,23 @@ from tests.integration.test_environments import run_network
 ROOT = Path(__file__).parents[2]
 
 
-@pytest.mark.skipif(not shutil.which("micromamba"), reason="needs micromamba, for Python from conda-forge")
-def test_network_runs_on_the_newest_python(tmp_path):
+pytestmark = pytest.mark.skipif(not shutil.which("micromamba"), reason="needs micromamba, for Python from conda-forge")
+
+
+@pytest.fixture(scope="module")
+def prefix(tmp_path_factory):
+    made = tmp_path_factory.mktemp("python") / "conda"
+    subprocess.run(["micromamba", "create", "-qy", "-p", made, "-c", "conda-forge", "python", "pip"], check=True)
+    return made
+
+
+def test_locked_tools_fit_the_newest_python(prefix):
+    subprocess.run([prefix / "bin/python", "-m", "pip", "install", "-q", "--dry-run", "-r", ROOT / "requirements-dev.txt"], check=True)
+
+
+def test_network_runs_on_the_newest_python(prefix, tmp_path):
     need("unshare")
-    prefix, source = tmp_path / "conda", tmp_path / "source"
-    subprocess.run(["micromamba", "create", "-qy", "-p", prefix, "-c", "conda-forge", "python", "pip"], check=True)
+    source = tmp_path / "source"
     # pip builds in the source directory.
     shutil.copytree(ROOT, source, ignore=shutil.ignore_patterns(".*", "__pycache__", "*.so", "*.egg-info", "build", "dist", "tests"))
     subprocess.run([prefix / "bin/python", "-m", "pip", "install", "-q", source], check=True)
