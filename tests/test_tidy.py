@@ -27,7 +27,7 @@ LAYERS = (
     ("openflow",), ("logical",),
     ("northd", "controller", "vswitch", "trace", "interconnect", "vtep", "ipsec"), ("reach",), ("why", "picture"),
     ("map", "observe", "doctor"),
-    ("cli",), ("daemons", "containers"), ("lab", "vswitchd"), ("programs",), ("forwards", "manual", "pytest_plugin"),
+    ("cli", "monitoring"), ("daemons", "containers"), ("lab", "vswitchd"), ("programs",), ("forwards", "manual", "pytest_plugin"),
 )  # fmt: skip
 """The lowest first; a package imports those of earlier rows and itself, but no other of its own row.
 The one exception: `pyovn.forward` and `forwards/modules.py` name earlier import paths' targets in any row, and import them when used."""

@@ -111,13 +111,19 @@ def local_northd(node: Node) -> Finding | None:
     return Finding("ovn-northd is paused", status.strip(), "ovn-appctl -t ovn-northd resume") if "paused" in status else None
 
 
-def certificates(node: Node) -> Iterator[Finding]:
-    """The certificates of the local daemons, and of their certificate authority."""
+def certificate_ends(node: Node) -> Iterator[tuple[str, str, int]]:
+    """The certificate files of the local daemons and of their certificate authority, each with its end as text and as a Unix time."""
     users = [("ovn-controller", SWITCH)] * node.is_host + [("ovnnb_db", NORTHBOUND), ("ovnsb_db", SOUTHBOUND)] * node.has_northbound_server
     files = (path for daemon, database in users for option, path in node.tls_files(daemon, database).items() if option != "private-key")
     for path in sorted(set(files) - {"none"}):
         end = node.system.run("openssl", "x509", "-noout", "-enddate", "-in", path).strip().partition("=")[2]
-        days = (calendar.timegm(datetime.strptime(end, "%b %d %H:%M:%S %Y GMT").timetuple()) - node.system.now()) / DAY_S
+        yield path, end, calendar.timegm(datetime.strptime(end, "%b %d %H:%M:%S %Y GMT").timetuple())
+
+
+def certificates(node: Node) -> Iterator[Finding]:
+    """No certificate expires soon."""
+    for path, end, end_s in certificate_ends(node):
+        days = (end_s - node.system.now()) / DAY_S
         if days * DAY_S < EXPIRY_WARNING_S:
             problem = f"the certificate {path} " + (f"expires in {int(days)} days" if days > 0 else "has expired")
             yield Finding(problem, f"it is valid until {end}", "ovn-ctl renew-central  # and then on each host: ovn-ctl renew-host")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import importlib
 from collections.abc import Iterator, Mapping
 
-from pyovn.cli import detrace, doctor, inspection, observe, ovn_debug, ovsdb_tool, trace
+from pyovn.cli import detrace, doctor, inspection, metrics, observe, ovn_debug, ovsdb_tool, trace
 from pyovn.cli.ctl.grammar import global_options
 from pyovn.cli.ctl.program import Program as CtlProgram
 from pyovn.cli.ctl.usage import GLOBAL_HELP, option_words
@@ -82,7 +82,9 @@ DAEMONS: Mapping[Program, str] = {
 CTL = ("nbctl", "sbctl", "icnbctl", "icsbctl", "vsctl", "vtepctl")
 """The packages of programs that edit a database."""
 
-_PYOVN_PAGES = "See pyovn-why(1), pyovn-check(1), pyovn-problems(1), pyovn-preview(1), pyovn-doctor(1) and pyovn-observe(1)."
+_PYOVN_PAGES = (
+    "See pyovn-why(1), pyovn-check(1), pyovn-problems(1), pyovn-preview(1), pyovn-doctor(1), pyovn-observe(1) and pyovn-metrics(1)."
+)
 
 
 def pages() -> Iterator[Page]:
@@ -102,6 +104,7 @@ def pages() -> Iterator[Page]:
     yield Page("pyovn-preview", 1, "shows the effect of a change without committing it", (Example(inspection.PREVIEW_USAGE),))
     yield Page("pyovn-doctor", 1, "finds the faults of a host or central node", (Example(doctor.USAGE),))
     yield Page("pyovn-observe", 1, "prints a host's drops and new connections as they happen", (Example(observe.USAGE),))
+    yield Page("pyovn-metrics", 1, "prints or serves the Prometheus metrics of a host or central node", (Example(metrics.USAGE),))
     yield Page("pyovn-check", 1, "checks a network against a file of expectations", (Example(check.USAGE), Paragraph("See pyovn-why(1).")))
     yield Page("ovn-ctl", 8, "starts, stops and watches the daemons of a central node or host", (Example(ovn_ctl.HELP),))
     yield Page("ovn-cni", 8, "attaches containers to logical switches", (Example(plugin.USAGE),))

@@ -14,6 +14,8 @@ from pyovn.ovsdb.store import Store
 from pyovn.picture.picture import Picture
 from pyovn.schemas import nb, sb, vswitch
 
+CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
+
 Labels = Mapping[str, str]
 Samples = Iterable[tuple[Labels, float]]
 
@@ -36,48 +38,60 @@ TRAFFIC = {
 
 def metrics(stores: Mapping[str, Store], network: Picture) -> str:
     """All figures; `stores` are databases by name: the northbound, the southbound, and that of this host."""
-    found = [Metric(
-        "ovn_database_connected", "gauge", "Whether the database can be reached.",
-        [({"database": name}, store.connected) for name, store in stores.items()],
-    )]  # fmt: skip
+    found = [connections({name: store.connected for name, store in stores.items()})]
     readers = {"OVN_Northbound": _northbound, "OVN_Southbound": _southbound, "Open_vSwitch": _traffic}
     for name, store in stores.items():
         found += readers[name](store) if store.synced else []
     found += _network(network)
-    return "".join(line for metric in found for line in _lines(metric))
+    return exposition(found)
 
 
 def _northbound(store: Store) -> Iterator[Metric]:
-    for row in store.rows(nb.NBGlobal).values():
-        steps = {"northbound": row.nb_cfg, "southbound": row.sb_cfg, "hosts": row.hv_cfg}
-        text = "The latest configuration number at that stage; see ovn-nbctl --wait=hv sync."
-        yield Metric("ovn_configuration_number", "gauge", text, [({"at": place}, number) for place, number in steps.items()])
+    return (configuration_numbers(row.nb_cfg, row.sb_cfg, row.hv_cfg) for row in store.rows(nb.NBGlobal).values())
 
 
 def _southbound(store: Store) -> Iterator[Metric]:
-    private = {row.name: row for row in store.rows(sb.ChassisPrivate).values()}
     hosts = sorted(store.rows(sb.Chassis).values(), key=lambda row: row.name)
+    names = {row.name for row in hosts}
     bound = Counter(row.chassis for row in store.rows(sb.PortBinding).values() if row.chassis and not row.type)
-    reports = [({"chassis": row.name}, private[row.name]) for row in hosts if row.name in private]
     yield Metric("ovn_chassis_info", "gauge", "The hosts.", [({"chassis": row.name, "hostname": row.hostname}, 1) for row in hosts])
     ports = [({"chassis": row.name}, bound[row.uuid]) for row in hosts]
     yield Metric("ovn_chassis_ports", "gauge", "VMs and containers on the host.", ports)
-    text = "The number of the configuration that the host has applied."
-    yield Metric("ovn_chassis_configuration_number", "gauge", text, [(labels, row.nb_cfg) for labels, row in reports])
-    text = "When the host applied it."
-    stamps = [(labels, row.nb_cfg_timestamp / 1000) for labels, row in reports if row.nb_cfg_timestamp]
-    yield Metric("ovn_chassis_configuration_timestamp_seconds", "gauge", text, stamps)
+    reports = store.rows(sb.ChassisPrivate).values()
+    yield from host_progress({row.name: (row.nb_cfg, row.nb_cfg_timestamp) for row in reports if row.name in names})
 
 
 def _traffic(store: Store) -> Iterator[Metric]:
-    """The traffic of this host's interfaces; `port` is the logical port, if there is one."""
-    rows = sorted(store.rows(vswitch.Interface).values(), key=lambda row: row.name)
+    return traffic({row.name: (row.external_ids, row.statistics) for row in store.rows(vswitch.Interface).values()})
+
+
+def connections(is_connected: Mapping[str, bool]) -> Metric:
+    """From the names of databases."""
+    samples = [({"database": name}, value) for name, value in is_connected.items()]
+    return Metric("ovn_database_connected", "gauge", "Whether the database can be reached.", samples)
+
+
+def configuration_numbers(nb_cfg: int, sb_cfg: int, hv_cfg: int) -> Metric:
+    """From the columns of NB_Global."""
+    samples = [({"at": place}, number) for place, number in (("northbound", nb_cfg), ("southbound", sb_cfg), ("hosts", hv_cfg))]
+    text = "The latest configuration number at that stage; see ovn-nbctl --wait=hv sync."
+    return Metric("ovn_configuration_number", "gauge", text, samples)
+
+
+def host_progress(reports: Mapping[str, tuple[int, int]]) -> Iterator[Metric]:
+    """From `nb_cfg` and `nb_cfg_timestamp` of each chassis."""
+    hosts = [({"chassis": name}, *report) for name, report in sorted(reports.items())]
+    text = "The number of the configuration that the host has applied."
+    yield Metric("ovn_chassis_configuration_number", "gauge", text, [(labels, number) for labels, number, _ in hosts])
+    stamps = [(labels, at_ms / 1000) for labels, _, at_ms in hosts if at_ms]
+    yield Metric("ovn_chassis_configuration_timestamp_seconds", "gauge", "When the host applied it.", stamps)
+
+
+def traffic(interfaces: Mapping[str, tuple[Mapping[str, str], Mapping[str, int]]]) -> Iterator[Metric]:
+    """From `external_ids` and `statistics` of each interface. The label `port` is the logical port, if there is one."""
+    rows = [({"device": name, "port": ids.get("iface-id", "")}, counted) for name, (ids, counted) in sorted(interfaces.items())]
     for counter, name in TRAFFIC.items():
-        samples = [
-            ({"device": row.name, "port": row.external_ids.get("iface-id", "")}, row.statistics[counter])
-            for row in rows
-            if counter in row.statistics
-        ]
+        samples = [(labels, counted[counter]) for labels, counted in rows if counter in counted]
         yield Metric(f"ovs_interface_{name}_total", "counter", f"The interface's {counter}.", samples)
 
 
@@ -94,6 +108,11 @@ def _problems(problems: Sequence[Problem]) -> Metric:
     found = Counter((problem.table, "idle" if problem.is_idle else "mistake") for problem in problems)
     samples = [({"table": table, "kind": kind}, found[table, kind]) for table, kind in sorted(found)] or [({"table": "", "kind": ""}, 0)]
     return Metric("ovn_problems", "gauge", "Invalid rows, and rows that have no effect yet; pyovn problems lists them.", samples)
+
+
+def exposition(found: Iterable[Metric]) -> str:
+    """The text that Prometheus reads."""
+    return "".join(line for metric in found for line in _lines(metric))
 
 
 def _lines(metric: Metric) -> Iterator[str]:

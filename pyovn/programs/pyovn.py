@@ -27,6 +27,7 @@ COMMANDS = {
     ),
     "undo": ("pyovn.programs.subcommands.undo:main", "list the latest transactions of the northbound database, and revert some of them"),
     "map": ("pyovn.programs.subcommands.map:main", "show a live map of the network in a browser, and serve Prometheus metrics"),
+    "metrics": ("pyovn.programs.subcommands.metrics:main", "print or serve the Prometheus metrics of this host or central node"),
     "graph": ("pyovn.programs.subcommands.graph:main", "draw the logical network and the hosts as text or SVG"),
 }
 """Each command's function, which takes the words after the command and returns the exit status, and what it does."""

@@ -9,7 +9,8 @@ import pytest
 
 from pyovn.core.machine import NEVER, Close, Closed, Opened
 from pyovn.map.metrics import metrics
-from pyovn.map.site import IDLE_S, Site
+from pyovn.map.server import IDLE_S
+from pyovn.map.site import Site
 from pyovn.map.view import View
 from pyovn.ovsdb.row import tables_of
 from pyovn.reach.store import fetch_in

@@ -71,10 +71,12 @@ class LocalSystem:
         """The connections end with the process, because a thread may still wait on one."""
 
     def ask(self, daemon: str, *words: str) -> str:
-        """See `System`."""
+        """See `System`. The control sockets of OVN's database servers have no process id in their names."""
+        is_server = daemon.endswith("_db")
+        target = f"{paths_of('ovn-', os.environ).rundir}/{daemon}.ctl" if is_server else daemon
 
         def call() -> str:
-            with closing(blocking.connect(f"unix:{socket_of(f'{daemon[:3]}-appctl', daemon, os.environ)}")) as client:
+            with closing(blocking.connect(f"unix:{socket_of(f'{daemon[:3]}-appctl', target, os.environ)}")) as client:
                 return str(client.call(words[0], list(words[1:])))
 
         return self._bounded(daemon, call)

@@ -1,0 +1,95 @@
+# Example alert rules for the metrics of `pyovn metrics`, in a job named ovn. Adjust the thresholds to your network.
+groups:
+  - name: ovn
+    rules:
+      - alert: OvnMetricsMissing
+        expr: up{job="ovn"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has no metrics: the machine, pyovn metrics or all its daemons are down."
+
+      - alert: OvnCollectorFailing
+        expr: ovn_collector_success == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.collector }} metrics of {{ $labels.instance }} are missing. Run pyovn metrics there for the reason."
+
+      - alert: OvnDaemonDown
+        expr: ovn_daemon_up == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.daemon }} on {{ $labels.instance }} does not answer."
+
+      # A node whose database was stopped no longer looks like a host or central node, so its daemons vanish from the metrics.
+      - alert: OvnDaemonGone
+        expr: (max_over_time(ovn_daemon_up[1d]) unless ovn_daemon_up) and on (job, instance) up == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.daemon }} no longer runs on {{ $labels.instance }}."
+
+      - alert: OvnControllerDisconnected
+        expr: ovn_controller_connected == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "ovn-controller on {{ $labels.instance }} is not connected to the southbound database."
+
+      # A busy network always has a change in progress, so both rules compare with the number of two minutes ago.
+      - alert: OvnNorthdLagging
+        expr: ovn_configuration_number{at="southbound"} < ignoring (at) ovn_configuration_number{at="northbound"} offset 2m
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "ovn-northd is more than two minutes behind the northbound database."
+
+      - alert: OvnHostLagging
+        expr: ovn_chassis_configuration_number < ignoring (at, chassis) group_left () ovn_configuration_number{at="southbound"} offset 2m
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Chassis {{ $labels.chassis }} is more than two minutes behind the southbound database."
+
+      - alert: OvnRowsRefused
+        expr: ovn_daemon_refused_rows > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A database refuses rows of {{ $labels.daemon }} on {{ $labels.instance }}. The daemon's log names them."
+
+      # A start has a few long iterations.
+      - alert: OvnLongLoopIterations
+        expr: increase(ovn_daemon_long_iterations_total[10m]) > 10
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.daemon }} on {{ $labels.instance }} is often unresponsive for a second or longer."
+
+      - alert: OvnSlowPathLoss
+        expr: rate(ovs_datapath_lost_packets_total[5m]) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The slow path of {{ $labels.instance }} is overloaded and loses packets."
+
+      - alert: OvnConntrackTableNearlyFull
+        expr: ovs_conntrack_connections / ovs_conntrack_limit > 0.7
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The connection table of {{ $labels.instance }} is {{ $value | humanizePercentage }} full."
+
+      - alert: OvnConntrackZoneNearlyFull
+        expr: ovs_conntrack_zone_connections / ovs_conntrack_zone_limit > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Conntrack zone {{ $labels.zone }} ({{ $labels.owner }}) on {{ $labels.instance }} is {{ $value | humanizePercentage }} full."
+
+      - alert: OvnCertificateExpiring
+        expr: ovn_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate {{ $labels.file }} on {{ $labels.instance }} expires within 30 days, or has expired."

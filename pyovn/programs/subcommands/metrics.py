@@ -1,0 +1,81 @@
+"""`pyovn metrics`: prints or serves the Prometheus metrics of this host or central node."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Sequence
+from functools import partial
+from importlib.resources import files
+
+from pyovn.cli.getopt import OptionError
+from pyovn.cli.metrics import LOOPBACK, NAME, OF_THE_NODE, OPTIONS, PORT, USAGE
+from pyovn.cli.options import Options, parse_options
+from pyovn.core.management import Later
+from pyovn.core.printable import printable
+from pyovn.core.remote import RemoteError, format_address
+from pyovn.core.tls_settings import TlsSettings
+from pyovn.daemons.link import Service, listen_on
+from pyovn.doctor.node import Node
+from pyovn.doctor.system import CannotCheck
+from pyovn.monitoring.collectors import collect
+from pyovn.monitoring.exporter import Exporter
+from pyovn.programs.client.local_system import LocalSystem
+from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.io.network import Network
+from pyovn.runtime.io.tls import Tls
+from pyovn.runtime.process.forked import Forked
+
+TIMEOUT_S = 2
+"""For each daemon. Prometheus gives a whole scrape 10 seconds."""
+
+
+def main(words: Sequence[str]) -> int:
+    """Run the command; returns the exit status."""
+    try:
+        options = parse_options(words, OPTIONS)
+        if options.operands:
+            raise OptionError(f"unexpected argument {options.operands[0]}")
+        if "help" in options:
+            sys.stdout.write(USAGE)
+        elif "alert-rules" in options:
+            sys.stdout.write(files("pyovn.monitoring").joinpath("alerts.yml").read_text())
+        elif "listen" in options or "port" in options:
+            _serve(options)
+        elif "name" in options:
+            raise OptionError("--name needs --listen or --port")
+        else:
+            sys.stdout.write(_collect(options))
+    except (OptionError, CannotCheck) as error:
+        sys.stderr.write(f"{NAME}: {printable(str(error))}\n")
+        return 1
+    return 0
+
+
+def _collect(options: Options) -> str:
+    given = {name: options.last(name, "") for name in OF_THE_NODE if name in options}
+    return collect(Node(LocalSystem(TIMEOUT_S), os.environ, given))
+
+
+def _collect_in_fork(loop: Loop, options: Options) -> Later:
+    """The threads and connections that wait for a hanging daemon end with the fork, so they cannot pile up in the server."""
+    try:
+        return Forked(loop, "pyovn-metrics", partial(_collect, options)).later
+    except OSError as error:
+        return Later(done=True, problem=str(error.strerror))
+
+
+def _serve(options: Options) -> None:
+    loop = Loop()
+    network = Network(loop, "", Tls(TlsSettings()))
+    service = Service(network, Exporter(partial(_collect_in_fork, loop, options), options.all("name")))
+    address, port = options.last("listen", LOOPBACK), options.last("port", PORT)
+    try:
+        listener = listen_on(network, f"ptcp:{port}:{f'[{address}]' if ':' in address else address}", service.accept)
+    except RemoteError as error:
+        raise OptionError(f"cannot listen on port {port} of {address}: {error}") from None
+    loop.add(service)
+    loop.catch_signals()
+    sys.stdout.write(f"http://{format_address(address, listener.port)}/metrics\n")
+    sys.stdout.flush()
+    loop.run()

@@ -1,0 +1,121 @@
+"""The monitoring guide and the example alert rules, with Debian's Prometheus. Its package would start a service, so it is only unpacked."""
+
+import json
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+import yaml
+
+from tests.clients.roots import Layer
+from tests.docs.pages import ROOT, blocks
+from tests.integration.needs import DEBIAN, SYSTEM_PATH, need
+from tests.waiting import PATIENCE_S
+
+PAGE = "docs/guides/monitoring.md"
+LAYER = Layer("prometheus", "true")
+RULES_FILE = ROOT / "pyovn/monitoring/alerts.yml"
+RULES = {rule["alert"]: rule for group in yaml.safe_load(RULES_FILE.read_text())["groups"] for rule in group["rules"]}
+
+NORTH, SOUTH = (f'ovn_configuration_number{{at="{place}bound"}}' for place in ("north", "south"))
+CHASSIS, DAEMON = 'ovn_chassis_configuration_number{chassis="host1"}', 'ovn_daemon_up{daemon="ovn-northd"}'
+ZONE, MONTH_S = "ovs_conntrack_zone", 30 * 86400
+CASES = {
+    "OvnMetricsMissing": ({"up": "0x20"}, {"up": "1x17 0 0 0"}),
+    "OvnCollectorFailing": ({"ovn_collector_success": "0x20"}, {"ovn_collector_success": "1x10 0x9"}),
+    "OvnDaemonDown": ({DAEMON: "1x10 0x9"}, {DAEMON: "1x19 0"}),
+    "OvnDaemonGone": ({DAEMON: "1x10 stale", "up": "1x20"}, {DAEMON: "1x17 stale", "up": "1x17 0 0 0"}),
+    "OvnControllerDisconnected": ({"ovn_controller_connected": "1x10 0x9"}, {"ovn_controller_connected": "1x19 0"}),
+    "OvnNorthdLagging": ({NORTH: "1+1x20", SOUTH: "5x20"}, {NORTH: "10+10x20", SOUTH: "9+10x20"}),
+    "OvnHostLagging": ({SOUTH: "5x10 6x9", CHASSIS: "5x20"}, {SOUTH: "10+10x20", CHASSIS: "9+10x20"}),
+    "OvnRowsRefused": ({"ovn_daemon_refused_rows": "0x10 1x9"}, {"ovn_daemon_refused_rows": "0x18 1 1"}),
+    "OvnLongLoopIterations": ({"ovn_daemon_long_iterations_total": "0+2x20"}, {"ovn_daemon_long_iterations_total": "500x15 3x4"}),
+    "OvnSlowPathLoss": ({"ovs_datapath_lost_packets_total": "0+600x20"}, {"ovs_datapath_lost_packets_total": "0x17 9000x2"}),
+    "OvnConntrackTableNearlyFull": tuple({"ovs_conntrack_connections": f"{n}x20", "ovs_conntrack_limit": "100x20"} for n in (71, 69)),
+    "OvnConntrackZoneNearlyFull": tuple({f"{ZONE}_connections": f"{n}x20", f"{ZONE}_limit": "100x20"} for n in (91, 89)),
+    "OvnCertificateExpiring": tuple({"ovn_certificate_expiry_timestamp_seconds": f"{end}x20"} for end in (MONTH_S, MONTH_S + 3600)),
+}  # fmt: skip
+"""For each alert, series with a sample every minute: after 20 minutes, the first ones fire it alone, and the second ones fire nothing."""
+
+SCRAPE = """
+mount -t tmpfs none /run; ip link set lo up; ip address add 192.0.2.1/32 dev lo; ip address add 192.0.2.11/32 dev lo
+for project in OVS OVN; do for kind in RUN LOG DB SYSCONF; do export "${{project}}_${{kind}}DIR=/run/$project/$kind"; done; done
+ovn-ctl start_northd
+ovn-ctl join
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=host1 -days 10 -keyout /run/key.pem -out /run/cert.pem
+ovs-vsctl set-ssl /run/key.pem /run/cert.pem /run/cert.pem
+ovs-appctl dpctl/ct-set-limits zone=7,limit=100
+{guide}
+pyovn metrics --listen=0.0.0.0 &
+prometheus --config.file=prometheus.yml --storage.tsdb.path=/run/data --web.listen-address=127.0.0.1:9090 &
+query() {{ promtool query instant -o json http://127.0.0.1:9090 "$1"; }}
+for _ in $(seq {tries}); do query ALERTS >alerts.json && grep -q firing alerts.json && break; sleep 0.5; done
+query '{{instance=~".+"}}' >series.json
+pyovn metrics | promtool check metrics
+"""
+
+
+@pytest.fixture(scope="module")
+def path():
+    subprocess.run(["sh", ROOT / "tests/integration/system.sh", "--unpack", "prometheus"], check=True)
+    if not (DEBIAN / "bin/promtool").exists():
+        pytest.skip("needs Debian's package prometheus")
+    return f"{Path(sys.executable).parent}:{DEBIAN}/bin:{SYSTEM_PATH}"
+
+
+def rule_test(series, alerts):
+    def labelled(name):
+        metric, _, labels = name.removesuffix("}").partition("{")
+        return f'{metric}{{job="ovn",instance="a",{labels}}}'
+
+    firing = [{"labels": f'{{alertname="{alert}"}}', "value": 1} for alert in alerts]
+    return {
+        "interval": "1m",
+        "input_series": [{"series": labelled(name), "values": values} for name, values in series.items()],
+        "promql_expr_test": [{"expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "20m", "exp_samples": firing}],
+    }
+
+
+@pytest.mark.parametrize("alert", RULES)
+def test_an_alert_fires_for_its_fault_only(path, tmp_path, alert):
+    faulty, harmless = CASES[alert]
+    file = tmp_path / "test.yml"
+    file.write_text(yaml.safe_dump({"rule_files": [str(RULES_FILE)], "tests": [rule_test(faulty, [alert]), rule_test(harmless, [])]}))
+    done = subprocess.run(["promtool", "test", "rules", file], env={"PATH": path}, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert f"`{alert}`" in (ROOT / PAGE).read_text()
+
+
+def test_a_scrape_of_real_daemons_fires_an_alert(path, tmp_path):
+    need("unshare", "openssl")
+    (config,) = blocks(PAGE, "Set up Prometheus", language="yaml")
+    (tmp_path / "prometheus.yml").write_text(f"global: {{scrape_interval: 5s, evaluation_interval: 1s}}\n{config}")
+    script = SCRAPE.format(guide="".join(blocks(PAGE, "Set up Prometheus", "Make lag visible")), tries=2 * PATIENCE_S)
+    private = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
+    done = subprocess.run(
+        [*private, "sh", "-ec", script],
+        cwd=tmp_path,
+        env={"PATH": path},
+        capture_output=True,
+        text=True,
+        timeout=5 * PATIENCE_S,
+        check=False,
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+    alerts, series = (json.loads((tmp_path / f"{name}.json").read_text()) for name in ("alerts", "series"))
+    firing = {(each["metric"]["alertname"], each["metric"].get("file")) for each in alerts if each["metric"]["alertstate"] == "firing"}
+    assert firing == {("OvnCertificateExpiring", "/run/cert.pem")}
+    used = {name for rule in RULES.values() for name in re.findall(r"\bov[ns]_\w+", rule["expr"])}
+    assert used <= {each["metric"]["__name__"] for each in series}
+    states = [each for each in series if each["metric"]["__name__"] in ("ovn_daemon_up", "ovn_collector_success")]
+    assert {each["value"][1] for each in states} == {"1"} and len({each["metric"].get("daemon") for each in states} - {None}) == 6
+
+
+def test_the_unit_serves_after_a_boot(machine):
+    machine.join()
+    machine.sh(blocks(PAGE, "Serve the metrics")[0])
+    machine.reboot()
+    fetch = 'busybox wget -q -O - --header "Host: $(uname -n):8643" http://127.0.0.1:8643/metrics'
+    machine.until(f"{fetch} | grep -x 'ovn_controller_connected 1'")
