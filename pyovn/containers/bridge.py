@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.containers.database import as_map, change_ports, having, insert, inserted, named, select, wait_for_row
+from pyovn.containers.database import as_map, change_ports, having, insert, inserted, named, select, wait_for_row, without_port
 from pyovn.containers.errors import TRY_AGAIN_LATER, CniError
 from pyovn.containers.request import Attachment
 from pyovn.core.value import Value
@@ -10,6 +10,8 @@ from pyovn.ovsdb.data.plain import elements, plain
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Collection
+
     from pyovn.containers.database import Database, Json
 
 NETWORK, CONTAINER, INTERFACE = "cni-network", "cni-container", "cni-interface"
@@ -85,7 +87,20 @@ def await_flows(database: Database, device: str, timeout_s: int) -> None:
 def delete_port(database: Database, device: str) -> None:
     """Take a device off its bridge, if it is on one."""
     for row in database.rows("Port", "_uuid", named(device)):
-        database.transact(change_ports("Bridge", "delete", row["_uuid"], ["ports", "includes", row["_uuid"]]))
+        database.transact(without_port("Bridge", row["_uuid"]))
+
+
+def without_device(database: Database) -> dict[Attachment, list[str]]:
+    """The attachments whose device the switch cannot open, each with the uuid of its interface."""
+    rows = database.rows("Interface", "_uuid external_ids", ["ofport", "==", -1])
+    return {found: row["_uuid"] for row in rows if (found := attachment_in(row)).container}
+
+
+def delete_interfaces(database: Database, uuids: Collection[list[str]]) -> None:
+    """Delete the ports of these interfaces, if they still exist."""
+    if uuids:
+        found = database.transact(*(select("Port", "_uuid", ["interfaces", "includes", uuid]) for uuid in uuids))
+        database.transact(*(without_port("Bridge", row["_uuid"]) for rows in found for row in rows))
 
 
 def attachments(database: Database, network: str) -> set[Attachment]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyovn.cli.client import ServerError, Target, TimedOut, Unreachable
-from pyovn.containers.errors import REFUSED, TRY_AGAIN_LATER, CniError
+from pyovn.containers.errors import REFUSED, TRY_AGAIN_LATER, CniError, ConditionUnmet
 from pyovn.core.json_values import text_of
 
 TYPE_CHECKING = False
@@ -38,7 +38,7 @@ class Database:
         self._client = client
         for result in results:
             if result.get("error") == "timed out":
-                raise CniError(TRY_AGAIN_LATER, if_late)
+                raise ConditionUnmet(TRY_AGAIN_LATER, if_late)
             if "error" in result:
                 raise CniError(REFUSED, f"{name} refuses a transaction: {result['error']}: {result.get('details', '')}")
         return [result.get("rows", []) for result in results]
@@ -73,15 +73,30 @@ def change_ports(table: str, mutator: str, port: list[str], *where: list[Any]) -
     return {"op": "mutate", "table": table, "where": list(where), "mutations": [["ports", mutator, port]]}
 
 
+def without_port(table: str, port: list[str]) -> Json:
+    """The operation that deletes a port from its switch or bridge."""
+    return change_ports(table, "delete", port, ["ports", "includes", port])
+
+
 def wait_for_row(table: str, name: str, condition: list[Any], timeout_s: int) -> Json:
     """The operation that waits until the row of this name meets a condition."""
     where, rows = [named(name), condition], [{"name": name}]
     return {"op": "wait", "table": table, "where": where, "columns": ["name"], "until": "==", "rows": rows, "timeout": 1000 * timeout_s}
 
 
+def wait_for_none(table: str, timeout_s: int, *where: list[Any]) -> Json:
+    """The operation that waits until no row meets these conditions."""
+    return {"op": "wait", "table": table, "where": list(where), "columns": ["name"], "until": "==", "rows": [], "timeout": 1000 * timeout_s}
+
+
 def named(name: str) -> list[Any]:
     """The condition that a row has this name."""
     return ["name", "==", name]
+
+
+def with_uuid(uuid: list[str]) -> list[Any]:
+    """The condition that selects the row with this value of `_uuid`."""
+    return ["_uuid", "==", uuid]
 
 
 def having(ids: Mapping[str, str]) -> list[Any]:

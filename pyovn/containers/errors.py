@@ -8,11 +8,18 @@ NOT_AVAILABLE, LIMITED_CONNECTIVITY = 50, 51
 """Of STATUS: no container can be added; those that are there may be cut off, too."""
 IN_USE, REFUSED, NOT_AS_ADDED = 100, 101, 102
 """The plugin's own: a name or address is taken; a database refuses a transaction; CHECK has found a difference."""
+MAX_MESSAGE_LENGTH = 400
 
 
 class CniError(Exception):
-    """A command has failed; the runtime shows the text to its user."""
+    """A command has failed; the runtime shows the text to its user. The text is one printable line, whatever input it quotes."""
 
     def __init__(self, code: int, text: str) -> None:
-        super().__init__(text)
+        if len(text) > MAX_MESSAGE_LENGTH:
+            text = f"{text[: MAX_MESSAGE_LENGTH // 2]} ... {text[-MAX_MESSAGE_LENGTH // 2 :]}"
+        super().__init__("".join(character if character.isprintable() else "?" for character in text))
         self.code = code
+
+
+class ConditionUnmet(CniError):
+    """A `wait` operation of a transaction has timed out."""

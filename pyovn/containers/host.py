@@ -33,6 +33,7 @@ class Route(Value, frozen=True):
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Sequence
+    from contextlib import AbstractContextManager
     from typing import Protocol
 
     from pyovn.cli.client import Client, Target
@@ -52,8 +53,9 @@ if TYPE_CHECKING:
         def mtu_at(self, address: str, /) -> int | None:
             """The MTU of the device that has an address, which is without prefix length; None if none has it."""
 
-        def add_veth(self, name: str, peer: str, there: str, mtu: int, /) -> None:
-            """Make a veth pair, all at once: `name` is here and up, `peer` in the namespace of the file `there`, and down."""
+        def add_veth(self, name: str, peer: str, there: str, mtu: int, mac: str = "", /) -> None:
+            """Make a veth pair, all at once. `name` is here and up. `peer` is down, in the namespace of the file `there` or else here,
+            and has the Ethernet address `mac` or else a random one."""
 
         def delete(self, name: str, /) -> None:
             """Delete a device, if it exists, and its peer."""
@@ -82,6 +84,9 @@ if TYPE_CHECKING:
         def ask(self, daemon: str, command: str, /) -> str | None:
             """A daemon's answer to a management command; None if it does not run."""
 
+        def lock(self) -> AbstractContextManager[object]:
+            """Exclude other processes of this host that take the lock. It is released if this process dies."""
+
         def limit(self, seconds: float, /) -> None:
             """Let whatever still waits after this time raise `TimedOut`; an earlier limit ends."""
 
@@ -89,6 +94,11 @@ if TYPE_CHECKING:
 def digest(*words: str) -> str:
     """Twelve hexadecimal digits that stand for these words. Names that are made of them can be found again without any record."""
     return blake2s("\0".join(words).encode(errors="surrogateescape"), digest_size=6).hexdigest()
+
+
+def derived_mac(*words: str) -> str:
+    """A locally administered Ethernet address that is always the same for these words."""
+    return format_mac(0x02 << 40 | int(digest(*words)[:10], 16))
 
 
 def is_device_name(name: str) -> bool:

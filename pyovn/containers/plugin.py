@@ -1,21 +1,17 @@
-"""The commands of the CNI plugin (CNI specification 1.1, section 2).
-
-An attachment has three parts: a logical port, a veth pair, and a port on the bridge. Each is made in one step, and its name follows
-from the attachment. So DEL finds whatever an interrupted ADD has left, without any file. The logical port comes first and goes last:
-no device has an address that is free, and GC finds everything by the logical ports.
-"""
+"""The commands of the CNI plugin (CNI specification 1.1, section 2)."""
 
 from __future__ import annotations
 
 from ipaddress import ip_interface
 
-from pyovn.cli.client import Target, TimedOut
+from pyovn.cli.client import Target
 from pyovn.containers import bridge, errors, northbound
 from pyovn.containers.database import Database, having, named
 from pyovn.containers.errors import CniError
 from pyovn.containers.host import Route
-from pyovn.containers.request import FIELDS, VERSIONS, Attachment, Request, Wishes
-from pyovn.containers.result import result_of, routes_for, tunnel_mtu
+from pyovn.containers.request import FIELDS, VERSIONS, Attachment, Request, decode
+from pyovn.containers.result import default_routes, result_of, routes_for, tunnel_mtu
+from pyovn.containers.wiring import FAILURES, Wiring, as_cni_error, gateway_of
 from pyovn.core.json_values import text_of
 from pyovn.core.paths import default_ovs_db
 
@@ -27,6 +23,7 @@ if TYPE_CHECKING:
     from pyovn.containers.database import Json
     from pyovn.containers.host import Host, Namespace
 
+CONFIGURATIONS = "/etc/cni/net.d"
 USAGE = f"""\
 ovn-cni: the CNI plugin that attaches containers to logical switches (CNI {", ".join(VERSIONS)})
 
@@ -34,11 +31,14 @@ A container runtime runs it for a network with a file such as /etc/cni/net.d/net
   {{"cniVersion": "1.0.0", "name": "net0", "plugins": [{{"type": "ovn-cni"}}]}}
 
 The logical switch needs other_config:subnet or other_config:ipv6_prefix. Further fields beside "type":
-""" + "".join(f"  {key:<12}{text}\n" for key, text in FIELDS.items())
+{"".join(f"  {key:<13}{text}{chr(10)}" for key, text in FIELDS.items())}
+usage: ovn-cni reclaim [FILE...]
+  Delete the ports of this host's containers that no longer exist, and print their names. Each ADD does that too.
+  FILE is a network's configuration, or a directory of them (default: {CONFIGURATIONS}).
+"""
 
 SPARE_S = 5
 """The time for all that is not one of ADD's two waits."""
-FAILURES = (CniError, OSError, TimedOut)
 
 
 class Plugin:
@@ -62,76 +62,60 @@ class Plugin:
         except OSError as error:
             raise CniError(errors.INVALID_ENVIRONMENT, f"CNI_NETNS is invalid: {self._request.namespace}: {error.strerror}") from None
 
+    def _wiring(self) -> Wiring:
+        return Wiring(self._host, self._northbound, self._local, self._request.timeout_s)
+
+    def _restart_clock(self) -> None:
+        self._host.limit(2 * self._request.timeout_s + SPARE_S)
+
     def add(self) -> Json:
-        """Attach a container; returns when its packets pass. If that fails, what was made is removed as far as possible."""
-        attachment, wishes, container = self._request.attachment, self._request.wishes, self._container()
+        """Attach a container; returns when its packets pass. If that fails, its attachment is removed as far as possible."""
+        request = self._request
+        attachment, wishes, _, container = request.attachment, request.wishes, request.previous, self._container()
         if container.link(attachment.interface):
             raise CniError(errors.IN_USE, f"the container has an interface {attachment.interface} already")
-        chassis = bridge.read_chassis(self._local)
-        bridge.check_joined(chassis)
+        wiring, here = self._wiring(), self._host.namespace()
+        bridge.check_joined(wiring.chassis)
         # A container can come again after a crash of the host, without a DEL.
-        self._detach(attachment, chassis)
+        wiring.detach(attachment)
+        wiring.reclaim(but=gateway_of(wishes.switch) if wishes.host_gateway else None)
         switch = northbound.find_switch(self._northbound, wishes.switch)
-        northbound.check_wishes(self._northbound, switch, wishes)
-        try:
-            return self._attach(attachment, wishes, container, chassis, switch)
-        except FAILURES:
-            self._try_to_detach(attachment, chassis)
-            raise
-
-    def _attach(
-        self, attachment: Attachment, wishes: Wishes, container: Namespace, chassis: bridge.Chassis, switch: northbound.Switch
-    ) -> Json:
-        request, here, name, port = self._request, self._host.namespace(), attachment.interface, attachment.port(chassis.name)
-        mtu, routes = wishes.mtu or tunnel_mtu(here, chassis, switch), routes_for(switch, wishes.routes)
-        northbound.add_port(self._northbound, attachment, chassis.name, wishes)
-        # The switch opens the device while the compiler assigns addresses.
-        here.add_veth(attachment.device, name, request.namespace, mtu)
-        bridge.add_port(self._local, attachment, chassis)
-        lease = northbound.await_lease(self._northbound, port, switch, wishes, request.timeout_s)
-        northbound.secure_port(self._northbound, port, lease)
-        # It gets its addresses and routes here, and what it solicits would be flooded to all other containers.
-        container.silence(name)
-        container.set_up(name, lease.mac)
-        for address in lease.addresses:
-            container.add_address(name, str(address))
-        routes = [route for route in routes if _add_route(container, name, route)]
-        bridge.await_flows(self._local, attachment.device, request.timeout_s)
-        peer = here.link(attachment.device)
-        if peer is None:
-            raise CniError(errors.IO_FAILURE, f"the container's {name} is gone")
+        mtu, routes = wishes.mtu or tunnel_mtu(here, wiring.chassis, switch), routes_for(switch, wishes.routes)
+        wiring.check_wishes(attachment, switch, wishes)
+        self._restart_clock()
+        gateways = wiring.attach_host(switch, mtu) if wishes.host_gateway else switch.gateways
+        routes += default_routes(gateways) if wishes.host_gateway or wishes.routes is None else []
+        self._restart_clock()
+        with wiring.undoing(attachment):
+            lease = wiring.attach(attachment, request.namespace, switch, wishes, mtu)
+            routes = [route for route in routes if _add_route(container, attachment.interface, route)]
+            bridge.await_flows(self._local, attachment.device, request.timeout_s)
+            peer = here.link(attachment.device)
+            if peer is None:
+                raise CniError(errors.IO_FAILURE, f"the container's {attachment.interface} is gone")
         outer = {"name": attachment.device, "mac": peer.mac, "mtu": mtu}
-        inner = {"name": name, "mac": lease.mac, "mtu": mtu, "sandbox": request.namespace}
-        return result_of(request, [outer, inner], switch, lease, routes)
+        inner = {"name": attachment.interface, "mac": lease.mac, "mtu": mtu, "sandbox": request.namespace}
+        return result_of(request, [outer, inner], gateways, lease, routes)
 
     def delete(self) -> None:
         """Remove what there is of an attachment. The namespace is not needed: a veth pair goes with either end."""
         attachment = self._request.attachment
-        self._detach(attachment, bridge.read_chassis(self._local))
-
-    def _detach(self, attachment: Attachment, chassis: bridge.Chassis) -> None:
-        bridge.delete_port(self._local, attachment.device)
-        self._host.namespace().delete(attachment.device)
-        northbound.delete_port(self._northbound, attachment.port(chassis.name))
-
-    def _try_to_detach(self, attachment: Attachment, chassis: bridge.Chassis) -> list[CniError]:
-        """Returns the failure, if there is one. It has a time limit of its own."""
-        self._host.limit(self._request.timeout_s)
-        try:
-            self._detach(attachment, chassis)
-        except FAILURES as error:
-            return [_as_cni_error(error)]
-        return []
+        self._wiring().detach(attachment)
 
     def collect(self) -> None:
         """GC: remove this host's attachments to the network but for the valid ones. One that fails does not keep the others."""
-        valid, network, chassis = self._request.valid_attachments, self._request.network, bridge.read_chassis(self._local)
-        present = bridge.attachments(self._local, network) | northbound.attachments(self._northbound, network, chassis.name)
-        if failures := [failure for attachment in present - valid for failure in self._try_to_detach(attachment, chassis)]:
+        valid, network, wiring = self._request.valid_attachments, self._request.network, self._wiring()
+        present = bridge.attachments(self._local, network) | northbound.attachments(self._northbound, network, wiring.chassis.name)
+        if failures := [failure for attachment in present - valid for failure in wiring.try_to_detach(attachment)]:
             raise CniError(failures[0].code, f"{len(failures)} stale attachments remain: {failures[0]}")
 
+    def reclaim(self) -> list[str]:
+        """Delete the ports of this host's containers that no longer exist; returns the names of the logical ports."""
+        self._restart_clock()
+        return self._wiring().reclaim()
+
     def check(self) -> None:
-        """Compare an attachment with the result of its ADD."""
+        """Compare an attachment with the result of its ADD, and look for anything else that cuts the container off."""
         if differences := "; ".join(self._differences(self._request.attachment, self._request.previous, self._container())):
             raise CniError(errors.NOT_AS_ADDED, differences)
 
@@ -153,11 +137,24 @@ class Plugin:
         for route in routes.difference(container.routes(name)):
             if any(northbound.is_in(route.gateway, subnet) for subnet in subnets):
                 yield f"{name} lacks the route to {route.destination}"
-        port = attachment.port(bridge.read_chassis(self._local).name)
-        if lacking := {link.mac, *(address.partition("/")[0] for address in addresses)} - northbound.addresses_of(self._northbound, port):
+        gateways = {str(each["gateway"]) for each in result["ips"] if each.get("interface") == at and each.get("gateway")}
+        yield from self._outages(attachment, {link.mac, *(address.partition("/")[0] for address in addresses)}, gateways)
+
+    def _outages(self, attachment: Attachment, addresses: set[str], gateways: set[str]) -> Iterator[str]:
+        """Faults outside the container. `ovn-installed` stays when a daemon dies, so the daemons are asked."""
+        yield from (f"{daemon} does not run" for daemon in ("ovs-vswitchd", "ovn-controller") if self._host.ask(daemon, "version") is None)
+        wiring = self._wiring()
+        port, device = attachment.port(wiring.chassis.name), attachment.device
+        if lacking := addresses - northbound.addresses_of(self._northbound, port):
             yield f"there is no logical port {port} with {' '.join(sorted(lacking))}"
+            return
+        if northbound.addresses_of(self._northbound, port, ["enabled", "==", False]):
+            yield f"logical port {port} is disabled"
         if not self._local.rows("Interface", "name", named(device), having({"iface-id": port, **bridge.INSTALLED})):
             yield f"the switch has no flows for {device}"
+        switch = northbound.switch_of(self._northbound, port)
+        for gateway in sorted(gateways.difference(switch.routers, wiring.host_addresses(switch).values())):
+            yield f"the gateway {gateway} is no longer on logical switch {switch.name}"
 
     def status(self) -> None:
         """Whether ADD can succeed, as far as this host can tell: it does not see the compiler."""
@@ -177,7 +174,7 @@ class Plugin:
 
 
 COMMANDS: dict[str, tuple[Callable[[Plugin], Json | None], str]] = {
-    "ADD": (Plugin.add, "0.4.0"), "DEL": (Plugin.delete, "0.4.0"), "CHECK": (Plugin.check, "0.4.0"),
+    "ADD": (Plugin.add, "0.3.0"), "DEL": (Plugin.delete, "0.3.0"), "CHECK": (Plugin.check, "0.4.0"),
     "GC": (Plugin.collect, "1.1.0"), "STATUS": (Plugin.status, "1.1.0"),
 }  # fmt: skip
 """Each with the first version that has it."""
@@ -192,22 +189,16 @@ def _add_route(container: Namespace, name: str, route: Route) -> bool:
     return True
 
 
-def _as_cni_error(error: Exception) -> CniError:
-    if isinstance(error, OSError):
-        return CniError(errors.IO_FAILURE, error.strerror or str(error))
-    return error if isinstance(error, CniError) else CniError(errors.TRY_AGAIN_LATER, "timed out")
-
-
-def run(env: Mapping[str, str], text: str, host: Host, out: Writer) -> int:
+def run(env: Mapping[str, str], data: bytes, host: Host, out: Writer) -> int:
     """Answer a runtime that has sent this configuration; returns the exit status."""
     command, version, status = env.get("CNI_COMMAND", ""), VERSIONS[-1], 0
     try:
         # Runtimes for versions before 1.0.0 may send nothing with VERSION.
-        request = Request(env, text if text.strip() or command != "VERSION" else "{}")
+        request = Request(env, {} if command == "VERSION" and not data.strip() else decode(data))
         version = request.version or version
         answer = {"cniVersion": version, "supportedVersions": VERSIONS} if command == "VERSION" else _carry_out(command, request, host, env)
     except FAILURES as error:
-        failure = _as_cni_error(error)
+        failure = as_cni_error(error)
         answer, status = {"cniVersion": version, "code": failure.code, "msg": str(failure)}, 1
     out.write(f"{text_of(answer)}\n" if answer else "")
     return status

@@ -20,9 +20,12 @@ if TYPE_CHECKING:
 
     T = TypeVar("T")
 
-VERSIONS = ("0.4.0", "1.0.0", "1.1.0")
+VERSIONS = ("0.3.0", "0.3.1", "0.4.0", "1.0.0", "1.1.0")
 TIMEOUT_S = 30
 MAX_TIMEOUT_S = 3600
+MAX_BYTES, MAX_DEPTH = 1 << 20, 32
+"""Of a configuration. The largest that runtimes send is that of GC, with about 100 bytes for each container."""
+MAX_LABEL_LENGTH, MAX_DOMAIN_LENGTH = 63, 253
 
 FIELDS = {
     "switch": "the logical switch (default: the network's name)",
@@ -32,13 +35,15 @@ FIELDS = {
     "caCert": "the file of the CA certificate",
     "mtu": "the container's MTU (default: the largest that fits into a tunnel)",
     "routes": 'a list of {"dst": NETWORK, "gw": ADDRESS}; "gw" defaults to the router (default: a default route)',
+    "hostGateway": "true gives each host an address on the switch, and makes it its containers' default gateway",
+    "domain": "a DNS domain, such as containers.internal; OVN then answers queries for NAME and NAME.DOMAIN",
     "dns": "passed on to the runtime, as the specification requires",
     "timeout": f"how many seconds to wait for each of ovn-northd and ovn-controller (default: {TIMEOUT_S})",
 }
 """The plugin's fields in a configuration."""
 OF_THE_RUNTIME = ("cniVersion", "cniVersions", "name", "type", "args", "capabilities", "runtimeConfig", "prevResult")
 TLS = {"privateKey": "private-key", "certificate": "certificate", "caCert": "ca-cert"}
-_KINDS = {str: "a string", int: "an integer", list: "a list", dict: "an object"}
+_KINDS = {str: "a string", int: "an integer", list: "a list", dict: "an object", bool: "true or false"}
 
 
 class Attachment(Value, frozen=True):
@@ -69,19 +74,50 @@ class Wishes(Value, frozen=True):
     dns: dict[str, Any]
     name: str
     """What people call the container, if the runtime tells."""
+    host_gateway: bool = False
+    domain: str = ""
+    dns_names: tuple[str, ...] = ()
+    """The container's names without the domain; none if there is no domain."""
+
+
+def decode(data: bytes) -> dict[str, Any]:
+    """A configuration. Each part of it can be written as JSON again."""
+    if len(data) > MAX_BYTES:
+        raise CniError(DECODING_FAILURE, f"the configuration is longer than {MAX_BYTES} bytes")
+    try:
+        config = value_of(data.decode(errors="replace"))
+        _check_values(config)
+    except ValueError as error:
+        raise CniError(DECODING_FAILURE, f"the configuration is not JSON: {error}") from None
+    if not isinstance(config, dict):
+        raise CniError(DECODING_FAILURE, "the configuration is not a JSON object")
+    return config
+
+
+def _check_values(top: object) -> None:
+    """Raises `ValueError` for deep nesting, and for what Python's scanner accepts beyond JSON: NaN, infinity and lone surrogates."""
+    level = [top]
+    for _ in range(MAX_DEPTH + 1):
+        if any(type(value) is float and value - value != 0 for value in level):
+            raise ValueError("a number is not finite")
+        if not all(_is_unicode(value) for value in level if type(value) is str):
+            raise ValueError("a string is not valid Unicode")
+        containers = ((*value, *value.values()) if type(value) is dict else value for value in level if isinstance(value, dict | list))
+        if not (level := [value for container in containers for value in container]):
+            return
+    raise ValueError(f"it is nested deeper than {MAX_DEPTH} levels")
+
+
+def _is_unicode(text: str) -> bool:
+    return text.isascii() or text.encode(errors="replace").decode() == text
 
 
 class Request:
     """One call of the plugin. Each member raises `CniError` if what it reads is wrong."""
 
-    def __init__(self, env: Mapping[str, str], text: str) -> None:
+    def __init__(self, env: Mapping[str, str], config: Mapping[str, Any]) -> None:
         self._env = env
-        try:
-            self._config = value_of(text)
-        except ValueError as error:
-            raise CniError(DECODING_FAILURE, f"the configuration is not JSON: {error}") from None
-        if not isinstance(self._config, dict):
-            raise CniError(DECODING_FAILURE, "the configuration is not a JSON object")
+        self._config = config
         self.version = _field(self._config, "cniVersion", str, "")
 
     def _variable(self, name: str, is_valid: Callable[[str], bool]) -> str:
@@ -106,18 +142,21 @@ class Request:
     @property
     def namespace(self) -> str:
         """The file of the container's network namespace."""
-        return self._variable("CNI_NETNS", bool)
+        return self._variable("CNI_NETNS", lambda text: text != "" and text.isprintable())
 
     @property
     def northbound(self) -> tuple[str, dict[str, str]]:
         """The remotes of the northbound database, and the options for TLS."""
-        tls = {option: _field(self._config, key, str, "") for key, option in TLS.items() if key in self._config}
-        return _field(self._config, "northbound", str, default_nb_db(self._env)), tls
+        tls = {option: _text(self._config, key, "") for key, option in TLS.items() if key in self._config}
+        return _text(self._config, "northbound", default_nb_db(self._env)), tls
 
     @property
     def timeout_s(self) -> int:
-        """How long each wait may take."""
-        return _number(self._config, "timeout", 1, MAX_TIMEOUT_S) or TIMEOUT_S
+        """How long each wait may take. `wishes` refuses an invalid value."""
+        try:
+            return _number(self._config, "timeout", 1, MAX_TIMEOUT_S) or TIMEOUT_S
+        except CniError:
+            return TIMEOUT_S
 
     @property
     def previous(self) -> dict[str, Any]:
@@ -138,31 +177,53 @@ class Request:
 
     @property
     def wishes(self) -> Wishes:
-        """The configuration for ADD. Addresses come by the capabilities `mac` and `ips`, or by `MAC` and `IP` in CNI_ARGS."""
+        """The configuration for ADD. Addresses come from `runtimeConfig`, or else from `args.cni`, or else from CNI_ARGS."""
         config = self._config
         for key, value in config.items():
             if value and key not in (*FIELDS, *OF_THE_RUNTIME) and not key.startswith("cni.dev/"):
                 raise CniError(UNSUPPORTED_FIELD, f'"{key}": {text_of(value)} is not supported; there are {", ".join(FIELDS)}')
-        arguments = dict(pair.partition("=")[::2] for pair in self._env.get("CNI_ARGS", "").split(";"))
+        _number(config, "timeout", 1, MAX_TIMEOUT_S)
+        arguments = dict(pair.partition("=")[::2] for pair in self._variable("CNI_ARGS", str.isprintable).split(";"))
         runtime = _field(config, "runtimeConfig", dict, {})
-        mac = _field(runtime, "mac", str, arguments.get("MAC", ""))
-        texts = _field(runtime, "ips", list, list(filter(None, arguments.get("IP", "").split(","))))
-        addresses = sorted((_parsed(ip_interface, text).ip for text in texts), key=lambda address: address.version)
+        requested = {**_field(_field(config, "args", dict, {}), "cni", dict, {}), **{key: value for key, value in runtime.items() if value}}
+        mac = _field(requested, "mac", str, arguments.get("MAC", ""))
+        texts = _field(requested, "ips", list, list(filter(None, arguments.get("IP", "").split(","))))
+        addresses = sorted((_parsed(ip_interface, text).ip for text in texts[:3]), key=lambda address: address.version)
         if len({address.version for address in addresses}) < len(addresses):
-            raise CniError(INVALID_CONFIG, f"a container has one address of each family, not {', '.join(texts)}")
+            raise CniError(INVALID_CONFIG, f"a container has one address of each family, not {text_of(texts)}")
+        dns, domain = _field(config, "dns", dict, {}), _text(config, "domain", "").lower().removesuffix(".")
+        if domain and not _is_domain(domain):
+            raise CniError(INVALID_CONFIG, f'"domain" is not a DNS name: {domain!r}')
+        name = [part for key in ("K8S_POD_NAMESPACE", "K8S_POD_NAME") if (part := arguments.get(key))]
+        aliases = _field(_field(runtime, "aliases", dict, {}), self.network, list, [])
+        names = (text.lower() for text in (".".join(reversed(name)), *aliases) if domain and type(text) is str)
         return Wishes(
-            _field(config, "switch", str, self.network),
+            _text(config, "switch", self.network),
             mac and _parsed(device_mac, mac),
             tuple(addresses),
             _number(config, "mtu", MIN_MTU, MAX_MTU),
             None if config.get("routes") is None else tuple(map(_route, _objects(config, "routes"))),
-            _field(config, "dns", dict, {}),
-            "/".join(filter(None, (arguments.get("K8S_POD_NAMESPACE"), arguments.get("K8S_POD_NAME")))),
+            {**dns, "search": [domain, *_field(dns, "search", list, [])]} if domain else dns,
+            "/".join(name),
+            _field(config, "hostGateway", bool, False),
+            domain,
+            tuple(dict.fromkeys(text for text in names if _is_domain(f"{text}.{domain}"))),
         )
 
 
 def _is_identifier(text: str) -> bool:
     return text.isascii() and text[:1].isalnum() and all(character.isalnum() or character in "_.-" for character in text)
+
+
+def _is_domain(text: str) -> bool:
+    return len(text) <= MAX_DOMAIN_LENGTH and all(len(label) <= MAX_LABEL_LENGTH and _is_identifier(label) for label in text.split("."))
+
+
+def _text(fields: Mapping[str, Any], key: str, default: str) -> str:
+    text = _field(fields, key, str, default)
+    if not text.isprintable():
+        raise CniError(INVALID_CONFIG, f'"{key}" has a control character: {text!r}')
+    return text
 
 
 def _field(fields: Mapping[str, Any], key: str, kind: type[T], default: T) -> T:
@@ -190,6 +251,8 @@ def _objects(fields: Mapping[str, Any], key: str) -> list[dict[str, Any]]:
 
 
 def _parsed(parse: Callable[[str], T], value: object) -> T:
+    if "%" in str(value):
+        raise CniError(INVALID_CONFIG, f"an address cannot have a zone: {value!r}")
     try:
         return parse(str(value))
     except ValueError as error:

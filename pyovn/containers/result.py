@@ -9,7 +9,7 @@ from pyovn.containers.host import ETHERNET_MTU, EVERYWHERE, Route
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
     from pyovn.containers.bridge import Chassis
     from pyovn.containers.database import Json
@@ -36,17 +36,22 @@ def tunnel_mtu(host: Namespace, chassis: Chassis, switch: Switch) -> int:
 
 
 def routes_for(switch: Switch, wanted: Sequence[Route] | None) -> list[Route]:
-    """The routes of the configuration, each with a gateway; without any, default routes by the switch's routers."""
-    if wanted is None:
-        return [Route(destination, switch.gateway(version)) for version, destination in EVERYWHERE.items() if switch.gateway(version)]
-    routes = [Route(route.destination, route.gateway or switch.gateway(6 if ":" in route.destination else 4)) for route in wanted]
+    """The routes of the configuration, each with a gateway."""
+    routes = [
+        Route(each.destination, each.gateway or switch.gateways.get(6 if ":" in each.destination else 4, "")) for each in wanted or ()
+    ]
     for route in routes:
         if not route.gateway:
             raise CniError(INVALID_CONFIG, f'the route to {route.destination} needs "gw": logical switch {switch.name} has no such router')
     return routes
 
 
-def result_of(request: Request, interfaces: Sequence[Json], switch: Switch, lease: Lease, routes: Sequence[Route]) -> Json:
+def default_routes(gateways: Mapping[int, str]) -> list[Route]:
+    """For gateways by IP version."""
+    return [Route(EVERYWHERE[version], gateway) for version, gateway in gateways.items()]
+
+
+def result_of(request: Request, interfaces: Sequence[Json], gateways: Mapping[int, str], lease: Lease, routes: Sequence[Route]) -> Json:
     """The previous result with what was added. The container's interface is the last of `interfaces`."""
     previous, version = request.previous, request.version
     if version < "1.1.0":
@@ -54,7 +59,7 @@ def result_of(request: Request, interfaces: Sequence[Json], switch: Switch, leas
     ips = []
     for address in lease.addresses:
         entry = {"address": str(address), "interface": len(previous["interfaces"]) + len(interfaces) - 1}
-        entry |= {"gateway": switch.gateway(address.version)} if switch.gateway(address.version) else {}
+        entry |= {"gateway": gateways[address.version]} if address.version in gateways else {}
         ips.append(entry | ({"version": str(address.version)} if version < "1.0.0" else {}))
     return {
         **previous,

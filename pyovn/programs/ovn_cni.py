@@ -8,17 +8,26 @@ import sys
 
 from pyovn.cli.version import version_text
 from pyovn.containers import plugin
+from pyovn.containers.request import MAX_BYTES
 from pyovn.programs.client.container_host import ThisHost
 from pyovn.programs.client.ctl import end
 
 
 def main() -> None:
-    """Answer the runtime that has started this process, or tell a person what the program is."""
+    """Answer the runtime that has started this process, or carry out a person's command line."""
     gc.disable()
-    if "CNI_COMMAND" not in os.environ and (sys.argv[1:] or os.isatty(0)):
-        sys.stdout.write(version_text("ovn-cni") if sys.argv[1:] in (["-V"], ["--version"]) else plugin.USAGE)
+    words, host = sys.argv[1:], ThisHost(os.environ)
+    if "CNI_COMMAND" in os.environ or not (words or os.isatty(0)):
+        end(plugin.run(os.environ, sys.stdin.buffer.read(MAX_BYTES + 1), host, sys.stdout))
+    if words in (["-V"], ["--version"]):
+        sys.stdout.write(version_text("ovn-cni"))
         end(0)
-    end(plugin.run(os.environ, sys.stdin.buffer.read().decode(errors="replace"), ThisHost(os.environ), sys.stdout))
+    if not words or {"-h", "--help"}.intersection(words):
+        sys.stdout.write(plugin.USAGE)
+        end(0)
+    from pyovn.programs.client import cni_reclaim
+
+    end(cni_reclaim.run(words, os.environ, host))
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
 import errno
 import json
 import os
+from contextlib import nullcontext
 from io import StringIO
 from ipaddress import ip_network
 from itertools import count
@@ -10,6 +11,7 @@ from itertools import count
 from pyovn.cli.client import Unreachable
 from pyovn.containers import plugin
 from pyovn.containers.host import EVERYWHERE, Link, Route
+from pyovn.lab import load
 
 NETWORK = """
 ovn-nbctl ls-add net0 -- set Logical_Switch net0 other_config:subnet=10.5.0.0/24 other_config:ipv6_prefix=fd05::
@@ -22,10 +24,47 @@ def cni(host, command, container="a", env=None, **fields):
     """What the plugin answers for `eth0` of a container, which is also the name of its namespace; it has a code if the plugin fails."""
     variables = {"CNI_COMMAND": command, "CNI_CONTAINERID": container, "CNI_IFNAME": "eth0", "CNI_NETNS": f"/run/netns/{container}"}
     config, out = {"cniVersion": "1.1.0", "name": "net0", "type": "ovn-cni", **fields}, StringIO()
-    status = plugin.run({**variables, **(env or {})}, json.dumps(config), host, out)
+    status = plugin.run({**variables, **(env or {})}, json.dumps(config).encode(), host, out)
     answer = json.loads(out.getvalue() or "{}")
     assert status == ("code" in answer)
     return answer
+
+
+def network(hosts):
+    """Hosts with the namespaces `a` and `b`."""
+    net = load(f"hosts = {hosts}")
+    net.must("node1", NETWORK + "ovn-nbctl set-connection ptcp:6641")
+    for node in net.hosts():
+        net.must(node, "ip netns add a; ip netns add b")
+    return [LabHost(net, node) for node in net.hosts()]
+
+
+def remote(host):
+    """The field of the configuration for a host that is not the central node."""
+    return {"northbound": f"tcp:{host.net.addresses['node1']}:6641"}
+
+
+def remains(host):
+    """The containers' logical ports, DNS rows, ports and devices."""
+    rows = "ovn-nbctl --bare --columns=name find Logical_Switch_Port type!=router; ovn-nbctl --bare --columns=_uuid list DNS"
+    ports = host.sh(f"{rows}; ovs-vsctl list-ports br-int").split()
+    return [name for name in ports if not name.startswith("ovn-")] + [word for word in host.sh("ip -br link").split() if word[:3] == "cni"]
+
+
+def vanish(host, container):
+    """Replace a container's namespace by an empty one. The lab's switch notices a missing device only when it starts."""
+    host.net.stop(host.node, "ovs-vswitchd")
+    host.sh(f"ip netns del {container}; ip netns add {container}")
+    host.net.start(host.node, "ovs-vswitchd")
+    host.sh("sleep 10")
+
+
+def reaches(host, container, address):
+    return host.net.sh(host.node, f"ip netns exec {container} ping -c 1 -W 1 {address}").status == 0
+
+
+def addresses(result):
+    return [each["address"].partition("/")[0] for each in result["ips"]]
 
 
 class LabNamespace:
@@ -55,8 +94,9 @@ class LabNamespace:
     def mtu_at(self, address):
         return next((link["mtu"] for link in self.ip("-j address") for each in link["addr_info"] if each["local"] == address), None)
 
-    def add_veth(self, name, peer, there, mtu):
-        self.ip(f"link add {name} mtu {mtu} up type veth peer name {peer} mtu {mtu} netns {os.path.basename(there)}")
+    def add_veth(self, name, peer, there, mtu, mac=""):
+        settings = (there and f"netns {os.path.basename(there)} ") + (mac and f"address {mac}")
+        self.ip(f"link add {name} mtu {mtu} up type veth peer name {peer} mtu {mtu} {settings}")
 
     def delete(self, name):
         if self.link(name):
@@ -95,6 +135,9 @@ class LabHost:
         done = self.net.sh(self.node, f"{daemon[:3]}-appctl -t {daemon} {command}")
         return None if done.status else done.out.strip()
 
+    def lock(self):
+        return nullcontext()
+
     def limit(self, seconds):
         """Nothing in the lab waits for ever."""
 
@@ -104,11 +147,12 @@ class Killed(BaseException):
 
 
 class Faulty:
-    """A host on which one call of a database or a namespace is where the plugin is `killed`, or is `refused`, or its answer `lost`."""
+    """A host on which one call of a database or a namespace is where the plugin is `killed`, or is `refused`, or its answer `lost`.
+    If the fault is a function, it runs before that call, as another process would. Only the calls for which `counts` holds are steps."""
 
-    def __init__(self, host, step, fault):
-        self.host, self.step, self.fault = host, step, fault
-        self.ask, self.limit = host.ask, host.limit
+    def __init__(self, host, step, fault, counts=lambda name, arguments: True):
+        self.host, self.step, self.fault, self.counts = host, step, fault, counts
+        self.ask, self.limit, self.lock = host.ask, host.limit, host.lock
         self.steps = count()
         self.has_struck = False
 
@@ -119,6 +163,13 @@ class Faulty:
         return Steps(self, self.host.namespace(file), OSError(errno.ENOMEM, os.strerror(errno.ENOMEM)))
 
 
+def is_change(name, arguments):
+    """Whether a call of a `Faulty` host changes something. To run another process before each of these is to run it after each read."""
+    if name == "call":
+        return any(operation["op"] in ("insert", "update", "mutate") for operation in arguments[1][1:])
+    return name in ("add_veth", "set_up", "add_address")
+
+
 class Steps:
     """An object of a `Faulty` host."""
 
@@ -127,9 +178,12 @@ class Steps:
 
     def __getattr__(self, name):
         def step(*arguments):
-            if name == "close" or next(self.host.steps) != self.host.step:
+            if name == "close" or not self.host.counts(name, arguments) or next(self.host.steps) != self.host.step:
                 return getattr(self.inner, name)(*arguments)
             self.host.has_struck = True
+            if callable(self.host.fault):
+                self.host.fault()
+                return getattr(self.inner, name)(*arguments)
             if self.host.fault == "lost":
                 getattr(self.inner, name)(*arguments)
             raise Killed if self.host.fault == "killed" else self.error

@@ -9,35 +9,7 @@ import pytest
 
 from pyovn.containers import plugin
 from pyovn.containers.request import Attachment
-from pyovn.lab import load
-from tests.containers.hosts import NETWORK, Faulty, Killed, LabHost, cni
-
-
-def network(hosts):
-    net = load(f"hosts = {hosts}")
-    net.must("node1", NETWORK + "ovn-nbctl set-connection ptcp:6641")
-    for node in net.hosts():
-        net.must(node, "ip netns add a; ip netns add b")
-    return [LabHost(net, node) for node in net.hosts()]
-
-
-@pytest.fixture
-def host():
-    return network(1)[0]
-
-
-def remains(host):
-    """The containers' logical ports, ports and devices."""
-    ports = host.sh("ovn-nbctl --bare --columns=name find Logical_Switch_Port type!=router; ovs-vsctl list-ports br-int").split()
-    return [name for name in ports if not name.startswith("ovn-")] + [word for word in host.sh("ip -br link").split() if word[:3] == "cni"]
-
-
-def reaches(host, container, address):
-    return host.net.sh(host.node, f"ip netns exec {container} ping -c 1 -W 1 {address}").status == 0
-
-
-def addresses(result):
-    return [each["address"].partition("/")[0] for each in result["ips"]]
+from tests.containers.hosts import NETWORK, Faulty, Killed, addresses, cni, network, reaches, remains, remote
 
 
 def test_the_first_packets_pass_in_both_families_and_del_leaves_nothing(host):
@@ -67,11 +39,10 @@ def test_a_container_cannot_take_another_address(host):
 
 def test_containers_of_one_id_on_two_hosts_exchange_the_longest_packets_and_gc_leaves_those_of_the_other():
     one, two = network(2)
-    remote = {"northbound": f"tcp:{one.net.addresses['node1']}:6641"}
-    first, _ = cni(one, "ADD"), cni(two, "ADD", **remote)
+    first, _ = cni(one, "ADD"), cni(two, "ADD", **remote(two))
     one.net.sync()
     assert reaches(two, "a", "-M do -s 8914 10.5.0.2")
-    assert cni(two, "GC", **remote, **{"cni.dev/valid-attachments": None}) == {}
+    assert cni(two, "GC", **remote(two), **{"cni.dev/valid-attachments": None}) == {}
     assert cni(one, "CHECK", prevResult=first) == {}
     assert len(remains(one)) == 3
 
@@ -100,6 +71,7 @@ def test_gc_removes_what_a_command_leaves_that_is_killed_at_any_step(host, comma
         faulty = Faulty(host, step, "killed")
         with suppress(Killed):
             cni(faulty, command)
+        host.sh("ip netns del a; ip netns add a")
         assert cni(host, "GC", **valid) == {}
         assert remains(host) == before, step
         if not faulty.has_struck:
@@ -131,6 +103,8 @@ MAC = "02:00:00:00:00:77"
 WISHES = [
     ({"CNI_ARGS": "IgnoreUnknown=1;IP=10.5.0.77"}, {}, {"10.5.0.77"}),
     ({"CNI_ARGS": f"MAC={MAC}"}, {}, {MAC, "10.5.0.2", "fd05::ff:fe00:77"}),
+    ({"CNI_ARGS": "IP=10.5.0.9"}, {"args": {"cni": {"ips": ["10.5.0.77"], "mac": MAC}}, "cniVersion": "0.3.1"}, {MAC, "10.5.0.77"}),
+    ({"CNI_ARGS": "IP=10.5.0.150"}, {}, {"10.5.0.150"}),
     ({}, {"runtimeConfig": {"ips": ["fd05::77/64"]}}, {"10.5.0.2", "fd05::77"}),
     ({}, {"runtimeConfig": {"ips": ["fd05::77/64", "10.5.0.77/24"], "mac": MAC}}, {MAC, "10.5.0.77", "fd05::77"}),
 ]
@@ -138,6 +112,7 @@ WISHES = [
 
 @pytest.mark.parametrize(("env", "fields", "wanted"), WISHES)
 def test_a_container_gets_the_addresses_that_it_asks_for_and_no_second_one_does(host, env, fields, wanted):
+    host.sh("ovn-nbctl set Logical_Switch net0 other_config:exclude_ips=10.5.0.100..10.5.0.200")
     result = cni(host, "ADD", "a", env, **fields)
     assert wanted <= {result["interfaces"][1]["mac"], *addresses(result)}
     assert reaches(host, "a", "10.5.0.1") and reaches(host, "a", "fd05::1")
@@ -188,7 +163,18 @@ MISTAKES = [
     ({"CNI_ARGS": "IP=10.5.0.1"}, {}, 100, "10.5.0.1"),
     ({"CNI_ARGS": "IP=10.5.0.255"}, {}, 100, "10.5.0.255"),
     ({"CNI_ARGS": "IP=10.5.0.7,10.5.0.8"}, {}, 7, "one address"),
-    ({}, {"cniVersion": "0.3.1"}, 1, "0.4.0, 1.0.0, 1.1.0"),
+    ({}, {"cniVersion": "0.2.0"}, 1, "0.3.0, 0.3.1, 0.4.0, 1.0.0, 1.1.0"),
+    ({"CNI_COMMAND": "CHECK"}, {"cniVersion": "0.3.1"}, 1, "0.4.0, 1.0.0, 1.1.0"),
+    ({"CNI_ARGS": "IP=10.5.0.0"}, {}, 100, "network or broadcast address"),
+    ({"CNI_ARGS": "IP=fd05::7%eth0"}, {}, 7, "zone"),
+    ({"CNI_ARGS": "K8S_POD_NAME=\udcff"}, {}, 4, "CNI_ARGS"),
+    ({}, {"timeout": "30"}, 7, '"timeout" must be an integer'),
+    ({}, {"hostGateway": "yes"}, 7, "true or false"),
+    ({}, {"domain": "a..b"}, 7, "not a DNS name"),
+    ({}, {"domain": "internal", "dns": {"search": "a"}}, 7, '"search" must be a list'),
+    ({}, {"args": {"cni": {"ips": "10.5.0.7"}}}, 7, '"ips" must be a list'),
+    ({}, {"caCert": "a\0"}, 7, "control character"),
+    ({}, {"hostGateway": True, "prevResult": {"routes": 5}}, 7, "routes"),
     ({}, {"name": None}, 7, "name"),
     ({}, {"ipam": {"type": "host-local"}}, 2, '"ipam": {"type":"host-local"}'),
     ({}, {"mtu": "1500"}, 7, "an integer"),
@@ -209,13 +195,13 @@ def test_mistakes_get_the_codes_of_the_specification_and_change_nothing(host):
         answer = cni(host, "ADD", "a", env, **fields)
         assert answer.get("code") == code and words in answer["msg"], (env, fields, answer)
         assert remains(host) == []
-    assert cni(host, "DEL", mtu="1500", ipam={"type": "host-local"}, switch="none") == {}
+    assert cni(host, "DEL", mtu="1500", ipam={"type": "host-local"}, switch="none", timeout="30", domain=5) == {}
 
 
 @pytest.mark.parametrize(
     ("command", "text", "answer"),
     [
-        ("VERSION", '{"cniVersion": "1.0.0"}', {"cniVersion": "1.0.0", "supportedVersions": ["0.4.0", "1.0.0", "1.1.0"]}),
+        ("VERSION", '{"cniVersion": "1.0.0"}', {"cniVersion": "1.0.0", "supportedVersions": ["0.3.0", "0.3.1", "0.4.0", "1.0.0", "1.1.0"]}),
         ("VERSION", "", {"cniVersion": "1.1.0"}),
         *(("ADD", text, {"code": 6}) for text in ("", "{", "[]", "[" * 100_000)),
     ],
@@ -223,7 +209,7 @@ def test_mistakes_get_the_codes_of_the_specification_and_change_nothing(host):
 )
 def test_what_is_answered_without_a_host(command, text, answer):
     out = StringIO()
-    plugin.run({"CNI_COMMAND": command}, text, None, out)
+    plugin.run({"CNI_COMMAND": command}, text.encode(), None, out)
     assert answer.items() <= json.loads(out.getvalue()).items()
 
 
@@ -258,6 +244,10 @@ DAMAGES = [
     (f"ip -n a link set eth0 address {MAC}", MAC),
     ("ovn-nbctl lsp-del {port}", "no logical port"),
     ("ovs-vsctl del-port {device}", "no flows"),
+    ("ovs-appctl -t ovs-vswitchd exit --cleanup; sleep 1", "ovs-vswitchd does not run"),
+    ("ovn-appctl -t ovn-controller exit --restart; sleep 1", "ovn-controller does not run"),
+    ("ovn-nbctl lsp-set-enabled {port} disabled", "is disabled"),
+    ("ovn-nbctl lr-del r0", "the gateway 10.5.0.1 is no longer"),
 ]
 
 

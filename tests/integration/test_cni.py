@@ -14,7 +14,7 @@ import pytest
 from tests.containers.hosts import NETWORK
 from tests.integration.needs import need
 from tests.runtime.processes import Place
-from tests.waiting import PATIENCE_S
+from tests.waiting import PATIENCE_S, eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
@@ -96,6 +96,28 @@ def test_an_add_that_is_killed_at_any_step_leaves_nothing_that_del_does_not_remo
         if added.returncode != -signal.SIGKILL:
             break
     assert step > 15 and "10.5.0.2/24" in added.stdout, added
+
+
+def test_concurrent_adds_share_one_host_gateway_and_no_address(runtime):
+    wishes = [{"mac": "02:00:00:00:00:77"}] * 3 + [{"ips": ["fd05::99"]}] * 3
+
+    def add(number):
+        return runtime.cni("ADD", runtime.a, interface=f"net{number}", hostGateway=True, runtimeConfig=wishes[number])
+
+    with ThreadPoolExecutor(6) as pool:
+        answers = list(pool.map(add, range(6)))
+    assert [answer["code"] for answer in answers if "code" in answer] == [100] * 4, answers
+    (gateway,) = {answer["ips"][0]["gateway"] for answer in answers if "ips" in answer}
+    runtime.sh(f"ip netns exec {runtime.a} ping -c 1 -w {PATIENCE_S} {gateway}")
+    runtime.sh(f"ip netns del {runtime.a}; ip netns add {runtime.a}; ip link del gw-net0")
+    eventually(lambda: runtime.sh("""echo '{"type": "ovn-cni"}' | ovn-cni reclaim /dev/stdin""") == "" and runtime.remains() == [])
+
+
+def test_endless_input_is_refused():
+    with open("/dev/zero") as endless:
+        words = [Path(sys.executable).with_name("ovn-cni")]
+        done = subprocess.run(words, env={"CNI_COMMAND": "ADD"}, stdin=endless, capture_output=True, timeout=PATIENCE_S)
+    assert json.loads(done.stdout)["msg"] == "the configuration is longer than 1048576 bytes"
 
 
 def test_a_database_that_stands_still_is_named(runtime):

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import _signal  # type: ignore[import-not-found]  # `signal` imports `enum`, which is slow.
+import os
+from contextlib import contextmanager
 
 from pyovn.cli.client import CommandError, Target, TimedOut, Unreachable
+from pyovn.core.paths import ovs_paths
 from pyovn.programs.client.ctl_client import connect_to
 from pyovn.programs.client.namespace import LinuxNamespace
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterator, Mapping
 
     from pyovn.cli.client import Client
 
@@ -47,6 +50,18 @@ class ThisHost:
             return str(ask(socket_of(f"{daemon[:3]}-appctl", daemon, self._env), daemon, "text", [command])).strip()
         except AppctlError:
             return None
+
+    @contextmanager
+    def lock(self) -> Iterator[None]:
+        """See `Host`."""
+        import fcntl
+
+        descriptor = os.open(f"{ovs_paths(self._env).rundir}/ovn-cni.lock", os.O_CREAT | os.O_WRONLY, 0o600)
+        try:
+            fcntl.flock(descriptor, fcntl.LOCK_EX)
+            yield
+        finally:
+            os.close(descriptor)
 
     def limit(self, seconds: float, /) -> None:
         """See `Host`."""

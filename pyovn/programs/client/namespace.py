@@ -9,7 +9,7 @@ from _socket import AF_INET, AF_INET6, inet_ntop, inet_pton
 from contextlib import suppress
 
 from pyovn.containers.host import Link, Route
-from pyovn.runtime.linux.namespaces import within
+from pyovn.runtime.linux.namespaces import OWN, within
 from pyovn.runtime.linux.netlink import CREATE, DUMP, EXCLUSIVE, Netlink, attribute, attributes
 
 TYPE_CHECKING = False
@@ -83,11 +83,12 @@ class LinuxNamespace:
                 found.append(Route(f"{inet_ntop(family, said.get(_RTA_DST, bytes(len(gateway))))}/{length}", inet_ntop(family, gateway)))
         return found
 
-    def add_veth(self, name: str, peer: str, there: str, mtu: int, /) -> None:
+    def add_veth(self, name: str, peer: str, there: str, mtu: int, mac: str = "", /) -> None:
         """See `Namespace`. The host's end gets no IPv6 address, with which the host would talk past the switch."""
         size = attribute(_IFLA_MTU, _NUMBER.pack(mtu))
-        with open(there, "rb") as namespace:
-            other = attribute(_VETH_INFO_PEER, _named(peer) + size + attribute(_IFLA_NET_NS_FD, _NUMBER.pack(namespace.fileno())))
+        with open(there or OWN, "rb") as namespace:
+            place = attribute(_IFLA_NET_NS_FD, _NUMBER.pack(namespace.fileno()))
+            other = attribute(_VETH_INFO_PEER, _named(peer) + size + _with_mac(mac) + place)
             kind = attribute(_IFLA_LINKINFO, attribute(_IFLA_INFO_KIND, b"veth") + attribute(_IFLA_INFO_DATA, other))
             self._request(f"make the veth pair {name} and {peer}", _NEW_LINK, _named(name, _IFF_UP) + size + kind, CREATE | EXCLUSIVE)
         if os.path.exists(f"/proc/sys/net/ipv6/conf/{name}"):
@@ -111,8 +112,7 @@ class LinuxNamespace:
 
     def set_up(self, name: str, mac: str, /) -> None:
         """See `Namespace`. The kernel sets the address first, so the link-local address of IPv6 follows from it."""
-        address = attribute(_IFLA_ADDRESS, bytes.fromhex(mac.replace(":", ""))) if mac else b""
-        self._request(f"set {name} up", _NEW_LINK, _named(name, _IFF_UP) + address)
+        self._request(f"set {name} up", _NEW_LINK, _named(name, _IFF_UP) + _with_mac(mac))
 
     def add_address(self, name: str, address: str, /) -> None:
         """See `Namespace`."""
@@ -131,6 +131,10 @@ class LinuxNamespace:
 def _named(name: str, flags: int = 0) -> bytes:
     """The beginning of a request about a device, which sets these flags."""
     return _LINK.pack(0, 0, 0, flags, flags) + attribute(_IFLA_IFNAME, os.fsencode(name) + b"\0")
+
+
+def _with_mac(mac: str) -> bytes:
+    return attribute(_IFLA_ADDRESS, bytes.fromhex(mac.replace(":", ""))) if mac else b""
 
 
 def _link_in(body: bytes) -> Link:

@@ -36,7 +36,8 @@ def _columns(question: Question, table: str, uuid: str, name: str) -> tuple[str,
 def owner_of(question: Question, row: Row | None) -> tuple[str, ...]:
     """Who owns a row; nothing if people do."""
     name, ids = _columns(question, row.table, row.uuid, row.name) if row else ("", {})
-    if row is not None and any(key.startswith("neutron:") for key in ids):
+    # The CNI plugin names its ports with Neutron's key, because the tools show that one.
+    if row is not None and "cni-container" not in ids and any(key.startswith("neutron:") for key in ids):
         kinds = [f"{kind} {ids[key]}" for key, kind in NEUTRON_IDS.items() if ids.get(key)]
         own = f"{NEUTRON_NAMES[row.table]} {name.removeprefix('neutron-').removeprefix('lrp-')}" if name else "database"
         return (f"Neutron's {kinds[0] if kinds else own}; Neutron reverts changes that are made in OVN",)
