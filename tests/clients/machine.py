@@ -26,7 +26,8 @@ exec env container=pyovn /lib/systemd/systemd
 MAX_S = 5 * PATIENCE_S
 
 BUSYBOX = """
-mkdir -p rootfs/bin rootfs/sbin rootfs/etc rootfs/proc rootfs/sys rootfs/dev rootfs/www
+mkdir -p rootfs/bin rootfs/sbin rootfs/etc rootfs/proc rootfs/sys rootfs/dev rootfs/www rootfs/var
+ln -s ../www rootfs/var/www
 cp /bin/busybox rootfs/bin
 for name in $(busybox --list); do [ -e rootfs/bin/$name ] || ln -s busybox rootfs/bin/$name; done
 ln -s ../bin/busybox rootfs/sbin/init
@@ -86,6 +87,10 @@ class Machine:
         """Shut down in order, and start with an empty network and the same files."""
         self.run("systemctl --no-block poweroff")
         self._unshare.wait(MAX_S)
+        self.cut_power()
+
+    def cut_power(self):
+        """Kill all processes, and start with an empty network and the same files."""
         self._halt()
         self.boot()
 

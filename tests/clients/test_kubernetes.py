@@ -6,6 +6,7 @@ import pytest
 
 from tests.clients.machine import BUSYBOX
 from tests.clients.roots import APT, Layer
+from tests.clients.test_podman import follow
 from tests.waiting import PATIENCE_S
 
 pytestmark = pytest.mark.skipif(not shutil.which("micromamba"), reason="needs micromamba, for Kubernetes from conda-forge")
@@ -79,7 +80,7 @@ PORTS = "ovn-nbctl --bare --columns=external_ids find Logical_Switch_Port type!=
 
 def test_pods_reach_each_other_also_by_a_load_balancer_and_leave_nothing(machine):
     machine.join()
-    machine.follow("Containers")
+    follow(machine, "Create a network")
     machine.sh(WITHIN_A_CONTAINER + IMAGE + CLUSTER)
     machine.until("kubectl get --raw /readyz")
     machine.sh(PODS)
