@@ -88,13 +88,10 @@ class Machine:
         self.run("systemctl --no-block poweroff")
         self._unshare.wait(MAX_S)
         self.cut_power()
-
-    def cut_power(self):
-        """Kill all processes, and start with an empty network and the same files."""
-        self._halt()
         self.boot()
 
-    def _halt(self):
+    def cut_power(self):
+        """Kill all of its processes at once. Unlike a real power cut, this loses no written data."""
         if self._unshare:
             self._unshare.kill()
             self._unshare.wait()
@@ -105,7 +102,7 @@ class Machine:
 
     def close(self):
         """End all of its processes, and delete its files."""
-        self._halt()
+        self.cut_power()
         shutil.rmtree(self._folder)
 
     def run(self, script):

@@ -91,6 +91,7 @@ def check_power_cut(machine):
     machine.sh(run_fixed)
     follow(machine, "Reclaim addresses")
     machine.cut_power()
+    machine.boot()
     machine.sh(f"{OUTSIDE} podman rm --all; {run_fixed}")
     assert machine.until(f"ip netns exec outside {GET} http://198.51.100.1:8081/") == "hello\n"
     assert machine.until(f"podman exec fixed {GET} http://far.example/") == "hello\n"
