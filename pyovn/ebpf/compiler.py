@@ -122,6 +122,8 @@ class _Translator:
         self.failure = Label()
         self.changing: set[Var] = set()
         """The variables of names that get another value later."""
+        self.limits: dict[Var, int] = {}
+        """The counters of loops stay below these."""
         arguments = [self.parameter(each.annotation) for each in inspect.signature(source, eval_str=True).parameters.values()]
         result = self.expand(source, arguments, {})
         self.emit("return", 0 if result is None else self.number(result))
@@ -197,6 +199,7 @@ class _Translator:
         if not isinstance(count, int) or count < 1:
             raise self.error("a loop needs a positive constant as its limit; leave it earlier with `break`")
         counter, top, onward, end = self.compute("move", 0), Label(), Label(), Label()
+        self.limits[counter] = count
         self.scope.loops.append((onward, end))
         self.loops += 1
         self.emit("label", label=top)
@@ -314,6 +317,8 @@ class _Translator:
         code, python = _ARITHMETIC[op]
         if isinstance(left, int) and isinstance(right, int):
             return python(left, right)
+        if code == o.MUL and isinstance(right, int) and right > 0 and right.bit_count() == 1:
+            return self.compute("alu", self.number(left), right.bit_length() - 1, code=o.LSH)
         return self.compute("alu", self.number(left), self.number(right), code=code)
 
     def number(self, value: Any) -> Operand:
@@ -352,6 +357,9 @@ class _Translator:
         return Ref(kind, owner.base, owner.offset + getattr(owner.kind, name).offset)
 
     def element(self, owner: Any, index: Operand) -> Ref:
+        if type(owner) is Array and owner.length == 1 and index == 0:
+            self.function.maps.append(owner)
+            return Ref(owner.value, self.compute("value", code=len(self.function.maps) - 1))
         if isinstance(owner, Array):
             self.store(key := self.reserve(ctypes.c_uint32), index)
             found = self.compute("call", self.operand(owner), self.operand(key), code=HELPERS[Hash.get])
@@ -365,6 +373,8 @@ class _Translator:
         return Ref(kind, self.compute("alu", distance, owner.base, code=o.ADD), owner.offset)
 
     def below(self, number: Operand, limit: int) -> Var:
+        if isinstance(number, Var) and number in self.limits and self.limits[number] <= limit:
+            return number
         return self.compute("bound", number, code=limit, label=self.failure)
 
     def reserve(self, kind: Any) -> Ref:
@@ -396,8 +406,9 @@ class _Translator:
         return self.compute("swap", number, code=8 * ctypes.sizeof(where.kind)) if where.kind in _BIG_ENDIAN else number
 
     def clear(self, where: Ref) -> Ref:
+        zero = self.compute("move", 0)
         for piece in where.pieces():
-            self.store(piece, 0)
+            self.emit("store", piece.base, zero, code=ctypes.sizeof(piece.kind), offset=piece.offset)
         return where
 
     # Calls

@@ -12,7 +12,7 @@ from pyovn.ebpf.operations import FETCH_ADD, FRAME_POINTER, JA, JGE, MOV, Functi
 INSTRUCTION = struct.Struct("<BBhI")
 _LOAD, _STORE, _ATOMIC, _WIDE, _SWAP, _CALL, _EXIT, _BY_REGISTER = 0x61, 0x63, 0xDB, 0x18, 0xDC, 0x85, 0x95, 0x08
 _SIZES = {4: 0x00, 2: 0x08, 1: 0x10, 8: 0x18}
-_MAP_DESCRIPTOR = 1
+_MAP_DESCRIPTOR, _MAP_VALUE = 1, 2
 
 Immediate: TypeAlias = int | Label | Map[Any]
 
@@ -67,8 +67,8 @@ class _Encoder:
                 self.emit(_SWAP, self.fetch(out, source), value=op.code)
             case "bound", [index]:
                 self.binary(JGE, self.fetch(out, index), op.code, label)
-            case "map", _:
-                self.emit(_WIDE, out, _MAP_DESCRIPTOR, value=self.maps[op.code])
+            case "map" | "value", _:
+                self.emit(_WIDE, out, _MAP_DESCRIPTOR if op.kind == "map" else _MAP_VALUE, value=self.maps[op.code])
                 self.emit(0)
             case "load", [base]:
                 self.emit(_LOAD | _SIZES[op.code], out, self.register(base, 0), op.offset)

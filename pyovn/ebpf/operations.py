@@ -26,7 +26,10 @@ class Label:
 
 FRAME = Var()
 Operand: TypeAlias = Var | int
-Kind: TypeAlias = Literal["move", "alu", "swap", "map", "load", "store", "label", "jump", "branch", "bound", "call", "atomic", "return"]
+Kind: TypeAlias = Literal[
+    "move", "alu", "swap", "map", "value", "load", "store", "label", "jump", "branch", "bound", "call", "atomic", "return"
+]
+"""A "value" is the address of an array's only element, which needs no look-up."""
 
 
 @dataclass(slots=True)
@@ -37,7 +40,7 @@ class Op:
     out: Var | None
     ins: tuple[Operand, ...]
     code: int
-    """The opcode, size, limit or helper; for a map, its position in `Function.maps`."""
+    """The opcode, size, limit or helper; for a map or value, the position in `Function.maps`."""
     offset: int
     label: Label | None
     place: str

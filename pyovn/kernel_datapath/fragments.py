@@ -150,7 +150,7 @@ def gather(skb: Skb, packet: Packet, zone: int) -> int:
         return AGAIN
     number = _slot_for(part, shelf * SHELF, packet.now)
     outcome = drop(Reason.DROP_FRAGMENT_NO_ROOM) if number == NOWHERE else _add(skb, packet, part, number)
-    lock.change(1, 0)
+    lock.release()
     return outcome
 
 

@@ -125,6 +125,15 @@ def test_an_index_out_of_range_ends_the_program(element, maps, tmp_path):
     os.close(program)
 
 
+@pytest.mark.parametrize(("count", "verdict"), [(4, 10), (5, FAILED)])
+def test_a_loop_ends_the_program_if_it_passes_the_end_of_an_array(count, verdict, maps, tmp_path):
+    loop = f"for at in range({count}):\n        DATA[0].words[at] = at + 1\n        total += DATA[0].words[at]"
+    module = module_of(f"def main(frame: Frame):\n    total = 0\n    {loop}\n    return total", tmp_path)
+    program = maps.load(compile_program(module["main"], FAILED))
+    assert bpf.test_run(program, bytes(64)).verdict == verdict
+    os.close(program)
+
+
 @pytest.mark.parametrize(
     "line", ["while frame.length: pass", "x = [1]", "x = frame.length or 2", "x = frame.length / 2", "print(1)", "frame.no = 1"]
 )
