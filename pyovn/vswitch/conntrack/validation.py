@@ -24,7 +24,7 @@ CHECKSUM_AT = {TCP: 16, UDP: 6, ICMP: 2, ICMPV6: 2}
 _KINDS = tuple(map(stages.kind_of, range(256)))
 _COUNTED = tuple(int(flags & (SYN | FIN) != 0) for flags in range(256))
 """The sequence numbers that the flags take."""
-_TIMESTAMPS = TIMESTAMPS.to_bytes(4)
+_TIMESTAMPS, _read_first_options = (TIMESTAMPS,), Struct(f">{HEADER}xI").unpack_from
 _SIZES = tuple(offset >> 4 << 2 for offset in range(256))
 _match_usual_syn = re.compile(rb"\x02\x04..\x04\x02\x08\x0a.{8}\x01\x03\x03.", re.DOTALL).fullmatch
 """The options of Linux's SYN: segment size, selective acknowledgments, timestamps and the window scale."""
@@ -33,19 +33,22 @@ _read_header: Callable[[bytes, int], tuple[int, int, int, int, int]] = Struct(">
 
 def read_segment(segment: Segment, frame: bytes, l4: int, end: int) -> Segment | None:
     """Fill a segment from a complete TCP header, and return it; None if its flags are invalid. `end` is that of the IP packet."""
-    sequence, segment.acknowledgment, offset, flags, segment.window = _read_header(frame, l4)
+    sequence, acknowledgment, offset, flags, segment.window = _read_header(frame, l4)
+    segment.flags, segment.sequence = flags, sequence
+    segment.acknowledgment = segment.highest = acknowledgment
     size = _SIZES[offset]
-    segment.flags, segment.sequence, segment.highest = flags, sequence, segment.acknowledgment
     length = end - l4 - size + _COUNTED[flags]
     segment.end = sequence + length & NUMBERS if length else sequence
-    segment.options = HAS_OPTIONS if size > HEADER else 0
-    if size != WITH_TIMESTAMPS or frame[l4 + HEADER : l4 + HEADER + 4] != _TIMESTAMPS:
+    if size == WITH_TIMESTAMPS and _read_first_options(frame, l4) == _TIMESTAMPS:
+        segment.options = HAS_OPTIONS
+    else:
         _read_options(segment, frame[l4 : l4 + size], size)
-    segment.kind = _KINDS[flags]
-    return segment if segment.kind else None
+    kind = segment.kind = _KINDS[flags]
+    return segment if kind else None
 
 
 def _read_options(segment: Segment, header: bytes, size: int) -> None:
+    segment.options = HAS_OPTIONS if size > HEADER else 0
     if _match_usual_syn(header, HEADER):
         segment.options |= SELECTS | SCALES | min(header[-1], MAX_SCALE)
         return

@@ -18,13 +18,14 @@ from typing import NamedTuple
 from pyovn.kernel_datapath.stages import ACK, kind_of
 from pyovn.packet import offload as offloads
 from pyovn.packet import slot
+from pyovn.packet.checksum import ones_sum
 from pyovn.packet.flow import TCP, UDP
 from pyovn.packet.offload import Offload, completed, whole_frames
 from pyovn.vswitch.conntrack.entry import Conntrack, advance_all, advance_datagram, join
 from pyovn.vswitch.conntrack.key import Key, make_key
 from pyovn.vswitch.conntrack.repetition import Repetition, find_alike, has_one_choice, may_begin, repeat, repetition_of
 from pyovn.vswitch.conntrack.table import Visit, Visits
-from pyovn.vswitch.conntrack.validation import NO_SEGMENT, Segment, addresses_at, is_intact, new_segment, read_segment
+from pyovn.vswitch.conntrack.validation import NO_SEGMENT, is_intact, new_segment, read_segment
 from pyovn.vswitch.datapath.actions import CheckPktLen, Ct, CtClear, Output, Recirc, Reshape, SetFields, TunnelOutput, flattened
 from pyovn.vswitch.datapath.learning import learn
 from pyovn.vswitch.datapath.megaflow import LearnAddress, Megaflow, hit
@@ -171,9 +172,10 @@ class ExactMatchCache:
                 continue
             how, segment = entry.rewriting, NO_SEGMENT
             if tracking.absent:
-                if (offload is None and not _is_intact(how, frame)) or (how.tcp_at and not _read_segment(how, frame)):
+                read = read_segment(_SEGMENT, frame, how.tcp_at, _end_of(how, frame)) if how.tcp_at else NO_SEGMENT
+                if read is None or (offload is None and not _is_intact(how, frame)):
                     return False
-                segment = _SEGMENT if how.tcp_at else NO_SEGMENT
+                segment = read
                 if not may_begin(how.protocol, segment.kind):
                     continue
             own = Entry(source, entry.chain, how, found)
@@ -223,7 +225,7 @@ class ExactMatchCache:
         if not how.tcp_at:
             for connection, is_reply, _ in found:
                 advance_datagram(tracker, connection, is_reply, now)
-        elif found and not (_read_segment(how, frame) and advance_all(tracker, found, _SEGMENT, now)):
+        elif found and not (read_segment(_SEGMENT, frame, how.tcp_at, _end_of(how, frame)) and advance_all(tracker, found, _SEGMENT, now)):
             return False
         source = entry.source
         source.rx_packets += 1
@@ -260,11 +262,14 @@ class ExactMatchCache:
         read = header_reader(how.skip, how.is_ipv4)
         length, headers = len(first), read(first)
         is_checked = offload is None and bool(entry.found or entry.absent)
+        # The addresses are directly before the UDP header, so one sum shows most checksums to be right.
+        covered = slice(how.addresses.start, end := _end_of(how, first))
+        right_sum = -(UDP + end - how.offloaded[0]) % 0xFFFF
         for got in islice(received, 1, None):
             frame, own = got if isinstance(got, OffloadedFrame) else (got, None)
             if own != offload or len(frame) != length or read(frame) != headers:
                 break
-            if is_checked and not _is_intact(how, frame):
+            if is_checked and ones_sum(frame[covered]) != right_sum and not _is_intact(how, frame):
                 break
             frames.append(apply(how, frame, offload is not None))
         entry.source.rx_packets += len(frames)
@@ -317,17 +322,15 @@ class ExactMatchCache:
                 megaflow.handle = None
 
 
+def _end_of(how: Rewriting, frame: bytes) -> int:
+    """The end of a frame's IP packet."""
+    l3 = how.skip
+    return l3 + frame[l3 + 2] * 256 + frame[l3 + 3] if how.is_ipv4 else l3 + 40 + frame[l3 + 4] * 256 + frame[l3 + 5]
+
+
 def _is_intact(how: Rewriting, frame: bytes) -> bool:
     """Whether connection tracking accepts the checksum of a frame without offloads."""
-    l3, l4 = how.skip, how.offloaded[0]
-    end = l3 + frame[l3 + 2] * 256 + frame[l3 + 3] if how.is_ipv4 else l4 + frame[l3 + 4] * 256 + frame[l3 + 5]
-    return is_intact(frame, addresses_at(l3, is_ipv4=how.is_ipv4), l4, end, how.protocol)
-
-
-def _read_segment(how: Rewriting, frame: bytes) -> Segment | None:
-    l3, l4 = how.skip, how.tcp_at
-    end = l3 + frame[l3 + 2] * 256 + frame[l3 + 3] if how.is_ipv4 else l4 + frame[l3 + 4] * 256 + frame[l3 + 5]
-    return read_segment(_SEGMENT, frame, l4, end)
+    return is_intact(frame, how.addresses, how.offloaded[0], _end_of(how, frame), how.protocol)
 
 
 def _stays_absent(tracker: Conntrack, entry: Entry, frame: bytes) -> bool:

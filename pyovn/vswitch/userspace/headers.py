@@ -133,6 +133,6 @@ def _unusual_key(frame: bytes) -> bytes:
 
 @cache
 def header_reader(network: int, is_ipv4: bool) -> Callable[[bytes], object]:
-    """A function that returns all of a frame up to its ports, except for IPv4's identification and checksum. `network` is the offset of the
-    IP header."""
-    return Struct(f"{network + 4}s2x4s2x12s" if is_ipv4 else f"{network + 44}s").unpack_from
+    """A function that returns all headers of a UDP frame, except for the checksums and IPv4's identification. `network` is the offset of
+    the IP header."""
+    return Struct(f"{network + 4}s2x4s2x14s" if is_ipv4 else f"{network + 46}s").unpack_from

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from struct import Struct
 
 from pyovn.packet.flow import ETH_IPV4, ICMP, ICMPV6, UDP
-from pyovn.vswitch.conntrack.validation import CHECKSUM_AT
+from pyovn.vswitch.conntrack.validation import CHECKSUM_AT, addresses_at
 from pyovn.vswitch.userspace.headers import Headers
 
 
@@ -39,6 +39,8 @@ class Rewriting:
     protocol: int
     tcp_at: int
     """See `Headers`."""
+    addresses: slice
+    """Their place in a received frame."""
 
 
 def compare(before: Headers, after: Headers) -> Rewriting:
@@ -67,6 +69,7 @@ def compare(before: Headers, after: Headers) -> Rewriting:
         after.ports[2:] if is_ping and before.ports != after.ports else b"",
         protocol,
         before.tcp_at,
+        addresses_at(skip, is_ipv4=is_ipv4),
     )
 
 

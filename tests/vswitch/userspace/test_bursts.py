@@ -1,10 +1,11 @@
 """Datagrams that are forwarded together leave as they would one by one, and are counted alike."""
 
 from random import Random
+from struct import pack, unpack_from
 
 import pytest
 
-from pyovn.packet.offload import Offload
+from pyovn.packet.offload import Offload, completed
 from pyovn.vswitch.effects import Datagram, OffloadedFrame, Udp
 from pyovn.vswitch.tunnel.encap import encode_geneve
 from pyovn.vswitch.userspace.headers import exact_key
@@ -74,6 +75,25 @@ def test_no_frame_with_another_key_joins_a_burst(family, tag):
     for bit in range(8 * len(frame)):
         other = (int.from_bytes(frame) ^ 1 << bit).to_bytes(len(frame))
         assert board.switch.receive_alike("p1", [frame, other], 0) == 1 or exact_key(other) == exact_key(frame)
+
+
+@pytest.mark.parametrize("family", [4, 6])
+@pytest.mark.parametrize("size", [6, 7])
+def test_no_invalid_datagram_joins_a_tracked_burst(family, size):
+    board = make_board("p1", "p2")
+    board.add(*(f"{kind} actions=ct(commit,zone=1),output:2" for kind in ("ip", "ipv6")))
+    frame, other = (completed(*left_to_hardware(family, 17, bytes([byte]) * size, 0)) for byte in (1, 2))
+    for _ in range(2):
+        board.send("p1", frame)
+    assert board.switch.receive_alike("p1", [frame, other], 0) == 2
+    at = len(frame) - size - 4
+    for bit in range(8 * (size + 4)):
+        damaged = (int.from_bytes(other) ^ 1 << bit).to_bytes(len(other))
+        assert board.switch.receive_alike("p1", [frame, damaged], 0) == 1
+    # The length is too large, and the sum is the same.
+    length, checksum, word = unpack_from(">HHH", other, at)
+    too_long = other[:at] + pack(">HHH", length + 1, checksum, word - 1) + other[at + 6 :]
+    assert board.switch.receive_alike("p1", [frame, too_long], 0) == 1
 
 
 def test_a_vms_segments_are_never_read_as_tunnel_headers():
