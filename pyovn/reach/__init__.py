@@ -1,14 +1,16 @@
-"""Follows sets of packets through the logical flows of a southbound database.
+"""Follows sets of packets through the logical flows of a southbound database (header space analysis).
 
-A set of packets (`packets.py`) has fields, as one packet has, and a list of boxes (`space.py`) that says which of the packets that were
-sent it contains. A field is a number, or bits of what was sent (`values.py`), so any match on it divides the boxes (`condition.py`).
+A set of packets (`packets.py`) has one value for each field, and a list of boxes (`space.py`) that says which of the original packets it
+contains. A field holds a number, or refers to bits of the original packet (`values.py`). A match therefore splits the boxes
+(`condition.py`), and an action changes only the fields. Nothing is sampled, so results are exact for the model.
 
-Begin with `walk.py`: it takes a set through the tables, divides it among the flows, runs their actions, and joins the parts that have
-become alike. `assignments`, `lookups`, `neighbors`, `output` and `tracking` say what each action does; `registers` is a short
-way through the many tables that divide nothing. Two kinds of senders start walks:
+Begin with `walk.py`. It splits a set among the flows of a table, runs their actions, and merges parts whose fields have become equal.
+`assignments`, `lookups`, `neighbors`, `output` and `tracking` implement the actions. `registers` is a fast path for the many tables that
+only test and set registers. `physical.py` models tunnels and physical networks. There are two kinds of senders:
 
-- Well-behaved machines (`exchange.py`) ask for their next hop, send, and reply. `passage.py` has the outcome.
-- Forgers (`forging.py`) choose every field (`headers.py`), and only arrival counts.
+- Ordinary VMs (`exchange.py`) resolve their next hop, send, and reply. `passage.py` collects the result.
+- Spoofing VMs (`forging.py`) choose every header field (`headers.py`), and only the arrival of a packet counts.
 
-`network.py` fetches rows when a packet needs them, and `memory.py` knows which results to compute again when they change.
+`network.py` fetches rows when a packet needs them. `memory.py` invalidates results when these rows change. A flow that does not parse
+matches nothing, as in ovn-controller. An analysis that would be too large raises `Undecidable`.
 """

@@ -9,17 +9,17 @@ from pyovn.logical.port_security import entries_in_effect
 from pyovn.packet.address import format_ipv4, format_ipv6
 from pyovn.packet.address_list import IpAddress, parse_address_lists, parse_ip
 
-SOMEBODY = 0x0A0000000001
-"""The MAC address of a machine of which the network knows none."""
+UNKNOWN_MAC = 0x0A0000000001
+"""A placeholder for a MAC address that is in no database."""
 
 
 class PortAddress(Value, frozen=True):
-    """An IP address with the mask of its network, and the MAC address that goes with it."""
+    """An IP address with its netmask and its MAC address."""
 
     ip: int
     ipv6: bool
     mask: int
-    mac: int = SOMEBODY
+    mac: int = UNKNOWN_MAC
 
     def __str__(self) -> str:
         return text_of(self.ip, ipv6=self.ipv6)
@@ -30,12 +30,11 @@ class PortAddress(Value, frozen=True):
 
 
 def text_of(ip: int, *, ipv6: bool) -> str:
-    """An address as text."""
     return format_ipv6(ip) if ipv6 else format_ipv4(ip)
 
 
-def parse_address(text: str, mac: int = SOMEBODY) -> PortAddress | None:
-    """`IP` or `IP/LENGTH`; None for anything else."""
+def parse_address(text: str, mac: int = UNKNOWN_MAC) -> PortAddress | None:
+    """Parse `IP` or `IP/LENGTH`. Returns None for anything else."""
     ip = parse_ip(text)
     return None if ip is None else _port_address(ip, mac)
 
@@ -60,18 +59,18 @@ def allowed_by(security: tuple[str, ...]) -> tuple[PortAddress, ...]:
 @lru_cache(maxsize=1 << 14)
 def mac_in(entries: tuple[str, ...]) -> int:
     """The first MAC address in a port's `addresses`."""
-    return next((parsed.mac for parsed in parse_address_lists(entries) if parsed.mac), SOMEBODY)
+    return next((parsed.mac for parsed in parse_address_lists(entries) if parsed.mac), UNKNOWN_MAC)
 
 
 _PRIVATE = ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16", "fc00::/6")
 PRIVATE = tuple(filter(None, map(parse_address, _PRIVATE)))
 """The networks to which the internet has no routes."""
 NO_UNICAST = ("0.0.0.0/8", "127.0.0.0/8", "224.0.0.0/4", "255.255.255.255", "::/127", "ff00::/8")
-"""The networks in which no machine has its address."""
+"""The prefixes that contain no unicast addresses."""
 
 
 def is_within(address: str, network: str) -> bool:
-    """Whether an address is in a network; false if one of the texts is none."""
+    """Whether an address is in a network. False if either text is invalid."""
     inner, outer = parse_address(address), parse_address(network)
     return inner is not None and outer is not None and outer.covers(inner)
 

@@ -1,4 +1,4 @@
-"""Actions on fields."""
+"""Logical actions that assign, move or exchange fields."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ _MACS = (slot.ETH_SRC, slot.ETH_DST, slot.ARP_SHA, slot.ARP_THA)
 _ADDRESSES = {False: (slot.NW_SRC,), True: (slot.IPV6_SRC, slot.ND_TARGET)}
 
 
-def general(number: int, own: Bits, boxes: list[Box]) -> Bits:
-    """`own` if that is the number in all these packets, else the number.
+def symbolic(number: int, own: Bits, boxes: list[Box]) -> Bits:
+    """Return the symbolic value `own` if it equals `number` in all of these packets, and otherwise `number`.
 
-    Tables with a flow for each port, such as `eth.dst = MAC`, divide a set by receiver. With "the receiver's MAC address" in the place of
-    each constant the parts are alike, and are one set again in the next table.
+    Tables with one flow for each port, such as `eth.dst = MAC`, split a set by receiver. If each constant is replaced by "the receiver's
+    MAC address", the parts have equal fields and are merged again in the next table.
     """
     return number if isinstance(own, int) or having(own, number, -1, boxes)[1] else own
 
@@ -31,18 +31,18 @@ def general(number: int, own: Bits, boxes: list[Box]) -> Bits:
 @effect(fields.Load)
 def load(walk: SetWalk, packets: PacketSet, action: fields.Load) -> None:
     """`FIELD = CONSTANT;`"""
-    target, receiver = _subfield(action.target), walk.scene.receiver
+    target, receiver = _subfield(action.target), walk.context.receiver
     at = target.field.slot
     if isinstance(action.value, str):
         port = walk.network.port_number(action.value)
-        packets.fields[at] = general(port, receiver.port, packets.boxes) if at == OUTPORT and port else port
+        packets.fields[at] = symbolic(port, receiver.port, packets.boxes) if at == OUTPORT and port else port
         return
     value, mask, _ = action.value
     if mask is not None:
         found = read(packets.fields, target)
         value |= found & ~mask if isinstance(found, int) else 0
     own = receiver.mac if at in _MACS else receiver.ip if at in _ADDRESSES[receiver.ipv6] else 0
-    write(packets.fields, target, general(value, own, packets.boxes) if own and target.bits == WIDTHS[at] else value)
+    write(packets.fields, target, symbolic(value, own, packets.boxes) if own and target.bits == WIDTHS[at] else value)
 
 
 @effect(fields.Move)

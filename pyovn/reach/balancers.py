@@ -1,4 +1,4 @@
-"""The addresses of load balancers, as far as the logical flows do not have them."""
+"""Load balancer addresses that cannot be read from the logical flows."""
 
 from __future__ import annotations
 

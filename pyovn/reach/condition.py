@@ -1,4 +1,5 @@
-"""Matches of logical flows as conditions that divide a set of packets. Nothing is multiplied out: `&&` and `||` divide what is left."""
+"""Turns parsed matches into predicates that split a set of packets. No cross product is built: each operand of `&&` and `||` splits only
+the packets that are still undecided."""
 
 from __future__ import annotations
 
@@ -16,31 +17,31 @@ from pyovn.reach.packets import PacketSet
 from pyovn.reach.space import Box, Divided
 from pyovn.reach.values import HOST, WIDTHS, having, read, within
 
-Sieve: TypeAlias = Callable[[ReadNetwork, PacketSet, list[Box]], Divided]
-"""A condition: divides some of a set's packets into those that meet it and the others."""
+Predicate: TypeAlias = Callable[[ReadNetwork, PacketSet, list[Box]], Divided]
+"""Splits some boxes of a packet set into the matching packets and the others."""
 
 
-def term(at: int, wanted: int, mask: int) -> Sieve:
-    """Bits of a slot have a value."""
+def term(at: int, wanted: int, mask: int) -> Predicate:
+    """The predicate `slot & mask == wanted`."""
 
-    def sift(network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
+    def split(network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
         value = packets.fields[at]
         if isinstance(value, int):
             return (boxes, []) if value & mask == wanted else ([], boxes)
         return having(value, wanted, mask, boxes)
 
-    return sift
+    return split
 
 
-def among(at: int, ranges: Sequence[Range]) -> Sieve:
-    """A slot is in one of the merged ranges."""
+def among(at: int, ranges: Sequence[Range]) -> Predicate:
+    """The predicate that a slot is in one of these sorted, disjoint ranges."""
     return lambda network, packets, boxes: within(packets.fields[at], ranges, boxes)
 
 
-def every(parts: Sequence[Sieve]) -> Sieve:
-    """All of them hold."""
+def every(parts: Sequence[Predicate]) -> Predicate:
+    """The conjunction of predicates."""
 
-    def sift(network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
+    def split(network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
         inside = boxes
         outside: list[Box] = []
         for part in parts:
@@ -50,13 +51,13 @@ def every(parts: Sequence[Sieve]) -> Sieve:
             outside += others
         return inside, outside
 
-    return parts[0] if len(parts) == 1 else sift
+    return parts[0] if len(parts) == 1 else split
 
 
-def some(parts: Sequence[Sieve]) -> Sieve:
-    """At least one of them holds."""
+def some(parts: Sequence[Predicate]) -> Predicate:
+    """The disjunction of predicates."""
 
-    def sift(network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
+    def split(network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
         outside = boxes
         inside: list[Box] = []
         for part in parts:
@@ -66,31 +67,30 @@ def some(parts: Sequence[Sieve]) -> Sieve:
             inside += found
         return inside, outside
 
-    return parts[0] if len(parts) == 1 else sift
+    return parts[0] if len(parts) == 1 else split
 
 
 ALWAYS, NEVER = every(()), some(())
 
 
-def negated(part: Sieve) -> Sieve:
-    """It does not hold."""
+def negated(part: Predicate) -> Predicate:
     return lambda network, packets, boxes: part(network, packets, boxes)[::-1]
 
 
-def _resident(name: str) -> Sieve:
-    """A port is bound to the chassis where the packets are. Packets from a physical network come to every chassis."""
+def _resident(name: str) -> Predicate:
+    """`is_chassis_resident(PORT)`. It holds for packets from a physical network, because they reach every chassis."""
 
-    def sift(network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
+    def split(network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
         port, host = network.port(name), packets.fields[HOST]
         if port is None or port.kind in ("patch", "localnet"):
             return [], boxes
         return (boxes, []) if host == ANY_HOST else having(host, network.host_number(port.chassis), -1, boxes)
 
-    return sift
+    return split
 
 
-def sieve_of(expression: Expression) -> Sieve:
-    """The condition for an annotated expression."""
+def predicate_of(expression: Expression) -> Predicate:
+    """The predicate for an annotated expression."""
     if isinstance(expression, Compare):
         return _compare(expression)
     if isinstance(expression, Resident):
@@ -98,21 +98,21 @@ def sieve_of(expression: Expression) -> Sieve:
     if isinstance(expression, Truth):
         return ALWAYS if expression.value else NEVER
     if isinstance(expression, And):
-        # Prerequisites come last in an expression, and first here: ports are not looked at in packets that have none.
+        # Prerequisites come last in an expression. Test them first, so that L4 ports are tested only in packets that have ports.
         wanted, parts = _gathered(expression.parts, "!=")
-        return every([*map(sieve_of, reversed(parts)), *map(negated, wanted)])
+        return every([*map(predicate_of, reversed(parts)), *map(negated, wanted)])
     wanted, parts = _gathered(expression.parts, "==")
-    return some([*wanted, *map(sieve_of, parts)])
+    return some([*wanted, *map(predicate_of, parts)])
 
 
 def _whole_slot(symbol: Symbol) -> int | None:
-    """The slot of which a symbol is all bits."""
+    """The slot that a symbol covers completely, if any."""
     source = symbol.source
     return source.slot if source is not None and source.parts == 1 and symbol.bits == WIDTHS[source.slot] else None
 
 
-def _gathered(parts: tuple[Expression, ...], operator: str) -> tuple[list[Sieve], list[Expression]]:
-    """Comparisons of a field with many addresses become one condition; the other parts stay."""
+def _gathered(parts: tuple[Expression, ...], operator: str) -> tuple[list[Predicate], list[Expression]]:
+    """Combine the prefix comparisons of each field into one range predicate. Returns these predicates and the remaining parts."""
     ranges: dict[int, list[Range]] = {}
     others = []
     for part in parts:
@@ -121,26 +121,26 @@ def _gathered(parts: tuple[Expression, ...], operator: str) -> tuple[list[Sieve]
             ranges.setdefault(at, []).append((int(part.value), int(part.value) | part.symbol.full & ~part.mask))
         else:
             others.append(part)
-    return [among(at, merge(found)) for at, found in ranges.items()], others
+    return [among(at, merge(field_ranges)) for at, field_ranges in ranges.items()], others
 
 
-def _compare(compare: Compare) -> Sieve:
+def _compare(compare: Compare) -> Predicate:
     symbol, operator, value, mask = compare
     if operator not in ("==", "!="):
-        return sieve_of(simplify(compare, lambda port: False))
+        return predicate_of(simplify(compare, lambda port: False))
     if isinstance(value, str):
         same = _port_is(symbol.subfield().field.slot, value)
     elif symbol.source is not None and symbol.source.parts > 1 and len(terms_of(symbol, (value, mask))) > 1:
-        # An address in a wide register is compared as a whole: its parts alone would be scattered sets.
+        # Compare an address in a wide register as a whole, because a condition on its low 32 bits alone is not a short list of ranges.
         same = _bits_are(symbol.subfield(), value, mask)
     else:
         same = every([term(*each) for each in terms_of(symbol, (value, mask))] if mask else [])
     return same if operator == "==" else negated(same)
 
 
-def _bits_are(source: Subfield, value: int, mask: int) -> Sieve:
+def _bits_are(source: Subfield, value: int, mask: int) -> Predicate:
     return lambda network, packets, boxes: having(read(packets.fields, source), value & mask, mask, boxes)
 
 
-def _port_is(at: int, name: str) -> Sieve:
+def _port_is(at: int, name: str) -> Predicate:
     return lambda network, packets, boxes: having(packets.fields[at], network.port_number(name), -1, boxes)

@@ -1,4 +1,4 @@
-"""Divides the text of a match at its `&&`, so that each part is parsed once, whichever flows have it."""
+"""Splits the text of a match at `&&`, so that a part that many flows share is parsed only once."""
 
 from __future__ import annotations
 
@@ -11,25 +11,25 @@ from pyovn.reach.values import INPORT, OUTPORT
 _STRUCTURE = re.compile(r'"(?:[^"\\]|\\.)*"|[()]|&&|\|\||/[/*]')
 _IN_GROUP = re.compile(r"(in|out)port == @([A-Za-z_][\w.]*)")
 KEPT = 1 << 15
-"""For so many texts, what has been made of them is kept."""
+"""The size of the caches that are keyed by the text of matches or actions."""
 
 
 def conjuncts(match: str) -> Iterator[str]:
-    """The parts of a match that all have to hold, also those within parentheses."""
+    """The operands of a match's top-level `&&`, including those of conjunctions in parentheses."""
     text, depth, start, closed = match.strip(), 0, 0, 0
     if "&&" not in text:
         yield text
         return
     parts = []
-    for found in _STRUCTURE.finditer(text):
-        depth += (found[0] == "(") - (found[0] == ")")
-        if found[0][0] == "/" or depth < 0 or (found[0] == "||" and not depth):
+    for token in _STRUCTURE.finditer(text):
+        depth += (token[0] == "(") - (token[0] == ")")
+        if token[0][0] == "/" or depth < 0 or (token[0] == "||" and not depth):
             yield text
             return
-        if found[0] == "&&" and not depth:
-            parts.append(text[start : found.start()])
-            start = found.end()
-        closed = closed or (0 if depth else found.end())
+        if token[0] == "&&" and not depth:
+            parts.append(text[start : token.start()])
+            start = token.end()
+        closed = closed or (0 if depth else token.end())
     if parts:
         for part in (*parts, text[start:]):
             yield from conjuncts(part)
@@ -39,6 +39,6 @@ def conjuncts(match: str) -> Iterator[str]:
 
 @lru_cache(maxsize=KEPT)
 def port_group_of(match: str) -> tuple[int, str] | None:
-    """The slot of a port that has to be in a port group for a match to hold, and the group's name."""
+    """If a match requires `inport` or `outport` to be in a port group: the slot of that field, and the group's name."""
     found = next(filter(None, map(_IN_GROUP.fullmatch, conjuncts(match))), None) if "@" in match and "^" not in match else None
     return found and (INPORT if found[1] == "in" else OUTPORT, found[2])

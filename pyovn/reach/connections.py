@@ -1,4 +1,4 @@
-"""What connection tracking remembers of the first packet of a connection, and recognizes in the answer."""
+"""The model of conntrack entries: the tuples of a connection's first packet and of its reply."""
 
 from __future__ import annotations
 
@@ -13,50 +13,50 @@ from pyovn.reach.values import Bits, equal
 NEW, ESTABLISHED, REPLY, INVALID, TRACKED, SNAT, DNAT = 0x01, 0x02, 0x08, 0x10, 0x20, 0x40, 0x80
 """Bits of ct_state."""
 ANSWERS = {ICMP: (8, 0), ICMPV6: (128, 129)}
-"""The types of echo requests and their answers."""
+"""The ICMP types of an echo request and its reply, by protocol."""
 
 Ends: TypeAlias = tuple[Bits, ...]
-"""Protocol, source and destination for IPv4 and IPv6, source and destination port."""
+"""A connection tuple: protocol, IPv4 source and destination, IPv6 source and destination, source and destination port."""
 _SLOTS = (slot.NW_PROTO, slot.NW_SRC, slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST, slot.TP_SRC, slot.TP_DST)
 ORIGINAL = (
     slot.CT_NW_PROTO, slot.CT_NW_SRC, slot.CT_NW_DST, slot.CT_IPV6_SRC, slot.CT_IPV6_DST, slot.CT_TP_SRC, slot.CT_TP_DST,
 )  # fmt: skip
-"""The slots for the ends of a connection's first packet, in the same order."""
-FORGOTTEN = (slot.CT_STATE, slot.CT_ZONE, slot.CT_MARK, slot.CT_LABEL, *ORIGINAL)
-"""What a packet no longer knows after `ct_clear`."""
+"""The slots that hold the connection's original tuple, in the same order."""
+CT_SLOTS = (slot.CT_STATE, slot.CT_ZONE, slot.CT_MARK, slot.CT_LABEL, *ORIGINAL)
+"""The slots that `ct_clear` resets."""
 
 
 Zone: TypeAlias = tuple[str, Bits, Bits]
-"""Datapath, chassis, and which of their zones: a port's number, or a negative number for the datapath's own."""
+"""A conntrack zone: datapath, chassis, and either a port number or a negative number for the datapath's DNAT or SNAT zone."""
 
 
-class CommittedFlow(NamedTuple):
+class CommittedConnection(NamedTuple):
     """A committed connection in one zone."""
 
     zone: Zone
     sent: Ends
-    """As the first packet came to conntrack."""
+    """The tuple of the first packet, before NAT."""
     answer: Ends
-    """As its answer will come."""
+    """The tuple that replies will have when they arrive."""
     mark: Bits = 0
     label: Bits = 0
     is_answered: bool = False
-    """Whether its answer has come to this zone."""
+    """Whether a reply has passed this zone."""
 
     @property
     def is_half_open(self) -> bool:
-        """Whether a port's ACLs have seen only the first packet. Linux takes a TCP client's acknowledgment for invalid then."""
+        """Whether a port's zone has seen only the first packet. Linux then treats the TCP client's ACK as invalid."""
         is_of_port = not isinstance(self.zone[2], int) or self.zone[2] > 0
         return is_of_port and not self.is_answered and self.answer == turned(self.sent)
 
 
 def ends_of(fields: Sequence[Bits]) -> Ends:
-    """The ends of a packet."""
+    """The connection tuple of a packet."""
     return tuple([fields[at] for at in _SLOTS])
 
 
 def turned(ends: Ends) -> Ends:
-    """The ends of the answer to a packet."""
+    """The tuple of the reply to a packet with this tuple."""
     protocol, src, dst, src6, dst6, src_port, dst_port = ends
     if isinstance(protocol, int) and protocol in ANSWERS:
         asks, answers = ANSWERS[protocol]
@@ -65,13 +65,13 @@ def turned(ends: Ends) -> Ends:
 
 
 def put_ends(fields: list[Bits], ends: Ends) -> None:
-    """Give a packet these ends."""
+    """Write a connection tuple to a packet's fields."""
     for at, value in zip(_SLOTS, ends):
         fields[at] = value
 
 
 def same_ends(one: Ends, other: Ends, boxes: list[Box]) -> Divided:
-    """Divide packets by whether two ends are the same."""
+    """Split packets by whether two connection tuples are equal."""
     inside = boxes
     outside: list[Box] = []
     for left, right in zip(one, other) if one != other else ():

@@ -1,4 +1,4 @@
-"""Flows of one table with an index: those that compare a field with other values than the packets have are not even parsed."""
+"""An index of one table's flows by the address or port that they require. Flows that the index excludes are never parsed."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _COMPARISON = re.compile(
     rf' == (?:"([^"]+)"|({_OCTET}(?:\.{_OCTET}){{3}}|(?:[0-9a-f]{{2}}:){{5}}[0-9a-f]{{2}})|\{{?([0-9a-f:./]+(?:, [0-9a-f:./]+)*)\}}?)'
     r"(?= &&|\)|$)"
 )
-"""A field, and a port's name, or an address as it is printed, or addresses and networks that have to be parsed."""
+"""Groups: the field, and then a port name, an address in canonical form, or a list of addresses and prefixes that must be parsed."""
 _ODD_NAME = re.compile(r'"(?![ ,)}]|$)[^"]*[&()]')
 _NEGATION = re.compile(r"![\s(]")
 _INNERMOST = re.compile(r"\([^()]*\)")
@@ -39,7 +39,7 @@ _UNKNOWN = ("", -1, "")
 
 
 def _required(match: str) -> str:
-    """The match without the parentheses whose comparisons need not hold; nothing if what looks like a comparison may be none."""
+    """The match without the parenthesized parts that are negated or optional. Empty if the match is too unusual for `_COMPARISON`."""
     if "\\" in match or "^" in match or "//" in match or "/*" in match or _ODD_NAME.search(match):
         return ""
     while "||" in match or _NEGATION.search(match):
@@ -51,16 +51,16 @@ def _required(match: str) -> str:
 
 @lru_cache(maxsize=1 << 16)
 def keys_of(match: str) -> tuple[tuple[str, int, str], ...]:
-    """Field, mask and value as text, of which a packet must have one to match."""
-    found = _COMPARISON.findall(_required(match))
-    if not found:
+    """The index keys of a match, as field, mask and value. A matching packet has at least one of them."""
+    comparisons = _COMPARISON.findall(_required(match))
+    if not comparisons:
         return (_UNKNOWN,)
-    # Requests of ARP all have the same eth.dst, and many ports send them at once.
-    for field, port, address, _ in found[:1] if found[0][0] == "arp.tpa" and found[0][2] else reversed(found):
+    # Index ARP flows by `arp.tpa`, which is more selective than their `eth.dst` or `inport`.
+    for field, port, address, _ in comparisons[:1] if comparisons[0][0] == "arp.tpa" and comparisons[0][2] else reversed(comparisons):
         if port or (address and field in _FIELDS and field != "xxreg0"):
             return ((field, -1, port or address),)
-    field, ipv6 = found[-1][0], found[-1][0] == "xxreg0" or found[-1][0] in _IPV6_FIELDS
-    return _networks(field, found[-1][3], ipv6)
+    field, ipv6 = comparisons[-1][0], comparisons[-1][0] == "xxreg0" or comparisons[-1][0] in _IPV6_FIELDS
+    return _networks(field, comparisons[-1][3], ipv6)
 
 
 @lru_cache(maxsize=1 << 10)
@@ -78,11 +78,11 @@ class FlowIndex:
     def __init__(self, flows: dict[str, Row]) -> None:
         self.flows = flows
         self.top = -1
-        """No flow on file has a higher priority, apart from the `unkeyed` ones."""
+        """The highest priority among the indexed flows."""
         self._filed: dict[tuple[str, int], dict[str, list[Row]]] = {}
-        """By field and mask, and then by value; empty until it is needed."""
+        """The flows by field and mask, then by value. It is built on first use."""
         self._sorted: dict[tuple[str, int], list[tuple[int, str]]] = {}
-        """The same values as numbers in order, for fields that are whole ranges."""
+        """The index's values as sorted numbers, for look-ups by range."""
 
     def put(self, uuid: str, flow: Row | None) -> None:
         """Add, replace or remove a flow."""
@@ -102,30 +102,30 @@ class FlowIndex:
                     self.top = flow["priority"]
 
     def unkeyed(self) -> list[Row]:
-        """The flows that the index cannot tell anything about."""
+        """The flows that have no index key."""
         if not self._filed:
             self._file(self.flows.values())
         return self._filed.get(_UNKNOWN[:2], {}).get(_UNKNOWN[2], [])
 
     def candidates(self, fields: list[Bits], boxes: list[Box], name_of: Callable[[int], str]) -> list[Row]:
-        """Of the other flows, those that some of these packets may match. `name_of` names a port by its number."""
-        found: list[Row] = []
+        """The indexed flows that some of these packets may match. `name_of` returns the name of a port number."""
+        matching: list[Row] = []
         for (field, mask), buckets in self._filed.items():
             if not field or (field in _IPV6_FIELDS and fields[slot.ETH_TYPE] != ETH_IPV6):
                 continue
             source = _FIELDS.get(field) or _IPV6_FIELDS[field]
             value = read(fields, source)
             if isinstance(origin := value and whole_origin(value), WideSource):
-                found += {id(flow): flow for key in self._within(field, mask, origin, boxes) for flow in buckets[key]}.values()
+                matching += {id(flow): flow for key in self._within(field, mask, origin, boxes) for flow in buckets[key]}.values()
                 continue
             values = few_numbers(value, boxes, 2 * len(buckets))
             show = name_of if field.endswith("port") else _FORMATS[source.bits]
             for key in buckets if values is None else map(show, {value & mask for value in values}):
-                found += buckets.get(key, ())
-        return found
+                matching += buckets.get(key, ())
+        return matching
 
     def _within(self, field: str, mask: int, origin: WideSource, boxes: list[Box]) -> Iterator[str]:
-        """The values on file that a field has in some packets."""
+        """The indexed values that a field has in at least one of the packets."""
         if (field, mask) not in self._sorted:
             self._sorted[field, mask] = sorted((_number(key), key) for key in self._filed[field, mask])
         keys = self._sorted[field, mask]

@@ -1,8 +1,8 @@
-"""All IP packets that a sender can put on its wire: a dimension for each field that a flow can test.
+"""All IP packets that a sender can produce, with one dimension for each field that a flow can test.
 
-ICMP's type and code are in the dimensions of the ports. Two dimensions also hold what the datapath makes of a packet, because that differs
-between datapaths or depends on bytes that no flow sees: whether connection tracking reassembles fragments, and whether it takes a packet
-for valid. A packet arrives for certain only if it does in either case.
+ICMP type and code use the dimensions of the L4 ports. Two further dimensions cover behavior that differs between datapaths or depends on
+bytes that no flow sees: whether conntrack reassembles fragments, and whether it considers a packet valid. A packet is certain to arrive
+only if it arrives in both cases.
 """
 
 from __future__ import annotations
@@ -20,26 +20,26 @@ from pyovn.reach.values import Bits, bits_of
 ETH_SRC, ETH_DST, VLAN, IP_SRC, IP_DST, LABEL, TOS, TTL, TCP_FLAGS, FRAGMENT, VALIDITY = range(PORT + 1, PORT + 12)
 
 FIRST, LATER, REASSEMBLES = slot.FRAG_ANY, slot.FRAG_ANY | slot.FRAG_LATER, 4
-"""Elements of FRAGMENT; the last is added for a datapath whose connection tracking reassembles, as Linux's does."""
+"""Elements of `FRAGMENT`. `REASSEMBLES` is added for a datapath whose conntrack reassembles, as Linux's does."""
 _FRAGMENTS = (0, FIRST, LATER, FIRST | REASSEMBLES, LATER | REASSEMBLES)
 AS_SENT = bits_of(Tabulated(FRAGMENT, 2, {each: each & ~REASSEMBLES for each in _FRAGMENTS}))
 AS_TRACKED = bits_of(Tabulated(FRAGMENT, 2, {each: 0 if each & REASSEMBLES else each for each in _FRAGMENTS}))
-"""`ip.frag` on a wire, and on a host after connection tracking."""
+"""The value of `ip.frag` on the wire, and after conntrack."""
 VALID, INVALID = 1, 2
-"""The sets of VALIDITY."""
+"""The one-element sets of the `VALIDITY` dimension."""
 
 SYN, USUAL_TTL = 0x02, 64
 ONLY_ZERO, BYTES = 1, numbers([(0, 255)])
 _OPENING = BitSource(TCP_FLAGS, 12).having(SYN, 0x3F)
-NEIGHBORLY = numbers([(130, 136), (143, 143)])
-"""The ICMPv6 types of neighbor discovery and MLD. Like ARP they pass all ACLs, and count as no traffic."""
+ND_AND_MLD_TYPES = numbers([(130, 136), (143, 143)])
+"""The ICMPv6 types of neighbor discovery and MLD. Like ARP, they bypass all ACLs and do not count as traffic."""
 _EXTENSIONS = sum(1 << number for number in (0, 43, 44, 51, 60))
-"""IPv6's own headers: a switch looks at the protocol behind them."""
+"""IPv6 extension headers. A switch matches on the protocol that follows them."""
 
 ANY_MAC, UNICAST = matching(0, 0, 48), matching(0, 1 << 40, 48)
 ANY_ADDRESS = {False: matching(0, 0, 32), True: matching(0, 0, 128)}
 MULTICAST = {False: RangeSet.of([(0xE0000000, 0xEFFFFFFF), (0xFFFFFFFF, 0xFFFFFFFF)]), True: matching(0xFF << 120, 0xFF << 120, 128)}
-"""By whether they are IPv6; with the limited broadcast address."""
+"""Keyed by whether the addresses are IPv6. IPv4 includes the limited broadcast address."""
 _ZERO = exactly([0])
 _TAGS = _ZERO | matching(slot.VLAN_PRESENT, slot.VLAN_PRESENT, 16)
 
@@ -53,7 +53,7 @@ _CHOSEN = {
 
 
 def choose_freely(fields: list[Bits], *, ipv6: bool) -> None:
-    """Give packets the headers that their dimensions say."""
+    """Set each header field to the symbolic value of its dimension."""
     for at, origin in _CHOSEN.items():
         fields[at] = bits_of(origin)
     fields[slot.ETH_TYPE], fields[slot.NW_FRAG] = ETH_IPV6 if ipv6 else ETH_IPV4, AS_SENT
@@ -66,12 +66,12 @@ def icmp_of(*, ipv6: bool) -> int:
 
 
 def all_packets(*, ipv6: bool) -> list[Box]:
-    """Every packet of a family, from anybody."""
+    """Every packet of an address family, from any sender."""
     icmp, ported = 1 << icmp_of(ipv6=ipv6), 1 << UDP | 1 << SCTP
     others = BYTES & ~(icmp | ported | 1 << TCP | (_EXTENSIONS if ipv6 else 0))
     kinds = (
         (1 << TCP, -1, -1, numbers([(0, 0xFFF)])), (ported, -1, -1, ONLY_ZERO),
-        (icmp, BYTES & ~NEIGHBORLY if ipv6 else BYTES, BYTES, ONLY_ZERO), (others, ONLY_ZERO, ONLY_ZERO, ONLY_ZERO),
+        (icmp, BYTES & ~ND_AND_MLD_TYPES if ipv6 else BYTES, BYTES, ONLY_ZERO), (others, ONLY_ZERO, ONLY_ZERO, ONLY_ZERO),
     )  # fmt: skip
     headers = ANY_MAC, ANY_MAC, _TAGS, ANY_ADDRESS[ipv6], ANY_ADDRESS[ipv6], matching(0, 0, 20) if ipv6 else _ZERO, BYTES, BYTES
     return [(-1, -1, *transport, *headers, flags, sum(1 << each for each in _FRAGMENTS), VALID | INVALID) for *transport, flags in kinds]
@@ -85,7 +85,7 @@ def restricted(boxes: list[Box], allowed: dict[int, object]) -> list[Box]:
 
 
 def opening(boxes: list[Box], *, ipv6: bool) -> Iterator[Box]:
-    """The packets that every connection tracker takes for the first of a connection, if their checksums are right."""
+    """The packets that every conntrack implementation accepts as the start of a connection, if their checksums are right."""
     icmp = icmp_of(ipv6=ipv6)
     pings, boxes = divide(boxes, PROTOCOL, 1 << icmp)
     segments, boxes = divide(boxes, PROTOCOL, 1 << TCP)
@@ -96,7 +96,7 @@ def opening(boxes: list[Box], *, ipv6: bool) -> Iterator[Box]:
 
 
 def well_behaved(boxes: list[Box], *, ipv6: bool) -> list[Box]:
-    """The packets with which programs begin connections, unless they have privileges."""
+    """The packets with which unprivileged programs open connections."""
     usual = {VLAN: _ZERO, TOS: ONLY_ZERO, TTL: 1 << USUAL_TTL, FRAGMENT: ONLY_ZERO, VALIDITY: VALID, TCP_FLAGS: ONLY_ZERO | 1 << SYN}
     found = restricted(list(opening(boxes, ipv6=ipv6)), usual | {ETH_DST: UNICAST})
     ported, others = divide(found, PROTOCOL, 1 << TCP | 1 << UDP | 1 << SCTP)
@@ -104,7 +104,7 @@ def well_behaved(boxes: list[Box], *, ipv6: bool) -> list[Box]:
 
 
 def certain(boxes: Sequence[Box], *, ipv6: bool) -> list[Box]:
-    """Of packets that fare alike, those that do so on every datapath."""
+    """Given packets with the same outcome, return those that have this outcome on every datapath."""
     found = [box for box in boxes if box[VALIDITY] == VALID | INVALID]
     found += opening([box for box in boxes if box[VALIDITY] == VALID], ipv6=ipv6)
     both = ((box, box[FRAGMENT] & (ONLY_ZERO | box[FRAGMENT] >> REASSEMBLES)) for box in found)

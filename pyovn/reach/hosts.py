@@ -1,4 +1,4 @@
-"""What no logical flow tells: whether packets get from one host to another, and from a host to a physical network."""
+"""Connectivity that the logical flows do not describe: between hosts, and from a host to a physical network."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ _TUNNELS_DOWN = ChassisReports.ovn_tunnels_down
 
 
 def _private(network: ReadNetwork, chassis: Row) -> Row:
-    """What a chassis says of itself, without the counter that changes all the time."""
+    """The `Chassis_Private` row of a chassis, without `nb_cfg`, which changes often."""
     return next(iter(network.southbound.where("Chassis_Private", "name", chassis["name"], columns="external_ids")), {"external_ids": {}})
 
 
 def reported(private: Row) -> list[str]:
-    """The problems that our agent lists in its row of `Chassis_Private`."""
+    """The problems that pyovn's ovn-controller reports in its `Chassis_Private` row."""
     return ChassisReports.ovn_problems(private["external_ids"]).splitlines()
 
 
@@ -31,14 +31,14 @@ def is_mapped(network: ReadNetwork, host: int, localnet: LogicalPort) -> bool:
 
 @remembered
 def behind(network: ReadNetwork) -> frozenset[int]:
-    """The hosts that have not followed the changes that somebody has waited for: they are off, or go on as before."""
+    """The hosts whose `nb_cfg` is behind. They are down, or still use older flows."""
     wanted = max((row["sb_cfg"] for row in network.northbound.where("NB_Global")), default=0)
     late = [row["name"] for row in network.southbound.where("Chassis_Private", columns="name nb_cfg") if row["nb_cfg"] < wanted]
     return frozenset(network.host_number(row["_uuid"]) for row in network.southbound.among("Chassis", "name", late))
 
 
 def is_compiled(network: ReadNetwork) -> bool:
-    """Whether the southbound database has all changes that somebody has waited for."""
+    """Whether `sb_cfg` has caught up with `nb_cfg`."""
     return all(row["sb_cfg"] >= row["nb_cfg"] for row in network.northbound.where("NB_Global"))
 
 
@@ -48,8 +48,8 @@ def share_zone(near: Row, far: Row) -> bool:
     return one == other or not one.isdisjoint(other)
 
 
-def is_unheard(network: ReadNetwork, near: Row, far: Row) -> bool:
-    """Whether one of two chassis says that BFD is down on the tunnel between them."""
+def is_bfd_down(network: ReadNetwork, near: Row, far: Row) -> bool:
+    """Whether either chassis reports that BFD is down on the tunnel between them."""
     both = (near, far), (far, near)
     return any(other["name"] in _TUNNELS_DOWN(_private(network, one)["external_ids"]).split(",") for one, other in both)
 
@@ -68,5 +68,5 @@ def _has_tunnel(network: ReadNetwork, near: int, far: int) -> bool:
     one, other = network.chassis(near), network.chassis(far)
     if one is None or other is None:
         return True
-    is_down = is_unheard(network, one, other)
+    is_down = is_bfd_down(network, one, other)
     return share_zone(one, other) and not network.tunnel_types(one).isdisjoint(network.tunnel_types(other)) and not is_down

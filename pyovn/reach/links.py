@@ -9,20 +9,20 @@ from pyovn.schemas.sb_settings import PortOptions
 
 @remembered
 def links(network: ReadNetwork) -> dict[str, set[str]]:
-    """The datapaths that each one is linked to."""
+    """Maps each datapath to its directly linked datapaths."""
     rows = network.southbound.among("Port_Binding", "type", ("patch", "l3gateway"), columns="logical_port datapath options")
-    homes = {row["logical_port"]: row["datapath"] for row in rows}
-    found: dict[str, set[str]] = {}
-    for row in (row for row in rows if PortOptions.peer(row["options"]) in homes):
-        found.setdefault(row["datapath"], set()).add(homes[PortOptions.peer(row["options"])])
-    return found
+    datapath_of = {row["logical_port"]: row["datapath"] for row in rows}
+    linked: dict[str, set[str]] = {}
+    for row in (row for row in rows if PortOptions.peer(row["options"]) in datapath_of):
+        linked.setdefault(row["datapath"], set()).add(datapath_of[PortOptions.peer(row["options"])])
+    return linked
 
 
 def distances(network: ReadNetwork, datapath: str) -> dict[str, int]:
-    """How many links away each datapath is that is connected to this one."""
-    found, queue, linked = {datapath: 0}, [datapath], links(network)
-    for each in queue:
-        new = [other for other in linked.get(each, ()) if other not in found]
-        found |= dict.fromkeys(new, found[each] + 1)
+    """The number of links from a datapath to each datapath that it is connected to."""
+    distance, queue, linked = {datapath: 0}, [datapath], links(network)
+    for current in queue:
+        new = [other for other in linked.get(current, ()) if other not in distance]
+        distance |= dict.fromkeys(new, distance[current] + 1)
         queue += new
-    return found
+    return distance

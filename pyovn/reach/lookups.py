@@ -1,4 +1,4 @@
-"""Actions that ask something about packets: port security, hairpins, and questions whose answers are assumed."""
+"""Logical actions that test packets: port security, hairpin checks, and look-ups whose results are assumed."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pyovn.logical.actions.router_advertisement import PutRaOptions
 from pyovn.logical.port_security import Outcome, Table, conditions
 from pyovn.openflow.match import Match
 from pyovn.packet import slot
-from pyovn.reach.condition import NEVER, Sieve, every, term
+from pyovn.reach.condition import NEVER, Predicate, every, term
 from pyovn.reach.connections import DNAT, ends_of, same_ends
 from pyovn.reach.network import ReadNetwork
 from pyovn.reach.packets import PacketSet
@@ -22,12 +22,12 @@ from pyovn.reach.walk import SetWalk, effect
 
 
 @lru_cache(maxsize=1 << 12)
-def _refusal(security: tuple[str, ...], table: Table) -> Sieve:
-    """The packets that a port's security does not let pass."""
+def _refusal(security: tuple[str, ...], table: Table) -> Predicate:
+    """A predicate for the packets that port security rejects."""
     ranked = sorted((one for one in conditions(security) if one.table is table), key=lambda one: -one.priority)
     guards = [(every([term(*each) for each in Match.of(one.asked).terms]), one.outcome) for one in ranked]
 
-    def sift(network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
+    def split(network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
         refused: list[Box] = []
         passed: list[Box] = []
         for guard, outcome in guards:
@@ -37,7 +37,7 @@ def _refusal(security: tuple[str, ...], table: Table) -> Sieve:
             refused, passed = refused + more, passed + less
         return refused, passed + boxes
 
-    return sift
+    return split
 
 
 def _refused(table: Table, walk: SetWalk, packets: PacketSet) -> Divided:
@@ -48,16 +48,16 @@ def _refused(table: Table, walk: SetWalk, packets: PacketSet) -> Divided:
         used = fields[INPORT], fields[slot.ETH_SRC], packets.source
     else:
         used = fields[OUTPORT], fields[slot.ETH_DST], packets.destination
-    for party in (walk.scene.sender, walk.scene.receiver):
+    for party in (walk.context.sender, walk.context.receiver):
         if used == (party.port, party.mac, party.ip):
             entitled, doubtful = divide(doubtful, party.dimension, party.entitled)
             passed += entitled
     refused: list[Box] = []
     for number, boxes in cases(used[0], doubtful):
         port = walk.network.port_at(number)
-        # Agents enforce it only for the ports of VMs and containers.
-        sieve = _refusal(port.security, table) if port is not None and not port.kind else NEVER
-        more, less = sieve(walk.network, packets, boxes)
+        # ovn-controller enforces port security only on the ports of VMs and containers.
+        predicate = _refusal(port.security, table) if port is not None and not port.kind else NEVER
+        more, less = predicate(walk.network, packets, boxes)
         refused += more
         passed += less
     return refused, passed
@@ -70,7 +70,7 @@ def _to_own_backend(walk: SetWalk, packets: PacketSet) -> Divided:
 
 
 def _from_own_backend(walk: SetWalk, packets: PacketSet) -> Divided:
-    """The replies to such packets."""
+    """The replies to hairpin packets."""
     zone, ends = nat_zone(packets, "snat"), ends_of(packets.fields)
     boxes = [box for each in packets.connections if each.zone == zone for box in same_ends(each.answer, ends, packets.boxes)[0]]
     return boxes, subtract(packets.boxes, boxes)
@@ -82,7 +82,7 @@ CHECKS: dict[str, Callable[[SetWalk, PacketSet], Divided]] = {
     "chk_lb_hairpin": _to_own_backend,
     "chk_lb_hairpin_reply": _from_own_backend,
 }
-"""Divide packets by whether a check gives 1. The other checks ask about earlier connections, of which there are none."""
+"""Each function splits packets by whether its check returns 1. The other checks concern earlier connections, so they return 0."""
 
 
 @effect(checks.Check)
@@ -99,18 +99,18 @@ def check(walk: SetWalk, packets: PacketSet, action: checks.Check) -> Sequence[P
 
 @effect(checks.CheckPktLarger, checks.DnsLookup)
 def no(walk: SetWalk, packets: PacketSet, action: checks.CheckPktLarger) -> None:
-    """`R = check_pkt_larger(BYTES);`: packets are small. `R = dns_lookup();`: they ask for no name that the network knows."""
+    """`check_pkt_larger` and `dns_lookup` return 0: packets are assumed to be small, and to query no name that OVN knows."""
     write(packets.fields, subfield_of(action.target), 0)
 
 
 @effect(neighbors.LookupMac, neighbors.LookupMacIp, neighbors.LookupFdb)
 @effect(dhcp.DhcpRelayCheck)
 def yes(walk: SetWalk, packets: PacketSet, action: neighbors.LookupMac) -> None:
-    """`R = lookup_arp(…);` and the like: there is nothing to learn. `R = dhcp_relay_req_chk(…);`: the request is a valid one."""
+    """`lookup_arp` and similar actions return 1, so nothing is learned. `dhcp_relay_req_chk` returns 1, for a valid request."""
     write(packets.fields, subfield_of(action.target), 1)
 
 
 @effect(dhcp.PutDhcpOptions, dhcp.PutDhcpv6Options, PutRaOptions)
 def serve(walk: SetWalk, packets: PacketSet, action: dhcp.PutDhcpOptions) -> None:
-    """`R = put_dhcp_opts(…);` and the like: a well-behaved sender's request is answered. A forger's is invalid, and so it goes on."""
-    write(packets.fields, subfield_of(action.target), int(walk.scene.watched is None))
+    """`put_dhcp_opts` and similar actions succeed for an ordinary VM. A spoofer can send an invalid request, which is then forwarded."""
+    write(packets.fields, subfield_of(action.target), int(walk.context.watched is None))

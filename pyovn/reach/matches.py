@@ -1,4 +1,4 @@
-"""From the text of a match to its condition. Each part between `&&` is parsed once, and only when a packet has met the parts before it."""
+"""Compiles the text of a match to a predicate. Each `&&` operand is parsed once, and only when a packet has matched the earlier ones."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pyovn.logical.sets import Range, merge
 from pyovn.logical.symbols import SYMBOLS
 from pyovn.logical.tables import Pipeline
 from pyovn.reach.addresses import parse_address
-from pyovn.reach.condition import ALWAYS, NEVER, Sieve, among, every, sieve_of
+from pyovn.reach.condition import ALWAYS, NEVER, Predicate, among, every, predicate_of
 from pyovn.reach.conjuncts import KEPT, conjuncts, port_group_of
 from pyovn.reach.memory import remembered
 from pyovn.reach.network import ANY_HOST, NO_HOST, ReadNetwork
@@ -32,8 +32,8 @@ _IN_LABEL = re.compile(r"\bct_label\.(blocked|natted|skip_snat|force_snat|ecmp_r
 
 
 @lru_cache(maxsize=KEPT)
-def match_sieve(match: str) -> Sieve:
-    """What a match asks for. One that the agents cannot read matches nothing."""
+def match_predicate(match: str) -> Predicate:
+    """The predicate for a match. A match that ovn-controller cannot parse matches nothing."""
     parts = sorted(conjuncts(_IN_LABEL.sub(r"ct_mark.\1", match)), key=_cost)
     later = list(map(_later, parts))
     return every(later if "$" in parts[0] or "@" in parts[0] else [_plain(parts[0]), *later[1:]])
@@ -41,33 +41,33 @@ def match_sieve(match: str) -> Sieve:
 
 @lru_cache(maxsize=KEPT)
 def is_unreadable(match: str) -> bool:
-    """Whether a part of a match does not parse; those with sets and variables are not looked at."""
+    """Whether a part of a match fails to parse. Parts with sets or template variables are not checked."""
     return any(_plain(part) is NEVER for part in conjuncts(_IN_LABEL.sub(r"ct_mark.\1", match)) if part != "0" and not {*"$@^"} & {*part})
 
 
-def _later(part: str) -> Sieve:
+def _later(part: str) -> Predicate:
     if group := port_group_of(part):
-        return partial(_sift_group, *group)
-    return partial(_sift_named if "$" in part or "@" in part else _sift_plain, part)
+        return partial(_split_group, *group)
+    return partial(_split_named if "$" in part or "@" in part else _split_plain, part)
 
 
 def _cost(part: str) -> int:
-    """Registers and ports come first, which spares most address sets, and leaves the protocols and ports of other packets in one piece."""
+    """The order of evaluation. Testing registers and logical ports first avoids most address sets and needless splits by L4 port."""
     return 0 if part.startswith(("reg", "flags")) else 1 if part.startswith(("inport", "outport")) else 3 if "$" in part else 2
 
 
-def _sift_plain(part: str, network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
+def _split_plain(part: str, network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
     return _plain(part)(network, packets, boxes)
 
 
-def _sift_named(part: str, network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
+def _split_named(part: str, network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
     key = packets.datapath.key if "@" in part else 0
     if key and "inport" in part and packets.pipeline is Pipeline.EGRESS:
         return _on_each_host(packets, boxes, lambda host, some: _named(network, part, key, host)(network, packets, some))
     return _named(network, part, key, ANY_HOST)(network, packets, boxes)
 
 
-def _sift_group(at: int, name: str, network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
+def _split_group(at: int, name: str, network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
     port, key = packets.fields[at], packets.datapath.key
     if at == INPORT and packets.pipeline is Pipeline.EGRESS:
         return _on_each_host(packets, boxes, lambda host, some: within(port, _members(network, key, name, host), some))
@@ -89,7 +89,7 @@ def _ports_for_host(network: ReadNetwork, group: Row, host: int) -> list[str]:
 
 
 def groups_of(network: ReadNetwork, packets: PacketSet, at: int, names: Collection[str]) -> Collection[str]:
-    """Those of some port groups that have a port which the packets have in a slot; all of them if the packets have many ports."""
+    """Of these port groups, those that contain a port that the packets have in a slot. Returns all if the packets have many ports."""
     ports = few_numbers(packets.fields[at], packets.boxes, len(names) // 2)
     if ports is None:
         return names
@@ -108,40 +108,40 @@ def _groups_by_port(network: ReadNetwork, datapath_key: int, names: tuple[str, .
 
 @remembered
 def _members(network: ReadNetwork, datapath_key: int, name: str, host: int) -> tuple[Range, ...]:
-    """The numbers of a group's ports on one datapath, as a host knows them."""
+    """The port numbers of a group on one datapath, as seen by ovn-controller on a host."""
     rows = network.southbound.where("Port_Group", "name", f"{datapath_key}_{name}")
     return merge((port, port) for row in rows for port in map(network.port_number, _ports_for_host(network, row, host)))
 
 
 @lru_cache(maxsize=KEPT)
-def _plain(part: str) -> Sieve:
+def _plain(part: str) -> Predicate:
     return _parsed(part, NO_SCOPE)
 
 
-def _parsed(part: str, scope: Scope) -> Sieve:
+def _parsed(part: str, scope: Scope) -> Predicate:
     try:
-        return sieve_of(annotate(parse(part, scope), scope))
+        return predicate_of(annotate(parse(part, scope), scope))
     except LogicalError:
         return NEVER
 
 
 @remembered
-def _named(network: ReadNetwork, part: str, datapath_key: int, host: int) -> Sieve:
-    """A part with address sets or port groups. The members of a port group on one datapath are a row of their own."""
+def _named(network: ReadNetwork, part: str, datapath_key: int, host: int) -> Predicate:
+    """The predicate for a part with address sets or port groups. A port group has one southbound row for each datapath."""
     sets: dict[str, dict[str, list[str]]] = {"$": {}, "@": {}}
     for sign, name in _SET.findall(part):
         table, own = ("Address_Set", name) if sign == "$" else ("Port_Group", f"{datapath_key}_{name}")
         row = network.southbound.named(table, own)
         if row is not None:
             sets[sign][name] = as_list(row["addresses"]) if sign == "$" else _ports_for_host(network, row, host)
-    if (simple := _IN_SET.fullmatch(part)) and (sieve := _in_addresses(simple[1], simple[2], tuple(sets["$"].get(simple[3], ())))):
-        return sieve
+    if (simple := _IN_SET.fullmatch(part)) and (predicate := _in_addresses(simple[1], simple[2], tuple(sets["$"].get(simple[3], ())))):
+        return predicate
     return _parsed(part, Scope(sets["$"], sets["@"]))
 
 
 @lru_cache(maxsize=256)
-def _in_addresses(version: str, side: str, texts: tuple[str, ...]) -> Sieve | None:
-    """`ip4.src == $set` without an expression for each member; None unless all are plain addresses or networks of that family."""
+def _in_addresses(version: str, side: str, texts: tuple[str, ...]) -> Predicate | None:
+    """A fast predicate for `ip4.src == $set`. None unless all members are plain addresses or prefixes of that family."""
     symbol = SYMBOLS[f"ip{version}.{side}"]
     found = [each for each in map(parse_address, texts) if each and each.ipv6 == (version == "6")]
     ranges = merge((each.ip & each.mask, each.ip | symbol.full & ~each.mask) for each in found)
@@ -149,10 +149,10 @@ def _in_addresses(version: str, side: str, texts: tuple[str, ...]) -> Sieve | No
 
 
 @lru_cache(maxsize=KEPT)
-def actions_of(text: str, pipeline: Pipeline, table: int) -> tuple[tuple[Action, ...], Sieve]:
-    """A flow's actions, and what they require of packets. Those that the agents cannot read apply to none."""
+def actions_of(text: str, pipeline: Pipeline, table: int) -> tuple[tuple[Action, ...], Predicate]:
+    """A flow's actions and the predicate for their prerequisites. Actions that do not parse apply to no packet."""
     try:
         actions, needs = parse_actions(_IN_LABEL.sub(r"ct_mark.\1", text), ActionContext(pipeline, table))
-        return actions, ALWAYS if needs is None else sieve_of(annotate(needs))
+        return actions, ALWAYS if needs is None else predicate_of(annotate(needs))
     except LogicalError:
         return (), NEVER

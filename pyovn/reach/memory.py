@@ -1,6 +1,6 @@
-"""Remembers results and, while a network is watched, what each was computed from, so that a change makes only these be computed again.
+"""Caches results. While a network is watched, it also records their dependencies, so that a change invalidates only the affected results.
 
-The query engine does the same for rows that it is fed. Here rows are fetched when a packet needs them.
+The query engine does the same for rows that are pushed into it. Here, rows are fetched when a packet needs them.
 """
 
 from __future__ import annotations
@@ -13,11 +13,11 @@ F = TypeVar("F", bound=Callable[..., Any])
 T = TypeVar("T")
 WORTH_KEEPING = 50
 KEPT_ROWS = 60_000
-"""Room for the flows of a large router and a few switches."""
+"""Enough for the flows of a large router and a few switches."""
 
 
 class ResultCache:
-    """Results by key. A key also stands for a fact that other results have read."""
+    """Cached results by key. A key can also name an input that results depend on, such as a row look-up."""
 
     def __init__(self, *, watching: bool = False) -> None:
         self.watching = watching
@@ -35,7 +35,7 @@ class ResultCache:
             self._read.setdefault(self.current, set()).add(key)
 
     def on_behalf(self, key: Hashable, function: Callable[..., Any], *arguments: Any) -> Any:
-        """Call a function; what it reads counts as read by the result with this key."""
+        """Call a function, and record its reads as dependencies of the result with this key."""
         outer, self.current = self.current, key if self.watching else None
         try:
             return function(*arguments)
@@ -54,7 +54,7 @@ class ResultCache:
                 self._released.add(source)
 
     def collect(self) -> None:
-        """Drop the results that only forgotten ones have read. The time for this is when all have been computed again."""
+        """Drop the results that no remaining result depends on. Call this after the invalidated results have been recomputed."""
         while self._released:
             key = self._released.pop()
             if not self._readers.get(key):
@@ -77,15 +77,15 @@ def remembered(function: F) -> F:
     return cast("F", recall)
 
 
-class KeptFromRows:
-    """What was lately made of long lists of rows, for later questions: it serves as long as the rows are the same."""
+class RowListCache:
+    """An LRU cache of values that were computed from long lists of rows. An entry is valid while its rows are unchanged."""
 
     def __init__(self, max_rows: int = 0) -> None:
         self._room = max_rows
         self._made: dict[Hashable, tuple[Sequence[Any], Any]] = {}
 
     def get(self, key: Hashable, rows: Sequence[Any], make: Callable[[], T]) -> T:
-        """What `make` returns, or has returned for these rows."""
+        """The cached value for these rows, or else the result of `make`."""
         if len(rows) < WORTH_KEEPING:
             return make()
         old, kept = self._made.pop(key, ((), None))

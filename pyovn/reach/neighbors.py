@@ -1,4 +1,4 @@
-"""How machines and routers find MAC addresses: requests of ARP and neighbor discovery, and their replies, pass the logical flows, too."""
+"""Address resolution by VMs and routers. ARP and neighbor discovery packets are followed through the logical flows, like any others."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pyovn.logical.actions.reader import subfield_of
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_ARP, ETH_IPV6, ICMPV6
 from pyovn.reach.addresses import PortAddress, addresses_in, mac_in
-from pyovn.reach.assignments import general
+from pyovn.reach.assignments import symbolic
 from pyovn.reach.network import ANY_HOST, NO_HOST, PHYSICAL
 from pyovn.reach.output import owned
 from pyovn.reach.packets import PacketSet, entering
@@ -18,7 +18,7 @@ from pyovn.reach.physical import distributed_addresses
 from pyovn.reach.rows import only
 from pyovn.reach.space import Box, divide, subtract, tidy
 from pyovn.reach.values import HOST, INPORT, OUTPORT, Bits, cases, cut, equal, is_chosen, join, looked_up, number_at, read, write
-from pyovn.reach.walk import Scene, SetWalk, effect
+from pyovn.reach.walk import SetWalk, WalkContext, effect
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.trace.network import LogicalPort
 
@@ -27,38 +27,39 @@ SOLICIT, ADVERT, REQUEST, REPLY = 135, 136, 1, 2
 
 
 class Resolution:
-    """What a port learns when it asks for the next hop of packets. `asker` has the port, its host, and the source addresses.
+    """Resolves the next hop of some packets by ARP or neighbor discovery. `asker` has the port, its host, and the source addresses.
 
-    A distributed gateway port takes replies only on its `gateway` chassis.
+    A distributed gateway port accepts replies only on its `gateway` chassis.
     """
 
-    def __init__(self, scene: Scene, asker: PacketSet, target: Bits, gateway: int = ANY_HOST) -> None:
-        self._scene, self._port, self._target, self._gateway = scene, asker.fields[INPORT], target, gateway
+    def __init__(self, context: WalkContext, asker: PacketSet, target: Bits, gateway: int = ANY_HOST) -> None:
+        self._scene, self._port, self._target, self._gateway = context, asker.fields[INPORT], target, gateway
         self.left = asker.boxes
-        """The packets for whose next hop nobody answers,"""
+        """The packets whose next hop is unresolved."""
         self.found: list[tuple[Bits, list[Box], tuple[tuple[Bits, str], ...]]] = []
-        """and the MAC addresses for the others, with what had to be assumed."""
+        """For the other packets: the MAC address, the packets, and the assumptions that were needed."""
         self.request = _request(asker, target)
-        self.walk = SetWalk(scene, [self.request], self._port)
-        """The way of the request, or of the last reply to it."""
-        self._hear((), is_watched=False)
-        for heard, assumed in self._owners(self.walk.delivered) if self.left or scene.watched else ():
-            is_watched = scene.network.port_number.names[number_at(heard.fields[OUTPORT], 0)] in (scene.watched or ())
-            heard.boxes = heard.boxes if is_watched and not assumed else subtract(heard.boxes, subtract(heard.boxes, self.left))
-            if heard.boxes:
-                self.walk = SetWalk(scene.turned(), [self._reply(heard)], self._port)
-                self._hear(assumed, is_watched=is_watched)
+        self.walk = SetWalk(context, [self.request], self._port)
+        """The walk of the request, or of the last reply."""
+        self._take_replies((), is_watched=False)
+        for received, assumed in self._owners(self.walk.delivered) if self.left or context.watched else ():
+            is_watched = context.network.port_number.names[number_at(received.fields[OUTPORT], 0)] in (context.watched or ())
+            received.boxes = received.boxes if is_watched and not assumed else subtract(received.boxes, subtract(received.boxes, self.left))
+            if received.boxes:
+                self.walk = SetWalk(context.turned(), [self._reply(received)], self._port)
+                self._take_replies(assumed, is_watched=is_watched)
 
     def packets(self, waiting: PacketSet) -> Iterator[PacketSet]:
-        """The packets that can be sent now."""
+        """The waiting packets whose next hop is resolved, with its MAC address as their destination."""
         for mac, boxes, assumed in self.found:
             ready = waiting.copy(boxes)
             ready.fields[slot.ETH_DST] = mac
             ready.assumed += assumed
             yield ready
 
-    def _hear(self, assumed: tuple[tuple[Bits, str], ...], *, is_watched: bool) -> None:
-        """Take the replies that have come to the asker. The first one counts, and a watched port's may be the first."""
+    def _take_replies(self, assumed: tuple[tuple[Bits, str], ...], *, is_watched: bool) -> None:
+        """Record the replies that have reached the requesting port. The first reply wins, but a watched port is assumed able to be
+        first."""
         for packets in filter(_is_reply, self.walk.delivered):
             boxes = equal(packets.fields[OUTPORT], self._port, packets.boxes)[0]
             if self._gateway > NO_HOST and packets.fields[HOST] not in (ANY_HOST, NO_HOST):
@@ -69,40 +70,40 @@ class Resolution:
                 self.left = subtract(self.left, boxes)
 
     def _owners(self, delivered: list[PacketSet]) -> list[tuple[PacketSet, tuple[tuple[Bits, str], ...]]]:
-        """The ports that may reply, in this order: the owner, the physical network, a VM of unknown address."""
-        found: list[tuple[int, PacketSet, tuple[tuple[Bits, str], ...]]] = []
+        """The ports that may reply, in order of preference: the address's owner, the physical network, a VM with `unknown` addresses."""
+        candidates: list[tuple[int, PacketSet, tuple[tuple[Bits, str], ...]]] = []
         receiver = self._scene.receiver
-        for heard in (each for each in delivered if not _is_reply(each)):
-            for number, boxes in cases(heard.fields[OUTPORT], heard.boxes):
+        for received in (each for each in delivered if not _is_reply(each)):
+            for number, boxes in cases(received.fields[OUTPORT], received.boxes):
                 port = self._scene.network.port_at(number)
                 assert port is not None
-                there = heard.copy(boxes)
+                there = received.copy(boxes)
                 there.fields[OUTPORT] = number
                 own, others = owned(self._scene, port, there)
-                found.append((0, _at_parent(self._scene, port, there.copy(own)), ()))
+                candidates.append((0, _at_parent(self._scene, port, there.copy(own)), ()))
                 if port.kind in PHYSICAL or "unknown" in port.addresses:
                     # No machine has the address of a router, a NAT rule or a load balancer.
                     inside = equal(receiver.ip, self._target, divide(others, receiver.dimension, receiver.virtual)[0])[0]
                     others = subtract(others, inside) if inside else others
-                    found.append((1 if port.kind in PHYSICAL else 2, there.copy(others), ((self._target, port.name),)))
-        return [(heard, assumed) for _, heard, assumed in sorted(found, key=lambda each: each[0])]
+                    candidates.append((1 if port.kind in PHYSICAL else 2, there.copy(others), ((self._target, port.name),)))
+        return [(received, assumed) for _, received, assumed in sorted(candidates, key=lambda each: each[0])]
 
-    def _reply(self, heard: PacketSet) -> PacketSet:
-        number, network = heard.fields[OUTPORT], self._scene.network
+    def _reply(self, received: PacketSet) -> PacketSet:
+        number, network = received.fields[OUTPORT], self._scene.network
         port = network.port_at(number) if isinstance(number, int) else None
         assert port is not None
-        reply = entering(heard.datapath, number, heard.fields[HOST], heard.boxes)
-        reply.fields[: slot.REG0] = heard.fields[: slot.REG0]
+        reply = entering(received.datapath, number, received.fields[HOST], received.boxes)
+        reply.fields[: slot.REG0] = received.fields[: slot.REG0]
         _turn(reply, mac_in(port.addresses))
         return reply
 
 
-def _at_parent(scene: Scene, port: LogicalPort, heard: PacketSet) -> PacketSet:
+def _at_parent(context: WalkContext, port: LogicalPort, received: PacketSet) -> PacketSet:
     """A request for the address of a virtual port is answered by the VM that has claimed it, with its own MAC address."""
-    row = scene.network.southbound.one("Port_Binding", "logical_port", port.name) if port.kind == "virtual" else None
-    if row and (parent := scene.network.port(only(row["virtual_parent"]) or "")):
-        heard.fields[OUTPORT] = scene.network.port_number(parent.name)
-    return heard
+    row = context.network.southbound.one("Port_Binding", "logical_port", port.name) if port.kind == "virtual" else None
+    if row and (parent := context.network.port(only(row["virtual_parent"]) or "")):
+        received.fields[OUTPORT] = context.network.port_number(parent.name)
+    return received
 
 
 def _request(asker: PacketSet, target: Bits) -> PacketSet:
@@ -111,7 +112,8 @@ def _request(asker: PacketSet, target: Bits) -> PacketSet:
     fields, request.hops = request.fields, asker.hops
     fields[slot.ETH_SRC] = fields[slot.ARP_SHA] = asker.fields[slot.ETH_SRC]
     if asker.ipv6:
-        # Routers and machines also answer a solicitation that is sent to the address itself, whose lowest bits alone would be scattered.
+        # Solicit a freely chosen target by unicast, which routers and VMs also answer. Its low 24 bits alone are not a short list of
+        # ranges.
         low = 0 if is_chosen(target) else cut(target, 0, 24), 24
         fields[slot.ETH_DST], fields[slot.ETH_TYPE], fields[slot.NW_TTL] = join((low, (GROUPS, 24))), ETH_IPV6, 255
         fields[slot.NW_PROTO], fields[slot.TP_SRC], fields[slot.ND_TARGET] = ICMPV6, SOLICIT, target
@@ -123,7 +125,7 @@ def _request(asker: PacketSet, target: Bits) -> PacketSet:
 
 
 def _turn(packets: PacketSet, mac: Bits) -> None:
-    """Make requests the replies to them."""
+    """Turn requests into their replies."""
     fields = packets.fields
     fields[slot.ETH_SRC], fields[slot.ETH_DST] = mac, fields[slot.ETH_SRC]
     if packets.ipv6:
@@ -140,7 +142,8 @@ def _is_reply(packets: PacketSet) -> bool:
 
 @effect(Nested)
 def replace(walk: SetWalk, packets: PacketSet, action: Nested) -> Sequence[PacketSet]:
-    """`nd_na { … };` answers a solicitation. The others reject packets, or ask for a next hop for which nobody has answered."""
+    """`nd_na { … };` answers a solicitation. Other nested actions reject the packet or request an unresolved next hop, so the packet is
+    lost."""
     if action.keyword in ("nd_na", "nd_na_router"):
         _turn(packets, packets.fields[slot.ETH_DST])
         walk.act(packets, action.actions)
@@ -151,36 +154,36 @@ def replace(walk: SetWalk, packets: PacketSet, action: Nested) -> Sequence[Packe
 
 @effect(neighbors.GetMac)
 def get_mac(walk: SetWalk, packets: PacketSet, action: neighbors.GetMac) -> Sequence[PacketSet] | None:
-    """`get_arp(PORT, IP);` as a router does it: from memory, or by asking."""
+    """`get_arp(PORT, IP);` uses a MAC binding, or else resolves the address."""
     network, ipv6 = walk.network, action.address.bits != 32
     number, target = (read(packets.fields, subfield_of(ref)) for ref in (action.port, action.address))
     port = network.port_at(number) if isinstance(number, int) else None
     packets.fields[slot.ETH_DST] = 0
     if port is None:
         return None
-    found, known = [], {ip: mac for (ip, family), mac in network.mac_bindings(port.name).items() if family == ipv6}
+    parts, known = [], {ip: mac for (ip, family), mac in network.mac_bindings(port.name).items() if family == ipv6}
     bound, left = looked_up(target, known, packets.boxes)
     for ip, boxes in bound:
-        found.append(packets.copy(boxes))
-        found[-1].fields[slot.ETH_DST] = general(known[ip], walk.scene.receiver.mac, boxes)
+        parts.append(packets.copy(boxes))
+        parts[-1].fields[slot.ETH_DST] = symbolic(known[ip], walk.context.receiver.mac, boxes)
     peer, own = network.peer(port), next((each for each in addresses_in(port.addresses) if each.ipv6 == ipv6), None)
     if left and peer is not None and own is not None:
         # A distributed gateway port asks on its gateway chassis.
         gateway = network.host_of(network.port(PortOptions.chassis_redirect_port(port.options)) or port)
-        resolution = Resolution(walk.scene, _asker(walk.scene, packets.copy(left), peer, own, gateway), target, gateway)
-        found, left = [*found, *resolution.packets(packets)], resolution.left
+        resolution = Resolution(walk.context, _asker(walk.context, packets.copy(left), peer, own, gateway), target, gateway)
+        parts, left = [*parts, *resolution.packets(packets)], resolution.left
         # For a VM with a distributed floating IP it asks on the VM's chassis, from that address.
         for inner, floating in distributed_addresses(network, port.datapath) if left and gateway > NO_HOST else ():
             boxes, others = equal(packets.source, inner.ip, left) if inner.ipv6 == packets.ipv6 == ipv6 else ([], left)
             if boxes:
-                resolution = Resolution(walk.scene, _asker(walk.scene, packets.copy(boxes), peer, floating, ANY_HOST), target)
-                found, left = [*found, *resolution.packets(packets)], others + resolution.left
-    return [*found, packets.copy(tidy(left))] if left else found
+                resolution = Resolution(walk.context, _asker(walk.context, packets.copy(boxes), peer, floating, ANY_HOST), target)
+                parts, left = [*parts, *resolution.packets(packets)], others + resolution.left
+    return [*parts, packets.copy(tidy(left))] if left else parts
 
 
-def _asker(scene: Scene, waiting: PacketSet, side: LogicalPort, source: PortAddress, host: int) -> PacketSet:
-    """A router as it asks by a switch's port. Without a host, it asks where the waiting packets are."""
-    network = scene.network
+def _asker(context: WalkContext, waiting: PacketSet, side: LogicalPort, source: PortAddress, host: int) -> PacketSet:
+    """The source of a router's ARP request on a switch. Without `host`, it is sent on the host of the waiting packets."""
+    network = context.network
     asker = entering(network.datapath(side.datapath), network.port_number(side.name), host or waiting.fields[HOST], waiting.boxes)
     asker.fields[slot.ETH_SRC], asker.fields[slot.ETH_TYPE], asker.hops = source.mac, ETH_IPV6 if source.ipv6 else 0, waiting.hops + 1
     asker.fields[slot.IPV6_SRC if source.ipv6 else slot.NW_SRC] = source.ip

@@ -1,4 +1,4 @@
-"""The network as packets meet it: datapaths, ports and hosts, read from the databases when they are first needed."""
+"""Datapaths, ports and hosts, read from the databases on first use."""
 
 from __future__ import annotations
 
@@ -7,32 +7,32 @@ from collections.abc import Callable
 from pyovn.packet.address import parse_mac
 from pyovn.reach.addresses import PortAddress, addresses_in, parse_address
 from pyovn.reach.flows import LogicalTables
-from pyovn.reach.memory import KeptFromRows, ResultCache, remembered
+from pyovn.reach.memory import ResultCache, RowListCache, remembered
 from pyovn.reach.rows import NORTHBOUND, SOUTHBOUND, Fetch, FetchedRows
 from pyovn.schemas.nb_settings import GlobalOptions
 from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
 from pyovn.trace.network import Datapath, LogicalPort, Row, as_list, datapath_of, port_of
 
 PAIRED = ("patch", "l3gateway")
-"""The types of ports that lead to another datapath,"""
+"""The port types that lead to another datapath."""
 PHYSICAL = ("localnet", "l2gateway", "vtep")
-"""to a physical network,"""
+"""The port types that lead to a physical network."""
 OUTWARD = (*PHYSICAL, "remote")
-"""to that or to another availability zone,"""
+"""The port types that lead to a physical network or to another availability zone."""
 MACHINES = ("", "virtual", "localport", "external")
-"""and to a machine."""
+"""The port types that lead to a VM or another endpoint."""
 EVERYWHERE = ("patch", "localnet", "localport", "external")
-"""The types of ports that packets leave by on any host."""
+"""The port types that exist on every host."""
 
 ANY_HOST, NO_HOST = 0, 1
-"""Where packets from a physical network are, and where those of a port without a chassis are."""
+"""The host numbers of packets from a physical network, and of packets from an unbound port."""
 STEPS_BETWEEN_CHORES = 10_000
 TRANSLATED = GlobalOptions.acl_ct_translation
 MAPPINGS = ChassisConfig.ovn_bridge_mappings
 
 
 class Numbering:
-    """Numbers for names, in the order in which they turn up."""
+    """Assigns consecutive numbers to names on first use."""
 
     def __init__(self, *first: str) -> None:
         self.names = list(first)
@@ -47,27 +47,27 @@ class Numbering:
 
 
 class ReadNetwork:
-    """Both databases. Packets have numbers for ports, multicast groups and chassis, which are the same on all datapaths."""
+    """A view of both databases. It numbers ports, multicast groups and chassis globally, not for each datapath."""
 
-    def __init__(self, northbound: Fetch, southbound: Fetch, *, watching: bool = False, indexes: KeptFromRows | None = None) -> None:
+    def __init__(self, northbound: Fetch, southbound: Fetch, *, watching: bool = False, indexes: RowListCache | None = None) -> None:
         self.memory = ResultCache(watching=watching)
         self.northbound = FetchedRows(northbound, NORTHBOUND, self.memory)
         self.southbound = FetchedRows(southbound, SOUTHBOUND, self.memory)
-        self.tables = LogicalTables(self.southbound, indexes or KeptFromRows())
+        self.tables = LogicalTables(self.southbound, indexes or RowListCache())
         self.port_number = Numbering("none")
         self.host_number = Numbering("any", "")
         self.end_number = Numbering()
-        """The elements of sets of senders and targets."""
-        self.forger_number = Numbering()
-        """Those of senders that forge: an end may be several of them."""
+        """Numbers the endpoints, as elements of the `SENDER` and `TARGET` dimensions."""
+        self.spoofer_number = Numbering()
+        """Numbers the spoofing senders. One endpoint can have several numbers."""
         self.steps = 0
         """A measure of work: how many flows were tried, with more weight for sets of many boxes."""
         self.chores: list[Callable[[], None]] = []
-        """What has to be done now and then during long work: servers end connections on which their probes get no answer."""
+        """Functions to call periodically during a long analysis, for example to answer the servers' inactivity probes."""
         self._paused_at = 0
 
     def pause(self) -> None:
-        """Do the chores if much has been followed since the last time."""
+        """Call the periodic functions if enough steps have passed since the last call."""
         if self.steps > self._paused_at + STEPS_BETWEEN_CHORES:
             self._paused_at = self.steps
             for chore in self.chores:
@@ -97,7 +97,7 @@ class ReadNetwork:
         return port_of(row) if row else None
 
     def port_at(self, number: int) -> LogicalPort | None:
-        """A port by the number that packets have for it."""
+        """The port with this `port_number`."""
         return self.port(self.port_number.names[number]) if number else None
 
     def peer(self, port: LogicalPort) -> LogicalPort | None:
@@ -121,13 +121,13 @@ class ReadNetwork:
 
     @remembered
     def routers(self, switch: str) -> list[tuple[LogicalPort, PortAddress]]:
-        """The ports of routers on a switch and on those joined to it, with each of their addresses, the lowest first."""
-        joined, found = [switch], []
+        """The router ports in a switch's L2 domain, once for each of their addresses, sorted by address."""
+        joined, addresses = [switch], []
         for port in (port for each in joined for port in self.peers(each)):
-            found += [(port, address) for address in addresses_in(port.addresses)]
+            addresses += [(port, address) for address in addresses_in(port.addresses)]
             if not addresses_in(port.addresses) and port.datapath not in joined and not self.datapath(port.datapath).is_router:
                 joined.append(port.datapath)
-        return sorted(found, key=lambda each: each[1].ip)
+        return sorted(addresses, key=lambda each: each[1].ip)
 
     @remembered
     def localnets(self, datapath: str) -> list[LogicalPort]:
@@ -148,14 +148,14 @@ class ReadNetwork:
 
     @remembered
     def mac_bindings(self, port: str) -> dict[tuple[int, bool], int]:
-        """The MAC addresses that a router's port knows, by IP address and whether that is IPv6."""
+        """The MAC bindings of a router port, keyed by IP address and whether that is IPv6."""
         static, learned = (self.southbound.where(table, "logical_port", port) for table in ("Static_MAC_Binding", "MAC_Binding"))
         rows = [*static, *learned, *(row for row in static if row["override_dynamic_mac"])]
         return {(ip.ip, ip.ipv6): mac for row in rows if (ip := parse_address(row["ip"])) and (mac := parse_mac(row["mac"]))}
 
     @remembered
     def fdb(self, switch: str) -> dict[int, int]:
-        """The numbers of the ports at which a switch has learned MAC addresses."""
+        """The MAC addresses that a switch has learned, each with its port number."""
         rows = self.southbound.where("FDB", "dp_key", self.datapath(switch).key)
         names = {port.key: port.name for port in self.ports(switch)} if rows else {}
         return {parse_mac(row["mac"]) or 0: self.port_number(names.get(row["port_key"], "none")) for row in rows}
@@ -166,7 +166,7 @@ class ReadNetwork:
         return any(TRANSLATED(row["options"]) for row in self.northbound.where("NB_Global", columns="options"))
 
     def is_translated(self, flow: Row) -> bool:
-        """Whether a flow is of such an ACL."""
+        """Whether a flow belongs to an ACL that matches the connection's original destination port."""
         if "p.dst" not in flow["match"] or not self.translates_acls():
             return False
         return any(TRANSLATED in row["tags"] for row in self.southbound.where("Logical_Flow", "_uuid", flow["_uuid"], columns="tags"))
@@ -183,7 +183,7 @@ class ReadNetwork:
 
     @remembered
     def template_variables(self, host: int, datapath: str) -> list[dict[str, str]]:
-        """The variables that a host fills in. For an unknown host, those of a gateway router's chassis, or else those of each chassis."""
+        """The template variables of a host. For an unknown host, use those of a gateway router's chassis, or else of every chassis."""
         if chassis := self.chassis(host):
             names = {chassis["name"]}
         elif self.datapath(datapath).is_router:
@@ -195,11 +195,10 @@ class ReadNetwork:
         return [row["variables"] for row in sorted(rows, key=lambda row: row["chassis"])] or [{}]
 
     def encapsulations(self, chassis: Row) -> list[Row]:
-        """The ends of tunnels that a chassis has."""
+        """The `Encap` rows of a chassis."""
         return self.southbound.among("Encap", "_uuid", as_list(chassis["encaps"]))
 
     def tunnel_types(self, chassis: Row) -> set[str]:
-        """The kinds of tunnels that a chassis has."""
         return {row["type"] for row in self.encapsulations(chassis)}
 
 
@@ -210,5 +209,5 @@ def is_dynamic(binding: Row) -> bool:
 
 def bridge_mappings(chassis: Row | None) -> dict[str, str]:
     """The bridge of each physical network of a host."""
-    told = MAPPINGS(chassis["other_config"]) if chassis else ""
-    return {name: bridge for name, _, bridge in (each.partition(":") for each in told.split(",")) if name}
+    mappings = MAPPINGS(chassis["other_config"]) if chassis else ""
+    return {name: bridge for name, _, bridge in (each.partition(":") for each in mappings.split(",")) if name}

@@ -1,4 +1,4 @@
-"""Where the unknown bits of packets come from: a dimension itself, or something that each sender or target has, such as its address."""
+"""Sources of symbolic bits: a dimension itself, or an attribute of each sender or target, such as its address."""
 
 from __future__ import annotations
 
@@ -39,19 +39,17 @@ def _numbers_with(value: int, mask: int, bits: int) -> int:
 
 
 class WideSource(BitSource):
-    """The same for a dimension whose sets are ranges: addresses."""
+    """A source for a dimension whose sets are `RangeSet`s, such as addresses."""
 
     def having(self, value: int, mask: int) -> RangeSet:
-        """See `BitSource`."""
         return matching(value, mask, self.bits)
 
     def within(self, ranges: Sequence[Range]) -> RangeSet:
-        """See `BitSource`."""
         return RangeSet.of(ranges)
 
 
 class Tabulated(BitSource):
-    """A number for each element of a dimension."""
+    """A source with a table that maps each element of a dimension to a number."""
 
     def __init__(self, dimension: int, bits: int, values: Mapping[int, int]) -> None:
         super().__init__(dimension, bits)
@@ -60,11 +58,9 @@ class Tabulated(BitSource):
         self._within: dict[int, tuple[Sequence[Range], int]] = {}
 
     def at(self, element: int) -> int:
-        """See `BitSource`."""
         return self._values[element]
 
     def having(self, value: int, mask: int) -> int:
-        """See `BitSource`."""
         found = self._by_mask.get(mask)
         if found is None:
             found = self._by_mask[mask] = {}
@@ -73,9 +69,8 @@ class Tabulated(BitSource):
         return found.get(value, 0)
 
     def within(self, ranges: Sequence[Range]) -> int:
-        """See `BitSource`."""
         if id(ranges) not in self._within:
-            # Address sets are too long to be hashed each time. They are kept, so that their ids stay theirs.
+            # Address sets are too long to hash on each call. Keeping a reference ensures that the id is not reused.
             self._within[id(ranges)] = ranges, self._find(ranges)
         return self._within[id(ranges)][1]
 

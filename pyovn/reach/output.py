@@ -1,4 +1,4 @@
-"""Actions that send packets on: to another table, to the other pipeline, to another host, to a port, to the next datapath."""
+"""Logical actions that forward packets: to another table, pipeline, host, port or datapath."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from pyovn.logical.actions.reader import subfield_of
 from pyovn.logical.tables import Pipeline
 from pyovn.packet import slot
 from pyovn.reach.addresses import addresses_in
-from pyovn.reach.assignments import general
-from pyovn.reach.connections import FORGOTTEN
+from pyovn.reach.assignments import symbolic
+from pyovn.reach.connections import CT_SLOTS
 from pyovn.reach.headers import AS_SENT, AS_TRACKED
 from pyovn.reach.hosts import is_linked, is_mapped
 from pyovn.reach.network import ANY_HOST, MACHINES, NO_HOST, PAIRED
@@ -18,7 +18,7 @@ from pyovn.reach.packets import PacketSet
 from pyovn.reach.physical import by_localnet, distribute, host_pairs, loses_inport
 from pyovn.reach.space import Box, Divided, subtract, tidy
 from pyovn.reach.values import FLAGS, HOST, INPORT, OUTPORT, Bits, cases, cut, equal, same_host, within, write
-from pyovn.reach.walk import Scene, SetWalk, effect
+from pyovn.reach.walk import SetWalk, WalkContext, effect
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.trace.network import LogicalPort
 
@@ -46,13 +46,13 @@ def output(walk: SetWalk, packets: PacketSet, action: flow.Output) -> None:
 
 @effect(flow.Mirror)
 def mirror(walk: SetWalk, packets: PacketSet, action: flow.Mirror) -> None:
-    """`mirror(PORT);`: copies are no traffic between machines, but they do arrive."""
-    if action.port in (walk.scene.watched or ()):
+    """`mirror(PORT);` matters only if the port is watched, because copies are not part of a connection."""
+    if action.port in (walk.context.watched or ()):
         _to_egress(walk, packets.copy(), walk.network.port_number(action.port), ANY_HOST)
 
 
 def alternatives(packets: PacketSet, count: int) -> Iterator[PacketSet]:
-    """A copy for each of several ways, of which chance chooses one for each connection."""
+    """One copy for each of several alternatives, among which a hash chooses for each connection."""
     for choice in range(count):
         further = packets.onward()
         further.choices += (choice,) if count > 1 else ()
@@ -78,16 +78,16 @@ def select(walk: SetWalk, packets: PacketSet, action: balance.Select) -> None:
 
 def _to_outport(walk: SetWalk, packets: PacketSet) -> None:
     """From the ingress pipeline to the egress pipeline of each port that the packets are for."""
-    network, scene, outport = walk.network, walk.scene, packets.fields[OUTPORT]
+    network, context, outport = walk.network, walk.context, packets.fields[OUTPORT]
     if not isinstance(outport, int):
-        _to_port(walk, packets, outport, scene.receiver.host if outport == scene.receiver.port else scene.sender.host)
+        _to_port(walk, packets, outport, context.receiver.host if outport == context.receiver.port else context.sender.host)
         return
     port = network.port_at(outport)
     if port is not None and port.datapath == packets.datapath.uuid:
         name = PortOptions.distributed_port(port.options) if port.kind == "chassisredirect" else port.name
         if name != port.name and PortOptions.redirect_type(port.options) == "bridged":
             _bridge(walk, packets, network.port(name), network.host_of(port))
-        if scene.watched and name in scene.watched and network.host_of(port) == NO_HOST and packets.fields[HOST] != ANY_HOST:
+        if context.watched and name in context.watched and network.host_of(port) == NO_HOST and packets.fields[HOST] != ANY_HOST:
             # The port may be bound to any host, so its packets may also take the physical network.
             for localnet in network.localnets(packets.datapath.uuid)[:1]:
                 _to_egress(walk, packets.copy(), network.port_number(localnet.name), ANY_HOST)
@@ -95,12 +95,12 @@ def _to_outport(walk: SetWalk, packets: PacketSet) -> None:
         return
     walk.lost.append(packets)
     for port in network.multicast_group(packets.datapath.uuid, network.port_number.names[outport]):
-        # A machine ignores what is flooded to it, unless it has the address.
-        is_known = port.kind in MACHINES and "unknown" not in port.addresses and port.name not in (scene.watched or ())
-        boxes = owned(scene, port, packets)[0] if is_known else packets.boxes
+        # A VM ignores flooded packets unless it owns their destination address.
+        is_known = port.kind in MACHINES and "unknown" not in port.addresses and port.name not in (context.watched or ())
+        boxes = owned(context, port, packets)[0] if is_known else packets.boxes
         if boxes:
-            member = general(network.port_number(port.name), scene.receiver.port, boxes)
-            further, host = packets.copy(boxes), network.host_of(port) if isinstance(member, int) else scene.receiver.host
+            member = symbolic(network.port_number(port.name), context.receiver.port, boxes)
+            further, host = packets.copy(boxes), network.host_of(port) if isinstance(member, int) else context.receiver.host
             # The localnet port is a member, too, and carries the copies for other hosts.
             further.boxes = subtract(boxes, (box for _, some in by_localnet(network, further, member, host) for box in some))
             _to_egress(walk, further, member, host)
@@ -115,7 +115,8 @@ def _to_port(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, is
 
 
 def _bridge(walk: SetWalk, packets: PacketSet, gateway: LogicalPort | None, host: int) -> None:
-    """Take the packets of other hosts out of a set: they come to a gateway's host by its physical network, and are routed again."""
+    """For `redirect-type=bridged`: move packets from other hosts to the gateway chassis over the physical network, where they are routed
+    again."""
     network = walk.network
     side = network.peer(gateway) if gateway else None
     for localnet in network.localnets(side.datapath)[:1] if side else ():
@@ -123,23 +124,23 @@ def _bridge(walk: SetWalk, packets: PacketSet, gateway: LogicalPort | None, host
         for near, boxes in cases(packets.fields[HOST], far):
             further = _cleared(packets.copy(boxes))
             further.fields[HOST] = host
-            if not walk.scene.on_hosts or (is_mapped(network, near, localnet) and is_mapped(network, host, localnet)):
+            if not walk.context.on_hosts or (is_mapped(network, near, localnet) and is_mapped(network, host, localnet)):
                 _enter(walk, further, localnet)
 
 
-def owned(scene: Scene, port: LogicalPort, packets: PacketSet) -> Divided:
-    """Divide packets by whether the machine behind a port has the address that they are for, or that they ask for."""
-    wanted, receiver = packets.fields[slot.ND_TARGET] or packets.destination, scene.receiver
-    there, left = equal(receiver.port, scene.network.port_number(port.name), packets.boxes)
-    found, others = equal(receiver.ip, wanted, there)
+def owned(context: WalkContext, port: LogicalPort, packets: PacketSet) -> Divided:
+    """Split packets by whether the VM behind a port owns their destination, or the address that they ask for."""
+    wanted, receiver = packets.fields[slot.ND_TARGET] or packets.destination, context.receiver
+    there, left = equal(receiver.port, context.network.port_number(port.name), packets.boxes)
+    matching, others = equal(receiver.ip, wanted, there)
     left = left + others
-    if scene.watched and port.name in scene.watched:
-        return within(wanted, scene.watched[port.name], packets.boxes)
+    if context.watched and port.name in context.watched:
+        return within(wanted, context.watched[port.name], packets.boxes)
     for address in addresses_in(port.addresses):
         if address.ipv6 == packets.ipv6:
             more, left = equal(wanted, address.ip, left)
-            found = found + more
-    return found, left
+            matching = matching + more
+    return matching, left
 
 
 def _to_egress(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, is_redirected: bool = False) -> None:
@@ -150,8 +151,8 @@ def _to_egress(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, 
     if not cut(fields[FLAGS], 0, 1) and not is_redirected:
         # Without flags.loopback, no packet leaves by the port that it came from.
         _lose(walk, packets, equal(fields[INPORT], outport, packets.boxes)[0])
-    if walk.scene.on_hosts and host != ANY_HOST:
-        pairs, datapath, absent = host_pairs(packets, host), packets.datapath.uuid, walk.scene.absent
+    if walk.context.on_hosts and host != ANY_HOST:
+        pairs, datapath, absent = host_pairs(packets, host), packets.datapath.uuid, walk.context.absent
         cut_off = (some for one, other, some in pairs if {one, other} & absent or not is_linked(walk.network, datapath, one, other))
         _lose(walk, packets, [box for some in cut_off for box in some])
     by_vxlan = [] if host == ANY_HOST else loses_inport(walk.network, packets, host)
@@ -163,7 +164,7 @@ def _to_egress(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, 
         further.fields[INPORT] = 0
         walk.send(further)
     if near != ANY_HOST and (fields[FLAGS] or fields[slot.CT_STATE] or fields[slot.NW_FRAG] == AS_TRACKED):
-        # A tunnel carries the packet and its ports, nothing else.
+        # A tunnel carries only the packet and its logical ports, not the flags or the conntrack state.
         packets.boxes, far = same_host(near, fields[HOST], packets.boxes)
         if far:
             walk.send(on_wire(_cleared(packets.copy(far))))
@@ -172,22 +173,22 @@ def _to_egress(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, 
 
 
 def _lose(walk: SetWalk, packets: PacketSet, boxes: list[Box]) -> None:
-    """Take some packets out of a set."""
+    """Move some packets from a set to the lost ones."""
     if boxes:
         walk.lost.append(packets.copy(tidy(boxes)))
         packets.boxes = subtract(packets.boxes, walk.lost[-1].boxes)
 
 
 def _cleared(packets: PacketSet) -> PacketSet:
-    """The packets without registers, flags, and what conntrack has said."""
+    """Clear the packets' registers, flags and conntrack state."""
     packets.fields[slot.REG0 : INPORT] = [0] * (INPORT - slot.REG0)
-    for at in FORGOTTEN:
+    for at in CT_SLOTS:
         packets.fields[at] = 0
     return packets
 
 
 def on_wire(packets: PacketSet) -> PacketSet:
-    """The packets as fragments again if connection tracking has reassembled them."""
+    """Fragment the packets again if conntrack has reassembled them."""
     packets.fields[slot.NW_FRAG] = packets.fields[slot.NW_FRAG] and AS_SENT
     return packets
 
@@ -207,13 +208,13 @@ def _leave(walk: SetWalk, packets: PacketSet) -> None:
 
 
 def _to_physical(walk: SetWalk, packets: PacketSet, port: LogicalPort) -> None:
-    """A physical network takes packets from hosts with a bridge to it. Those that it brings back in are taken out of the set."""
+    """Send packets to a physical network, from hosts with a bridge mapping. Packets that enter OVN again are removed from the set."""
     network = walk.network
-    if walk.scene.on_hosts:
+    if walk.context.on_hosts:
         hosts = cases(packets.fields[HOST], packets.boxes)
         _lose(walk, packets, [box for host, some in hosts if not is_mapped(network, host, port) for box in some])
     if walk.follows_physical_networks and packets.boxes:
-        inside, outside = distribute(walk.scene, packets, port)
+        inside, outside = distribute(walk.context, packets, port)
         for localnet, boxes in inside:
             further = on_wire(packets.copy(boxes))
             further.fields[HOST] = ANY_HOST

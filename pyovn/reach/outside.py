@@ -1,4 +1,4 @@
-"""What is beyond the logical network: the ports that lead there, and the addresses that routers there know."""
+"""The ports that lead out of the logical network, and the addresses that external routers send to them."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ from pyovn.trace.network import LogicalPort
 
 
 def subnets(addresses: Iterable[PortAddress | None], *, ipv6: bool) -> RangeSet:
-    """All addresses of a family in the networks of some addresses."""
+    """All addresses of one family in the subnets of these addresses."""
     ones = (1 << (128 if ipv6 else 32)) - 1
     return RangeSet.of((each.ip & each.mask, each.ip | ones & ~each.mask) for each in addresses if each and each.ipv6 == ipv6)
 
 
 PUBLIC = {ipv6: ANY_ADDRESS[ipv6] - subnets([*PRIVATE, *map(parse_address, NO_UNICAST)], ipv6=ipv6) for ipv6 in (False, True)}
-"""The addresses that somebody on the internet may have, by whether they are IPv6."""
+"""The public addresses, keyed by whether they are IPv6."""
 
 
 @remembered
@@ -27,10 +27,10 @@ def physical_ports(network: ReadNetwork) -> dict[str, list[LogicalPort]]:
     """The ports to physical networks by datapath."""
     rows = network.southbound.among("Port_Binding", "type", PHYSICAL)
     network.southbound.note("Port_Binding", "logical_port", rows)
-    found: dict[str, list[LogicalPort]] = {}
+    by_datapath: dict[str, list[LogicalPort]] = {}
     for port in filter(None, map(network.port, sorted(row["logical_port"] for row in rows))):
-        found.setdefault(port.datapath, []).append(port)
-    return found
+        by_datapath.setdefault(port.datapath, []).append(port)
+    return by_datapath
 
 
 @remembered

@@ -1,4 +1,4 @@
-"""Who sends and who is sent to. A party is many machines at once: its address is bits that depend on which of them it is."""
+"""The senders or the targets of an analysis. A party is many endpoints at once, so its addresses are symbolic values."""
 
 from __future__ import annotations
 
@@ -16,19 +16,19 @@ from pyovn.trace.network import LogicalPort
 
 
 class PartyMember(Value, frozen=True):
-    """A machine with one of its addresses, or only an address."""
+    """An endpoint with one of its addresses, or an address without a known port."""
 
     port: LogicalPort | None
-    """Where it sends and receives; None for a target that may be anywhere."""
+    """None for a target whose location is unknown."""
     address: PortAddress
     is_internet: bool = False
-    """Whether it is so far away that it has no route to private addresses."""
+    """Whether it is on the internet, which has no routes to private addresses."""
     is_virtual: bool = False
-    """Whether a router, a NAT rule or a load balancer has the address, so that nobody outside does."""
+    """Whether the address belongs to a router, a NAT rule or a load balancer, and therefore to no external host."""
 
 
 class Party:
-    """Machines or addresses of one address family, by their element in a dimension."""
+    """Endpoints of one address family, keyed by their element in a dimension."""
 
     def __init__(self, network: ReadNetwork, dimension: int, members: Mapping[int, PartyMember]) -> None:
         self.dimension, self.members = dimension, members
@@ -42,7 +42,7 @@ class Party:
         self.internet = self._those(lambda each: each.is_internet)
         self.virtual = self._those(lambda each: each.is_virtual)
         self.entitled = self._those(_is_entitled)
-        """Those whose port security plainly allows their own addresses."""
+        """The members whose port security is known to allow their own addresses, so that it need not be evaluated."""
 
     def _bits(self, bits: int, of: Callable[[PartyMember], int]) -> Bits:
         values = {element: of(member) for element, member in self.members.items()}
@@ -55,7 +55,7 @@ class Party:
 
 @remembered
 def on_segments(network: ReadNetwork, party: Party) -> dict[LogicalPort, int]:
-    """The localnet ports on the switches of a party's machines, each with these machines."""
+    """Maps the localnet ports on the members' switches to the set of members on each switch."""
     found: dict[LogicalPort, int] = {}
     for element, member in party.members.items():
         for localnet in network.localnets(member.port.datapath) if member.port and member.port.kind in MACHINES else ():

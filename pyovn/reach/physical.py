@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from pyovn.logical.sets import Range, merge
 from pyovn.packet import slot
-from pyovn.reach.addresses import SOMEBODY, PortAddress, addresses_in, mac_in, parse_address, text_of
+from pyovn.reach.addresses import UNKNOWN_MAC, PortAddress, addresses_in, mac_in, parse_address, text_of
 from pyovn.reach.hosts import is_mapped
 from pyovn.reach.memory import remembered
 from pyovn.reach.network import ANY_HOST, NO_HOST, PAIRED, ReadNetwork
@@ -25,7 +25,7 @@ from pyovn.reach.packets import PacketSet
 from pyovn.reach.parties import on_segments
 from pyovn.reach.space import Box, divide, subtract, tidy
 from pyovn.reach.values import HOST, Bits, cases, cut, within
-from pyovn.reach.walk import MULTICAST_BIT, Scene
+from pyovn.reach.walk import MULTICAST_BIT, WalkContext
 from pyovn.schemas.nb_settings import GlobalOptions, SwitchPortOptions
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.trace.network import LogicalPort, as_list
@@ -34,7 +34,7 @@ _DEFAULT_ROUTES = ("0.0.0.0/0", "::/0")
 
 
 def host_pairs(packets: PacketSet, far: Bits) -> Iterator[tuple[int, int, list[Box]]]:
-    """Each host on which packets are, with each host to which they go."""
+    """Split packets by their current host and their destination host."""
     return ((one, other, some) for one, boxes in cases(packets.fields[HOST], packets.boxes) for other, some in cases(far, boxes))
 
 
@@ -64,7 +64,7 @@ def _always_tunnels(network: ReadNetwork) -> bool:
 
 @remembered
 def _tunnelled_ports(network: ReadNetwork, switch: str) -> Sequence[Range]:
-    """The ports of migrating VMs and of network functions, which are always reached by a tunnel."""
+    """The ports of migrating VMs and of network functions, which are always reached through a tunnel."""
     rows = network.southbound.where("Port_Binding", "datapath", switch)
     names = (row["logical_port"] for row in rows if as_list(row["additional_chassis"]) or SwitchPortOptions.is_nf(row["options"]))
     return merge((number, number) for number in map(network.port_number, names))
@@ -84,7 +84,7 @@ def _has_vxlan(network: ReadNetwork) -> bool:
 
 @remembered
 def _is_vxlan(network: ReadNetwork, near: int, far: int) -> bool:
-    """Hosts prefer Geneve."""
+    """Whether two hosts use VXLAN. They prefer Geneve if both support it."""
     one, other = network.chassis(near), network.chassis(far)
     return one is not None and other is not None and network.tunnel_types(one) & network.tunnel_types(other) == {"vxlan"}
 
@@ -95,7 +95,7 @@ class Attachment(NamedTuple):
     localnet: LogicalPort
     macs: Sequence[Range]
     ips: Mapping[bool, Sequence[Range]]
-    """By whether they are IPv6."""
+    """Keyed by whether the addresses are IPv6."""
     has_routers: bool
 
 
@@ -115,7 +115,7 @@ def _attachment(network: ReadNetwork, localnet: LogicalPort) -> Attachment:
     addresses = [*routers, *(address for port in ports for address in addresses_in(port.addresses))]
     macs = {address.mac for address in addresses} | {mac_in((entry,)) for port in ports for entry in port.addresses}
     ips = {ipv6: merge((each.ip, each.ip) for each in addresses if each.ipv6 == ipv6) for ipv6 in (False, True)}
-    return Attachment(localnet, merge((mac, mac) for mac in macs - {SOMEBODY}), ips, bool(routers))
+    return Attachment(localnet, merge((mac, mac) for mac in macs - {UNKNOWN_MAC}), ips, bool(routers))
 
 
 @remembered
@@ -129,7 +129,7 @@ def vm_addresses(network: ReadNetwork, ipv6: bool) -> Sequence[Range]:
 def floating_macs(network: ReadNetwork) -> Sequence[Range]:
     """The MAC addresses of distributed floating IPs."""
     rows = network.northbound.where("NAT", "type", "dnat_and_snat", columns="external_mac")
-    return merge((mac, mac) for mac in {mac_in((text,)) for row in rows for text in as_list(row["external_mac"])} - {SOMEBODY})
+    return merge((mac, mac) for mac in {mac_in((text,)) for row in rows for text in as_list(row["external_mac"])} - {UNKNOWN_MAC})
 
 
 @remembered
@@ -146,17 +146,17 @@ def distributed_addresses(network: ReadNetwork, router: str) -> list[tuple[PortA
 
 
 class Distribution(NamedTuple):
-    """Where frames go that have left by a localnet port."""
+    """The destinations of frames that have left by a localnet port."""
 
     inside: list[tuple[LogicalPort, list[Box]]]
     """The localnet ports by which they enter again."""
     outside: list[Box]
-    """The frames that a machine on the physical network may take."""
+    """The frames that an external host may receive."""
 
 
-def distribute(scene: Scene, packets: PacketSet, localnet: LogicalPort) -> Distribution:
+def distribute(context: WalkContext, packets: PacketSet, localnet: LogicalPort) -> Distribution:
     """Divide unicast frames by their destination MAC address, and requests for a MAC address by the IP address that they ask for."""
-    network, mac = scene.network, packets.fields[slot.ETH_DST]
+    network, mac = context.network, packets.fields[slot.ETH_DST]
     is_request, asked = cut(mac, MULTICAST_BIT, 1) == 1, packets.fields[slot.ND_TARGET] or packets.destination
     switches, outside = attachments(network, network.segment(localnet)), packets.boxes
     entering: dict[LogicalPort, list[Box]] = {}
@@ -168,13 +168,13 @@ def distribute(scene: Scene, packets: PacketSet, localnet: LogicalPort) -> Distr
     if is_request:
         for_routers = [] if not outside or _is_next_hop(network, asked, ipv6=packets.ipv6) else outside
     else:
-        for_routers, outside = within(mac, floating_macs(network), outside) if outside and mac != SOMEBODY else ([], outside)
+        for_routers, outside = within(mac, floating_macs(network), outside) if outside and mac != UNKNOWN_MAC else ([], outside)
     for switch in (each for each in switches if each.has_routers and for_routers):
         entering[switch.localnet] = entering.get(switch.localnet, []) + for_routers
     # The receiver may have addresses that are in no database.
-    for port, machines in on_segments(network, scene.receiver).items() if outside else ():
+    for port, machines in on_segments(network, context.receiver).items() if outside else ():
         if network.segment(port) == network.segment(localnet):
-            boxes = subtract(divide(outside, scene.receiver.dimension, machines)[0], entering.get(port, ()))
+            boxes = subtract(divide(outside, context.receiver.dimension, machines)[0], entering.get(port, ()))
             entering[port] = entering.get(port, []) + boxes
     # Without hosts, the switch has already given the frame to all of its own ports.
     own = localnet.datapath if packets.fields[HOST] == NO_HOST else ""

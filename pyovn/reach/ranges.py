@@ -1,4 +1,4 @@
-"""Sets of numbers that are too wide to have a bit each, such as addresses. They offer the operators of the integers that do."""
+"""Sets of wide numbers, such as addresses, stored as ranges. They support the same operators as the integers that serve as bit sets."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ from functools import lru_cache
 from pyovn.logical.sets import Range, merge
 
 SHORT = 400
-"""For sets with fewer bounds, finding the result of an operation again is quicker than computing it."""
+"""Operations on sets with fewer bounds than this are cached."""
 MAX_SCATTER = 12
-"""A mask may leave so many bits open above its lowest one; each doubles the number of ranges."""
+"""The maximum number of wildcard bits above a mask's lowest set bit. Each doubles the number of ranges."""
 
 
 class Undecidable(Exception):
-    """The model cannot follow these packets; the text says why."""
+    """The packets cannot be analyzed. The message gives the reason."""
 
 
 class RangeSet(tuple[int, ...]):
@@ -25,7 +25,7 @@ class RangeSet(tuple[int, ...]):
 
     @staticmethod
     def of(ranges: Iterable[Range]) -> RangeSet:
-        """The numbers from first to last of each range."""
+        """The union of inclusive ranges."""
         return RangeSet([bound for first, last in merge(ranges) for bound in (first, last + 1)])
 
     def ranges(self) -> list[Range]:
@@ -74,13 +74,12 @@ NOTHING = RangeSet()
 
 
 def exactly(numbers: Iterable[int]) -> RangeSet:
-    """The set of some numbers."""
     return RangeSet.of((number, number) for number in numbers)
 
 
 @lru_cache(maxsize=1 << 14)
 def matching(value: int, mask: int, bits: int) -> RangeSet:
-    """The numbers of so many bits that have a value under a mask. Raises `Undecidable` if they are too scattered."""
+    """The numbers of this width with `number & mask == value`. Raises `Undecidable` if they form too many ranges."""
     size = mask & -mask or 1 << bits
     open_bits = (1 << bits) - size & ~mask
     if open_bits.bit_count() > MAX_SCATTER:

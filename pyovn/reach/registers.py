@@ -1,4 +1,4 @@
-"""Most flows only test and set registers. For them no set of packets has to be divided: their matches and actions are a few masks."""
+"""A fast path for flows that only test and set registers, as most do. They never split a set, and reduce to a few masks."""
 
 from __future__ import annotations
 
@@ -30,19 +30,19 @@ _FRAMES = {
     "ip4": (slot.ETH_TYPE, ETH_IPV4, 0xFFFF), "ip6": (slot.ETH_TYPE, ETH_IPV6, 0xFFFF), "arp": (slot.ETH_TYPE, ETH_ARP, 0xFFFF),
     "ip": (slot.ETH_TYPE, ETH_IPV4 & _ALIKE, _ALIKE),
 }  # fmt: skip
-"""What a protocol asks of the Ethernet type. The bits that both families have in common tell them from ARP."""
+"""The `eth.type` that each protocol requires. `ip` tests the bits that IPv4 and IPv6 have in common, which excludes ARP."""
 _LOADS = re.compile(r"(?:(?:reg\d|flags)[\w.\[\]]* = \d+; )*next;")
 
 
 class Guard(NamedTuple):
-    """What a match asks of registers, of connection tracking's results, and of the kind of frame."""
+    """The conditions of a match on registers, conntrack state and `eth.type`."""
 
     terms: tuple[Term, ...]
     is_whole: bool
-    """Whether it asks nothing else."""
+    """Whether the match has no other conditions."""
 
     def verdict(self, packet: list[Bits]) -> bool | None:
-        """Whether all packets with these fields match, or none; None if this does not tell."""
+        """True if all packets with these fields match, False if none does, and None if the guard cannot decide."""
         is_known = self.is_whole
         for at, wanted, mask in self.terms:
             value = packet[at]
@@ -55,7 +55,6 @@ class Guard(NamedTuple):
 
 @lru_cache(maxsize=KEPT)
 def guard_of(match: str) -> Guard:
-    """The guard of a match."""
     parts = [Guard((), False)] if "^" in match else list(map(_of_part, conjuncts(match)))
     return Guard(tuple({term for part in parts for term in part.terms}), all(part.is_whole for part in parts))
 
@@ -78,7 +77,7 @@ def _of_part(part: str) -> Guard:
 
 @lru_cache(maxsize=KEPT)
 def loads_of(actions: str) -> tuple[Term, ...] | None:
-    """What actions write to registers before they go on to the next table; None if they do anything else."""
+    """The register writes of actions that end in `next;`. None if the actions do anything else."""
     try:
         parsed = parse_actions(actions, ActionContext(Pipeline.INGRESS, 0))[0] if _LOADS.fullmatch(actions) else ()
     except LogicalError:

@@ -1,4 +1,4 @@
-"""Rows of a database: fetched when they are first needed, and then kept up to date with the changes that are reported."""
+"""A cache of database rows. Rows are fetched on first use, and then updated from reported changes."""
 
 from __future__ import annotations
 
@@ -63,13 +63,13 @@ _REFERENCES = ("_uuid", "datapath", "datapaths", "acls", "ports", "nat")
 """The columns with uuids by which rows are looked up."""
 _SETS = ("datapaths", "acls", "ports", "nat")
 MANY = 400
-"""After so many look-ups by one column, reading the whole table is cheaper than more of them."""
+"""After this many look-ups by one column, the whole table is fetched instead."""
 FEW, SHORT_TABLES = 25, ("Chassis", "Chassis_Private", "Datapath_Binding", "Encap", "Logical_DP_Group")
-"""The same for the tables that grow only with hosts, switches and routers."""
+"""The lower limit for tables that grow only with the number of hosts, switches and routers."""
 
 
 class _Lookups:
-    """Some columns of a table's rows, by the value of one column; by `""` if there is no such column."""
+    """Cached rows of a table, keyed by the value of one column. Without a column, all rows have the key `""`."""
 
     __slots__ = ("column", "columns", "found", "is_complete")
 
@@ -79,16 +79,16 @@ class _Lookups:
         self.is_complete = False
 
     def values(self, row: Row | None) -> set[Any]:
-        """The values by which a row is found."""
+        """The keys of a row."""
         return set() if row is None else set(as_list(row[self.column])) if self.column else {""}
 
     def condition(self, value: Any) -> list[Any]:
-        """What a server is asked for."""
+        """The OVSDB condition that selects the rows for a key."""
         operand = ["uuid", value] if self.column in _REFERENCES else value
         return [self.column, "includes" if self.column in _SETS else "==", operand] if self.column else []
 
     def change(self, old: Row | None, new: Row | None) -> Iterator[Any]:
-        """Take a change; yields the values for which the result is another."""
+        """Apply the change of a row, and yield the keys whose results have changed."""
         before, after = self.values(old), self.values(new)
         is_alike = old and new and all(old[column] == new[column] for column in self.columns)
         for value in before ^ after if is_alike else before | after:
@@ -101,7 +101,7 @@ class _Lookups:
 
 
 class FetchedRows:
-    """The rows of one database. `columns` names fewer columns than usual, where the others are large."""
+    """The cached rows of one database. The methods' `columns` argument selects fewer columns, to avoid fetching large ones."""
 
     def __init__(self, fetch: Fetch, tables: dict[str, str], memory: ResultCache) -> None:
         self.fetch = fetch
@@ -114,14 +114,14 @@ class FetchedRows:
         return self.among(table, column, (value,), columns=columns)
 
     def among(self, table: str, column: str, values: Sequence[Any], *, columns: str | None = None) -> list[Row]:
-        """The same for several values, in one request."""
+        """Like `where`, for several values in one request."""
         lookups = self.prefetch(table, column, values, columns=columns)
         for value in values:
             self._memory.read((lookups, value))
         return [row for value in values for row in lookups.found.get(value, {}).values()]
 
     def prefetch(self, table: str, column: str, values: Iterable[Any], *, columns: str | None = None) -> _Lookups:
-        """Fetch in one request what is going to be asked for."""
+        """Fetch the rows for several values in one request, without recording a dependency."""
         lookups = self._by(table, column, columns)
         missing = [] if lookups.is_complete else [value for value in values if value not in lookups.found]
         if missing and len(lookups.found) + len(missing) > (FEW if table in SHORT_TABLES else MANY):
@@ -135,7 +135,7 @@ class FetchedRows:
         return lookups
 
     def note(self, table: str, column: str, rows: Iterable[Row]) -> None:
-        """Let rows that were fetched be found by a unique column, too."""
+        """Add rows that were already fetched to the cache for a unique column."""
         self._file(self._by(table, column, None), rows)
 
     def _file(self, lookups: _Lookups, rows: Iterable[Row]) -> None:
@@ -167,7 +167,7 @@ class FetchedRows:
         return next((self.row(table, row["_uuid"]) for row in rows if row["_uuid"].startswith(hint)), None)
 
     def take(self, changes: Iterable[RowChange]) -> None:
-        """Follow changes, and forget what was computed from these rows."""
+        """Apply row changes, and invalidate the results that depend on these rows."""
         stale: list[Hashable] = []
         for table, old, new in changes:
             stale += [(lookups, value) for lookups in self._lookups[table].values() for value in lookups.change(old, new)]

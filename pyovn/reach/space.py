@@ -1,10 +1,10 @@
-"""Sets of packets as boxes: for each dimension the values that are left, as the bits of an integer.
+"""Sets of packets as boxes. A box has a set of values for each dimension, stored as the bits of an integer.
 
-A set is a list of disjoint boxes. A condition on one dimension divides a box into two; no other operation is needed, so every answer is
-exact. A set of ports that includes 65535 includes all numbers above it, too: that makes it a short negative integer.
+A set of packets is a list of disjoint boxes. A condition on one dimension splits a box in two. No other operation is needed, so every
+answer is exact. A set of L4 ports that includes 65535 also includes all higher numbers, which makes it a short negative integer.
 
-The packets of well-behaved senders differ in five dimensions. Those of senders that may forge have more (`headers.py`), and in the wide
-ones a `RangeSet` takes the integer's place.
+The packets of ordinary senders have five dimensions. Spoofed packets have more (`headers.py`), and the wide ones use a `RangeSet` instead
+of an integer.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from typing import Any, TypeAlias
 from pyovn.logical.sets import Range
 
 SENDER, TARGET, PROTOCOL, SOURCE_PORT, PORT = range(5)
-"""In what the packets that were sent differ: who sends, to whom, and what."""
+"""The dimensions in which ordinary packets differ."""
 LAST = 0xFFFF
 
 Box: TypeAlias = tuple[Any, ...]
@@ -81,14 +81,14 @@ def divide(boxes: list[Box], dimension: int, allowed: Any) -> Divided:
 
 
 def tidy(boxes: list[Box]) -> list[Box]:
-    """The same set with fewer boxes: those that differ in one dimension only are joined."""
+    """The same set with fewer boxes: boxes that differ in only one dimension are merged."""
     if len(boxes) < 2:
         return boxes
     varying = [dimension for dimension, values in enumerate(zip(*boxes)) if values.count(values[0]) < len(boxes)] or [SENDER]
     untried = len(varying)
     for dimension in cycle(reversed(varying)):
         joined = _joined(boxes, dimension)
-        # After a join, only the other dimensions can offer another.
+        # After a merge, all other dimensions must be tried again.
         untried = (untried if joined is boxes else len(varying)) - 1
         boxes = joined
         if not untried or len(boxes) < 2:
@@ -97,7 +97,7 @@ def tidy(boxes: list[Box]) -> list[Box]:
 
 
 def _joined(boxes: list[Box], dimension: int) -> list[Box]:
-    """The boxes with those joined that are equal in all other dimensions; the same list if there are none."""
+    """Merge the boxes that are equal in all other dimensions. Returns the same list object if there are none."""
     others = _all_but(dimension, len(boxes[0]))
     alike: dict[Box, Box] = {}
     for key, box in zip(map(others, boxes), boxes):
@@ -129,7 +129,7 @@ def subtract(boxes: list[Box], others: Iterable[Box]) -> list[Box]:
 
 
 def is_to_itself(box: Box) -> bool:
-    """Whether these are only packets of one machine to itself."""
+    """Whether a box has only packets from one endpoint to itself."""
     return bool(box[SENDER] == box[TARGET] and box[SENDER].bit_count() == 1)
 
 

@@ -1,4 +1,4 @@
-"""Reads a database in this process as a server is read."""
+"""A `Fetch` function for a database in this process."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ from pyovn.ovsdb.data.condition import ATTRIBUTE
 from pyovn.ovsdb.data.plain import plain
 from pyovn.ovsdb.row import Table, table_schema
 from pyovn.ovsdb.store import Store
-from pyovn.reach.memory import KeptFromRows
+from pyovn.reach.memory import RowListCache
 from pyovn.reach.rows import Fetch
 from pyovn.trace.network import Row
 
 
 def fetch_in(store: Store, tables: Mapping[str, type[Table]], kept_rows: int = 0) -> Fetch:
-    """The rows of a store; `tables` are its classes by name. So many rows of long results are kept for later questions."""
-    kept = KeptFromRows(kept_rows)
+    """Fetch rows from a store. `tables` has its row classes by name. Up to `kept_rows` rows of long results are cached."""
+    kept = RowListCache(kept_rows)
 
     def select(table: str, condition: list[Any], columns: Sequence[str]) -> list[Row]:
         rows = _meeting(store, tables[table], condition)
@@ -54,5 +54,5 @@ def _values(table: type[Table], rows: Iterable[Table], column: str) -> Iterable[
 
 
 def _plain(value: Any) -> Any:
-    """A set is a list, and so is a missing value."""
+    """Convert sets and missing values to lists."""
     return [] if value is None else list(value) if isinstance(value, tuple) else value

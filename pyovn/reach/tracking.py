@@ -1,4 +1,4 @@
-"""Connection tracking: what its actions do to packets, and what it remembers for the replies."""
+"""The conntrack actions: their effects on packets, and the entries that they commit for the replies."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pyovn.reach import connections as ct
 from pyovn.reach import headers
 from pyovn.reach.addresses import parse_address
 from pyovn.reach.balancers import hairpin_sources
-from pyovn.reach.connections import CommittedFlow, Ends, Zone, ends_of, put_ends, same_ends, turned
+from pyovn.reach.connections import CommittedConnection, Ends, Zone, ends_of, put_ends, same_ends, turned
 from pyovn.reach.network import ANY_HOST
 from pyovn.reach.output import alternatives
 from pyovn.reach.packets import PacketSet
@@ -33,12 +33,12 @@ def _zone(packets: PacketSet, of_router: str) -> Zone:
 
 
 def nat_zone(packets: PacketSet, of_router: str) -> Zone:
-    """The zone of the actions that always use a datapath's own."""
+    """A datapath's DNAT or SNAT zone."""
     return packets.datapath.uuid, packets.fields[HOST] if packets.datapath.is_router else ANY_HOST, -2 if of_router == "dnat" else -1
 
 
-def _find(packets: PacketSet, zone: Zone, *, translated: bool = False) -> Iterator[tuple[PacketSet, CommittedFlow | None, bool]]:
-    """Copies of the packets by their connection, with whether they are replies. With `translated`, conntrack has had them already."""
+def _find(packets: PacketSet, zone: Zone, *, translated: bool = False) -> Iterator[tuple[PacketSet, CommittedConnection | None, bool]]:
+    """Split packets by conntrack entry, and say whether each part is a reply. With `translated`, the packets have already passed NAT."""
     ends, left = ends_of(packets.fields), packets.boxes
     for known in (each for each in packets.connections if each.zone[0] == zone[0]):
         for theirs, is_reply in ((known.answer, True), (turned(known.answer) if translated else known.sent, False)):
@@ -53,14 +53,14 @@ def _find(packets: PacketSet, zone: Zone, *, translated: bool = False) -> Iterat
         yield packets.copy(left), None, False
 
 
-def _has_begun(packets: PacketSet, connection: CommittedFlow) -> bool:
-    """Whether a router has just translated these packets as a connection's first. Sent back to their sender, they look like its replies."""
+def _has_begun(packets: PacketSet, connection: CommittedConnection) -> bool:
+    """Whether a router has just applied DNAT to these first packets. If they hairpin to their sender, they look like replies."""
     is_translated = packets.datapath.is_router and packets.fields[slot.CT_STATE] == _UNKNOWN | ct.DNAT
     return is_translated and connection.sent == tuple(packets.fields[at] for at in ct.ORIGINAL)
 
 
-def _track(packets: PacketSet, state: int, connection: CommittedFlow | None) -> None:
-    """Write what conntrack knows to the packets' metadata."""
+def _track(packets: PacketSet, state: int, connection: CommittedConnection | None) -> None:
+    """Set the packets' conntrack metadata."""
     fields = packets.fields
     fields[slot.CT_STATE], fields[slot.NW_FRAG] = state | ct.TRACKED, fields[slot.NW_FRAG] and headers.AS_TRACKED
     fields[slot.CT_MARK], fields[slot.CT_LABEL] = (connection.mark, connection.label) if connection else (0, 0)
@@ -69,27 +69,27 @@ def _track(packets: PacketSet, state: int, connection: CommittedFlow | None) -> 
 
 
 def _look_up(packets: PacketSet, zone: Zone, *, nat: bool) -> Iterator[PacketSet]:
-    """The packets as they come back from conntrack; with `nat`, translated as their connection is."""
+    """The packets after a conntrack look-up. With `nat`, their connection's translation is applied."""
     packets.gone = True
-    for found, known, is_reply in _find(packets, zone):
+    for part, known, is_reply in _find(packets, zone):
         if known is None:
-            yield from _unknown(found)
+            yield from _unknown(part)
             continue
-        state = ct.ESTABLISHED | ct.REPLY if is_reply else ct.ESTABLISHED if found.fields[slot.TCP_FLAGS] == ACK else ct.NEW
+        state = ct.ESTABLISHED | ct.REPLY if is_reply else ct.ESTABLISHED if part.fields[slot.TCP_FLAGS] == ACK else ct.NEW
         if is_reply:
-            found.connections = tuple(each._replace(is_answered=True) if each is known else each for each in found.connections)
+            part.connections = tuple(each._replace(is_answered=True) if each is known else each for each in part.connections)
         elif state == ct.ESTABLISHED and known.is_half_open:
             state = ct.INVALID
         if nat and known.answer != turned(known.sent):
             before, after = (known.answer, turned(known.sent)) if is_reply else (known.sent, turned(known.answer))
             state |= _translated(before, after)
-            put_ends(found.fields, after)
-        _track(found, state, known)
-        yield found
+            put_ends(part.fields, after)
+        _track(part, state, known)
+        yield part
 
 
 def _unknown(packets: PacketSet) -> Iterator[PacketSet]:
-    """Packets of no connection. Replies of TCP and ping cannot begin one; of forged packets a dimension tells."""
+    """Mark packets without an entry as new or invalid. TCP and echo replies are invalid. For spoofed packets, `VALIDITY` decides."""
     if len(packets.boxes[0]) > headers.VALIDITY:
         divided = divide(packets.boxes, headers.VALIDITY, headers.INVALID)
     else:
@@ -106,9 +106,9 @@ def _translated(before: Ends, after: Ends) -> int:
     return (ct.SNAT if before[1::2] != after[1::2] else 0) | (ct.DNAT if before[2::2] != after[2::2] else 0)
 
 
-def _commit(packets: PacketSet, zone: Zone, sent: Ends, mark: int = 0) -> CommittedFlow:
-    """Remember a connection whose packets leave as these are."""
-    new = CommittedFlow(zone, sent, turned(ends_of(packets.fields)), mark)
+def _commit(packets: PacketSet, zone: Zone, sent: Ends, mark: int = 0) -> CommittedConnection:
+    """Commit a connection with the original tuple `sent`, translated to the packets' current tuple."""
+    new = CommittedConnection(zone, sent, turned(ends_of(packets.fields)), mark)
     packets.connections = (*(known for known in packets.connections if known.zone != zone or known.sent != sent), new)
     return new
 
@@ -123,7 +123,7 @@ def ct_next(walk: SetWalk, packets: PacketSet, action: conntrack.CtNext) -> None
 @effect(conntrack.CtClear)
 def ct_clear(walk: SetWalk, packets: PacketSet, action: conntrack.CtClear) -> None:
     """`ct_clear;`"""
-    for at in ct.FORGOTTEN:
+    for at in ct.CT_SLOTS:
         packets.fields[at] = 0
 
 
@@ -131,16 +131,16 @@ def ct_clear(walk: SetWalk, packets: PacketSet, action: conntrack.CtClear) -> No
 def ct_commit(walk: SetWalk, packets: PacketSet, action: conntrack.CtCommit) -> Sequence[PacketSet]:
     """`ct_commit { … };`: mark and label are set in the connection, and the packets go on untracked."""
     zone, parts = _zone(packets, "dnat"), []
-    for found, known, _ in _find(packets, zone, translated=True):
-        old = known or _commit(found, zone, ends_of(found.fields))
+    for part, known, _ in _find(packets, zone, translated=True):
+        old = known or _commit(part, zone, ends_of(part.fields))
         # Bits that the actions do not set keep the connection's values.
-        inner = found.copy()
+        inner = part.copy()
         inner.fields[slot.CT_MARK], inner.fields[slot.CT_LABEL] = old.mark, old.label
         walk.act(inner, action.actions)
         new = old._replace(mark=inner.fields[slot.CT_MARK], label=inner.fields[slot.CT_LABEL])
-        found.connections = tuple(new if each is old else each for each in found.connections)
-        ct_clear(walk, found, conntrack.CtClear())
-        parts.append(found)
+        part.connections = tuple(new if each is old else each for each in part.connections)
+        ct_clear(walk, part, conntrack.CtClear())
+        parts.append(part)
     return parts
 
 
@@ -155,7 +155,7 @@ def ct_commit_to_zone(walk: SetWalk, packets: PacketSet, action: conntrack.CtCom
 
 
 def _translate(packets: PacketSet, zone: Zone, side: str, to: tuple[str, int], mark: int = 0) -> None:
-    """Commit a connection whose source or destination gets another address, and another port unless that is 0."""
+    """Commit a connection with SNAT or DNAT to an address and port. Port 0 leaves the port unchanged."""
     fields, address, sent = packets.fields, parse_address(to[0]), ends_of(packets.fields)
     assert address is not None
     ipv4, ipv6, port = (slot.NW_SRC, slot.IPV6_SRC, slot.TP_SRC) if side == "src" else (slot.NW_DST, slot.IPV6_DST, slot.TP_DST)
@@ -189,7 +189,7 @@ def ct_lb(walk: SetWalk, packets: PacketSet, action: balance.CtLb) -> None:
 
 
 def _balance(walk: SetWalk, packets: PacketSet, action: balance.CtLb, zone: Zone, host: int) -> None:
-    """Send packets to each backend; on a certain host, to those that are there."""
+    """Send packets to each backend. If a host is given, use only the backends on that host."""
     network, backends = walk.network, [each for each in action.backends if (":" in each.address) == packets.ipv6]
     if host != ANY_HOST:
         backends = [each for each in backends if (port := network.port(each.lport)) and network.host_of(port) == host]
@@ -202,7 +202,7 @@ def _balance(walk: SetWalk, packets: PacketSet, action: balance.CtLb, zone: Zone
 
 @effect(learned.CommitLbAffinity)
 def commit_lb_affinity(walk: SetWalk, packets: PacketSet, action: learned.CommitLbAffinity) -> None:
-    """`commit_lb_aff(…);` takes a client's very first packet. Its repetition goes on to the same backend."""
+    """`commit_lb_aff(…);` consumes a client's first packet. The model follows the retransmission, which goes to the same backend."""
     walk.go_on(packets.onward())
 
 
@@ -211,7 +211,7 @@ _FIRST = {"ct_nw_dst": slot.CT_NW_DST, "ct_ip6_dst": slot.CT_IPV6_DST, "ct_tp_ds
 
 @effect(checks.CtOriginal)
 def ct_original(walk: SetWalk, packets: PacketSet, action: checks.CtOriginal) -> None:
-    """`R = ct_nw_dst();` and the like: as the connection's first packet was sent."""
+    """`R = ct_nw_dst();` and similar actions read the connection's original tuple."""
     target = subfield_of(action.target)
     write(packets.fields, target, cut(packets.fields[_FIRST.get(action.keyword, slot.CT_STATE)], 0, target.bits))
 

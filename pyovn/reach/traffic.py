@@ -1,4 +1,4 @@
-"""Traffic as sets of packets between anybody, and in words: `tcp/443`, `udp/53`, `icmp`."""
+"""Kinds of traffic, such as `tcp/443`, `udp/53` or `icmp`, as packet sets and as text."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ PROTOCOLS = {"tcp": TCP, "udp": UDP, "sctp": SCTP}
 """The protocols that have ports."""
 NAMES = {number: name for name, number in PROTOCOLS.items()}
 ANY_PORT = numbers([(1, LAST)])
-"""Connection tracking takes packets with port 0 for invalid."""
+"""Excludes port 0, which conntrack treats as invalid."""
 CLIENT_PORTS = numbers([(1024, LAST)])
-"""The ports that clients send from. Below them, some flows mean services such as DHCP."""
+"""The source ports of clients. Lower ports are excluded because some flows match them for services such as DHCP."""
 CLIENT_PORT = 50000
-"""The one that stands for them where a single packet is sent."""
+"""The source port that is used when a single packet is traced."""
 ANYBODY, NO_PORT = -1, 1
 OTHERS = numbers([(0, 255)]) & ~sum(1 << number for number in (0, ICMP, 2, TCP, UDP, 43, 44, 51, ICMPV6, 59, 60, SCTP))
-"""The protocols of which the network sees only the number: not those with ports or types, nor headers of IPv6 itself."""
+"""The IP protocols that flows can match only by number. Excludes protocols with ports or types, and IPv6 extension headers."""
 
 
 def with_ports(protocol: int, ports: int = ANY_PORT, sources: int = CLIENT_PORTS) -> Box:
@@ -41,13 +41,13 @@ def is_ping(box: Box) -> bool:
 
 
 def as_echo(*, ipv6: bool) -> Box:
-    """Pings with the protocol and type that they have in packets."""
+    """Echo requests with the protocol number and ICMP type of one address family."""
     protocol = ICMPV6 if ipv6 else ICMP
     return with_ports(protocol, NO_PORT, 1 << ANSWERS[protocol][0])
 
 
 def as_traffic(boxes: Iterable[Box]) -> list[Box]:
-    """Packets with those of `as_echo` as `PING`."""
+    """Convert boxes from `as_echo` back to the family-independent `PING`."""
     return [box[:PROTOCOL] + PING[PROTOCOL:] if is_ping(box) else box for box in boxes]
 
 
@@ -56,17 +56,19 @@ class BadTraffic(ValueError):
 
 
 def parse_traffic(words: Iterable[str]) -> tuple[Box, ...]:
-    """Parse words such as `tcp/443`, `udp/53,123`, `tcp/8000-8080`, `tcp`, `ip/47`, `icmp` and `all`; what follows `except` is left out.
-    No words mean all. Raises BadTraffic."""
+    """Parse words such as `tcp/443`, `udp/53,123`, `tcp/8000-8080`, `tcp`, `ip/47`, `icmp` and `all`. Traffic after `except` is excluded.
+
+    An empty list means all traffic. Raises `BadTraffic`.
+    """
     text = " ".join(words).lower()
     wanted, has_exception, unwanted = f" {text} ".partition(" except ")
-    found: list[Box] = []
+    boxes: list[Box] = []
     for word in wanted.split() or ["all"]:
-        found += subtract(_traffic(word), found)
-    found = subtract(found, [box for word in unwanted.split() for box in _traffic(word)])
-    if not found or (has_exception and not unwanted.split()):
-        raise BadTraffic(f"{text}: {'except what?' if found else 'no traffic is left'}")
-    return tuple(found)
+        boxes += subtract(_traffic(word), boxes)
+    boxes = subtract(boxes, [box for word in unwanted.split() for box in _traffic(word)])
+    if not boxes or (has_exception and not unwanted.split()):
+        raise BadTraffic(f"{text}: {'except must be followed by traffic' if boxes else 'no traffic is left'}")
+    return tuple(boxes)
 
 
 def _traffic(word: str) -> list[Box]:
@@ -89,12 +91,12 @@ def _range(text: str) -> Range:
     first, dash, last = text.partition("-")
     low, high = whole_number(first, 0), whole_number(last if dash else first, 0)
     if not 0 < low <= high <= LAST:
-        raise BadTraffic(f"'{text}' is no port: write a number from 1 to 65535, or a range such as 8000-8080")
+        raise BadTraffic(f"'{text}' is not a port: write a number from 1 to 65535, or a range such as 8000-8080")
     return low, high
 
 
 def describe(boxes: Iterable[Box]) -> str:
-    """Traffic in the words of `parse_traffic`, with source ports where these matter; the same words for the same packets."""
+    """Format traffic in the syntax of `parse_traffic`, with source ports where they matter. Equal sets give equal text."""
     traffic = [(ANYBODY, ANYBODY, *box[PROTOCOL:]) for box in boxes]
     named, missing = " ".join(_words(traffic)), " ".join(_words(subtract(list(ALL), traffic)))
     return "nothing" if not named else "all" if not missing else min(named, f"all except {missing}", key=len)
@@ -115,14 +117,14 @@ def _words(boxes: list[Box]) -> Iterator[str]:
 
 
 def _by_sources(boxes: list[Box]) -> dict[int, int]:
-    """Sets of source ports, each with the destination ports that are reached from just these."""
-    found = {0: ANY_PORT}
+    """Maps sets of source ports to the destination ports that are reached from exactly these."""
+    grouped = {0: ANY_PORT}
     for box in boxes:
-        before, found = found, {}
+        before, grouped = grouped, {}
         for sources, ports in before.items():
             for key, part in ((sources | box[SOURCE_PORT], ports & box[PORT]), (sources, ports & ~box[PORT])):
-                found |= {key: found.get(key, 0) | part} if part else {}
-    return {sources: ports for sources, ports in found.items() if sources}
+                grouped |= {key: grouped.get(key, 0) | part} if part else {}
+    return {sources: ports for sources, ports in grouped.items() if sources}
 
 
 def _shown(values: int) -> str:

@@ -1,7 +1,7 @@
-"""Values of a packet's fields while it is not known which packet it is: numbers, or bits of the packet that was sent.
+"""Symbolic field values: each is a number, or refers to bits of the original packet.
 
-The fields of a packet are a list with a value for each slot (see `pyovn.packet.slot`). Actions move bits from field to field, so that a
-condition on a register is always a condition on the packet that was sent.
+A packet's fields are a list with one value for each slot (see `pyovn.packet.slot`). Actions move bits between fields, so a condition on a
+register is always a condition on the original packet.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from pyovn.reach.space import TARGET, Box, Divided, divide, members, spread
 
 INPORT, OUTPORT, FLAGS = slot.REG0 + 14, slot.REG0 + 15, slot.REG0 + 10
 HOST = slot.REG0 + 16
-"""The last slot, above those that logical flows know: the chassis where the packets are."""
+"""An extra slot after the registers, which holds the chassis that the packets are on."""
 
 
 class Piece(NamedTuple):
@@ -25,13 +25,13 @@ class Piece(NamedTuple):
 
     bits: int
     origin: BitSource | None
-    """None for bits that are known."""
+    """None for constant bits."""
     at: int
-    """The lowest of the bits in their origin; of a number, its value."""
+    """The offset of the bits in their origin, or the value of constant bits."""
 
 
 Bits: TypeAlias = int | tuple[Piece, ...]
-"""A number, or pieces with the lowest first, of which at least one is not known."""
+"""A number, or a tuple of pieces, least significant first, of which at least one is symbolic."""
 
 
 def _widths() -> list[int]:
@@ -52,7 +52,7 @@ def _pieces(value: Bits, bits: int) -> tuple[Piece, ...]:
 
 
 def join(parts: Iterable[tuple[Bits, int]]) -> Bits:
-    """One value of several, each with its width, the lowest first."""
+    """Concatenate values, each given with its width, least significant first."""
     joined: list[Piece] = []
     for value, width in parts:
         for piece in _pieces(value, width) if width else ():
@@ -71,29 +71,29 @@ def join(parts: Iterable[tuple[Bits, int]]) -> Bits:
 
 
 def cut(value: Bits, offset: int, bits: int) -> Bits:
-    """Some bits of a value."""
+    """Extract a range of bits from a value."""
     if isinstance(value, int):
         return value >> offset & (1 << bits) - 1
     if not offset and len(value) == 1 and value[0].bits == bits:
         return value
-    found: list[tuple[Bits, int]] = []
+    parts: list[tuple[Bits, int]] = []
     start = 0
     for piece in value:
         first, last = max(start, offset), min(start + piece.bits, offset + bits)
         if first < last:
             inner, width = first - start, last - first
             if piece.origin is None:
-                found.append((piece.at >> inner & (1 << width) - 1, width))
+                parts.append((piece.at >> inner & (1 << width) - 1, width))
             else:
-                found.append(((Piece(width, piece.origin, piece.at + inner),), width))
+                parts.append(((Piece(width, piece.origin, piece.at + inner),), width))
         start += piece.bits
     if start < offset + bits:
-        found.append((0, offset + bits - max(start, offset)))
-    return join(found)
+        parts.append((0, offset + bits - max(start, offset)))
+    return join(parts)
 
 
 def _put(value: Bits, width: int, offset: int, bits: int, new: Bits) -> Bits:
-    """The value with other bits at `offset`."""
+    """Replace a range of bits in a value."""
     if bits == width:
         return new
     if isinstance(value, int) and isinstance(new, int):
@@ -138,7 +138,7 @@ def bits_of(origin: BitSource) -> Bits:
 
 
 def whole_origin(value: Bits) -> BitSource | None:
-    """The origin of which a value has all bits and nothing else."""
+    """The origin of a value, if the value is exactly all bits of that origin."""
     origin = None if isinstance(value, int) or len(value) > 1 else value[0].origin
     return origin if origin is not None and value == ((origin.bits, origin, 0),) else None
 
@@ -150,7 +150,7 @@ def dimension_of(value: Bits) -> int | None:
 
 
 def number_at(value: Bits, element: int) -> int:
-    """What a value is for one element of its dimension."""
+    """Evaluate a value for one element of its dimension."""
     if isinstance(value, int):
         return value
     number = 0
@@ -160,7 +160,7 @@ def number_at(value: Bits, element: int) -> int:
 
 
 def number_in(value: Bits, packet: Sequence[int]) -> int:
-    """What a value is in one packet, which has an element of each dimension."""
+    """Evaluate a value for one packet, which is given as an element of each dimension."""
     if isinstance(value, int):
         return value
     number = 0
@@ -184,7 +184,7 @@ def within(value: Bits, ranges: Sequence[Range], boxes: list[Box]) -> Divided:
 
 
 def having(value: Bits, wanted: int, mask: int, boxes: list[Box]) -> Divided:
-    """Divide packets by whether some bits of a value are as wanted; the mask -1 means all."""
+    """Split packets by whether `value & mask == wanted`. The mask -1 selects all bits."""
     if isinstance(value, int):
         return (boxes, []) if value & mask == wanted else ([], boxes)
     inside = boxes
@@ -203,7 +203,7 @@ def having(value: Bits, wanted: int, mask: int, boxes: list[Box]) -> Divided:
 
 
 def cases(value: Bits, boxes: list[Box]) -> Iterator[tuple[int, list[Box]]]:
-    """Each number that an address, a port or a chassis is, with the packets for which it is that."""
+    """Split packets by the number that a value evaluates to. The value may depend only on the sender or only on the target."""
     if isinstance(value, int):
         yield from [(value, boxes)] if boxes else []
         return
@@ -218,7 +218,7 @@ def cases(value: Bits, boxes: list[Box]) -> Iterator[tuple[int, list[Box]]]:
 
 
 def few_numbers(value: Bits, boxes: list[Box], limit: int) -> list[int] | None:
-    """The numbers that a value is in some packets; None if they may be more than `limit`."""
+    """The numbers that a value evaluates to in these packets. None if there may be more than `limit`."""
     if isinstance(value, int):
         return [value]
     dimension = dimension_of(value)
@@ -229,12 +229,12 @@ def few_numbers(value: Bits, boxes: list[Box], limit: int) -> list[int] | None:
 
 
 def is_chosen(value: Bits) -> bool:
-    """Whether a value is one that a sender chooses freely, so that it may be very many numbers."""
+    """Whether a value depends on a header that the sender chooses freely, so that its numbers cannot be enumerated."""
     return not isinstance(value, int) and any(piece.origin and piece.origin.dimension > TARGET for piece in value)
 
 
 def looked_up(value: Bits, keys: Collection[int], boxes: list[Box]) -> tuple[list[tuple[int, list[Box]]], list[Box]]:
-    """The packets for which a value is each of some keys, and those for which it is none."""
+    """Split packets by the key that a value equals. Also returns the packets for which it equals no key."""
     if not is_chosen(value):
         found = list(cases(value, boxes)) if keys else []
         others = [box for number, some in found if number not in keys for box in some] if keys else boxes
@@ -244,7 +244,7 @@ def looked_up(value: Bits, keys: Collection[int], boxes: list[Box]) -> tuple[lis
 
 
 def equal(one: Bits, other: Bits, boxes: list[Box]) -> Divided:
-    """Divide packets by whether two addresses or ports are the same. The sender's are never the target's: nobody sends to itself."""
+    """Split packets by whether two addresses or ports are equal. Those of the sender and of the target always differ."""
     if one == other:
         return boxes, []
     if isinstance(other, int):
@@ -253,7 +253,7 @@ def equal(one: Bits, other: Bits, boxes: list[Box]) -> Divided:
 
 
 def same_host(one: Bits, other: Bits, boxes: list[Box]) -> Divided:
-    """The same for chassis, which a sender may share with its target."""
+    """Like `equal`, for chassis. A sender and its target can be on the same one."""
     if one == other or isinstance(one, int) or isinstance(other, int):
         return equal(one, other, boxes)
     pairs = [having(other, host, -1, some) for host, some in cases(one, boxes)]

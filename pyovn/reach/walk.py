@@ -20,7 +20,7 @@ from pyovn.logical.templates import expand_templates
 from pyovn.packet import slot
 from pyovn.reach.flows import TableId
 from pyovn.reach.hosts import is_linked
-from pyovn.reach.matches import actions_of, groups_of, match_sieve
+from pyovn.reach.matches import actions_of, groups_of, match_predicate
 from pyovn.reach.network import ANY_HOST, ReadNetwork
 from pyovn.reach.packets import PacketSet
 from pyovn.reach.parties import Party
@@ -29,17 +29,17 @@ from pyovn.reach.values import HOST, Bits, cases, cut, number_at
 from pyovn.trace.network import Row
 
 MAX_HOPS = 40
-"""Packets that pass more datapaths go round in circles."""
+"""Packets that pass more datapaths than this are in a forwarding loop."""
 MULTICAST_BIT = 40
 RESIDENT = re.compile(r'(?<!!)is_chassis_resident\("([^"]+)"\)')
 _WORDS = {pipeline: pipeline.word for pipeline in Pipeline}
 
 Visits: TypeAlias = dict[tuple[str, TableId], list[PacketSet]]
-"""The packets that have come to each table of each datapath."""
+"""The packets that have reached each table of each datapath."""
 
 
-class Scene(Value, frozen=True):
-    """Who sends to whom in which network, and what is to be noted."""
+class WalkContext(Value, frozen=True):
+    """The network, the senders and the receivers of a walk, and its options."""
 
     network: ReadNetwork
     sender: Party
@@ -47,24 +47,24 @@ class Scene(Value, frozen=True):
     on_hosts: bool = False
     """Whether packets are lost at ports without a host, and where tunnels or bridges are missing."""
     tracing: bool = False
-    """Whether packets have a trail."""
+    """Whether each set records the tables that it visits."""
     visits: Visits | None = None
     answering: bool = False
     """Whether the packets are replies."""
     watched: Mapping[str, Sequence[Range]] | None = None
-    """For senders that forge: the ports at which any packet counts, each with the addresses that its machine answers ARP for."""
+    """For spoofing senders: the ports at which any packet counts, each with the addresses for which its VM answers ARP."""
     absent: frozenset[int] = frozenset()
-    """Hosts that are taken to be off."""
+    """Hosts that are assumed to be down."""
 
-    def turned(self) -> Scene:
-        """The scene of the replies."""
+    def turned(self) -> WalkContext:
+        """The context for the replies."""
         return replace(self, sender=self.receiver, receiver=self.sender, answering=not self.answering)
 
 
 Effect: TypeAlias = Callable[["SetWalk", PacketSet, Any], Sequence[PacketSet] | None]
-"""What an action does. It changes the packets, or returns the parts of them with which the next action goes on."""
+"""Implements an action. It changes the packets in place and returns None, or returns the parts that run the next action."""
 EFFECTS: dict[type, Effect] = {}
-"""By class of actions. Classes that are missing do not change where packets go."""
+"""Keyed by action class. Actions without an entry do not affect forwarding."""
 
 
 def effect(*kinds: type) -> Callable[[Effect], Effect]:
@@ -78,17 +78,21 @@ def effect(*kinds: type) -> Callable[[Effect], Effect]:
 
 
 class SetWalk:
-    """The way of some packets. They leave the network by `exit_port` even if a router is behind it."""
+    """Follows packet sets until all are delivered or lost. Packets for `exit_port` are delivered even if a router is behind it.
+
+    Sets wait in a priority queue, ordered by hop count and table. A set's position only increases, so all sets that can be merged in a
+    table have arrived before the table is visited. The hop limit ends forwarding loops.
+    """
 
     follows_physical_networks = True
     """Whether packets that leave by a localnet port are followed when they enter again."""
 
-    def __init__(self, scene: Scene, sets: Iterable[PacketSet], exit_port: Bits = 0) -> None:
-        self.scene, self.network, self.exit_port = scene, scene.network, exit_port
+    def __init__(self, context: WalkContext, sets: Iterable[PacketSet], exit_port: Bits = 0) -> None:
+        self.context, self.network, self.exit_port = context, context.network, exit_port
         self.delivered: list[PacketSet] = []
-        """What has left the network, by its `outport`."""
+        """The packets that have left the network, through the port in their `outport`."""
         self.lost: list[PacketSet] = []
-        """What was dropped, rejected, or taken by an agent."""
+        """The packets that were dropped, rejected, or sent to ovn-controller."""
         self._waiting: dict[tuple[int, int, str], list[PacketSet]] = {}
         self._order: list[tuple[int, int, str]] = []
         self.network.pause()
@@ -100,11 +104,11 @@ class SetWalk:
         self.delivered = merged(self.delivered)
 
     def send(self, packets: PacketSet) -> None:
-        """Let packets continue at their place."""
+        """Queue packets for their current table."""
         if packets.hops > MAX_HOPS:
             self.lost.append(packets)
             return
-        packets = self._hurried(packets)
+        packets = self._skip_register_tables(packets)
         place = packets.hops, packets.pipeline + packets.table, packets.datapath.uuid
         if place in self._waiting:
             self._waiting[place].append(packets)
@@ -113,13 +117,13 @@ class SetWalk:
             self._waiting[place] = [packets]
 
     def go_on(self, packets: PacketSet) -> None:
-        """Let packets continue in the next table."""
+        """Queue packets for the next table."""
         packets.table += 1
         self.send(packets)
 
-    def _hurried(self, packets: PacketSet) -> PacketSet:
-        """The packets in the next table that does more than test and set their registers."""
-        table_at, visits, uuid, word = self.network.tables.table, self.scene.visits, packets.datapath.uuid, _WORDS[packets.pipeline]
+    def _skip_register_tables(self, packets: PacketSet) -> PacketSet:
+        """Advance packets past the tables that only test and set registers."""
+        table_at, visits, uuid, word = self.network.tables.table, self.context.visits, packets.datapath.uuid, _WORDS[packets.pipeline]
         while True:
             place, fields = (uuid, (word, packets.table)), packets.fields
             if visits is not None:
@@ -128,10 +132,10 @@ class SetWalk:
             if table.is_idle:
                 packets.table += 1
                 continue
-            flows, loads, _ = table.outlook(fields)
+            flows, loads, _ = table.possible_flows(fields)
             if loads is None or (loads and not all(isinstance(fields[at], int) for at, _, _ in loads)):
                 return packets
-            if loads or self.scene.tracing:
+            if loads or self.context.tracing:
                 packets = self._matched(flows[0], packets, packets.boxes)
             for at, value, mask in loads:
                 packets.fields[at] = number_at(fields[at], 0) & ~mask | value
@@ -153,18 +157,18 @@ class SetWalk:
                 break
         return left
 
-    def _sift(self, flow: Row, packets: PacketSet, boxes: list[Box]) -> Divided:
+    def _split(self, flow: Row, packets: PacketSet, boxes: list[Box]) -> Divided:
         """Divide packets by whether they match a flow."""
         seen = packets.as_tracked() if packets.fields[slot.CT_MARK] and self.network.is_translated(flow) else packets
-        return match_sieve(flow["match"])(self.network, seen, boxes)
+        return match_predicate(flow["match"])(self.network, seen, boxes)
 
     def _try(self, flow: Row, packets: PacketSet, boxes: list[Box], *, is_filled: bool = False) -> list[Box]:
         """Run a flow on the packets that it matches; returns the others."""
         if not is_filled and ("^" in flow["match"] or "^" in flow["actions"]):
             return self._try_template(flow, packets, boxes)
         self.network.steps += 1 + len(boxes) // 8
-        inside, outside = self._sift(flow, packets, boxes)
-        # Nobody asks what a machine sends to itself, and taking that out would leave a box for each machine.
+        inside, outside = self._split(flow, packets, boxes)
+        # Ignore matches of only a VM's packets to itself. Splitting them off would leave one box for each VM.
         if not inside or (outside and all(map(is_to_itself, inside))):
             return boxes
         if flow["actions"] == "next;" and packets.fields[HOST] != ANY_HOST:
@@ -177,7 +181,7 @@ class SetWalk:
         matched = self._matched(flow, packets, inside if outside or unfit else boxes)
         if matched.fields[HOST] == ANY_HOST and (resident := RESIDENT.search(flow["match"])):
             actions = actions if self._is_taken_by_host_of(resident[1], matched) else ()
-            # A broadcast goes on to the next flows on the others.
+            # On the other hosts, a broadcast is matched against the remaining flows.
             unfit = unfit + inside if cut(packets.fields[slot.ETH_DST], MULTICAST_BIT, 1) == 1 else unfit
         self.lost += [each for each in self.act(matched, actions) if not each.gone]
         return outside + unfit
@@ -186,10 +190,12 @@ class SetWalk:
         """Tie packets from a physical network to the host of a port; returns whether they get there."""
         port = self.network.port(name)
         host = packets.fields[HOST] = self.network.host_number(port.chassis) if port else ANY_HOST
-        return not self.scene.on_hosts or (host not in self.scene.absent and is_linked(self.network, packets.datapath.uuid, ANY_HOST, host))
+        return not self.context.on_hosts or (
+            host not in self.context.absent and is_linked(self.network, packets.datapath.uuid, ANY_HOST, host)
+        )
 
     def _try_template(self, flow: Row, packets: PacketSet, boxes: list[Box]) -> list[Box]:
-        """The same for a flow with variables, which each chassis fills in."""
+        """Like `_try`, for a flow with template variables, which each chassis expands."""
         left: list[Box] = []
         for host, some in cases(packets.fields[HOST], boxes):
             for variables in self.network.template_variables(host, packets.datapath.uuid):
@@ -200,12 +206,12 @@ class SetWalk:
 
     def _matched(self, flow: Row, packets: PacketSet, boxes: list[Box]) -> PacketSet:
         matched = packets.copy(boxes if boxes is packets.boxes else tidy(boxes))
-        if self.scene.tracing:
+        if self.context.tracing:
             matched.trail = packets.trail, packets.datapath, flow, packets.fields
         return matched
 
     def act(self, packets: PacketSet, actions: Sequence[Action]) -> Sequence[PacketSet]:
-        """Run actions on packets; returns what is left of them."""
+        """Run actions on packets. Returns the sets that reach the end of the actions."""
         for at, action in enumerate(actions, 1):
             function = EFFECTS.get(type(action))
             parts = function(self, packets, action) if function else None
@@ -215,7 +221,7 @@ class SetWalk:
 
 
 def merged(sets: list[PacketSet]) -> list[PacketSet]:
-    """Sets of packets, with those joined that differ in nothing but which packets they are."""
+    """Merge the sets that differ only in their boxes."""
     if len(sets) < 2:
         return sets
     alike: dict[tuple[Any, ...], list[PacketSet]] = {}

@@ -10,7 +10,7 @@ from pyovn.reach.parties import Party
 from pyovn.reach.rows import Fetch
 from pyovn.reach.space import PORT, PROTOCOL, SENDER, TARGET, Box
 from pyovn.reach.traffic import BadTraffic, parse_traffic
-from pyovn.reach.walk import Scene
+from pyovn.reach.walk import WalkContext
 from pyovn.why.causes.ordered import causes
 from pyovn.why.causes.owners import owner_of
 from pyovn.why.depends import depends
@@ -100,8 +100,8 @@ def _sent(question: Question) -> list[Question]:
     sender = member_of(question.start, question.start.family(ipv6=ipv6)[0], question.entry)
     is_inside = is_inside_address(network, question.goal)
     target = member_of(question.goal, question.goal.family(ipv6=ipv6)[0], question.goal.port, is_virtual=is_inside)
-    scene = Scene(network, Party(network, SENDER, {0: sender}), Party(network, TARGET, {1: target}), tracing=True)
-    ways = packet_traces(scene, question.traffic.box(ipv6=ipv6))
+    context = WalkContext(network, Party(network, SENDER, {0: sender}), Party(network, TARGET, {1: target}), tracing=True)
+    ways = packet_traces(context, question.traffic.box(ipv6=ipv6))
     return [replace(question, there=there, back=back, later=later) for there, back, later in ways]
 
 

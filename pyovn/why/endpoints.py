@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from pyovn.reach.addresses import NO_UNICAST, SOMEBODY, PortAddress, addresses_in, allowed_by, is_within, mac_in, parse_address, text_of
+from pyovn.reach.addresses import NO_UNICAST, UNKNOWN_MAC, PortAddress, addresses_in, allowed_by, is_within, mac_in, parse_address, text_of
 from pyovn.reach.links import distances
 from pyovn.reach.memory import remembered
 from pyovn.reach.network import MACHINES, PAIRED, ReadNetwork, is_dynamic
@@ -113,7 +113,7 @@ def plain_address(text: str) -> str:
 
 def member_of(end: End, address: str, port: LogicalPort | None, *, is_virtual: bool = False) -> PartyMember:
     """An end with one of its addresses, at a port."""
-    asked = parse_address(address, mac_in((*end.port.addresses, *end.port.security)) if end.port else SOMEBODY)
+    asked = parse_address(address, mac_in((*end.port.addresses, *end.port.security)) if end.port else UNKNOWN_MAC)
     assert asked is not None, address
     own = next((each for each in addresses_in(end.port.addresses) if each.ip == asked.ip), asked) if end.port else asked
     return PartyMember(port, own, end.key == INTERNET.key, is_virtual)

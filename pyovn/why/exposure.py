@@ -11,8 +11,8 @@ from pyovn.packet import slot
 from pyovn.packet.address import link_local
 from pyovn.packet.flow import ICMP
 from pyovn.reach import headers
-from pyovn.reach.addresses import SOMEBODY, PortAddress, addresses_in, allowed_by, mac_in, parse_address
-from pyovn.reach.forging import MAX_STEPS, Attack, Forger, Watch
+from pyovn.reach.addresses import UNKNOWN_MAC, PortAddress, addresses_in, allowed_by, mac_in, parse_address
+from pyovn.reach.forging import MAX_STEPS, Attack, Spoofer, Watch
 from pyovn.reach.headers import ANY_ADDRESS, ANY_MAC, IP_DST, MULTICAST, UNICAST
 from pyovn.reach.memory import remembered
 from pyovn.reach.network import MACHINES, OUTWARD, ReadNetwork
@@ -54,7 +54,7 @@ class Arrival(NamedTuple):
 
 
 class _Plan(NamedTuple):
-    forgers: dict[int, Forger]
+    spoofers: dict[int, Spoofer]
     senders: dict[int, End]
 
 
@@ -80,11 +80,11 @@ def _is_same(sender: End, target: End, watch: Watch) -> bool:
 
 @remembered
 def _attack(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: ExposureTerms, ipv6: bool) -> Attack | None:
-    forgers = _plan(network, senders, targets, terms, ipv6).forgers
+    spoofers = _plan(network, senders, targets, terms, ipv6).spoofers
     # A load balancer may change the port, so all are sent.
     packets = divide(headers.all_packets(ipv6=ipv6), PROTOCOL, sum(protocols_of(box, ipv6=ipv6) for box in _by_protocol(terms.traffic)))[0]
     packets = headers.well_behaved(packets, ipv6=ipv6) if terms.well_behaved else packets
-    return Attack(network, forgers, watch_of(network, targets, ipv6), packets, max_steps=terms.max_steps) if forgers else None
+    return Attack(network, spoofers, watch_of(network, targets, ipv6), packets, max_steps=terms.max_steps) if spoofers else None
 
 
 def _by_protocol(traffic: tuple[Box, ...]) -> list[Box]:
@@ -112,15 +112,15 @@ def _asked(packets: PacketSet, traffic: tuple[Box, ...]) -> list[Box]:
 def _plan(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: ExposureTerms, ipv6: bool) -> _Plan:
     found, watch = _Plan({}, {}), watch_of(network, targets, ipv6)
     for end in sorted(senders, key=lambda end: end.key):
-        for forger in _machine(network, end, watch, terms) if end.port else _outsider(network, end, watch, terms):
-            assert forger.member.port is not None
-            pinned = f"{forger.member.address} {forger.member.address.mac}" if forger.sources is None else ""
-            element = network.forger_number(f"{end.key} {forger.member.port.name} {pinned}")
-            found.forgers[element], found.senders[element] = forger, end
+        for spoofer in _machine(network, end, watch, terms) if end.port else _outsider(network, end, watch, terms):
+            assert spoofer.member.port is not None
+            pinned = f"{spoofer.member.address} {spoofer.member.address.mac}" if spoofer.sources is None else ""
+            element = network.spoofer_number(f"{end.key} {spoofer.member.port.name} {pinned}")
+            found.spoofers[element], found.senders[element] = spoofer, end
     return found
 
 
-def _outsider(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms) -> Iterator[Forger]:
+def _outsider(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms) -> Iterator[Spoofer]:
     """Somebody outside may come in anywhere. From afar, packets come only for addresses that routers there know."""
     ipv6, span = watch.ipv6, span_of(end, ipv6=watch.ipv6)
     own = next((each for each in map(parse_address, end.addresses) if each and each.ipv6 == ipv6), None)
@@ -130,10 +130,10 @@ def _outsider(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms
         destinations = routed_to(network, port.datapath, ipv6) if is_far else ANY_ADDRESS[ipv6]
         sources = ANY_ADDRESS[ipv6] if end == INTERNET and not terms.well_behaved else span
         usual = own or PortAddress(span.nearest(on_link[-1] - 2 if on_link else 1), ipv6, -1)
-        yield Forger(PartyMember(port, usual), sources, UNICAST if is_far else ANY_MAC, destinations)
+        yield Spoofer(PartyMember(port, usual), sources, UNICAST if is_far else ANY_MAC, destinations)
 
 
-def _machine(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms) -> Iterator[Forger]:
+def _machine(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms) -> Iterator[Spoofer]:
     """A machine sends by its port, and with a VLAN tag by those of its containers. Port security is for the walk to apply."""
     ipv6, anywhere, is_named = watch.ipv6, ANY_ADDRESS[watch.ipv6], "@" in end.key and not network.port(end.key)
     ports = [port for port in ports_of(network, end) if port.kind in MACHINES]
@@ -142,13 +142,13 @@ def _machine(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms)
         own = next((each for each in named if each and each.ipv6 == ipv6), PortAddress(1, ipv6, -1, mac_in(port.addresses)))
         secured = None if is_named or port.datapath in watch.near else _secured(port, ipv6=ipv6)
         if secured is not None and not terms.well_behaved:
-            yield from (Forger(PartyMember(port, each), None, ANY_MAC, anywhere) for each in secured)
+            yield from (Spoofer(PartyMember(port, each), None, ANY_MAC, anywhere) for each in secured)
         elif not terms.well_behaved or is_named:
-            yield Forger(PartyMember(port, own), span_of(end, ipv6=ipv6) if is_named else anywhere, ANY_MAC, anywhere)
+            yield Spoofer(PartyMember(port, own), span_of(end, ipv6=ipv6) if is_named else anywhere, ANY_MAC, anywhere)
         else:
             usable = {each.ip: each for each in (*allowed_by(port.security), *addresses_in(port.addresses)) if each.ipv6 == ipv6}
             usable = usable if usable or not end.family(ipv6=ipv6) else {own.ip: own}
-            yield from (Forger(PartyMember(port, each), None, UNICAST, anywhere - MULTICAST[ipv6]) for each in usable.values())
+            yield from (Spoofer(PartyMember(port, each), None, UNICAST, anywhere - MULTICAST[ipv6]) for each in usable.values())
 
 
 def _secured(port: LogicalPort, *, ipv6: bool) -> list[PortAddress] | None:
@@ -197,10 +197,10 @@ def _for_end(attack: Attack, end: End, port: LogicalPort, packets: PacketSet, te
 def _relayed(attack: Attack, targets: EndSet, port: LogicalPort, packets: PacketSet) -> Iterator[tuple[End, PacketSet, str]]:
     """Packets for a target that the network hands to another machine, which may pass them on."""
     is_diverted = not is_chosen(packets.fields[slot.ETH_DST]) or port.name in attack.watch.relays
-    is_flooded = packets.fields[slot.ETH_DST] == SOMEBODY and attack.network.localnets(port.datapath)
+    is_flooded = packets.fields[slot.ETH_DST] == UNKNOWN_MAC and attack.network.localnets(port.datapath)
     if not is_diverted or is_flooded or (port.kind in OUTWARD and port.kind != "remote"):
         return
-    strays = within(packets.destination, attack.watch.addresses.ranges(), owned(attack.scene, port, packets)[1])[0]
+    strays = within(packets.destination, attack.watch.addresses.ranges(), owned(attack.context, port, packets)[1])[0]
     for end in (end for end in targets if strays and port not in ports_of(attack.network, end)):
         whole = end.port is not None and is_whole(attack.network, end) and not end.is_guessed
         span = addresses_of(attack.network, end.port, ipv6=packets.ipv6) if whole and end.port else span_of(end, ipv6=packets.ipv6)

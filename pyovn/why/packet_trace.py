@@ -15,7 +15,7 @@ from pyovn.reach.packets import PacketSet
 from pyovn.reach.rows import only
 from pyovn.reach.space import Box
 from pyovn.reach.values import HOST, INPORT, OUTPORT, Bits, number_at, number_in
-from pyovn.reach.walk import MAX_HOPS, Scene
+from pyovn.reach.walk import MAX_HOPS, WalkContext
 from pyovn.schemas.sb_settings import FlowIds
 from pyovn.trace.network import Datapath, LogicalPort, Row
 from pyovn.why.stages import stage_named
@@ -84,19 +84,19 @@ class Leg(Value, frozen=True):
     """Addresses that somebody is assumed to have, with the port that leads there."""
 
 
-def packet_traces(scene: Scene, packet: Box) -> Iterator[tuple[Leg, Leg | None, Leg | None]]:
+def packet_traces(context: WalkContext, packet: Box) -> Iterator[tuple[Leg, Leg | None, Leg | None]]:
     """The ways of the packet, its reply, and the next packet if that may fare otherwise; for each backend or route."""
-    sending = _best(requests(scene, [packet]))
+    sending = _best(requests(context, [packet]))
     for last in _ends(sending):
-        there = _leg(scene.network, sending, last, sending.packets)
+        there = _leg(context.network, sending, last, sending.packets)
         if not there.arrived or last.is_echo_reply:
             yield there, None, None
             continue
-        back = _best(replies(scene, last))
+        back = _best(replies(context, last))
         for reply in _ends(back):
-            returned = _leg(scene.network, back, reply, sending.packets)
-            later = acknowledgment(scene, sending, reply) if returned.arrived and returned.is_understood else None
-            yield there, returned, _leg(scene.network, later, (later.arrivals or _ends(later))[0], sending.packets) if later else None
+            returned = _leg(context.network, back, reply, sending.packets)
+            later = acknowledgment(context, sending, reply) if returned.arrived and returned.is_understood else None
+            yield there, returned, _leg(context.network, later, (later.arrivals or _ends(later))[0], sending.packets) if later else None
 
 
 def _best(sendings: Iterator[Sending]) -> Sending:

@@ -13,7 +13,7 @@ from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.data.plain import plain
 from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.ovsdb.row import Table, table_schema, tables_of
-from pyovn.reach.memory import KEPT_ROWS, KeptFromRows
+from pyovn.reach.memory import KEPT_ROWS, RowListCache
 from pyovn.reach.network import ReadNetwork
 from pyovn.reach.rows import Fetch
 from pyovn.reach.store import fetch_in, plain_rows
@@ -56,10 +56,10 @@ class Preview:
 
     def networks(self) -> tuple[ReadNetwork, ReadNetwork]:
         """The network before and after the transactions, with the same numbers for the same ends."""
-        indexes = KeptFromRows(KEPT_ROWS)
+        indexes = RowListCache(KEPT_ROWS)
         before = ReadNetwork(_undone(self.fetches[0], self.northbound), _undone(self.fetches[1], self.southbound), indexes=indexes)
         after = ReadNetwork(*self.fetches, indexes=indexes)
-        after.end_number, after.forger_number = before.end_number, before.forger_number
+        after.end_number, after.spoofer_number = before.end_number, before.spoofer_number
         return before, after
 
 

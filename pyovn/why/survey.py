@@ -17,7 +17,7 @@ from pyovn.reach.passage import Passage
 from pyovn.reach.space import PROTOCOL, SENDER, TARGET, Box, divide, is_to_itself, subtract, tidy
 from pyovn.reach.traffic import as_traffic
 from pyovn.reach.values import OUTPORT, cases
-from pyovn.reach.walk import Scene, Visits
+from pyovn.reach.walk import Visits, WalkContext
 from pyovn.trace.network import LogicalPort
 from pyovn.why.endpoints import End, check_sender, member_of
 from pyovn.why.entry import aliases, entry_of, is_inside_address, seen_from_outside
@@ -33,13 +33,13 @@ class SurveyTerms(NamedTuple):
 
     traffic: tuple[Box, ...]
     on_hosts: bool = True
-    """See `Scene`."""
+    """See `WalkContext`."""
     by_aliases: bool = False
     """Whether the addresses that NAT and load balancers give to the targets are targets, too."""
     families: tuple[bool, ...] = (False, True)
     """IPv4 and IPv6."""
     absent: frozenset[int] = frozenset()
-    """See `Scene`."""
+    """See `WalkContext`."""
 
 
 class Landing(NamedTuple):
@@ -84,8 +84,8 @@ class Reachability:
 
     def only_by(self, *, ipv6: bool) -> list[Box]:
         """What gets there and back by one family, and is tried in vain by the other."""
-        own, others = ([each for each in self.passages if each.scene.sender.ipv6 == family] for family in (ipv6, not ipv6))
-        tried = {(each.scene.sender.everybody, each.scene.receiver.everybody) for each in others}
+        own, others = ([each for each in self.passages if each.context.sender.ipv6 == family] for family in (ipv6, not ipv6))
+        tried = {(each.context.sender.everybody, each.context.receiver.everybody) for each in others}
         boxes = [box for each in own for box in each.answered] if tried else []
         return _real(subtract(subtract(boxes, subtract(boxes, tried)), (box for each in others for box in each.answered)))
 
@@ -96,10 +96,10 @@ class Reachability:
 
     def landings(self) -> Iterator[tuple[Landing, list[Box]]]:
         """Where the traffic comes out that is sent to mere addresses; not where it leaves for the outside as it was sent."""
-        for scene, each in ((passage.scene, each) for passage in self.passages for each in passage.arrivals if not each.is_echo_reply):
+        for context, each in ((passage.context, each) for passage in self.passages for each in passage.arrivals if not each.is_echo_reply):
             outport, address, port = each.fields[OUTPORT], each.destination, each.fields[slot.TP_DST]
-            there = scene.network.port_at(outport) if isinstance(outport, int) else None
-            for target, boxes in cases(scene.receiver.ip, divide(each.boxes, TARGET, scene.receiver.portless)[0]):
+            there = context.network.port_at(outport) if isinstance(outport, int) else None
+            for target, boxes in cases(context.receiver.ip, divide(each.boxes, TARGET, context.receiver.portless)[0]):
                 text = text_of(address, ipv6=each.ipv6) if isinstance(address, int) and address != target else ""
                 if there is not None and (text or there.kind not in OUTWARD):
                     yield Landing(there.name, text, port if isinstance(port, int) and text else 0), as_traffic(boxes)
@@ -110,7 +110,7 @@ class Reachability:
         for passage in sorted(self.passages, key=lambda each: not each.is_answered(packet)):
             hop = passage.first_hop(packet)
             if hop is not None:
-                start, goal = passage.scene.sender.members[sender], passage.scene.receiver.members[target]
+                start, goal = passage.context.sender.members[sender], passage.context.receiver.members[target]
                 version, source, destination = 6 if start.address.ipv6 else 4, str(start.address), str(goal.address)
                 words = {
                     "inport": quote(start.port.name if start.port else ""), "eth.src": format_mac(start.address.mac),
@@ -122,7 +122,7 @@ class Reachability:
 
     def ends(self, passage: Passage, sender: int, target: int) -> tuple[End, End]:
         """Two ends with just the addresses that they have in a passage."""
-        source, destination = passage.scene.sender.members[sender].address, passage.scene.receiver.members[target].address
+        source, destination = passage.context.sender.members[sender].address, passage.context.receiver.members[target].address
         return self.senders[sender]._replace(addresses=(str(source),)), self.targets[target]._replace(addresses=(str(destination),))
 
 
@@ -187,4 +187,4 @@ def _parties(network: ReadNetwork, ends: EndSet, dimension: int, ipv6: bool, ent
 @remembered
 def _passage(network: ReadNetwork, sender: Party, target: Party, terms: SurveyTerms) -> Passage:
     visits: Visits | None = {} if network.memory.watching else None
-    return Passage(Scene(network, sender, target, terms.on_hosts, visits=visits, absent=terms.absent), terms.traffic)
+    return Passage(WalkContext(network, sender, target, terms.on_hosts, visits=visits, absent=terms.absent), terms.traffic)

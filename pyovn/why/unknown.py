@@ -12,7 +12,7 @@ from pyovn.reach.passage import Passage
 from pyovn.reach.space import SENDER, TARGET, Box, divide, is_to_itself, members, subtract
 from pyovn.reach.traffic import as_traffic
 from pyovn.reach.values import OUTPORT, cases
-from pyovn.reach.walk import Scene
+from pyovn.reach.walk import WalkContext
 from pyovn.why.answer import explain
 from pyovn.why.endpoints import INTERNET, End
 from pyovn.why.entry import balanced, external_addresses
@@ -25,7 +25,7 @@ def undecided(network: ReadNetwork, part: Reachability) -> list[tuple[list[Box],
     """The packets for which `pyovn why` says `unknown` because they or their replies leave by another port, each set with an answer."""
     found = []
     for passage in part.passages:
-        for boxes in (boxes for scene, packets in passage.strayed for boxes in _may_return(scene, packets)):
+        for boxes in (boxes for context, packets in passage.strayed for boxes in _may_return(context, packets)):
             boxes = [box for box in subtract(as_traffic(boxes), part.answered) if not is_to_itself(box)]
             answer = _explained(network, part, passage, min(boxes)) if boxes else None
             if answer and not answer.certain:
@@ -33,22 +33,22 @@ def undecided(network: ReadNetwork, part: Reachability) -> list[tuple[list[Box],
     return found
 
 
-def _may_return(scene: Scene, packets: PacketSet) -> Iterator[list[Box]]:
+def _may_return(context: WalkContext, packets: PacketSet) -> Iterator[list[Box]]:
     """By port: the packets that a machine gets for another one, or a physical network for a machine that is on one, too."""
-    network, receiver = scene.network, scene.receiver
+    network, receiver = context.network, context.receiver
     for number, boxes in cases(packets.fields[OUTPORT], packets.boxes):
         port = network.port_at(number)
         if port is not None and port.kind in PHYSICAL:
             beside = sum(1 << at for at, member in receiver.members.items() if member.port and network.localnets(member.port.datapath))
             yield divide(boxes, receiver.dimension, beside)[0]
         elif port is not None:
-            yield owned(scene, port, packets.copy(boxes))[1]
+            yield owned(context, port, packets.copy(boxes))[1]
 
 
 def _explained(network: ReadNetwork, part: Reachability, passage: Passage, box: Box) -> Answer:
     sender = next(each for each in members(box[SENDER]) if 1 << each != box[TARGET])
     target = next(iter(members(box[TARGET] & ~(1 << sender))))
-    return explain(Question(network, *part.ends(passage, sender, target), kind_of(box), passage.scene.on_hosts))
+    return explain(Question(network, *part.ends(passage, sender, target), kind_of(box), passage.context.on_hosts))
 
 
 def is_stranger(network: ReadNetwork, end: End) -> bool:

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 
 from pyovn.reach import headers
 from pyovn.reach.addresses import PortAddress
-from pyovn.reach.forging import Forger
+from pyovn.reach.forging import Spoofer
 from pyovn.reach.headers import ANY_ADDRESS, ANY_MAC, ETH_SRC, IP_DST, IP_SRC
 from pyovn.reach.memory import remembered
 from pyovn.reach.network import PHYSICAL, ReadNetwork
@@ -50,7 +50,7 @@ def _as_sent_by(own: Arrival, other: Arrival) -> Iterator[Box]:
     yield from other.packets.boxes
     new = [each for each in members(spread(own.packets.boxes, SENDER)) if each not in other.senders]
     for element, twin in ((each, twin) for each in new for twin in members(spread(other.packets.boxes, SENDER))):
-        mine, theirs = own.attack.forgers[element], other.attack.forgers[twin]
+        mine, theirs = own.attack.spoofers[element], other.attack.spoofers[twin]
         if _door(own.senders[element], mine) != _door(other.senders[twin], theirs) or (mine.sources is None) == (theirs.sources is None):
             continue
         address = (mine if mine.sources is None else theirs).member.address
@@ -60,8 +60,8 @@ def _as_sent_by(own: Arrival, other: Arrival) -> Iterator[Box]:
             yield tuple(({SENDER: 1 << element} | free).get(at, values) for at, values in enumerate(box))
 
 
-def _door(end: End, forger: Forger) -> tuple[str, str]:
-    return end.key, forger.member.port.name if forger.member.port else ""
+def _door(end: End, spoofer: Spoofer) -> tuple[str, str]:
+    return end.key, spoofer.member.port.name if spoofer.member.port else ""
 
 
 def _widened(arrival: Arrival, told: list[Box]) -> Iterator[Box]:
@@ -82,11 +82,11 @@ def _genuine(arrival: Arrival, boxes: list[Box]) -> list[Box]:
     """The packets whose source is their sender's own."""
     network, ipv6, found = arrival.attack.network, arrival.packets.ipv6, []
     for element in members(spread(boxes, SENDER)):
-        end, forger, own = arrival.senders[element], arrival.attack.forgers[element], dict[int, object]()
+        end, spoofer, own = arrival.senders[element], arrival.attack.spoofers[element], dict[int, object]()
         if end.port is None:
             own = {IP_SRC: PUBLIC[ipv6] if end == INTERNET else _of_neighbors(network, ipv6)}
-        elif forger.sources is not None:
-            own = {IP_SRC: span_of(end, ipv6=ipv6), ETH_SRC: exactly([forger.member.address.mac])}
+        elif spoofer.sources is not None:
+            own = {IP_SRC: span_of(end, ipv6=ipv6), ETH_SRC: exactly([spoofer.member.address.mac])}
         found += headers.restricted(boxes, {SENDER: 1 << element, **own})
     return found
 

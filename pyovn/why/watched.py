@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from pyovn.packet.address import link_local, parse_mac
-from pyovn.reach.addresses import SOMEBODY, PortAddress, addresses_in, allowed_by, mac_in, parse_address
+from pyovn.reach.addresses import UNKNOWN_MAC, PortAddress, addresses_in, allowed_by, mac_in, parse_address
 from pyovn.reach.balancers import without_port
 from pyovn.reach.forging import Watch
 from pyovn.reach.headers import ANY_ADDRESS, MULTICAST
@@ -112,7 +112,7 @@ def _union(sets: Iterable[RangeSet]) -> RangeSet:
 
 def _link_local(port: LogicalPort) -> RangeSet:
     """The addresses that a machine makes of its MAC addresses."""
-    return exactly(map(link_local, {mac_in((entry,)) for entry in (*port.addresses, *port.security)} - {SOMEBODY}))
+    return exactly(map(link_local, {mac_in((entry,)) for entry in (*port.addresses, *port.security)} - {UNKNOWN_MAC}))
 
 
 def _by_mac(network: ReadNetwork, machines: list[LogicalPort], *, ipv6: bool) -> Iterator[RangeSet]:

@@ -11,7 +11,7 @@ from pyovn.packet import slot
 from pyovn.packet.address import format_mac
 from pyovn.packet.flow import ICMP, TCP
 from pyovn.reach import headers
-from pyovn.reach.addresses import SOMEBODY, mac_in, parse_address, text_of
+from pyovn.reach.addresses import UNKNOWN_MAC, mac_in, parse_address, text_of
 from pyovn.reach.connections import ANSWERS
 from pyovn.reach.forging import Attack
 from pyovn.reach.network import ReadNetwork
@@ -45,7 +45,7 @@ class Witness(NamedTuple):
     @property
     def port(self) -> LogicalPort:
         """Where it comes in."""
-        port = self.arrival.attack.forgers[self.point[SENDER]].member.port
+        port = self.arrival.attack.spoofers[self.point[SENDER]].member.port
         assert port is not None
         return port
 
@@ -58,7 +58,7 @@ class Witness(NamedTuple):
     @property
     def has_usual_source(self) -> bool:
         """Whether it comes from the address that stands for its sender."""
-        return self.addresses[0] == self.arrival.attack.forgers[self.point[SENDER]].member.address.ip
+        return self.addresses[0] == self.arrival.attack.spoofers[self.point[SENDER]].member.address.ip
 
     @property
     def kind(self) -> PacketKind:
@@ -93,7 +93,7 @@ class Witness(NamedTuple):
     def oddities(self) -> Iterator[str]:
         """In what it differs from the packets of a well-behaved sender to the target's own address."""
         fields, ipv6, (source, destination), kind = self.fields, self.arrival.packets.ipv6, self.addresses, self.kind
-        sender, own = self.arrival.senders[self.point[SENDER]], self.arrival.attack.forgers[self.point[SENDER]].member.address
+        sender, own = self.arrival.senders[self.point[SENDER]], self.arrival.attack.spoofers[self.point[SENDER]].member.address
         if text_of(source, ipv6=ipv6) not in sender.addresses or sender == INTERNET:
             yield f"from {text_of(source, ipv6=ipv6)}"
         if text_of(destination, ipv6=ipv6) not in self.arrival.target.addresses or self.arrival.target == INTERNET:
@@ -123,7 +123,7 @@ class Witness(NamedTuple):
         network, outport = attack.network, self.arrival.packets.fields[OUTPORT]
         box = tuple(exactly([at]) if isinstance(each, RangeSet) else 1 << at for at, each in zip(self.point, self.arrival.packets.boxes[0]))
         element = self.point[SENDER]
-        alone = Attack(network, {element: attack.forgers[element]}, attack.watch, [(box[SENDER], -1, *box[PROTOCOL:])], tracing=True)
+        alone = Attack(network, {element: attack.spoofers[element]}, attack.watch, [(box[SENDER], -1, *box[PROTOCOL:])], tracing=True)
         last = next((each for each in (*alone.delivered, *alone.reflected) if each.fields[OUTPORT] == outport), None)
         departed = network.port_at(number_in(outport, self.point)) if last in alone.delivered else None
         leg = Leg(self.port, "", "", "", True, tables_passed(network, last, self.point) if last else (), departed, departed is not None)
@@ -141,17 +141,17 @@ class Witness(NamedTuple):
 def witness_of(arrival: Arrival, box: Box) -> Witness:
     """The most ordinary packet of a box."""
     element, ipv6 = min(members(box[SENDER]), key=lambda each: arrival.senders[each].key), arrival.packets.ipv6
-    forger, target = arrival.attack.forgers[element], arrival.target
+    spoofer, target = arrival.attack.spoofers[element], arrival.target
     addresses = [each for each in map(parse_address, (*target.addresses, *INTERNET.addresses)) if each and each.ipv6 == ipv6]
     protocol = next((each for each in (headers.icmp_of(ipv6=ipv6), *NAMES) if box[PROTOCOL] >> each & 1), lowest(box[PROTOCOL]))
     ports = (CLIENT_PORT, 1) if protocol in NAMES else (ANSWERS[protocol][0], 0) if protocol in ANSWERS else (0, 0)
     usual = (
-        element, 0, protocol, *ports, forger.member.address.mac, mac_in(target.port.addresses) if target.port else SOMEBODY, 0,
-        forger.member.address.ip, next((each.ip for each in addresses if box[headers.IP_DST].has(each.ip)), addresses[0].ip), 0, 0,
+        element, 0, protocol, *ports, spoofer.member.address.mac, mac_in(target.port.addresses) if target.port else UNKNOWN_MAC, 0,
+        spoofer.member.address.ip, next((each.ip for each in addresses if box[headers.IP_DST].has(each.ip)), addresses[0].ip), 0, 0,
         headers.USUAL_TTL, headers.SYN, 0, 0,
     )  # fmt: skip
     point = tuple(map(_nearest, box, usual))
-    return Witness(arrival, point, [number_in(value, point) for value in arrival.attack.fields_of(forger)])
+    return Witness(arrival, point, [number_in(value, point) for value in arrival.attack.fields_of(spoofer)])
 
 
 def _nearest(values: int | RangeSet, usual: int) -> int:

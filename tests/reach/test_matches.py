@@ -14,7 +14,7 @@ from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4
 from pyovn.reach.flow_index import FlowIndex
 from pyovn.reach.flows import LogicalTable
-from pyovn.reach.matches import match_sieve
+from pyovn.reach.matches import match_predicate
 from pyovn.reach.network import ReadNetwork
 from pyovn.reach.origins import BitSource, Tabulated
 from pyovn.reach.packets import entering
@@ -48,7 +48,7 @@ def test_a_set_is_divided_as_each_of_its_packets() -> None:
     fields[slot.NW_PROTO], fields[slot.TP_DST] = bits_of(BitSource(PROTOCOL, 8)), bits_of(BitSource(PORT, 16))
     fields[slot.ETH_TYPE], fields[slot.ETH_DST] = ETH_IPV4, 10
     for match in (random_match(random) for _ in range(500)):
-        inside, outside = match_sieve(match)(network, packets, packets.boxes)
+        inside, outside = match_predicate(match)(network, packets, packets.boxes)
         for _ in range(4):
             point = random.randrange(2), random.randrange(3), random.choice((6, 17)), 0, random.choice((79, 80, 81, 442, 443, 65535))
             flow = [number_at(value, point[dimension_of(value) or 0]) for value in fields]

@@ -37,7 +37,7 @@ def is_foreseen(arrival, packet) -> bool:
     for box in arrival.packets.boxes if arrival.packets.ipv6 == six else ():
         fits = all(each.has(value) if isinstance(each, RangeSet) else each >> value & 1 for each, value in zip(box[2:], values))
         for element in members(box[SENDER]) if fits and box[-2] & (~1 if get("ip.frag") else 1) else ():
-            fields = arrival.attack.fields_of(arrival.attack.forgers[element])
+            fields = arrival.attack.fields_of(arrival.attack.spoofers[element])
             sent = [number_in(fields[at], (element, 0, *values)) for at in (slot.ETH_SRC, slot.IPV6_SRC if six else slot.NW_SRC)]
             if sent == [values[3], values[6]]:
                 return True

@@ -9,7 +9,7 @@ from functools import lru_cache
 from pyovn.cli.why.replies import about_pair
 from pyovn.ovsdb.row import tables_of
 from pyovn.ovsdb.store import Store
-from pyovn.reach.memory import KEPT_ROWS, KeptFromRows
+from pyovn.reach.memory import KEPT_ROWS, RowListCache
 from pyovn.reach.network import ReadNetwork
 from pyovn.reach.rows import Fetch
 from pyovn.reach.store import fetch_in
@@ -18,8 +18,8 @@ from pyovn.why.result import Unclear
 
 
 @lru_cache(maxsize=1)
-def _readers(northbound: Store, southbound: Store) -> tuple[Fetch, Fetch, KeptFromRows]:
-    return fetch_in(northbound, tables_of(nb), KEPT_ROWS), fetch_in(southbound, tables_of(sb), KEPT_ROWS), KeptFromRows(KEPT_ROWS)
+def _readers(northbound: Store, southbound: Store) -> tuple[Fetch, Fetch, RowListCache]:
+    return fetch_in(northbound, tables_of(nb), KEPT_ROWS), fetch_in(southbound, tables_of(sb), KEPT_ROWS), RowListCache(KEPT_ROWS)
 
 
 def reply(northbound: Store, southbound: Store, remotes: Sequence[str], request: str) -> str:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from itertools import pairwise
 
 from pyovn.packet.address_list import is_loopback
-from pyovn.reach.hosts import is_mapped, is_unheard, share_zone
+from pyovn.reach.hosts import is_bfd_down, is_mapped, share_zone
 from pyovn.reach.network import ANY_HOST, MAPPINGS, bridge_mappings
 from pyovn.reach.values import HOST, INPORT, OUTPORT
 from pyovn.reach.walk import RESIDENT
@@ -174,7 +174,7 @@ def _tunnel(question: Question, near: int, far: int) -> Iterator[Cause]:
             fact = f"{other} cannot reach the tunnel endpoint of {name}, which is the loopback address {ips[0]}"
             yield Cause(fact, Row("Chassis", name, "encaps"), (_setting(name, "ovn-encap-ip", "ADDRESS"),))
     own = filter(None, (own_tunnel(question, near, far), own_tunnel(question, far, near)))
-    if is_unheard(network, first, second) or any(row["bfd_status"].get("state") == "down" for row in own):
+    if is_bfd_down(network, first, second) or any(row["bfd_status"].get("state") == "down" for row in own):
         ends = " and ".join(f"{name} ({own})" for name, own in zip(names, map(some_of, endpoints)))
         fact = f"BFD is down on the tunnel between {ends}: a host is down, its address is wrong, or a firewall drops {'/'.join(kinds[0])}"
         yield Cause(fact, Row("Chassis", names[1], "encaps"), (on_host("ovs-appctl bfd/show", names[0]),))

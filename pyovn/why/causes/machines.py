@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.packet.address_list import parse_address_lists, split_words
-from pyovn.reach.addresses import SOMEBODY, addresses_in, mac_in, parse_address
+from pyovn.reach.addresses import UNKNOWN_MAC, addresses_in, mac_in, parse_address
 from pyovn.reach.rows import only
 from pyovn.schemas.nb_settings import SwitchPortOptions
 from pyovn.schemas.vswitch_settings import InterfaceIds, InterfaceOptions
@@ -169,7 +169,7 @@ def doubled(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cau
         for address in (each for each in addresses_in(other.addresses) if (each.ip, each.ipv6) in own):
             remedy = nbctl("lsp-set-addresses", other.name, format_mac(mac_in(other.addresses)))
             yield Cause(f"{port.name} and {other.name} both have the address {address}", decided, (remedy,))
-        if mac_in(other.addresses) == mac != SOMEBODY:
+        if mac_in(other.addresses) == mac != UNKNOWN_MAC:
             remedy = nbctl("lsp-set-addresses", other.name, " ".join(["MAC", *ips_of(other)]))
             yield Cause(f"{port.name} and {other.name} both have the MAC address {format_mac(mac)}", decided, (remedy,))
 

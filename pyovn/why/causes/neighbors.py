@@ -7,7 +7,7 @@ from ipaddress import ip_address
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac
-from pyovn.reach.addresses import SOMEBODY, mac_in
+from pyovn.reach.addresses import UNKNOWN_MAC, mac_in
 from pyovn.reach.values import INPORT, OUTPORT
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.trace.network import Datapath, LogicalPort
@@ -80,7 +80,7 @@ def unknown(question: Question, leg: Leg, last: Passed) -> Cause:
     name, mac = called(last.datapath), format_mac(last.packet[slot.ETH_DST])
     for side in question.network.ports(last.datapath.uuid):
         peer = question.network.peer(side)
-        if peer is not None and mac_in(side.addresses) == last.packet[slot.ETH_DST] != SOMEBODY:
+        if peer is not None and mac_in(side.addresses) == last.packet[slot.ETH_DST] != UNKNOWN_MAC:
             return _other_mac(side, peer)
     if lacks_localnet(question, last.datapath):
         return without_localnet(question, last.datapath)
