@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from pyovn.edits.values import Edit, Remove, differing, differing_key, new
 from pyovn.interconnect.addresses import Prefix, is_next_hop, parse_prefix, parse_vip
-from pyovn.interconnect.attachments import OF_ROUTER, Attachment, port_settings, sieve, zone_settings
+from pyovn.interconnect.attachments import OF_ROUTER, Attachment, port_settings, route_filter, zone_settings
 from pyovn.interconnect.learned import source_of
 from pyovn.interconnect.transit import transit_of
 from pyovn.interconnect.zone import my_zone
@@ -54,7 +54,7 @@ def offers(db: Engine, router: str, prefix: Prefix, table: str | None, what: tup
         return
     for attachment in OF_ROUTER(db, router):
         settings, next_hop = port_settings(db, attachment.lrp), next_hop_of(attachment, prefix)
-        if next_hop and table in (None, settings.table) and sieve(db, router, attachment.lrp, "adv").passes(prefix):
+        if next_hop and table in (None, settings.table) and route_filter(db, router, attachment.lrp, "adv").passes(prefix):
             spot = Spot(attachment.transit, table or "", prefix, next_hop)
             yield Offer(RANK.index(origin), source, spot, router, settings.tag, noun)
 

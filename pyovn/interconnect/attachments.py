@@ -114,7 +114,7 @@ def port_settings(db: Engine, ref: str) -> PortRouteOptions:
     return PortRouteOptions(table, tag, filter_tag, tuple(network for network in networks if network is not None))
 
 
-class Predicate(NamedTuple):
+class RouteFilter(NamedTuple):
     """Filters of prefixes: a denied one never passes."""
 
     allowed: tuple[Prefix, ...] | None
@@ -137,11 +137,11 @@ def listed(db: Engine, table: type[nb.LogicalRouter] | type[nb.LogicalRouterPort
 
 
 @query
-def sieve(db: Engine, router: str, lrp: str, direction: str) -> Predicate:
+def route_filter(db: Engine, router: str, lrp: str, direction: str) -> RouteFilter:
     """The filters of an attachment in a direction, `adv` or `learn`: those of router, port and zone together."""
     sources: tuple[tuple[type[nb.LogicalRouter] | type[nb.LogicalRouterPort], str], ...]
     sources = ((nb.LogicalRouterPort, lrp), (nb.LogicalRouter, router))
     allowed = [found for table, ref in sources if (found := listed(db, table, ref, f"ic-route-filter-{direction}")) is not None]
     denied = [listed(db, table, ref, f"ic-route-deny-{direction}") or () for table, ref in sources]
     together = tuple(prefix for found in allowed for prefix in found)
-    return Predicate(together if allowed else None, (*(prefix for found in denied for prefix in found), *zone_settings(db).denied))
+    return RouteFilter(together if allowed else None, (*(prefix for found in denied for prefix in found), *zone_settings(db).denied))

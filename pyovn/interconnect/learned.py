@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from pyovn.edits.values import Edit, Join, Part, new
 from pyovn.interconnect.addresses import Prefix, is_next_hop, parse_prefix, parse_vip
-from pyovn.interconnect.attachments import ON_SWITCH, Attachment, port_settings, sieve, zone_settings
+from pyovn.interconnect.attachments import ON_SWITCH, Attachment, port_settings, route_filter, zone_settings
 from pyovn.interconnect.zone import my_zone
 from pyovn.query import Engine, each, index, projection, query
 from pyovn.schemas import ic_sb, nb, sb
@@ -121,7 +121,7 @@ def is_learned(db: Engine, attachment: Attachment, route: ic_sb.Route, parsed: t
     # The next hop must be on the transit switch.
     if not any(network.holds(next_hop) for network in settings.networks):
         return False
-    if not is_open(db, router) or not sieve(db, router, attachment.lrp, "learn").passes(prefix):
+    if not is_open(db, router) or not route_filter(db, router, attachment.lrp, "learn").passes(prefix):
         return False
     return not has_own(db, router, route, prefix)
 

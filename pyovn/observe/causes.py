@@ -20,7 +20,7 @@ _REFUSING = re.compile(r"\b(?:drop;|drop \*/|(?:reject|tcp_reset|sctp_abort|icmp
 """Actions after which the packet itself goes no further, though it may be answered."""
 
 
-class Passed(NamedTuple):
+class TraceStep(NamedTuple):
     """A logical flow that a packet has matched, and the switch or router, as `switch web`."""
 
     flow: sb.LogicalFlow
@@ -36,12 +36,12 @@ class Passed(NamedTuple):
         return Cause(kind, text, FlowIds.stage_hint(self.flow.external_ids), self.flow.uuid)
 
 
-def is_refusal(last: Passed) -> bool:
+def is_refusal(last: TraceStep) -> bool:
     """Whether a packet that went only to the agent is lost. Others are served, or wait for their next hop's address."""
     return _REFUSING.search(last.flow.actions) is not None
 
 
-def cause_of(db: Engine, packet: Sampled, passed: Sequence[Passed]) -> Cause:
+def cause_of(db: Engine, packet: Sampled, passed: Sequence[TraceStep]) -> Cause:
     """The reason for a drop by the last of these flows."""
     last = passed[-1]
     stage, flow = last.stage, last.flow
@@ -71,7 +71,7 @@ def cause_of(db: Engine, packet: Sampled, passed: Sequence[Passed]) -> Cause:
     return last.cause("undelivered", f"{last.place} has no path from this host to the port")
 
 
-def _by_acl(passed: Sequence[Passed]) -> Cause:
+def _by_acl(passed: Sequence[TraceStep]) -> Cause:
     """An ACL's flow writes a verdict, which a later stage carries out."""
     last = passed[-1]
     judge = next((each for each in reversed(passed) if each.stage in ACL_EVAL), last)
@@ -85,7 +85,7 @@ def _by_acl(passed: Sequence[Passed]) -> Cause:
     return judge.cause("acl", f"ACL {direction} {flow.priority - ABOVE_DEFAULTS} {whose}")
 
 
-def _balancer(db: Engine, packet: Sampled, last: Passed) -> str:
+def _balancer(db: Engine, packet: Sampled, last: TraceStep) -> str:
     """Its name, if the host has its row."""
     vips = {packet.dst, f"[{packet.dst}]:{packet.dst_port}" if ":" in packet.dst else f"{packet.dst}:{packet.dst_port}"}
     rows = [row for ref in db.every(sb.LoadBalancer) if (row := db.get(sb.LoadBalancer, ref)) and not vips.isdisjoint(row.vips)]

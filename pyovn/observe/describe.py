@@ -9,7 +9,7 @@ from msgspec import DecodeError, json
 
 from pyovn.core.management import CommandError
 from pyovn.logical.tables import Table
-from pyovn.observe.causes import Passed, cause_of, is_refusal
+from pyovn.observe.causes import TraceStep, cause_of, is_refusal
 from pyovn.observe.ends import Directory, name_of
 from pyovn.observe.event import Answer, Cause, Described, End, Question, Sampled
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMPV6
@@ -41,20 +41,20 @@ def reply(db: Engine, flows: dict[int, str], request: str) -> str:
     return json.encode(Answer([_describe(db, directory, packet, passed(packet.trail)) for packet in question.packets], unknown)).decode()
 
 
-def _passed(db: Engine, flows: dict[int, str], directory: Directory, trail: Sequence[tuple[int, int, int]]) -> list[Passed]:
+def _passed(db: Engine, flows: dict[int, str], directory: Directory, trail: Sequence[tuple[int, int, int]]) -> list[TraceStep]:
     """Empty unless the last logical flow is known: an earlier one would be blamed wrongly."""
-    found: list[Passed] = []
+    found: list[TraceStep] = []
     for _, cookie, key in (each for each in trail if each[1] and _is_logical(each[0])):
         flow, datapath = db.get(sb.LogicalFlow, flows.get(cookie, "")), directory.datapath(key)
         if flow is None or datapath is None:
             found.clear()
         else:
             is_router = FlowIds.stage_name(flow.external_ids).startswith("lr_")
-            found.append(Passed(flow, f"{'router' if is_router else 'switch'} {name_of(datapath)}"))
+            found.append(TraceStep(flow, f"{'router' if is_router else 'switch'} {name_of(datapath)}"))
     return found
 
 
-def _describe(db: Engine, directory: Directory, packet: Sampled, passed: Sequence[Passed]) -> Described | None:
+def _describe(db: Engine, directory: Directory, packet: Sampled, passed: Sequence[TraceStep]) -> Described | None:
     near = directory.datapath(next((key for _, _, key in packet.trail[::-1] if key), 0))
     if packet.fate == "to-controller" and not (passed and is_refusal(passed[-1])):
         return None
@@ -103,7 +103,7 @@ def is_chatter(packet: Sampled) -> bool:
     return is_discovery or packet.eth_type not in (ETH_IPV4, ETH_IPV6) or bool(int(packet.eth_dst[:2], 16) & 1)
 
 
-def _answers_too_big(last: Passed) -> bool:
+def _answers_too_big(last: TraceStep) -> bool:
     """Such a packet is reported by its ICMP error, like those that others find too long."""
     return "frag_mtu" in last.flow.actions
 

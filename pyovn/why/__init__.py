@@ -1,12 +1,17 @@
-"""Who reaches whom, and why: from the names that people use to the sets of `pyovn.reach`, and back to rows and commands.
+"""Answers reachability questions. It translates users' names into the packet sets of `pyovn.reach`, and the results back into northbound
+rows and commands. It only reads the databases, and sends no packets.
 
-Begin with `answer.py`, which answers for one packet: `endpoints.py` finds the two ends, `packet_trace.py` sends the packet and its reply,
-and `causes/` goes from the table where it ended to the northbound row and a remedy.
+Begin with `answer.py`, which handles one packet. `endpoints.py` resolves the two endpoints, `packet_trace.py` traces the packet and its
+reply, and `causes/` maps the table where a packet ended to the responsible row and a fix.
 
-For groups (`groups.py`), `survey.py` follows all traffic of well-behaved machines and `listing.py` makes lines of it. `expectations.py`
-judges `must` by that. For `never` it also asks `exposure.py`, where senders forge; `watched.py` has the argument that nothing is missed
-there, and `witness.py` picks a packet to show.
+For groups of endpoints (`groups.py`), `survey.py` follows all ordinary traffic, and `listing.py` formats the result. `expectations.py` uses
+that to check `must` lines. For `never` lines it also calls `exposure.py`, in which senders can spoof. `watched.py` explains why no packet
+is missed there, and `witness.py` picks an example packet.
 
-`preview.py` commits a change to copies of the databases, and `consequences.py` gathers what follows: `difference.py` and `unusual.py`
-compare the networks before and after, and `dependencies.py` names what no flow tells. `gate.py` holds the change to expectations.
+`preview.py` commits a change to copies of the databases, and `consequences.py` collects its effects. `difference.py` and `unusual.py`
+compare the networks before and after, `dependencies.py` lists the effects that flows do not show, and `gate.py` checks the change against
+expectations.
+
+An answer that depends on anything outside the databases, or on a feature in `unverified.py`, is *unknown*. A question that cannot be
+understood raises `Unclear`.
 """

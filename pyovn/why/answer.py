@@ -1,4 +1,4 @@
-"""`answer`: does one machine reach another, and which row decides that?"""
+"""Answers whether one endpoint reaches another, and finds the row that decides it."""
 
 from __future__ import annotations
 
@@ -18,18 +18,20 @@ from pyovn.why.endpoints import check_sender, find_end, member_of, unknown_name
 from pyovn.why.entry import aliases, entry_of, is_inside_address, seen_from_outside
 from pyovn.why.notes import doubts, notes
 from pyovn.why.packet_trace import packet_traces
+from pyovn.why.path import hops
 from pyovn.why.question import Question, kind_of
 from pyovn.why.result import Answer, Cause, Unclear
 from pyovn.why.unverified import unverified_features
-from pyovn.why.way import hops
 
 MAX_ADDRESSES = 8
 
 
 def answer(northbound: Fetch, southbound: Fetch, source: str, destination: str, traffic: str = "icmp", *, on_hosts: bool = True) -> Answer:
-    """Whether traffic from `source` reaches `destination`, each a port, a machine's name, an address, or `internet`. The databases are on
-    a server (`pyovn.cli.why.servers.fetch_through`), or in this process (`pyovn.reach.store.fetch_in`). Raises `Unclear` if a name fits
-    nothing, or more than one port."""
+    """Whether traffic from `source` reaches `destination`. Each is a port, a VM's name, an address, or `internet`.
+
+    The databases are on a server (`pyovn.cli.why.servers.fetch_through`), or in this process (`pyovn.reach.store.fetch_in`). Raises
+    `Unclear` if a name matches no port, or several.
+    """
     network, asked = ReadNetwork(northbound, southbound), traffic_of([traffic])
     start = find_end(network, source)
     goal = find_end(network, destination, start)
@@ -41,7 +43,7 @@ def answer(northbound: Fetch, southbound: Fetch, source: str, destination: str, 
 
 
 def traffic_of(words: Sequence[str]) -> tuple[Box, ...]:
-    """The traffic that some words mean; raises `Unclear`."""
+    """Parse a description of traffic. Raises `Unclear`."""
     try:
         return parse_traffic(words)
     except BadTraffic as error:
@@ -54,18 +56,19 @@ def is_one_kind(traffic: tuple[Box, ...]) -> bool:
 
 
 def decide(question: Question) -> Answer:
-    """`explain`, and after a no the receiver's other addresses: from outside these count, else they are mentioned."""
-    start, goal, found = question.start, question.goal, explain(question)
-    if found.reached:
-        return _by_family(question, found)
+    """Like `explain`, but after a no, try the receiver's other addresses. For an external sender they can make it a yes; otherwise they add
+    a note."""
+    start, goal, first = question.start, question.goal, explain(question)
+    if first.reached:
+        return _by_family(question, first)
     others = [goal.at(each) for each in goal.addresses[1:] if goal.port] if start.port else aliases(question.network, goal)
     answers = (explain(replace(question, goal=other)) for other in others[:MAX_ADDRESSES] if goal.name not in goal.addresses)
     working = next((each for each in answers if each.reached), None)
-    return replace(found, notes=(*found.notes, working.sentence)) if working and start.port else working or found
+    return replace(first, notes=(*first.notes, working.sentence)) if working and start.port else working or first
 
 
 def _by_family(question: Question, found: Answer) -> Answer:
-    """A yes by IPv4, which says so if both ends have IPv6, too, and that does not work."""
+    """Qualify a yes as "by IPv4 only" if both endpoints have IPv6 too, and that fails."""
     if len(question.families) < 2:
         return found
     other = explain(replace(question, goal=question.goal._replace(addresses=tuple(question.goal.family(ipv6=True)))))
@@ -75,7 +78,7 @@ def _by_family(question: Question, found: Answer) -> Answer:
 
 
 def explain(question: Question) -> Answer:
-    """Send the packet and its reply, and say what becomes of them."""
+    """Trace the packet and its reply, and explain the result."""
     network, start = question.network, question.start
     if start.port is question.goal.port and start.addresses == question.goal.addresses:
         raise Unclear(f"the source and the destination are both {start.name}")
@@ -83,17 +86,17 @@ def explain(question: Question) -> Answer:
     goal = question.goal if start.port else seen_from_outside(network, question.goal)
     question = replace(question, goal=goal, entry=start.port or entry_of(network, goal))
     attempts = [(each, list(causes(each))) for each in _sent(question)]
-    if all(found for _, found in attempts):
+    if all(reasons for _, reasons in attempts):
         # One backend or route with an unknown end makes the answer unknown.
         result = _no(*min(attempts, key=lambda attempt: attempt[1][0].certain))
     else:
-        result = _yes([each for each, found in attempts if not found], [found[0] for _, found in attempts if found])
+        result = _yes([each for each, reasons in attempts if not reasons], [reasons[0] for _, reasons in attempts if reasons])
     unverified = dict.fromkeys(line for each, _ in attempts for line in unverified_features(each))
     return replace(result, notes=(*result.notes, *unverified), certain=False) if unverified else result
 
 
 def _sent(question: Question) -> list[Question]:
-    """The question with its packets' ways, for each backend or route."""
+    """One copy of the question for each backend or route, with the traced packets."""
     if question.entry is None or not question.families:
         return [question]
     network, ipv6 = question.network, question.ipv6
@@ -101,12 +104,12 @@ def _sent(question: Question) -> list[Question]:
     is_inside = is_inside_address(network, question.goal)
     target = member_of(question.goal, question.goal.family(ipv6=ipv6)[0], question.goal.port, is_virtual=is_inside)
     context = WalkContext(network, Party(network, SENDER, {0: sender}), Party(network, TARGET, {1: target}), tracing=True)
-    ways = packet_traces(context, question.traffic.box(ipv6=ipv6))
-    return [replace(question, there=there, back=back, later=later) for there, back, later in ways]
+    traces = packet_traces(context, question.traffic.box(ipv6=ipv6))
+    return [replace(question, there=there, back=back, later=later) for there, back, later in traces]
 
 
 def _yes(working: list[Question], failing: list[Cause]) -> Answer:
-    """The answer if the packet and its reply arrive, by some backends or routes."""
+    """The answer if the packet and its reply arrive through at least one backend or route."""
     question = working[0]
     about = question.start.name, question.goal.name, str(question.traffic)
     sentence = f"{question.start.name} reaches {question.goal.name}"
@@ -116,11 +119,11 @@ def _yes(working: list[Question], failing: list[Cause]) -> Answer:
     return Answer(*about, True, sentence, *ways, depends=rests_on, notes=tuple(seen), certain=not any(doubts(question)))
 
 
-def _no(question: Question, found: list[Cause]) -> Answer:
-    """The answer if something keeps them from arriving: the first that they meet decides."""
+def _no(question: Question, reasons: list[Cause]) -> Answer:
+    """The answer if the packet or its reply is lost. The first cause on the path decides."""
     about = question.start.name, question.goal.name, str(question.traffic)
     distinct: dict[object, Cause] = {}
-    for cause in found:
+    for cause in reasons:
         distinct.setdefault(cause.row or cause.sentence, cause)
     first, *more = distinct.values()
     ways = hops(question, question.there), hops(question, question.back)

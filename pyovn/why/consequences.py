@@ -1,4 +1,4 @@
-"""All that is found out about a change which has been tried on copies of the databases."""
+"""The effects of a change that has been applied to copies of the databases."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ NOT_EXAMINED = (
     "replies to unusual packets; replies from external addresses other than the two that stand for `internet`",
     "whether hosts and tunnels work; VM addresses that are in no database",
 )
-"""What is beyond any preview."""
+"""The limits of every preview."""
 
 
 class FlowChange(Value, frozen=True):
@@ -30,37 +30,37 @@ class FlowChange(Value, frozen=True):
 
 
 class NewProblem(Value, frozen=True):
-    """A line that `ovn-nbctl problems` would have."""
+    """A new finding of `ovn-nbctl problems`."""
 
     text: str
     remedy: str
 
 
 class Consequences(Value, frozen=True):
-    """What a change does."""
+    """The result of a preview."""
 
     verdict: str
-    """`unchanged` only if all pairs were followed, and nothing depends on what no database knows."""
+    """`unchanged` only if all pairs were compared and there are no dependencies."""
     flows: tuple[FlowChange, ...]
     problems: tuple[NewProblem, ...]
     reachability: tuple[TrafficChange, ...]
     behind: tuple[TrafficChange, ...]
-    """Which machines get the traffic for addresses that are not theirs: of load balancers, of NAT, or outside."""
+    """Changes in which VMs receive the traffic for VIPs, NAT addresses and external addresses."""
     dependencies: tuple[Dependency, ...]
     left_out: tuple[str, ...]
-    """What was not followed this time,"""
+    """The parts that this run has skipped."""
     not_examined: tuple[str, ...] = NOT_EXAMINED
-    """and what never is."""
+    """The parts that no preview covers."""
 
 
 def consequences(preview: Preview, known: set[Problem] | None, max_steps: int | None, *, unusual: bool = True) -> Consequences:
-    """Compare the networks before and after, as `Comparison.follow` does. `known` are the problems before; None leaves problems out."""
+    """Compare the networks before and after the change. `known` are the problems before it; with None, problems are not compared."""
     networks = preview.networks()
     flows = flow_difference(networks, preview.southbound)
     comparison = Comparison(networks, preview.southbound, flows)
     comparison.follow(max_steps, unusual=unusual)
     listed = (
-        FlowChange(change, tuple(in_order(place(network.datapath(each)) for each in some[flow])), *_told(flow))
+        FlowChange(change, tuple(in_order(place(network.datapath(each)) for each in some[flow])), *_flow_columns(flow))
         for change, network, some in zip(("lost", "gained"), networks, flows)
         for flow in sorted(some, key=lambda flow: (not flow.is_for_row, flow))
     )
@@ -70,5 +70,5 @@ def consequences(preview: Preview, known: set[Problem] | None, max_steps: int | 
     return Consequences(verdict, tuple(listed), problems, traffic, behind, needs, tuple(comparison.left_out))
 
 
-def _told(flow: FlowText) -> tuple[str, int, str, str]:
+def _flow_columns(flow: FlowText) -> tuple[str, int, str, str]:
     return flow.stage, flow.priority, flow.match, flow.actions

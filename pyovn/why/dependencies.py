@@ -1,6 +1,7 @@
-"""What a change rests on that no flow tells: running machines, hosts and physical networks.
+"""The requirements of a change that flows do not show: on running VMs, hosts and physical networks.
 
-A column is followed by `difference.py`, has no effect on packets, or is reported here. So one that nobody has thought of is reported, too.
+Each column is either covered by `difference.py`, has no effect on packets, or is reported here. Reporting is the default, so a column that
+is not listed is never mistaken for harmless.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ FOLLOWED = {
     ROUTE: "route_table ip_prefix policy nexthop output_port selection_fields",
     ROUTER_PORT: "enabled peer options:route_table",
 }
-"""The columns and keys whose effect is in the packets that are followed, or that have none; so have `name` and `external_ids`."""
+"""The columns and keys whose effects the comparison covers, or that have none. `name` and `external_ids` never have any."""
 
 _LEASE = "its VMs get different DHCP replies, or none, when their leases expire"
 _GATEWAY = "the new gateway host must be up and connected to the physical network"
@@ -56,30 +57,30 @@ NEEDS = {
     ("DHCP_Options", ""): _LEASE,
     ("NAT", "external_ip"): "external routers must route {new} to this network",
 }
-"""What has to be so after a change of a column or key; of any, for the empty one."""
+"""The requirement that follows from a change of a column or key. The empty name stands for any column."""
 OWN_ADDRESSES = ("addresses", "dynamic_addresses", "networks")
-"""Columns in which only a lost value matters."""
+"""Columns in which only a removed value matters."""
 
 
 class Dependency(Value, frozen=True):
-    """Something that has to be so for a change to have just the effect that was found."""
+    """A condition that must hold for a change to have only the reported effect."""
 
     table: str
     row: str
     column: str
     sentence: str
     ports: tuple[str, ...] = ()
-    """The ports whose traffic is lost otherwise, where that is known."""
+    """The ports that lose their traffic if it does not hold, where known."""
 
 
 def dependencies(after: Store, changes: Sequence[Change]) -> list[Dependency]:
-    """Those of some changes, which `after` has."""
+    """The dependencies of changes that `after` already contains."""
     found = [each for change in _by_name(changes) for each in (*_of_columns(after, change), *_of_way_out(after, change))]
     return sorted(set(found), key=lambda each: (each.table, each.row, each.column, each.sentence))
 
 
 def _by_name(changes: Sequence[Change]) -> Iterator[Change]:
-    """The changes, in which a port that is deleted and made again is a changed one."""
+    """The changes, with a deleted and re-created port treated as a modified one."""
     gone = {(each.table, _name(each.old)): each.old for each in changes if each.new is None and each.table.__table__ in (PORT, ROUTER_PORT)}
     return (each._replace(old=each.old or gone.get((each.table, _name(each.new)))) for each in changes)
 
@@ -93,7 +94,7 @@ def _of_columns(after: Store, change: Change) -> Iterator[Dependency]:
     if table in FOLLOWED and change.new is None:
         return
     if table not in FOLLOWED and not (change.old and change.new):
-        # The row that refers to one which is no root has changed, too.
+        # Skip rows of non-root tables, because the row that refers to them has changed too.
         if table_schema(change.table).is_root and table not in ("DHCP_Options", "HA_Chassis_Group"):
             yield Dependency(table, _name(row), "", "its effect is not examined")
         return
@@ -106,7 +107,7 @@ def _of_columns(after: Store, change: Change) -> Iterator[Dependency]:
 
 
 def _changed(change: Change) -> Iterator[tuple[str, Any, Any]]:
-    """Each column or key of settings that differs, with both values."""
+    """Each changed column or settings key, with its old and new value."""
     for column in changed_columns(change):
         old, new = getattr(change.old, column) if change.old else defaults_of(change.table)[column], getattr(change.new, column)
         if column in ("options", "other_config"):
@@ -116,7 +117,7 @@ def _changed(change: Change) -> Iterator[tuple[str, Any, Any]]:
 
 
 def _is_harmless(change: Change, key: str, old: Any, new: Any) -> bool:
-    """Whether nothing that runs can have relied on the old value."""
+    """Whether no running VM or device can have relied on the old value."""
     row = change.new
     if change.old is None and isinstance(row, nb.LogicalSwitchPort):
         return row.type in (*MACHINES, "router") or key in ("type", "addresses")
@@ -134,7 +135,7 @@ def _shown(value: Any) -> str:
 
 
 def _ports(after: Store, row: Any) -> Iterable[str]:
-    """The ports that need a row."""
+    """The ports that depend on a row."""
     routers, switches = after.rows(nb.LogicalRouterPort).values(), after.rows(nb.LogicalSwitchPort).values()
     if isinstance(row, nb.LogicalSwitchPort | nb.LogicalRouterPort):
         return [row.name]
@@ -147,7 +148,7 @@ def _ports(after: Store, row: Any) -> Iterable[str]:
 
 
 def _of_way_out(after: Store, change: Change) -> Iterator[Dependency]:
-    """Routes, policies and NAT rules decide who has to pass packets on."""
+    """The dependencies of routes, policies and NAT rules on external routers."""
     table, row = change.table.__table__, change.new or change.old
     if set(changed_columns(change)) <= {"external_ids"}:
         return

@@ -1,4 +1,4 @@
-"""What a yes depends on: the rows that made it one, and what no database knows."""
+"""Lists the conditions of a yes: the rows that allow the traffic, and the assumptions beyond the databases."""
 
 from __future__ import annotations
 
@@ -17,18 +17,18 @@ from pyovn.why.causes.hosts import tunnels
 from pyovn.why.causes.permissions import acl_behind
 from pyovn.why.endpoints import ips_of
 from pyovn.why.notes import machine_mtu, overhead
-from pyovn.why.packet_trace import Leg, Passed
+from pyovn.why.packet_trace import Leg, TraceStep
+from pyovn.why.path import host_name
 from pyovn.why.question import Question
-from pyovn.why.way import host_name
 from pyovn.why.words import called
 
-TOLD = {
+DESCRIPTIONS = {
     "Load_Balancer": "load balancer {name}",
     "Logical_Router_Policy": "routing policy {priority} of router {router}: {match}",
     "Logical_Router_Static_Route": "route {ip_prefix} via {nexthop} of router {router}",
     "NAT": "{type} of router {router}: {logical_ip} has the external address {external_ip}",
 }
-"""How a row of each table is told."""
+"""The text for a row of each table."""
 
 DECIDING: dict[Stage | None, tuple[str, ...]] = {
     Stage.LS_IN_LB: ("Load_Balancer",),
@@ -38,12 +38,12 @@ DECIDING: dict[Stage | None, tuple[str, ...]] = {
     Stage.LR_IN_POLICY: ("Logical_Router_Policy",),
     Stage.LR_OUT_SNAT: ("NAT",),
 }
-"""For the stages in which one of several rows decides: their tables."""
+"""Maps the stages in which a northbound row decides to the tables of such rows."""
 _NEXT_HOP = {False: SYMBOLS["reg0"].subfield(), True: SYMBOLS["xxreg0"].subfield()}
 
 
 def depends(question: Question) -> Iterator[str]:
-    """Lines about the way there and the way back; some come twice."""
+    """The conditions for the request and the reply. Some lines are repeated."""
     for leg in question.legs:
         yield from deciding_rows(question, leg)
         routers = {port.name for port, _ in question.routers(question.network.datapath(leg.port.datapath))}
@@ -70,7 +70,7 @@ def _mac_bindings(question: Question, leg: Leg) -> Iterator[str]:
 
 
 def _of_exit(question: Question, leg: Leg, port: LogicalPort) -> Iterator[str]:
-    """What has to be behind the port by which a packet leaves."""
+    """The assumptions about the port by which a packet leaves."""
     address, end = leg.seen_destination, question.start if leg is question.back else question.goal
     if port.kind == "localport":
         yield f"an interface for {port.name} on {host_name(question, leg.tables[-1].host) or 'the same host'}"
@@ -85,16 +85,16 @@ def _of_exit(question: Question, leg: Leg, port: LogicalPort) -> Iterator[str]:
 
 
 def deciding_rows(question: Question, leg: Leg) -> Iterator[str]:
-    """The northbound rows that have decided on a way."""
+    """The northbound rows that have decided a packet's path."""
     return (line for table in leg.tables for line in _of_row(question, table))
 
 
-def _of_row(question: Question, table: Passed) -> Iterator[str]:
-    """The northbound row that decided in a table, if another could decide otherwise."""
+def _of_row(question: Question, table: TraceStep) -> Iterator[str]:
+    """The northbound row that decided in a table, if any."""
     acl = acl_behind(question, table)
     if acl is not None:
         yield f"{acl.title}, {acl.row['action']}: {acl.row['match']}"
     for kind in DECIDING.get(table.stage, ()):
         row = question.northbound.hinted(kind, table.hint)
         if row is not None:
-            yield TOLD[kind].format(router=called(table.datapath), **row | {"name": row.get("name") or row["_uuid"]})
+            yield DESCRIPTIONS[kind].format(router=called(table.datapath), **row | {"name": row.get("name") or row["_uuid"]})

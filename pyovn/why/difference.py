@@ -1,4 +1,4 @@
-"""What a change does: the logical flows that datapaths gain and lose, and who reaches whom before and after."""
+"""Compares the logical flows and the reachability before and after a change."""
 
 from __future__ import annotations
 
@@ -28,12 +28,12 @@ from pyovn.why.unusual import only_in
 from pyovn.why.witness import Exposed
 
 AT_ONCE = 10
-"""To so many switches or addresses traffic is followed in one go."""
+"""The number of target switches or addresses in one walk."""
 BEYOND = frozenset([INTERNET, NEIGHBOR])
 _ADDRESS = re.compile(r"[0-9a-f]*[.:][0-9a-f.:]+")
 
 Task: TypeAlias = tuple[list[EndSet], list[EndSet]]
-"""The senders of one switch and some targets, each before and after."""
+"""The senders of one switch and some targets, each as a pair for before and after."""
 Pair: TypeAlias = tuple[Reachability, Reachability]
 
 
@@ -47,50 +47,50 @@ class FlowText(NamedTuple):
     match: str
     actions: str
     is_for_row: bool
-    """Whether it stands for a northbound row, and is not one of the defaults around those."""
+    """Whether it comes from a northbound row, rather than being a default flow."""
 
 
 class TrafficChange(Value, frozen=True):
-    """Some traffic that fares otherwise."""
+    """Traffic whose outcome has changed."""
 
     change: str
     ipv6: bool
     line: TrafficLine
     receiver: str = ""
-    """The machine that gains or loses it, if it is sent to another address."""
+    """The VM that gains or loses the traffic, if that is addressed to a VIP or NAT address."""
 
 
 def flow_difference(networks: tuple[ReadNetwork, ReadNetwork], changes: list[Change]) -> list[dict[FlowText, set[str]]]:
-    """The flows that are lost and those that are gained, with the datapaths."""
+    """The lost and the gained flows, each with its datapaths."""
     asked = [["_uuid", "==", ["uuid", change.uuid]] for change in changes if change.table is sb.LogicalFlow]
     asked += [["logical_dp_group", "==", ["uuid", change.uuid]] for change in changes if change.table is sb.LogicalDPGroup]
     columns = "_uuid", "logical_datapath", "logical_dp_group", "pipeline", "table_id", "priority", "match", "actions", "external_ids"
     before, after = sides = [dict[FlowText, set[str]]() for _ in networks]
-    for network, found in zip(networks, sides):
+    for network, by_flow in zip(networks, sides):
         for row in (row for rows in network.southbound.fetch("Logical_Flow", asked, columns) for row in rows):
             ids, place = row["external_ids"], (row["pipeline"] == "egress", row["table_id"], row["priority"])
             flow = FlowText(*place, FlowIds.stage_name(ids), row["match"], row["actions"], FlowIds.stage_hint in ids)
             groups = network.southbound.among("Logical_DP_Group", "_uuid", as_list(row["logical_dp_group"]))
-            found.setdefault(flow, set()).update(as_list(row["logical_datapath"]), *(group["datapaths"] for group in groups))
+            by_flow.setdefault(flow, set()).update(as_list(row["logical_datapath"]), *(group["datapaths"] for group in groups))
     both = (before, after), (after, before)
-    return [{flow: only for flow, homes in one.items() if (only := homes - other.get(flow, set()))} for one, other in both]
+    return [{flow: only for flow, datapaths in one.items() if (only := datapaths - other.get(flow, set()))} for one, other in both]
 
 
 class Comparison:
-    """All traffic between all ends before and after a change, as far as the change can touch it; what is near the change comes first."""
+    """Compares all traffic that a change can affect, beginning with the endpoints nearest to the change."""
 
     def __init__(self, networks: tuple[ReadNetwork, ReadNetwork], changes: list[Change], flows: list[dict[FlowText, set[str]]]) -> None:
         self._networks = networks
         self._touched = {datapath for side in flows for datapaths in side.values() for datapath in datapaths}
         self._named = {plain_address(word) for side in flows for flow in side for word in _ADDRESS.findall(flow.match)}
-        """The addresses that changed flows and address sets speak of."""
+        """The addresses that appear in changed flows and address sets."""
         self._is_anywhere = False
         for change in changes:
             self._note(change)
         self._parts: list[tuple[bool, Reachability, Reachability]] = []
         self._arrivals: list[list[Arrival]] = [[], []]
         self.left_out: list[str] = []
-        """What the change may touch, and was not followed."""
+        """Describes the traffic that the change may affect but that was not compared."""
 
     def _note(self, change: Change) -> None:
         for row in (change.old, change.new):
@@ -106,7 +106,7 @@ class Comparison:
         self._named |= set(map(plain_address, old ^ new))
 
     def follow(self, max_steps: int | None, *, unusual: bool) -> None:
-        """Follow the pairs, all or until so much work is done: first their ordinary traffic, and then the `unusual`."""
+        """Compare the pairs until `max_steps` is used up: first their ordinary traffic, and then, with `unusual`, spoofed packets."""
         tasks, pairs, followed = list(self._tasks()) if self._touched or self._is_anywhere else [], 0, 0
         for senders, targets in tasks:
             count = max(len(some) * len(others) - len(some & others) for some, others in zip(senders, targets))
@@ -131,41 +131,50 @@ class Comparison:
         return forging.MAX_STEPS if max_steps is None else max_steps - sum(network.steps for network in self._networks)
 
     def _arriving(self, side: int, tasks: list[Task], max_steps: int) -> list[Arrival]:
-        """Whatever the senders of any task can get to the targets of any."""
+        """All packets that any task's senders can deliver to any task's targets, spoofed ones included."""
         both = [frozenset().union(*(task[at][side] for task in tasks)) for at in range(2)]
         senders, targets = (frozenset(end for end in ends if end.port) | (BEYOND if INTERNET in ends else frozenset()) for ends in both)
         return list(arrivals(self._networks[side], senders, targets, ExposureTerms(ALL, max_steps=max_steps))) if all(both) else []
 
     def _tasks(self) -> Iterator[Task]:
-        """All pairs that the change may touch."""
+        """The pairs that the change may affect, as tasks in the order of their likely importance.
+
+        A switch is *near* if its flows have changed, or if a changed flow or address set names one of its addresses. The order is: near to
+        near, far to near, near to far, then all to VIPs and NAT addresses. Far to far comes last, and is skipped if the change is confined
+        to switches that carry no transit traffic. A caller that runs out of steps thus misses the least likely pairs.
+        """
         linked = self._linked()
-        groups = [{home: ends for home, ends in everybody(each).items() if self._is_anywhere or home in linked} for each in self._networks]
-        named = {home for group in groups for home, ends in group.items() if any(self._named.intersection(end.addresses) for end in ends)}
-        near, homes = named | self._touched, sorted(groups[0] | groups[1], key=lambda home: (home != OUTSIDE, home not in named))
+        groups = [
+            {switch: ends for switch, ends in everybody(each).items() if self._is_anywhere or switch in linked} for each in self._networks
+        ]
+        named = {
+            switch for group in groups for switch, ends in group.items() if any(self._named.intersection(end.addresses) for end in ends)
+        }
+        near, ordered = named | self._touched, sorted(groups[0] | groups[1], key=lambda switch: (switch != OUTSIDE, switch not in named))
         virtual = [{End(each, each, None, (each,)) for each in (*balanced(side), *external_addresses(side))} for side in self._networks]
         first = [{end for end in some if end.key in self._named} for some in virtual]
-        switches = [home for home in homes if home != OUTSIDE]
-        close, far = (_portions(groups, [home for home in switches if (home in near) == is_near]) for is_near in (True, False))
+        switches = [switch for switch in ordered if switch != OUTSIDE]
+        close, far = (_portions(groups, [switch for switch in switches if (switch in near) == is_near]) for is_near in (True, False))
         close.append([group[OUTSIDE] | some for group, some in zip(groups, first)])
         others = [{end.key: frozenset([end]) for end in ends - some} for ends, some in zip(virtual, first)]
         addresses = _portions(others, sorted(others[0] | others[1]))
         order = [(True, close), (False, close), (True, far), (True, addresses), (False, addresses)]
         for is_near, portions in order if self._is_confined() else (*order, (False, far)):
-            for home in (home for home in homes if (home in near) == is_near):
-                yield from (([group.get(home, frozenset()) for group in groups], targets) for targets in portions)
+            for switch in (switch for switch in ordered if (switch in near) == is_near):
+                yield from (([group.get(switch, frozenset()) for group in groups], targets) for targets in portions)
 
     def _linked(self) -> set[str]:
-        """The datapaths from which packets can come to those that change."""
-        found, turn, physical = {OUTSIDE}, self._touched, {each for network in self._networks for each in physical_ports(network)}
-        while turn:
-            found |= turn
-            turn = {other for network in self._networks for each in turn for other in links(network).get(each, ())} - found
-            # Machines on one physical network reach each other without a link.
-            turn |= (physical if physical & found else set()) - found
-        return found
+        """The datapaths from which packets can reach the changed ones."""
+        reached, frontier, physical = {OUTSIDE}, self._touched, {each for network in self._networks for each in physical_ports(network)}
+        while frontier:
+            reached |= frontier
+            frontier = {other for network in self._networks for each in frontier for other in links(network).get(each, ())} - reached
+            # Switches on one physical network reach each other without a link.
+            frontier |= (physical if physical & reached else set()) - reached
+        return reached
 
     def _is_confined(self) -> bool:
-        """Whether only switches change that no traffic of others crosses."""
+        """Whether only switches without transit traffic have changed."""
         changed = [(network, datapath) for network in self._networks for datapath in self._touched]
         return not self._is_anywhere and not any(
             network.datapath(datapath).is_router or len(network.peers(datapath)) > 1
@@ -174,28 +183,30 @@ class Comparison:
         )  # fmt: skip
 
     def differences(self) -> tuple[tuple[TrafficChange, ...], tuple[TrafficChange, ...]]:
-        """What has become of which traffic; and of the machines that get it, where it is sent to other addresses than theirs."""
+        """The changed traffic, and the changes in which VMs receive the traffic for VIPs and NAT addresses."""
         traffic: list[TrafficChange] = []
         behind: list[TrafficChange] = []
-        told: dict[bool, list[Box]] = {False: [], True: []}
+        reported: dict[bool, list[Box]] = {False: [], True: []}
         for ipv6 in (False, True):
             parts = [(before, after) for family, before, after in self._parts if family == ipv6]
-            for kind, found in _ordinary(parts).items():
+            for kind, by_part in _ordinary(parts).items():
                 is_loss = kind.startswith("lost")
-                traffic += (TrafficChange(kind, ipv6, line) for line in lines(self._networks[not is_loss], list(found), found.__getitem__))
-                told[is_loss] += [box for boxes in found.values() for box in boxes]
-            for (is_loss, landing), found in sorted(_moved(parts).items(), key=lambda each: (not each[0][0], each[0][1])):
+                traffic += (
+                    TrafficChange(kind, ipv6, line) for line in lines(self._networks[not is_loss], list(by_part), by_part.__getitem__)
+                )
+                reported[is_loss] += [box for boxes in by_part.values() for box in boxes]
+            for (is_loss, landing), by_part in sorted(_moved(parts).items(), key=lambda each: (not each[0][0], each[0][1])):
                 network, kind = self._networks[not is_loss], "lost" if is_loss else "gained"
-                listed = lines(network, list(found), found.__getitem__)
+                listed = lines(network, list(by_part), by_part.__getitem__)
                 behind += (TrafficChange(kind, ipv6, line, _receiver(network, landing)) for line in listed)
                 receiver = 1 << network.end_number(landing.name)
-                told[is_loss] += ((box[SENDER], receiver, *box[PROTOCOL:]) for boxes in found.values() for box in boxes)
-        return (*traffic, *self._unusual(told)), tuple(behind)
+                reported[is_loss] += ((box[SENDER], receiver, *box[PROTOCOL:]) for boxes in by_part.values() for box in boxes)
+        return (*traffic, *self._unusual(reported)), tuple(behind)
 
-    def _unusual(self, told: dict[bool, list[Box]]) -> Iterator[TrafficChange]:
+    def _unusual(self, reported: dict[bool, list[Box]]) -> Iterator[TrafficChange]:
         for is_loss, kind in ((True, "lost unusual"), (False, "gained unusual")):
             network = self._networks[not is_loss]
-            found = list(only_in(self._arrivals[not is_loss], self._arrivals[is_loss], told[is_loss], is_loss=is_loss))
+            found = list(only_in(self._arrivals[not is_loss], self._arrivals[is_loss], reported[is_loss], is_loss=is_loss))
             for ipv6 in (False, True):
                 exposed = Exposed(network, [each for each in found if each.packets.ipv6 == ipv6])
                 yield from (TrafficChange(kind, ipv6, line) for line in lines(network, [exposed], lambda part: part.boxes))
@@ -204,7 +215,7 @@ class Comparison:
 def _ordinary(parts: list[Pair]) -> dict[str, dict[Reachability, list[Box]]]:
     lost = {before: _less(before.answered, after.answered) for before, after in parts}
     gained = {after: _less(after.answered, before.answered) for before, after in parts}
-    # A machine that moves to another switch is in two parts.
+    # A VM that moves to another switch appears in two parts.
     all_lost, all_gained = ([box for boxes in side.values() for box in boxes] for side in (lost, gained))
     return {
         "lost": {part: subtract(boxes, all_gained) if boxes else [] for part, boxes in lost.items()},
@@ -217,17 +228,17 @@ def _ordinary(parts: list[Pair]) -> dict[str, dict[Reachability, list[Box]]]:
 
 
 def _moved(parts: list[Pair]) -> dict[tuple[bool, Landing], dict[Reachability, list[Box]]]:
-    """The traffic that comes out somewhere only before, which is a loss, or only after."""
+    """The traffic that is delivered to a receiver only before (a loss), or only after."""
     sides: list[dict[Landing, dict[Reachability, list[Box]]]] = [{}, {}]
     for side, part in (each for pair in parts for each in zip(sides, pair)):
         for landing, boxes in part.landings():
             side.setdefault(landing, {}).setdefault(part, []).extend(boxes)
-    found = {}
+    moved = {}
     for is_loss, (own, other) in ((True, sides), (False, sides[::-1])):
         for landing, by_part in own.items():
             known = [box for boxes in other.get(landing, {}).values() for box in boxes]
-            found[is_loss, landing] = {part: rest for part, boxes in by_part.items() if (rest := tidy(_less(boxes, known)))}
-    return found
+            moved[is_loss, landing] = {part: rest for part, boxes in by_part.items() if (rest := tidy(_less(boxes, known)))}
+    return moved
 
 
 def _receiver(network: ReadNetwork, landing: Landing) -> str:
@@ -237,7 +248,7 @@ def _receiver(network: ReadNetwork, landing: Landing) -> str:
 
 
 def _portions(groups: list[EndGroup], keys: list[str]) -> list[list[EndSet]]:
-    """Some parts of a group, a few at a time, each before and after."""
+    """Split the keys into batches. Each batch is a pair of endpoint sets, for before and after."""
     some = (keys[at : at + AT_ONCE] for at in range(0, len(keys), AT_ONCE))
     return [[ends_in({key: group[key] for key in few if key in group}) for group in groups] for few in some]
 

@@ -1,4 +1,4 @@
-"""The ends of a question: what people call them, and who that is in the network."""
+"""Resolves the names and addresses in a question to endpoints."""
 
 from __future__ import annotations
 
@@ -18,35 +18,36 @@ LINK_LOCAL = PortAddress(0xA9FE0000, False, 0xFFFF0000)
 
 
 class End(NamedTuple):
-    """One end: a machine behind a port, or an address that no port has."""
+    """An endpoint: a VM behind a port, or an address that no port has."""
 
     key: str
-    """A word that means just this end in a question."""
+    """An unambiguous name for it in questions."""
     name: str
     port: LogicalPort | None
     addresses: tuple[str, ...]
-    """The machine's IP addresses, or the one that was asked about."""
+    """The VM's IP addresses, or the one that the question names."""
     is_guessed: bool = False
-    """Whether the databases know no address, so that a free one stands for it."""
+    """Whether the databases have no address for it, so that a free one is assumed."""
 
     def family(self, *, ipv6: bool) -> list[str]:
-        """The addresses of a family."""
         return [each for each in self.addresses if (":" in each) == ipv6]
 
     def at(self, address: str) -> End:
-        """The same machine by another address."""
+        """The same VM with only this address."""
         return End(f"{self.key}@{address}", f"{self.name}@{address}", self.port, (address,))
 
 
 INTERNET = End("internet", "the internet", None, ("1.1.1.1", "2606:4700:4700::1111"))
-"""Where single packets are followed, addresses that no network of its own has stand for it."""
+"""For single packets, the internet is represented by these two addresses."""
 NEIGHBOR = End("physical", "a neighbor outside", None, ())
-"""Anybody on a physical network or in another availability zone. Like a subnet outside it has no addresses, and only `never` knows it."""
+"""Any host on a physical network or in another availability zone. It has no addresses, and only `never` lines accept it."""
 
 
 def find_end(network: ReadNetwork, text: str, asker: End | None = None) -> End | None:
-    """Who is meant by a port, a machine's name or an address; of several tenants' addresses, the one nearest to the asker.
-    Raises `Unclear` if several are."""
+    """Resolve a port name, VM name or address. If several tenants have the address, choose the one nearest to `asker`.
+
+    Raises `Unclear` if the result is ambiguous.
+    """
     port, address = network.port(text), plain_address(text)
     name, _, own = text.rpartition("@")
     if text == INTERNET.key:
@@ -60,22 +61,22 @@ def find_end(network: ReadNetwork, text: str, asker: End | None = None) -> End |
     if name and plain_address(own):
         end = find_end(network, name)
         return end and end.at(plain_address(own))._replace(name=end.name)
-    found = owners(network, address) if address else ports_called(network, text)
-    if len(found) > 1 and address and asker and asker.port:
+    ports = owners(network, address) if address else ports_called(network, text)
+    if len(ports) > 1 and address and asker and asker.port:
         far = distances(network, asker.port.datapath)
-        nearest_links = min(far.get(each.datapath, len(far)) for each in found)
-        found = [each for each in found if far.get(each.datapath, len(far)) == nearest_links]
-    if len(found) > 1:
+        nearest_links = min(far.get(each.datapath, len(far)) for each in ports)
+        ports = [each for each in ports if far.get(each.datapath, len(far)) == nearest_links]
+    if len(ports) > 1:
         fits = "is the address of" if address else "fits"
-        raise Unclear(f"{text} {fits} {len(found)} ports; name one of them: {some_of([each.name for each in found])}")
-    end = end_of(network, found[0]) if found else None
+        raise Unclear(f"{text} {fits} {len(ports)} ports; name one of them: {some_of([each.name for each in ports])}")
+    end = end_of(network, ports[0]) if ports else None
     return End(end.key if end else address, address, end.port if end else None, (address,)) if address else end
 
 
 def end_of(network: ReadNetwork, port: LogicalPort) -> End:
-    """The machine behind a port."""
+    """The endpoint for a port."""
     if port.kind in (*PAIRED, "chassisredirect"):
-        # The router itself, not a machine behind its port.
+        # The endpoint is the router itself.
         own = port if network.datapath(port.datapath).is_router else network.peer(port) or port
         return End(port.name, port.name, None, ips_of(own))
     name, addresses = port.friendly or port.name, ips_of(port) or tuple(map(str, allowed_by(port.security)))
@@ -85,18 +86,17 @@ def end_of(network: ReadNetwork, port: LogicalPort) -> End:
 
 
 def check_sender(network: ReadNetwork, end: End) -> None:
-    """Raise `Unclear` for an end that sends nothing of its own."""
+    """Raise `Unclear` if the endpoint is a router port, which opens no connections."""
     if end.port is None and end.key != INTERNET.key and network.port(end.key):
         raise Unclear(f"{end.name} is a router port, which does not open connections; name a VM")
 
 
 def ips_of(port: LogicalPort) -> tuple[str, ...]:
-    """A port's IP addresses."""
     return tuple(map(str, addresses_in(port.addresses)))
 
 
 def free_address(network: ReadNetwork, port: LogicalPort) -> str:
-    """An address that a machine may have: one from the end of its router's network, and another for each port."""
+    """An address to assume for a port that has none. It comes from the top of the router's subnet, and differs for each port."""
     routers, ports = [address for _, address in network.routers(port.datapath)], network.ports(port.datapath)
     subnet = next(iter(routers), LINK_LOCAL)
     taken = {address.ip for each in ports for address in addresses_in(each.addresses)} | {address.ip for address in routers}
@@ -107,12 +107,12 @@ def free_address(network: ReadNetwork, port: LogicalPort) -> str:
 
 
 def plain_address(text: str) -> str:
-    """An IP address in its shortest spelling; empty if the text is none."""
+    """An IP address in canonical form. Empty if the text is not an address."""
     return "" if "/" in text else str(parse_address(text) or "")
 
 
 def member_of(end: End, address: str, port: LogicalPort | None, *, is_virtual: bool = False) -> PartyMember:
-    """An end with one of its addresses, at a port."""
+    """Convert an endpoint with one of its addresses to a member of a `Party`."""
     asked = parse_address(address, mac_in((*end.port.addresses, *end.port.security)) if end.port else UNKNOWN_MAC)
     assert asked is not None, address
     own = next((each for each in addresses_in(end.port.addresses) if each.ip == asked.ip), asked) if end.port else asked
@@ -120,9 +120,9 @@ def member_of(end: End, address: str, port: LogicalPort | None, *, is_virtual: b
 
 
 def owners(network: ReadNetwork, address: str) -> list[LogicalPort]:
-    """The ports behind which a machine has an IP address."""
+    """The VM ports that have an IP address."""
     rows = network.southbound.where("Port_Binding", columns="logical_port mac")
-    # Only IPv6 addresses have several spellings. Their last digits are in all of them.
+    # An IPv6 address has several spellings, but all of them contain its last group.
     digits = address.rpartition(":")[2]
     near = [row for row in rows if digits in "".join(row["mac"]).lower()]
     names = {row["logical_port"] for row in near if address in map(str, addresses_in(tuple(as_list(row["mac"]))))}
@@ -133,7 +133,7 @@ def owners(network: ReadNetwork, address: str) -> list[LogicalPort]:
 
 
 def ports_called(network: ReadNetwork, text: str) -> list[LogicalPort]:
-    """The ports that people call so, or that have the address of a name in the table DNS."""
+    """The ports whose VM has this name, or that have the address of this name in the `DNS` table."""
     found = list(filter(None, map(network.port, _machine_names(network).get(text, ()))))
     records = (row["records"].get(text.lower(), "") for row in ([] if found else network.northbound.where("DNS")))
     addresses = filter(None, (plain_address(word) for record in records for word in record.replace(",", " ").split()))
@@ -150,7 +150,7 @@ def _machine_names(network: ReadNetwork) -> dict[str, list[str]]:
 
 
 def unknown_name(network: ReadNetwork, text: str) -> Unclear:
-    """The error for a name that fits nothing, with those that come near."""
+    """The error for a name that matches nothing, with suggestions."""
     rows = [row for row in network.northbound.where("Logical_Switch_Port", columns="name type") if row["type"] != "router"]
     if any(row["name"] == text for row in rows):
         return Unclear(

@@ -1,4 +1,4 @@
-"""How the network is seen from outside: where packets come in, and the addresses that NAT and load balancers give to machines."""
+"""The network as seen from outside: the ports where packets enter, and the addresses that NAT and load balancers give to VMs."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from pyovn.why.endpoints import INTERNET, End, plain_address
 
 
 def entry_of(network: ReadNetwork, goal: End) -> LogicalPort | None:
-    """The port by which packets from outside come to an end."""
+    """The port by which external packets for an endpoint enter."""
     asked = parse_address(goal.addresses[0]) if goal.addresses else None
     near = external_addresses(network).get(str(asked), []) + ([goal.port.datapath] if goal.port else [])
     if asked is not None and not near:
@@ -28,14 +28,14 @@ def entry_of(network: ReadNetwork, goal: End) -> LogicalPort | None:
 
 @remembered
 def external_addresses(network: ReadNetwork) -> dict[str, list[str]]:
-    """The datapaths of the routers that have NAT rules for each external address."""
-    found: dict[str, list[str]] = {}
+    """Maps each external NAT address to the datapaths of the routers that have rules for it."""
+    by_address: dict[str, list[str]] = {}
     rules = {row["_uuid"]: row for rows in _inward_rules(network).values() for row in rows}
     routers = {row["_uuid"]: as_list(row["nat"]) for row in network.northbound.where("Logical_Router", columns="nat")} if rules else {}
     for row in network.southbound.where("Datapath_Binding") if rules else ():
         for uuid in rules.keys() & routers.get(DatapathIds.logical_router(row["external_ids"]), ()):
-            found.setdefault(plain_address(rules[uuid]["external_ip"]), []).append(row["_uuid"])
-    return found
+            by_address.setdefault(plain_address(rules[uuid]["external_ip"]), []).append(row["_uuid"])
+    return by_address
 
 
 def _router_port_for(network: ReadNetwork, address: PortAddress) -> list[str]:
@@ -79,12 +79,12 @@ def _router_addresses(network: ReadNetwork) -> list[tuple[str, PortAddress]]:
 
 @remembered
 def _nearest_outside(network: ReadNetwork, datapath: str) -> list[LogicalPort]:
-    """The ports to physical networks that are the fewest switches and routers away."""
-    seen, turn, physical, linked = {datapath}, {datapath}, physical_ports(network), links(network)
-    while turn and turn.isdisjoint(physical):
-        turn = {other for each in turn for other in linked.get(each, ())} - seen
-        seen |= turn
-    return [port for each, ports in physical.items() if each in turn for port in ports]
+    """The ports to physical networks that are the fewest links away from a datapath."""
+    seen, frontier, physical, linked = {datapath}, {datapath}, physical_ports(network), links(network)
+    while frontier and frontier.isdisjoint(physical):
+        frontier = {other for each in frontier for other in linked.get(each, ())} - seen
+        seen |= frontier
+    return [port for each, ports in physical.items() if each in frontier for port in ports]
 
 
 @remembered
@@ -98,7 +98,7 @@ def _inward_rules(network: ReadNetwork) -> dict[str, list[Row]]:
 
 
 def floating(network: ReadNetwork, end: End) -> list[str]:
-    """A machine's external addresses. Tenants use the same logical ones: a router that has such a network elsewhere means another."""
+    """A VM's external NAT addresses. Tenants can share logical addresses, so ignore routers that have this subnet on another switch."""
     found = []
     for address in end.addresses if end.port else ():
         for external in (plain_address(row["external_ip"]) for row in _inward_rules(network).get(address, ())):
@@ -115,13 +115,13 @@ def _may_mean(network: ReadNetwork, router: str, end: End, address: str) -> bool
 
 
 def seen_from_outside(network: ReadNetwork, goal: End) -> End:
-    """A machine by its external addresses, if it has any."""
+    """The endpoint with its external addresses, if it has any."""
     return goal._replace(addresses=tuple(floating(network, goal)) or goal.addresses)
 
 
 @remembered
 def balanced(network: ReadNetwork) -> dict[str, list[str]]:
-    """The addresses of load balancers, each with its lists of backends."""
+    """Maps each VIP address to its lists of backends."""
     found: dict[str, list[str]] = {}
     for row in network.northbound.where("Load_Balancer"):
         for vip, backends in vips_of(network, row):
@@ -140,7 +140,7 @@ def _vips_by_backend(network: ReadNetwork) -> dict[str, set[str]]:
 
 
 def is_inside_address(network: ReadNetwork, end: End) -> bool:
-    """Whether an end is an address of a router, a NAT rule or a load balancer. No machine outside has such an address."""
+    """Whether an endpoint is an address of a router, a NAT rule or a load balancer, which no external host can have."""
     if end.port is not None or end.key == INTERNET.key or not end.addresses:
         return False
     return any(address in balanced(network) or address in _addresses_of_routers(network) for address in end.addresses)
@@ -153,6 +153,6 @@ def _addresses_of_routers(network: ReadNetwork) -> set[str]:
 
 
 def aliases(network: ReadNetwork, end: End) -> list[End]:
-    """A machine by each address that NAT or a load balancer translates to one of its own."""
+    """One endpoint for each VIP or NAT address that translates to the VM."""
     vips = (vip for address in end.addresses for vip in _vips_by_backend(network).get(address, ()))
     return [end.at(address) for address in sorted({*floating(network, end), *vips})] if end.port else []

@@ -1,4 +1,4 @@
-"""What must and must never be reachable, a line each, and whether the network is so."""
+"""Parses and checks expectations, the `must` and `never` lines of `pyovn check`."""
 
 from __future__ import annotations
 
@@ -30,13 +30,13 @@ NOT_EXAMINED = (
     "packets of existing connections, and OVN's own replies to forged addresses",
     "packets that VMs forward on their own, and VM addresses that are in no database",
 )
-"""What is beyond any `never`."""
+"""The limits of every `never` line."""
 TRUSTED = (
     "senders that forge addresses or headers, or send to broadcast or link-local addresses; machines on physical networks (--well-behaved)"
 )
 SAMPLED = f"for `must`, internet addresses other than {' and '.join(INTERNET.addresses)}"
 _COMMENT = re.compile(r"""('[^']*'|"(?:\\.|[^"\\])*"|\\.)|(?<!\S)#.*""")
-"""Quoted text, or a comment. `shlex` would begin one in the middle of a word, too."""
+"""Matches quoted text or a comment. `shlex` would also start a comment in the middle of a word."""
 
 
 class Expectation(NamedTuple):
@@ -57,32 +57,33 @@ class CheckResult(Value, frozen=True):
     expectation: str
     result: str
     error: str = ""
-    """Why it is unclear."""
+    """The reason if the result is unclear."""
     against: tuple[TrafficLine, ...] = ()
-    """What is missing, or arrives though it should not,"""
+    """The traffic that violates the expectation."""
     example: Answer | None = None
-    """and why for one such packet."""
+    """The explanation for one such packet."""
     unknown: tuple[TrafficLine, ...] = ()
-    """What may pass, by a way that no database knows."""
+    """Traffic that may pass over a path outside OVN."""
     not_examined: tuple[str, ...] = ()
-    """What a line that holds says nothing about."""
+    """The limits of a result that is `ok`."""
     only_ipv4: tuple[TrafficLine, ...] = ()
     only_ipv6: tuple[TrafficLine, ...] = ()
-    """What a `must` gets by only one family, though both ends have the other, too."""
+    """For `must`: traffic that passes in only one address family, although both endpoints have both."""
 
 
 def parse_expectations(name: str, text: str) -> list[Expectation]:
-    """Lines `must|never SRC DST [TRAFFIC…]`, quoted and commented as in a shell. Raises `Unclear` for the first wrong one."""
-    found = []
+    """Parse lines of the form `must|never SRC DST [TRAFFIC…]`, with a shell's quotes and comments. Raises `Unclear` for the first invalid
+    one."""
+    expectations = []
     for number, line in enumerate(re.split("\r\n?|\n", text.removeprefix("\ufeff").replace("\xa0", " ")), 1):
         try:
             words = shlex.split(_COMMENT.sub(r"\1", line))
-            found += [_expectation(number, words)] if words else []
+            expectations += [_expectation(number, words)] if words else []
         except (Unclear, ValueError) as error:
             raise Unclear(f"{name}:{number}: {error}") from None
-    if not found:
+    if not expectations:
         raise Unclear(f"{name} contains no expectations; write lines such as: must web db tcp/5432")
-    return found
+    return expectations
 
 
 def _expectation(number: int, words: list[str]) -> Expectation:
@@ -93,7 +94,7 @@ def _expectation(number: int, words: list[str]) -> Expectation:
 
 
 def check(network: ReadNetwork, expected: Expectation, on_hosts: bool, well_behaved: bool = False) -> CheckResult:
-    """Follow an expectation's packets. `never` is not met by a host that happens to be away, nor by replies that are lost."""
+    """Check one expectation. A `never` line does not hold merely because a host is down or replies are lost."""
     found = _by_flows(network, expected, on_hosts, well_behaved)
     doubt = _outdated(network, expected) if found.result == OK and on_hosts else ""
     return CheckResult(expected.line, expected.text, UNCLEAR, doubt) if doubt else found
@@ -126,18 +127,18 @@ def _must(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], o
 
 
 def _never(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], well_behaved: bool) -> CheckResult:
-    """Ordinary packets between known addresses come first: they are few, and have the plainest explanations."""
+    """Check ordinary packets between known addresses first, because they are few and easiest to explain. Then check spoofed ones."""
     limits = list(_strangers(network, {end for group in groups for end in group.get(OUTSIDE, ())}))
     known = [grouped(end for end in ends_in(group) if end.addresses) for group in groups]
     parts = survey(network, known[0], known[1], SurveyTerms(expected.traffic, False, by_aliases=True)) if all(known) else []
     plain = _judged(network, expected, parts, on_hosts=False)
     if plain.result == FAILED:
         return plain
-    found = list(arrivals(network, ends_in(groups[0]), ends_in(groups[1]), ExposureTerms(expected.traffic, well_behaved)))
-    sure = [each for each in found if not each.doubt]
-    if not sure and (plain.result != OK or not found):
+    arrived = list(arrivals(network, ends_in(groups[0]), ends_in(groups[1]), ExposureTerms(expected.traffic, well_behaved)))
+    sure = [each for each in arrived if not each.doubt]
+    if not sure and (plain.result != OK or not arrived):
         return replace(plain, not_examined=(*limits, *[TRUSTED] * well_behaved, *NOT_EXAMINED)) if plain.result == OK else plain
-    example, listed = best_witness(sure or found).answer(), lines(network, [Exposed(network, sure or found)], lambda part: part.boxes)
+    example, listed = best_witness(sure or arrived).answer(), lines(network, [Exposed(network, sure or arrived)], lambda part: part.boxes)
     if sure:
         return CheckResult(expected.line, expected.text, FAILED, against=listed, example=example)
     return CheckResult(expected.line, expected.text, UNCLEAR, example.sentence, example=example, unknown=listed)
@@ -145,7 +146,7 @@ def _never(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], 
 
 @remembered
 def _outdated(network: ReadNetwork, expected: Expectation) -> str:
-    """Says so if a line depends on hosts whose flows may be others than those that were followed, or that may be off."""
+    """A warning if a line depends on hosts that are behind or down. Otherwise empty."""
     if not is_compiled(network):
         return NOT_COMPILED
     late, groups = behind(network), groups_of(network, expected)
@@ -158,7 +159,7 @@ def _outdated(network: ReadNetwork, expected: Expectation) -> str:
 
 
 def _judged(network: ReadNetwork, expected: Expectation, parts: list[Reachability], *, on_hosts: bool) -> CheckResult:
-    """A line fails by what is certain. Otherwise it is unclear if any of its packets has an unknown way."""
+    """A line fails only on certain results. Otherwise it is unclear if the outcome of any packet is unknown."""
     doubts = {part: undecided(network, part) for part in parts}
     unknown = {part: [box for boxes, _ in doubts[part] for box in boxes] for part in parts}
     wrong = {part: subtract(part.missing, unknown[part]) if expected.must else part.arrives for part in parts}
@@ -175,7 +176,7 @@ def _judged(network: ReadNetwork, expected: Expectation, parts: list[Reachabilit
 
 
 def _strangers(network: ReadNetwork, portless: set[End]) -> Iterator[str]:
-    """Addresses that were taken for ones outside. Raises `Unclear` for one that nobody can have, which is likely to be misspelt."""
+    """Notes on the addresses that were treated as external. Raises `Unclear` for one that cannot be external, which is probably a typo."""
     for text in sorted(end.key for end in portless if end != NEIGHBOR and is_stranger(network, end)):
         if not may_be_outside(network, text):
             raise Unclear(f"there is no VM in {text}" if "/" in text else f"no port has the address {text}")

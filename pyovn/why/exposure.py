@@ -1,4 +1,4 @@
-"""Everything that some ends can get to others if they choose their packets freely."""
+"""Finds all packets that senders can deliver to targets if they choose their headers freely."""
 
 from __future__ import annotations
 
@@ -33,24 +33,24 @@ DATAPATHS = "whether it arrives depends on the datapath's connection tracking"
 
 
 class ExposureTerms(NamedTuple):
-    """What senders are taken to send."""
+    """The assumptions about the senders."""
 
     traffic: tuple[Box, ...]
     well_behaved: bool = False
-    """Whether they use only their own addresses, and begin connections as programs do."""
+    """Whether they use only their own addresses, and open connections as unprivileged programs do."""
     max_steps: int = MAX_STEPS
 
 
 class Arrival(NamedTuple):
-    """Packets that come out at a target."""
+    """Packets that are delivered to a target."""
 
     attack: Attack
     senders: dict[int, End]
-    """Who each element of the dimension of senders is."""
+    """The endpoint for each element of the `SENDER` dimension."""
     target: End
     packets: PacketSet
     doubt: str = ""
-    """What it depends on that no database knows."""
+    """A condition outside the databases on which the arrival depends, if any."""
 
 
 class _Plan(NamedTuple):
@@ -59,7 +59,7 @@ class _Plan(NamedTuple):
 
 
 def arrivals(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: ExposureTerms) -> Iterator[Arrival]:
-    """All packets of the traffic that arrive, or may. Raises `Undecidable`."""
+    """All packets of the traffic that arrive or may arrive. Raises `Undecidable`."""
     for ipv6 in (False, True):
         attack = _attack(network, senders, targets, terms, ipv6)
         if attack is None:
@@ -74,14 +74,14 @@ def arrivals(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: Expo
 
 
 def _is_same(sender: End, target: End, watch: Watch) -> bool:
-    """Whether two ends are one machine, or both outside with nothing of the network's between them."""
+    """Whether two endpoints are the same VM, or are both external with no NAT between them."""
     return sender.port is target.port and (sender.port is not None or not span_of(target, ipv6=watch.ipv6) & watch.translated)
 
 
 @remembered
 def _attack(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: ExposureTerms, ipv6: bool) -> Attack | None:
     spoofers = _plan(network, senders, targets, terms, ipv6).spoofers
-    # A load balancer may change the port, so all are sent.
+    # Send to all L4 ports, because a load balancer may change the port.
     packets = divide(headers.all_packets(ipv6=ipv6), PROTOCOL, sum(protocols_of(box, ipv6=ipv6) for box in _by_protocol(terms.traffic)))[0]
     packets = headers.well_behaved(packets, ipv6=ipv6) if terms.well_behaved else packets
     return Attack(network, spoofers, watch_of(network, targets, ipv6), packets, max_steps=terms.max_steps) if spoofers else None
@@ -92,14 +92,14 @@ def _by_protocol(traffic: tuple[Box, ...]) -> list[Box]:
 
 
 def protocols_of(traffic: Box, *, ipv6: bool) -> int:
-    """The protocol numbers that some traffic means. `icmp` is the family's own, and `other` all that have no name."""
+    """The protocol numbers of some traffic. `icmp` means the family's own ICMP, and `other` all protocols without a name."""
     found, icmp = int(traffic[PROTOCOL]), 1 << headers.icmp_of(ipv6=ipv6)
     named = icmp | sum(1 << number for number in PROTOCOLS.values())
     return found & ~(1 << ICMP) | (icmp if found >> ICMP & 1 else 0) | (headers.BYTES & ~named if found & OTHERS == OTHERS else 0)
 
 
 def _asked(packets: PacketSet, traffic: tuple[Box, ...]) -> list[Box]:
-    """The packets that are of some traffic as they are sent, or as they arrive."""
+    """The packets that belong to the traffic, either as sent or as delivered."""
     found, left, port = [], packets.boxes, packets.fields[slot.TP_DST]
     for kind in traffic:
         has_ports = not is_ping(kind) and not kind[PROTOCOL] & OTHERS and kind[PORT] != ANY_PORT
@@ -121,7 +121,7 @@ def _plan(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: Exposur
 
 
 def _outsider(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms) -> Iterator[Spoofer]:
-    """Somebody outside may come in anywhere. From afar, packets come only for addresses that routers there know."""
+    """The spoofers for an external sender, one for each entry port. Distant senders reach only addresses that external routers know."""
     ipv6, span = watch.ipv6, span_of(end, ipv6=watch.ipv6)
     own = next((each for each in map(parse_address, end.addresses) if each and each.ipv6 == ipv6), None)
     for port in ports_of(network, end) if span and not (terms.well_behaved and end == NEIGHBOR) else ():
@@ -134,7 +134,7 @@ def _outsider(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms
 
 
 def _machine(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms) -> Iterator[Spoofer]:
-    """A machine sends by its port, and with a VLAN tag by those of its containers. Port security is for the walk to apply."""
+    """The spoofers for a VM: its own port and, by VLAN tag, the ports of its containers. The walk applies port security."""
     ipv6, anywhere, is_named = watch.ipv6, ANY_ADDRESS[watch.ipv6], "@" in end.key and not network.port(end.key)
     ports = [port for port in ports_of(network, end) if port.kind in MACHINES]
     for port in ports if terms.well_behaved else [*ports, *(child for each in ports for child in children(network).get(each.name, ()))]:
@@ -152,7 +152,7 @@ def _machine(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms)
 
 
 def _secured(port: LogicalPort, *, ipv6: bool) -> list[PortAddress] | None:
-    """All sources with which port security lets packets to a router; None unless it names each of them."""
+    """All source addresses that port security allows toward a router. None unless it lists each one exactly."""
     listed = allowed_by(port.security)
     is_exact = all(each.ip & ~each.mask or each.mask & 1 for each in listed)
     is_plain = [entry.ips and not entry.is_virtual for entry in entries_in_effect(port.security)]
@@ -163,7 +163,7 @@ def _secured(port: LogicalPort, *, ipv6: bool) -> list[PortAddress] | None:
 
 
 def _at_targets(attack: Attack, targets: EndSet, terms: ExposureTerms) -> Iterator[tuple[End, PacketSet, str]]:
-    """What has left the network, by the end for which it counts, with any doubt."""
+    """The delivered packets, each with the target for which they count and any doubt."""
     network, ipv6 = attack.network, attack.watch.ipv6
     by_port: dict[str, list[End]] = {}
     for end in targets:
@@ -183,7 +183,7 @@ def _at_targets(attack: Attack, targets: EndSet, terms: ExposureTerms) -> Iterat
 
 
 def _for_end(attack: Attack, end: End, port: LogicalPort, packets: PacketSet, terms: ExposureTerms) -> list[Box]:
-    """Of the packets that leave by one of an end's ports, those that are for it."""
+    """Of the packets that leave by one of an endpoint's ports, those that count for it."""
     ipv6 = attack.watch.ipv6
     if not is_whole(attack.network, end):
         wanted = span_of(end, ipv6=ipv6) - (attack.watch.translated if end.port is None else RangeSet())
@@ -195,7 +195,7 @@ def _for_end(attack: Attack, end: End, port: LogicalPort, packets: PacketSet, te
 
 
 def _relayed(attack: Attack, targets: EndSet, port: LogicalPort, packets: PacketSet) -> Iterator[tuple[End, PacketSet, str]]:
-    """Packets for a target that the network hands to another machine, which may pass them on."""
+    """Packets for a target that are delivered to another VM, which may forward them."""
     is_diverted = not is_chosen(packets.fields[slot.ETH_DST]) or port.name in attack.watch.relays
     is_flooded = packets.fields[slot.ETH_DST] == UNKNOWN_MAC and attack.network.localnets(port.datapath)
     if not is_diverted or is_flooded or (port.kind in OUTWARD and port.kind != "remote"):

@@ -1,4 +1,4 @@
-"""The lines of a file of expectations that a change would newly break."""
+"""Finds the expectations that a change would newly break."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from pyovn.why.unusual import only_in
 
 
 class Gate:
-    """Judges the logical networks before and after a change."""
+    """Checks expectations on the logical networks before and after a change."""
 
     def __init__(self, preview: Preview, needs: Sequence[Dependency], *, well_behaved: bool = False) -> None:
         self._before, self._after = preview.networks()
@@ -29,24 +29,24 @@ class Gate:
         self._doubtful = [(each, self._without(preview, each.ports)) for each in needs if each.ports]
 
     def _without(self, preview: Preview, names: Collection[str]) -> ReadNetwork:
-        """The network afterwards if some ports do not work."""
+        """The network after the change, without these ports."""
         northbound, southbound = preview.fetches
         return ReadNetwork(northbound, _hiding(southbound, {port.uuid for port in map(self._after.port, names) if port}))
 
     def newly_failing(self, expectations: Sequence[Expectation]) -> Iterator[CheckResult]:
-        """The lines that hold only before, that fail for further traffic, or that hold afterwards only if a dependency does."""
+        """The lines that hold only before the change, that fail for more traffic after it, or that then rely on a dependency."""
         for expected in expectations:
-            found = check(self._after, expected, False, self._well_behaved)
-            if found.result == OK and not expected.must:
+            result = check(self._after, expected, False, self._well_behaved)
+            if result.result == OK and not expected.must:
                 continue
             held = check(self._before, expected, False, self._well_behaved).result == OK
-            if found.result != OK and (held or self._is_worse(expected)):
-                yield found
-            elif found.result == OK and held and (doubt := next(self._doubts(expected), "")):
+            if result.result != OK and (held or self._is_worse(expected)):
+                yield result
+            elif result.result == OK and held and (doubt := next(self._doubts(expected), "")):
                 yield CheckResult(expected.line, expected.text, UNCLEAR, doubt)
 
     def _is_worse(self, expected: Expectation) -> bool:
-        """Whether a line that does not hold on either side is broken by packets that did not break it before."""
+        """Whether a line that fails on both sides is violated by additional packets after the change."""
         sides = self._after, self._before
         if expected.must:
             new, old = ([box for part in _parts(network, expected) for box in part.missing] for network in sides)
@@ -59,7 +59,7 @@ class Gate:
         return any(only_in(some, others, [], is_loss=False))
 
     def _doubts(self, expected: Expectation) -> Iterator[str]:
-        """What a `must` needs afterwards and no database knows."""
+        """The new assumptions that a `must` line needs after the change."""
         new, old = ({hop for part in _parts(network, expected) for hop in part.assumed()} for network in (self._after, self._before))
         yield from (f"it would need a machine with the address {address} behind {port}" for address, port in sorted(new - old))
         named = {end.port.name for ends in _ends(self._after, expected) for end in ends if end.port}
@@ -69,7 +69,7 @@ class Gate:
 
 
 def _ends(network: ReadNetwork, expected: Expectation) -> list[EndSet]:
-    """The senders and the targets of a line; nothing if it names nobody."""
+    """The senders and the targets of a line. Empty if it names no endpoint."""
     try:
         return list(map(ends_in, groups_of(network, expected)))
     except Unclear:

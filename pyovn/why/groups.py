@@ -1,4 +1,4 @@
-"""Many ends at once: `any`, a switch, a port group, a subnet, or a list of these."""
+"""Groups of endpoints: `any`, a switch, a port group, a subnet, or a list of these."""
 
 from __future__ import annotations
 
@@ -15,43 +15,44 @@ from pyovn.why.words import some_of
 
 EndSet: TypeAlias = frozenset[End]
 EndGroup: TypeAlias = dict[str, EndSet]
-"""Ends by the datapath of their ports; those without a port by `OUTSIDE`."""
+"""Endpoints by the datapath of their ports. Those without a port have the key `OUTSIDE`."""
 OUTSIDE = ""
 
 
 def grouped(ends: Iterable[End]) -> EndGroup:
-    """The group of some ends. A machine that comes with several of its addresses is one end."""
-    found: dict[str, dict[str, End]] = {}
+    """Group endpoints by datapath. Several entries for one VM are merged."""
+    by_datapath: dict[str, dict[str, End]] = {}
     for end in ends:
-        beside = found.setdefault(end.port.datapath if end.port else OUTSIDE, {})
+        beside = by_datapath.setdefault(end.port.datapath if end.port else OUTSIDE, {})
         known = beside.setdefault(end.key, end)
         if known is not end:
             beside[end.key] = known._replace(addresses=tuple(dict.fromkeys(known.addresses + end.addresses)))
-    return {datapath: frozenset(some.values()) for datapath, some in found.items()}
+    return {datapath: frozenset(some.values()) for datapath, some in by_datapath.items()}
 
 
 def ends_in(group: EndGroup) -> EndSet:
-    """All ends of a group."""
     return frozenset().union(*group.values())
 
 
 @remembered
 def machines_on(network: ReadNetwork, switch: str) -> EndSet:
-    """The machines of a switch."""
+    """The endpoints of a switch's VMs."""
     return frozenset(end_of(network, port) for port in network.ports(switch) if port.kind in MACHINES)
 
 
 @remembered
 def everybody(network: ReadNetwork) -> EndGroup:
-    """All machines, and the internet."""
+    """All VMs, and the internet."""
     network.southbound.prefetch("Port_Binding", "datapath", [each.uuid for each in network.switches()])
     found = {each.uuid: ends for each in network.switches() if (ends := machines_on(network, each.uuid))}
     return found | {OUTSIDE: frozenset([INTERNET])}
 
 
 def single_end(network: ReadNetwork, text: str, asker: End | None = None) -> End | None:
-    """The end that a word names by itself, and not as a group. A port's own name counts first. Tenants choose the other names, so one
-    that fits both a VM and a group raises `Unclear`."""
+    """The endpoint that a word names, or None if it names a group.
+
+    A port's own name takes precedence. Tenants choose the other names, so one that matches both a VM and a group raises `Unclear`.
+    """
     if text == "any" or text.startswith(("@", "switch:")):
         return None
     is_plain = network.port(text) or text == INTERNET.key or plain_address(text.rpartition("@")[2])
@@ -71,21 +72,23 @@ def _groups_called(network: ReadNetwork, name: str) -> list[str]:
 
 @remembered
 def find_group(network: ReadNetwork, text: str, wide: bool = False) -> EndGroup:
-    """Who is meant by words between commas; one that begins with `-` is left out. With `wide`, an end may be a range of addresses outside.
-    Raises `Unclear`."""
+    """Resolve a comma-separated list of names. A name that begins with `-` is excluded. Raises `Unclear`.
+
+    With `wide`, an endpoint may be a range of external addresses.
+    """
     words = [text] if network.port(text) else text.split(",")
-    found: EndGroup = {}
+    group: EndGroup = {}
     for word in words:
         if word.startswith("-") and len(words) > 1:
             for datapath, ends in _named(network, word[1:], wide=wide).items():
                 keys = {end.key for end in ends} | ({NEIGHBOR.key} if INTERNET in ends else set())
-                found[datapath] = frozenset(end for end in found.get(datapath, ()) if end.key not in keys)
+                group[datapath] = frozenset(end for end in group.get(datapath, ()) if end.key not in keys)
         else:
             for datapath, ends in _named(network, word, wide=wide).items():
-                found[datapath] = grouped([*found[datapath], *ends])[datapath] if datapath in found else ends
-    if not any(found.values()):
+                group[datapath] = grouped([*group[datapath], *ends])[datapath] if datapath in group else ends
+    if not any(group.values()):
         raise Unclear(f"there is no VM in {text}")
-    return {datapath: ends for datapath, ends in found.items() if ends}
+    return {datapath: ends for datapath, ends in group.items() if ends}
 
 
 def _named(network: ReadNetwork, word: str, *, wide: bool) -> EndGroup:

@@ -1,4 +1,4 @@
-"""Sets of packets as the lines of a table: who, to whom, what."""
+"""Formats packet sets as table lines of senders, targets and traffic."""
 
 from __future__ import annotations
 
@@ -22,59 +22,59 @@ from pyovn.why.words import called, in_order
 
 
 class TrafficLine(Value, frozen=True):
-    """The same traffic from each of some ends to each of some others, but itself."""
+    """Traffic that is the same from each of the senders to each of the targets, except from an endpoint to itself."""
 
     senders: tuple[str, ...]
     targets: tuple[str, ...]
     traffic: str
     pairs: int
     senders_briefly: tuple[str, ...]
-    """For people: with `switch NAME` in the place of all its machines."""
+    """For display: `switch NAME` replaces the list of all its VMs."""
     targets_briefly: tuple[str, ...]
     packet: str = ""
-    """The microflow of one such packet, if it arrives,"""
+    """The microflow of an example packet, if the traffic arrives."""
     how: str = ""
-    """and in words if it is not one that a well-behaved sender sends."""
+    """Describes that packet if an ordinary sender would not send it."""
 
 
 class Part(Protocol):
-    """Some ends, by their elements in sets of packets."""
+    """A partial result, with the endpoint for each element of the sender and target dimensions."""
 
     senders: dict[int, End]
     targets: dict[int, End]
 
     def witness(self, sender: int, target: int, probe: PacketKind) -> tuple[End, End, str, str] | None:
-        """A packet that arrives: both ends, its microflow, and what is unusual about it."""
+        """An example packet that arrives: both endpoints, its microflow, and its unusual properties."""
 
 
 P = TypeVar("P", bound=Part)
 
 
 class TrafficTable(Value, frozen=True):
-    """What passes between two groups."""
+    """The traffic between two groups."""
 
     source: str
     destination: str
     traffic: str
     reached: bool
-    """Whether anything gets there and back."""
+    """Whether any packet arrives and gets a reply."""
     passes: tuple[TrafficLine, ...]
     sometimes: tuple[TrafficLine, ...]
-    """What only some backends or next hops carry."""
+    """Traffic that passes for only some backends or next hops."""
     one_way: tuple[TrafficLine, ...]
-    """What arrives, but whose replies do not."""
+    """Traffic that arrives, but whose replies do not."""
     nothing: tuple[TrafficLine, ...]
-    """The pairs between which none of the traffic arrives,"""
+    """The pairs between which none of the traffic arrives."""
     example: Answer | None
-    """and why for one of them, or for one of `unknown`."""
+    """The explanation for one pair of `nothing` or `unknown`."""
     on_no_host: tuple[str, ...]
     unknown: tuple[TrafficLine, ...] = ()
-    """What may pass, by a way that no database knows."""
+    """Traffic that may pass over a path outside OVN."""
     certain: bool = True
     """False if nothing is known to pass, but something may."""
     only_ipv4: tuple[TrafficLine, ...] = ()
     only_ipv6: tuple[TrafficLine, ...] = ()
-    """Of what passes between ends that have both families, what does so with only one."""
+    """Traffic that passes in only one address family, although both endpoints have both."""
 
 
 def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyTerms) -> TrafficTable:
@@ -87,39 +87,39 @@ def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyT
     blocked = {part: subtract(part.asked, {(*box[:PROTOCOL], -1, -1, -1) for box in (*part.arrives, *unknown[part])}) for part in parts}
     first = next(((part, box) for part in parts for box in blocked[part] if not is_to_itself(box)), None)
     ends = _ends(parts).values() if terms.on_hosts else ()
-    homeless = {end.port.friendly or end.port.name for end in ends if end.port and network.host_of(end.port) == NO_HOST}
+    unbound = {end.port.friendly or end.port.name for end in ends if end.port and network.host_of(end.port) == NO_HOST}
     doubt, reached = next((answer for part in parts for _, answer in doubts[part]), None), bool(passes or sometimes)
     example = doubt or (explained(network, *first, on_hosts=terms.on_hosts) if first else None)
-    # From outside, a single question is about a machine's floating address, which has a line of its own.
+    # From outside, a single question uses the VM's floating IP, which has its own line.
     example = None if example and example.reached else example
     return TrafficTable(
         source, destination, describe(terms.traffic), reached, passes, sometimes,
         lines(network, parts, lambda part: subtract(part.one_way, unknown[part])), lines(network, parts, blocked.__getitem__),
-        example, tuple(in_order(homeless)), lines(network, parts, unknown.__getitem__), reached or example is None or example.certain,
+        example, tuple(in_order(unbound)), lines(network, parts, unknown.__getitem__), reached or example is None or example.certain,
         *single_families(network, parts),
     )  # fmt: skip
 
 
 def single_families(network: ReadNetwork, parts: Sequence[Reachability]) -> tuple[tuple[TrafficLine, ...], tuple[TrafficLine, ...]]:
-    """What passes only by IPv4, and only by IPv6, between ends that have both."""
+    """The traffic that passes only by IPv4, and only by IPv6, between dual-stack endpoints."""
     return lines(network, parts, lambda part: part.only_by(ipv6=False)), lines(network, parts, lambda part: part.only_by(ipv6=True))
 
 
 def passing(question: Question) -> str:
-    """All traffic that gets from one end to the other and back, in words."""
+    """Describe all traffic that passes between the question's endpoints and gets replies."""
     terms = SurveyTerms(ALL, question.on_hosts, families=question.families[:1])
     return describe(Reachability(question.network, frozenset([question.start]), frozenset([question.goal]), terms).answered)
 
 
 def explained(network: ReadNetwork, part: Reachability, box: Box, *, on_hosts: bool) -> Answer:
-    """The whole answer for one packet of a set."""
+    """The full answer for one packet of a set."""
     sender, target, probe = _sample(part, box)
     start, goal, *_ = part.witness(sender, target, probe) or (part.senders[sender], part.targets[target])
     return explain(Question(network, start, goal, probe, on_hosts))
 
 
 def _sample(part: Part, box: Box) -> tuple[int, int, PacketKind]:
-    """The first packet of a set, by the names of its ends."""
+    """Choose a packet from a set, with the endpoints whose names sort first."""
     senders = sorted(members(box[SENDER]), key=lambda number: part.senders[number].key)
     sender = next(each for each in senders if 1 << each != box[TARGET])
     return sender, min(members(box[TARGET] & ~(1 << sender)), key=lambda number: part.targets[number].key), kind_of(box)
@@ -131,7 +131,7 @@ def _ends(parts: Sequence[Part]) -> dict[int, End]:
 
 
 def lines(network: ReadNetwork, parts: Sequence[P], chosen: Callable[[P], list[Box]]) -> tuple[TrafficLine, ...]:
-    """Some packets of each part as few lines, in which no pair of ends comes twice."""
+    """Format the chosen packets of each part as few lines. No pair of endpoints appears twice."""
     by_targets: dict[tuple[int, str], tuple[int, P, Box]] = {}
     for part in parts:
         for box, traffic in _cells(chosen(part)):
@@ -141,22 +141,22 @@ def lines(network: ReadNetwork, parts: Sequence[P], chosen: Callable[[P], list[B
     for (targets, traffic), (senders, part, box) in by_targets.items():
         known = by_senders.get((senders, traffic), (0, part, box))
         by_senders[senders, traffic] = known[0] | targets, known[1], known[2]
-    ends, found = _ends(parts) if by_senders else {}, []
+    ends, rows = _ends(parts) if by_senders else {}, []
     for (senders, traffic), (targets, part, box) in by_senders.items():
         some, others = ([ends[number] for number in members(_without(*pair))] for pair in ((senders, targets), (targets, senders)))
         pairs, witness = senders.bit_count() * targets.bit_count() - (senders & targets).bit_count(), part.witness(*_sample(part, box))
         briefly = _briefly(network, some), _briefly(network, others)
-        found.append(TrafficLine(_keys(some), _keys(others), traffic, pairs, *briefly, *(witness[2:] if witness else ())))
-    return tuple(sorted(found, key=lambda line: (-line.pairs, line.senders, line.targets)))
+        rows.append(TrafficLine(_keys(some), _keys(others), traffic, pairs, *briefly, *(witness[2:] if witness else ())))
+    return tuple(sorted(rows, key=lambda line: (-line.pairs, line.senders, line.targets)))
 
 
 def _without(ends: int, others: int) -> int:
-    """One side of a line without the end that is alone on the other."""
+    """One side of a line, without the endpoint that is alone on the other side."""
     return ends & ~others if others.bit_count() == 1 else ends
 
 
 def _cells(boxes: list[Box]) -> Iterator[tuple[Box, str]]:
-    """Senders and targets that have the same traffic, as a box with some of that traffic, and all of it in words."""
+    """Group senders and targets that have the same traffic. Yields a box with a sample of that traffic, and its full description."""
     words: dict[frozenset[Box], str] = {}
     for senders, theirs in _classes(boxes, SENDER):
         alike: dict[str, Box] = {}
@@ -168,7 +168,7 @@ def _cells(boxes: list[Box]) -> Iterator[tuple[Box, str]]:
 
 
 def _classes(boxes: list[Box], dimension: int) -> list[tuple[int, list[Box]]]:
-    """The sets of senders or targets that are in the same boxes, with these."""
+    """Partition the senders or targets into classes that are in the same boxes. Returns each class with its boxes."""
     by_elements: dict[int, list[Box]] = {}
     for box in boxes:
         by_elements.setdefault(box[dimension], []).append(box)
@@ -178,10 +178,10 @@ def _classes(boxes: list[Box], dimension: int) -> list[tuple[int, list[Box]]]:
     final: list[tuple[int, list[Box]]] = []
     open_: list[tuple[int, list[Box]]] = [(-1, [])]
     for elements, coming in zip(order, reversed(later)):
-        found = [(known & elements, own + by_elements[elements]) for known, own in open_ if known & elements]
-        found += [(rest, own) for known, own in open_ if (rest := known ^ known & elements)]
-        final += [each for each in found if not each[0] & coming]
-        open_ = [each for each in found if each[0] & coming]
+        refined = [(known & elements, own + by_elements[elements]) for known, own in open_ if known & elements]
+        refined += [(rest, own) for known, own in open_ if (rest := known ^ known & elements)]
+        final += [each for each in refined if not each[0] & coming]
+        open_ = [each for each in refined if each[0] & coming]
     return [each for each in final if each[1]]
 
 

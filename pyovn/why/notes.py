@@ -1,4 +1,4 @@
-"""What else an answer says: daemons that do not follow, what hosts report of the two ports, and where long packets are lost."""
+"""Notes for an answer: daemons that are behind, problems that hosts report for the two ports, and MTU problems."""
 
 from __future__ import annotations
 
@@ -14,19 +14,19 @@ from pyovn.schemas.vswitch_settings import InterfaceIds
 from pyovn.trace.network import LogicalPort, Row
 from pyovn.why.causes.hosts import own_tunnel, tunnels
 from pyovn.why.endpoints import INTERNET
+from pyovn.why.path import host_name
 from pyovn.why.question import Question
-from pyovn.why.way import host_name
 from pyovn.why.words import in_order, nbctl, some_of
 
 NOT_COMPILED = "the southbound database lacks the latest changes; is ovn-northd running?"
 ETHERNET_MTU = 1500
 OVERHEAD = {"geneve": 58, "vxlan": 50}
-"""How many bytes a tunnel over IPv4 adds to a packet, with the inner Ethernet header, and for Geneve OVN's option."""
+"""The bytes that a tunnel over IPv4 adds to a packet, including the inner Ethernet header and OVN's Geneve option."""
 MORE_FOR_IPV6 = 20
 
 
 def notes(question: Question) -> Iterator[str]:
-    """Lines about what does not decide, but may matter."""
+    """Facts that do not decide the answer but may matter."""
     for end in (end for end in (question.start, question.goal) if end.is_guessed):
         yield f"{end.name} has no IP address in the databases, so {end.addresses[0]} is assumed; give its address as {end.key}@ADDRESS"
     if question.start.port is None and question.entry is not None and question.start.key != INTERNET.key:
@@ -39,7 +39,7 @@ def notes(question: Question) -> Iterator[str]:
 
 
 def doubts(question: Question) -> Iterator[str]:
-    """Daemons that have not followed the changes that somebody has waited for: what they did before goes on."""
+    """Warnings about daemons that have not applied the latest `nb_cfg`, so that older flows are in effect."""
     if question.on_hosts and not is_compiled(question.network):
         yield NOT_COMPILED
     if question.on_hosts and (late := behind(question.network) & {table.host for leg in question.legs for table in leg.tables}):
@@ -47,13 +47,13 @@ def doubts(question: Question) -> Iterator[str]:
 
 
 def not_following(network: ReadNetwork, hosts: Iterable[int]) -> str:
-    """Says that some hosts are behind."""
+    """The warning for hosts that are behind."""
     names = in_order(str(row["hostname"] or row["name"]) for row in map(network.chassis, hosts) if row)
     return f"{some_of(names)} {'has' if len(names) == 1 else 'have'} not applied the latest changes; is ovn-controller running there?"
 
 
 def _reports(question: Question) -> Iterator[str]:
-    """What any host's agent says about the ports of the two ends."""
+    """The problems that any ovn-controller reports for the two ports."""
     names = [end.port.name for end in (question.start, question.goal) if end.port]
     for row in question.southbound.where("Chassis_Private"):
         lines = (line for line in reported(row) if any(f"lport {name}{after}" in line for name in names for after in ", "))
@@ -61,7 +61,7 @@ def _reports(question: Question) -> Iterator[str]:
 
 
 def overhead(question: Question, host: int) -> int:
-    """How much longer packets are in a host's tunnels."""
+    """The encapsulation overhead of a host's tunnels, in bytes."""
     chassis = question.network.chassis(host)
     encaps = question.network.encapsulations(chassis) if chassis else []
     return max((OVERHEAD.get(row["type"], 0) + MORE_FOR_IPV6 * (":" in row["ip"]) for row in encaps), default=OVERHEAD["geneve"])
@@ -74,7 +74,7 @@ def _dhcp(question: Question, port: LogicalPort | None) -> Row | None:
 
 
 def machine_mtu(question: Question) -> int:
-    """The longest packets between the two machines: what DHCP tells them, or their interfaces here have, or else Ethernet's."""
+    """The smaller MTU of the two VMs, from DHCP or their local interfaces. The default is Ethernet's."""
     known = []
     for port in filter(None, (question.start.port, question.goal.port)):
         options = _dhcp(question, port)
@@ -91,7 +91,7 @@ def _too_long(question: Question, mtu: int, fact: str) -> Iterator[str]:
 
 
 def _narrow_gateways(question: Question) -> Iterator[str]:
-    """Router ports that refuse long packets."""
+    """Notes on router ports whose `gateway_mtu` is below the VMs' MTU."""
     for table in (table for leg in question.legs for table in leg.tables if "check_pkt_larger" in table.actions):
         port = question.network.port_at(table.packet[OUTPORT] or table.packet[INPORT])
         row = question.northbound.named("Logical_Router_Port", port.name) if port else None
@@ -100,7 +100,7 @@ def _narrow_gateways(question: Question) -> Iterator[str]:
 
 
 def _narrow_tunnels(question: Question) -> Iterator[str]:
-    """Tunnels of this host whose packets are too long for its device."""
+    """Notes on local tunnels whose egress device has too small an MTU."""
     for near, far in (pair for leg in question.legs for pair in tunnels(question, leg)):
         row, added = own_tunnel(question, near, far), overhead(question, far)
         if row is not None and only(row["mtu"]):

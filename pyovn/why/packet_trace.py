@@ -1,4 +1,4 @@
-"""One packet and its reply, table by table: the smallest set that `pyovn.reach` follows, with its trail."""
+"""Traces one packet and its reply table by table, as a one-element set of `pyovn.reach`."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ from pyovn.trace.network import Datapath, LogicalPort, Row
 from pyovn.why.stages import stage_named
 
 MAX_CHOICES = 16
-"""How many of several backends or routes are looked at."""
+"""The maximum number of backends or routes that are traced."""
 
 
-class Passed(Value, frozen=True):
-    """A packet in a table, before the actions of the flow that it has matched; the flow's texts are empty if it matched none."""
+class TraceStep(Value, frozen=True):
+    """One table of a trace: the packet before the actions, and the flow that it matched. The flow's texts are empty if none matched."""
 
     datapath: Datapath
     packet: Flow
@@ -37,9 +37,9 @@ class Passed(Value, frozen=True):
     hint: str = ""
     """The first eight digits of the uuid of the flow's northbound row."""
     description: str = ""
-    """What the compiler says of a flow that drops."""
+    """The flow's `flow_desc`, which says why it drops."""
     number: int = -1
-    """That of the table."""
+    """The table number."""
 
     @property
     def stage(self) -> Stage | None:
@@ -48,44 +48,43 @@ class Passed(Value, frozen=True):
 
     @property
     def is_ingress(self) -> bool:
-        """Whether the table is in the ingress pipeline."""
         return self.stage is not None and self.stage.pipeline == "ingress"
 
     @property
     def host(self) -> int:
-        """The chassis where the packet is; 0 if it is on none, or on any."""
+        """The chassis that the packet is on, or 0 if that is not determined."""
         return self.packet[HOST] if self.packet[HOST] > NO_HOST else 0
 
 
 class Leg(Value, frozen=True):
-    """A packet from one machine to another."""
+    """The trace of one packet between two endpoints."""
 
     port: LogicalPort
-    """Where it was sent from."""
+    """The port that sent it."""
     source: str
     destination: str
     next_hop: str = ""
-    """The address on the sender's network that it was sent to: the receiver's or a router's; empty if there is no router."""
+    """The receiver's or a router's address in the sender's subnet. Empty if there is no router."""
     resolved: bool = False
-    """Whether somebody answered for the next hop. If not, the rest is about the request for its MAC address."""
-    tables: tuple[Passed, ...] = ()
-    """The way on which it got furthest."""
+    """Whether the next hop answered. If not, the remaining fields describe the ARP request."""
+    tables: tuple[TraceStep, ...] = ()
+    """The path of the copy that got furthest."""
     departed: LogicalPort | None = None
-    """Where it left the network,"""
+    """The port by which it left the network."""
     arrived: bool = False
-    """whether it should leave there,"""
+    """Whether that port is its receiver's."""
     seen_source: str = ""
     seen_destination: str = ""
-    """and with which addresses."""
+    """The addresses that it had at the end of its path."""
     is_understood: bool = False
-    """Whether it is a reply from the address and port that were asked."""
+    """Whether it is a reply from the address and port to which the request was sent."""
     is_looping: bool = False
     assumed: tuple[tuple[str, str], ...] = ()
-    """Addresses that somebody is assumed to have, with the port that leads there."""
+    """Addresses that are assumed to exist, each with the port that leads there."""
 
 
 def packet_traces(context: WalkContext, packet: Box) -> Iterator[tuple[Leg, Leg | None, Leg | None]]:
-    """The ways of the packet, its reply, and the next packet if that may fare otherwise; for each backend or route."""
+    """For each backend or route, trace the packet, its reply, and the third packet if that can be treated differently."""
     sending = _best(requests(context, [packet]))
     for last in _ends(sending):
         there = _leg(context.network, sending, last, sending.packets)
@@ -105,7 +104,7 @@ def _best(sendings: Iterator[Sending]) -> Sending:
 
 
 def _ends(sending: Sending) -> list[PacketSet]:
-    """For each choice the copy of the packet that has arrived, or got furthest."""
+    """For each backend or route, the copy of the packet that arrived or got furthest."""
     others = [*sending.walk.lost, *sending.walk.delivered] if sending.walk else []
     found = {each.choices: each for each in (*sorted(others, key=lambda each: len(_steps(each))), *sending.arrivals)}
     begun = {choices[:length] for choices in found for length in range(len(choices))}
@@ -139,20 +138,21 @@ def _leg(network: ReadNetwork, sending: Sending, last: PacketSet, request: Packe
     )  # fmt: skip
 
 
-def tables_passed(network: ReadNetwork, last: PacketSet, packet: Sequence[int] = ()) -> tuple[Passed, ...]:
-    """The trail with what the flows say of their origin, which is fetched only now. `packet` is that of `number_in`, for a forged one."""
+def tables_passed(network: ReadNetwork, last: PacketSet, packet: Sequence[int] = ()) -> tuple[TraceStep, ...]:
+    """The tables that a packet visited, with each flow's stage and hint. For a spoofed set, `packet` selects one packet as in
+    `number_in`."""
     steps = _steps(last)
     conditions = [["_uuid", "==", ["uuid", uuid]] for uuid in {flow["_uuid"] for _, flow, _ in steps if flow["_uuid"]}]
     fetched = network.southbound.fetch("Logical_Flow", conditions, ("_uuid", "external_ids", "flow_desc"))
     notes = {row["_uuid"]: row for rows in fetched for row in rows}
-    found = []
+    tables = []
     for datapath, flow, fields in steps:
         row = notes.get(flow["_uuid"], {"external_ids": {}, "flow_desc": []})
         seen = [number_in(value, packet) for value in fields] if packet else cast("Flow", fields)
         stage, hint = FlowIds.stage_name(row["external_ids"]), FlowIds.stage_hint(row["external_ids"])
         if "match" in flow:
-            told = flow["_uuid"], flow["priority"], flow["match"], flow["actions"]
-            found.append(Passed(datapath, seen, *told, stage, hint, only(row["flow_desc"]) or "", flow["table_id"]))
+            columns = flow["_uuid"], flow["priority"], flow["match"], flow["actions"]
+            tables.append(TraceStep(datapath, seen, *columns, stage, hint, only(row["flow_desc"]) or "", flow["table_id"]))
         else:
-            found.append(Passed(datapath, seen, stage_name=stage))
-    return tuple(found)
+            tables.append(TraceStep(datapath, seen, stage_name=stage))
+    return tuple(tables)

@@ -1,4 +1,4 @@
-"""Copies of both databases with a compiler between them, on which a transaction is tried."""
+"""Tries a transaction on copies of both databases, with an ovn-northd between them."""
 
 from __future__ import annotations
 
@@ -22,27 +22,27 @@ from pyovn.trace.network import Row, as_list
 
 
 class Preview:
-    """A compiler between two databases of this process; it catches up at once."""
+    """Two in-process databases and an ovn-northd that compiles each transaction immediately."""
 
     def __init__(self, northbound: Local, southbound: Local, compiler: Northd | None = None) -> None:
-        """`compiler` is one that has compiled other northbound rows into this southbound database, and whose stores are given up."""
+        """`compiler` is an existing ovn-northd that has compiled this southbound database. It is moved to the given stores."""
         if compiler is not None:
             compiler.move_to(northbound, southbound)
         self.compiler = compiler or Northd(northbound, southbound)
         self.compiler.tick(0.0)
         self.stores = northbound, southbound
-        """For reading; their changes are the compiler's to take."""
+        """Read only. Only the compiler may call `take_changes()`."""
         self.fetches = fetch_in(northbound, tables_of(nb)), fetch_in(southbound, tables_of(sb), KEPT_ROWS)
         self.rows: list[Change] = []
-        """What the transactions themselves have changed,"""
+        """The changes made by the transactions themselves."""
         self.northbound: list[Change] = []
         self.southbound: list[Change] = []
-        """and all changes, with the compiler's."""
+        """These two also include the changes made by ovn-northd."""
         northbound.database.listeners.append(lambda committed: self.northbound.extend(committed.changes))
         southbound.database.listeners.append(lambda committed: self.southbound.extend(committed.changes))
 
     def transact(self, operations: Sequence[Any]) -> Any:
-        """Commit operations to the northbound copy, and compile; returns the error that a server would reply with, or None."""
+        """Commit operations to the northbound copy, and compile them. Returns the error that a server would reply with, or None."""
         before = len(self.northbound)
         results = transact_json(self.stores[0].database, operations) or []
         self.rows = _net([*self.rows, *self.northbound[before:]])
@@ -51,11 +51,11 @@ class Preview:
         return next((result for result in results if result and "error" in result), None)
 
     def problems(self) -> set[Problem]:
-        """All that `ovn-nbctl problems` would print."""
+        """The findings of `ovn-nbctl problems`."""
         return {*self.compiler.problems, *self.compiler.db.items(SHOWN)}
 
     def networks(self) -> tuple[ReadNetwork, ReadNetwork]:
-        """The network before and after the transactions, with the same numbers for the same ends."""
+        """The networks before and after the transactions. Both number the endpoints in the same way."""
         indexes = RowListCache(KEPT_ROWS)
         before = ReadNetwork(_undone(self.fetches[0], self.northbound), _undone(self.fetches[1], self.southbound), indexes=indexes)
         after = ReadNetwork(*self.fetches, indexes=indexes)
@@ -64,7 +64,7 @@ class Preview:
 
 
 def _net(changes: Iterable[Change]) -> list[Change]:
-    """One change for each row."""
+    """Combine the changes into one for each row."""
     found: dict[tuple[type[Table], str], Change] = {}
     for change in changes:
         first = found.get((change.table, change.uuid), change)
@@ -73,7 +73,7 @@ def _net(changes: Iterable[Change]) -> list[Change]:
 
 
 def _undone(fetch: Fetch, changes: list[Change]) -> Fetch:
-    """Reads a database as it was before some changes."""
+    """A `Fetch` function for the database as it was before these changes."""
     changed: dict[str, dict[str, list[Row]]] = {}
     for change in changes:
         columns = ("_uuid", *table_schema(change.table).columns)

@@ -1,4 +1,4 @@
-"""One question while it is answered: the two ends, and the packets that were sent between them."""
+"""The state of one question: its two endpoints, and the traced packets."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ from pyovn.reach.space import PORT, PROTOCOL, SOURCE_PORT, Box, lowest
 from pyovn.reach.traffic import CLIENT_PORT, NAMES, as_echo, with_ports
 from pyovn.trace.network import Datapath, LogicalPort, Row, as_list
 from pyovn.why.endpoints import End, ips_of, owners
-from pyovn.why.packet_trace import Leg, Passed
+from pyovn.why.packet_trace import Leg, TraceStep
 
 
 class PacketKind(Value, frozen=True):
-    """The kind of one packet: its protocol's number, which is that of ICMP for pings of both families, and its ports."""
+    """The protocol and ports of one packet. Pings of both families have the protocol number of ICMP."""
 
     number: int = ICMP
     source_port: int = 0
@@ -27,14 +27,14 @@ class PacketKind(Value, frozen=True):
 
     @property
     def protocol(self) -> str:
-        """The protocol as people write it."""
+        """The protocol's name, as in `parse_traffic`."""
         return "icmp" if self.number == ICMP else NAMES.get(self.number, f"ip/{self.number}")
 
     def __str__(self) -> str:
         return f"{self.protocol}/{self.port}" if self.port else self.protocol
 
     def fields(self, *, ipv6: bool) -> dict[str, int]:
-        """Its fields in the language of matches."""
+        """Its fields, named as in logical matches."""
         if self.number == ICMP:
             return {"icmp6.type": 128} if ipv6 else {"icmp4.type": 8}
         ports = {f"{self.protocol}.src": self.source_port, f"{self.protocol}.dst": self.port}
@@ -46,37 +46,35 @@ class PacketKind(Value, frozen=True):
 
 
 def kind_of(box: Box) -> PacketKind:
-    """One packet of a set."""
+    """Choose one packet from a set."""
     sources = box[SOURCE_PORT]
     return PacketKind(lowest(box[PROTOCOL]), CLIENT_PORT if sources >> CLIENT_PORT & 1 else lowest(sources), lowest(box[PORT]))
 
 
 class Question(Value, frozen=True):
-    """Who asks whom for what."""
+    """A question about traffic from `start` to `goal`."""
 
     network: ReadNetwork
     start: End
     goal: End
     traffic: PacketKind
     on_hosts: bool = True
-    """Whether hosts count, or only the logical network."""
+    """Whether the state of hosts is considered, in addition to the logical network."""
     interfaces: Sequence[Row] = ()
-    """Those of this host's switch, if there is one. A tunnel's `mtu` is that of the device by which its packets leave."""
+    """The `Interface` rows of the local switch, if there is one. A tunnel's `mtu` is that of its egress device."""
     entry: LogicalPort | None = None
-    """The port by which the first packet enters the network; None if nothing leads in from outside."""
+    """The port by which the first packet enters. None if an external sender has no way in."""
     there: Leg | None = None
     back: Leg | None = None
     later: Leg | None = None
-    """The sender's next packet, where that may fare otherwise than its first."""
+    """The sender's second packet, if it can be treated differently from the first."""
 
     @property
     def northbound(self) -> FetchedRows:
-        """The northbound database."""
         return self.network.northbound
 
     @property
     def southbound(self) -> FetchedRows:
-        """The southbound database."""
         return self.network.southbound
 
     @property
@@ -86,12 +84,11 @@ class Question(Value, frozen=True):
 
     @property
     def ipv6(self) -> bool:
-        """Whether the packets are IPv6."""
         return self.families[:1] == (True,)
 
     @property
     def legs(self) -> list[Leg]:
-        """The packets that were sent."""
+        """The traces of the request and the reply."""
         return [leg for leg in (self.there, self.back) if leg]
 
     def routers(self, switch: Datapath) -> list[tuple[LogicalPort, IPv4Interface | IPv6Interface]]:
@@ -100,7 +97,7 @@ class Question(Value, frozen=True):
         return [(port, ip_interface(f"{own}/{own.mask.bit_count()}")) for port, own in found if own.ipv6 == self.ipv6]
 
     def receiver(self, leg: Leg) -> LogicalPort | None:
-        """The machine that has the address for which a packet is at the end of its way."""
+        """The VM port that has the packet's final destination address."""
         end = self.start if leg is self.back else self.goal
         if end.port is not None:
             return end.port if end.is_guessed or leg.seen_destination in ips_of(end.port) else None
@@ -108,15 +105,15 @@ class Question(Value, frozen=True):
         return found[0] if len(found) == 1 else None
 
     def record(self, datapath: Datapath) -> str:
-        """What a command has to call a switch or router: its name, or its uuid if that is not its alone."""
+        """How a command must name a switch or router: by name, or by UUID if the name is not unique."""
         rows = self.northbound.where("Logical_Router" if datapath.is_router else "Logical_Switch", "name", datapath.name, columns="")
         return datapath.name if datapath.name and len(rows) == 1 else datapath.northbound
 
-    def of_router(self, table: Passed, kind: str, column: str) -> Row | None:
-        """The row behind a router's flow. Equal flows of several routers are one, which names the row of any of them."""
+    def of_router(self, table: TraceStep, kind: str, column: str) -> Row | None:
+        """The row behind a router's flow. Equal flows of several routers share one row, whose hint can name another router's row."""
         row, router = self.northbound.hinted(kind, table.hint), self.northbound.row("Logical_Router", table.datapath.northbound)
         if row is None and router is not None and table.hint:
-            # The reference keeps a flow's hint when an equal row replaces the one that it names.
+            # Upstream keeps a flow's hint when an equal row replaces the one that it names.
             return next((each for each in self.northbound.among(kind, "_uuid", as_list(router[column])) if _fits(each, table)), None)
         if row is None or router is None or row["_uuid"] in as_list(router[column]):
             return row
@@ -124,8 +121,8 @@ class Question(Value, frozen=True):
         return next((twin for twin in twins if twin | {"_uuid": row["_uuid"]} == row), row)
 
 
-def _fits(row: Row, table: Passed) -> bool:
-    """Whether a flow says what a route, a policy or a NAT rule says."""
+def _fits(row: Row, table: TraceStep) -> bool:
+    """Whether a flow could have been generated from this route, policy or NAT rule."""
     if "priority" in row:
         return bool(row["priority"] == table.priority and row["match"] in table.match)
     if "external_ip" in row:

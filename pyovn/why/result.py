@@ -1,4 +1,4 @@
-"""The answer to "does this reach that, and why?", for programs and people."""
+"""The result types of `pyovn why`. Their field names are the keys of its JSON output."""
 
 from __future__ import annotations
 
@@ -6,33 +6,33 @@ from pyovn.core.value import Value
 
 
 class Hop(Value, frozen=True):
-    """A place on a packet's way: a port with a machine, a switch, a router, or a network outside."""
+    """One step of a packet's path: a VM's port, a switch, a router, or an external network."""
 
     kind: str
     """`port`, `switch`, `router` or `outside`."""
     name: str
     host: str = ""
-    """The chassis where the packet is; empty if any can be."""
+    """The chassis that the packet is on. Empty if that is not determined."""
     inport: str = ""
-    """The port by which the packet comes in; empty for a port itself."""
+    """The port by which the packet enters. Empty for a hop of kind `port`."""
     outport: str = ""
-    """The port by which it leaves; empty where it ends."""
+    """The port by which it leaves. Empty where the path ends."""
     uuid: str = ""
     """The northbound row of a switch or router."""
 
 
 class Row(Value, frozen=True):
-    """The row that decides."""
+    """The database row that decides the answer."""
 
     table: str
     name: str
-    """Its name, or what people recognize it by."""
+    """Its name, or another recognizable description."""
     column: str
     uuid: str = ""
 
 
 class Answer(Value, frozen=True):
-    """The whole answer."""
+    """The answer to a question about one kind of packet."""
 
     source: str
     destination: str
@@ -40,33 +40,33 @@ class Answer(Value, frozen=True):
     reached: bool
     sentence: str
     way: tuple[Hop, ...] = ()
-    """The way there; for a no until the place where it ends."""
+    """The path of the request. For a no, it ends where the packet is lost."""
     back: tuple[Hop, ...] = ()
-    """The way of the reply."""
+    """The path of the reply."""
     row: Row | None = None
     remedy: tuple[str, ...] = ()
-    """For a no: the commands that would change it."""
+    """For a no: the commands that would let the traffic pass."""
     depends: tuple[str, ...] = ()
-    """What a yes depends on, or a remedy that was tried."""
+    """The conditions of a yes, or of a remedy that was tried."""
     notes: tuple[str, ...] = ()
-    """What else was seen on the way."""
+    """Further findings on the path."""
     passes: str = ""
-    """All traffic that passes between the two, if the question names none."""
+    """All traffic that passes between the endpoints, if the question names none."""
     certain: bool = True
-    """False for a no that depends on what no database knows, and for a yes by a host that may be off."""
+    """False if the answer is *unknown*."""
     packet: str = ""
-    """The microflow of a packet that its sender has chosen to get through."""
+    """The microflow of a spoofed packet that gets through."""
     owner: tuple[str, ...] = ()
-    """The object of Neutron or Kubernetes behind the row, and the command that would change that."""
+    """The Neutron or Kubernetes object that owns the row, and the command that would change it."""
     effect: str = ""
-    """What the remedy does in a copy of the databases; empty if it was not tried."""
+    """The effect of the remedy on a copy of the databases. Empty if it was not tried."""
     opens: tuple[str, ...] = ()
     closes: tuple[str, ...] = ()
-    """The other traffic that it lets through, and that it stops."""
+    """The other traffic that the remedy allows, and that it blocks."""
 
 
 class Cause(Value, frozen=True):
-    """Something that keeps a packet from arriving."""
+    """A reason why a packet does not arrive."""
 
     sentence: str
     row: Row | None = None
@@ -76,4 +76,4 @@ class Cause(Value, frozen=True):
 
 
 class Unclear(Exception):
-    """The question cannot be answered: a name fits nothing or too much, or the traffic is not understood. The text says what would."""
+    """The question is invalid: a name matches nothing or is ambiguous, or the traffic does not parse. The message says how to fix it."""

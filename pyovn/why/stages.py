@@ -1,4 +1,4 @@
-"""The stages that tell why a packet fares as it does, by the names that OVN 22.03 to 26.03 give them."""
+"""The logical stages that explain a packet's outcome, under their names in OVN 22.03 to 26.03."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ ACL_EVAL = (Stage.LS_IN_ACL_EVAL, Stage.LS_IN_ACL_AFTER_LB_EVAL, Stage.LS_OUT_AC
 ACL_ACTION = (Stage.LS_IN_ACL_ACTION, Stage.LS_IN_ACL_AFTER_LB_ACTION, Stage.LS_OUT_ACL_ACTION)
 PORT_SECURITY = (Stage.LS_IN_APPLY_PORT_SEC, Stage.LS_OUT_APPLY_PORT_SEC)
 REFUSING = (*ACL_EVAL, *ACL_ACTION, *PORT_SECURITY)
-"""Where packets are dropped on purpose. Before 23.06 the stage that evaluates ACLs also drops."""
+"""The stages that drop packets by policy. Before 23.06, the stage that evaluates ACLs also drops."""
 ROUTING = (Stage.LR_IN_IP_ROUTING, Stage.LR_IN_IP_ROUTING_ECMP)
 
 _BY_NAME = {stage.stage_name: stage for stage in Stage} | {
@@ -21,5 +21,5 @@ _BY_NAME = {stage.stage_name: stage for stage in Stage} | {
 
 
 def stage_named(name: str) -> Stage | None:
-    """The stage that does today what the one of this name does in its release."""
+    """The current stage that corresponds to a stage name of any release."""
     return _BY_NAME.get(name)

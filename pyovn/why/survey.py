@@ -1,4 +1,4 @@
-"""What passes between two groups of ends. The machines of one switch are followed together, to all their targets at once."""
+"""Computes the traffic between two groups of endpoints. All senders of one switch are followed together, to all targets at once."""
 
 from __future__ import annotations
 
@@ -25,25 +25,25 @@ from pyovn.why.groups import OUTSIDE, EndGroup, EndSet, ends_in
 from pyovn.why.question import PacketKind
 
 MAX_PARTS = 1000
-"""While watching, up to so many pairs of switches are followed one by one, so that a change touches few of them."""
+"""While watching, up to this many pairs of switches are computed separately, so that a change invalidates few results."""
 
 
 class SurveyTerms(NamedTuple):
-    """What is asked of two groups."""
+    """The options of a survey."""
 
     traffic: tuple[Box, ...]
     on_hosts: bool = True
     """See `WalkContext`."""
     by_aliases: bool = False
-    """Whether the addresses that NAT and load balancers give to the targets are targets, too."""
+    """Whether the targets' VIPs and NAT addresses are targets too."""
     families: tuple[bool, ...] = (False, True)
-    """IPv4 and IPv6."""
+    """The address families: False for IPv4, True for IPv6."""
     absent: frozenset[int] = frozenset()
     """See `WalkContext`."""
 
 
 class Landing(NamedTuple):
-    """A port at which traffic comes out, with the address and port that it has been given, if any."""
+    """A port to which traffic is delivered, with its translated address and L4 port, if any."""
 
     name: str
     address: str
@@ -51,7 +51,7 @@ class Landing(NamedTuple):
 
 
 class Reachability:
-    """What passes from some ends to others, between any of their addresses. Boxes may overlap."""
+    """The traffic from some endpoints to others, between any of their addresses. Boxes may overlap."""
 
     def __init__(self, network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms) -> None:
         self.senders, self.targets = _numbered(network, senders), _numbered(network, targets)
@@ -69,33 +69,33 @@ class Reachability:
 
     @cached_property
     def reliable(self) -> list[Box]:
-        """What always gets there and back."""
+        """The packets that always arrive and get replies."""
         return subtract(self.answered, self.at_risk)
 
     @cached_property
     def missing(self) -> list[Box]:
-        """What was asked for and does not get there and back, or not always."""
+        """The requested packets that are not reliable."""
         return _real(subtract(self.asked, self.reliable))
 
     @cached_property
     def one_way(self) -> list[Box]:
-        """What arrives, but whose replies do not."""
+        """The packets that arrive but get no reply."""
         return _real(subtract(self.arrives, self.answered))
 
     def only_by(self, *, ipv6: bool) -> list[Box]:
-        """What gets there and back by one family, and is tried in vain by the other."""
+        """The packets that succeed in this address family and fail in the other."""
         own, others = ([each for each in self.passages if each.context.sender.ipv6 == family] for family in (ipv6, not ipv6))
         tried = {(each.context.sender.everybody, each.context.receiver.everybody) for each in others}
         boxes = [box for each in own for box in each.answered] if tried else []
         return _real(subtract(subtract(boxes, subtract(boxes, tried)), (box for each in others for box in each.answered)))
 
     def assumed(self) -> set[tuple[str, str]]:
-        """The next hops that somebody is assumed to have, each with the port that leads there."""
+        """The next hops that are assumed to exist, each with the port that leads there."""
         found = ((hop, each.ipv6) for passage in self.passages for each in passage.arrivals for hop in each.assumed)
         return {(text_of(address, ipv6=ipv6), port) for (address, port), ipv6 in found if isinstance(address, int)}
 
     def landings(self) -> Iterator[tuple[Landing, list[Box]]]:
-        """Where the traffic comes out that is sent to mere addresses; not where it leaves for the outside as it was sent."""
+        """The receivers of the traffic for addresses without a port. Traffic that leaves OVN untranslated is omitted."""
         for context, each in ((passage.context, each) for passage in self.passages for each in passage.arrivals if not each.is_echo_reply):
             outport, address, port = each.fields[OUTPORT], each.destination, each.fields[slot.TP_DST]
             there = context.network.port_at(outport) if isinstance(outport, int) else None
@@ -105,7 +105,7 @@ class Reachability:
                     yield Landing(there.name, text, port if isinstance(port, int) and text else 0), as_traffic(boxes)
 
     def witness(self, sender: int, target: int, probe: PacketKind) -> tuple[End, End, str, str] | None:
-        """A packet that arrives: both ends with just its addresses, and its microflow for `ovn-trace` and `inject-pkt`."""
+        """An example packet that arrives: both endpoints with only its addresses, and its microflow for `ovn-trace` and `inject-pkt`."""
         packet = sender, target, probe.number, probe.source_port, probe.port
         for passage in sorted(self.passages, key=lambda each: not each.is_answered(packet)):
             hop = passage.first_hop(packet)
@@ -121,7 +121,7 @@ class Reachability:
         return None
 
     def ends(self, passage: Passage, sender: int, target: int) -> tuple[End, End]:
-        """Two ends with just the addresses that they have in a passage."""
+        """Two endpoints with only the addresses that they use in a passage."""
         source, destination = passage.context.sender.members[sender].address, passage.context.receiver.members[target].address
         return self.senders[sender]._replace(addresses=(str(source),)), self.targets[target]._replace(addresses=(str(destination),))
 
@@ -131,7 +131,7 @@ def _real(boxes: list[Box]) -> list[Box]:
 
 
 def survey(network: ReadNetwork, senders: EndGroup, targets: EndGroup, terms: SurveyTerms) -> list[Reachability]:
-    """What passes from one group to another, in parts."""
+    """The traffic from one group to another, in parts by switch."""
     for end in senders.get(OUTSIDE, ()):
         check_sender(network, end)
     is_fine = network.memory.watching and len(senders) * len(targets) <= MAX_PARTS
@@ -160,14 +160,14 @@ def _aliases(network: ReadNetwork, ends: EndSet) -> EndSet:
 
 
 def _passages(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms) -> Iterator[Passage]:
-    """Follow the traffic from each address of the senders to each of the targets. From outside, it takes the nearest way in."""
-    ways: dict[LogicalPort | None, EndSet] = {None: targets}
+    """Follow the traffic from each sender address to each target address. External senders use the nearest entry port."""
+    by_entry: dict[LogicalPort | None, EndSet] = {None: targets}
     if any(end.port is None for end in senders):
         behind: dict[LogicalPort | None, list[End]] = {}
         for end in (end if terms.by_aliases else seen_from_outside(network, end) for end in targets):
             behind.setdefault(entry_of(network, end), []).append(end)
-        ways = {entry: frozenset(ends) for entry, ends in behind.items() if entry}
-    for entry, ends, ipv6 in ((*way, ipv6) for way in ways.items() for ipv6 in terms.families):
+        by_entry = {entry: frozenset(ends) for entry, ends in behind.items() if entry}
+    for entry, ends, ipv6 in ((*way, ipv6) for way in by_entry.items() for ipv6 in terms.families):
         for sender in _parties(network, senders, SENDER, ipv6, entry):
             for target in _parties(network, ends, TARGET, ipv6, None):
                 yield _passage(network, sender, target, terms._replace(by_aliases=False, families=()))
@@ -175,7 +175,7 @@ def _passages(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: Sur
 
 @remembered
 def _parties(network: ReadNetwork, ends: EndSet, dimension: int, ipv6: bool, entry: LogicalPort | None) -> list[Party]:
-    """The ends with their first addresses of a family, those that have a second one with that, and so on."""
+    """One party with each endpoint's first address of a family, another with the second addresses, and so on."""
     ranks: dict[int, dict[int, PartyMember]] = {}
     for number, end in _numbered(network, ends).items():
         is_virtual = dimension == TARGET and is_inside_address(network, end)

@@ -1,4 +1,4 @@
-"""What the databases cannot tell about sets of packets: where they go after they have left the network, and who has an address."""
+"""Finds the parts of a result that the databases cannot decide: packets that leave OVN, and addresses without an owner."""
 
 from __future__ import annotations
 
@@ -22,19 +22,19 @@ from pyovn.why.survey import Reachability
 
 
 def undecided(network: ReadNetwork, part: Reachability) -> list[tuple[list[Box], Answer]]:
-    """The packets for which `pyovn why` says `unknown` because they or their replies leave by another port, each set with an answer."""
-    found = []
+    """The packets whose answer is *unknown* because they or their replies leave by an unexpected port. Each set has an example answer."""
+    results = []
     for passage in part.passages:
         for boxes in (boxes for context, packets in passage.strayed for boxes in _may_return(context, packets)):
             boxes = [box for box in subtract(as_traffic(boxes), part.answered) if not is_to_itself(box)]
             answer = _explained(network, part, passage, min(boxes)) if boxes else None
             if answer and not answer.certain:
-                found.append((boxes, answer))
-    return found
+                results.append((boxes, answer))
+    return results
 
 
 def _may_return(context: WalkContext, packets: PacketSet) -> Iterator[list[Box]]:
-    """By port: the packets that a machine gets for another one, or a physical network for a machine that is on one, too."""
+    """For each port, the packets that might be forwarded to their receiver from there: by a VM, or by a physical network."""
     network, receiver = context.network, context.receiver
     for number, boxes in cases(packets.fields[OUTPORT], packets.boxes):
         port = network.port_at(number)
@@ -52,20 +52,20 @@ def _explained(network: ReadNetwork, part: Reachability, passage: Passage, box: 
 
 
 def is_stranger(network: ReadNetwork, end: End) -> bool:
-    """Whether an end is only an address, which no port, router, NAT rule or load balancer has."""
+    """Whether an endpoint is an address that no port, router, NAT rule or load balancer has."""
     if end.port or end.key == INTERNET.key or network.port(end.key) or end.key in (*balanced(network), *external_addresses(network)):
         return False
     return not any(str(own) == end.key for switch in network.switches() for _, own in network.routers(switch.uuid))
 
 
 def may_be_outside(network: ReadNetwork, address: str) -> bool:
-    """Whether somebody beyond the logical network may have an address: it is public, or its subnet or any other leads outwards."""
+    """Whether an external host may have an address: it is public, or its switch (any switch, if it has none) leads outside."""
     parsed, switches = parse_address(address), [each.uuid for each in network.switches()]
     assert parsed is not None, address
-    homes = [each for each in switches if any(_covers(own, parsed) for _, own in network.routers(each))]
-    if not homes and not any(_covers(private, parsed) for private in PRIVATE):
+    own_switches = [each for each in switches if any(_covers(own, parsed) for _, own in network.routers(each))]
+    if not own_switches and not any(_covers(private, parsed) for private in PRIVATE):
         return True
-    return any(port.kind in OUTWARD for each in homes or switches for port in network.ports(each))
+    return any(port.kind in OUTWARD for each in own_switches or switches for port in network.ports(each))
 
 
 def _covers(subnet: PortAddress, address: PortAddress) -> bool:

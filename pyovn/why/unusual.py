@@ -1,6 +1,6 @@
-"""What a change does to the packets that `never` covers and well-behaved machines do not send: with other addresses, ports or headers.
+"""Compares unusual packets before and after a change: those that `never` covers and ordinary VMs do not send.
 
-Any packet counts that arrives only afterwards. Of those that arrive only before, nobody misses the ones with a forged source.
+Every packet that arrives only after the change is reported. Of those that arrive only before, spoofed ones are ignored.
 """
 
 from __future__ import annotations
@@ -24,8 +24,8 @@ from pyovn.why.groups import ends_in, everybody
 from pyovn.why.watched import span_of
 
 
-def only_in(some: Iterable[Arrival], others: Iterable[Arrival], told: list[Box], *, is_loss: bool) -> Iterator[Arrival]:
-    """The packets that arrive on one side of a change and not, or less surely, on the other; apart from ordinary traffic that is `told`."""
+def only_in(some: Iterable[Arrival], others: Iterable[Arrival], reported: list[Box], *, is_loss: bool) -> Iterator[Arrival]:
+    """The packets that arrive in `some`, but not or less certainly in `others`. The ordinary traffic in `reported` is omitted."""
     theirs: dict[tuple[str, bool], list[Arrival]] = {}
     for each in others:
         theirs.setdefault((each.target.key, each.packets.ipv6), []).append(each)
@@ -33,25 +33,27 @@ def only_in(some: Iterable[Arrival], others: Iterable[Arrival], told: list[Box],
         rivals = [other for other in theirs.get((each.target.key, each.packets.ipv6), ()) if each.doubt or not other.doubt]
         known = {box for other in rivals for box in _as_sent_by(each, other)}
         boxes = subtract([box for box in each.packets.boxes if box not in known], known)
-        boxes = subtract(boxes, _widened(each, told)) if boxes else []
+        boxes = subtract(boxes, _widened(each, reported)) if boxes else []
         boxes = divide(boxes, IP_DST, PUBLIC[each.packets.ipv6])[1] if _is_also_internet(each) else boxes
         boxes = _genuine(each, boxes) if is_loss else boxes
         yield from [each._replace(packets=each.packets.copy(tidy(boxes)))] if boxes else []
 
 
 def _is_also_internet(arrival: Arrival) -> bool:
-    """Whether the packets with public destinations among those for neighbors are in an arrival at `internet`, too."""
+    """Whether an arrival at external neighbors repeats its public destinations in the arrival at `internet`."""
     port = arrival.attack.network.port_at(number_at(arrival.packets.fields[OUTPORT], 0))
     return arrival.target == NEIGHBOR and port is not None and port.kind in PHYSICAL and is_chosen(arrival.packets.destination)
 
 
 def _as_sent_by(own: Arrival, other: Arrival) -> Iterator[Box]:
-    """The packets of another arrival, with the senders' elements of this one. They differ where port security names sources on one side."""
+    """The packets of `other`, expressed with the sender elements of `own`. These differ if port security lists sources on only one side."""
     yield from other.packets.boxes
     new = [each for each in members(spread(own.packets.boxes, SENDER)) if each not in other.senders]
     for element, twin in ((each, twin) for each in new for twin in members(spread(other.packets.boxes, SENDER))):
         mine, theirs = own.attack.spoofers[element], other.attack.spoofers[twin]
-        if _door(own.senders[element], mine) != _door(other.senders[twin], theirs) or (mine.sources is None) == (theirs.sources is None):
+        if _entry_key(own.senders[element], mine) != _entry_key(other.senders[twin], theirs) or (mine.sources is None) == (
+            theirs.sources is None
+        ):
             continue
         address = (mine if mine.sources is None else theirs).member.address
         pinned = {SENDER: 1 << twin, IP_SRC: exactly([address.ip]), ETH_SRC: exactly([address.mac])}
@@ -60,14 +62,14 @@ def _as_sent_by(own: Arrival, other: Arrival) -> Iterator[Box]:
             yield tuple(({SENDER: 1 << element} | free).get(at, values) for at, values in enumerate(box))
 
 
-def _door(end: End, spoofer: Spoofer) -> tuple[str, str]:
+def _entry_key(end: End, spoofer: Spoofer) -> tuple[str, str]:
     return end.key, spoofer.member.port.name if spoofer.member.port else ""
 
 
-def _widened(arrival: Arrival, told: list[Box]) -> Iterator[Box]:
-    """All packets with the ends, protocols and ports of some ordinary traffic."""
+def _widened(arrival: Arrival, reported: list[Box]) -> Iterator[Box]:
+    """All packets with the endpoints, protocols and ports of some ordinary traffic."""
     number, everything = arrival.attack.network.end_number, _everything(ipv6=arrival.packets.ipv6)
-    for box in (box for box in told if box[TARGET] >> number(arrival.target.key) & 1):
+    for box in (box for box in reported if box[TARGET] >> number(arrival.target.key) & 1):
         senders = sum(1 << element for element, end in arrival.senders.items() if box[SENDER] >> number(end.key) & 1)
         ports = -1 if is_ping(box) or box[PORT] in (ANY_PORT, 1) else box[PORT]
         yield from [(senders, -1, protocols_of(box, ipv6=arrival.packets.ipv6), -1, ports, *everything)] if senders else []
@@ -79,7 +81,7 @@ def _everything(*, ipv6: bool) -> Box:
 
 
 def _genuine(arrival: Arrival, boxes: list[Box]) -> list[Box]:
-    """The packets whose source is their sender's own."""
+    """The packets whose source addresses are not spoofed."""
     network, ipv6, found = arrival.attack.network, arrival.packets.ipv6, []
     for element in members(spread(boxes, SENDER)):
         end, spoofer, own = arrival.senders[element], arrival.attack.spoofers[element], dict[int, object]()
@@ -93,7 +95,7 @@ def _genuine(arrival: Arrival, boxes: list[Box]) -> list[Box]:
 
 @remembered
 def _of_neighbors(network: ReadNetwork, ipv6: bool) -> RangeSet:
-    """The addresses that somebody outside may have who is not on the internet: private ones that are not in use inside, or on the link."""
+    """The possible addresses of external neighbors: those of the physical subnets, and private ones that are not used inside."""
     outward, closed = list[PortAddress](), list[PortAddress]()
     for switch in network.switches():
         (outward if switch.uuid in physical_ports(network) else closed).extend(own for _, own in network.routers(switch.uuid))

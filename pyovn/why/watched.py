@@ -1,8 +1,8 @@
-"""Where a forger's packets count as having arrived, and which destinations can lead there.
+"""Decides where spoofed packets count as delivered, and which destination addresses can lead there.
 
-On a target's own switch any destination can. Elsewhere a packet has to pass a router, which sends it to the target only if its next hop has
-the target's MAC address. So it needs one of the target's addresses, or one that NAT or a load balancer turns into such. That does not hold
-for a target to which routes, policies or mirrors divert packets: for it, all destinations are followed everywhere.
+On a target's own switch, any destination can. Elsewhere a packet must pass a router, which sends it to the target only if its next hop has
+the target's MAC address. So it needs one of the target's addresses, or one that NAT or a load balancer translates to these. That argument
+fails for a target to which routes, policies or mirrors divert packets. For such a target, all destinations are followed everywhere.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from pyovn.why.groups import EndSet
 
 
 def span_of(end: End, *, ipv6: bool) -> RangeSet:
-    """The addresses that an end stands for."""
+    """The addresses of an endpoint."""
     if end.key in (INTERNET.key, NEIGHBOR.key) and end.port is None:
         return (PUBLIC if end.key == INTERNET.key else ANY_ADDRESS)[ipv6]
     return _parsed(end.addresses or [end.key], ipv6=ipv6)
@@ -38,7 +38,7 @@ def _parsed(texts: Iterable[str], *, ipv6: bool) -> RangeSet:
 
 
 def is_whole(network: ReadNetwork, end: End) -> bool:
-    """Whether an end is a machine with all its addresses, and not just one of them."""
+    """Whether an endpoint is a VM with all of its addresses."""
     return end.port is not None and end == end_of(network, end.port)
 
 
@@ -52,7 +52,7 @@ def outward_ports(network: ReadNetwork) -> list[LogicalPort]:
 
 @remembered
 def children(network: ReadNetwork) -> dict[str, list[LogicalPort]]:
-    """By a port's name those that share its device: of containers, and of mirrors."""
+    """Maps a port's name to the container and mirror ports that share its device."""
     found: dict[str, list[LogicalPort]] = {}
     for row in network.southbound.where("Port_Binding", columns="logical_port parent_port"):
         for parent in as_list(row["parent_port"]):
@@ -61,7 +61,7 @@ def children(network: ReadNetwork) -> dict[str, list[LogicalPort]]:
 
 
 def ports_of(network: ReadNetwork, end: End) -> list[LogicalPort]:
-    """The ports at which packets arrive for an end."""
+    """The ports at which an endpoint receives packets."""
     if end.port is None:
         return [port for port in outward_ports(network) if port.kind in PHYSICAL or end.key != INTERNET.key]
     if end.port.kind == "virtual":
@@ -71,11 +71,11 @@ def ports_of(network: ReadNetwork, end: End) -> list[LogicalPort]:
 
 
 def addresses_of(network: ReadNetwork, port: LogicalPort, *, ipv6: bool) -> RangeSet:
-    """All addresses that the databases give the machine at a port; any, if they give it none."""
+    """All addresses that the databases list for a port. If they list none, any address."""
     listed = [*addresses_in(port.addresses), *allowed_by(port.security)]
     if not listed:
         return ANY_ADDRESS[ipv6]
-    # With host bits, an entry of port_security means only this host.
+    # A `port_security` entry with host bits allows only that address.
     own = [PortAddress(each.ip, each.ipv6, -1 if each.ip & ~each.mask else each.mask) for each in listed]
     return subnets([*own, *_virtual_addresses(network, port.datapath).get(port.name, ())], ipv6=ipv6)
 
@@ -91,7 +91,7 @@ def _virtual_addresses(network: ReadNetwork, switch: str) -> dict[str, list[Port
 
 @remembered
 def watch_of(network: ReadNetwork, targets: EndSet, ipv6: bool) -> Watch:
-    """What to look out for so that no packet of a family gets to these ends unseen."""
+    """The `Watch` that catches every packet of one family that reaches these endpoints."""
     ports = {port.name: port for end in targets for port in ports_of(network, end)}
     machines = [port for port in ports.values() if port.kind not in OUTWARD]
     owned = dict.fromkeys(ports, NOTHING) | {port.name: addresses_of(network, port, ipv6=ipv6) for port in machines}
@@ -111,12 +111,12 @@ def _union(sets: Iterable[RangeSet]) -> RangeSet:
 
 
 def _link_local(port: LogicalPort) -> RangeSet:
-    """The addresses that a machine makes of its MAC addresses."""
+    """The link-local addresses that a VM derives from its MAC addresses."""
     return exactly(map(link_local, {mac_in((entry,)) for entry in (*port.addresses, *port.security)} - {UNKNOWN_MAC}))
 
 
 def _by_mac(network: ReadNetwork, machines: list[LogicalPort], *, ipv6: bool) -> Iterator[RangeSet]:
-    """Further addresses for which routers use one of the machines' MAC addresses, or one that is flooded."""
+    """Further IP addresses that routers resolve to one of the VMs' MAC addresses, or to a multicast address."""
     macs = {mac_in((entry,)) for port in machines for entry in port.addresses}
     for switch in {port.datapath for port in machines}:
         yield subnets((own for port in network.ports(switch) for own in addresses_in(port.addresses) if own.mac in macs), ipv6=ipv6)
@@ -127,7 +127,7 @@ def _by_mac(network: ReadNetwork, machines: list[LogicalPort], *, ipv6: bool) ->
 
 @remembered
 def _next_hops(network: ReadNetwork, ipv6: bool) -> RangeSet:
-    """The addresses to which routers send packets for others. For those of the other family, any address stands."""
+    """The next hops of all routes, policies and DHCP relays. Any address, if some route has a next hop of the other family."""
     nb = network.northbound
     rows = [*nb.where("Logical_Router_Static_Route", columns="ip_prefix nexthop"), *network.southbound.where("Learned_Route")]
     if any((":" in row["ip_prefix"]) == ipv6 != (":" in row["nexthop"]) and parse_address(row["nexthop"]) for row in rows):
@@ -138,7 +138,7 @@ def _next_hops(network: ReadNetwork, ipv6: bool) -> RangeSet:
 
 
 def _diverts(network: ReadNetwork) -> bool:
-    """Whether there are rows that send packets to ports or addresses in ways that are not worked out here."""
+    """Whether the network has features that divert packets in ways that this module does not analyze."""
     nb = network.northbound
     is_template = any("^" in text for row in nb.where("Load_Balancer") for pair in row["vips"].items() for text in pair)
     return is_template or bool(_has_port_mirrors(network) or nb.where("Forwarding_Group") or nb.where("Network_Function"))
@@ -156,7 +156,7 @@ def _relays(network: ReadNetwork) -> frozenset[str]:
 
 @remembered
 def _translations(network: ReadNetwork, ipv6: bool) -> list[tuple[int, int]]:
-    """Each destination that NAT or a load balancer changes, with what it becomes."""
+    """Each destination that NAT or a load balancer translates, with the result."""
     texts = [(row["external_ip"], row["logical_ip"]) for row in network.northbound.among("NAT", "type", ("dnat", "dnat_and_snat"))]
     texts += [(vip, without_port(each)) for vip, lists in balanced(network).items() for each in ",".join(lists).split(",")]
     pairs = ((parse_address(outer), parse_address(inner)) for outer, inner in texts)
@@ -164,20 +164,20 @@ def _translations(network: ReadNetwork, ipv6: bool) -> list[tuple[int, int]]:
 
 
 def _leading_to(network: ReadNetwork, addresses: RangeSet, *, ipv6: bool) -> RangeSet:
-    """Some addresses, and all that are translated to them in any number of steps."""
+    """These addresses, and all that are translated to them in any number of steps."""
     while more := exactly(outer for outer, inner in _translations(network, ipv6) if addresses.has(inner)) - addresses:
         addresses |= more
     return addresses
 
 
 def _near(network: ReadNetwork, ports: Iterable[LogicalPort]) -> frozenset[str]:
-    """The switches of some ports, and those that are joined to them by ports or by a physical network."""
-    found = list({port.datapath for port in ports if port.kind in (*MACHINES, *OUTWARD, "mirror")})
-    seen = set(found)
-    for switch in found:
+    """The switches of some ports, and all switches in the same L2 domains."""
+    switches = list({port.datapath for port in ports if port.kind in (*MACHINES, *OUTWARD, "mirror")})
+    seen = set(switches)
+    for switch in switches:
         joined = {peer.datapath for peer in network.peers(switch) if not network.datapath(peer.datapath).is_router}
         joined |= {other for port in network.localnets(switch) for other in _on_segment(network, network.segment(port))}
-        found += joined - seen
+        switches += joined - seen
         seen |= joined
     return frozenset(seen)
 

@@ -1,4 +1,4 @@
-"""One packet that stands for many that arrive: the most ordinary one, what is unusual about it, and its way."""
+"""Chooses an example from a set of delivered packets: the most ordinary one. Also describes its unusual properties and its path."""
 
 from __future__ import annotations
 
@@ -25,9 +25,9 @@ from pyovn.why.depends import deciding_rows
 from pyovn.why.endpoints import INTERNET, End
 from pyovn.why.exposure import Arrival
 from pyovn.why.packet_trace import Leg, tables_passed
+from pyovn.why.path import hops
 from pyovn.why.question import PacketKind, Question
 from pyovn.why.result import Answer
-from pyovn.why.way import hops
 
 MAX_CANDIDATES = 200
 _PORTED = sum(1 << number for number in NAMES)
@@ -40,11 +40,11 @@ class Witness(NamedTuple):
     point: tuple[int, ...]
     """Its element in each dimension."""
     fields: list[int]
-    """Its headers as it is sent."""
+    """Its header fields as sent."""
 
     @property
     def port(self) -> LogicalPort:
-        """Where it comes in."""
+        """The port by which it enters."""
         port = self.arrival.attack.spoofers[self.point[SENDER]].member.port
         assert port is not None
         return port
@@ -57,7 +57,7 @@ class Witness(NamedTuple):
 
     @property
     def has_usual_source(self) -> bool:
-        """Whether it comes from the address that stands for its sender."""
+        """Whether its source is the sender's own address."""
         return self.addresses[0] == self.arrival.attack.spoofers[self.point[SENDER]].member.address.ip
 
     @property
@@ -91,7 +91,7 @@ class Witness(NamedTuple):
         return " && ".join(f"{field} == {value}" for field, value in words.items())
 
     def oddities(self) -> Iterator[str]:
-        """In what it differs from the packets of a well-behaved sender to the target's own address."""
+        """Describe how it differs from an ordinary packet to the target's own address."""
         fields, ipv6, (source, destination), kind = self.fields, self.arrival.packets.ipv6, self.addresses, self.kind
         sender, own = self.arrival.senders[self.point[SENDER]], self.arrival.attack.spoofers[self.point[SENDER]].member.address
         if text_of(source, ipv6=ipv6) not in sender.addresses or sender == INTERNET:
@@ -100,7 +100,7 @@ class Witness(NamedTuple):
             yield f"to {text_of(destination, ipv6=ipv6)}"
         icmp, target, hop = (fields[slot.TP_SRC], fields[slot.TP_DST]), self.arrival.target.port, fields[slot.ETH_DST]
         is_detour = target is not None and target.datapath == self.port.datapath and hop != mac_in(target.addresses)
-        found = {
+        properties = {
             f"from the MAC address {format_mac(fields[slot.ETH_SRC])}": fields[slot.ETH_SRC] != own.mac,
             f"to the MAC address {format_mac(hop)}": hop >> MULTICAST_BIT & 1 or is_detour,
             f"from port {kind.source_port}": kind.number in NAMES and not CLIENT_PORTS >> kind.source_port & 1,
@@ -115,10 +115,10 @@ class Witness(NamedTuple):
             "in fragments": fields[slot.NW_FRAG],
             "invalid for connection tracking": 1 << self.point[headers.VALIDITY] == headers.INVALID,
         }
-        yield from (words for words, holds in found.items() if holds)
+        yield from (words for words, holds in properties.items() if holds)
 
     def answer(self) -> Answer:
-        """Follow the packet alone, and say how it arrives."""
+        """Trace this packet alone, and explain how it arrives."""
         attack, sender, target = self.arrival.attack, self.arrival.senders[self.point[SENDER]], self.arrival.target
         network, outport = attack.network, self.arrival.packets.fields[OUTPORT]
         box = tuple(exactly([at]) if isinstance(each, RangeSet) else 1 << at for at, each in zip(self.point, self.arrival.packets.boxes[0]))
@@ -169,7 +169,7 @@ def best_witness(found: Sequence[Arrival]) -> Witness:
 
 
 class Exposed:
-    """Arrivals as `pyovn.why.listing` lists them: who, to whom, which protocols and ports."""
+    """Adapts arrivals to the `Part` protocol of `listing.py`."""
 
     def __init__(self, network: ReadNetwork, found: Sequence[Arrival]) -> None:
         self._number, self._found = network.end_number, found
@@ -190,7 +190,7 @@ class Exposed:
             yield *pair, others, NO_PORT, NO_PORT
 
     def witness(self, sender: int, target: int, probe: PacketKind) -> tuple[End, End, str, str] | None:
-        """A packet between two of the ends: these, its microflow, and what is unusual about it."""
+        """An example packet between two endpoints: the endpoints, its microflow, and its unusual properties."""
         start, goal, theirs = self.senders[sender], self.targets[target], []
         for each in (each for each in self._found if each.target == goal):
             elements = sum(1 << element for element in members(spread(each.packets.boxes, SENDER)) if each.senders[element] == start)

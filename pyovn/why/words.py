@@ -1,4 +1,4 @@
-"""Commands and names as people type and read them."""
+"""Formats commands, names and lists for the output."""
 
 from __future__ import annotations
 
@@ -20,12 +20,11 @@ def command(*words: object) -> str:
 
 
 def nbctl(*words: object) -> str:
-    """An ovn-nbctl command line."""
     return command("ovn-nbctl", *words)
 
 
 def is_complete(remedy: Sequence[str]) -> bool:
-    """Whether a remedy changes the northbound database, and has no word in capitals that the reader has to fill in."""
+    """Whether a remedy is one northbound command without a placeholder in capitals."""
     return len(remedy) == 1 and remedy[0].startswith("ovn-nbctl ") and "--wait" not in remedy[0] and not _BLANK.search(remedy[0])
 
 
@@ -35,17 +34,16 @@ def set_port(name: str, column: str, value: str) -> str:
 
 
 def atom(text: str) -> str:
-    """A string as a value for `set` and `add`."""
+    """Quote a string as a value for `set` and `add`."""
     return text if re.fullmatch(r"[\w.-]+", text) else json.dumps(text, ensure_ascii=False)
 
 
 def vsctl(*words: object) -> str:
-    """An ovs-vsctl command line, for the host that the cause names."""
     return command("ovs-vsctl", *words)
 
 
 def called(datapath: Datapath) -> str:
-    """What people call a switch or router."""
+    """The display name of a switch or router."""
     return datapath.friendly or datapath.name
 
 
@@ -56,19 +54,19 @@ def pod_name(port: str, ids: Mapping[str, str]) -> str:
 
 
 def machine_names(port: str, ids: Mapping[str, str], options: Mapping[str, str]) -> list[str]:
-    """The names of a port's VM: those that cloud systems note, and the one that DHCP gives it."""
+    """The names of a port's VM: those in `external_ids`, and its DHCP hostname."""
     pairs = (*ids.items(), ("hostname", SwitchPortOptions.hostname(options)))
     noted = (value for key, value in pairs if key.endswith(("name", "pod", "vm")) and not key.endswith("network_name") and value != "true")
     return list(dict.fromkeys(filter(None, (*noted, pod_name(port, ids)))))
 
 
 def place(datapath: Datapath) -> str:
-    """`switch web`."""
+    """The kind and name of a datapath, such as `switch web`."""
     return f"{'router' if datapath.is_router else 'switch'} {called(datapath)}"
 
 
 def on_host(command: str, host: str) -> str:
-    """A command with the host to type it on, which a shell ignores."""
+    """Append a shell comment that names the host on which to run a command."""
     return f"{command}  # on {host}"
 
 
@@ -78,12 +76,12 @@ def some_of(names: Sequence[str], limit: int = 8) -> str:
 
 
 def counted(number: int, noun: str) -> str:
-    """`1 pair`, `2 pairs`."""
+    """A number with a noun, such as `1 pair` or `2 pairs`."""
     return f"{number:,} {noun}{'' if number == 1 else 's'}"
 
 
 def nearest(text: str, names: Iterable[str], likeness: float) -> list[str]:
-    """Up to three names that are spelt nearly like a text, the nearest first."""
+    """Up to three names that are similar to a text, the closest first."""
     from difflib import get_close_matches
 
     spellings = {name.lower(): name for name in sorted(names)}

@@ -126,7 +126,12 @@ def test_a_virtual_port_that_is_released_has_no_parent_any_more() -> None:
     db = host()
     port(db, type="virtual", virtual_parent="parent", chassis=OURS, up=True)
     (binding,) = db.items(UNBOUND)
-    assert binding_operation(binding, db.get(sb.PortBinding, PORT)).row == {"chassis": None, "encap": None, "up": False, "virtual_parent": None}
+    assert binding_operation(binding, db.get(sb.PortBinding, PORT)).row == {
+        "chassis": None,
+        "encap": None,
+        "up": False,
+        "virtual_parent": None,
+    }
 
 
 def test_what_is_no_longer_here_is_released() -> None:

@@ -1,5 +1,5 @@
-"""Why a packet does not arrive: from its trace to the row that decides, and the command that would change it.
+"""Explains why a packet does not arrive: finds the responsible row from its trace, and a command that would fix it.
 
-`ordered.py` lists the causes in the order in which a packet meets them. `dropped.py` goes from the stage that dropped it to the module that
-knows that stage's rows. The others have the causes of one topic each.
+`ordered.py` lists the causes in the order in which a packet meets them. `dropped.py` dispatches on the stage that dropped the packet. Each
+other module covers one topic. If no row can be identified, the cause names the logical flow.
 """

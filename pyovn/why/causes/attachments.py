@@ -1,4 +1,4 @@
-"""Links that are missing or broken: of a switch to its router or physical network, and between routers."""
+"""Causes in missing or broken links: from a switch to its router or physical network, and between routers."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pyovn.schemas.nb_settings import SwitchPortOptions
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.trace.network import Datapath, LogicalPort, as_list
 from pyovn.trace.network import Row as Columns
-from pyovn.why.causes.machines import absent
+from pyovn.why.causes.machines import port_faults
 from pyovn.why.endpoints import ips_of
 from pyovn.why.packet_trace import Leg
 from pyovn.why.question import Question
@@ -21,17 +21,19 @@ from pyovn.why.words import atom, called, nbctl, nearest, set_port
 
 
 def subnet_of(address: str) -> IPv4Network | IPv6Network:
-    """The likely network of an address whose prefix length nobody tells."""
+    """The likely subnet of an address whose prefix length is unknown."""
     return ip_network(f"{address}/{64 if ':' in address else 24}", strict=False)
 
 
 def _faulty(question: Question, switch: Datapath, option: str) -> Cause | None:
-    """What is wrong with the ports of a switch that have an option."""
-    return next((cause for port in question.network.ports(switch.uuid) if option in port.options for cause in absent(question, port)), None)
+    """The first fault of a switch's ports that have this option."""
+    return next(
+        (cause for port in question.network.ports(switch.uuid) if option in port.options for cause in port_faults(question, port)), None
+    )
 
 
 def cut_off(question: Question, leg: Leg) -> Cause | None:
-    """A receiver to which no route can lead, because its network has no router."""
+    """The cause if the receiver's subnet has no router, so that no route can lead to it."""
     port, address = question.receiver(leg), leg.seen_destination
     if port is None or any(ip_address(address) in own.network for _, own in question.routers(question.network.datapath(port.datapath))):
         return None
@@ -39,7 +41,7 @@ def cut_off(question: Question, leg: Leg) -> Cause | None:
 
 
 def unattached(question: Question, leg: Leg, port: LogicalPort) -> Cause | None:
-    """A router's port that leads nowhere."""
+    """The cause if a router port has no peer."""
     network, peer = question.network, question.network.peer(port)
     row = question.northbound.named("Logical_Router_Port", port.name)
     if row is None or (peer is not None and network.peer(peer) is port):
@@ -57,7 +59,7 @@ def unattached(question: Question, leg: Leg, port: LogicalPort) -> Cause | None:
 
 
 def without_router(question: Question, port: LogicalPort, address: str) -> Cause:
-    """Why a port has no router, by what is there of one."""
+    """Explain which part of the link between a port's switch and a router is missing."""
     switch = question.network.datapath(port.datapath)
     name = called(switch)
     subnet, taken = subnet_of(address), {ip for each in question.network.ports(switch.uuid) for ip in ips_of(each)}
@@ -69,7 +71,7 @@ def without_router(question: Question, port: LogicalPort, address: str) -> Cause
         row = question.northbound.named("Logical_Router_Port", peer) if peer else None
         if row is None:
             return _dangling(question, side, peer)
-        found = silent_router(question, row)
+        found = disabled_router(question, row)
         if found is not None:
             return found
         networks = as_list(row["networks"])
@@ -91,26 +93,26 @@ def without_router(question: Question, port: LogicalPort, address: str) -> Cause
 
 
 def _sides(question: Question, port: LogicalPort) -> Iterator[Columns]:
-    """The ports for routers on a port's switch."""
+    """The ports of type `router` on a port's switch."""
     names = {each.name for each in question.network.ports(port.datapath)}
     return (each for each in question.northbound.where("Logical_Switch_Port", "type", "router") if each["name"] in names)
 
 
 def _free_ports(question: Question) -> list[Columns]:
-    """Router ports that no switch names."""
+    """The router ports that are not attached to anything."""
     sides = question.northbound.where("Logical_Switch_Port", "type", "router")
     taken = {SwitchPortOptions.router_port(row["options"]) for row in sides}
     return [row for row in question.northbound.where("Logical_Router_Port") if row["name"] not in taken and not as_list(row["peer"])]
 
 
 def _free_port(question: Question, address: str) -> Columns | None:
-    """The router port that a machine's network lacks."""
+    """An unattached router port whose subnet contains the address."""
     ports = _free_ports(question)
     return next((row for row in ports for text in as_list(row["networks"]) if is_within(address, text)), None)
 
 
 def _dangling(question: Question, side: Columns, peer: str) -> Cause:
-    """A port for a router that names none."""
+    """The cause for a port of type `router` whose `router-port` is missing or does not exist."""
     free = [row["name"] for row in _free_ports(question)]
     near = (nearest(peer, free, 0.5) or free or ["ROUTERPORT"])[0]
     fact = f"{side['name']} should lead to a router, but there is no router port {peer}" if peer else f"{side['name']} names no router port"
@@ -119,7 +121,7 @@ def _dangling(question: Question, side: Columns, peer: str) -> Cause:
 
 
 def _router_beyond(question: Question) -> str:
-    """The name of the router that the other machine's network has."""
+    """The name of the other endpoint's router, or else of any router."""
     for port in (question.goal.port, question.start.port):
         for side, _ in question.routers(question.network.datapath(port.datapath)) if port else ():
             return question.record(question.network.datapath(side.datapath))
@@ -127,8 +129,8 @@ def _router_beyond(question: Question) -> str:
     return str(row["name"]) if row else ""
 
 
-def silent_router(question: Question, port: Columns) -> Cause | None:
-    """A router, or its port, that is disabled."""
+def disabled_router(question: Question, port: Columns) -> Cause | None:
+    """The cause if a router port or its router is disabled."""
     router = question.northbound.one("Logical_Router", "ports", port["_uuid"])
     if router is not None and only(router["enabled"]) is False:
         remedy = nbctl("set", "Logical_Router", router["name"], "enabled=true")
@@ -141,17 +143,17 @@ def silent_router(question: Question, port: Columns) -> Cause | None:
 
 
 def lacks_localnet(question: Question, switch: Datapath) -> bool:
-    """Whether a switch is meant to lead outside and does not: its localnet port is of no use, or it has nothing but gateways."""
+    """Whether a switch seems meant to reach a physical network but cannot: its localnet port is unusable, or it has only gateway ports."""
     ports = question.network.localnets(switch.uuid)
     if ports:
-        return not any("unknown" in port.addresses and not any(absent(question, port)) for port in ports)
+        return not any("unknown" in port.addresses and not any(port_faults(question, port)) for port in ports)
     others = [port for port in question.network.ports(switch.uuid) if port.kind not in ("localport", "chassisredirect")]
     are_gateways = all((peer := question.network.peer(port)) and PortOptions.chassis_redirect_port in peer.options for port in others)
     return not switch.is_router and (len(others) == 1 or are_gateways)
 
 
 def without_localnet(question: Question, switch: Datapath) -> Cause:
-    """A switch that should lead outside."""
+    """Explain why a switch does not reach a physical network."""
     if found := _faulty(question, switch, SwitchPortOptions.network_name):
         return found
     for port in question.network.localnets(switch.uuid):

@@ -1,4 +1,4 @@
-"""Load balancers that do not get a packet to a backend."""
+"""Causes in load balancers that do not deliver a packet to a backend."""
 
 from __future__ import annotations
 
@@ -15,14 +15,14 @@ from pyovn.trace.network import Row as Columns
 from pyovn.why.causes.outside import by_nat, without_gateway
 from pyovn.why.causes.permissions import by_stateless
 from pyovn.why.endpoints import free_address, owners, plain_address
-from pyovn.why.packet_trace import Leg, Passed
+from pyovn.why.packet_trace import Leg, TraceStep
 from pyovn.why.question import Question
 from pyovn.why.result import Cause, Row
 from pyovn.why.stages import REFUSING
 from pyovn.why.words import atom, called, nbctl, place
 
 STAGES = (Stage.LS_IN_LB, Stage.LR_IN_DNAT)
-"""Where backends are chosen."""
+"""The stages that choose backends."""
 
 
 def used(question: Question, leg: Leg) -> Columns | None:
@@ -32,13 +32,13 @@ def used(question: Question, leg: Leg) -> Columns | None:
 
 
 def _name(question: Question, row: Columns) -> str:
-    """A load balancer's name, or its uuid if that is not its alone."""
+    """A load balancer's name, or its UUID if the name is not unique."""
     is_unique = row["name"] and len(question.northbound.where("Load_Balancer", "name", row["name"], columns="")) == 1
     return str(row["name" if is_unique else "_uuid"])
 
 
-def without_backend(question: Question, leg: Leg, last: Passed) -> Cause:
-    """A VIP whose backends are missing, or all offline."""
+def without_backend(question: Question, leg: Leg, last: TraceStep) -> Cause:
+    """The cause for a VIP whose backends are missing or all offline."""
     row = question.northbound.hinted("Load_Balancer", last.hint)
     if row is None:
         return Cause(f"a load balancer rejects it: {last.match}")
@@ -53,7 +53,7 @@ def without_backend(question: Question, leg: Leg, last: Passed) -> Cause:
 
 
 def _unprobed(question: Question, decided: Row, backends: str, fact: str) -> Iterator[Cause]:
-    """Backends whose answers to probes go elsewhere, because the probes' source is not a free address of their subnet."""
+    """Causes for health checks whose source is not a free address of the backend's subnet, so that the replies go elsewhere."""
     network, addresses = question.network, set(map(without_port, backends.split(",")))
     (rows,) = question.northbound.fetch("Load_Balancer", [["_uuid", "==", ["uuid", decided.uuid]]], ("_uuid", "ip_port_mappings"))
     for key, mapping in (each for row in rows for each in row["ip_port_mappings"].items() if without_port(each[0]) in addresses):
@@ -64,15 +64,15 @@ def _unprobed(question: Question, decided: Row, backends: str, fact: str) -> Ite
         is_taken = any(each.datapath == port.datapath for each in owners(network, str(source)))
         if is_taken or (subnets and not any(own.covers(source) for own in subnets)):
             setting = f"ip_port_mappings:{atom(key)}={atom(f'{port.name}:{free_address(network, port)}')}"
-            told, row = (
+            sentence, row = (
                 f"{fact}; the probes' source {source} is not a free address in the subnet",
                 replace(decided, column="ip_port_mappings"),
             )
-            yield Cause(told, row, (nbctl("set", "Load_Balancer", decided.name, setting),))
+            yield Cause(sentence, row, (nbctl("set", "Load_Balancer", decided.name, setting),))
 
 
-def nowhere_balanced(question: Question, leg: Leg, address: str) -> Cause | None:
-    """A backend that is not there."""
+def missing_backend(question: Question, leg: Leg, address: str) -> Cause | None:
+    """The cause if no port has the address of the chosen backend."""
     row = used(question, leg)
     if row is None:
         return None
@@ -87,20 +87,20 @@ def nowhere_balanced(question: Question, leg: Leg, address: str) -> Cause | None
 
 
 def _vips(question: Question, row: Columns) -> dict[str, str]:
-    """The VIPs of a load balancer that have the address which is asked for."""
+    """The VIPs of a load balancer that have the question's destination address."""
     address = question.goal.addresses[0]
     return {vip: backends for vip, backends in vips_of(question.network, row) if without_port(vip) == address}
 
 
 def bypassed(question: Question, leg: Leg) -> Iterator[Cause]:
-    """The address of a load balancer that the packet did not meet."""
+    """Causes for a packet that was sent to a VIP but not load balanced."""
     if question.goal.port is not None or leg.is_understood or used(question, leg) is not None:
         return
     if leg.seen_destination != leg.destination if leg.resolved else leg.next_hop != leg.destination:
-        # NAT has the address, too; or the packet did not get to a router.
+        # A NAT rule has the same address, or the packet did not reach a router.
         return
     if not leg.departed and leg.tables and leg.tables[-1].stage in REFUSING:
-        # It was refused before it could meet one.
+        # The packet was dropped before the load balancing stage.
         return
     traffic, address = question.traffic, question.goal.addresses[0]
     rows = [row for row in question.northbound.where("Load_Balancer") if _vips(question, row)]
@@ -122,19 +122,20 @@ def _protocol(row: Columns) -> str:
 
 
 def _services(question: Question, row: Columns) -> set[str]:
-    """The traffic that a load balancer takes for the address which is asked for."""
+    """The services that a load balancer has on the question's destination address."""
     return {"all" if plain_address(vip) else f"{_protocol(row)}/{vip.rpartition(':')[2]}" for vip in _vips(question, row)}
 
 
 def _home(question: Question, leg: Leg) -> Datapath:
-    """Where a load balancer has to be for a packet: on its first switch. Only routers answer ARP for a VIP, and serve the outside."""
+    """The datapath that must have the load balancer: the packet's first switch, or a router for external senders and for VIPs that need
+    ARP."""
     switch = question.network.datapath(leg.port.datapath)
     routers = question.routers(switch) if leg.port.kind in PHYSICAL or not leg.resolved else []
     return question.network.datapath(routers[0][0].datapath) if routers else switch
 
 
 def _attached(question: Question, home: Datapath, row: Columns, fact: str) -> Cause | None:
-    """A switch or router that lacks a load balancer; None if it has it."""
+    """The cause if a load balancer is not attached to a switch or router."""
     table, command = ("Logical_Router", "lr-lb-add") if home.is_router else ("Logical_Switch", "ls-lb-add")
     holders = question.northbound.where(table, "_uuid", home.northbound, columns="load_balancer")
     if any(row["_uuid"] in as_list(each["load_balancer"]) for each in holders):
@@ -144,42 +145,43 @@ def _attached(question: Question, home: Datapath, row: Columns, fact: str) -> Ca
 
 
 def _unmet(question: Question, leg: Leg, row: Columns) -> Cause:
-    """Why a load balancer for just this traffic did not get it."""
+    """Explain why a load balancer with a matching VIP did not handle the packet."""
     name, home = _name(question, row), _home(question, leg)
     fact, decided = f"{leg.destination} is load balancer {name}", Row("Load_Balancer", name, "vips", row["_uuid"])
     unanswered = Cause(f"{fact}, but it is in the sender's own subnet, where no router answers ARP for it", decided)
     if not leg.resolved and not home.is_router:
         return unanswered
-    found = _attached(question, home, row, f"{fact}, which {place(home)} does not have")
-    found = found or by_stateless(question, home, f"{fact}, which the packet does not reach")
-    if found is None and leg.port.kind in PHYSICAL:
-        found = without_gateway(question, home.uuid, leg.port.datapath, f"{fact}: {called(home)} has it")
-    return found or (Cause(f"{fact}, which {place(home)} does not apply to it", decided) if leg.resolved else unanswered)
+    cause = _attached(question, home, row, f"{fact}, which {place(home)} does not have")
+    cause = cause or by_stateless(question, home, f"{fact}, which the packet does not reach")
+    if cause is None and leg.port.kind in PHYSICAL:
+        cause = without_gateway(question, home.uuid, leg.port.datapath, f"{fact}: {called(home)} has it")
+    return cause or (Cause(f"{fact}, which {place(home)} does not apply to it", decided) if leg.resolved else unanswered)
 
 
-def misunderstood(question: Question, back: Leg) -> Iterator[Cause]:
-    """A reply that comes from the backend, and not from the address that was asked, because it did not pass the load balancer again."""
+def wrong_reply_source(question: Question, back: Leg) -> Iterator[Cause]:
+    """Causes for a reply whose source is not the requested address, because it bypassed the load balancer or NAT rule."""
     if back.is_understood or question.there is None:
         return
     row, switch = used(question, question.there), question.network.datapath(question.there.port.datapath)
     fact = f"the reply comes from {back.seen_source}, not from {question.there.destination}, to which the request was sent"
-    found = None
+    cause = None
     if row is not None:
         name = _name(question, row)
         fact = f"{fact}: it bypasses load balancer {name}"
-        found = None if question.there.port.kind in PHYSICAL else _attached(question, switch, row, fact)
-        found = found or by_stateless(question, switch, fact) or Cause(fact, Row("Load_Balancer", name, "vips", row["_uuid"]))
-    yield found or by_nat(question, question.there, fact)
+        cause = None if question.there.port.kind in PHYSICAL else _attached(question, switch, row, fact)
+        cause = cause or by_stateless(question, switch, fact) or Cause(fact, Row("Load_Balancer", name, "vips", row["_uuid"]))
+    yield cause or by_nat(question, question.there, fact)
 
 
 def hairpin(question: Question, there: Leg) -> Cause:
-    """A packet that a router has sent back to its sender. Only a switch's load balancer gives it another source."""
+    """The cause for a packet that a router has sent back to its sender. Only a switch's load balancer rewrites the source of such
+    packets."""
     row, fact = used(question, there), f"it returns to its sender with the sender's own address {there.seen_source}"
     return (row and _attached(question, question.network.datapath(there.port.datapath), row, fact)) or by_nat(question, there, fact)
 
 
 def _more(question: Question, leg: Leg, row: Columns) -> str:
-    """The command that balances the traffic that is asked about, too."""
+    """The command that adds the question's traffic to a load balancer."""
     address, traffic = question.goal.addresses[0], question.traffic
     vip = f"[{address}]:{traffic.port}" if ":" in address else f"{address}:{traffic.port}"
     known = next(iter(_vips(question, row).values())).split(",")

@@ -1,4 +1,4 @@
-"""Why a packet ended where it did: from the last table that had it to the northbound row behind it."""
+"""Maps the last table of a lost packet to the responsible northbound row."""
 
 from __future__ import annotations
 
@@ -13,23 +13,23 @@ from pyovn.why.causes.neighbors import closed_port, no_router, unanswered, unkno
 from pyovn.why.causes.permissions import by_acl, by_port_security
 from pyovn.why.causes.routes import by_policy, looping, strayed, unresolved, unrouted
 from pyovn.why.endpoints import ips_of
-from pyovn.why.packet_trace import Leg, Passed
+from pyovn.why.packet_trace import Leg, TraceStep
 from pyovn.why.question import Question
 from pyovn.why.result import Cause, Row
 from pyovn.why.stages import ACL_ACTION, ACL_EVAL, PORT_SECURITY, REFUSING
 from pyovn.why.words import place
 
 
-def _by_switch(question: Question, leg: Leg, last: Passed) -> Cause:
-    """A switch drops packets to a disabled port."""
+def _by_switch(question: Question, leg: Leg, last: TraceStep) -> Cause:
+    """The cause for a drop in the L2 look-up, which happens for a disabled port."""
     row = question.northbound.hinted("Logical_Switch_Port", last.hint)
     port = question.network.port(row["name"]) if row else None
     found = next(disabled(question, port, row), None) if port and row else None
     return found or _unexplained(last)
 
 
-def _for_router(question: Question, leg: Leg, last: Passed) -> Cause:
-    """A router serves nothing itself."""
+def _for_router(question: Question, leg: Leg, last: TraceStep) -> Cause:
+    """The cause for a packet to the router's own address, on which no service runs."""
     port = next((port for port in question.network.ports(last.datapath.uuid) if leg.destination in ips_of(port)), None)
     if port is None or leg is question.back:
         return _unexplained(last)
@@ -37,7 +37,7 @@ def _for_router(question: Question, leg: Leg, last: Passed) -> Cause:
     return Cause(f"{leg.destination} is {place(last.datapath)} itself, which answers only ping", row)
 
 
-STAGES: dict[Stage | None, Callable[[Question, Leg, Passed], Cause]] = {
+STAGES: dict[Stage | None, Callable[[Question, Leg, TraceStep], Cause]] = {
     **dict.fromkeys(PORT_SECURITY, by_port_security),
     **dict.fromkeys((*ACL_EVAL, *ACL_ACTION), by_acl),
     Stage.LS_IN_LB: without_backend,
@@ -52,11 +52,11 @@ STAGES: dict[Stage | None, Callable[[Question, Leg, Passed], Cause]] = {
     Stage.LR_IN_POLICY: by_policy,
     Stage.LR_OUT_DELIVERY: closed_port,
 }
-"""For the stages that drop packets, who finds the row that wants it."""
+"""Maps each dropping stage to the function that finds the responsible row."""
 
 
 def dropped(question: Question, leg: Leg) -> Cause:
-    """The row behind the last table that had a packet, or the request for its next hop."""
+    """The cause for a packet that did not arrive, or whose next hop did not answer."""
     last = leg.tables[-1] if leg.tables else None
     if not leg.next_hop:
         return no_router(question, leg)
@@ -73,8 +73,8 @@ def dropped(question: Question, leg: Leg) -> Cause:
     return unanswered(question, leg) if last is None or not leg.resolved else _unexplained(last)
 
 
-def _unexplained(last: Passed) -> Cause:
-    """The logical flow itself, where no row is known that wants it."""
+def _unexplained(last: TraceStep) -> Cause:
+    """The fallback cause, which names the logical flow."""
     if not last.uuid:
         return Cause(f"{place(last.datapath)} has no flow for it")
     reason = f"{last.description} ({last.match})" if last.description else last.match

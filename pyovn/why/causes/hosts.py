@@ -1,4 +1,4 @@
-"""What hosts must have for a way to work: a gateway's host, a bridge to the physical network, tunnels."""
+"""Causes on hosts: a missing gateway chassis, bridge mapping or tunnel."""
 
 from __future__ import annotations
 
@@ -15,25 +15,25 @@ from pyovn.schemas.vswitch_settings import InterfaceIds, InterfaceOptions
 from pyovn.trace.network import LogicalPort, as_list
 from pyovn.trace.network import Row as Columns
 from pyovn.why.endpoints import owners
-from pyovn.why.packet_trace import Leg, Passed
+from pyovn.why.packet_trace import Leg, TraceStep
+from pyovn.why.path import host_name
 from pyovn.why.question import Question
 from pyovn.why.result import Cause, Row
-from pyovn.why.way import host_name
 from pyovn.why.words import atom, called, nbctl, on_host, set_port, some_of, vsctl
 
 
-def on_way(question: Question, leg: Leg) -> Iterator[Cause]:
-    """What a packet's way asks of hosts and does not get."""
+def host_faults(question: Question, leg: Leg) -> Iterator[Cause]:
+    """The host faults on a packet's path."""
     if question.on_hosts:
         yield from _gateways(question, leg)
         yield from _physical(question, leg)
-        told = tunnels(question, question.there) if question.there and leg is question.back else []
+        checked = tunnels(question, question.there) if question.there and leg is question.back else []
         for near, far in tunnels(question, leg):
-            yield from () if (far, near) in told else _tunnel(question, near, far)
+            yield from () if (far, near) in checked else _tunnel(question, near, far)
 
 
 def _gateways(question: Question, leg: Leg) -> Iterator[Cause]:
-    """Gateways, and ports with an external address, that no host has."""
+    """Causes for gateway ports and distributed floating IPs that are not bound to a host."""
     network = question.network
     takers = [network.port(name) for table in leg.tables if table.packet[HOST] == ANY_HOST for name in RESIDENT.findall(table.match)]
     for port in dict.fromkeys((*takers, *(network.port_at(table.packet[OUTPORT]) for table in leg.tables))):
@@ -75,7 +75,7 @@ def _but(hosts: list[str], wanted: list[str]) -> str:
     return f"but the hosts are {some_of(hosts)}" if set(hosts).isdisjoint(wanted) else "whose ovn-controller has not claimed it"
 
 
-def _enters_from_localnet(question: Question, before: Passed, after: Passed) -> bool:
+def _enters_from_localnet(question: Question, before: TraceStep, after: TraceStep) -> bool:
     """Whether a packet has crossed a physical network between two tables."""
     port = question.network.port_at(after.packet[INPORT])
     is_same_pass = before.is_ingress and before.datapath == after.datapath
@@ -83,7 +83,7 @@ def _enters_from_localnet(question: Question, before: Passed, after: Passed) -> 
 
 
 def tunnels(question: Question, leg: Leg) -> list[tuple[int, int]]:
-    """The hosts between which a packet is in a tunnel."""
+    """The pairs of hosts between which a packet crosses a tunnel."""
     moves = ((one, other) for one, other in pairwise(leg.tables) if one.host and other.host and one.host != other.host)
     return [(one.host, other.host) for one, other in moves if not _enters_from_localnet(question, one, other)]
 
@@ -98,7 +98,7 @@ def _crossings(question: Question, leg: Leg) -> Iterator[tuple[int, list[Logical
 
 
 def _physical(question: Question, leg: Leg) -> Iterator[Cause]:
-    """A physical network that a host on the way does not map to a bridge."""
+    """Causes for hosts on the path that lack a bridge mapping."""
     first = next((table.host for table in leg.tables if table.host), ANY_HOST)
     needed = [(first, [leg.port])] if leg.port.kind == "localnet" else []
     needed += _crossings(question, leg)
@@ -109,14 +109,14 @@ def _physical(question: Question, leg: Leg) -> Iterator[Cause]:
 
 
 def _has_bridge(question: Question, host: int, port: LogicalPort) -> bool:
-    """The reference's agent does not report a missing bridge, but this host's bridges have an interface each."""
+    """Whether a host has its mapped bridge. Upstream's ovn-controller does not report a missing one, so check the local interfaces too."""
     bridge = bridge_mappings(question.network.chassis(host)).get(PortOptions.network_name(port.options))
     is_missing = _is_here(question, host) and all(row["name"] != bridge for row in question.interfaces)
     return is_mapped(question.network, host, port) and not is_missing
 
 
 def _is_here(question: Question, host: int) -> bool:
-    """Whether the question is asked on a host, which is recognized by the interface of one of the two machines."""
+    """Whether the command runs on this host, as shown by the interface of either endpoint."""
     plugged, ports = {InterfaceIds.iface_id(row["external_ids"]) for row in question.interfaces}, (question.start.port, question.goal.port)
     return any(port.chassis and port.name in plugged and question.network.host_of(port) == host for port in filter(None, ports))
 
@@ -129,7 +129,7 @@ def _unmapped(question: Question, port: LogicalPort, host: str, mapped: dict[str
     fact = f"{host} maps no bridge to the physical network {network or '(none is named)'} of {port.name}"
     bridge = next((each[network] for each in map(bridge_mappings, question.southbound.where("Chassis")) if network in each), "")
     if not bridge and len(mapped) == 1:
-        # The hosts agree on another name.
+        # The host maps exactly one network, so the port's name for it is probably wrong.
         (name,) = mapped
         remedy = set_port(port.name, "options:network_name", name)
         return Cause(f"{fact}, only to {name}", Row("Logical_Switch_Port", port.name, "options"), (remedy,))
@@ -152,7 +152,7 @@ def own_tunnel(question: Question, near: int, far: int) -> Columns | None:
 
 
 def _tunnel(question: Question, near: int, far: int) -> Iterator[Cause]:
-    """Two hosts between which there is no tunnel, or one that carries nothing."""
+    """Causes for a tunnel that is missing or down."""
     network = question.network
     first, second = network.chassis(near), network.chassis(far)
     if first is None or second is None:
@@ -160,13 +160,13 @@ def _tunnel(question: Question, near: int, far: int) -> Iterator[Cause]:
     names = host_name(question, near), host_name(question, far)
     kinds = [sorted(network.tunnel_types(row)) for row in (first, second)]
     if set(kinds[0]).isdisjoint(kinds[1]):
-        told = " and ".join(f"{name} has {'/'.join(kind)}" for name, kind in zip(names, kinds))
+        details = " and ".join(f"{name} has {'/'.join(kind)}" for name, kind in zip(names, kinds))
         remedy = _setting(names[1], "ovn-encap-type", ",".join(kinds[0]))
-        yield Cause(f"no tunnel between {names[0]} and {names[1]}: {told}", Row("Chassis", names[1], "encaps"), (remedy,))
+        yield Cause(f"no tunnel between {names[0]} and {names[1]}: {details}", Row("Chassis", names[1], "encaps"), (remedy,))
     if not share_zone(first, second):
         zones = [as_list(row["transport_zones"]) for row in (first, second)]
-        told = " and ".join(f"{name} is in {'/'.join(zone) or 'none'}" for name, zone in zip(names, zones))
-        fact = f"no tunnel between {names[0]} and {names[1]}: they have no transport zone in common ({told})"
+        details = " and ".join(f"{name} is in {'/'.join(zone) or 'none'}" for name, zone in zip(names, zones))
+        fact = f"no tunnel between {names[0]} and {names[1]}: they have no transport zone in common ({details})"
         yield Cause(fact, Row("Chassis", names[1], "transport_zones"), (_setting(names[1], "ovn-transport-zones", ",".join(zones[0])),))
     endpoints = [sorted({each["ip"] for each in network.encapsulations(row)}) for row in (first, second)]
     for name, other, ips, other_ips in zip(names, names[::-1], endpoints, endpoints[::-1]):

@@ -1,4 +1,4 @@
-"""What keeps a machine out of the network whatever it sends: no logical flow tells these facts."""
+"""Causes that disconnect a VM for all traffic, and that the logical flows do not show."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ from pyovn.why.words import atom, called, nbctl, nearest, on_host, set_port, som
 REQUESTED = SwitchPortOptions.requested_chassis
 
 
-def absent(question: Question, port: LogicalPort | None) -> Iterator[Cause]:
-    """Why the machine at a port takes no part."""
+def port_faults(question: Question, port: LogicalPort | None) -> Iterator[Cause]:
+    """The faults of the port itself."""
     row = question.northbound.named("Logical_Switch_Port", port.name) if port else None
     if port is not None and row is not None:
         for check in CHECKS:
@@ -33,56 +33,55 @@ def _of(row: Columns, column: str) -> Row:
 
 
 def disabled(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
-    """`enabled=false`."""
     if only(row["enabled"]) is False:
         yield Cause(f"{port.name} is disabled", _of(row, "enabled"), (nbctl("lsp-set-enabled", port.name, "enabled"),))
 
 
-def nameless(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
-    """No addresses: neither its switch nor routers know where it is."""
-    told = ", ".join(as_list(row["addresses"]))
+def no_addresses(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
+    """The port has no addresses, so its switch cannot deliver to it."""
+    listed = ", ".join(as_list(row["addresses"]))
     if port.kind or "unknown" in port.addresses or parse_address_lists(port.addresses):
         return
-    if "dynamic" in told:
+    if "dynamic" in listed:
         switch = question.network.datapath(port.datapath)
         subnet = next((str(own.network) for _, own in question.routers(switch) if own.version == 4), "SUBNET")
         fact = f"{port.name} was assigned no dynamic address: switch {called(switch)} has no other_config:subnet, or it is full"
         remedy = nbctl("set", "Logical_Switch", question.record(switch), f"other_config:subnet={subnet}")
         yield Cause(fact, Row("Logical_Switch", called(switch), "other_config", switch.northbound), (remedy,))
     else:
-        fact = f"the addresses of {port.name} do not begin with a MAC address ({told})" if told else f"{port.name} has no addresses"
-        remedy = nbctl("lsp-set-addresses", port.name, "MAC IP" if told else "unknown")
+        fact = f"the addresses of {port.name} do not begin with a MAC address ({listed})" if listed else f"{port.name} has no addresses"
+        remedy = nbctl("lsp-set-addresses", port.name, "MAC IP" if listed else "unknown")
         yield Cause(f"{fact}, so its switch sends it nothing", _of(row, "addresses"), (remedy,))
 
 
-def untyped(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
-    """A port with the options of a type that it does not have."""
+def missing_type(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
+    """The port has the options of a type, but not that type."""
     for option, kind in ((SwitchPortOptions.network_name, "localnet"), (SwitchPortOptions.router_port, "router")):
         if option in row["options"] and not row["type"] and not port.chassis:
             remedy = nbctl("lsp-set-type", port.name, kind)
             yield Cause(f"{port.name} has options:{option}, but not the type {kind}", _of(row, "type"), (remedy,))
 
 
-def untagged(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
-    """A container whose packets cannot be told from those of its VM."""
+def missing_tag(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
+    """A container port has no VLAN tag."""
     if only(row["parent_name"]) and not only(row["tag"]):
         fact = f"{port.name} is a container in {only(row['parent_name'])}, and has no VLAN tag"
         yield Cause(fact, _of(row, "tag_request"), (set_port(port.name, "tag_request", "VLAN"),))
 
 
-def mislabeled(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
-    """A VM on this host to which its hypervisor has given another MAC address than its port has."""
+def wrong_mac(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
+    """The `attached-mac` of the local interface differs from the port's MAC address."""
     macs = {mac_in((each,)) for each in port.addresses}
     for ids in (each["external_ids"] for each in question.interfaces if InterfaceIds.iface_id(each["external_ids"]) == port.name):
         mac = parse_mac(ids.get("attached-mac", ""))
         if mac and macs and mac not in macs and "unknown" not in port.addresses:
-            told, *ips = split_words(port.addresses[0]) or [""]
+            configured, *ips = split_words(port.addresses[0]) or [""]
             remedy = nbctl("lsp-set-addresses", port.name, " ".join([format_mac(mac), *ips]), *port.addresses[1:])
-            yield Cause(f"{port.name} has the MAC address {told}, but its VM has {format_mac(mac)}", _of(row, "addresses"), (remedy,))
+            yield Cause(f"{port.name} has the MAC address {configured}, but its VM has {format_mac(mac)}", _of(row, "addresses"), (remedy,))
 
 
-def homeless(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
-    """A port that no host has."""
+def unbound(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
+    """The port is not bound to a host."""
     if port.kind not in ("", "virtual") or port.chassis or not question.on_hosts:
         return
     if port.kind == "virtual":
@@ -107,7 +106,7 @@ def homeless(question: Question, port: LogicalPort, row: Columns) -> Iterator[Ca
 
 
 def _is_plugged_on_another_host(question: Question, port: LogicalPort, wanted: list[str]) -> bool:
-    """Whether this host has the port's interface, and has tunnels to all hosts that are wanted. So it is none of them."""
+    """Whether this host has the port's interface but is not a requested chassis. It has tunnels to all of those."""
     if all(InterfaceIds.iface_id(each["external_ids"]) != port.name for each in question.interfaces):
         return False
     remote = {InterfaceOptions.remote_ip(each["options"]) for each in question.interfaces}
@@ -116,11 +115,11 @@ def _is_plugged_on_another_host(question: Question, port: LogicalPort, wanted: l
 
 
 def _in_vm(question: Question, row: Columns, parent: str) -> Iterator[Cause]:
-    """A container whose VM is on no host."""
+    """Causes for a container whose parent port is missing or unbound."""
     vm = question.northbound.named("Logical_Switch_Port", parent)
     port = question.network.port(parent)
     if vm is not None and port is not None and not only(vm["parent_name"]):
-        yield from homeless(question, port, vm)
+        yield from unbound(question, port, vm)
         return
     names = {each["name"] for each in question.northbound.where("Logical_Switch_Port", "type", "")} - {row["name"]}
     near = (nearest(parent, sorted(names), 0.5) or ["VM"])[0]
@@ -129,9 +128,9 @@ def _in_vm(question: Question, row: Columns, parent: str) -> Iterator[Cause]:
 
 
 def _unplugged(question: Question, port: LogicalPort, row: Columns) -> Cause:
-    """No interface names the port; one on this host may nearly do so, or be called like it."""
-    told = {each["name"]: InterfaceIds.iface_id(each["external_ids"]) for each in question.interfaces}
-    broken = next((each for each in question.interfaces if told[each["name"]] == port.name), None)
+    """The cause if no interface has claimed the port. It looks for a local interface with a wrong or misspelled `iface-id`."""
+    iface_ids = {each["name"]: InterfaceIds.iface_id(each["external_ids"]) for each in question.interfaces}
+    broken = next((each for each in question.interfaces if iface_ids[each["name"]] == port.name), None)
     wanted, version = REQUESTED(row["options"]), SwitchPortOptions.iface_id_ver(row["options"])
     if broken is not None and version and InterfaceIds.iface_id_ver(broken["external_ids"]) != version:
         fact = f"{port.name} is not bound to a host: it needs external_ids:iface-id-ver={version}, which interface {broken['name']} lacks"
@@ -142,27 +141,29 @@ def _unplugged(question: Question, port: LogicalPort, row: Columns) -> Cause:
         reason = only(broken["error"]) or f"is ovn-controller running, and the interface on its bridge?{requested}"
         fact = f"{port.name} is not bound to a host, although interface {broken['name']} on this host names it: {reason}"
         return Cause(fact, Row("Interface", broken["name"], "error" if only(broken["error"]) else "external_ids"))
-    # Interfaces of other ports are not misspelt, however alike the names are.
-    told = {name: said for name, said in told.items() if question.network.port(said) is None}
-    near = nearest(port.name, told.values(), 0.7)
-    device = port.name if port.name in told else next((name for name, said in told.items() if near and said == near[0]), "")
+    # An `iface-id` that names another port is not a misspelling.
+    iface_ids = {name: iface_id for name, iface_id in iface_ids.items() if question.network.port(iface_id) is None}
+    near = nearest(port.name, iface_ids.values(), 0.7)
+    device = (
+        port.name if port.name in iface_ids else next((name for name, iface_id in iface_ids.items() if near and iface_id == near[0]), "")
+    )
     ids = {InterfaceIds.iface_id: port.name} | ({InterfaceIds.iface_id_ver: version} if version else {})
     needed = " and ".join(f"external_ids:{key}={value}" for key, value in ids.items())
     fact = f"{port.name} is not bound to a host: no interface {f'on its requested-chassis {wanted} ' if wanted else ''}has {needed}"
-    fact += f"; interface {device} has {told[device] or 'none'}" if device else ""
+    fact += f"; interface {device} has {iface_ids[device] or 'none'}" if device else ""
     fact += "; if the VM runs on another host, requested-chassis is wrong" if wanted and not device else ""
     remedy = vsctl("set", "Interface", device or "DEVICE", *(f"external_ids:{key}={atom(value)}" for key, value in ids.items()))
     return Cause(fact, _of(row, "name"), (remedy if device else on_host(remedy, wanted.partition(",")[0] or "its host"),))
 
 
-def unready(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
-    """A port that has a host, whose agent has not finished with it."""
+def not_up(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
+    """The port is bound, but not yet up."""
     if question.on_hosts and port.kind == "" and port.chassis and only(row["up"]) is False:
         yield Cause(f"{port.name} is bound to a host, but is not up yet", _of(row, "up"), (nbctl("--wait=hv", "sync"),))
 
 
-def doubled(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
-    """Another machine on the switch with the same address: each packet goes to one of them."""
+def duplicate_address(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
+    """Another port on the switch has the same IP or MAC address."""
     own, mac = {(each.ip, each.ipv6) for each in addresses_in(port.addresses)}, mac_in(port.addresses)
     for other in (each for each in question.network.ports(port.datapath) if each.kind == port.kind == "" and each is not port):
         decided = Row("Logical_Switch_Port", other.name, "addresses")
@@ -174,8 +175,8 @@ def doubled(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cau
             yield Cause(f"{port.name} and {other.name} both have the MAC address {format_mac(mac)}", decided, (remedy,))
 
 
-def unrouted(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
-    """DHCP options without a router: the machine gets no default route."""
+def no_dhcp_router(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
+    """The port's DHCP options have no router, so the VM gets no default route."""
     ref, end = only(row["dhcpv4_options"]), question.goal if port is question.start.port else question.start
     options = question.northbound.row("DHCP_Options", ref) if ref else None
     subnet = parse_address(options["cidr"]) if options else None
@@ -189,5 +190,5 @@ def unrouted(question: Question, port: LogicalPort, row: Columns) -> Iterator[Ca
         yield Cause(f"DHCP gives {port.name} no router, so it has no route to {far[0]}", decided, (remedy,))
 
 
-CHECKS = (disabled, untyped, nameless, homeless, untagged, unready, mislabeled, doubled, unrouted)
-"""The most fundamental first."""
+CHECKS = (disabled, missing_type, no_addresses, unbound, missing_tag, not_up, wrong_mac, duplicate_address, no_dhcp_router)
+"""In order of precedence."""

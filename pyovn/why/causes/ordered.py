@@ -1,4 +1,4 @@
-"""Why a packet does not arrive: everything that keeps it from arriving, in the order in which it would meet that."""
+"""Lists all causes that keep a packet from arriving, in the order of its path."""
 
 from __future__ import annotations
 
@@ -6,12 +6,12 @@ from collections.abc import Iterator
 
 from pyovn.northd.pipeline import Stage
 from pyovn.reach.values import OUTPORT
-from pyovn.why.causes.balancing import bypassed, hairpin, misunderstood
+from pyovn.why.causes.balancing import bypassed, hairpin, wrong_reply_source
 from pyovn.why.causes.dropped import dropped
-from pyovn.why.causes.hosts import on_way
-from pyovn.why.causes.machines import absent
-from pyovn.why.causes.outside import unanswerable, unknown_outside, unmasked, untranslated
-from pyovn.why.causes.permissions import unclaimable
+from pyovn.why.causes.hosts import host_faults
+from pyovn.why.causes.machines import port_faults
+from pyovn.why.causes.outside import private_source, unknown_outside, untranslated, without_snat
+from pyovn.why.causes.permissions import arp_blocked
 from pyovn.why.endpoints import INTERNET
 from pyovn.why.question import Question
 from pyovn.why.result import Cause, Row
@@ -20,42 +20,42 @@ from pyovn.why.words import nbctl
 
 def causes(question: Question) -> Iterator[Cause]:
     """All causes; the first one decides."""
-    yield from absent(question, question.start.port)
-    yield from strangers(question)
+    yield from port_faults(question, question.start.port)
+    yield from no_common_path(question)
     yield from unknown_outside(question)
     there, back = question.there, question.back
     if there is not None:
         yield from bypassed(question, there)
-        yield from on_way(question, there)
+        yield from host_faults(question, there)
         if not there.arrived:
-            # What is wrong with the receiver explains why its switch cannot deliver.
+            # A fault of the receiver's port explains why its switch cannot deliver.
             is_undelivered = there.tables and there.tables[-1].stage in (Stage.LS_IN_L2_LKUP, Stage.LS_IN_L2_UNKNOWN)
             is_unanswered = not there.resolved and there.next_hop == there.destination
-            yield from absent(question, question.goal.port or question.receiver(there)) if is_undelivered or is_unanswered else ()
-            yield from unclaimable(question, there) if is_unanswered or there.resolved else ()
+            yield from port_faults(question, question.goal.port or question.receiver(there)) if is_undelivered or is_unanswered else ()
+            yield from arp_blocked(question, there) if is_unanswered or there.resolved else ()
             yield from untranslated(question, there)
             yield dropped(question, there)
         elif back is None:
-            yield from misunderstood(question, there)
+            yield from wrong_reply_source(question, there)
         elif there.seen_source == there.seen_destination:
             yield hairpin(question, there)
             return
-        yield from unanswerable(question, there)
-        yield from unmasked(question, there)
-    yield from absent(question, there.departed if there and there.arrived else question.goal.port)
+        yield from private_source(question, there)
+        yield from without_snat(question, there)
+    yield from port_faults(question, there.departed if there and there.arrived else question.goal.port)
     if back is not None:
-        yield from on_way(question, back)
-        # Stateful ACLs drop a reply from another address at the last port; without them the machine does.
+        yield from host_faults(question, back)
+        # A reply from another address is dropped by the stateful ACLs of the last port, or else by the VM.
         is_home = back.resolved and question.network.port_at(back.tables[-1].packet[OUTPORT]) is question.entry
         if back.arrived or (is_home and back.tables[-1].stage in (Stage.LS_OUT_ACL_EVAL, Stage.LS_OUT_ACL_ACTION)):
-            yield from misunderstood(question, back)
+            yield from wrong_reply_source(question, back)
         yield from () if back.arrived else [dropped(question, back)]
     if question.later is not None and not question.later.arrived:
         yield dropped(question, question.later)
 
 
-def strangers(question: Question) -> Iterator[Cause]:
-    """Two ends that cannot speak to each other at all."""
+def no_common_path(question: Question) -> Iterator[Cause]:
+    """Causes that prevent any packet: no way in from outside, or no common address family."""
     start, goal = question.start, question.goal
     if question.entry is None:
         outside = "" if start == INTERNET else f"{start.name} is not a VM of this network, and "

@@ -1,4 +1,4 @@
-"""Addresses that physical networks know: those of NAT rules, and of routers."""
+"""Causes in NAT and in the addresses that are visible on physical networks."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from pyovn.why.words import atom, called, nbctl, some_of
 
 
 def unknown_outside(question: Question) -> Iterator[Cause]:
-    """The internet asks for a machine that has no address there."""
+    """The cause for a packet from the internet to a private address."""
     port, address = question.goal.port, next(iter(question.goal.family(ipv6=question.ipv6)), "")
     if question.start.key != INTERNET.key or not is_private(address) or (question.there and question.there.next_hop == address):
         return
@@ -40,7 +40,7 @@ def unknown_outside(question: Question) -> Iterator[Cause]:
 
 
 def _published(question: Question, router: str, outside: str, inside: str) -> str:
-    """The command that gives a machine an address outside: by a load balancer for one port, else by NAT."""
+    """The command that exposes a VM externally: a load balancer for one L4 port, or else a NAT rule."""
     traffic = question.traffic
     if not traffic.port:
         return nbctl("lr-nat-add", router, "dnat_and_snat", outside, inside)
@@ -49,7 +49,7 @@ def _published(question: Question, router: str, outside: str, inside: str) -> st
 
 
 def _free_address(question: Question, machine: LogicalPort) -> tuple[str, str]:
-    """A machine's nearest router with a physical network, and an address there that nobody uses as far as the databases know."""
+    """The VM's nearest router on a physical network, and an address there that is unused according to the databases."""
     network = question.network
     routers = question.routers(network.datapath(question.entry.datapath)) if question.entry else []
     if question.entry is None or not routers:
@@ -65,7 +65,7 @@ def _free_address(question: Question, machine: LogicalPort) -> tuple[str, str]:
 
 
 def untranslated(question: Question, leg: Leg) -> Iterator[Cause]:
-    """An external address whose NAT rule has no place to apply."""
+    """Causes for a NAT rule on a router without a gateway chassis."""
     if leg.port.kind in PHYSICAL:
         for router in external_addresses(question.network).get(leg.destination, ()):
             fact = f"{called(question.network.datapath(router))} has a NAT rule for {leg.destination}"
@@ -73,7 +73,7 @@ def untranslated(question: Question, leg: Leg) -> Iterator[Cause]:
 
 
 def without_gateway(question: Question, router: str, switch: str, fact: str) -> Cause | None:
-    """A router whose port to a switch is on all hosts, so that none of them translates addresses there."""
+    """The cause if a router's port on a switch has no gateway chassis, so that no host applies its NAT rules."""
     ports = [port for port, _ in question.network.routers(switch) if port.datapath == router]
     if not ports or any(port.kind == "l3gateway" or PortOptions.chassis_redirect_port in port.options for port in ports):
         return None
@@ -85,7 +85,7 @@ def without_gateway(question: Question, router: str, switch: str, fact: str) -> 
 
 
 def _applied(question: Question, leg: Leg, stage: Stage) -> Columns | None:
-    """The last NAT rule that a packet has met in a stage."""
+    """The last NAT rule that a packet matched in a stage."""
     return next(filter(None, (question.of_router(table, "NAT", "nat") for table in reversed(leg.tables) if table.stage == stage)), None)
 
 
@@ -94,7 +94,7 @@ def _rule(row: Columns, column: str) -> Row:
 
 
 def by_nat(question: Question, there: Leg, fact: str) -> Cause:
-    """A NAT rule that translates only the request, or only the reply."""
+    """The cause if a NAT rule translates only the request or only the reply."""
     if rule := _applied(question, there, Stage.LR_IN_DNAT):
         return Cause(f"{fact}: the {rule['type']} rule for {rule['logical_ip']} translates only the request", _rule(rule, "logical_ip"))
     if question.back and (rule := _applied(question, question.back, Stage.LR_OUT_SNAT)):
@@ -102,8 +102,8 @@ def by_nat(question: Question, there: Leg, fact: str) -> Cause:
     return Cause(fact)
 
 
-def unmasked(question: Question, leg: Leg) -> Iterator[Cause]:
-    """A packet to a neighbor outside that keeps its source, because the snat rule for it has no place to apply."""
+def without_snat(question: Question, leg: Leg) -> Iterator[Cause]:
+    """The cause for a packet that leaves without SNAT, because the rule's router has no gateway chassis."""
     if not leg.arrived or leg.departed is None or leg.departed.kind not in PHYSICAL or leg.seen_source != leg.source:
         return
     for router in dict.fromkeys(table.datapath for table in leg.tables if table.datapath.is_router):
@@ -114,8 +114,8 @@ def unmasked(question: Question, leg: Leg) -> Iterator[Cause]:
                 yield replace(found, certain=False)
 
 
-def unanswerable(question: Question, leg: Leg) -> Iterator[Cause]:
-    """A packet that leaves with an address to which external machines cannot reply."""
+def private_source(question: Question, leg: Leg) -> Iterator[Cause]:
+    """Causes for a packet that leaves with a private source address, to which external hosts cannot reply."""
     if not leg.arrived or leg.departed is None or leg.departed.kind not in PHYSICAL or is_private(leg.seen_destination):
         return
     source, routers = leg.seen_source, question.routers(question.network.datapath(leg.departed.datapath))
@@ -126,26 +126,26 @@ def unanswerable(question: Question, leg: Leg) -> Iterator[Cause]:
     port, own = max(routers, key=lambda each: each[0].datapath in passed)
     router = question.network.datapath(port.datapath)
     remedy = nbctl("lr-nat-add", question.record(router), "snat", own.ip, network_of(question, source) or source)
-    told = f"it leaves with its own address {source}, to which external machines cannot reply"
+    problem = f"it leaves with its own address {source}, to which external machines cannot reply"
     rules = _sources(question, router.northbound)
     fitting = next((rule for rule in rules if is_within(source, rule["logical_ip"])), None)
     if (applied := _applied(question, leg, Stage.LR_OUT_SNAT)) and applied in rules and source != leg.source:
         fact = f"it leaves with the address {source}, to which external machines cannot reply: {port.name} is on {own.network}"
         yield Cause(fact, _rule(applied, "external_ip"), (nbctl("set", "NAT", applied["_uuid"], f"external_ip={atom(str(own.ip))}"),))
     elif fitting is not None:
-        fact = f"{told}: {called(router)} has a {fitting['type']} rule for it"
+        fact = f"{problem}: {called(router)} has a {fitting['type']} rule for it"
         found = without_gateway(question, router.uuid, leg.departed.datapath, fact)
         yield found or Cause(f"{fact}, which does not apply at {port.name}", _rule(fitting, "external_ip"))
     elif rules:
-        fact = f"{told}: the snat rule of {called(router)} is for {some_of([rule['logical_ip'] for rule in rules])}"
+        fact = f"{problem}: the snat rule of {called(router)} is for {some_of([rule['logical_ip'] for rule in rules])}"
         yield Cause(fact, _rule(rules[0], "logical_ip"), (remedy,))
     else:
         row = Row("Logical_Router", called(router), "nat", router.northbound)
-        yield Cause(f"{told}: {called(router)} has no snat rule", row, (remedy,))
+        yield Cause(f"{problem}: {called(router)} has no snat rule", row, (remedy,))
 
 
 def _sources(question: Question, router: str) -> list[Columns]:
-    """A router's rules that translate sources."""
+    """A router's `snat` and `dnat_and_snat` rules."""
     row = question.northbound.row("Logical_Router", router)
     own = as_list(row["nat"]) if row else []
     return [rule for rule in question.northbound.where("NAT") if rule["_uuid"] in own and rule["type"] != "dnat"]

@@ -1,4 +1,4 @@
-"""The objects of Neutron and Kubernetes behind rows. These systems take back what is changed by hand, so a lasting change is made there."""
+"""Finds the Neutron or Kubernetes object that owns a row. These systems revert manual changes, so a fix must be made there."""
 
 from __future__ import annotations
 
@@ -12,15 +12,15 @@ from pyovn.why.result import Row
 from pyovn.why.words import pod_name, some_of
 
 DEFAULT_DROP = "neutron_pg_drop"
-"""The port group whose ACLs drop what no security group allows."""
+"""The port group whose ACLs drop all traffic that no security group allows."""
 KUBERNETES = "k8s.ovn.org/"
 NEUTRON_IDS = {
     "neutron:security_group_rule_id": "security group rule", "neutron:security_group_id": "security group", "neutron:fip_id": "floating IP",
     "subnet_id": "subnet", "neutron:subnet_id": "subnet",
 }  # fmt: skip
-"""The keys of `external_ids` that have the id of a row's object,"""
+"""The keys of `external_ids` that hold the id of a Neutron object."""
 NEUTRON_NAMES = {"Logical_Switch": "network", "Logical_Router": "router", "Logical_Switch_Port": "port", "Logical_Router_Port": "port"}
-"""and the tables whose rows have it in their names."""
+"""The tables whose rows have that id in their names."""
 
 
 def _columns(question: Question, table: str, uuid: str, name: str) -> tuple[str, Mapping[str, str]]:
@@ -34,7 +34,7 @@ def _columns(question: Question, table: str, uuid: str, name: str) -> tuple[str,
 
 
 def owner_of(question: Question, row: Row | None) -> tuple[str, ...]:
-    """Who owns a row; nothing if people do."""
+    """Describe the cloud object that owns a row. Empty if there is none."""
     name, ids = _columns(question, row.table, row.uuid, row.name) if row else ("", {})
     # The CNI plugin names its ports with Neutron's key, because the tools show that one.
     if row is not None and "cni-container" not in ids and any(key.startswith("neutron:") for key in ids):

@@ -22,7 +22,7 @@ from pyovn.trace.network import Row as Columns
 from pyovn.why.causes.machines import disabled
 from pyovn.why.causes.owners import DEFAULT_DROP, security_groups
 from pyovn.why.endpoints import ips_of
-from pyovn.why.packet_trace import Leg, Passed
+from pyovn.why.packet_trace import Leg, TraceStep
 from pyovn.why.question import Question
 from pyovn.why.result import Cause, Row
 from pyovn.why.stages import ACL_EVAL, REFUSING
@@ -31,7 +31,7 @@ from pyovn.why.words import called, nbctl, place
 ALIKE = ("priority", "direction", "action", "tier")
 HIGHEST = 32767
 PRIORITY_OFFSET = 1000
-"""What a flow's priority is above its ACL's."""
+"""The difference between a flow's priority and its ACL's."""
 OPPOSITE = {"from-lport": "to-lport", "to-lport": "from-lport"}
 
 
@@ -48,8 +48,8 @@ class HeldAcl(Value, frozen=True):
         return f"ACL {self.row['direction']} {self.row['priority']} of {self.kind} {self.holder}"
 
 
-def acl_behind(question: Question, table: Passed) -> HeldAcl | None:
-    """The ACL whose flow a packet has matched. Equal flows of several switches are one, which names the ACL of any of them."""
+def acl_behind(question: Question, table: TraceStep) -> HeldAcl | None:
+    """The ACL whose flow a packet has matched. Equal flows of several switches share one row, whose hint names any of their ACLs."""
     nb, switch = question.northbound, table.datapath
     if not table.hint or table.stage not in (*ACL_EVAL, Stage.LS_IN_PRE_ACL, Stage.LS_OUT_PRE_ACL):
         return None
@@ -69,24 +69,25 @@ def acl_behind(question: Question, table: Passed) -> HeldAcl | None:
     return HeldAcl(row, "switch", switch.name) if row else None
 
 
-def by_acl(question: Question, leg: Leg, last: Passed) -> Cause:
-    """An ACL, or that none allows the packet."""
+def by_acl(question: Question, leg: Leg, last: TraceStep) -> Cause:
+    """The cause for a drop in an ACL stage."""
     chosen = next((table for table in reversed(leg.tables) if table.stage in ACL_EVAL), last)
     acl = acl_behind(question, chosen)
     is_invalid = acl is None and "ct.inv" in chosen.match
-    who = f"{acl.title} {acl.row['action']}s" if acl else f"{place(last.datapath)} drops"
-    if leg is question.back and leg.resolved and (found := by_stateless(question, last.datapath, f"{who} the reply")):
+    subject = f"{acl.title} {acl.row['action']}s" if acl else f"{place(last.datapath)} drops"
+    if leg is question.back and leg.resolved and (found := by_stateless(question, last.datapath, f"{subject} the reply")):
         return found
     if is_invalid and leg is question.later:
         fact = (
-            f"{who} it as invalid from the second packet on: the reply has bypassed conntrack, for example through an allow-stateless ACL"
+            f"{subject} it as invalid from the second packet on: the reply has bypassed conntrack, "
+            "for example through an allow-stateless ACL"
         )
         return Cause(fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound))
     if is_invalid:
-        fact = f"{who} the reply from {leg.seen_source} as invalid: it matches no request that conntrack has seen at this port"
+        fact = f"{subject} the reply from {leg.seen_source} as invalid: it matches no request that conntrack has seen at this port"
         return Cause(fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound))
     if broken := _unreadable(question, chosen):
-        fact = f"{who} it{_when(question, leg)}, and the ACL {broken['priority']} that may be meant to allow it does not parse"
+        fact = f"{subject} it{_when(question, leg)}, and the ACL {broken['priority']} that may be meant to allow it does not parse"
         decided = Row("ACL", f"{broken['direction']} {broken['priority']}", "match", broken["_uuid"])
         return Cause(f"{fact}: {broken['match']}", decided, (nbctl("set", "ACL", broken["_uuid"], "match=MATCH"),))
     if acl is None or acl.row["action"] not in ("drop", "reject"):
@@ -94,11 +95,11 @@ def by_acl(question: Question, leg: Leg, last: Passed) -> Cause:
     row = acl.row
     decided = Row("ACL", f"{acl.holder} {row['direction']} {row['priority']}", "match", row["_uuid"])
     owner = security_groups(question, leg, _port_at(question, leg, last), row["direction"]) if acl.holder == DEFAULT_DROP else ()
-    return Cause(f"{who} it{_when(question, leg)}: {row['match']}", decided, (_allow(question, leg, last, acl),), owner=owner)
+    return Cause(f"{subject} it{_when(question, leg)}: {row['match']}", decided, (_allow(question, leg, last, acl),), owner=owner)
 
 
 def by_stateless(question: Question, switch: Datapath, fact: str) -> Cause | None:
-    """The `allow-stateless` ACL that kept the request away from a switch's conntrack, as the reason for a fact."""
+    """The cause if an `allow-stateless` ACL made the request bypass a switch's conntrack. `fact` describes the consequence."""
     acls = (acl_behind(question, table) for table in (question.there.tables if question.there else ()) if table.datapath is switch)
     row = next((acl.row for acl in acls if acl and acl.row["action"] == "allow-stateless"), None)
     if row is None:
@@ -114,17 +115,17 @@ def _when(question: Question, leg: Leg) -> str:
     return " on the return path" if leg is question.back else ""
 
 
-def _by_default(question: Question, leg: Leg, last: Passed) -> Cause:
-    """`default_acl_drop`."""
+def _by_default(question: Question, leg: Leg, last: TraceStep) -> Cause:
+    """The cause for a drop by `default_acl_drop`."""
     fact = f"no ACL of {place(last.datapath)} allows it{_when(question, leg)}, and NB_Global has default_acl_drop=true"
     options = {ACLOptions.apply_after_lb: "true"} if last.stage == Stage.LS_IN_ACL_AFTER_LB_ACTION else {}
-    # `acl-add` takes two ACLs that differ only in this option for the same.
+    # `acl-add` treats ACLs that differ only in this option as duplicates, so vary the priority too.
     lowest = {"direction": "from-lport" if last.is_ingress else "to-lport", "priority": len(options), "tier": 0, "options": options}
     return Cause(fact, Row("NB_Global", ".", "options"), (_allow(question, leg, last, HeldAcl(lowest, "switch", "")),))
 
 
-def _unreadable(question: Question, table: Passed) -> Columns | None:
-    """An allowing ACL that would come first in a table if its match could be parsed."""
+def _unreadable(question: Question, table: TraceStep) -> Columns | None:
+    """An allowing ACL that would take precedence if its match could be parsed."""
     network, (direction, pipeline) = question.network, ("from-lport", "ingress") if table.is_ingress else ("to-lport", "egress")
     flows = network.tables.table((table.datapath.uuid, (pipeline, table.number))) if table.stage in ACL_EVAL else None
     for flow in flows.candidates(list(table.packet), [], network.port_number.names.__getitem__) if flows else ():
@@ -136,19 +137,19 @@ def _unreadable(question: Question, table: Passed) -> Columns | None:
     return None
 
 
-def _port_at(question: Question, leg: Leg, table: Passed) -> LogicalPort:
-    """The port whose ACLs a table has."""
+def _port_at(question: Question, leg: Leg, table: TraceStep) -> LogicalPort:
+    """The port to which a table's ACLs apply."""
     return question.network.port_at(table.packet[INPORT if table.is_ingress else OUTPORT]) or leg.port
 
 
-def _allow(question: Question, leg: Leg, last: Passed, held: HeldAcl) -> str:
+def _allow(question: Question, leg: Leg, last: TraceStep, held: HeldAcl) -> str:
     """The command that adds an ACL above the one that decided, for just this traffic."""
     acl, holder = held.row, question.record(last.datapath) if held.kind == "switch" else held.holder
     is_ambiguous = all(question.northbound.where(table, "name", holder, columns="") for table in ("Logical_Switch", "Port_Group"))
     options = [f"--type={held.kind.replace(' ', '-')}"] if is_ambiguous else []
     options += [f"--tier={acl['tier']}"] if acl["tier"] else []
-    # A reply needs no ACL if the request has a stateful one, at the same port in the other direction. Routers' ports have no state, and
-    # the first stateful ACL of a switch would let replies pass all its others.
+    # A reply needs no ACL if a stateful ACL allows the request at the same port. That does not work on router ports, which have no
+    # conntrack state. Nor on a switch without stateful ACLs, where the first one would let replies bypass all others.
     port, is_reply = _port_at(question, leg, last), leg is question.back and leg.resolved
     is_tracked = port.kind in MACHINES and any(each.packet[slot.CT_STATE] for each in leg.tables if each.datapath is last.datapath)
     is_turned = is_reply and is_tracked
@@ -164,12 +165,12 @@ def _allow(question: Question, leg: Leg, last: Passed, held: HeldAcl) -> str:
 
 
 def make_room(table: str, row: Columns) -> tuple[str, ...]:
-    """The first command of a chain that puts something above an ACL or a policy, if that has the highest priority."""
+    """If an ACL or policy has the highest priority, the command words that lower it by one."""
     return ("set", table, row["_uuid"], f"priority={HIGHEST - 1}", "--") if row["priority"] == HIGHEST else ()
 
 
 def match_for(packet: Flow, sides: tuple[str, ...], *, is_reply: bool, is_turned: bool = False) -> str:
-    """A match on a packet's service and some of its addresses; with `is_turned`, on those of the request that it answers."""
+    """A match on a packet's service and some of its addresses. With `is_turned`, it matches the request that the packet replies to."""
     if packet[slot.ETH_TYPE] == ETH_ARP:
         return "arp"
     ipv6, protocol = packet[slot.ETH_TYPE] == ETH_IPV6, packet[slot.NW_PROTO]
@@ -185,8 +186,8 @@ def match_for(packet: Flow, sides: tuple[str, ...], *, is_reply: bool, is_turned
     return f"{addresses} && {NAMES[protocol]}.{'src' if is_reply and not is_turned else 'dst'} == {service}"
 
 
-def by_port_security(question: Question, leg: Leg, last: Passed) -> Cause:
-    """A disabled port, or addresses that a port may not use."""
+def by_port_security(question: Question, leg: Leg, last: TraceStep) -> Cause:
+    """The cause for a drop by port security, which also drops the packets of disabled ports."""
     sends, port = last.is_ingress, _port_at(question, leg, last)
     row = question.northbound.named("Logical_Switch_Port", port.name)
     if row is not None and only(row["enabled"]) is False:
@@ -201,8 +202,8 @@ def by_port_security(question: Question, leg: Leg, last: Passed) -> Cause:
     return Cause(f"{fact}, only {' or '.join(port.security)}", decided, (remedy,))
 
 
-def unclaimable(question: Question, leg: Leg) -> Iterator[Cause]:
-    """A further address of a machine, for which its port security does not let it answer ARP."""
+def arp_blocked(question: Question, leg: Leg) -> Iterator[Cause]:
+    """The cause if port security does not let a VM answer ARP for an additional address."""
     port, address, last = question.goal.port, parse_address(leg.seen_destination), leg.tables[-1] if leg.tables else None
     if port is None or address is None or leg.seen_destination in ips_of(port) or (last and last.stage in REFUSING):
         return

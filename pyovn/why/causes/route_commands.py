@@ -16,13 +16,12 @@ from pyovn.trace.network import Datapath, as_list
 from pyovn.trace.network import Row as Columns
 from pyovn.why.causes.permissions import HIGHEST, make_room, match_for
 from pyovn.why.endpoints import ips_of
-from pyovn.why.packet_trace import Leg, Passed
+from pyovn.why.packet_trace import Leg, TraceStep
 from pyovn.why.question import Question
 from pyovn.why.words import nbctl
 
 
 def static_routes(question: Question, router: Datapath) -> list[Columns]:
-    """The rows of a router's routes."""
     row = question.northbound.row("Logical_Router", router.northbound)
     return question.northbound.among("Logical_Router_Static_Route", "_uuid", as_list(row["static_routes"]) if row else [])
 
@@ -39,8 +38,8 @@ def route_removal(question: Question, router: Datapath, route: Columns) -> str:
     return nbctl(*route_options(route["route_table"]), "lr-route-del", question.record(router), route["ip_prefix"])
 
 
-def route_change(question: Question, leg: Leg, last: Passed, route: Columns) -> str:
-    """The command that gives a route another next hop, or removes it if the router has another way."""
+def route_change(question: Question, leg: Leg, last: TraceStep, route: Columns) -> str:
+    """The command that changes a route's next hop, or removes the route if another one applies."""
     router, destination = last.datapath, destination_of(last)
     if network_of(question, destination, router) or any(each != route for each in routes_for(question, last)):
         return route_removal(question, router, route)
@@ -50,27 +49,27 @@ def route_change(question: Question, leg: Leg, last: Passed, route: Columns) -> 
     return nbctl("--may-exist", *options, *words, *port)
 
 
-def policy_exception(question: Question, leg: Leg, table: Passed, policy: Columns) -> str:
+def policy_exception(question: Question, leg: Leg, table: TraceStep, policy: Columns) -> str:
     """The command that adds a routing policy above another, for just this traffic."""
     options = *make_room("Logical_Router_Policy", policy), *(f"--chain={chain}" for chain in as_list(policy["chain"]))
     match = match_for(table.packet, ("src", "dst"), is_reply=leg is question.back)
     return nbctl(*options, "lr-policy-add", question.record(table.datapath), min(policy["priority"] + 1, HIGHEST), match, "allow")
 
 
-def destination_of(table: Passed) -> str:
-    """Where a packet is going to."""
+def destination_of(table: TraceStep) -> str:
+    """A packet's destination IP address in a table."""
     ipv6 = table.packet[slot.ETH_TYPE] == ETH_IPV6
     return text_of(table.packet[slot.IPV6_DST if ipv6 else slot.NW_DST], ipv6=ipv6)
 
 
-def route_table(question: Question, table: Passed) -> str:
-    """The table of routes for the port by which a packet has come."""
+def route_table(question: Question, table: TraceStep) -> str:
+    """The route table of the port on which a packet entered the router."""
     port = question.network.port_at(table.packet[INPORT])
     row = question.northbound.named("Logical_Router_Port", port.name) if port else None
     return RouterPortOptions.route_table(row["options"]) if row else ""
 
 
-def routes_for(question: Question, last: Passed) -> list[Columns]:
+def routes_for(question: Question, last: TraceStep) -> list[Columns]:
     """The static routes for a packet's destination, the longest prefix first."""
     table, destination = route_table(question, last), destination_of(last)
     rows = [row for row in static_routes(question, last.datapath) if (row["route_table"] or "") == table]
@@ -79,7 +78,7 @@ def routes_for(question: Question, last: Passed) -> list[Columns]:
 
 
 def network_of(question: Question, destination: str, router: Datapath | None = None) -> str:
-    """The network of a router's port, or of any, that contains the destination, if there is one."""
+    """The subnet that contains the destination, among the ports of one router or of all. Empty if there is none."""
     own = {port.name for port in question.network.ports(router.uuid)} if router else None
     for port in question.northbound.where("Logical_Router_Port"):
         for network in as_list(port["networks"]) if own is None or port["name"] in own else ():
@@ -89,7 +88,7 @@ def network_of(question: Question, destination: str, router: Datapath | None = N
 
 
 def next_hop(question: Question, leg: Leg, router: Datapath) -> str:
-    """The router beside this one that is nearer to the receiver, or the only neighbor towards the outside; NEXTHOP if there is none."""
+    """Suggest a next hop: the adjacent router nearest to the receiver, or the only external neighbor. Otherwise the placeholder NEXTHOP."""
     network, receiver, beside = question.network, question.receiver(leg), list(_neighbors(question, router))
     if receiver is not None:
         far = distances(network, receiver.datapath)

@@ -1,4 +1,4 @@
-"""Packets that a router does not forward: no route, a policy, a next hop that nobody has."""
+"""Causes in routing: a missing route, a policy, or an unreachable next hop."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ from pyovn.trace.network import Datapath, LogicalPort, as_list
 from pyovn.trace.network import Row as Columns
 from pyovn.why.causes import route_commands as commands
 from pyovn.why.causes.attachments import cut_off, lacks_localnet, unattached, without_localnet
-from pyovn.why.causes.balancing import nowhere_balanced
-from pyovn.why.causes.machines import absent
-from pyovn.why.causes.neighbors import nobody
+from pyovn.why.causes.balancing import missing_backend
+from pyovn.why.causes.machines import port_faults
+from pyovn.why.causes.neighbors import no_such_address
 from pyovn.why.causes.route_commands import destination_of, network_of
 from pyovn.why.endpoints import ips_of
-from pyovn.why.packet_trace import Leg, Passed
+from pyovn.why.packet_trace import Leg, TraceStep
 from pyovn.why.question import Question
 from pyovn.why.result import Cause, Row
 from pyovn.why.stages import ROUTING
@@ -32,8 +32,8 @@ def _route(router: Datapath, row: Columns, column: str = "nexthop") -> Row:
     return Row(ROUTE, f"{called(router)} {row['ip_prefix']}", column, row["_uuid"])
 
 
-def unrouted(question: Question, leg: Leg, last: Passed) -> Cause:
-    """No usable route, or one that discards."""
+def unrouted(question: Question, leg: Leg, last: TraceStep) -> Cause:
+    """The cause for a drop in the routing stage."""
     router, destination = last.datapath, destination_of(last)
     if (route := question.of_router(last, ROUTE, "static_routes")) and route["nexthop"] == "discard":
         fact = f"the route {route['ip_prefix']} of {called(router)} discards packets to {destination}"
@@ -41,8 +41,8 @@ def unrouted(question: Question, leg: Leg, last: Passed) -> Cause:
     return _missing(question, leg, last, f"{called(router)} has no route to {destination}")
 
 
-def _missing(question: Question, leg: Leg, last: Passed, fact: str) -> Cause:
-    """Why a router lacks the route that a packet needs."""
+def _missing(question: Question, leg: Leg, last: TraceStep, fact: str) -> Cause:
+    """Explain why a router has no usable route for a packet."""
     router, destination, table = last.datapath, destination_of(last), commands.route_table(question, last)
     for route in commands.routes_for(question, last):
         fault, column = _fault(question, router, route)
@@ -59,13 +59,13 @@ def _missing(question: Question, leg: Leg, last: Passed, fact: str) -> Cause:
 
 
 def _fault(question: Question, router: Datapath, route: Columns) -> tuple[str, str]:
-    """Why a route is not used, and the column that says so."""
+    """The reason why a route is not used, and the responsible column."""
     ports = [port for port in question.network.ports(router.uuid) if port.kind != "chassisredirect"]
     port = only(route["output_port"])
     if port and port not in [each.name for each in ports]:
         return f"its output_port {port} is not a port of this router", "output_port"
     if not port and not any(
-        is_within(route["nexthop"], word) for each in ports for told in each.addresses for word in split_words(told)[1:]
+        is_within(route["nexthop"], word) for each in ports for entry in each.addresses for word in split_words(entry)[1:]
     ):
         return "no port of the router is on the network of the next hop", "nexthop"
     session = question.northbound.row("BFD", only(route["bfd"]) or "") if only(route["bfd"]) else None
@@ -74,8 +74,8 @@ def _fault(question: Question, router: Datapath, route: Columns) -> tuple[str, s
     return "", ""
 
 
-def by_policy(question: Question, leg: Leg, last: Passed) -> Cause:
-    """A routing policy."""
+def by_policy(question: Question, leg: Leg, last: TraceStep) -> Cause:
+    """The cause for a drop by a routing policy."""
     name = called(last.datapath)
     row = question.of_router(last, POLICY, "policies")
     if row is None:
@@ -85,8 +85,8 @@ def by_policy(question: Question, leg: Leg, last: Passed) -> Cause:
     return Cause(f"the routing policy {row['priority']} of {name} drops it: {row['match']}", decided, (remedy,))
 
 
-def unresolved(question: Question, leg: Leg, last: Passed) -> Cause:
-    """A next hop whose MAC address nobody tells."""
+def unresolved(question: Question, leg: Leg, last: TraceStep) -> Cause:
+    """The cause for a next hop whose MAC address the router cannot resolve."""
     address, network = destination_of(last), question.network
     port = network.port_at(last.packet[OUTPORT])
     port = network.port(PortOptions.distributed_port(port.options) or port.name) if port else None
@@ -99,15 +99,15 @@ def unresolved(question: Question, leg: Leg, last: Passed) -> Cause:
         return without_localnet(question, beyond)
     if chosen := _chosen(question, leg, here):
         return replace(chosen, sentence=f"no port has the address {chosen.sentence}")
-    found = next(absent(question, question.receiver(leg)), None) or nobody(question, beyond, address)
+    found = next(port_faults(question, question.receiver(leg)), None) or no_such_address(question, beyond, address)
     is_nobody = found.certain and not found.remedy
-    return (nowhere_balanced(question, leg, address) or _nowhere_translated(question, here, address) or found) if is_nobody else found
+    return (missing_backend(question, leg, address) or _nowhere_translated(question, here, address) or found) if is_nobody else found
 
 
 def strayed(question: Question, leg: Leg, port: LogicalPort) -> Cause:
-    """A packet that has left the network at another port than its receiver's."""
+    """The cause for a packet that has left the network by a port other than its receiver's."""
     receiver, routed = question.receiver(leg), [table for table in leg.tables if table.stage == Stage.LR_IN_IP_ROUTING]
-    if found := next(absent(question, receiver), None):
+    if found := next(port_faults(question, receiver), None):
         return found
     where = f"the physical network {PortOptions.network_name(port.options)}" if port.kind == "localnet" else port.name
     decided = Row("Logical_Switch_Port", port.name, "addresses")
@@ -129,8 +129,8 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Cause:
     return replace(chosen, sentence=f"{what} goes to {where} instead: to {chosen.sentence}")
 
 
-def _nowhere_translated(question: Question, tables: list[Passed], address: str) -> Cause | None:
-    """A NAT rule for a machine that is not there."""
+def _nowhere_translated(question: Question, tables: list[TraceStep], address: str) -> Cause | None:
+    """The cause if a NAT rule translates to an address that no port has."""
     hint = next((table.hint for table in tables if table.stage == Stage.LR_IN_DNAT), "")
     row = question.northbound.hinted("NAT", hint)
     if row is None:
@@ -141,8 +141,8 @@ def _nowhere_translated(question: Question, tables: list[Passed], address: str) 
     return Cause(f"{row['external_ip']} is translated to {address}, which no port has", decided, (remedy,))
 
 
-def _chosen(question: Question, leg: Leg, tables: list[Passed]) -> Cause | None:
-    """The route or policy that has chosen the next hop in a router's tables; the sentence lacks its beginning."""
+def _chosen(question: Question, leg: Leg, tables: list[TraceStep]) -> Cause | None:
+    """The route or policy that chose the next hop. The caller must complete the cause's sentence with a prefix."""
     for table in reversed(tables):
         router, name = table.datapath, called(table.datapath)
         policy = question.of_router(table, POLICY, "policies") if table.stage in (Stage.LR_IN_POLICY, Stage.LR_IN_POLICY_ECMP) else None
@@ -157,7 +157,7 @@ def _chosen(question: Question, leg: Leg, tables: list[Passed]) -> Cause | None:
 
 
 def looping(question: Question, leg: Leg) -> Cause:
-    """Routers that send a packet to each other until its time to live is over."""
+    """The cause for a routing loop."""
     circle = {table.datapath: table for table in leg.tables[len(leg.tables) // 2 :] if table.stage == Stage.LR_IN_IP_ROUTING}
     fact = f"it loops between {some_of(sorted(map(called, circle)))}"
     routes = [(row, each) for each in circle if (row := question.of_router(circle[each], ROUTE, "static_routes"))]

@@ -1,4 +1,4 @@
-"""A packet's way in the words of the network: machines, switches, routers, hosts."""
+"""Summarizes a trace as a path of VMs, switches, routers and hosts."""
 
 from __future__ import annotations
 
@@ -8,14 +8,14 @@ from pyovn.reach.network import MACHINES
 from pyovn.reach.values import INPORT, OUTPORT
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.trace.network import LogicalPort
-from pyovn.why.packet_trace import Leg, Passed
+from pyovn.why.packet_trace import Leg, TraceStep
 from pyovn.why.question import Question
 from pyovn.why.result import Hop
 from pyovn.why.words import called
 
 
 def hops(question: Question, leg: Leg | None) -> tuple[Hop, ...]:
-    """The places on a packet's way, as far as it came; of a circle, one round."""
+    """The hops of a packet's path. A loop is listed once."""
     if leg is None:
         return ()
     tables = leg.tables if leg.resolved else ()
@@ -26,7 +26,7 @@ def hops(question: Question, leg: Leg | None) -> tuple[Hop, ...]:
     return tuple(dict.fromkeys(found) if leg.is_looping else found)
 
 
-def _place(question: Question, passed: list[Passed]) -> Hop:
+def _place(question: Question, passed: list[TraceStep]) -> Hop:
     first, last = passed[0], passed[-1]
     ports = (question.network.port_at(number) for number in (first.packet[INPORT], last.packet[OUTPORT]))
     kind = "router" if first.datapath.is_router else "switch"
@@ -35,13 +35,13 @@ def _place(question: Question, passed: list[Passed]) -> Hop:
 
 
 def _end(question: Question, port: LogicalPort, host: int) -> Hop:
-    """A machine at a port, or the physical network behind it."""
+    """The hop for a VM, or for the physical network behind a port."""
     if port.kind in MACHINES:
         return Hop("port", port.friendly or port.name, host_name(question, host))
     return Hop("outside", PortOptions.network_name(port.options) or port.name, host_name(question, host))
 
 
 def host_name(question: Question, host: int) -> str:
-    """What people call a host."""
+    """The hostname of a chassis, or else its name."""
     row = question.network.chassis(host)
     return str(row["hostname"] or row["name"]) if row else ""
