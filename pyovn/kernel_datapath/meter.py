@@ -19,7 +19,7 @@ class Band(Struct):
     burst_ns: i64
     packets: Atomic
     octets: Atomic
-    told_packets: i64
+    settled_packets: i64
     told_octets: i64
     """What the daemon has read of these."""
 
@@ -33,7 +33,7 @@ class Meter(Struct):
     """If not 0, its time advances in such steps, so that a flood passes in bursts."""
     packets: Atomic
     octets: Atomic
-    told_packets: i64
+    settled_packets: i64
     told_octets: i64
     """What the daemon has read of these."""
     bands: Annotated[list[Band], MAX_BANDS]

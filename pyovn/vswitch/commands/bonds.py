@@ -85,15 +85,15 @@ def set_active(switch: Switch, words: list[str], now: float) -> str:
 
 def enable(switch: Switch, words: list[str], now: float) -> str:
     """`bond/enable-member PORT MEMBER`."""
-    return _tell(switch, words, True)
+    return _override(switch, words, True)
 
 
 def disable(switch: Switch, words: list[str], now: float) -> str:
     """`bond/disable-member PORT MEMBER`."""
-    return _tell(switch, words, False)
+    return _override(switch, words, False)
 
 
-def _tell(switch: Switch, words: list[str], enabled: bool) -> str:
+def _override(switch: Switch, words: list[str], enabled: bool) -> str:
     """The operator's setting applies until the member's link changes."""
     _member(_bond(switch, words[0]), words[1]).told = enabled
     switch.ofproto.bonds.at = 0.0

@@ -37,7 +37,7 @@ def bridge_of(switch: Switch, name: str, error: str = "no such bridge") -> Bridg
 
 
 def with_json(answer: Answer, as_json: Callable[[Switch, list[str], float], object]) -> Answer:
-    """An answer that has a structure for `ovs-appctl --format json`."""
+    """Add JSON output to a command, for `ovs-appctl --format json`."""
 
     def both(switch: Switch, words: list[str], now: float) -> str:
         text = Structured("".join(answer(switch, words, now)))

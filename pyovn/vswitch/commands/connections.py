@@ -24,7 +24,7 @@ INVALID = "(Invalid argument)"
 
 
 def _without_datapath(switch: Switch, words: Sequence[str]) -> list[str]:
-    """The arguments without the datapath, of which there is one, and without options."""
+    """The arguments without options and without the datapath's name, which makes no difference here."""
     known = {name for each in datapaths(switch) for name in (each, each.partition("@")[2])}
     return [word for word in words if word not in known and not word.startswith("-")]
 
@@ -37,15 +37,15 @@ def dump_connections(switch: Switch, words: list[str], now: float) -> Iterator[s
 
 
 def _slices(switch: Switch, zone: int | None, now: float) -> Iterator[list[Connection]]:
-    """The connections between the pauses of a dump."""
-    some: list[Connection] = []
-    for found in switch.ofproto.datapath.connections.dump(zone, now):
-        if found is None:
-            yield some
-            some = []
+    """The connections of a dump, in batches between which the caller may pause."""
+    batch: list[Connection] = []
+    for connection in switch.ofproto.datapath.connections.dump(zone, now):
+        if connection is None:
+            yield batch
+            batch = []
         else:
-            some.append(found)
-    yield some
+            batch.append(connection)
+    yield batch
 
 
 def _zone(words: Sequence[str]) -> int | None:
@@ -108,7 +108,7 @@ def show_statistics(switch: Switch, words: list[str], now: float) -> Iterator[st
 
 
 def python_conntrack(switch: Switch) -> Conntrack:
-    """For settings that the module does not have."""
+    """The conntrack settings of the Python and eBPF datapaths. Raises `CommandRefused` on the kernel module, which lacks them."""
     if not switch.ofproto.datapath.follows_tracker:
         raise CommandRefused("the openvswitch module does not have this setting (Operation not supported)")
     return switch.userspace.conntrack

@@ -1,4 +1,4 @@
-"""The commands `dpif/show`, `dpctl/show` and their like: datapaths and their ports."""
+"""The commands that list datapaths and their ports, such as `dpif/show` and `dpctl/show`."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def asked_datapath(switch: Switch, words: Sequence[str]) -> str:
 
 
 def _type(ofproto: Ofproto, port: BridgePort) -> str:
-    """The datapath's type of a port."""
+    """The type of a port, as the datapath names it."""
     if ofproto.underlay is not None and port.kind is Kind.INTERNAL:
         return "dummy-internal"
     return port.kind.value
@@ -61,8 +61,8 @@ def show_dpif(switch: Switch, words: list[str], now: float) -> str:
 
 
 def _port(switch: Switch, bridge: Bridge, port: BridgePort) -> str:
-    told = ", ".join(f"{name}={value}" for name, value in _options(switch, bridge, port).items())
-    return f"{port.name} {port.number}/{_place(switch, port)}: ({_type(switch.ofproto, port)}{': ' if told else ''}{told})"
+    described = ", ".join(f"{name}={value}" for name, value in _options(switch, bridge, port).items())
+    return f"{port.name} {port.number}/{_place(switch, port)}: ({_type(switch.ofproto, port)}{': ' if described else ''}{described})"
 
 
 def _place(switch: Switch, port: BridgePort) -> str:
@@ -89,8 +89,8 @@ def dpif_as_json(switch: Switch, words: list[str], now: float) -> object:
 
     def describe(bridge: Bridge, port: BridgePort) -> dict[str, object]:
         config = _options(switch, bridge, port)
-        told = {"ofport": str(port.number), "port_no": _place(switch, port), "type": _type(ofproto, port)}
-        return {**told, **({"config": config} if config else {})}
+        described = {"ofport": str(port.number), "port_no": _place(switch, port), "type": _type(ofproto, port)}
+        return {**described, **({"config": config} if config else {})}
 
     def bridges(name: str) -> dict[str, object]:
         own = (bridge for bridge in ofproto.bridges.values() if datapath_of(bridge) == name)
@@ -101,7 +101,7 @@ def dpif_as_json(switch: Switch, words: list[str], now: float) -> object:
 
 
 def show_provider(switch: Switch, words: list[str], now: float) -> str:
-    """`dpif/show-provider`: what forwards packets, and why."""
+    """`dpif/show-provider`: the datapath provider in use, and the reason for that choice."""
     return f"{switch.ofproto.datapath.description if switch.ofproto.bridges else 'none, because there is no bridge'}\n"
 
 

@@ -43,13 +43,13 @@ def set_feature(switch: Switch, words: list[str], now: float) -> str:
     names = rest[1:2] or list(FEATURES)
     if names[0] not in FEATURES:
         raise CommandRefused("Unexpected support field")
-    told, underlay = {name: str(value).lower() for name, (_, value) in _features(switch).items()}, switch.ofproto.underlay
+    values, underlay = {name: str(value).lower() for name, (_, value) in _features(switch).items()}, switch.ofproto.underlay
     if len(rest) < 3:
-        return "".join(f"{name} ({FEATURES[name][0]}) : [run time]:{told[name]}, [boot time]:{told[name]}\n" for name in names)
+        return "".join(f"{name} ({FEATURES[name][0]}) : [run time]:{values[name]}, [boot time]:{values[name]}\n" for name in names)
     if names[0] == "tnl_push_pop" and underlay is not None and rest[2] in ("true", "false"):
         underlay.carries_tunnels = rest[2] == "true"
-    elif rest[2].lower() != told[names[0]]:
-        raise CommandRefused(f"{names[0]} is {told[names[0]]}, and stays so")
+    elif rest[2].lower() != values[names[0]]:
+        raise CommandRefused(f"{names[0]} is {values[names[0]]} and cannot be changed")
     return ""
 
 

@@ -1,4 +1,4 @@
-"""The commands `bridge/dump-flows`, `dpctl/dump-flows` and their like: OpenFlow flows and megaflows."""
+"""The commands that dump OpenFlow flows and megaflows, such as `bridge/dump-flows` and `dpctl/dump-flows`."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def dump_rules(switch: Switch, words: list[str], now: float) -> Iterator[str]:
 
 
 def _in_slices(ofproto: Ofproto, lines: Iterator[str], now: float) -> Iterator[str]:
-    """Bring the counters up to date, and only then make the lines."""
+    """Update the counters, and then generate the lines in batches."""
     yield from ("" for _ in refresh_in_slices(ofproto, now))
     while some := list(islice(lines, LINES_PER_TURN)):
         yield "".join(some)
@@ -63,16 +63,16 @@ def dump_cache(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`dpctl/dump-flows [-m] [--names | --no-names] [DATAPATH] [filter=MATCH] [type=TYPE,…]`."""
     ofproto, name = switch.ofproto, asked_datapath(switch, [word for word in words if not word.startswith("-") and "=" not in word])
     bridges = {bridge.name for bridge in ofproto.bridges.values() if datapath_of(bridge) == name}
-    found = [each for each in in_effect(ofproto, now) if each.point.state.bridge in bridges]
+    megaflows = [each for each in in_effect(ofproto, now) if each.point.state.bridge in bridges]
     for key, _, value in (word.partition("=") for word in words if "=" in word):
         if key == "filter":
-            found = _filtered(ofproto, found, value)
+            megaflows = _filtered(ofproto, megaflows, value)
         elif key == "type" and set(value.split(",")) <= _OWN_TYPES | _OFFLOADED_TYPES:
-            found = found if set(value.split(",")) & _OWN_TYPES else []
+            megaflows = megaflows if set(value.split(",")) & _OWN_TYPES else []
         elif key != "pmd":
             raise CommandRefused(f"Failed to parse {key} ({value}) (Invalid argument)")
-    heading = "flow-dump from the main thread:\n" if found and not name.startswith("system@") else ""
-    return _in_slices(ofproto, chain((heading,), _lines(switch, found, words, now, ", ")), now)
+    heading = "flow-dump from the main thread:\n" if megaflows and not name.startswith("system@") else ""
+    return _in_slices(ofproto, chain((heading,), _lines(switch, megaflows, words, now, ", ")), now)
 
 
 _OWN_TYPES = {"ovs", "non-offloaded", "all"}
@@ -80,7 +80,7 @@ _OFFLOADED_TYPES = {"tc", "dpdk", "offloaded", "partially-offloaded"}
 
 
 def _filtered(ofproto: Ofproto, megaflows: Iterable[Megaflow], text: str) -> list[Megaflow]:
-    """Those whose first packet has an OpenFlow match, with the datapath's port numbers."""
+    """The megaflows whose first packet satisfies an OpenFlow match. The match uses the datapath's port numbers."""
     try:
         match = parse_match(re.sub(r"\((.*?)\)", r"=\1", text), {number: name for name, number in ofproto.dp_ports.numbers.items()})
     except ValueError as error:
@@ -123,7 +123,7 @@ def delete_megaflow(switch: Switch, words: list[str], now: float) -> str:
 
 
 def detrace(switch: Switch, words: list[str], now: float) -> str:
-    """`ofproto/detrace UFID`: the OpenFlow flows of which a megaflow was made."""
+    """`ofproto/detrace UFID`: the OpenFlow flows that a megaflow was translated from."""
     lines = []
     for rule in _named(switch, words, now).rules:
         head = f"cookie={rule.cookie:#x}, duration={int(now - rule.created)}s, table={rule.table}, n_packets={rule.packets}"
@@ -138,7 +138,7 @@ def purge(switch: Switch, words: list[str], now: float) -> Iterator[str]:
         asked_datapath(switch, words)
     FLUSHED.count += 1
     invalidate_all(switch.ofproto.changes, removes=True)
-    # Packets that are paused still find their points by id.
+    # Paused packets can still resume, because they find their recirculation points by id.
     switch.ofproto.recirc_points.clear()
     while revalidator.remove_obsolete(switch.ofproto):
         yield ""

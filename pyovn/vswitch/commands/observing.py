@@ -1,4 +1,4 @@
-"""The commands `observe/read` and `observe/stop`, by which `pyovn observe` gets its packets."""
+"""The commands `observe/read` and `observe/stop`, through which `pyovn observe` gets its samples."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from pyovn.vswitch.switch import Switch
 
 
 def read(switch: Switch, words: list[str], now: float) -> str:
-    """`observe/read NAME`: as JSON, what has happened since the last call with this name. The first call begins to watch."""
+    """`observe/read NAME`: the events since the last call with this name, as JSON. The first call starts the sampling."""
     ofproto, observers, connections = switch.ofproto, switch.ofproto.observers, switch.ofproto.datapath.connections
     is_first = words[0] not in observers.by_name
     if is_first and len(observers.by_name) >= MAX_OBSERVERS:
@@ -46,7 +46,7 @@ def stop(switch: Switch, words: list[str], now: float) -> str:
 
 
 def _full_zones(connections: Connections, zones: Iterable[int]) -> dict[int, int]:
-    """The limits of those of some zones that have reached them."""
+    """The limit of each of these zones that is full."""
     asked = sorted(zones)
     return {zone: limit for zone, limit, count in connections.limits(asked)[1] if 0 < limit <= count} if asked else {}
 

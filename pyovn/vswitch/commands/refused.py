@@ -1,4 +1,4 @@
-"""Management commands of Open vSwitch for what this switch lacks: each says so."""
+"""Open vSwitch's management commands for features that this switch lacks. Each fails with an explanation."""
 
 from __future__ import annotations
 

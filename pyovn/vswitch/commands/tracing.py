@@ -1,4 +1,4 @@
-"""The commands `ofproto/…`: what a bridge would do with a packet."""
+"""The commands `ofproto/…`, which trace a packet through a bridge."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ def trace(switch: Switch, arguments: list[str], now: float, actions: str | None 
         return f"Flow: {flow_text(flow)}\n\n{SLOW_PATH}\n  - Consists of BFD packets.\n"
     text = explain(ofproto, state, flow, asked.ct_states, names=asked.names)
     if asked.frame or asked.generate:
-        # It is learned from, and shown to controllers, but not forwarded.
+        # A real packet is used for learning and sent to controllers, but not forwarded.
         megaflow, _ = translate(ofproto, RecircPoint(state, 0), flow)
         learn(ofproto, megaflow, now)
         execute_with_help(ofproto, packet, megaflow.actions, now, lambda packet, actions: False)
@@ -77,7 +77,7 @@ def trace(switch: Switch, arguments: list[str], now: float, actions: str | None 
 
 
 def trace_actions(switch: Switch, arguments: list[str], now: float) -> str:
-    """`ofproto/trace-packet-out`: the same with actions in place of table 0."""
+    """`ofproto/trace-packet-out`: like `ofproto/trace`, but starts with the given actions instead of table 0."""
     return trace(switch, arguments[:-1], now, arguments[-1])
 
 
@@ -158,7 +158,7 @@ def _by_key(switch: Switch, where: list[str]) -> tuple[FrozenState, Flow]:
 
 
 def _first_state(bridge: Bridge, flow: Flow) -> FrozenState:
-    """The state of a packet that enters a bridge with these fields, also those of the pipeline."""
+    """The initial state of a packet that enters a bridge with these header and pipeline fields."""
     flow[slot.ACTSET_OUTPUT] = ports.UNSET
     return FrozenState(
         bridge.name, tuple(flow[:PIPELINE_END]), tuple(flow[slot.REG0 : REGISTERS_END]), FROM_THE_START,

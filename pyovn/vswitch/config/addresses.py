@@ -31,7 +31,7 @@ def bridge_mac(state: BridgeState) -> int:
 
 
 def _lowest_mac(state: BridgeState, tag: int | None) -> int:
-    """A fake bridge chooses among the ports with its `tag`."""
+    """For a fake bridge, only the ports with its `tag` count."""
     outputs = {ref for mirror in state.wanted.mirrors for ref in _owner_of(state, mirror.output)}
     macs = (_port_mac(state, entry, tag) for entry in state.candidates.values() if entry.wanted.owner.uuid not in outputs)
     return min(filter(is_universal, macs), default=0) or default_mac(state.wanted.row.uuid)
@@ -59,11 +59,11 @@ def default_mac(uuid: str) -> int:
 
 
 def _set_mac(entry: PortState, mac: int) -> Iterator[SetDevice]:
-    """Each change is tried once. Undoing a change by somebody else may fail, because the device can be in another namespace."""
+    """Try each change once. Reverting an external change may fail, because the device can be in another namespace."""
     assert entry.port is not None
     before, entry.mac_change = entry.mac_change, (entry.port.mac, mac)
     if entry.port.mac != mac and entry.mac_change != before:
-        # The answer replaces the interface's error, so it has to cover the MTU, too.
+        # The result replaces the interface's error, so it must cover the MTU too.
         yield SetDevice(entry.wanted.name, mac, entry.wanted.row.mtu_request or 0, may_fail=mac == before[1])
 
 
@@ -72,7 +72,7 @@ def _set_datapath_id(applied: AppliedConfig, state: BridgeState, datapath_id: in
     if datapath_id != before:
         log.info("bridge %s: using datapath ID %016x", state.bridge.name, datapath_id)
         if before:
-            # OpenFlow has no message for a new id.
+            # OpenFlow has no message for a changed datapath id.
             reconnect_controllers(applied, state)
 
 

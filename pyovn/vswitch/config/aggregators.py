@@ -1,4 +1,4 @@
-"""LACP on the ports of bridges: from their rows to aggregators, and from those to the ports that may carry traffic."""
+"""Configures LACP aggregators from `Port` rows, and enables the members that may carry traffic."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pyovn.schemas import vswitch as db
 from pyovn.schemas.vswitch_settings import InterfaceConfig, PortConfig
 from pyovn.vswitch.config.addresses import bridge_mac
 from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState
-from pyovn.vswitch.config.interfaces import port_turned
+from pyovn.vswitch.config.interfaces import port_state_changed
 from pyovn.vswitch.config.wanted import mac_number
 from pyovn.vswitch.lacp.aggregator import Aggregator, LacpConfig, LinkConfig
 from pyovn.vswitch.model.port import BridgePort
@@ -49,14 +49,14 @@ def _link(row: db.Interface, port: BridgePort, key: int) -> LinkConfig:
     return LinkConfig(key, number, InterfaceConfig.lacp_port_priority(other), port.is_operational)
 
 
-def hear(state: BridgeState, port: BridgePort, frame: bytes, now: float) -> None:
-    """Pass a frame of the slow protocols to its port's aggregator."""
+def receive_frame(state: BridgeState, port: BridgePort, frame: bytes, now: float) -> None:
+    """Pass a received LACP frame to its port's aggregator."""
     if entry := state.with_lacp.get(port.name):
         state.aggregators[entry.wanted.owner.name].receive(port.name, frame, now)
 
 
 def tick(applied: AppliedConfig, state: BridgeState, now: float) -> Iterator[tuple[BridgePort, bytes]]:
-    """Run the aggregators, and let ports and bonds follow; yields the frames to send."""
+    """Run the aggregators, and update ports and bonds. Yields the frames to send."""
     for name, aggregator in state.aggregators.items():
         aggregator.tick(now)
         for member, link in aggregator.ports.items():
@@ -76,4 +76,4 @@ def _set(applied: AppliedConfig, state: BridgeState, entry: PortState, *, may_en
         if None not in (may_enable, entry.port.lacp_enabled):
             log.info("member %s: %s", entry.port.name, "may carry traffic" if may_enable else "carries no traffic")
         entry.port.lacp_enabled = may_enable
-        port_turned(applied, state.bridge, entry.port)
+        port_state_changed(applied, state.bridge, entry.port)

@@ -33,17 +33,17 @@ class PortState:
     """The system does not have the device; retried when devices change."""
     error: str = ""
     unshaped: str = ""
-    """Why the device does not have its queues."""
+    """The reason why the device's queues could not be configured."""
     ifindex: int | None = None
     mtu: int = 0
     """The MTU set because of the bridge's other ports."""
     mac_change: tuple[int, int] = (0, 0)
-    """The address that the device had when it was last checked, and the one that it should have."""
+    """The device's address at the last check, and the wanted one."""
     number: int = 0
     """The port's previous number."""
     found: Examined = field(default_factory=Examined)
     counted: tuple[tuple[int, ...], Mapping[str, int]] | None = None
-    """The port's counters and the device's, as the database is to have them."""
+    """The port's and the device's counters, as they are to be reported."""
     lacp_current: bool | None = None
 
 
@@ -54,10 +54,10 @@ class TreeMember:
     port: BridgePort
     created: float
     changed_at: float
-    """When it took its state."""
+    """The time of its last state change."""
     number: int = 0
     link_resets: int = 0
-    """Those that the tree knows of."""
+    """The port's `link_resets` when the tree was last configured."""
     tx_count: int = 0
     rx_count: int = 0
     error_count: int = 0
@@ -75,48 +75,48 @@ class BridgeState:
     controllers: dict[str, int] = field(default_factory=dict)
     """The inactivity probe interval in milliseconds by target."""
     logged: set[str] = field(default_factory=set)
-    """The warnings about its configuration that the log has."""
+    """The configuration warnings that have been logged."""
     is_offered: bool = False
-    """Whether it takes OpenFlow sessions."""
+    """Whether it accepts OpenFlow connections."""
     names: dict[str, list[str]] = field(default_factory=dict)
     """The interfaces by the uuid of their row in `Port`."""
     aggregators: dict[str, Aggregator] = field(default_factory=dict)
-    """By the name of their row in `Port`."""
+    """Keyed by the name of the `Port` row."""
     tree: SpanningTree | None = None
     tree_members: dict[str, TreeMember] = field(default_factory=dict)
     has_new_links: bool = False
     """Whether aggregators and tree must be configured again."""
 
-    # Indexes by interface, which `note` keeps.
+    # Indexes by interface name, maintained by `note`.
     missing: dict[str, PortState] = field(default_factory=dict)
-    """Those without a port."""
+    """The interfaces that have no port."""
     opening: dict[str, PortState] = field(default_factory=dict)
     bonded: dict[str, BridgePort] = field(default_factory=dict)
     with_lacp: dict[str, PortState] = field(default_factory=dict)
     requested: dict[str, int] = field(default_factory=dict)
     """The numbers in `ofport_request`."""
     reserved: dict[str, int] = field(default_factory=dict)
-    """The numbers that missing ones have had."""
+    """The previous port numbers of the missing interfaces."""
     candidates: dict[str, PortState] = field(default_factory=dict)
-    """Those whose address the bridge may take for its own."""
+    """The interfaces whose MAC address the bridge may adopt."""
     addressed: dict[str, PortState] = field(default_factory=dict)
     """The internal ports whose address the switch sets."""
     has_new_macs: bool = False
     mtus: dict[str, int] = field(default_factory=dict)
     followers: dict[str, BridgePort] = field(default_factory=dict)
-    """The internal ports that follow `mtus`."""
+    """The internal ports whose MTU follows the lowest of `mtus`."""
     has_new_mtus: bool = False
 
 
 @dataclass(slots=True, eq=False)
 class AppliedConfig:
-    """Everything that was created for the database."""
+    """The state that has been created from the database."""
 
     ofproto: Ofproto
     agent: Agent
     bridges: dict[str, BridgeState] = field(default_factory=dict)
     ct_limits: dict[int | None, int] = field(default_factory=dict)
-    """By zone; None for the default."""
+    """Keyed by zone. None is the key of the default limit."""
     ct_timeouts: dict[int, Mapping[str, int]] | None = None
     """The timeout policies by zone, once the datapath has them."""
 
@@ -126,15 +126,15 @@ class AppliedConfig:
     outdated_ports: set[str] = field(default_factory=set)
     """The rows of `Port` that must be read again then."""
     steps: Iterator[int] | None = None
-    """The rest of the work while it is being applied, with the cost of each step."""
+    """The remaining steps of the current reconfiguration. Each yields its cost."""
     cfg: int | None = None
     """The latest `next_cfg` that has been applied."""
     unreported: dict[str, None] = field(default_factory=dict)
     """The interfaces whose rows may differ from their state."""
     links_at: float = NEVER
-    """When LACP or a spanning tree needs attention next."""
+    """The next deadline of LACP or a spanning tree."""
     counted_at: float = 0.0
-    """The time of the counters that the database is to have."""
+    """The time at which the reported counters were read."""
 
     @property
     def is_opening(self) -> bool:
@@ -143,7 +143,7 @@ class AppliedConfig:
 
     @property
     def settled(self) -> bool:
-        """Whether nothing is left to do."""
+        """Whether the whole configuration has been applied."""
         return not (self.is_outdated or self.steps or self.is_opening)
 
     def entries(self, interface: str) -> list[tuple[BridgeState, PortState]]:
@@ -152,7 +152,7 @@ class AppliedConfig:
 
 
 def note(applied: AppliedConfig, state: BridgeState, entry: PortState) -> None:
-    """An interface has come, changed or gone."""
+    """Update the bridge's indexes after an interface was added, changed or removed."""
     wanted, port, name = entry.wanted, entry.port, entry.wanted.name
     is_missing = port is None and name in state.ports
     follows = wanted.kind is Kind.INTERNAL and not wanted.row.mtu_request
@@ -183,7 +183,7 @@ def _note_mac(state: BridgeState, entry: PortState) -> None:
 
 
 def note_links(applied: AppliedConfig, state: BridgeState) -> None:
-    """Something has changed that may concern a bridge's aggregators or tree."""
+    """Schedule the reconfiguration of a bridge's LACP aggregators and spanning tree."""
     if state.with_lacp or state.aggregators or state.wanted.spanning_tree or state.tree:
         state.has_new_links, applied.links_at = True, 0.0
 

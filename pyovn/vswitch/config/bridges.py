@@ -38,9 +38,9 @@ log = logging.getLogger("bridge")
 RECONFIGURED, FLUSHED = counter("bridge_reconfigure"), counter("ofproto_flush")
 
 MAX_COST = 200
-"""The work of one turn, in rows read."""
+"""The work budget of one event loop iteration. Reading a row costs 1."""
 PORT_COST, DEVICE_COST = 3, 70
-"""Of opening, changing or closing. The kernel lets a process sleep for milliseconds when it attaches to a device or lets go of it."""
+"""The costs of opening, changing or closing a port. A device costs more, because attaching or detaching it blocks for milliseconds."""
 
 
 def apply_settings(applied: AppliedConfig, config: Mapping[str, str]) -> None:
@@ -59,7 +59,7 @@ def apply_settings(applied: AppliedConfig, config: Mapping[str, str]) -> None:
 
 
 def take_changes(applied: AppliedConfig, store: Store) -> None:
-    """Find out what has to be read again."""
+    """Mark the ports whose configuration has changed in the database."""
     for table, uuid, old, new in store.take_changes():
         if isinstance(row := new or old, db.Interface):
             applied.unreported[row.name] = None
@@ -82,7 +82,7 @@ def begin(applied: AppliedConfig, store: Store, *, leads: bool) -> None:
 
 
 def go_on(applied: AppliedConfig) -> None:
-    """Do a turn's work; devices and sockets to open become effects."""
+    """Continue the reconfiguration until the budget is used up. Devices and sockets are opened by effects."""
     if not any(cost >= MAX_COST for cost in accumulate(applied.steps or ())):
         applied.steps = None
 
@@ -102,7 +102,7 @@ def _configure(applied: AppliedConfig, store: Store, wanted: dict[str, WantedBri
         state = applied.bridges[name]
         _configure_bridge(applied, state, bridge, applied.now)
         yield from _configure_ports(applied, state, ports[name].values())
-    # A controller that finds a bridge finds all its ports.
+    # Controllers come last, so that one that connects sees all ports.
     for state in applied.bridges.values():
         _configure_controllers(applied, state)
     yield from _await_obsolete(applied.ofproto)
@@ -198,7 +198,7 @@ def _configure_ports(applied: AppliedConfig, state: BridgeState, ports: Iterable
     renumber(applied, state, fresh)
     # The bridge's own device is the first, because the host may need it to reach its controllers.
     missing = sorted(state.missing.values(), key=lambda entry: (entry.wanted.kind.is_device, entry.wanted.name != state.bridge.name))
-    # A bond's members come in one turn, or it would choose its active one among the first.
+    # Open a bond's members in one iteration. Otherwise it would choose its active member among the first few.
     for _, members in groupby(missing, key=lambda entry: entry.wanted.owner.uuid):
         yield from _await_obsolete(applied.ofproto)
         entries = [entry for entry in members if not entry.opening and not entry.refused]
@@ -230,8 +230,8 @@ def _configure_bridge(applied: AppliedConfig, state: BridgeState, wanted: Wanted
 
 
 def _flush(ofproto: Ofproto, bridge: Bridge, now: float) -> None:
-    """The first primary controller finds empty tables, and the last one leaves them empty. Without a controller, a change of the fail
-    mode empties them too (ovs-vswitchd.conf.db(5), Bridge controller and fail_mode)."""
+    """Empty the tables. That happens when a bridge gets its first primary controller or loses its last, and when the fail mode of a bridge
+    without one changes (ovs-vswitchd.conf.db(5), Bridge controller and fail_mode)."""
     FLUSHED.count += 1
     change_flows(ofproto, bridge, FlowMod(command=FlowCommand.DELETE, table=ALL_TABLES), now)
     transaction = Transaction(ofproto, bridge, now)

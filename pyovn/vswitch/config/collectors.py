@@ -16,7 +16,7 @@ IPFIX_PORT = 4739
 
 
 def target_of(text: str) -> tuple[str, int] | None:
-    """`IP`, `IP:PORT` or `[IPv6]:PORT`; None for other text."""
+    """Parse `IP`, `IP:PORT` or `[IPv6]:PORT`. Returns None for other text."""
     try:
         remote = parse_remote(f"tcp:{text}", default_port=IPFIX_PORT)
         return (str(ip_address(remote.host)), remote.port) if remote.port else None
@@ -25,7 +25,7 @@ def target_of(text: str) -> tuple[str, int] | None:
 
 
 def configure(ofproto: Ofproto, store: Store, now: float) -> None:
-    """Make the exporters that are wanted. One that goes sends its records first."""
+    """Create and remove IPFIX exporters. A removed one sends its records first."""
     bridges, rows, wanted = store.rows(db.Bridge), store.rows(db.IPFIX), {}
     for collectors in store.rows(db.FlowSampleCollectorSet).values():
         row = None if collectors.ipfix is None else rows.get(collectors.ipfix)

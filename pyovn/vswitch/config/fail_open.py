@@ -22,7 +22,7 @@ PROBES = 3
 
 @dataclass(slots=True, eq=False)
 class Silence:
-    """Since when each bridge has no controller, in seconds of the switch's clock."""
+    """The time since which each bridge has had no controller connection."""
 
     since: dict[str, float] = field(default_factory=dict)
     at: float = NEVER
@@ -35,7 +35,7 @@ def tick(silence: Silence, applied: AppliedConfig, now: float) -> None:
     for name in [name for name in silence.since if name not in applied.bridges]:
         del silence.since[name]
     for name, state in applied.bridges.items():
-        if state.wanted.secure or not state.controllers or not state.wanted.is_controlled or _is_led(applied, state):
+        if state.wanted.secure or not state.controllers or not state.wanted.is_controlled or _has_controller(applied, state):
             silence.since.pop(name, None)
             _leave(applied, state)
             continue
@@ -49,7 +49,7 @@ def tick(silence: Silence, applied: AppliedConfig, now: float) -> None:
             silence.at = min(silence.at, max(ends, now + 1.0))
 
 
-def _is_led(applied: AppliedConfig, state: BridgeState) -> bool:
+def _has_controller(applied: AppliedConfig, state: BridgeState) -> bool:
     return any(session.bridge == state.bridge.name and session.target and session.channel.connected for session in applied.agent.sessions)
 
 

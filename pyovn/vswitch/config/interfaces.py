@@ -116,7 +116,7 @@ def failed(applied: AppliedConfig, interface: str, reason: str) -> None:
 
 
 def was_set(applied: AppliedConfig, interface: str, error: str) -> None:
-    """A device has its settings, except for `error`; its port stays."""
+    """Record the result of changing a device's settings. The port stays even if there is an error."""
     for _, entry in applied.entries(interface):
         if entry.port is not None:
             entry.error, applied.unreported[interface] = error, None
@@ -135,7 +135,7 @@ def was_examined(applied: AppliedConfig, interface: str, found: Examined) -> Non
 
 
 def was_shaped(applied: AppliedConfig, interface: str, error: str) -> None:
-    """A device has its queues, or `error` says why not."""
+    """Record the result of configuring a device's queues."""
     for _, entry in applied.entries(interface):
         entry.unshaped, applied.unreported[interface] = error, None
 
@@ -160,7 +160,7 @@ def changed(applied: AppliedConfig, interface: str, device: DeviceChanged) -> No
 
 
 def _correct_device(entry: PortState, port: BridgePort, device: DeviceChanged) -> Iterator[SetDevice | ShapeDevice]:
-    """Restore an MTU that somebody else has changed, and recompute queues, which depend on the MTU and the link's speed."""
+    """Restore an MTU that was changed externally, and recompute the queues, which depend on the MTU and the link's speed."""
     requested, qos = entry.wanted.row.mtu_request, entry.wanted.service.qos
     if device.mtu != port.mtu and (limit := requested or (entry.mtu if device.mtu > entry.mtu else 0)) not in (0, device.mtu):
         yield SetDevice(port.name, mtu=limit, may_fail=True)
@@ -209,8 +209,8 @@ def _add(applied: AppliedConfig, state: BridgeState, entry: PortState, port: Bri
     return True
 
 
-def port_turned(applied: AppliedConfig, bridge: Bridge, port: BridgePort, cause: Counter = PORT_TOGGLED) -> None:
-    """BFD, LACP or a spanning tree has changed a port's state: megaflows, groups and bonds follow, and controllers are told."""
+def port_state_changed(applied: AppliedConfig, bridge: Bridge, port: BridgePort, cause: Counter = PORT_TOGGLED) -> None:
+    """BFD, LACP or a spanning tree has changed a port's state. Update megaflows, groups and bonds, and notify the controllers."""
     for what in (ports_of(bridge), port_of(bridge, port.number), received_by(port)):
         invalidate(applied.ofproto.changes, what, cause)
     applied.ofproto.bonds.at = 0.0
@@ -219,7 +219,7 @@ def port_turned(applied: AppliedConfig, bridge: Bridge, port: BridgePort, cause:
 
 def _configure_monitor(applied: AppliedConfig, bridge: Bridge, port: BridgePort, wanted: WantedPort, now: float) -> None:
     def turned() -> None:
-        port_turned(applied, bridge, port)
+        port_state_changed(applied, bridge, port)
         note_links(applied, applied.bridges[bridge.name])
 
     liveness.configure(applied.ofproto.liveness, port, wanted.row.bfd, turned, now)
@@ -300,7 +300,7 @@ def move_ports(applied: AppliedConfig, datapath: Datapath) -> None:
 
 
 def renumber(applied: AppliedConfig, state: BridgeState, fresh: Container[int | None]) -> None:
-    """Give ports the numbers that they request. A port that has one of the `fresh` requests without requesting it gets another."""
+    """Give ports their requested numbers. A port that occupies a newly requested number (`fresh`) is moved to another one."""
     requests = {name: number for name, number in state.requested.items() if name != state.bridge.name}
     unmet = {*requests.values()} - {number for name, number in requests.items() if state.ports[name].number == number}
     unmet = {number for number in unmet if number in fresh or number not in state.bridge.ports}

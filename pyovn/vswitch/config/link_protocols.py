@@ -8,7 +8,7 @@ from pyovn.vswitch.config.applied import AppliedConfig
 from pyovn.vswitch.datapath.revalidator import revalidate
 from pyovn.vswitch.datapath.upcalls import send_own
 
-HEAR = {"lacp": aggregators.hear, "stp": spanning_trees.hear}
+RECEIVERS = {"lacp": aggregators.receive_frame, "stp": spanning_trees.receive_frame}
 
 
 def due(applied: AppliedConfig) -> float:
@@ -17,7 +17,7 @@ def due(applied: AppliedConfig) -> float:
 
 
 def tick(applied: AppliedConfig, now: float) -> None:
-    """Follow changed ports, take received frames, and run timers. Megaflows follow the ports' states before a neighbor is told of them."""
+    """Apply port changes, handle received frames, and run timers. Megaflows are updated before a neighbor learns of a new port state."""
     if now < due(applied):
         return
     ofproto, applied.links_at = applied.ofproto, NEVER
@@ -30,7 +30,7 @@ def tick(applied: AppliedConfig, now: float) -> None:
     for (port, protocol), frames in received.items():
         if (ingress := ofproto.ingress_ports.get(port.name)) is not None and ingress.port is port:
             for frame in frames:
-                HEAR[protocol](applied.bridges[ingress.bridge.name], port, frame, now)
+                RECEIVERS[protocol](applied.bridges[ingress.bridge.name], port, frame, now)
     to_send = []
     for state in applied.bridges.values():
         to_send += [*aggregators.tick(applied, state, now), *spanning_trees.tick(applied, state, now)]

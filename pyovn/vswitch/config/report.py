@@ -32,21 +32,21 @@ CAPABILITIES = {
 ROLES = {Role.EQUAL: "other", Role.MASTER: "master", Role.SLAVE: "slave", Role.NOCHANGE: "other"}
 
 MAX_INTERFACES = 100
-"""So many are reported in one transaction."""
+"""The maximum number of interfaces that one transaction reports."""
 
 _OF_DEVICE = ("mac_in_use", "admin_state", "link_state", "mtu", "ifindex", "link_resets", "link_speed", "duplex")
 _REPORTED = {*_OF_DEVICE, "ofport", "error", "statistics", "status", "bfd_status", "lacp_current", "rstp_status", "rstp_statistics"}
 CONFIGURATION: dict[type[Table], attrgetter[Any]] = {
     table: attrgetter(*(column for column in table.__columns__ if column not in _REPORTED)) for table in (db.Interface, db.Port)
 }
-"""The columns of a row that are not only reports of the switch."""
+"""For each table, a getter for the columns that the switch does not write itself."""
 
 _COUNTERS = ("rx_bytes", "rx_dropped", "rx_packets", "tx_bytes", "tx_dropped", "tx_packets", "rx_errors")
 _counters_of = attrgetter(*_COUNTERS)
 
 
 def recount(applied: AppliedConfig, now: float) -> None:
-    """The present counters of all interfaces are to be reported."""
+    """Schedule a report of the current counters of all interfaces."""
     applied.counted_at = now
     for state in applied.bridges.values():
         applied.unreported |= dict.fromkeys(state.tree_members)
@@ -56,7 +56,8 @@ def recount(applied: AppliedConfig, now: float) -> None:
 
 
 def report(applied: AppliedConfig, store: Store, *, counters: bool) -> list[Operation]:
-    """The operations that update the database, of very many interfaces the next part; those of mirrors only with `counters`."""
+    """The operations that update the database, for at most `MAX_INTERFACES` interfaces. Mirror statistics are included only with
+    `counters`."""
     operations: list[Operation] = []
     ports = {bond.config.uuid: bond.active for bond in applied.ofproto.bonds.every.values()}
     for name in list(islice(applied.unreported, MAX_INTERFACES)):
@@ -131,7 +132,7 @@ def _of_mirrors(store: Store, state: BridgeState) -> Iterator[Operation]:
 
 
 def _error(state: BridgeState, entry: PortState, fault: str | None) -> str | None:
-    """What is wrong with an interface; a bridge's own also tells what is wrong with the bridge."""
+    """The text for `Interface.error`. A bridge's own interface also shows the bridge's errors."""
     of_bridge = state.wanted.refusals if entry.wanted.name == state.bridge.name else ()
     return "; ".join(filter(None, (fault, *entry.wanted.refusals, *of_bridge))) or None
 
@@ -150,9 +151,9 @@ def _of_controllers(applied: AppliedConfig, store: Store, state: BridgeState) ->
     for controller in state.wanted.controllers:
         session = sessions.get(controller.target)
         connected = session is not None and session.channel.connected
-        told = {
+        columns = {
             "is_connected": connected,
             "role": ROLES[session.role] if session is not None else "other",
             "status": {"state": "ACTIVE"} if connected else {"state": "BACKOFF"},
         }
-        yield from _differences(store, db.Controller, controller.row.uuid, told)
+        yield from _differences(store, db.Controller, controller.row.uuid, columns)

@@ -1,4 +1,4 @@
-"""STP and RSTP on bridges: from their rows to a tree, and from that to the states of ports and to the MAC table."""
+"""Configures STP and RSTP from the database, and applies their results to port states and the MAC table."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pyovn.packet.malformed import Malformed
 from pyovn.schemas.vswitch_settings import BridgeConfig, PortConfig
 from pyovn.vswitch.config.addresses import bridge_mac
 from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState, TreeMember, is_in_tree
-from pyovn.vswitch.config.interfaces import port_turned
+from pyovn.vswitch.config.interfaces import port_state_changed
 from pyovn.vswitch.config.wanted import mac_number
 from pyovn.vswitch.model import mac_learning
 from pyovn.vswitch.model.bridge import mac_of
@@ -26,9 +26,9 @@ log = logging.getLogger("ofproto_dpif")
 
 MAX_PORTS = {"STP": 255, "RSTP": 4095}
 USUAL_KBPS = 10_000_000
-"""The speed of a port whose device names none."""
+"""The speed that is assumed for a device that reports none."""
 STP_COSTS = ((10_000_000, 2), (1_000_000, 4), (100_000, 19), (16_000, 62), (10_000, 100), (0, 250))
-"""By kbit/s (IEEE 802.1D-1998, table 8-5)."""
+"""Path costs by minimum speed in kbit/s (IEEE 802.1D-1998, table 8-5)."""
 RSTP_COST_OF_1_KBPS, MAX_RSTP_COST = 20_000_000_000, 200_000_000
 """IEEE 802.1D-2004, table 17-3."""
 
@@ -54,7 +54,7 @@ def _configure_tree(state: BridgeState, entries: Mapping[str, PortState], now: f
     is_rapid = state.wanted.spanning_tree == "RSTP"
     settings = (_rstp_bridge if is_rapid else _stp_bridge)(state)
     tree = state.tree = state.tree or (Rstp(settings, now) if is_rapid else Stp(settings, now))
-    # A port whose link has changed begins anew, also if it went down and up between two turns.
+    # Restart a port whose link has changed, even if it went down and up between two iterations.
     kept = {name: each for name, each in state.tree_members.items() if name in entries and each.port is entries[name].port}
     steady = {name: tree.ports[name].settings for name, each in kept.items() if each.link_resets == each.port.link_resets}
     if len(steady) < len(tree.ports):
@@ -104,7 +104,7 @@ def _rstp_bridge(state: BridgeState) -> BridgeSettings:
 
 
 def _times(max_age: float, hello_time: float, forward_delay: float) -> Times:
-    """Times that are too short for each other are made longer (IEEE 802.1D-2004, 17.14)."""
+    """Lengthen the timers as needed to satisfy IEEE 802.1D-2004, 17.14."""
     max_age = max(max_age, 2 * (hello_time + 1))
     return Times(0, max_age, hello_time, max(forward_delay, (max_age + 3) // 2))
 
@@ -128,8 +128,8 @@ def _rstp_port(entry: PortState, member: TreeMember) -> PortSettings:
     )
 
 
-def hear(state: BridgeState, port: BridgePort, frame: bytes, now: float) -> None:
-    """Pass a frame for the bridges' group address to the tree."""
+def receive_frame(state: BridgeState, port: BridgePort, frame: bytes, now: float) -> None:
+    """Pass a received BPDU to the spanning tree."""
     member = state.tree_members.get(port.name)
     if state.tree is None or member is None or port.config & OpenFlowConfig.NO_RECV_STP:
         return
@@ -143,7 +143,7 @@ def hear(state: BridgeState, port: BridgePort, frame: bytes, now: float) -> None
 
 
 def tick(applied: AppliedConfig, state: BridgeState, now: float) -> Iterator[tuple[BridgePort, bytes]]:
-    """Run the tree, and let ports and learned addresses follow; yields the frames to send."""
+    """Run the spanning tree, and update port states and the MAC table. Yields the frames to send."""
     tree = state.tree
     if tree is None:
         return
@@ -176,7 +176,7 @@ def _set_state(applied: AppliedConfig, state: BridgeState, port: BridgePort, new
     if new not in (None, State.LEARNING, State.FORWARDING):
         _flush(applied, state, port)
     applied.unreported[port.name] = None
-    port_turned(applied, state.bridge, port, STP_CHANGED if protocol == "STP" else RSTP_CHANGED)
+    port_state_changed(applied, state.bridge, port, STP_CHANGED if protocol == "STP" else RSTP_CHANGED)
 
 
 def _flush(applied: AppliedConfig, state: BridgeState, port: BridgePort) -> None:

@@ -12,7 +12,7 @@ from pyovn.vswitch.config.collectors import target_of
 
 
 def refused_on_bridge(store: Store, bridge: db.Bridge) -> list[str]:
-    """The sentences for a bridge."""
+    """The messages for the unsupported settings of a bridge."""
     collectors = [row for row in store.rows(db.FlowSampleCollectorSet).values() if row.bridge == bridge.uuid]
     exporters = [row for row in store.rows(db.IPFIX).values() if any(each.ipfix == row.uuid for each in collectors)]
     targets = [target for row in exporters for target in row.targets if target_of(target) is None]
@@ -31,12 +31,11 @@ def refused_on_bridge(store: Store, bridge: db.Bridge) -> list[str]:
 
 
 def has_lacp(port: db.Port) -> bool:
-    """Whether a port speaks LACP."""
     return port.lacp in ("active", "passive")
 
 
 def refused_on_interface(port: db.Port, interface: db.Interface) -> list[str]:
-    """The sentences for an interface."""
+    """The messages for the unsupported settings of an interface."""
     needs_lacp = len(port.interfaces) > 1 and port.bond_mode == "balance-tcp"
     return _sentences(
         (needs_lacp and not has_lacp(port), "balance-tcp without LACP", "the bond works as active-backup"),

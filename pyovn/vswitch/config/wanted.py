@@ -56,16 +56,14 @@ class WantedPort(NamedTuple):
     error: str = ""
     """Why the interface cannot be opened."""
     refusals: tuple[str, ...] = ()
-    """What it asks for in vain."""
+    """Messages about its unsupported settings."""
 
     @property
     def name(self) -> str:
-        """The interface's name."""
         return self.row.name
 
     @property
     def has_lacp(self) -> bool:
-        """Whether it speaks LACP."""
         return has_lacp(self.owner)
 
 
@@ -89,7 +87,7 @@ class WantedBridge(NamedTuple):
     mac_limit: int
     mirrors: tuple[Mirror, ...] = ()
     refusals: tuple[str, ...] = ()
-    """What it asks for in vain."""
+    """Messages about its unsupported settings."""
     tables: Mapping[int, TableSettings] = MappingProxyType({})
 
     @property
@@ -104,7 +102,7 @@ class WantedBridge(NamedTuple):
 
 
 def wanted_datapath(store: Store) -> UseDatapath:
-    """What the settings say about the datapath provider."""
+    """The datapath provider that the settings ask for."""
     rows = store.rows(Bridge).values()
     names = tuple(sorted(row.name for row in rows))
     for top in store.rows(OpenvSwitch).values():
@@ -117,14 +115,14 @@ def wanted_datapath(store: Store) -> UseDatapath:
 
 def wanted_bridges(store: Store) -> dict[str, WantedBridge]:
     """All bridges by name."""
-    found = {}
+    bridges = {}
     rows = store.rows(Bridge)
     for top in store.rows(OpenvSwitch).values():
         for uuid in top.bridges:
             bridge = rows.get(uuid)
             if bridge is not None:
-                found[bridge.name] = _bridge(store, bridge)
-    return found
+                bridges[bridge.name] = _bridge(store, bridge)
+    return bridges
 
 
 def wanted_interfaces(store: Store, bridge: Bridge, uuid: str) -> list[WantedPort]:

@@ -1,4 +1,4 @@
-"""Datapath actions, after those of Linux's openvswitch module. They contain only constants, computed when the megaflow was made."""
+"""Datapath actions, modeled on those of Linux's openvswitch module. They contain only constants, computed during translation."""
 
 from __future__ import annotations
 
@@ -109,7 +109,7 @@ class CheckPktLen(NamedTuple):
 
 
 class Shape(Enum):
-    """What can be added or removed before the packet's headers."""
+    """The headers that can be pushed or popped."""
 
     PUSH_VLAN = "push_vlan"
     POP_VLAN = "pop_vlan"
@@ -128,7 +128,7 @@ class Reshape(NamedTuple):
 
 
 class Choice(NamedTuple):
-    """The choice among buckets of equal weight that `xlate.selection` would make by the hash of whole slots."""
+    """A choice among buckets of equal weight by a hash of whole slots, with the same result as `xlate.selection`."""
 
     seed: int
     slots: tuple[int, ...]
@@ -136,13 +136,13 @@ class Choice(NamedTuple):
 
 
 class Recirc(NamedTuple):
-    """Let a copy of the packet enter the tables again."""
+    """Recirculate a copy of the packet."""
 
     then: RecircPoint
     hash_basis: int | None = None
-    """If there is one, the copy gets a `dp_hash` that is the same for all packets of its connection."""
+    """If set, the copy gets a `dp_hash` that is the same for all packets of its connection."""
     choice: Choice | None = None
-    """If there is one, the copy's `dp_hash` is one more than the chosen bucket's id. Only for a datapath that `chooses_buckets`."""
+    """If set, the copy's `dp_hash` is the chosen bucket's id plus one. Only for a datapath that `chooses_buckets`."""
 
 
 class Meter(NamedTuple):
@@ -183,7 +183,7 @@ class SlowPath(NamedTuple):
 
 
 class FlowSample(NamedTuple):
-    """What the OpenFlow action `sample` says of its packets."""
+    """The parameters of the OpenFlow action `sample`."""
 
     bridge: str
     collector_set_id: int
@@ -194,20 +194,20 @@ class FlowSample(NamedTuple):
 
 
 class Fate(Enum):
-    """What a megaflow does with its packets, for observers."""
+    """The outcome of a megaflow's packets, for `pyovn observe`."""
 
     NEW = "new"
     """They begin a connection, and leave by a port."""
     DROPPED = "dropped"
     TO_CONTROLLER = "to-controller"
-    """They go nowhere else."""
+    """They are sent only to a controller."""
     TOO_BIG = "too-big"
     """They are ICMP errors about the MTU, and leave by a port."""
     GOES_ON = "goes-on"
 
 
 class Observed(NamedTuple):
-    """What observers learn of a megaflow's packets."""
+    """The description of a megaflow's packets for `pyovn observe`."""
 
     fate: Fate
     in_port: str
@@ -237,14 +237,14 @@ def leaves_as_it_is(action: DpAction) -> bool:
     return not isinstance(action, _CHANGES)
 
 
-def the_last_itself(actions: Iterable[DpAction]) -> tuple[DpAction, ...]:
-    """The same actions, of which the last does not copy the packet, because none follows."""
-    found = list(actions)
-    while found and isinstance(found[-1], Clone):
-        found[-1:] = found[-1].actions
-    if found and isinstance(found[-1], Ct):
-        found[-1] = found[-1]._replace(last=True)
-    return tuple(found)
+def without_final_copy(actions: Iterable[DpAction]) -> tuple[DpAction, ...]:
+    """Optimize an action list so that its last action does not copy the packet."""
+    result = list(actions)
+    while result and isinstance(result[-1], Clone):
+        result[-1:] = result[-1].actions
+    if result and isinstance(result[-1], Ct):
+        result[-1] = result[-1]._replace(last=True)
+    return tuple(result)
 
 
 def flattened(actions: Iterable[DpAction]) -> Iterator[DpAction]:
@@ -267,6 +267,6 @@ def continuations(actions: Iterable[DpAction]) -> Iterator[RecircPoint]:
 
 
 def ids_in(actions: Sequence[DpAction]) -> Iterator[int]:
-    """The recirculation ids and userdata by which the packets of these actions come back."""
+    """The recirculation ids and userdata values that these actions use."""
     yield from (point.recirc_id for point in continuations(actions))
     yield from (action.userdata for action in flattened(actions) if isinstance(action, Userspace))

@@ -1,6 +1,6 @@
-"""Counts packets for megaflows at once, for ports, groups and mirrors soon, and for flows only when somebody asks.
+"""Packet counters. Megaflows are counted at once, ports, groups and mirrors in batches, and OpenFlow flows only on demand.
 
-A megaflow of OVN has hit about a hundred flows, so updating their counters is the most expensive part of a round.
+A megaflow of OVN has hit about a hundred flows, so updating their counters is the most expensive part of a revalidator round.
 """
 
 from __future__ import annotations
@@ -36,9 +36,9 @@ def settle(ofproto: Ofproto) -> None:
             near.tx_bytes += length
             far.rx_packets += packets
             far.rx_bytes += length
-        uncredited.setdefault(megaflow, (megaflow.told_packets, megaflow.told_bytes))
-        megaflow.told_packets += packets
-        megaflow.told_bytes += length
+        uncredited.setdefault(megaflow, (megaflow.settled_packets, megaflow.settled_bytes))
+        megaflow.settled_packets += packets
+        megaflow.settled_bytes += length
         megaflow.packets = megaflow.bytes = 0
         if megaflow not in ofproto.changes.every:
             gone.append(megaflow)
@@ -52,7 +52,7 @@ def credit_flows(ofproto: Ofproto, megaflows: Iterable[Megaflow]) -> None:
     for megaflow in megaflows:
         if (before := ofproto.uncredited.pop(megaflow, None)) is None:
             continue
-        packets, length, used = megaflow.told_packets - before[0], megaflow.told_bytes - before[1], megaflow.used
+        packets, length, used = megaflow.settled_packets - before[0], megaflow.settled_bytes - before[1], megaflow.used
         by_route[megaflow.partitions] = by_route.get(megaflow.partitions, 0) + packets
         for table in megaflow.missed:
             table.misses += packets

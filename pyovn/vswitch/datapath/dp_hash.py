@@ -9,7 +9,7 @@ from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, SCTP, TCP, UDP, Flow
 
 
 def dp_hash(flow: Flow, basis: int) -> int:
-    """The same for all packets of a connection, in both directions, and never 0. Only the first fragment has ports, so none counts them."""
+    """A nonzero hash that is equal for all packets of a connection, in both directions. Fragments are hashed without L4 ports."""
     if flow[slot.ETH_TYPE] in (ETH_IPV4, ETH_IPV6):
         ports = flow[slot.NW_PROTO] in (TCP, UDP, SCTP) and not flow[slot.NW_FRAG]
         source = flow[slot.NW_SRC] | flow[slot.IPV6_SRC], flow[slot.TP_SRC] * ports

@@ -1,8 +1,8 @@
 """Turns the datapath flows of a previous process into megaflows of this one, so that their packets do not miss after a restart.
 
-An inherited flow cannot stay as it is: its recirculation ids stand for states that the previous process has taken with it. But its key
-describes packets that were flowing. So the key of each first pass is translated like a miss. The new actions recirculate in the same
-order as the old ones, which shows where the keys of the later passes belong.
+An inherited flow cannot be kept as it is, because its recirculation ids refer to state of the previous process. But its key describes
+packets that were flowing. So the key of each first pass is translated like a miss. The new actions recirculate in the same order as the old
+ones, which shows where the keys of the later passes belong.
 
 Every new megaflow is a fresh translation. If the tables have changed and a key ends up in the wrong place, its megaflow is merely unused.
 """
@@ -27,7 +27,7 @@ from pyovn.vswitch.tables.transaction import Steps
 from pyovn.vswitch.xlate.translate import translate
 
 READ_AT_ONCE = 30
-"""Reading so many inherited flows takes about as long as one translation."""
+"""Reading this many inherited flows takes about as long as one translation."""
 
 KEPT = counter("megaflow_inherited")
 
@@ -42,7 +42,7 @@ class InheritedFlow(NamedTuple):
     packet: Callable[[], DpPacket]
     """Makes a packet that matches it, without a frame."""
     make_room: Callable[[], object] = bool
-    """Called before its successor is put."""
+    """Called before its replacement is installed."""
 
 
 def inherit(ofproto: Ofproto, flows: Iterable[InheritedFlow], now: float) -> Steps:
@@ -63,7 +63,7 @@ def inherit(ofproto: Ofproto, flows: Iterable[InheritedFlow], now: float) -> Ste
 
 
 def _renew(ofproto: Ofproto, point: RecircPoint | None, flow: InheritedFlow, now: float) -> Iterator[tuple[int, RecircPoint]]:
-    """Put the successor of one flow; yields the points that the old ids in its actions stand for."""
+    """Install the replacement for one flow. Yields each old recirculation id in its actions with the corresponding new point."""
     packet = flow.packet()
     ingress = ingress_of(ofproto, packet)
     point = point or (ingress.point if ingress else None)
@@ -83,8 +83,8 @@ def _renew(ofproto: Ofproto, point: RecircPoint | None, flow: InheritedFlow, now
 
 
 def _can_be_put(megaflow: Megaflow, packet: DpPacket) -> bool:
-    """Only a real packet may teach an address or a flow. And a masked key can lack the tunnel or the connection's original tuple, which
-    its packets have; the datapath would then not match on these."""
+    """Whether a megaflow can be installed without a real packet. Learning needs one. And a masked key can lack the tunnel or the original
+    tuple, on which the datapath would then not match."""
     lacks_tuple = not packet.flow[slot.CT_NW_PROTO] and any(slot.CT_NW_PROTO <= at <= slot.CT_TP_DST for at, _ in megaflow.mask)
     lacks_tunnel = packet.tunnel is None and any(is_tunnel(at) for at, _ in megaflow.mask)
     return not (megaflow.learning or megaflow.is_slow or lacks_tuple or lacks_tunnel)

@@ -1,7 +1,7 @@
-"""What the switch asks of a datapath. There are three providers: Linux's openvswitch module, eBPF, and Python.
+"""The interface between the switch and a datapath. There are three providers: Linux's openvswitch module, eBPF, and Python.
 
-A provider passes packets without a megaflow, and those of `Userspace` actions, to `Switch.receive` as `DpPacket`s. It opens and closes
-devices when the switch's effects say so. It may hold back what `put` and `execute` ask for until the effects are taken.
+A provider passes misses, and the packets of `Userspace` actions, to `Switch.receive` as `DpPacket`s. It opens and closes devices as the
+switch's effects request. It may delay `put` and `execute` until the effects are taken.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from pyovn.vswitch.model.port import BridgePort
 
 
 class DatapathError(Exception):
-    """The datapath cannot do something; the text says why."""
+    """A datapath operation has failed. The message gives the reason."""
 
 
 class TunnelKey(NamedTuple):
@@ -42,17 +42,17 @@ class DpPacket(NamedTuple):
     flow: Flow
     """Its headers, `pkt_mark`, `dp_hash` and conntrack fields, as the datapath matches on them. The switch adds the tunnel's fields."""
     port: str = ""
-    """The datapath port that received it (`dp_ports.datapath_name`); "" if the switch made it."""
+    """The datapath port that received it (`dp_ports.datapath_name`). Empty if the switch generated it."""
     recirc_id: int = 0
     userdata: int = 0
-    """That of a `Userspace` action; 0 for a miss."""
+    """The `userdata` of a `Userspace` action, or 0 for a miss."""
     tunnel: TunnelKey | None = None
     handle: Any = None
-    """The datapath's own notes, which come back to `put` and `execute`."""
+    """Private data of the provider, which is passed back to `put` and `execute`."""
 
 
 class Usage(NamedTuple):
-    """The packets that the datapath has forwarded by a megaflow since it last said so, and when the last one came."""
+    """The packets that a megaflow has forwarded since the last report, and the time of the last one."""
 
     megaflow: Megaflow
     packets: int
@@ -61,7 +61,7 @@ class Usage(NamedTuple):
 
 
 class Status(IntFlag):
-    """Of a connection: Linux's bits, by Open vSwitch's names."""
+    """Linux's status bits of a connection, under Open vSwitch's names."""
 
     EXPECTED = auto()
     SEEN_REPLY = auto()
@@ -86,7 +86,7 @@ class Connection(NamedTuple):
     timeout_s: float
     status: Status
     tcp_states: tuple[str, ...] = ()
-    """The connection's, then those of the original and reply directions, by Open vSwitch's names."""
+    """The state of the connection, then of its original and reply direction, under Open vSwitch's names."""
     helper: str = ""
 
 
@@ -105,7 +105,7 @@ class Connections(Protocol):
         """The connections of a zone, or of all. The caller may pause at each None."""
 
     def count(self, now: float) -> Iterator[int]:
-        """Numbers whose sum is the number of connections. The caller may pause at each."""
+        """Yields partial counts whose sum is the number of connections. The caller may pause after each."""
 
     def has(self, key: Key, now: float) -> bool:
         """Whether a connection has this key in either direction."""
@@ -124,46 +124,47 @@ class Connections(Protocol):
 
 
 class Datapath(Protocol):
-    """A provider."""
+    """The operations that every provider implements."""
 
     @property
     def description(self) -> str:
-        """Which provider it is, and why; for operators."""
+        """The provider's name and the reason for choosing it, for operators."""
 
     @property
     def follows_tracker(self) -> bool:
-        """Whether the settings of the Python datapath's `Conntrack` hold for it: the table's size, sweeps, checks and fragments."""
+        """Whether it uses the settings of the Python datapath's `Conntrack`: table size, sweep interval, checks and fragments."""
 
     @property
     def chooses_buckets(self) -> bool:
-        """Whether it has `Recirc.choice`."""
+        """Whether it supports `Recirc.choice`."""
 
     @property
     def first_id(self) -> int:
         """Recirculation ids and userdata are this plus 1 to 2**24 - 1. Flows that a previous process has left use others."""
 
     @property
-    def connections(self) -> Connections:
-        """Its connection tracking."""
+    def connections(self) -> Connections: ...
 
     def add_port(self, port: BridgePort) -> None:
-        """A device, which is open, or a tunnel or patch port joins a bridge; `DatapathError` if it cannot."""
+        """Add an open device, a tunnel or a patch port. Raises `DatapathError` if that fails."""
 
-    def remove_port(self, port: BridgePort) -> None:
-        """It leaves."""
+    def remove_port(self, port: BridgePort) -> None: ...
 
     def count_ports(self) -> None:
-        """Bring the counters of these ports up to date, except those of patch ports."""
+        """Update the counters of all ports except patch ports."""
 
     def put(self, megaflow: Megaflow, packet: DpPacket) -> None:
-        """Forward the packets like this miss by the megaflow, or a part of them that includes it: one megaflow may be put several times.
-        In the first pass they have the same port and tunnel. If the datapath cannot, they go on missing."""
+        """Install a megaflow for the packets that are like this miss.
+
+        A provider may install only a subset that includes the miss, so one megaflow can be put several times. In the first pass, the subset
+        has the same port and tunnel. If the installation fails, the packets keep missing.
+        """
 
     def modify(self, changes: Sequence[tuple[Megaflow, Megaflow]]) -> Iterable[Usage]:
-        """Replace megaflows by ones with the same key and mask, or else delete them; the last usage of the old ones."""
+        """Replace megaflows by ones with the same key and mask, or delete them if that fails. Returns the final usage of the old ones."""
 
     def delete(self, megaflows: Sequence[Megaflow]) -> Iterable[Usage]:
-        """No packet follows these megaflows once this returns; their last usage."""
+        """Delete megaflows, and return their final usage. No packet uses them after this returns."""
 
     def dump(self, now: float) -> Iterator[Usage | None]:
         """The usage of all megaflows; also updates the counters of meters. The caller may pause at each None."""

@@ -1,4 +1,4 @@
-"""Carries out what a megaflow's packets teach the switch: addresses, flows and timeouts."""
+"""Applies the side effects of a megaflow's packets: MAC learning, `learn` actions and shortened timeouts."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pyovn.vswitch.tables.lifetimes import is_learned, learn_rule, may_learn, sh
 
 
 def learn(ofproto: Ofproto, megaflow: Megaflow, now: float) -> None:
-    """A packet has followed the megaflow at this time."""
+    """Apply the side effects for a packet that used the megaflow at this time."""
     for each in megaflow.learning:
         if isinstance(each, LearnAddress):
             _learn_address(ofproto, each, now)

@@ -99,8 +99,8 @@ class Megaflow:
     packets: int = 0
     bytes: int = 0
     """Hits that these counters do not have yet."""
-    told_packets: int = 0
-    told_bytes: int = 0
+    settled_packets: int = 0
+    settled_bytes: int = 0
     """Hits that they have."""
     first_bytes: int = 0
     """The length of the first packet."""

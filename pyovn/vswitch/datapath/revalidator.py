@@ -202,13 +202,13 @@ def _tell_datapath(ofproto: Ofproto, modified: list[tuple[Megaflow, Megaflow]], 
     if deleted or modified:
         _credit_last_packets(ofproto, (*deleted, *(old for old, _ in modified)))
     for old, new in modified:
-        new.told_packets, new.told_bytes = old.told_packets, old.told_bytes
+        new.settled_packets, new.settled_bytes = old.settled_packets, old.settled_bytes
         new.used, new.first_bytes = old.used, old.first_bytes
 
 
 def _is_worth_keeping(megaflow: Megaflow) -> bool:
     """One that has only dropped its first packet is not: a new port's first multicast would become a flood that nobody waits for."""
-    is_stray = not megaflow.actions and megaflow.told_packets + megaflow.packets <= 1
+    is_stray = not megaflow.actions and megaflow.settled_packets + megaflow.packets <= 1
     return not (is_stray or megaflow.point.is_packet_out or len(megaflow.rules) > MAX_RULES)
 
 

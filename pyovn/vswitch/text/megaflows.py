@@ -25,8 +25,8 @@ def ufid(megaflow: Megaflow) -> UUID:
 
 def megaflow_text(megaflow: Megaflow, words: Words, now: float, *, whole: bool = False) -> str:
     """A line of a dump. The counters lack the first packet, as in Open vSwitch."""
-    packets = max(megaflow.told_packets - 1, 0)
-    size, used = (megaflow.told_bytes - megaflow.first_bytes, f"{now - megaflow.used:.3f}s") if packets else (0, "never")
+    packets = max(megaflow.settled_packets - 1, 0)
+    size, used = (megaflow.settled_bytes - megaflow.first_bytes, f"{now - megaflow.used:.3f}s") if packets else (0, "never")
     match = match_text(megaflow, words, whole=whole)
     return f"{match}, packets:{packets}, bytes:{size}, used:{used}, actions:{actions_text(megaflow, words)}"
 

@@ -19,7 +19,7 @@ from pyovn.openflow.message import PacketInReason
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, Flow
 from pyovn.vswitch.conntrack.table import TRACKED
-from pyovn.vswitch.datapath.actions import Clone, DpAction, Recirc, SetFields, Userspace, leaves_as_it_is, the_last_itself
+from pyovn.vswitch.datapath.actions import Clone, DpAction, Recirc, SetFields, Userspace, leaves_as_it_is, without_final_copy
 from pyovn.vswitch.datapath.megaflow import Learning
 from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.model.bits import PIPELINE_END, REGISTERS_END, Masks, is_pipeline, unpacked
@@ -356,7 +356,7 @@ def on_a_copy(xlate: Xlate) -> Iterator[None]:
     elif all(leaves_as_it_is(action) or _is_reversible(xlate, action) for action in inner):
         _add_and_undo(xlate, inner)
     else:
-        xlate.actions.append(Clone(the_last_itself(inner)))
+        xlate.actions.append(Clone(without_final_copy(inner)))
 
 
 def _is_reversible(xlate: Xlate, action: DpAction) -> bool:

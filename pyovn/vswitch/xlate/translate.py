@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pyovn.core.coverage import counter
 from pyovn.packet.flow import Flow
-from pyovn.vswitch.datapath.actions import the_last_itself
+from pyovn.vswitch.datapath.actions import without_final_copy
 from pyovn.vswitch.datapath.megaflow import Megaflow
 from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.model.bits import terms_of
@@ -53,7 +53,7 @@ def translate(ofproto: Ofproto, point: RecircPoint, flow: Flow, *, explain: bool
         point,
         flow.copy(),
         terms_of(xlate.wildcards),
-        () if xlate.failed else the_last_itself(xlate.actions),
+        () if xlate.failed else without_final_copy(xlate.actions),
         () if port is None else port.policers,
         xlate.is_slow,
         () if xlate.failed else tuple(xlate.learning),
