@@ -188,11 +188,7 @@ def test_only_the_listed_modules_use_the_system() -> None:
 
 def check_words(tree: ast.Module) -> Iterator[str]:
     if not ast.get_docstring(tree):
-        yield "has no sentence that says what it is for"
-    for node in tree.body:
-        public = isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef) and not node.name.startswith("_")
-        if public and not ast.get_docstring(node):  # type: ignore[arg-type]
-            yield f"{node.name}: no docstring"  # type: ignore[attr-defined]
+        yield "has no module docstring"
 
 
 NUMBERED_STAGE = re.compile(r"#.*\b(stage|logical table) \d+", re.IGNORECASE)

@@ -58,7 +58,7 @@ def register(commands: Commands, machine: Controller, is_connected: Callable[[],
 
 
 def _exit(machine: Controller, stop: Callable[[], None], words: Sequence[str]) -> str:
-    """Without `--restart`, remove the host from the network, unless its settings say that an exit does not."""
+    """Handle `exit`. Without `--restart`, remove the host from the network, unless its settings disable that."""
     restart = "--restart" in words or not is_on(machine.db, HostIds.ovn_cleanup_on_exit)
     log.info("Exiting ovn-controller, resource cleanup: %s", "False (--restart)" if restart else "True")
     if restart:

@@ -1,8 +1,8 @@
-"""The host's agent as one machine.
+"""The host's agent as one `Machine`.
 
-It turns changes of the databases into flows and rows, and packets from the switch into rows. Each tick reads the changes, updates the
-queries, and sends at most one transaction to each database and one bundle to the switch. Many flows are computed and sent over several
-ticks, in each of which packets are answered.
+It turns database changes into flows and rows, and packet-ins into replies and rows. Each tick reads the changes, updates the queries, and
+sends at most one transaction to each database and one bundle to the switch. Large numbers of flows are computed and sent over several
+ticks, and packets are answered in each of them.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ from pyovn.controller.network import foreign_version, is_enabled
 from pyovn.controller.ofctrl.installed import Switch
 from pyovn.controller.pinctrl.dispatch import Dispatcher
 from pyovn.controller.pinctrl.garp import ANNOUNCED
-from pyovn.controller.problems import PROBLEMS, complain, problem_operations
+from pyovn.controller.problems import PROBLEMS, log_new_problems, problem_operations
 from pyovn.controller.routing import route_operations
 from pyovn.controller.rules import take_some_rules
 from pyovn.core.caches import clear_caches
@@ -64,30 +64,29 @@ log = logging.getLogger("main")
 binding_log = logging.getLogger("binding")
 
 MAX_ROUNDS = 100
-"""How often a tick repeats because of changes from its own transactions."""
+"""The maximum number of times that a tick repeats because of changes from its own transactions."""
 
 UNITS_A_TURN = 100
 """How many rows are compiled to flows in one tick."""
 
 LARGE: tuple[Declared, ...] = (TUNNEL_PORTS, UNNUMBERED, *TUNNEL_CHANGES, UNBOUND, UNMARKED, CLAIMED, USERS, PORTS_BY_KEY, ANNOUNCED)
-"""Collections with work for each port or tunnel. The first tick would otherwise compute all of them."""
+"""Collections with work for each port or tunnel. They are computed in slices, so that the first tick stays short."""
 CHANGES_A_TURN = 500
-"""So many units of other collections than flows are computed in one tick; more changed rows than this get ticks of their own."""
+"""The number of units of other collections that one tick computes. A larger batch of changed rows is spread over several ticks."""
 MAX_CATCH_UPS = 3
-"""How often in a row the agent takes in very many changes before it acts on them."""
+"""The maximum number of consecutive large batches that the agent reads before it acts on them."""
 MIN_REMOVED = 5000
-"""The caches of parsed addresses are cleared when so many more flows have been removed than there are, so they grow with the network and
-not with its age."""
+"""The caches of parsed addresses are cleared when the removed flows outnumber the current ones by this much. So memory grows with the
+network, not with time."""
 
 HOST_QUERIES: tuple[Callable[[Engine], Iterable[Operation]], ...] = (
     flow_table_operations, tunnel_operations, evpn_tunnel_operations, mirror_operations, qos_operations, limit_operations,
 )  # fmt: skip
-"""What the host's database needs besides the bridge, its patch ports and BFD."""
+"""The queries that write to the host's database, apart from those for the bridge, its patch ports and BFD."""
 
 
 class Controller:
-    """The agent. Call `tick` whenever one of the stores or the switch's channel has news. `wall_ms` returns the time of day for
-    timestamps."""
+    """The agent. Call `tick` whenever a store or the switch's channel has input. `wall_ms` returns the time of day for timestamps."""
 
     def __init__(self, sb_store: Store, ovs_store: Store, switch: Channel, process: Process, wall_ms: Callable[[], int]) -> None:
         self.db = Engine()
@@ -102,7 +101,7 @@ class Controller:
         self.paused = False
         self.progress = Progress(self.db, self.switch, wall_ms)
         self._whole = False
-        """Whether the southbound rows have come. Only then may unknown flows and ports be removed from the switch."""
+        """Whether the southbound rows have arrived. Only then may unknown flows and ports be removed from the switch."""
         self._claims = Claims(self.db)
         self.ownership = Ownership(self.db)
         self._leaving = False
@@ -115,14 +114,14 @@ class Controller:
         self._is_computing = False
         """Whether the next tick has more flows to compute or to send."""
         self._catching_up: Iterator[None] | None = None
-        """The remaining ticks for very many changes."""
+        """The remaining steps for a large batch of changes."""
         self._collisions = Collisions(self.db)
         self._removed = 0
         """How many flows were removed since the caches were cleared."""
         self._now = 0.0
         self.db.feed([Fact(Process, PROCESS, None, process), Fact(Allocators, ALLOCATORS, None, self.allocators)])
 
-    # The machine
+    # The `Machine` interface
 
     def receive(self, port: object, data: object, now: float) -> None:
         """Unused: data arrives through the stores and the channel."""
@@ -163,7 +162,7 @@ class Controller:
         if self._leaving:
             self._leave()
             return False
-        self._complain()
+        self._log_problems()
         if self.ownership.rival or foreign_version(self.db) is not None:
             if self._may_write_network(now):
                 self.sb.send([self.ownership.operations(), () if self.ownership.rival else problem_operations(self.db)], now)
@@ -184,7 +183,7 @@ class Controller:
         """Unused: results are sent as transactions and messages."""
         return []
 
-    # What others ask of it
+    # Status and control
 
     @property
     def written(self) -> int:
@@ -192,13 +191,13 @@ class Controller:
         return self.sb.count + self.ovs.count
 
     @property
-    def spoken(self) -> int:
+    def activity_count(self) -> int:
         """A counter that grows with every transaction, message and change of monitor conditions."""
-        return self.written + self.switch.said + self.interest.asked
+        return self.written + self.switch.sent + self.interest.asked
 
     @property
     def is_catching_up(self) -> bool:
-        """Whether very many changes are being worked through. A query would have to finish that at once."""
+        """Whether a large batch of changes is being processed. A query would have to finish all of it at once."""
         return self._catching_up is not None
 
     @property
@@ -212,9 +211,8 @@ class Controller:
 
     @property
     def left(self) -> bool:
-        """Whether all rows of this host have been removed."""
         knows_rows = self.interest.is_complete or not self.sb.store.connected
-        return self._leaving and self.idle and knows_rows and not self._farewell() and not self._take_down()
+        return self._leaving and self.idle and knows_rows and not self._cleanup_operations() and not self._take_down()
 
     def know(self, table: type, name: str, fact: object) -> None:
         """Store a fact that is in no database, or remove it with None; see `facts`."""
@@ -242,7 +240,7 @@ class Controller:
         return not self.is_catching_up
 
     def _catch_up(self) -> Iterator[None]:
-        """The stores go on during pauses, so many more changes may have come by their end; `_feed` takes the last ones."""
+        """Process large batches of changes with pauses. More may arrive during the pauses, and `_feed` takes the last ones."""
         for _ in range(MAX_CATCH_UPS):
             steps = self._take_in()
             if next(steps, "done"):
@@ -251,7 +249,7 @@ class Controller:
             yield from steps
 
     def _take_in(self) -> Iterator[None]:
-        """Take changes and compute what follows, with pauses if they are many."""
+        """Read changes and update the queries, with pauses if there are many."""
         host_changes = self.ovs.store.take_changes()
         if len(host_changes) > CHANGES_A_TURN:
             yield
@@ -275,16 +273,16 @@ class Controller:
         elif self._was_open and bridge and switch and switch.cur_cfg >= switch.next_cfg:
             # The switch has applied the new fail mode, so it adds no flows of its own any more.
             self._was_open = False
-            self.switch.say_everything_again()
+            self.switch.resend_all()
 
-    def _complain(self) -> None:
-        """Log problems once; without a name, only that."""
+    def _log_problems(self) -> None:
+        """Log new problems. Without a chassis name, log only that."""
         nameless = self.ovs.store.synced and chassis_name(self.db) is None
         if nameless and not self._nameless:
             log.warning("'system-id' in Open_vSwitch database is missing.")
         self._nameless = nameless
         if self.ovs.store.synced and not nameless:
-            complain(self.db)
+            log_new_problems(self.db)
 
     def _write_host(self, now: float) -> bool:
         """Write this host's database: the bridge, tunnels, patch ports and their settings."""
@@ -328,9 +326,9 @@ class Controller:
             return []
         with stopwatches.ZONES:
             operations = self.zones.operations(bridge, self.switch.stale)
-        if self.progress.told > 0 and bridge.external_ids.get(BridgeIds.ovn_nb_cfg) != str(self.progress.told):
-            told: dict[str, str] = {BridgeIds.ovn_nb_cfg: str(self.progress.told), BridgeIds.ovn_nb_cfg_ts: str(self.progress.at_ms)}
-            operations.append(set_keys(vswitch.Bridge, bridge.uuid, "external_ids", bridge.external_ids, told))
+        if self.progress.applied_cfg > 0 and bridge.external_ids.get(BridgeIds.ovn_nb_cfg) != str(self.progress.applied_cfg):
+            keys: dict[str, str] = {BridgeIds.ovn_nb_cfg: str(self.progress.applied_cfg), BridgeIds.ovn_nb_cfg_ts: str(self.progress.at_ms)}
+            operations.append(set_keys(vswitch.Bridge, bridge.uuid, "external_ids", bridge.external_ids, keys))
         return operations
 
     def _assign_zones(self) -> None:
@@ -352,7 +350,7 @@ class Controller:
             with stopwatches.INSTALLATION:
                 self.switch.flush(now)
             self._take_back_numbers()
-            # What has changed while the switch was busy is computed next.
+            # Changes that arrived while the switch was busy are computed next.
             self._is_computing = self.switch.is_sending or (was_busy and not self.switch.is_busy)
             if not was_busy:
                 with stopwatches.PORT_PROGRESS:
@@ -375,7 +373,7 @@ class Controller:
                 take_back(self.allocators.groups, number)
 
     def _compute(self) -> bool:
-        """Compute a turn's share of the flows; returns whether that was all, and the next update is ready."""
+        """Compute one tick's share of the flows. Returns whether all are computed, so that the next update is ready."""
         rules, is_all = take_some_rules(self.db, UNITS_A_TURN)
         self.switch.want(*rules)
         self._removed += len(rules.lost)
@@ -386,10 +384,10 @@ class Controller:
         if not is_all:
             return False
         self._collisions.resolve(self.switch.desired)
-        adjusted = {said.name for said in chain(*self.db.take(METERS))}
+        adjusted = {meter.name for meter in chain(*self.db.take(METERS))}
         self.switch.adjust(self.allocators.meters.of[name] for name in adjusted & self.allocators.meters.of.keys())
         if not self.zones.spared:
-            # Otherwise the balancers and next hops of a gateway may come back.
+            # Without the Chassis row, a gateway's load balancers and next hops may come back, so their connections are kept.
             self.switch.end(self.db.take(LET_THROUGH).lost + self.db.take(BY_NEXT_HOP).lost)
         return True
 
@@ -401,7 +399,7 @@ class Controller:
             self.switch.send(message)
 
     def _may_write_network(self, now: float) -> bool:
-        """While all changes are held back, the queries do not see what has been written, and would write it again."""
+        """False while all changes are held back, because the queries would not see their own writes and would repeat them."""
         return self.sb.ready(now) and self.interest.is_complete
 
     def _write_network(self, now: float) -> None:
@@ -412,11 +410,11 @@ class Controller:
         if chassis_ref(self.db):
             with stopwatches.PORT_STATUS:
                 bindings = self._bind(now)
-            told = (*bindings, *self._acknowledge(), *problem_operations(self.db), *self._unit(route_operations))
+            writes = (*bindings, *self._acknowledge(), *problem_operations(self.db), *self._unit(route_operations))
             if self.sb.take_loss():
                 self.desk.repeat()
-            told = (*told, *self.desk.operations(self.wall_ms()))
-            units += [[operation] for operation in told]
+            writes = (*writes, *self.desk.operations(self.wall_ms()))
+            units += [[operation] for operation in writes]
         self.sb.send(units, now)
 
     def _bind(self, now: float) -> list[Operation]:
@@ -426,13 +424,13 @@ class Controller:
             if self._claims.allow(binding, now):
                 row = self.db.get(sb.PortBinding, binding.port)
                 assert row is not None
-                self._tell(binding, row)
+                self._log_binding(binding, row)
                 if binding.chassis is None:
                     self.ownership.released(binding.port, now)
                 operations.append(binding_operation(binding, row))
         return [*operations, *companion_operations(self.db)]
 
-    def _tell(self, binding: Binding, row: sb.PortBinding) -> None:
+    def _log_binding(self, binding: Binding, row: sb.PortBinding) -> None:
         if binding.chassis is None:
             binding_log.info("Releasing lport %s from this chassis", row.logical_port)
             if row.up:
@@ -450,20 +448,20 @@ class Controller:
 
     def _acknowledge(self) -> list[Operation]:
         """Write `nb_cfg`, unless `enable_chassis_nb_cfg_update` is off, as in very large networks."""
-        ref, told = private_ref(self.db), self.progress.told
+        ref, applied = private_ref(self.db), self.progress.applied_cfg
         row = self.db.get(sb.ChassisPrivate, ref) if ref else None
         wanted = is_enabled(self.db, GlobalOptions.enable_chassis_nb_cfg_update)
-        return [acknowledge(row, told, self.progress.at_ms)] if row and wanted and told > 0 and row.nb_cfg != told else []
+        return [acknowledge(row, applied, self.progress.at_ms)] if row and wanted and applied > 0 and row.nb_cfg != applied else []
 
     # Leaving
 
     def _leave(self) -> None:
         if self._may_write_network(self._now):
-            self.sb.send([self._farewell()], self._now)
+            self.sb.send([self._cleanup_operations()], self._now)
         if self.ovs.ready(self._now):
             self.ovs.send([self._take_down()], self._now)
 
-    def _farewell(self) -> list[Operation]:
+    def _cleanup_operations(self) -> list[Operation]:
         return [] if self.ownership.rival else list(cleanup_operations(self.db))
 
     def _take_down(self) -> list[Operation]:

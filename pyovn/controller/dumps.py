@@ -41,8 +41,8 @@ def _bound(db: Engine, name: str) -> Iterator[str]:
 
 def datapaths(db: Engine) -> str:
     """The local datapaths."""
-    found = sorted((datapath_name(db, ref), "switch" if is_switch(db, ref) else "router") for ref in local_datapaths(db))
-    return "".join(["Local datapaths:\n", *(f"Datapath: {name}, type: {kind}\n" for name, kind in found)])
+    entries = sorted((datapath_name(db, ref), "switch" if is_switch(db, ref) else "router") for ref in local_datapaths(db))
+    return "".join(["Local datapaths:\n", *(f"Datapath: {name}, type: {kind}\n" for name, kind in entries)])
 
 
 def _local_ports(db: Engine) -> Iterator[sb.PortBinding]:

@@ -133,7 +133,7 @@ class Activated(NamedTuple):
 
 
 def process(db: Engine) -> Process:
-    """The process facts, which are always there."""
+    """The `Process` fact, which always exists."""
     found = db.get(Process, PROCESS)
     assert found is not None
     return found
@@ -151,7 +151,7 @@ def zone_number(db: Engine, name: str) -> int | None:
 
 
 def allocators(db: Engine) -> Allocators:
-    """The allocators, which are always there."""
+    """The `Allocators` fact, which always exists."""
     found = db.get(Allocators, ALLOCATORS)
     assert found is not None
     return found

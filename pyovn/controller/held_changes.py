@@ -70,13 +70,13 @@ LOCALNETS = index((some(sb.PortBinding, lambda row: row.type == "localnet"), _lo
 @query
 def _joined_to_providers(db: Engine) -> frozenset[str]:
     """The provider networks in use here, and the datapaths from which links lead to them."""
-    found = {datapath for datapath in local_datapaths(db) if LOCALNETS(db, datapath)}
-    unvisited = list(found)
+    joined = {datapath for datapath in local_datapaths(db) if LOCALNETS(db, datapath)}
+    unvisited = list(joined)
     while unvisited:
-        new = set(_peers(db, unvisited.pop())) - found
-        found |= new
+        new = set(_peers(db, unvisited.pop())) - joined
+        joined |= new
         unvisited += new
-    return frozenset(found)
+    return frozenset(joined)
 
 
 class HeldChanges:
@@ -133,17 +133,17 @@ class HeldChanges:
                 subjects[key] = (*own, *self._updates.get(key, ()))
             for subject in subjects[key]:
                 by_subject.setdefault(subject, []).append(key)
-        found: dict[Key, None] = {}
+        connected: dict[Key, None] = {}
         unvisited = sorted(self.subjects)
         while unvisited:
             subject = unvisited.pop()
-            keys = [key for key in by_subject.pop(subject, ()) if key not in found]
-            found.update(dict.fromkeys(keys))
+            keys = [key for key in by_subject.pop(subject, ()) if key not in connected]
+            connected.update(dict.fromkeys(keys))
             for other in chain(_linked(self._db, subject), *(subjects[key] for key in keys)):
                 if other not in self.subjects:
                     self.subjects.add(other)
                     unvisited.append(other)
-        return found
+        return connected
 
 
 def _linked(db: Engine, subject: str) -> list[str]:

@@ -1,16 +1,16 @@
-"""Conditional monitoring of the southbound database: a host copies what it needs (`needs.py`), or everything with `ovn-monitor-all`.
+"""Conditional monitoring of the southbound database: a host copies the rows that it needs (`needs.py`), or all with `ovn-monitor-all`.
 
-Rows that lead to others come some round trips before these. The needs follow from the newest rows, in an engine of their own. The agent's
-other queries get the rows with these invariants:
+A row arrives some round trips before the rows that it refers to. The needs are computed from the newest rows, in a separate engine. The
+agent's other queries get the rows with these invariants:
 
 - A datapath is in use only when the copy has its ports and flows, and the sets that these name (the fact `Copied`). So no port is claimed,
   forwards packets or is reported as installed before its ACLs. Nothing else waits for a new datapath.
 - A datapath in use always has a state that the database once had. If a change makes it need further rows, its changes are held until these
-  have come (`held_changes.py`). Linked datapaths and the ports that arrive on them wait too. Other claims, failover, BFD, MAC bindings and
-  health checks go on meanwhile.
+  have arrived (`held_changes.py`). Linked datapaths and the ports that arrive on them wait too. Other claims, failover, BFD, MAC bindings
+  and health checks continue.
 - Every wait ends after a bounded number of round trips, however fast the database changes. If each answer only leads to further needs, the
-  host asks for a while for all rows of that kind, such as all address sets; then none can be missing. A new datapath waits only briefly for
-  the new datapaths behind it. The start and `nb_cfg` wait only as long as it can take to get the rows that existed at the time.
+  host temporarily requests all rows of that kind, such as all address sets, so that none can be missing. A new datapath waits only briefly
+  for the new datapaths behind it. The start and `nb_cfg` wait only as long as it can take to get the rows that existed at the time.
 
 Without a connection no wait ends, and the datapaths keep their flows.
 """
@@ -33,16 +33,16 @@ from pyovn.schemas import sb
 from pyovn.schemas.vswitch_settings import HostIds
 
 NARROW_ANSWERS = 2
-"""If a datapath still waits after so many answers, the host asks for all rows of the missing kinds. A group's flows and their sets take
+"""If a datapath still waits after this many answers, the host requests all rows of the missing kinds. A group's flows and their sets take
 two."""
 WIDE_S = 300.0
-"""How long it then copies these."""
+"""The number of seconds for which it then copies all those rows."""
 NEIGHBOR_ANSWERS = 8
-"""For so many answers a new datapath that has its rows waits for those behind it."""
+"""A new datapath that has its rows waits at most this many answers for the datapaths behind it."""
 ANSWERS_A_LINK = 3
 """A link leads to the peer port, that to its gateway, and that to the next datapath's ports."""
 OTHER_ANSWERS = 12 + NEIGHBOR_ANSWERS
-"""Enough for the way from the chassis to its ports, and from the last datapath to its sets."""
+"""Enough answers to get from the chassis to its ports, and from the last datapath to its sets."""
 
 EVERYTHING = tuple((HOST, all_rows(table)) for table in PARTICULAR)
 
@@ -73,7 +73,7 @@ class MonitorConditions:
 
     @property
     def asked(self) -> int:
-        """How often the conditions changed."""
+        """The number of condition changes that were sent."""
         return self._subscription.requests
 
     @property
@@ -131,7 +131,7 @@ class MonitorConditions:
         return is_switched or any(needs)
 
     def _follow_waits(self, now: float) -> None:
-        """Need all rows of the missing kinds if a wait has lasted too long, and stop that later."""
+        """Request all rows of the missing kinds if a wait has lasted too long, and narrow the conditions again later."""
         for clause in [clause for clause, until in self._wide_until.items() if until <= now]:
             del self._wide_until[clause]
             self._subscription.note((), [(NOBODY, clause)])
@@ -169,7 +169,7 @@ class MonitorConditions:
             self._facts.append(Fact(Conditional, CONDITIONAL, *((None, fact) if self._is_conditional else (fact, None))))
 
     def _admit(self, incomplete: set[str], unexplored: set[str]) -> None:
-        """Put the new datapaths to use that have their rows. They wait a little for their links and for the datapaths behind these."""
+        """Start using the new datapaths that have their rows. They wait briefly for their links and for the datapaths behind these."""
         answers = self._subscription.answers
         for datapath, since in self._loading.items():
             if since is None and datapath not in incomplete:

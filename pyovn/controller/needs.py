@@ -33,13 +33,13 @@ class Reason(NamedTuple):
 
 
 HOST = Reason("", True)
-"""For the rows that name this host, without which the agent does nothing."""
+"""The reason for the rows that name this host, without which the agent does nothing."""
 NOBODY = Reason("", False)
-"""For rows that no datapath waits for."""
+"""The reason for rows that no datapath waits for."""
 
 
 class Clause(NamedTuple):
-    """A condition; the value of a map's is one pair."""
+    """A monitor condition. For a map column, the value is one pair."""
 
     table: type[Table]
     column: str
@@ -65,7 +65,7 @@ WHOLE = (
 """The tables that every host copies. With all gateway groups, a failover never waits for a row."""
 
 PARTICULAR = tuple(table for table in tables_of(sb).values() if table not in WHOLE)
-"""The tables of which a host copies only what it needs, which of some is nothing."""
+"""The tables of which a host copies only the rows that it needs, possibly none."""
 
 READ: frozenset[type] = frozenset((
     sb.Chassis, sb.ChassisTemplateVar, sb.DatapathBinding, sb.PortBinding, sb.LogicalDPGroup, sb.LogicalFlow, sb.HAChassis,
@@ -247,4 +247,4 @@ NEEDS = each(
     (SET_USERS, _of_set),
     (sb.AdvertisedRoute, _of_route),
 )
-"""All that the host needs, as far as its rows tell."""
+"""All needs of the host, according to the rows that it has."""

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from shlex import quote
 from typing import NamedTuple
 
-from pyovn.controller.binding.ha import UNHEARD, sessions_of
+from pyovn.controller.binding.ha import BFD_DOWN, sessions_of
 from pyovn.controller.binding.local_datapaths import datapath_name, is_local, port_ref
 from pyovn.controller.binding.ports import VIF, is_here, place_here
 from pyovn.controller.evpn.switches import SWITCHES, config_of, local_address, parse_local_address
@@ -43,7 +43,7 @@ from pyovn.schemas.vswitch_settings import HostIds, InterfaceIds
 KEY, REMEDIES = ChassisReports.ovn_problems, ChassisReports.ovn_remedies
 """The keys in `Chassis_Private.external_ids`; each has one line for each problem."""
 TUNNELS_DOWN = ChassisReports.ovn_tunnels_down
-"""Another key there, for `pyovn why`: the chassis that BFD does not hear, separated by commas. At the start that is normal."""
+"""A key there for `pyovn why`: the chassis to which BFD is down, separated by commas. That is normal during the start."""
 
 
 class Problem(NamedTuple):
@@ -268,7 +268,7 @@ def _all(_: Engine, problem: Problem) -> Iterator[tuple[str, tuple[str, ...]]]:
 _TEXTS = index((PROBLEMS, _all))
 
 
-def complain(db: Engine) -> None:
+def log_new_problems(db: Engine) -> None:
     """Log new problems."""
     for problem in sorted(db.take(PROBLEMS).gained):
         logging.getLogger(problem.module).log(problem.level, "%s", problem.text)
@@ -280,7 +280,7 @@ def problem_operations(db: Engine) -> tuple[Operation, ...]:
     ref = private_ref(db)
     row = db.get(sb.ChassisPrivate, ref) if ref else None
     wanted: dict[str, str] = dict(zip((KEY, REMEDIES), map("\n".join, zip(*_TEXTS(db, "")))))
-    wanted |= {TUNNELS_DOWN: ",".join(unheard)} if (unheard := UNHEARD(db, "")) else {}
+    wanted |= {TUNNELS_DOWN: ",".join(unheard)} if (unheard := BFD_DOWN(db, "")) else {}
     if row is None:
         return ()
     held = row.external_ids

@@ -40,7 +40,7 @@ class Route(NamedTuple):
 
 
 class Table(NamedTuple):
-    """A routing table, and the name of the VRF device to create for it; empty if somebody else creates it."""
+    """A routing table, and the name of the VRF device to create for it. The name is empty if another program creates the device."""
 
     number: int
     vrf: str
@@ -85,8 +85,8 @@ def _speaker(db: Engine, ref: str) -> Iterator[tuple[str, Speaker]]:
     if row is None or gateway is None or not (gateway.chassis == chassis_ref(db) if gateway.chassis else is_here(db, gateway.uuid)):
         return
     if RouterOptions.dynamic_routing(gateway.options):
-        told = gateway.options
-        vrf, keeps, name = (told.get(f"dynamic-routing-{key}") for key in ("vrf-name", "maintain-vrf", "port-name"))
+        options = gateway.options
+        vrf, keeps, name = (options.get(f"dynamic-routing-{key}") for key in ("vrf-name", "maintain-vrf", "port-name"))
         learns = not PortOptions.dynamic_routing_no_learning(row.options)
         yield row.datapath, Speaker(ref, row.logical_port, learns, vrf or "", is_true(keeps), name)
 
@@ -207,9 +207,9 @@ def _learned(db: Engine, datapath: str) -> Iterator[Learned]:
         speakers = tuple(speaker for speaker in speakers if speaker.listens_to)
     for speaker in speakers if table else ():
         device = device_of(db, speaker.listens_to) if speaker.listens_to else None
-        for heard in table.routes if table and speaker.learns else ():
-            if speaker.listens_to is None or device == heard.device:
-                yield Learned(datapath, speaker.port, heard.prefix, heard.next_hop)
+        for route in table.routes if table and speaker.learns else ():
+            if speaker.listens_to is None or device == route.device:
+                yield Learned(datapath, speaker.port, route.prefix, route.next_hop)
 
 
 LEARNED = each((SPEAKERS, _learned))

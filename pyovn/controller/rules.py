@@ -20,7 +20,7 @@ from pyovn.controller.physical.network_functions import FUNCTIONS, function_rule
 from pyovn.controller.physical.port_security import port_security_rules
 from pyovn.controller.physical.ports import is_localnet, port_rules
 from pyovn.controller.physical.tunnels import arrival_rules
-from pyovn.controller.physical.zones import hearing_rules, telling_rules
+from pyovn.controller.physical.zones import remote_zone_input_rules, remote_zone_output_rules
 from pyovn.controller.rule import Rule
 from pyovn.query import Difference, Engine, bag, deferred, some
 from pyovn.schemas import sb
@@ -33,8 +33,8 @@ def _fixed(db: Engine, _: str) -> Iterator[Rule]:
 _SINGLE = bag(
     (Process, _fixed),
     (TUNNEL_PORTS, arrival_rules),
-    (TUNNEL_PORTS, hearing_rules),
-    (Process, telling_rules),
+    (TUNNEL_PORTS, remote_zone_input_rules),
+    (Process, remote_zone_output_rules),
     (sb.PortBinding, port_rules),
     (SHARED, activation_rules),
     (ON_SEVERAL, multichassis_rules),
@@ -57,7 +57,7 @@ _SINGLE = bag(
 """All flows except those that many datapaths have in common, and those for members of address sets."""
 
 RULES = (deferred(_SINGLE), GROUPED, OF_MEMBERS)
-"""All flows. One that several rows produce is there as often."""
+"""All flows. A flow that several rows produce is counted once for each."""
 
 
 def take_rules(db: Engine) -> Difference[Rule]:
@@ -66,7 +66,7 @@ def take_rules(db: Engine) -> Difference[Rule]:
 
 
 def take_some_rules(db: Engine, units: int) -> tuple[Difference[Rule], bool]:
-    """The same as far as so many units get, and whether that is all."""
+    """Like `take_rules`, but computes at most `units` units. Also returns whether that was all."""
     is_all = db.advance(RULES, units)
     return _joined([db.take_so_far(collection) for collection in RULES]), is_all
 

@@ -10,7 +10,7 @@ from pyovn.ovsdb.row import Table, table_schema
 from pyovn.ovsdb.store import Store
 
 MAX_CLAUSES = 500
-"""A host that needs more of a table of small rows copies all of it, because each change of a table's conditions repeats them all."""
+"""A host that needs more rows than this from a table of small rows copies the whole table, because each change repeats all conditions."""
 
 
 class Subscription:

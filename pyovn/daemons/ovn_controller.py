@@ -58,7 +58,7 @@ class Agent:
 
     def turn(self, now: float) -> bool:
         """See `Task`."""
-        before = self.machine.spoken, self._southbound.reconnect.remotes, self._bridge_remote
+        before = self.machine.activity_count, self._southbound.reconnect.remotes, self._bridge_remote
         if now >= self._monitor_at:
             self._monitor_at = now + LOOK_AGAIN_S
             self.machine.know(IpsecMonitor, IPSEC_MONITOR, IpsecMonitor(self._process.is_running("ovs-monitor-ipsec")))
@@ -74,7 +74,7 @@ class Agent:
         self._follow_bridge()
         if self.machine.left:
             self._process.exit()
-        return before != (self.machine.spoken, self._southbound.reconnect.remotes, self._bridge_remote)
+        return before != (self.machine.activity_count, self._southbound.reconnect.remotes, self._bridge_remote)
 
     def due(self) -> float:
         """See `Task`."""

@@ -1,4 +1,4 @@
-"""The effects of a switch: what the process must do for it, and what the process reports back."""
+"""The effects of a switch: the requests that it makes to its process, and the process's replies."""
 
 from __future__ import annotations
 
@@ -107,7 +107,7 @@ class OpenUdp(NamedTuple):
 
 
 class CloseUdp(NamedTuple):
-    """Stop receiving."""
+    """Stop receiving datagrams on a UDP port."""
 
     port: int
 
@@ -119,7 +119,7 @@ class OpenBridge(NamedTuple):
 
 
 class CloseBridge(NamedTuple):
-    """Close it."""
+    """Close a bridge's management socket."""
 
     bridge: str
 
@@ -133,7 +133,7 @@ class Connect(NamedTuple):
 
 
 class Disconnect(NamedTuple):
-    """Close the session."""
+    """Close the session with a controller."""
 
     bridge: str
     target: str
@@ -164,7 +164,7 @@ Effect: TypeAlias = (
 )
 
 
-# What the world tells a switch, as the data of `receive`.
+# Events for `Switch.receive`.
 
 
 class OffloadedFrame(NamedTuple):

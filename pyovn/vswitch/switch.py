@@ -1,7 +1,7 @@
-"""The switch as a machine, configured by a database and controlled by OpenFlow sessions.
+"""The switch as a `Machine`, configured by a database and controlled by OpenFlow sessions.
 
-The ports of `receive` are: an interface's name with a frame (bytes, or `OffloadedFrame`), an upcall (`DpPacket`) or news of its
-device, and None with a datagram, a tunnel's upcall, or what could not be sent.
+`receive` takes an interface's name with a frame (bytes, or `OffloadedFrame`), an upcall (`DpPacket`) or a device event. It takes None with
+a datagram, a tunnel's upcall, or a packet that the kernel refused to send.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ from pyovn.vswitch.model.bridge import mac_of, ports_of
 from pyovn.vswitch.model.changes import BOND_CHANGED, MAC_LEARNED, invalidate
 from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.sessions import dispatch as agents
-from pyovn.vswitch.sessions.notices import follow_listeners, tell_packet_ins
+from pyovn.vswitch.sessions.notices import follow_listeners, send_packet_ins
 from pyovn.vswitch.sessions.session import Agent, Session
 from pyovn.vswitch.tables.lifetimes import expire_rules
 from pyovn.vswitch.userspace.forward import receive_alike, receive_datagram, receive_frame, receive_outgoing
@@ -58,7 +58,7 @@ COUNTERS_INTERVAL_S = 5.0
 REPORT_PAUSE_S = 0.5
 """The time between reports to the database while many ports are being configured, and after a refused one."""
 EXPIRY_PAUSE_S = 0.5
-"""The least time between two rounds that expiring flows ask for."""
+"""The minimum time between two revalidator rounds that expiring flows request."""
 
 _PACKETS = bytes, bytearray, DpPacket, OffloadedFrame, Outgoing, Datagram, Unsent
 
@@ -74,7 +74,7 @@ class Switch:
         self.agent = Agent(self.ofproto)
         self.applied = AppliedConfig(self.ofproto, self.agent)
         self._silence = fail_open.Silence()
-        self.said = False
+        self.has_output = False
         """Whether there is output for a controller or the database; reset by the caller that delivers it."""
         self.leads = False
         """Whether this switch holds the database's lock; another one may still have to end first."""
@@ -94,7 +94,7 @@ class Switch:
         """The revalidator's round that expiring flows wait for."""
 
     def receive(self, port: str | None, data: Any, now: float) -> None:
-        """Receive a frame, a datagram, or news of a device (see `effects`)."""
+        """Receive a frame, a datagram, or a device event (see `effects.py`)."""
         if self.ofproto.awaits_flows and isinstance(data, _PACKETS):
             return
         try:
@@ -121,10 +121,10 @@ class Switch:
             self._lose_packet(port, error)
         if self.ofproto.packet_ins:
             self.packet_ins += len(self.ofproto.packet_ins)
-            tell_packet_ins(self.agent, port)
+            send_packet_ins(self.agent, port)
 
     def receive_alike(self, port: str, frames: Sequence[bytes | OffloadedFrame], now: float) -> int:
-        """Receive the first of several frames as far as that is faster together; returns their number."""
+        """Receive a batch of leading frames that can be processed together. Returns their number."""
         try:
             return len(frames) if self.ofproto.awaits_flows else receive_alike(self.userspace, port, frames, now)
         except Exception as error:
@@ -168,12 +168,12 @@ class Switch:
         if not self.ofproto.awaits_flows:
             self._run_protocols(now)
         if agents.serve(self.agent, now):
-            self._news = self.said = True
+            self._news = self.has_output = True
         revalidator.advance(self.ofproto, now)
         self.userspace.tick(now)
         if self.ofproto.packet_ins:
-            tell_packet_ins(self.agent)
-            self.said = True
+            send_packet_ins(self.agent)
+            self.has_output = True
         self._report(now)
 
     def _run_protocols(self, now: float) -> None:
@@ -213,7 +213,8 @@ class Switch:
             collectors.configure(self.ofproto, self.store, self.applied.now)
 
     def use_datapath(self, datapath: Datapath) -> None:
-        """Go on with another provider, which has the ports' devices open. Flows stay; megaflows and connections do not."""
+        """Switch to another provider, which has already opened the ports' devices. Flows are kept, but megaflows and connections
+        are not."""
         ofproto = self.ofproto
         revalidator.forget_points(ofproto)
         revalidator.revalidate(ofproto)
@@ -236,7 +237,7 @@ class Switch:
         return self.leads and self.applied.settled and not self._has_report and (self._pending is None or self._pending.done)
 
     def due(self) -> float:
-        """When flows, connections, addresses, links' protocols, controllers or counters need attention next."""
+        """The next deadline of flows, connections, addresses, link protocols, controllers or counters."""
         ofproto = self.ofproto
         is_sweeping = ofproto.changes.revalidated != ofproto.changes.version
         if self.agent.is_behind or is_sweeping or self.applied.steps or (self.applied.is_outdated and self.store.synced):
@@ -346,4 +347,4 @@ class Switch:
         self._pause_ends = now + REPORT_PAUSE_S
         if operations:
             self._pending = self.store.transact(operations)
-            self.said = True
+            self.has_output = True

@@ -102,8 +102,8 @@ class SwitchTask:
             self.switch.may_lead = not (store.synced and store.has_lock) or self._claim.take("".join(store.rows(OpenvSwitch)))
         self._intake.turn(now)
         self.switch.tick(now)
-        said, self.switch.said = self.switch.said, False
-        has_news = self._carry_out() or said
+        has_output, self.switch.has_output = self.switch.has_output, False
+        has_news = self._carry_out() or has_output
         if self._claim.is_held and not self.switch.leads:
             self._claim.release()
         if self._provider is not None:

@@ -11,7 +11,7 @@ from types import ModuleType
 from typing import Any
 
 from pyovn.controller import rules
-from pyovn.controller.binding.additional import UNSAID
+from pyovn.controller.binding.additional import WRONG_ADDITIONAL
 from pyovn.controller.binding.ports import UNBOUND
 from pyovn.controller.evpn.neighbors import Family, Neighbor
 from pyovn.controller.evpn.vteps import PortKeys
@@ -86,7 +86,7 @@ def our_rules(db: Engine) -> list[str]:
 
 def unwritten(db: Engine) -> list[object]:
     """What ours would write about ports, tunnels and mirrors, had it to go on from there."""
-    return [*db.items(UNBOUND), *db.items(UNSAID), *tunnel_operations(db), *mirror_operations(db), *qos_operations(db)]
+    return [*db.items(UNBOUND), *db.items(WRONG_ADDITIONAL), *tunnel_operations(db), *mirror_operations(db), *qos_operations(db)]
 
 
 def group_text(group: GroupMod) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.controller.binding.additional import UNSAID
+from pyovn.controller.binding.additional import WRONG_ADDITIONAL
 from pyovn.controller.binding.ports import UNBOUND, UNMARKED, binding_operation, is_here, is_seed, ready
 from pyovn.controller.facts import Fact, Ready
 from pyovn.query import Engine
@@ -173,7 +173,7 @@ def test_a_port_that_another_host_has_too(asked: str, said: dict[str, object], u
     db = host()
     plugged(db, "p")
     port(db, options={"requested-chassis": asked}, **said)
-    assert [(wanted.joins, wanted.encap) for wanted in db.items(UNSAID)] == unsaid
+    assert [(wanted.joins, wanted.encap) for wanted in db.items(WRONG_ADDITIONAL)] == unsaid
 
 
 def test_a_port_that_moves_is_left_to_its_next_host_to_take() -> None:

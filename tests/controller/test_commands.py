@@ -83,9 +83,9 @@ def test_a_paused_agent_does_nothing_until_resumed() -> None:
     commands = asked(host, [])
     commands.call("debug/pause", [])
     host.plug("tap2", "p2", 6)
-    before = host.agent.spoken
+    before = host.agent.activity_count
     host.run()
-    assert (host.agent.spoken, commands.call("debug/status", [])) == (before, "paused\n")
+    assert (host.agent.activity_count, commands.call("debug/status", [])) == (before, "paused\n")
     commands.call("debug/resume", [])
     host.run()
     assert commands.call("debug/status", []) == "running\n"

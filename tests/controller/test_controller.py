@@ -463,11 +463,11 @@ def test_leaving_takes_the_host_out_of_the_network() -> None:
 def test_an_answer_to_a_packet_counts_as_something_said() -> None:
     host = Host()
     host.run()
-    before = host.agent.spoken
+    before = host.agent.activity_count
     userdata = Opcode.PUT_DHCP_OPTS.to_bytes(4, "big") + bytes(4) + bytes.fromhex("0001de10000000630a00000b")
     host.switch.channel.send(PacketIn(b"no DHCP message", userdata=userdata, continuation=b"later"))
     host.run()
-    assert host.agent.spoken == before + 1
+    assert host.agent.activity_count == before + 1
     assert any(isinstance(message, Resume) for message in host.switch.heard)
 
 

@@ -43,7 +43,7 @@ def fabric(**settings: str) -> Engine:
     return db
 
 
-def hear(db: Engine, *vteps: str, mac: str = FLOOD, port: int = 0) -> None:
+def receive(db: Engine, *vteps: str, mac: str = FLOOD, port: int = 0) -> None:
     """What a routing daemon reports."""
     heard = [Neighbor(Family.FDB, "vxlan-10", mac, ip, port) for ip in vteps]
     db.feed(Fact(Neighbor, repr(neighbor), None, neighbor) for neighbor in heard)
@@ -83,19 +83,19 @@ def test_port_keys_stay_and_are_given_again() -> None:
         lines = (line.split(", ") for line in dumps.vtep_bindings(db).splitlines())
         return {line[1].removeprefix("Remote IP: "): line[3].removeprefix("binding_key: ") for line in lines}
 
-    hear(db, "192.0.2.11", "192.0.2.10")
+    receive(db, "192.0.2.11", "192.0.2.10")
     assert shown() == {"192.0.2.10": "0x80000001", "192.0.2.11": "0x80000002"}
     first = Neighbor(Family.FDB, "vxlan-10", FLOOD, "192.0.2.10")
     db.feed([Fact(Neighbor, repr(first), first, None)])
     assert shown() == {"192.0.2.11": "0x80000002"}
-    hear(db, "192.0.2.9")
+    receive(db, "192.0.2.9")
     assert shown() == {"192.0.2.9": "0x80000001", "192.0.2.11": "0x80000002"}
 
 
 def test_local_ports_get_one_copy_of_a_broadcast_to_vteps_of_both_ip_versions() -> None:
     """The reference sends them two."""
     db = fabric(ovn_evpn_local_ip="192.0.2.1,fd00::1")
-    hear(db, "192.0.2.10", "192.0.2.11", "fd00::10")
+    receive(db, "192.0.2.10", "192.0.2.11", "fd00::10")
     PortKeys(db).follow()
     rules = list(broadcast_rules(db, 10))
     assert [{field.name: value for field, (value, _) in rule.match.items()}["reg15"] for rule in rules] == [0x8000, 0x8001, 0x8004]
@@ -109,7 +109,7 @@ def test_local_ports_get_one_copy_of_a_broadcast_to_vteps_of_both_ip_versions() 
 
 def test_a_vtep_that_cannot_be_reached_is_a_problem() -> None:
     db = fabric()
-    hear(db, "192.0.2.10", port=4790)
+    receive(db, "192.0.2.10", port=4790)
     assert sorted(problem.text for problem in db.take(PROBLEMS).gained if "VTEP" in problem.text) == [
         "ovn-evpn-local-ip has no IPv4 address for VNI 10, which VTEP 192.0.2.10 needs",
         "ovn-evpn-vxlan-ports does not have UDP port 4790 of VTEP 192.0.2.10",
@@ -136,8 +136,8 @@ def test_addresses_learned_on_local_vms_and_localnet_ports_are_advertised() -> N
 
 def test_what_the_management_commands_show() -> None:
     db = fabric(ovn_evpn_local_ip="192.0.2.1")
-    hear(db, "192.0.2.10")
-    hear(db, "192.0.2.10", mac=MAC)
+    receive(db, "192.0.2.10")
+    receive(db, "192.0.2.10", mac=MAC)
     address = Neighbor(Family.IPV4, "bridge-10", MAC, "10.0.0.2")
     db.feed([Fact(Neighbor, "address", None, address)])
     PortKeys(db).follow()

@@ -59,7 +59,7 @@ def test_a_set_is_divided_as_each_of_its_packets() -> None:
             assert (holds(inside, point), holds(outside, point)) == (expected, not expected), (match, point)
             table = LogicalTable([FlowIndex({"": {"match": match, "priority": 0, "actions": "next;"}})])
             assert not expected or table.candidates(flow, [], network.port_number.names.__getitem__), match
-            assert expected or table.outlook(flow).loads is None, match
+            assert expected or table.possible_flows(flow).loads is None, match
 
 
 @pytest.mark.parametrize(

@@ -54,7 +54,7 @@ def test_databases_in_this_process_are_read_without_a_server(net):
     ("words", "message"),
     [
         ("vm1 vm3", "there is no port, VM or address vm3; did you mean vm2 or vm1?"),
-        ("vm1 vm2 tcp/0", "'0' is no port: write a number from 1 to 65535, or a range such as 8000-8080"),
+        ("vm1 vm2 tcp/0", "'0' is not a port: write a number from 1 to 65535, or a range such as 8000-8080"),
         ("VM1 vm2", "there is no port, VM or address VM1; did you mean vm1 or vm2?"),
         ("vm1 r1", "r1 is a router; name one of its ports: r1-db, r1-web"),
         ("r1-db vm1", "r1-db is a router port, which does not open connections; name a VM"),

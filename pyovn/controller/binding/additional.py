@@ -38,7 +38,7 @@ def _held_encaps(db: Engine, row: sb.PortBinding) -> tuple[str, ...]:
     return tuple(ref for ref in row.additional_encap if chassis is not None and ref in chassis.encaps)
 
 
-def _unsaid(db: Engine, ref: str) -> Iterator[Companion]:
+def _wrong_additional(db: Engine, ref: str) -> Iterator[Companion]:
     row, ours = db.get(sb.PortBinding, ref), chassis_ref(db)
     if row is None or ours is None:
         return
@@ -50,13 +50,13 @@ def _unsaid(db: Engine, ref: str) -> Iterator[Companion]:
         yield wanted
 
 
-UNSAID = each((some(sb.PortBinding, is_shared), _unsaid))
-"""Port_Bindings whose additional chassis are wrong about this host."""
+WRONG_ADDITIONAL = each((some(sb.PortBinding, is_shared), _wrong_additional))
+"""The Port_Bindings whose `additional_chassis` wrongly includes or omits this host."""
 
 
 def companion_operations(db: Engine) -> Iterator[Operation]:
     """The operations that correct the rows; entries of other hosts are not touched."""
-    for companion in sorted(db.items(UNSAID), key=lambda companion: companion.port):
+    for companion in sorted(db.items(WRONG_ADDITIONAL), key=lambda companion: companion.port):
         row, ours = db.get(sb.PortBinding, companion.port), chassis_ref(db)
         assert row is not None and ours is not None
         if companion.joins is not (ours in row.additional_chassis):

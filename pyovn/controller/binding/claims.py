@@ -27,7 +27,7 @@ class Claims:
         if binding.taken and now < last + PAUSE_S:
             return False
         if binding.taken and now < last + MEMORY_S:
-            self._tell(binding.port)
+            self._report(binding.port)
         if binding.chassis is not None:
             self._at[binding.port] = now
         return True
@@ -43,7 +43,7 @@ class Claims:
         """When a claim can be repeated, or is forgotten."""
         return min((at + wait_s for at in self._at.values() for wait_s in (PAUSE_S, MEMORY_S) if at + wait_s > now), default=NEVER)
 
-    def _tell(self, port: str) -> None:
+    def _report(self, port: str) -> None:
         row, known = self._db.get(sb.PortBinding, port), self._db.get(Contested, port)
         holder = self._db.get(sb.Chassis, row.chassis) if row and row.chassis else None
         if row and holder and not known:

@@ -114,14 +114,14 @@ def is_alive(db: Engine, chassis: str) -> bool:
     return False
 
 
-def _unheard(db: Engine, chassis: str) -> Iterator[tuple[str, str]]:
+def _bfd_down(db: Engine, chassis: str) -> Iterator[tuple[str, str]]:
     row = db.get(sb.Chassis, chassis)
     if row and not is_alive(db, chassis) and not db.get(SwitchAway, SWITCH) and TUNNELS_TO(db, row.name):
         yield "", row.name
 
 
-UNHEARD = index((SESSIONS, _unheard))
-"""Under the key "", the names of the chassis with which no BFD session is up though one should be."""
+BFD_DOWN = index((SESSIONS, _bfd_down))
+"""Under the key "", the names of the chassis whose required BFD session is not up."""
 
 
 class Member(NamedTuple):

@@ -30,7 +30,7 @@ def _needs_no_interface(row: sb.PortBinding) -> bool:
 
 
 SEEDS = index((INTERFACES, _plugged_seed), (some(sb.PortBinding, _needs_no_interface), _seed))
-"""The datapaths with a port here, in one bucket."""
+"""The datapaths with a port on this host, all under one key."""
 
 PEERED = ("patch", "l3gateway")
 
@@ -56,7 +56,7 @@ def peer_of(db: Engine, ref: str) -> str | None:
 
 @query
 def leads_on(db: Engine, ref: str) -> bool:
-    """Whether a datapath in use here makes the one behind this port be in use, too."""
+    """Whether the datapath behind this port is needed on a host where the port's own datapath is in use."""
     row, peer = db.get(sb.PortBinding, ref), peer_of(db, ref)
     other = db.get(sb.PortBinding, peer) if peer else None
     if row is None or other is None:
@@ -117,7 +117,7 @@ def _local(db: Engine, _: str) -> list[tuple[str, bool]]:
 
 
 LOCAL = index((Process, _local))
-"""The same one by one, so that a new datapath does not affect queries about others."""
+"""The local datapaths as an index, so that a new datapath does not invalidate queries about others."""
 
 
 def _listed(_: Engine, datapath: str) -> Iterator[tuple[str, str]]:
@@ -130,7 +130,7 @@ SMALL_GROUP = 8
 
 @query
 def _local_set(db: Engine) -> frozenset[str]:
-    """Like `local_datapaths`. But the readers of an index are not even checked while a change of links leaves it as it is."""
+    """Like `local_datapaths`, but read from the index. Its readers are not even checked if a change of links leaves the set the same."""
     return frozenset(_LISTED(db, ""))
 
 

@@ -41,7 +41,7 @@ def place_here(db: Engine, ref: str) -> int | None:
     names = requested(row) if row else ()
     if row is None or not names:
         return None if row is None else 0
-    # Not the names in the Chassis row: a port stays here while that is missing.
+    # Use the host's settings, not the Chassis row, so that a port stays bound while that row is missing.
     ours = (chassis_name(db), hostname(db))
     return next((place for place, name in enumerate(names) if name in ours), None)
 

@@ -12,7 +12,7 @@ from pyovn.core.machine import NEVER
 from pyovn.query import Engine
 
 PATIENCE_S = 2.0
-"""Seconds after which a disconnected switch may have been restarted; as long as BFD takes elsewhere."""
+"""After this many seconds without a connection, the switch may have been restarted. It equals the BFD detection time of other hosts."""
 
 
 @dataclass(slots=True, eq=False)
@@ -24,7 +24,7 @@ class Progress:
     wall_ms: Callable[[], int]
     delay_s: float = 0.0
     """The delay of `nb_cfg`, for tests."""
-    told: int = -1
+    applied_cfg: int = -1
     """The latest `nb_cfg` that the switch has applied."""
     at_ms: int = 0
     """When it was applied: one time stamp for all reports."""
@@ -40,7 +40,7 @@ class Progress:
     """The interfaces whose flows are being sent, with the update that has them."""
 
     def watch(self, now: float) -> None:
-        """Note whether the switch is connected, and which interfaces it has confirmed: this tick's transactions then have them."""
+        """Record the switch's connection state and its confirmed interfaces, in time for this tick's transactions."""
         if self.switch.connected:
             self._note_ready()
         self._gone_since = NEVER if self.switch.channel.connected else min(self._gone_since, now)
@@ -62,14 +62,14 @@ class Progress:
             self.db.feed([Fact(Ready, claim.interface, ready, None)] if ready else [])
 
     def confirm(self, nb_cfg: int | None, now: float) -> None:
-        """Record what the switch has applied; `nb_cfg` is the wanted one, None while rows are missing."""
+        """Record the `nb_cfg` that the switch has applied. `nb_cfg` is the desired value, or None while rows are missing."""
         self._note_ready()
         if nb_cfg is None:
             return
         if nb_cfg != self._nb_cfg or self._update > self.switch.mark():
             self._nb_cfg, self._update, self._since = nb_cfg, self.switch.mark(), now
-        if self.told != self._nb_cfg and self._since + self.delay_s <= now and self._update <= self.switch.confirmed:
-            self.told, self.at_ms = self._nb_cfg, self.wall_ms()
+        if self.applied_cfg != self._nb_cfg and self._since + self.delay_s <= now and self._update <= self.switch.confirmed:
+            self.applied_cfg, self.at_ms = self._nb_cfg, self.wall_ms()
 
     def _note_ready(self) -> None:
         for claim in [claim for claim, update in self._updates.items() if update <= self.switch.confirmed]:
@@ -78,5 +78,5 @@ class Progress:
 
     def due(self, now: float) -> float:
         """When a delayed `nb_cfg` may be reported, or the switch counts as disconnected."""
-        ripe = self._since + self.delay_s if self.told != self._nb_cfg else NEVER
+        ripe = self._since + self.delay_s if self.applied_cfg != self._nb_cfg else NEVER
         return min((at for at in (ripe, self._gone_since + PATIENCE_S) if at > now), default=NEVER)

@@ -49,10 +49,10 @@ class Collisions:
     def __init__(self, db: Engine) -> None:
         self._db = db
         self._actions: dict[RuleKey, frozenset[Action]] = {}
-        """The actions at each place with a collision."""
+        """The actions at each flow key with a collision."""
 
     def resolve(self, desired: Desired) -> None:
-        """Look at the places whose flows have changed, or whose ports have been bound or released."""
+        """Reorder the colliding flows that have changed, or whose ports have been bound or released."""
         places, desired.reshared = desired.reshared, {}
         for place in list(places):
             if place in desired.shared:

@@ -50,7 +50,7 @@ def vtep_rules(db: Engine, vtep: Vtep) -> Iterator[Rule]:
     leaving = Match.of({"metadata": binding.datapath_key, OUTPORT: binding.key})
     label = (put(source, ours), put(destination, theirs), put("tun_id", vtep.vni, 0xFFFFFF))
     yield Rule(OFTable.REMOTE_VTEP_OUTPUT, 50, leaving, (*label, Output(binding.ofport)), cookie)
-    # Without an input port, the switch also sends packets back through the tunnel that they came from.
+    # Clear the input port, so that the switch can send packets back through the tunnel that they came from.
     back = leaving.with_fields({FLAGS: (int(LogicalFlag.ALLOW_LOOPBACK), int(LogicalFlag.ALLOW_LOOPBACK))})
     yield Rule(OFTable.REMOTE_VTEP_OUTPUT, 55, back, (*label, put("in_port", ports.NONE), Output(binding.ofport)), cookie)
     arrived = Match.of({"metadata": binding.datapath_key, INPORT: binding.key})

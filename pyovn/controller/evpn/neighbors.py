@@ -65,7 +65,7 @@ class Table(NamedTuple):
 
 
 class Use(NamedTuple):
-    """What the table of a device is for."""
+    """The purpose of a device's table."""
 
     vni: int
     learns: bool
@@ -74,18 +74,18 @@ class Use(NamedTuple):
 
 def _uses(db: Engine, vni: int) -> Iterator[tuple[tuple[Family, str], Use]]:
     config = config_of(db, vni)
-    told = listed(SwitchConfig.dynamic_routing_redistribute(config))
+    redistributed = listed(SwitchConfig.dynamic_routing_redistribute(config))
     for device in listed(SwitchConfig.dynamic_routing_vxlan_ifname(config)):
         yield (Family.FDB, device), Use(vni, True, False)
     for device in listed(SwitchConfig.dynamic_routing_advertise_ifname(config))[:1]:
-        yield (Family.FDB, device), Use(vni, False, "fdb" in told)
+        yield (Family.FDB, device), Use(vni, False, "fdb" in redistributed)
     for device in listed(SwitchConfig.dynamic_routing_bridge_ifname(config))[:1]:
         for family in (Family.IPV4, Family.IPV6):
-            yield (family, device), Use(vni, True, "ip" in told)
+            yield (family, device), Use(vni, True, "ip" in redistributed)
 
 
 USES = index((SWITCHES, _uses))
-"""What the tables of devices are used for."""
+"""Maps each device's table to its uses."""
 
 
 @query

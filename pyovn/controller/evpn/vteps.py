@@ -83,18 +83,18 @@ class PortKeys:
 
 
 class Binding(NamedTuple):
-    """A VTEP's place in its switch."""
+    """A VTEP's port key, tunnel and datapath."""
 
     key: int
     ofport: int
     datapath_key: int
     age_s: int
-    """How long addresses are known that were learned from packets; 0: for ever."""
+    """The lifetime of addresses that are learned from packets. 0 means unlimited."""
 
 
 @query
 def binding_of(db: Engine, vtep: Vtep) -> Binding | None:
-    """The place of a VTEP; None until it has a port key."""
+    """The binding of a VTEP. None until it has a port key."""
     switch, key = switch_of(db, vtep.vni), db.get(PortKey, repr(vtep))
     tunnels = [ofport for port in UDP_PORTS(db, vtep) for ofport in TUNNELS(db, port)]
     datapath = datapath_key(db, switch) if switch else None
@@ -132,7 +132,7 @@ MACS = index((Neighbor, _by_mac))
 
 @query
 def binding_behind(db: Engine, address: MacAddress) -> Binding | None:
-    """The place of the first VTEP behind which a MAC address is."""
+    """The binding of the first VTEP that has a MAC address."""
     return next((binding for vtep in MACS(db, address) if (binding := binding_of(db, vtep))), None)
 
 

@@ -19,7 +19,8 @@ SECURE = "secure"
 """The fail mode. Bridges with another one forward like a normal switch while the switch restarts."""
 
 OLD_WAIT, WAIT = HostIds.ovn_managed_flow_restore_wait, SwitchSettings.flow_restore_wait
-"""Older releases of the agent set `flow-restore-wait`, and marked this with another key. Such a switch would never start to forward."""
+"""Older releases of ovn-controller set `flow-restore-wait`, and marked that with another key. If it stayed, the switch would never
+forward."""
 
 
 @query

@@ -63,10 +63,10 @@ def other_config(db: Engine) -> tuple[tuple[str, str], ...]:
     switch = db.get(vswitch.OpenvSwitch, ref) if ref else None
     bridge_ref = integration_bridge(db)
     bridge = db.get(vswitch.Bridge, bridge_ref) if bridge_ref else None
-    said = {key: setting(db, key) or default for key, default in _ECHOED.items()}
+    settings = {key: setting(db, key) or default for key, default in _ECHOED.items()}
     return tuple({
         **FEATURES,
-        **said,
+        **settings,
         ChassisConfig.datapath_type: bridge.datapath_type if bridge else "",
         ChassisConfig.iface_types: ",".join(switch.iface_types) if switch else "",
         ChassisConfig.is_interconn: "true" if is_on(db, HostIds.ovn_is_interconn) else "false",

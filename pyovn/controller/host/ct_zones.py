@@ -1,10 +1,9 @@
-"""Assigns conntrack zones: one for each port bound here, two for each datapath. They are stored in the bridge, so that they survive
-restarts.
+"""Assigns conntrack zones: one for each port bound here, and two for each datapath. They are stored in the bridge to survive restarts.
 
 A zone is flushed before a new user gets it, and stored only after that.
 
-While the Chassis row is missing, and until northd has put the new one into the gateway groups, the host is nobody's gateway. That passes,
-so the zones of that time are kept for a while.
+While the Chassis row is missing, and until ovn-northd has put the new one into the gateway groups, the host is not a gateway. That state is
+transient, so the zones that it would release are kept for a while.
 """
 
 from __future__ import annotations
@@ -44,7 +43,7 @@ ZONED = ("", "external", "l2gateway", "l3gateway")
 """The types of ports with a conntrack zone of their own on the host they are bound to. A localnet port has one wherever its switch is in
 use, a localport where it is plugged in."""
 GRACE_S = 10.0
-"""How long zones wait for their users after the Chassis row is back."""
+"""How long unused zones are kept after the Chassis row is back."""
 
 
 class User(NamedTuple):
@@ -105,7 +104,7 @@ def restore(external_ids: Mapping[str, str]) -> dict[str, int]:
 
 
 def arrange(held: Mapping[str, int], users: Iterable[User], span: tuple[int, int]) -> dict[str, int]:
-    """Assign zones: the requested one, else the current one if nobody else has it, else the lowest free one."""
+    """Assign zones: the requested one, else the current one if no other user has it, else the lowest free one."""
     asked = dict(users)
     zones = {name: number for name, number in asked.items() if number is not None}
     taken = set(zones.values())
@@ -123,7 +122,7 @@ def arrange(held: Mapping[str, int], users: Iterable[User], span: tuple[int, int
 
 
 def to_empty(before: Mapping[str, int], after: Mapping[str, int]) -> set[int]:
-    """The zones that have gained or lost a user, which must be flushed, unless somebody else still has connections there."""
+    """The zones to flush: those that have gained or lost a user, unless another user still has connections there."""
     changed = {number for _, number in before.items() ^ after.items()}
     return changed - {number for _, number in before.items() & after.items()} - {SHARED}
 
@@ -206,11 +205,11 @@ class CtZones:
 KEY = DatapathIds.ct_zone_limit
 MAX_LIMIT = 0xFFFFFFFF
 MADE = {"ovn-zone": "true"}
-"""The mark of rows that are created here."""
+"""The `external_ids` that mark the rows which the agent has created."""
 
 
-def _limit(said: Mapping[str, str]) -> int | None:
-    limit = whole_number(said.get(KEY, ""), -1)
+def _limit(options: Mapping[str, str]) -> int | None:
+    limit = whole_number(options.get(KEY, ""), -1)
     return limit if 0 <= limit <= MAX_LIMIT else None
 
 
@@ -218,8 +217,8 @@ def _of_port(db: Engine, ref: str) -> Iterator[tuple[str, int]]:
     """A port's own limit takes precedence over that of its switch."""
     row = db.get(sb.PortBinding, ref)
     datapath = db.get(sb.DatapathBinding, row.datapath) if row else None
-    said = row.options if row and KEY in row.options else datapath.external_ids if datapath else {}
-    limit = _limit(said)
+    options = row.options if row and KEY in row.options else datapath.external_ids if datapath else {}
+    limit = _limit(options)
     if row and limit is not None:
         yield row.logical_port, limit
 
@@ -243,7 +242,7 @@ def _limited(db: Engine, name: str) -> Iterator[tuple[str, tuple[int, int]]]:
 
 
 LIMITED = index((CtZone, _limited))
-"""The (zone, limit) pairs, in one bucket."""
+"""The (zone, limit) pairs, all under one key."""
 
 
 def _given(db: Engine, name: str) -> Iterator[tuple[int, str]]:
@@ -319,4 +318,4 @@ BY_NEXT_HOP = bag((sb.ECMPNexthop, _of_next_hop))
 """Connections that are flushed when a next hop is gone, also if another one has its MAC address."""
 
 LET_THROUGH = each((sb.LoadBalancer, _of_balancer), (sb.ACLID, _of_acl))
-"""Allowed connections; when none of the rows that allowed one is left, it is flushed."""
+"""The connections that load balancers and ACLs have allowed. They are flushed when the last row that allows them is gone."""

@@ -40,8 +40,8 @@ class Wanted(NamedTuple):
     def columns(self, config: Mapping[str, str] = MappingProxyType({})) -> dict[str, object]:
         """The interface's columns; `config` is its current `other_config`."""
         others = {key: value for key, value in config.items() if key != InterfaceConfig.is_vtep}
-        told = others | ({InterfaceConfig.is_vtep: "true"} if self.is_vtep else {})
-        return {"type": self.type, "options": dict(self.options), "other_config": told}
+        other_config = others | ({InterfaceConfig.is_vtep: "true"} if self.is_vtep else {})
+        return {"type": self.type, "options": dict(self.options), "other_config": other_config}
 
 
 def tunnel_id(chassis: str, remote_ip: str, local_ip: str) -> str:
@@ -104,11 +104,11 @@ def _tunnel(db: Engine, chassis: sb.Chassis, encap: sb.Encap, local_ip: str) -> 
 
 def _outer_header(db: Engine) -> dict[str, str]:
     """Options for the outer IP header."""
-    said: dict[str, str | None] = {
+    options: dict[str, str | None] = {
         InterfaceOptions.tos: setting(db, HostIds.ovn_encap_tos),
         InterfaceOptions.df_default: setting(db, HostIds.ovn_encap_df_default),
     }
-    return {key: value for key, value in said.items() if value and value != "none"}
+    return {key: value for key, value in options.items() if value and value != "none"}
 
 
 def shared_tunnels(db: Engine, ref: str) -> Iterator[Wanted]:

@@ -75,7 +75,7 @@ class Tunnel(NamedTuple):
 
 VTEP = "vtep"
 EVERYBODY = "flow"
-"""Stands for the chassis and its address in tunnels that are used for all chassis."""
+"""The placeholder for the chassis and its address in flow-based tunnels, which serve all chassis."""
 
 
 def parse_tunnel_id(text: str) -> tuple[str, str, str] | None:
@@ -89,13 +89,13 @@ def parse_tunnel_id(text: str) -> tuple[str, str, str] | None:
 
 def _tunnels(db: Engine, ref: str) -> Iterator[Tunnel]:
     port = db.get(vswitch.Port, ref)
-    found = parse_tunnel_id(PortIds.ovn_chassis_id(port.external_ids)) if port else None
-    if port is None or found is None or integration_bridge(db) not in db.find(vswitch.Bridge, "ports", ref):
+    ends = parse_tunnel_id(PortIds.ovn_chassis_id(port.external_ids)) if port else None
+    if port is None or ends is None or integration_bridge(db) not in db.find(vswitch.Bridge, "ports", ref):
         return
     for interface in port.interfaces:
         row, number = db.get(vswitch.Interface, interface), ofport(db, interface)
         if row and number:
-            yield Tunnel(*found, VTEP if InterfaceConfig.is_vtep(row.other_config) else row.type, number)
+            yield Tunnel(*ends, VTEP if InterfaceConfig.is_vtep(row.other_config) else row.type, number)
 
 
 TUNNEL_PORTS = each((vswitch.Port, _tunnels))

@@ -139,9 +139,9 @@ def _outdated(db: Engine, wanted: Wanted) -> Iterator[Outdated]:
     for held in HELD(db, wanted.name):
         row, port = db.get(vswitch.Mirror, held.mirror), db.get(vswitch.Port, held.tunnel) if held.tunnel else None
         columns = [("select_src_port", wanted.sources), ("select_dst_port", wanted.targets)]
-        said: list[tuple[str, object]] = [*columns, *((("output_port", wanted.output),) if wanted.output else ())]
-        if row and any(getattr(row, name) != value for name, value in said):
-            yield Outdated(vswitch.Mirror, held.mirror, tuple(said))
+        wanted_columns: list[tuple[str, object]] = [*columns, *((("output_port", wanted.output),) if wanted.output else ())]
+        if row and any(getattr(row, name) != value for name, value in wanted_columns):
+            yield Outdated(vswitch.Mirror, held.mirror, tuple(wanted_columns))
         for ref in port.interfaces if port and wanted.tunnel else ():
             interface = db.get(vswitch.Interface, ref)
             if interface and (interface.type, interface.options) != (wanted.tunnel, dict(wanted.options)):

@@ -31,7 +31,8 @@ log = logging.getLogger("chassis")
 ELECTION_S = 5.0
 KEY_PREFIX = "ovn-candidate-"
 MAX_RELEASES = 3
-"""A clone has the same hostname and addresses. It shows when this host has to release one port so often within `ELECTION_S`."""
+"""A cloned machine has the same hostname and addresses. It is detected when this host must release one port this often within
+`ELECTION_S`."""
 
 
 class Machine(NamedTuple):
@@ -60,13 +61,13 @@ class Registered(NamedTuple):
 
 @query
 def this_machine(db: Engine) -> Machine:
-    """As its Chassis row should describe it."""
+    """This machine, as its Chassis row should describe it."""
     return Machine(hostname(db), frozenset(encap_ips(db)))
 
 
 @query
 def registered(db: Engine) -> Registered | None:
-    """None if there is no chassis of this name."""
+    """The rows of this host's chassis name. None if there is no such chassis."""
     name = chassis_name(db) or ""
     row = next((db.get(sb.Chassis, ref) for ref in db.find(sb.Chassis, "name", name)), None)
     private = next((db.get(sb.ChassisPrivate, ref) for ref in db.find(sb.ChassisPrivate, "name", name)), None)
@@ -83,7 +84,7 @@ class Ownership:
     def __init__(self, db: Engine) -> None:
         self._db = db
         self.rival = ""
-        """The machine that has the name, or may have it. Unless this is empty, the agent writes only `operations`."""
+        """The other machine that has, or may have, the name. Unless this is empty, the agent writes only `operations`."""
         self._lost_row = ""
         self._name: str | None = None
         self._own: set[Machine] = set()
@@ -112,7 +113,7 @@ class Ownership:
         return f"{KEY_PREFIX}{facts.startup_ms}-{facts.bridge_mac}-{self._elections}"
 
     def follow(self, now: float, *, is_connected: bool) -> None:
-        """Look at the rows. Without a connection nobody can answer, so an election starts again afterwards."""
+        """Update the election from the rows. Without a connection no rival can answer, so the election restarts afterwards."""
         rows, name = registered(self._db), chassis_name(self._db)
         if name != self._name or (self._lost_row and (rows is None or rows.chassis != self._lost_row)):
             self._name, self._own, self._is_holder, self._lost_row, self._ends = name, set(), False, "", NEVER
@@ -185,7 +186,7 @@ class Ownership:
         )
 
     def operations(self) -> list[Operation]:
-        """The change of the keys."""
+        """The operations that write or delete election keys."""
         rows = registered(self._db)
         if rows is None or rows.private is None:
             return []

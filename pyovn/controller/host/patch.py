@@ -79,7 +79,7 @@ def _unmarked(db: Engine, half: Half) -> Iterator[tuple[str, Half]]:
 
 
 UNMARKED = each((WANTED, _unmarked))
-"""Patch ports that somebody else created: they are used and marked."""
+"""Existing patch ports that the agent has not created. It adopts and marks them."""
 
 
 def _is_of(db: Engine, port: vswitch.Port, integration: str) -> bool:

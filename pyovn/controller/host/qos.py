@@ -74,8 +74,8 @@ def _queue(db: Engine, ref: str) -> Iterator[tuple[str, Wanted]]:
     network = row.options.get(PortOptions.qos_physical_network)
     port = egress_port(db, network) if network and any(limits.values()) else None
     if port is not None:
-        told = tuple((name, str(limit)) for name, limit in limits.items())
-        yield port, Wanted(whole_number(row.options[NUMBER]), row.logical_port, told)
+        settings = tuple((name, str(limit)) for name, limit in limits.items())
+        yield port, Wanted(whole_number(row.options[NUMBER]), row.logical_port, settings)
 
 
 QUEUES = index((some(sb.PortBinding, _has_queue), _queue))
@@ -94,7 +94,7 @@ class Edit(NamedTuple):
 
 
 def _unshaped(db: Engine, ref: str) -> Iterator[Edit]:
-    """A port without QoS. QoS that somebody else configured is not changed."""
+    """The edit for a port that has no QoS row. QoS that an administrator has configured is not changed."""
     port = db.get(vswitch.Port, ref)
     if port and port.qos is None:
         for wanted in QUEUES(db, ref):

@@ -18,7 +18,7 @@ class Tables(Protocol[WantedTable]):
     """Tables of the kernel."""
 
     def fileno(self) -> int:
-        """The file descriptor that tells about changes."""
+        """The file descriptor that becomes readable when the tables change."""
 
     def follow(self, wanted: Collection[WantedTable]) -> Mapping[Any, object] | None:
         """Update the tables; returns new facts for the agent by reference, or None if nothing has changed."""
@@ -28,8 +28,8 @@ class Tables(Protocol[WantedTable]):
 
 
 class KernelTask(Generic[W]):
-    """Synchronizes one kind of kernel table. `make` is called when tables are first wanted; `fact` is the type of what the agent is
-    told."""
+    """Synchronizes one kind of kernel table. `make` is called when tables are first needed, and `fact` is the type of the facts for the
+    agent."""
 
     def __init__(self, loop: Loop, agent: Controller, wanted: Each[W], fact: type, make: Callable[[], Tables[W]]) -> None:
         self._loop = loop

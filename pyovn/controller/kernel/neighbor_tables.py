@@ -46,7 +46,7 @@ class Entry(NamedTuple):
         is_static = self.state & (_STATIC | _PERMANENT) == _STATIC and not self.flags & _LEARNED_ELSEWHERE
         return is_static and bool(self.mac) and not mac_from_text(self.mac) >> 40 & 1
 
-    def told(self, table: Table) -> Neighbor | None:
+    def as_neighbor(self, table: Table) -> Neighbor | None:
         """The entry as the agent sees it: an address learned by a routing daemon, or a remote VTEP for BUM traffic."""
         floods = table.family is Family.FDB and self.mac == FLOOD and self.state & _STATIC and self.state & _PERMANENT
         is_learned = self.flags & _LEARNED_ELSEWHERE and (table.family is Family.FDB or (self.state & _STATIC and self.mac != FLOOD))
@@ -62,14 +62,13 @@ class NeighborTables:
         self._netlink = Netlink(is_strict=True)
         self._watch = Watch(LINKS | NEIGHBORS)
         self._tables: frozenset[Table] = frozenset()
-        self._heard: set[Neighbor] = set()
+        self._foreign: set[Neighbor] = set()
 
     def fileno(self) -> int:
-        """The file descriptor that tells about changes."""
         return self._watch.fileno()
 
     def follow(self, wanted: Collection[Table]) -> dict[str, Neighbor | None] | None:
-        """Update the tables; returns what is new, and None for what has gone. None if nothing has changed."""
+        """Update the tables. Returns the new entries, with None for removed ones. Returns None if nothing has changed."""
         tables, news = frozenset(wanted), self._watch.news()
         if tables == self._tables and news is not None and not self._concerns(news):
             return None
@@ -77,10 +76,10 @@ class NeighborTables:
         for table in self._tables:
             if (table.family, table.device) not in places:
                 self._update(table._replace(addresses=()))
-        heard = {neighbor for table in sorted(tables) for neighbor in self._update(table)}
-        changed: dict[str, Neighbor | None] = {repr(neighbor): None for neighbor in self._heard - heard}
-        changed.update((repr(neighbor), neighbor) for neighbor in heard - self._heard)
-        self._tables, self._heard = tables, heard
+        foreign = {neighbor for table in sorted(tables) for neighbor in self._update(table)}
+        changed: dict[str, Neighbor | None] = {repr(neighbor): None for neighbor in self._foreign - foreign}
+        changed.update((repr(neighbor), neighbor) for neighbor in foreign - self._foreign)
+        self._tables, self._foreign = tables, foreign
         return changed
 
     def close(self) -> None:
@@ -108,7 +107,7 @@ class NeighborTables:
         for mac, ip in table.addresses if device else ():
             if Address(mac, ip) not in held:
                 self._change(_NEW, table, device, Entry(_STATIC, 0, mac, ip, 0, None))
-        return (neighbor for entry in entries if (neighbor := entry.told(table)))
+        return (neighbor for entry in entries if (neighbor := entry.as_neighbor(table)))
 
     def _read(self, family: Family, device: int) -> Iterator[Entry]:
         """The entries of a device, without those that have a VLAN, which are duplicates."""
@@ -117,9 +116,9 @@ class NeighborTables:
         with suppress(OSError):
             for _, body in self._netlink.request(_GET, question, DUMP):
                 kind, _, index, state, flags, _ = _NEIGHBOR.unpack_from(body)
-                said = dict(attributes(body[_NEIGHBOR.size :]))
-                if kind == _FAMILIES[family] and index == device and _VLAN_ID not in said:
-                    yield _entry(state, flags, said)
+                attrs = dict(attributes(body[_NEIGHBOR.size :]))
+                if kind == _FAMILIES[family] and index == device and _VLAN_ID not in attrs:
+                    yield _entry(state, flags, attrs)
 
     def _change(self, kind: int, table: Table, device: int, entry: Entry) -> None:
         header = _NEIGHBOR.pack(_FAMILIES[table.family], 0, device, _STATIC, 0, 0)
@@ -133,10 +132,10 @@ class NeighborTables:
             log.warning("Unable to %s neighbor %s of %s: %s", what, f"{entry.mac} {entry.ip}".strip(), table.device, reason)
 
 
-def _entry(state: int, flags: int, said: dict[int, bytes]) -> Entry:
-    mac, ip = said.get(_MAC, b""), said.get(_DESTINATION, b"")
-    port = _PORT.unpack(said[_UDP_PORT])[0] if len(said.get(_UDP_PORT, b"")) == 2 else 0
-    vni = _NUMBER.unpack(said[_SOURCE_VNI])[0] if len(said.get(_SOURCE_VNI, b"")) == 4 else None
+def _entry(state: int, flags: int, attrs: dict[int, bytes]) -> Entry:
+    mac, ip = attrs.get(_MAC, b""), attrs.get(_DESTINATION, b"")
+    port = _PORT.unpack(attrs[_UDP_PORT])[0] if len(attrs.get(_UDP_PORT, b"")) == 2 else 0
+    vni = _NUMBER.unpack(attrs[_SOURCE_VNI])[0] if len(attrs.get(_SOURCE_VNI, b"")) == 4 else None
     mac_shown = format_mac(int.from_bytes(mac, "big")) if len(mac) == 6 else ""
     return Entry(state, flags, mac_shown, str(ip_address(ip)) if len(ip) in (4, 16) else "", port, vni)
 

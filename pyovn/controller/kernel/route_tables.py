@@ -36,7 +36,6 @@ class RouteTables:
         self._tables: dict[int, Table] = {}
 
     def fileno(self) -> int:
-        """The file descriptor that tells about changes."""
         return self._watch.fileno()
 
     def follow(self, wanted: Collection[Table]) -> dict[int, KernelTable] | None:
@@ -48,18 +47,18 @@ class RouteTables:
             new = tables.get(number)
             if new is None:
                 self._write(Table(number, "", ()), self._read(number))
-            # Keep VRF devices that somebody else will manage from here on.
+            # Keep VRF devices that another program will manage from now on.
             if table.vrf and (new is None or (new.vrf and new.vrf != table.vrf)):
                 self._change_vrf(links.RTM_DELLINK, table)
-        heard = {}
+        foreign = {}
         for number, table in tables.items():
             if table.vrf and (number not in self._tables or self._tables[number].vrf != table.vrf):
                 self._change_vrf(links.RTM_NEWLINK, table)
             routes = self._read(number)
             self._write(table, routes)
-            heard[number] = KernelTable(tuple(sorted({route for route in routes if isinstance(route, KernelRoute)})))
+            foreign[number] = KernelTable(tuple(sorted({route for route in routes if isinstance(route, KernelRoute)})))
         self._tables = tables
-        return heard
+        return foreign
 
     def close(self) -> None:
         """Stop, and leave everything as it is."""
@@ -80,14 +79,14 @@ class RouteTables:
 
     def _read(self, number: int) -> list[Route | KernelRoute]:
         """The routes in a table: OVN's, and those of routing daemons."""
-        found: list[Route | KernelRoute] = []
+        routes: list[Route | KernelRoute] = []
         for version, family in _FAMILIES.items():
             question = _ROUTE.pack(family, 0, 0, 0, 0, 0, 0, 0, 0) + attribute(_TABLE, _NUMBER.pack(number))
             # The kernel reports an error for a table that never had a route.
             with suppress(FileNotFoundError):
                 for reply in self._netlink.request(_GET_ROUTE, question, DUMP):
-                    found += _routes(reply.body, dict(attributes(reply.body[_ROUTE.size :])), version)
-        return found
+                    routes += _routes(reply.body, dict(attributes(reply.body[_ROUTE.size :])), version)
+        return routes
 
     def _write(self, table: Table, there: Collection[Route | KernelRoute]) -> None:
         ours = {route for route in there if isinstance(route, Route)}
@@ -114,13 +113,13 @@ class RouteTables:
             )
 
 
-def _routes(body: bytes, said: dict[int, bytes], version: int) -> Iterator[Route | KernelRoute]:
+def _routes(body: bytes, attrs: dict[int, bytes], version: int) -> Iterator[Route | KernelRoute]:
     """A route from the kernel; several routes if it has several next hops."""
     _, length, _, _, _, protocol, _, _, _ = _ROUTE.unpack_from(body)
-    prefix = ip_network((said.get(_DESTINATION, bytes(4 if version == 4 else 16)), length))
-    hops = list(_hops(said))
+    prefix = ip_network((attrs.get(_DESTINATION, bytes(4 if version == 4 else 16)), length))
+    hops = list(_hops(attrs))
     if protocol == OVN:
-        (metric,) = _NUMBER.unpack(said.get(_METRIC, bytes(4)))
+        (metric,) = _NUMBER.unpack(attrs.get(_METRIC, bytes(4)))
         yield Route(str(prefix), metric, hops[0][0] if hops else "")
     elif protocol > STATIC and not prefix.is_link_local:
         # Single addresses have no prefix length.
@@ -128,19 +127,19 @@ def _routes(body: bytes, said: dict[int, bytes], version: int) -> Iterator[Route
         yield from (KernelRoute(text, hop, device) for hop, device in hops if hop)
 
 
-def _hops(said: dict[int, bytes]) -> Iterator[tuple[str, str]]:
+def _hops(attrs: dict[int, bytes]) -> Iterator[tuple[str, str]]:
     """Next hops with their devices."""
-    if _DEVICE in said or _GATEWAY in said or _VIA in said:
-        yield _hop(said), _device(*struct.unpack("=i", said.get(_DEVICE, bytes(4))))
-    several, at = said.get(_SEVERAL, b""), 0
+    if _DEVICE in attrs or _GATEWAY in attrs or _VIA in attrs:
+        yield _hop(attrs), _device(*struct.unpack("=i", attrs.get(_DEVICE, bytes(4))))
+    several, at = attrs.get(_SEVERAL, b""), 0
     while at + _NEXT_HOP.size <= len(several):
         size, _, _, index = _NEXT_HOP.unpack_from(several, at)
         yield _hop(dict(attributes(several[at + _NEXT_HOP.size : at + size]))), _device(index)
         at += max(size, _NEXT_HOP.size) + 3 & ~3
 
 
-def _hop(said: dict[int, bytes]) -> str:
-    packed = said.get(_GATEWAY) or said.get(_VIA, b"")[2:]
+def _hop(attrs: dict[int, bytes]) -> str:
+    packed = attrs.get(_GATEWAY) or attrs.get(_VIA, b"")[2:]
     return str(ip_address(packed)) if packed else ""
 
 

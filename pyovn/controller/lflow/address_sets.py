@@ -19,7 +19,7 @@ log = logging.getLogger("lflow")
 
 SET_NAMES = re.compile(r"\$([\w.:-]+)")
 LARGE = 3
-"""Sets with fewer members are compiled as quickly as their made-up addresses."""
+"""Smaller sets are compiled directly, because placeholders would save no time."""
 
 
 @query
@@ -42,7 +42,7 @@ def _large_format(db: Engine, name: str) -> Format | None:
 
 
 def stand_ins(db: Engine, match: str) -> list[StandIn]:
-    """Made-up addresses for the large sets of a match."""
+    """Placeholder addresses for the large sets of a match."""
     names = dict.fromkeys(SET_NAMES.findall(match))
     return [stand_in(name, form, number) for number, name in enumerate(names) if (form := _large_format(db, name))]
 
@@ -55,7 +55,7 @@ class RulePattern(NamedTuple):
 
 
 def whole_rules(rules: Iterable[Rule], gaps: Sequence[Gap]) -> Iterable[Rule]:
-    """The flows without made-up addresses."""
+    """The flows that contain no placeholder address."""
     if not gaps:
         return rules
     made_up = {term for gap in gaps for term in (gap.first, gap.second)}

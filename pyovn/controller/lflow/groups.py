@@ -44,11 +44,11 @@ def meter_mod(db: Engine, allocators: Allocators, number: int) -> MeterMod:
     name = allocators.meters.things[number]
     if name.startswith(STRING):
         return _from_text(name.removeprefix(STRING), number)
-    said = [said for ref in db.find(sb.Meter, "name", name) for said in _said(db, ref)] or [MeterSettings(name, "pktps", ())]
-    flags = (MeterFlag.KBPS if said[0].unit == "kbps" else MeterFlag.PKTPS) | MeterFlag.STATS
-    if any(burst for _, burst in said[0].bands):
+    rows = [rows for ref in db.find(sb.Meter, "name", name) for rows in _settings_of(db, ref)] or [MeterSettings(name, "pktps", ())]
+    flags = (MeterFlag.KBPS if rows[0].unit == "kbps" else MeterFlag.PKTPS) | MeterFlag.STATS
+    if any(burst for _, burst in rows[0].bands):
         flags |= MeterFlag.BURST
-    return MeterMod(MeterCommand.ADD, number, flags, tuple(Band(rate, burst, DROP) for rate, burst in said[0].bands))
+    return MeterMod(MeterCommand.ADD, number, flags, tuple(Band(rate, burst, DROP) for rate, burst in rows[0].bands))
 
 
 class MeterSettings(NamedTuple):
@@ -59,14 +59,14 @@ class MeterSettings(NamedTuple):
     bands: tuple[tuple[int, int], ...]
 
 
-def _said(db: Engine, ref: str) -> Iterator[MeterSettings]:
+def _settings_of(db: Engine, ref: str) -> Iterator[MeterSettings]:
     row = db.get(sb.Meter, ref)
     if row:
         bands = (db.get(sb.MeterBand, band) for band in row.bands)
         yield MeterSettings(row.name, row.unit, tuple((band.rate, band.burst_size) for band in bands if band))
 
 
-METERS = each((sb.Meter, _said))
+METERS = each((sb.Meter, _settings_of))
 """The meters' rows; changes are sent to a switch that uses the meter."""
 
 STRING = "__string: "
@@ -74,7 +74,7 @@ STRING = "__string: "
 
 def _from_text(text: str, number: int) -> MeterMod:
     """Parse `kbps burst stats bands=type=drop rate=N burst_size=N`."""
-    said = dict(part.partition("=")[::2] for part in text.replace("bands=", "").split())
-    rate, burst = (int(said.get(key, "0") or 0) for key in ("rate", "burst_size"))
-    flags = (MeterFlag.KBPS if "kbps" in said else MeterFlag.PKTPS) | MeterFlag.STATS | (MeterFlag.BURST if burst else MeterFlag(0))
+    words = dict(part.partition("=")[::2] for part in text.replace("bands=", "").split())
+    rate, burst = (int(words.get(key, "0") or 0) for key in ("rate", "burst_size"))
+    flags = (MeterFlag.KBPS if "kbps" in words else MeterFlag.PKTPS) | MeterFlag.STATS | (MeterFlag.BURST if burst else MeterFlag(0))
     return MeterMod(MeterCommand.ADD, number, flags, (Band(rate, burst, DROP),))

@@ -22,7 +22,7 @@ from pyovn.controller.lflow.names import (
     FIRST_GROUP,
     PORTS_BY_KEY,
     concerns,
-    is_about_nobody,
+    has_empty_port_group,
     is_resident,
     is_switch,
     populated_datapaths,
@@ -64,7 +64,8 @@ _PIPELINES = {"ingress": Pipeline.INGRESS, "egress": Pipeline.EGRESS}
 _METADATA = FIELDS["metadata"]
 _WHOLE = FIELDS[INPORT].full
 _PARTICULAR = re.compile(r'["@^]|sample\(|_in_czone')
-"""What makes a flow differ between datapaths: names of ports and port groups, template variables, samples, and the common zone."""
+"""Matches text that makes a flow differ between datapaths: names of ports and port groups, template variables, samples, and the common
+zone."""
 
 
 class LocalDatapath(NamedTuple):
@@ -78,7 +79,7 @@ class LocalDatapath(NamedTuple):
 
 @query
 def place(db: Engine, datapath: str) -> LocalDatapath | None:
-    """What flows of a datapath need to know about it; None if it is not in use here."""
+    """The properties of a datapath that its flows depend on. None if it is not in use here."""
     key = datapath_key(db, datapath)
     if key is None or not is_local(db, datapath):
         return None
@@ -224,16 +225,16 @@ def _compile(db: Engine, row: sb.LogicalFlow, where: LocalDatapath, besides: tup
     match = expanded(db, row.match)
     if "in_out_port" in row.tags and not concerns(db, row.tags["in_out_port"]):
         return (), ()
-    if "@" in match and is_about_nobody(db, match, where.datapath):
+    if "@" in match and has_empty_port_group(db, match, where.datapath):
         return (), ()
     COMPILED.count += 1
     names: dict[int | None, str] = {}
     pipeline = _PIPELINES[row.pipeline]
 
     def key_of(name: str) -> int | None:
-        found = port_key(db, where.datapath, name)
-        names[found] = name
-        return found
+        port = port_key(db, where.datapath, name)
+        names[port] = name
+        return port
 
     scope = _TRACKED if row.tags.get("acl_ct_translation") == "true" else NO_SCOPE
     statements = _statements(db, row)
@@ -243,13 +244,13 @@ def _compile(db: Engine, row: sb.LogicalFlow, where: LocalDatapath, besides: tup
     if compiled is None:
         compiled, gaps = _compile_match(db, match, statements.needs, where.datapath, lookups)
         compiled = _with_terms(compiled, besides)
-    found: Sequence[Matched] = compiled.rules
+    port: Sequence[Matched] = compiled.rules
     if names and where.is_switch:
-        found = [rule for rule in found if _passes_here(db, where, pipeline, rule.match, names)]
-    if not found:
+        port = [rule for rule in port if _passes_here(db, where, pipeline, rule.match, names)]
+    if not port:
         return (), ()
     actions = encode_statements(statements, pipeline, row.table_id, key_of, partial(encode_environment, db, row, where, pipeline))
-    return _rules(row, pipeline + row.table_id, found, compiled.conjunctions, actions), gaps
+    return _rules(row, pipeline + row.table_id, port, compiled.conjunctions, actions), gaps
 
 
 def _flow_rules(db: Engine, row: sb.LogicalFlow, where: LocalDatapath, besides: tuple[Term, ...]) -> Iterable[Rule]:
@@ -275,7 +276,8 @@ def item_rules(db: Engine, item: Item) -> Iterable[Rule]:
 
 
 def _shared_rules(db: Engine, ref: str) -> Iterator[tuple[Kind, Rule]]:
-    """Not cached after the last use: the numbers of its groups and meters may be assigned to others."""
+    """The OpenFlow flows that a group's datapaths share. They are not cached after their last use, because their group and meter numbers
+    may be reassigned."""
     row = db.get(sb.LogicalFlow, ref)
     for kind in kinds(row.logical_dp_group) if row else ():
         if row and PRESENT(db, kind):
@@ -325,7 +327,7 @@ _OWN = {Pipeline.INGRESS: FIELDS[INPORT].slot, Pipeline.EGRESS: FIELDS[OUTPORT].
 
 
 def _passes_here(db: Engine, where: LocalDatapath, pipeline: Pipeline, match: Match, names: Mapping[int | None, str]) -> bool:
-    """Whether packets of the port that a match on a switch names, if it names one, pass this host; `names` are by key."""
+    """Whether packets of the port that a match names, if any, pass this host. `names` has the port names by key."""
     for at, port, mask in match.terms:
         if at == _OWN[pipeline] and 0 < port < FIRST_GROUP and mask == _WHOLE:
             named = (names[port],) if port in names else PORTS_BY_KEY(db, (where.datapath, port))

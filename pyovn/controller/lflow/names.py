@@ -126,7 +126,7 @@ def _needed_groups(match: str) -> list[str]:
     return [] if "@" not in match or "|" in match or "!" in match else PORT_GROUP_NAMES.findall(match)
 
 
-def is_about_nobody(db: Engine, match: str, datapath: str) -> bool:
+def has_empty_port_group(db: Engine, match: str, datapath: str) -> bool:
     """Whether a match cannot apply to a datapath, because it needs a port group without ports there."""
     groups = _needed_groups(match)
     key = datapath_key(db, datapath) if groups else None

@@ -1,5 +1,5 @@
-"""The wanted OpenFlow flows by their place (table, priority, match). If several rows want different flows at the same place, they are
-combined if possible, else the first one stays."""
+"""The desired OpenFlow flows by key (table, priority, match). If several rows want different flows for one key, they are combined if
+possible. Otherwise the first one stays."""
 
 from __future__ import annotations
 
@@ -12,27 +12,27 @@ from pyovn.openflow.action import Action, Actions, Conjunction
 
 
 class Content(Value, frozen=True, gc=False):
-    """The actions and cookie at a place."""
+    """The actions and cookie for a key."""
 
     actions: Actions
     cookie: int
 
 
 Held = Rule | dict[Rule, int]
-"""The flow at a place; if several are wanted there, all of them with the number of rows that want each."""
+"""The flow for a key. If several are desired, all of them, each with the number of rows that want it."""
 
 
 @dataclass(slots=True)
 class Desired:
-    """All wanted flows, and the places that changed since the last call of `take_changed`, with their old content."""
+    """All desired flows, and the keys that changed since the last call of `take_changed`, with their old content."""
 
     rules: dict[RuleKey, Held] = field(default_factory=dict)
     changed: dict[RuleKey, Content | None] | None = field(default_factory=dict)
-    """None while nobody needs the changes, because everything will be sent again."""
+    """None while changes need not be tracked, because all flows will be sent again."""
     shared: dict[RuleKey, dict[Rule, int]] = field(default_factory=dict)
-    """Places for which there are, or were, several flows with different actions that cannot be combined."""
+    """The keys that have, or had, several flows with different actions that cannot be combined."""
     reshared: dict[RuleKey, None] = field(default_factory=dict)
-    """The places of `shared` that have gained a flow or lost the last one, until their reader clears this."""
+    """The keys of `shared` that have gained a flow or lost their last one. The reader clears this."""
 
 
 def update(desired: Desired, gained: Iterable[Rule], lost: Iterable[Rule]) -> None:
@@ -73,7 +73,7 @@ def _unshare(desired: Desired, place: RuleKey) -> None:
 
 
 def put_last(desired: Desired, places: Iterable[RuleKey], is_worse: Callable[[Rule], bool]) -> None:
-    """At these places of colliding flows, let the worse ones give way to the others."""
+    """At these keys, move the colliding flows for which `is_worse` holds behind the others."""
     for place in places:
         held = desired.shared[place]
         for rule in list(filter(is_worse, held)) if len(held) > 1 else ():
@@ -87,7 +87,7 @@ def _is_part(rule: Rule) -> bool:
 
 
 def take_changed(desired: Desired) -> dict[RuleKey, Content | None]:
-    """The places that changed since the last call, with their old content."""
+    """The keys that changed since the last call, with their old content."""
     changed, desired.changed = desired.changed or {}, {}
     return changed
 
@@ -99,13 +99,13 @@ def every_flow(desired: Desired) -> Iterator[Rule]:
 
 
 def content_of(desired: Desired, place: RuleKey) -> Content | None:
-    """The flow that belongs at a place; None for none."""
+    """The desired content for a key, if any."""
     held = desired.rules.get(place)
     return _content(held) if held else None
 
 
 def contents_of(desired: Desired) -> Iterator[tuple[RuleKey, Content]]:
-    """Every place, and what should stand there."""
+    """Every key with its desired content."""
     return ((place, _content(held)) for place, held in desired.rules.items())
 
 
@@ -114,7 +114,7 @@ def _content(held: Held) -> Content:
 
 
 def combine(rules: Iterable[Rule]) -> Content:
-    """Combine flows for one place: parts of conjunctive matches are joined; a flow with other actions takes precedence over parts."""
+    """Combine the flows for one key. Parts of conjunctive matches are merged, and a flow with other actions takes precedence over them."""
     held = list(rules)
     parts: set[Conjunction] = {action for rule in held for action in rule.actions if isinstance(action, Conjunction)}
     whole = [rule for rule in held if not _is_part(rule)]

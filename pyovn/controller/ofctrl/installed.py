@@ -1,7 +1,7 @@
-"""The OpenFlow session with the switch: sends differences between installed and wanted flows, in atomic bundles.
+"""The OpenFlow session with the switch. It sends the differences between installed and desired flows in atomic bundles.
 
-A new session begins with one bundle of all that the switch lacks or has too much (`survey.py`). So a restart of the agent or the switch
-loses no packets. A large bundle is sent over several turns.
+A new session begins with one bundle that adds the missing flows and deletes the obsolete ones (`survey.py`). So a restart of the agent or
+the switch loses no packets. A large bundle is sent over several event loop iterations.
 """
 
 from __future__ import annotations
@@ -71,7 +71,7 @@ OPTION = TlvMapping(GENEVE_CLASS, GENEVE_TYPE, 4, 0)
 
 
 Difference = tuple[RuleKey, Content | None, Content | None]
-"""A place, its installed content, and its wanted content."""
+"""A flow key, its installed content, and its desired content."""
 
 Bundled = dict[int, Difference | None]
 """The messages of a bundle by transaction id; None for those that add no flow."""
@@ -104,7 +104,7 @@ class Switch:
         """Connections to flush with the next update."""
         self.unnamed: list[tuple[int, int]] = []
         """Groups (0, number) and meters (1, number) that no wanted flow uses any more."""
-        self.said = 0
+        self.sent = 0
         """The number of messages sent."""
         self._group, self._meter = group, meter
         self._epoch = 0
@@ -113,14 +113,14 @@ class Switch:
         self._unconfirmed: dict[int, Bundled] = {}
         """The bundles that the switch may still refuse, by the number of their update."""
         self._refused: dict[RuleKey, Content | None] = {}
-        """Contents that the switch has refused, by place. Another content in that place may be accepted."""
+        """The contents that the switch has refused, by key. Other content for the same key may be accepted."""
         self._groups: dict[int, int] = {}
         """The number of flows that use each installed group."""
         self._meters: dict[int, int] = {}
         self._idle: tuple[set[int], set[int]] = (set(), set())
         """The groups and the meters that have lost their last flow during this update; a later flow of it may use them."""
         self._limiting: set[int] = set()
-        """The meters that the switch has."""
+        """The meters that are installed in the switch."""
         self._bundle = 0
         self._sending: Iterator[None] | None = None
         """The remaining turns of the update that is being sent."""
@@ -128,7 +128,7 @@ class Switch:
         """Whether that update is the one with all flows."""
         self._repeats = False
         self._has_flows = False
-        """Whether the switch had flows when the session began, which have not been looked at."""
+        """Whether the switch had flows at the start of the session that have not been compared yet."""
         self._survey: Survey | None = None
         self._skipped = 0
         self._retry_at = NEVER
@@ -181,7 +181,7 @@ class Switch:
         """Add or change a meter. The switch does not keep one that the southbound database no longer has."""
         wanted, is_there = self._meter(number), number in self._limiting
         if wanted.bands:
-            self._say(replace(wanted, command=MeterCommand.MODIFY) if is_there else wanted)
+            self._send_message(replace(wanted, command=MeterCommand.MODIFY) if is_there else wanted)
             self._limiting.add(number)
         else:
             self._drop_meter(number)
@@ -189,7 +189,7 @@ class Switch:
     def _drop_meter(self, number: int) -> None:
         if number in self._limiting:
             self._limiting.remove(number)
-            self._say(MeterMod(MeterCommand.DELETE, number))
+            self._send_message(MeterMod(MeterCommand.DELETE, number))
 
     def take_unnamed(self) -> list[tuple[int, int]]:
         """The groups and meters that no flow uses any more, whether installed, refused, or hidden by another flow in the same place."""
@@ -205,7 +205,7 @@ class Switch:
         """The number of the update that contains all flows wanted now; it is done when `confirmed` reaches it."""
         return self._sent + (self.phase is not Phase.SYNCED or self.is_sending)
 
-    def say_everything_again(self) -> None:
+    def resend_all(self) -> None:
         """Replace all installed flows."""
         if self.phase in (Phase.SYNCED, Phase.SURVEY):
             self.phase = Phase.READY
@@ -221,9 +221,9 @@ class Switch:
         """Stop using this session, because it belongs to another bridge than the integration bridge."""
         self.phase, self._epoch, self._sending = Phase.DOWN, self.channel.epoch, None
 
-    def _say(self, message: Message) -> int:
+    def _send_message(self, message: Message) -> int:
         """Send a message; returns its transaction id, or 0 if it cannot be encoded, such as a flow with too many actions."""
-        self.said += 1
+        self.sent += 1
         try:
             return self.channel.send(message)
         except Exception as error:
@@ -231,9 +231,9 @@ class Switch:
             return 0
 
     def send(self, message: Message) -> None:
-        """Send a message that is no flow, such as a packet-out."""
+        """Send a message other than a flow change, such as a packet-out."""
         if self.channel.connected and self.phase is not Phase.DOWN:
-            self._say(message)
+            self._send_message(message)
 
     def take_packets(self) -> list[PacketIn]:
         """The packet-ins received since the last call."""
@@ -258,10 +258,10 @@ class Switch:
         elif self.phase is Phase.DOWN:
             self.channel.take()
         for xid, message in self.channel.take():
-            self._hear(xid, message, now)
+            self._receive(xid, message, now)
 
     def flush(self, now: float) -> None:
-        """Send changes, or all flows in a new session or after a refusal; of very many, the next part."""
+        """Send the changes, or all flows in a new session or after a refusal. A large update is sent one part at a time."""
         self._sending = self._sending or self._next_update(now)
         if self._sending is not None and next(self._sending, "done"):
             self._sending, self._is_first = None, False
@@ -269,7 +269,7 @@ class Switch:
     def _next_update(self, now: float) -> Iterator[None] | None:
         if self.phase is Phase.READY and self._has_flows:
             self.phase, self._has_flows, self._skipped = Phase.SURVEY, False, self.channel.skipped
-            self._survey = Survey(self.desired, self._say)
+            self._survey = Survey(self.desired, self._send_message)
         elif self.phase is Phase.READY and not now < self._wait_until():
             return self._replace(None)
         elif self.phase is Phase.SURVEY and self._survey is not None:
@@ -292,16 +292,16 @@ class Switch:
         self._retry_at, self._retry_s = NEVER, RETRY_S
         packet_log.info("connected to the switch")
         # Without these settings, no packet-ins arrive, or they lack userdata.
-        self._say(SetConfig(miss_send_len=0xFFFF))
-        self._say(SetPacketInFormat(PacketInFormat.NXT_PACKET_IN2))
-        self._say(AggregateRequest())
-        self._say(TlvTableRequest())
+        self._send_message(SetConfig(miss_send_len=0xFFFF))
+        self._send_message(SetPacketInFormat(PacketInFormat.NXT_PACKET_IN2))
+        self._send_message(AggregateRequest())
+        self._send_message(TlvTableRequest())
 
-    def _hear(self, xid: int, message: Message, now: float) -> None:
+    def _receive(self, xid: int, message: Message, now: float) -> None:
         if isinstance(message, PacketIn):
             self.packets.append(message)
         elif self._survey is not None and xid in self._survey.asked:
-            self._survey.hear(xid, message)
+            self._survey.receive(xid, message)
             if self.phase is not Phase.SURVEY and not self._survey.asked:
                 self._survey = None
         elif isinstance(message, AggregateReply):
@@ -310,12 +310,14 @@ class Switch:
             self.counts.extend(message.flows)
         elif isinstance(message, TlvTableReply) and self.phase is Phase.OPTIONS:
             if OPTION not in message.mappings:
-                self._say(TlvTableMod(TlvCommand.ADD, (OPTION,)))
+                self._send_message(TlvTableMod(TlvCommand.ADD, (OPTION,)))
             self.phase = Phase.READY
         elif isinstance(message, BarrierReply):
             self.confirmed = max(self.confirmed, self._barriers.pop(xid, 0))
             self._unconfirmed.pop(self.confirmed, None)
-            self.stale = {zone: told for zone, told in self.stale.items() if told is None or told > self.confirmed}
+            self.stale = {
+                zone: update_number for zone, update_number in self.stale.items() if update_number is None or update_number > self.confirmed
+            }
         elif isinstance(message, Error):
             self._refuse(xid, message, now)
 
@@ -329,7 +331,7 @@ class Switch:
         is_first, self.phase, self._unconfirmed, self._barriers = self.phase is Phase.SYNCED, Phase.READY, failed, {}
         if difference := next(iter(failed.values()))[xid]:
             place, _, content = difference
-            log.warning("rule left out: table=%d,priority=%d,%s", place.table, place.priority, place.match)
+            log.warning("skipping a flow that the switch refused: table=%d,priority=%d,%s", place.table, place.priority, place.match)
             self._refused[place] = content
         elif is_first:
             self._retry_at, self._retry_s = now + self._retry_s, min(2 * self._retry_s, RETRY_MAX_S)
@@ -345,62 +347,66 @@ class Switch:
         again = ((place, content, content) for place, content in self._accepted())
         return self._commit(groups, chain(changes, again), lambda change: change[1] != change[2] or change[2] is not None)
 
-    def _replace(self, found: Survey | None) -> Iterator[None]:
-        """Make flows, groups and meters the wanted ones in one bundle: those that differ from what was found, or else all."""
+    def _replace(self, survey: Survey | None) -> Iterator[None]:
+        """Make the switch's flows, groups and meters equal the desired ones in one bundle. Send only the differences if a survey has
+        succeeded."""
         REPLACED.count += 1
         take_changed(self.desired)
         self._groups, self._meters, self._limiting, self._unconfirmed = {}, {}, set(), {}
         self.stale = dict.fromkeys(self.stale)
         self.phase, self._retry_at, self._is_first, self._repeats = Phase.SYNCED, NEVER, True, False
         wanted = ((place, None, content) for place, content in self._accepted())
-        if found is None:
+        if survey is None:
             log.debug("clearing all flows")
-            self._say(MeterMod(MeterCommand.DELETE, ALL_METERS))
+            self._send_message(MeterMod(MeterCommand.DELETE, ALL_METERS))
             clear = FlowMod(command=FlowCommand.DELETE, table=ALL_TABLES), GroupMod(GroupCommand.DELETE, ALL_GROUPS)
             return self._commit(clear, wanted, lambda change: True)
         log.debug("sending the differences instead of clearing all flows")
         log.info(
-            "%d of %d flows are missing in the switch, and %d are obsolete", len(found.missing), len(self.desired.rules), len(found.surplus)
+            "%d of %d flows are missing in the switch, and %d are obsolete",
+            len(survey.missing),
+            len(self.desired.rules),
+            len(survey.surplus),
         )
-        self._survey, self._limiting = None, set(found.meters)
+        self._survey, self._limiting = None, set(survey.meters)
         # Deletions come first: the switch may report a wanted match in another form.
-        changes: Iterable[Difference] = chain(((place, None, None) for place in found.surplus), wanted)
-        return self._commit([], changes, lambda change: change[2] is None or change[0] in found.missing, found)
+        changes: Iterable[Difference] = chain(((place, None, None) for place in survey.surplus), wanted)
+        return self._commit([], changes, lambda change: change[2] is None or change[0] in survey.missing, survey)
 
     def _commit(
         self, first: Sequence[FlowMod | GroupMod], changes: Iterable[Difference], is_needed: Callable[[Difference], bool],
-        found: Survey | None = None,
+        survey: Survey | None = None,
     ) -> Iterator[None]:  # fmt: skip
         """Send one bundle with the changes that are needed, then a barrier; pauses after each turn's share."""
-        said, left = self.said, iter(changes)
+        sent_before, left = self.sent, iter(changes)
         bundled: Bundled = {}
         is_owed = self._is_first
         self._bundle_all(first, bundled)
         while portion := list(islice(left, FLOWS_A_TURN)):
-            self._say_portion(portion, list(filter(is_needed, portion)), bundled, found)
+            self._send_portion(portion, list(filter(is_needed, portion)), bundled, survey)
             if len(portion) == FLOWS_A_TURN:
                 # `mark` has promised this update, even if nothing turns out to differ.
                 is_owed = True
                 yield
         groups, meters = self._take_unused(self._groups, 0), self._take_unused(self._meters, 1)
-        if found is not None:
-            groups, meters = sorted(found.groups.keys() - self._groups.keys()), sorted(found.meters - self._meters.keys())
+        if survey is not None:
+            groups, meters = sorted(survey.groups.keys() - self._groups.keys()), sorted(survey.meters - self._meters.keys())
         self._bundle_all([GroupMod(GroupCommand.DELETE, number) for number in groups], bundled)
         for kind in (BundleKind.CLOSE_REQUEST, BundleKind.COMMIT_REQUEST) if bundled else ():
-            bundled[self._say(BundleControl(self._bundle, kind))] = None
+            bundled[self._send_message(BundleControl(self._bundle, kind))] = None
         for number in meters:
             self._drop_meter(number)
-        if self.phase is Phase.SYNCED and (is_owed or self.said != said or self.ended or None in self.stale.values()):
+        if self.phase is Phase.SYNCED and (is_owed or self.sent != sent_before or self.ended or None in self.stale.values()):
             self._finish()
 
-    def _say_portion(self, changes: list[Difference], needed: list[Difference], bundled: Bundled, found: Survey | None) -> None:
+    def _send_portion(self, changes: list[Difference], needed: list[Difference], bundled: Bundled, survey: Survey | None) -> None:
         """Some flows, after the meters and groups that they are the first to use."""
         groups, meters = self._count(changes)
         for number in meters:
             self._put_meter(number)
         new = [self._group(number) for number in groups]
-        if found is not None:
-            new = [replace(group, command=GroupCommand.ADD_OR_MODIFY) for group in new if not found.has_group(group)]
+        if survey is not None:
+            new = [replace(group, command=GroupCommand.ADD_OR_MODIFY) for group in new if not survey.has_group(group)]
         self._bundle_all([*_unlearned(needed), *new], bundled)
         if needed:
             self._open(bundled)
@@ -411,34 +417,34 @@ class Switch:
                 flow = FlowMod(place.match, (), delete, place.table, place.priority)
             else:
                 flow = FlowMod(place.match, content.actions, add, place.table, place.priority, content.cookie)
-            bundled[self._say(BundleAdd(self._bundle, flow))] = None if content is None else change
+            bundled[self._send_message(BundleAdd(self._bundle, flow))] = None if content is None else change
 
     def _open(self, bundled: Bundled) -> None:
         """Open the bundle, unless it has a message already."""
         if not bundled:
             self._bundle = self._bundle % 0x7FFFFFFF + 1
-            bundled[self._say(BundleControl(self._bundle, BundleKind.OPEN_REQUEST))] = None
+            bundled[self._send_message(BundleControl(self._bundle, BundleKind.OPEN_REQUEST))] = None
             self._unconfirmed[self._sent + 1] = bundled
 
     def _bundle_all(self, messages: Iterable[FlowMod | GroupMod], bundled: Bundled) -> None:
         for message in messages:
             self._open(bundled)
             for part in in_parts(message) if isinstance(message, GroupMod) else (message,):
-                bundled[self._say(BundleAdd(self._bundle, part))] = None
+                bundled[self._send_message(BundleAdd(self._bundle, part))] = None
 
     def _finish(self) -> None:
         """Flush conntrack zones and connections, after the flows that used them are removed, and request a confirmation."""
         self._sent += 1
         for connections in self.ended:
-            self._say(connections)
+            self._send_message(connections)
         self.ended.clear()
-        for zone in [zone for zone, told in self.stale.items() if told is None]:
-            self._say(CtFlushZone(zone))
+        for zone in [zone for zone, update_number in self.stale.items() if update_number is None]:
+            self._send_message(CtFlushZone(zone))
             self.stale[zone] = self._sent
-        self._barriers[self._say(BarrierRequest())] = self._sent
+        self._barriers[self._send_message(BarrierRequest())] = self._sent
 
     def _taken(self, place: RuleKey, content: Content | None) -> Content | None:
-        """The content that the switch has in a place after this was sent; None if it was refused."""
+        """The content that the switch has for a key after this was sent. None if it was refused."""
         return None if self._refused and place in self._refused and self._refused[place] == content else content
 
     def _count(self, changes: list[Difference]) -> tuple[list[int], list[int]]:
@@ -465,7 +471,7 @@ class Switch:
 
 
 def _consumed(changed: dict[RuleKey, Content | None]) -> Iterator[tuple[RuleKey, Content | None]]:
-    """The items, each of which is freed in its turn: freeing all at the end would take long."""
+    """Iterate over the items while removing them, because freeing all at the end would take long."""
     places = list(reversed(changed))
     while places:
         place = places.pop()
@@ -473,7 +479,7 @@ def _consumed(changed: dict[RuleKey, Content | None]) -> Iterator[tuple[RuleKey,
 
 
 def _unlearned(changes: list[Difference]) -> list[FlowMod]:
-    """Deletes what flows have learned that now learn something else. The switch does so only for flows that are deleted."""
+    """Delete the learned flows of `learn` actions that were modified. The switch does that itself only for deleted ones."""
     outdated = {
         (action.table, action.cookie)
         for _, before, after in changes

@@ -1,4 +1,4 @@
-"""What a switch has at the start of a session, compared with what is wanted, so that a restarted agent sends only differences."""
+"""Compares the switch's flows at the start of a session with the desired ones, so that a restarted agent sends only differences."""
 
 from __future__ import annotations
 
@@ -21,20 +21,20 @@ from pyovn.openflow.message import (
 
 
 class Survey:
-    """Asks with `say` for all flows, groups and meters, and takes the replies. The wanted flows must not change meanwhile."""
+    """Requests all flows, groups and meters, and collects the replies. The desired flows must not change meanwhile."""
 
-    def __init__(self, desired: Desired, say: Callable[[Message], int]) -> None:
+    def __init__(self, desired: Desired, send_request: Callable[[Message], int]) -> None:
         self._desired = desired
         self.missing = set(desired.rules)
-        """The places where the switch lacks the wanted flow."""
+        """The keys for which the switch lacks the desired flow."""
         self.surplus: list[RuleKey] = []
         self.groups: dict[int, GroupDesc] = {}
         self.meters: set[int] = set()
-        self.asked = {say(request) for request in (MeterConfigRequest(), GroupDescRequest(), FlowStatsRequest())}
-        """The requests whose last replies have not come, by transaction id."""
+        self.asked = {send_request(request) for request in (MeterConfigRequest(), GroupDescRequest(), FlowStatsRequest())}
+        """The transaction ids of the requests whose last replies are outstanding."""
         self.has_failed = False
 
-    def hear(self, xid: int, reply: Message) -> None:
+    def receive(self, xid: int, reply: Message) -> None:
         """Take a reply to one of the requests."""
         if isinstance(reply, FlowStatsReply):
             for flow in reply.flows:

@@ -10,7 +10,7 @@ from pyovn.controller.binding.ports import is_here
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.physical.ports import L3GATEWAY, LOCALNET, LOCALPORT, MIRROR, PATCH, REDIRECT, localnet_of, plug_of, port_zone
 from pyovn.controller.physical.remote_ports import remote_bindings
-from pyovn.controller.physical.tunnels import Way, encap, send, tunnel_to
+from pyovn.controller.physical.tunnels import TunnelPath, encap, send, tunnel_to
 from pyovn.controller.rule import Rule, cookie_of, put, resubmit
 from pyovn.controller.tables import FLAGS, OUTPORT, PORT_ZONE, LogicalFlag, OFTable
 from pyovn.openflow.action import Actions
@@ -23,7 +23,7 @@ REMOTE = "remote"
 
 
 class Member(NamedTuple):
-    """What a port contributes to its multicast groups."""
+    """The actions that a port adds to its multicast groups."""
 
     here: Actions = ()
     """A copy to its interface, if it is plugged in here."""
@@ -31,7 +31,7 @@ class Member(NamedTuple):
     """A copy to a peer datapath, which every host makes for itself."""
     local: Actions = ()
     """A copy to a port that exists on every host."""
-    tunnels: tuple[Way, ...] = ()
+    tunnels: tuple[TunnelPath, ...] = ()
     """The tunnels to other hosts with the port."""
 
 

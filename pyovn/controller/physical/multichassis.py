@@ -1,7 +1,7 @@
 """Ports bound to several hosts, on a switch with a physical network.
 
-Packets of such a port are sent through tunnels although there is a wire, because physical switches would otherwise see its address move
-back and forth. Tunnels have a smaller MTU, so senders of too long packets get an ICMP error.
+Packets of such a port are sent through tunnels instead of the physical network, whose switches would otherwise see its address move back
+and forth. Tunnels have a smaller MTU, so the senders of packets that are too long get an ICMP error.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from pyovn.controller.host.interfaces import interface_of
 from pyovn.controller.host.settings import encap_ips
 from pyovn.controller.physical.ports import VIF, PortKeys, is_function, localnet_of, plug_of, port_keys
 from pyovn.controller.physical.remote_ports import encap_number, remote_bindings
-from pyovn.controller.physical.tunnels import Way, encap, tunnel_to
+from pyovn.controller.physical.tunnels import TunnelPath, encap, tunnel_to
 from pyovn.controller.rule import Rule, bits, put, resubmit
 from pyovn.controller.tables import FLAGS, INPORT, OUTPORT, LogicalFlag, OFTable
 from pyovn.logical.actions.fields import NOTE_KINDS
@@ -68,7 +68,7 @@ def multichassis_rules(db: Engine, ref: str) -> Iterator[Rule]:
     ip = dict(enumerate(encap_ips(db))).get(encap_number(db, ref))
     kinds = set()
     for other in db.find(sb.PortBinding, "datapath", row.datapath):
-        target, ways = port_keys(db, other), ways_beside_the_wire(db, other, ip)
+        target, ways = port_keys(db, other), tunnels_instead_of_localnet(db, other, ip)
         if target is not None and ways:
             sent = tuple(action for way in ways for action in (*encap(way.type, target.datapath, target.port), *way.out))
             yield Rule(OFTable.REMOTE_OUTPUT, 110, target.match(OUTPORT, **{INPORT: spot.port}), sent, target.cookie)
@@ -83,8 +83,8 @@ def _outer_header(ip: str | None) -> int:
 
 
 @query
-def ways_beside_the_wire(db: Engine, ref: str, local_ip: str | None) -> tuple[Way, ...]:
-    """Tunnels to the host of a port that could be reached by the wire."""
+def tunnels_instead_of_localnet(db: Engine, ref: str, local_ip: str | None) -> tuple[TunnelPath, ...]:
+    """The tunnels to the hosts of a port that could also be reached over the physical network."""
     row = db.get(sb.PortBinding, ref)
     if row is None or row.type != VIF or row.additional_chassis or is_function(row) or plug_of(db, ref) is not None:
         return ()
@@ -111,7 +111,7 @@ def _limits(spot: PortKeys, longest: int) -> Iterator[Rule]:
 
 
 def _error(family: Family, mtu: int) -> Action:
-    """The agent sends the usable MTU to the sender, by a packet that returns the way the long one came."""
+    """The action that makes the agent send an ICMP error with the usable MTU back to the sender."""
     loopback = int(LogicalFlag.ALLOW_LOOPBACK)
     value = Note(b"ovn\0" + NOTE_KINDS[family.note].to_bytes(2, "big") + bytes(2) + mtu.to_bytes(family.size, "big"))
     back = (*_exchanged(INPORT, OUTPORT), *_exchanged("eth_dst", "eth_src"), *_exchanged(family.destination, family.source))

@@ -114,10 +114,10 @@ def fdb_rules(db: Engine, ref: str) -> Iterator[Rule]:
     assert key is not None
     yield Rule(OFTable.GET_FDB, 100, Match.of({"metadata": key, "eth_dst": mac}), (put(OUTPORT, row.port_key),), cookie)
     seen = Match.of({"metadata": key, "eth_src": mac, INPORT: row.port_key})
-    found = (put(FLAGS, LogicalFlag.LOOKUP_FDB, LogicalFlag.LOOKUP_FDB),)
-    yield Rule(OFTable.LOOKUP_FDB, 100, seen, found, cookie)
+    hit = (put(FLAGS, LogicalFlag.LOOKUP_FDB, LogicalFlag.LOOKUP_FDB),)
+    yield Rule(OFTable.LOOKUP_FDB, 100, seen, hit, cookie)
     ports = [db.get(sb.PortBinding, port) for name in PORTS_BY_KEY(db, (datapath, row.port_key)) if (port := port_ref(db, name))]
     if LEARNING(db, datapath) and any(port and port.type == VIF for port in ports):
-        # A VM's frame that returns from the wire does not move its address there.
+        # A VM's frame that returns from the physical network does not move its address to the localnet port.
         back: dict[str, Asked] = {"metadata": key, "eth_src": mac, FLAGS: (int(LogicalFlag.LOCALNET), int(LogicalFlag.LOCALNET))}
-        yield Rule(OFTable.LOOKUP_FDB, 100, Match.of(back), found, cookie)
+        yield Rule(OFTable.LOOKUP_FDB, 100, Match.of(back), hit, cookie)

@@ -16,7 +16,7 @@ from pyovn.controller.lflow.names import FIRST_GROUP
 from pyovn.controller.network import is_enabled
 from pyovn.controller.physical.drops import drop
 from pyovn.controller.physical.remote_ports import RemoteBinding, copies, encap_number, remote_bindings
-from pyovn.controller.physical.tunnels import Way, encap, tunnel_to
+from pyovn.controller.physical.tunnels import TunnelPath, encap, tunnel_to
 from pyovn.controller.rule import Rule, bits, cookie_of, move, put, resubmit
 from pyovn.controller.tables import (
     DNAT_ZONE,
@@ -219,7 +219,7 @@ def _plugged(db: Engine, ref: str, spot: PortKeys, plug: Plug) -> Iterator[Rule]
         # Packets from it stay on this host.
         yield Rule(OFTable.REMOTE_OUTPUT, 150, spot.match(INPORT), (resubmit(OFTable.LOCAL_OUTPUT),), spot.cookie)
     if row.type == LOCALNET:
-        # Packets limited to this host do not leave by the wire either.
+        # Packets that are limited to this host do not leave by the physical network either.
         kept = LogicalFlag.LOCAL_ONLY
         for flag, mask in ((LogicalFlag.LOCALPORT, LogicalFlag.LOCALPORT), (kept, kept | LogicalFlag.NOT_LOCAL_ONLY)):
             leaks = spot.match(OUTPORT, **{FLAGS: (int(flag), int(mask))})
@@ -250,7 +250,7 @@ def _arrivals(db: Engine, row: sb.PortBinding, spot: PortKeys, plug: Plug) -> It
 
 
 def untagged(plug: Plug) -> tuple[dict[str, Asked], Actions]:
-    """The match of frames from the wire, and the actions that remove their tag."""
+    """The match for frames from the physical network, and the actions that remove their tag."""
     if plug.tag:
         return {"in_port": plug.ofport, "dl_vlan": plug.tag}, (PopVlan(),)
     return {"in_port": plug.ofport, "vlan_tci": (0, 0x1000)}, ()
@@ -323,7 +323,8 @@ def _from_gateway(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[R
 
 
 def _external(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]:
-    """A VM on the physical network that this host serves: even a port that exists only on this host may answer it by the wire."""
+    """The flows for an `external` port that this host serves. Even a port that exists only on this host may answer it over the physical
+    network."""
     localnet, mac = localnet_of(db, row.datapath), first_mac(row.mac)
     through = port_keys(db, localnet) if localnet else None
     if through is not None and mac is not None and is_here(db, row.uuid):
@@ -339,7 +340,7 @@ def _redirect(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]
         distributed = port_ref(db, PortOptions.distributed_port(row.options))
         other = db.get(sb.PortBinding, distributed) if distributed else None
         if other is not None:
-            # The packet may leave by the wire it came from.
+            # The packet may leave by the physical network that it came from.
             hidden = put("in_port", ports.NONE)
             actions = (put(OUTPORT, other.tunnel_key), *zones(db, other.uuid), hidden, resubmit(OFTable.CHECK_LOOPBACK))
             yield Rule(OFTable.LOCAL_OUTPUT, 100, spot.match(OUTPORT), actions, spot.cookie)
@@ -388,6 +389,6 @@ def other_gateways(db: Engine, ref: str) -> Iterator[str]:
 
 
 @query
-def gateway_tunnels(db: Engine, ref: str) -> tuple[Way, ...]:
+def gateway_tunnels(db: Engine, ref: str) -> tuple[TunnelPath, ...]:
     """The tunnels to these chassis."""
     return tuple(way for chassis in other_gateways(db, ref) if (way := tunnel_to(db, chassis, None)))

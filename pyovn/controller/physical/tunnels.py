@@ -66,7 +66,7 @@ def _group_from_key() -> Actions:
             move(bits("tun_id", 0, 12), bits("metadata", 0, 12)), resubmit(OFTable.LOCAL_OUTPUT))  # fmt: skip
 
 
-class Way(NamedTuple):
+class TunnelPath(NamedTuple):
     """A tunnel; one that leads to every chassis needs source and destination addresses."""
 
     type: str
@@ -79,11 +79,11 @@ class Way(NamedTuple):
         if self.addresses is None:
             return (Output(self.ofport),)
         ends = zip(("src", "dst"), map(ip_number, self.addresses))
-        said = (put(f"tun_{end}" if number[0] == 4 else f"tun_ipv6_{end}", number[1]) for end, number in ends if number)
-        return (*said, Output(self.ofport))
+        addresses = (put(f"tun_{end}" if number[0] == 4 else f"tun_ipv6_{end}", number[1]) for end, number in ends if number)
+        return (*addresses, Output(self.ofport))
 
 
-def send(ways: Iterable[Way], datapath_key: int, outport_key: int) -> Actions:
+def send(ways: Iterable[TunnelPath], datapath_key: int, outport_key: int) -> Actions:
     """Send a copy through each tunnel, encoded for the other side's `arrival_rules`."""
     sent: Actions = ()
     for kind in (*TUNNEL_TYPES, VTEP):
@@ -108,7 +108,7 @@ def encap(kind: str, datapath_key: int, outport_key: int) -> Actions:
 
 
 @query
-def tunnel_to(db: Engine, chassis: str, encap: str | None, local_ip: str | None = None) -> Way | None:
+def tunnel_to(db: Engine, chassis: str, encap: str | None, local_ip: str | None = None) -> TunnelPath | None:
     """The tunnel to a chassis: to the address of `encap`, else its default one, and from `local_ip`, if these are given and exist."""
     row = db.get(sb.Chassis, chassis)
     wanted = db.get(sb.Encap, encap) if encap else None
@@ -120,10 +120,10 @@ def tunnel_to(db: Engine, chassis: str, encap: str | None, local_ip: str | None 
     if wanted is None and len(tunnels) > 1:
         wanted = next((each for ref in row.encaps if (each := db.get(sb.Encap, ref)) and EncapOptions.is_default(each.options)), None)
     best = max(tunnels, key=lambda tunnel: (wanted is not None and tunnel.remote_ip == wanted.ip, tunnel.local_ip == local_ip))
-    return Way(best.type, best.ofport)
+    return TunnelPath(best.type, best.ofport)
 
 
-def _shared_way(db: Engine, row: sb.Chassis, wanted: sb.Encap | None, local_ip: str | None) -> Way | None:
+def _shared_way(db: Engine, row: sb.Chassis, wanted: sb.Encap | None, local_ip: str | None) -> TunnelPath | None:
     """The shared tunnel of the best common type, to the requested endpoint, else to the one that the chassis prefers."""
     encaps = [encap for encap in (db.get(sb.Encap, ref) for ref in row.encaps) if encap]
     for kind in TUNNEL_TYPES:
@@ -133,5 +133,5 @@ def _shared_way(db: Engine, row: sb.Chassis, wanted: sb.Encap | None, local_ip: 
             preferred = next((encap for encap in theirs if EncapOptions.is_default(encap.options)), theirs[0])
             remote = wanted if wanted and wanted.type == kind else preferred
             known = VTEP if ChassisConfig.is_vtep(row.other_config) else kind
-            return Way(known, shared.ofport, (local_ip or encap_ips(db)[0], remote.ip))
+            return TunnelPath(known, shared.ofport, (local_ip or encap_ips(db)[0], remote.ip))
     return None

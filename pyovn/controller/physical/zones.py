@@ -31,14 +31,14 @@ _REMOTE = index((some(sb.Chassis, _is_remote), _remote))
 """The chassis of other availability zones."""
 
 
-def telling_rules(db: Engine, _: str) -> Iterator[Rule]:
+def remote_zone_output_rules(db: Engine, _: str) -> Iterator[Rule]:
     """Send a copy through a tunnel to each of them, unless the packet came from a tunnel."""
     ways = [way for ref in _REMOTE(db, "") if (way := tunnel_to(db, ref, None))]
-    told: Actions = ()
+    copies: Actions = ()
     for before, way in zip((None, *ways), ways):
-        told += (*(() if before and before.type == way.type else _written(way.type)), *way.out)
-    if told:
-        yield Rule(OFTable.FLOOD_REMOTE_CHASSIS, 100, Match.of({FLAGS: (0, FROM_TUNNEL)}), told)
+        copies += (*(() if before and before.type == way.type else _written(way.type)), *way.out)
+    if copies:
+        yield Rule(OFTable.FLOOD_REMOTE_CHASSIS, 100, Match.of({FLAGS: (0, FROM_TUNNEL)}), copies)
 
 
 def _written(kind: str) -> Actions:
@@ -51,7 +51,7 @@ def _written(kind: str) -> Actions:
     )  # fmt: skip
 
 
-def hearing_rules(db: Engine, tunnel: Tunnel) -> Iterator[Rule]:
+def remote_zone_input_rules(db: Engine, tunnel: Tunnel) -> Iterator[Rule]:
     """Such packets from another availability zone enter the ingress pipeline, as if the neighbor were here."""
     for ref in db.find(sb.Chassis, "name", tunnel.chassis):
         row = db.get(sb.Chassis, ref)
@@ -60,10 +60,10 @@ def hearing_rules(db: Engine, tunnel: Tunnel) -> Iterator[Rule]:
         # VXLAN cannot encode that no output port is chosen.
         chosen: dict[str, Asked] = {"tun_metadata0": (0, 0xFFFF)} if tunnel.type == "geneve" else {}
         also = () if tunnel.type == "geneve" else (resubmit(OFTable.LOCAL_OUTPUT),)
-        heard = (put(FLAGS, FROM_TUNNEL, FROM_TUNNEL), *decap(tunnel), resubmit(OFTable.INGRESS), *also)
+        entering = (put(FLAGS, FROM_TUNNEL, FROM_TUNNEL), *decap(tunnel), resubmit(OFTable.INGRESS), *also)
         for what in (
             {"eth_type": ARP, "arp_op": REPLY},
             {"eth_type": IPV6, "nw_proto": ICMPV6, "icmpv6_type": NEIGHBOR_ADVERTISEMENT, "icmpv6_code": 0},
         ):
             match = Match.of({"in_port": tunnel.ofport, **what, **chosen})
-            yield Rule(OFTable.PHYSICAL_TO_LOGICAL, 120, match, heard, cookie_of(ref))
+            yield Rule(OFTable.PHYSICAL_TO_LOGICAL, 120, match, entering, cookie_of(ref))

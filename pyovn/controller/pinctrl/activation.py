@@ -23,8 +23,8 @@ class Activations:
         self._db = db
         self._spoken: dict[str, None] = {}
 
-    def hear(self, request: Request) -> bool:
-        """A packet arrived that activates a port."""
+    def receive(self, request: Request) -> bool:
+        """Handle a packet that activates a port."""
         port = port_by_key(self._db, request.read(METADATA), request.read(INPORT))
         if port is None:
             return False

@@ -50,35 +50,35 @@ def _advertised(db: Engine, ref: str) -> Iterator[Advertised]:
         return
     peer = db.get(sb.PortBinding, peer_of(db, ref) or "")
     key = datapath_key(db, peer.datapath) if peer and is_local(db, peer.datapath) else None
-    said = {name.removeprefix("ipv6_ra_"): value for name, value in row.options.items() if name.startswith("ipv6_ra_")}
-    mac, source = parse_mac(said.get("src_eth", "")), ip_number(said.get("src_addr", ""))
+    ra_options = {name.removeprefix("ipv6_ra_"): value for name, value in row.options.items() if name.startswith("ipv6_ra_")}
+    mac, source = parse_mac(ra_options.get("src_eth", "")), ip_number(ra_options.get("src_addr", ""))
     if peer is None or key is None or mac is None or source is None or source[0] != 6:
         return
     # VMs elsewhere get advertisements from their own chassis, the physical network from the gateway's.
     gateway = gateway_of(db, row)
     flags = LogicalFlag.LOCAL_ONLY | (LogicalFlag.NOT_LOCAL_ONLY if gateway and is_here(db, gateway) else 0)
     pace = (
-        _number(said, RouterAdvertisements.min_interval, MIN_INTERVAL_S),
-        _number(said, RouterAdvertisements.max_interval, MAX_INTERVAL_S),
+        _number(ra_options, RouterAdvertisements.min_interval, MIN_INTERVAL_S),
+        _number(ra_options, RouterAdvertisements.max_interval, MAX_INTERVAL_S),
     )
-    yield Advertised(key, peer.tunnel_key, int(flags), mac, source[1], ", ".join(_options(said)), *pace)
+    yield Advertised(key, peer.tunnel_key, int(flags), mac, source[1], ", ".join(_options(ra_options)), *pace)
 
 
-def _number(said: Mapping[str, str], key: str, default: int) -> int:
-    return whole_number(said.get(key, ""), default)
+def _number(ra_options: Mapping[str, str], key: str, default: int) -> int:
+    return whole_number(ra_options.get(key, ""), default)
 
 
-def _options(said: Mapping[str, str]) -> Iterator[str]:
-    yield f"addr_mode = {quote(said.get('address_mode', ''))}"
-    if said.get("prf", "MEDIUM") != "MEDIUM":
-        yield f"router_preference = {quote(said['prf'])}"
-    yield f"slla = {said['src_eth']}"
-    if "mtu" in said:
-        yield f"mtu = {said['mtu']}"
-    yield from (f"prefix = {prefix}" for prefix in said.get("prefixes", "").split())
-    if "rdnss" in said:
-        yield f"rdnss = {said['rdnss']}"
-    yield from (f"{name} = {quote(said[name])}" for name in TEXTS if name in said)
+def _options(ra_options: Mapping[str, str]) -> Iterator[str]:
+    yield f"addr_mode = {quote(ra_options.get('address_mode', ''))}"
+    if ra_options.get("prf", "MEDIUM") != "MEDIUM":
+        yield f"router_preference = {quote(ra_options['prf'])}"
+    yield f"slla = {ra_options['src_eth']}"
+    if "mtu" in ra_options:
+        yield f"mtu = {ra_options['mtu']}"
+    yield from (f"prefix = {prefix}" for prefix in ra_options.get("prefixes", "").split())
+    if "rdnss" in ra_options:
+        yield f"rdnss = {ra_options['rdnss']}"
+    yield from (f"{name} = {quote(ra_options[name])}" for name in TEXTS if name in ra_options)
 
 
 ADVERTISED = each((some(sb.PortBinding, lambda row: PortOptions.ipv6_ra_send_periodic in row.options), _advertised))
@@ -103,8 +103,8 @@ class Advertiser:
 
     def tick(self, now: float) -> Iterator[PacketOut]:
         """The advertisements that are due."""
-        for of, times in self._timers.ripe(now):
-            self._timers.put_off(of, now + _wait_s(of, times))
+        for of, times in self._timers.pop_expired(now):
+            self._timers.schedule(of, now + _wait_s(of, times))
             packet = announcement(of)
             if packet is not None:
                 yield packet
@@ -114,8 +114,8 @@ class Advertiser:
         return self._timers.due()
 
 
-def _wait_s(of: Advertised, said: int) -> float:
+def _wait_s(of: Advertised, count: int) -> float:
     """A random time between minimum and maximum interval, so that routers do not synchronise."""
-    draw = crc32(f"{of.mac} {said}".encode()) / 2**32
+    draw = crc32(f"{of.mac} {count}".encode()) / 2**32
     wait = of.shortest_s + draw * max(0.0, of.longest_s - of.shortest_s)
-    return min(wait, FIRST_S) if said < FIRST else wait
+    return min(wait, FIRST_S) if count < FIRST else wait

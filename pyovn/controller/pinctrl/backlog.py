@@ -1,4 +1,5 @@
-"""The packet-ins that wait for their service. BFD comes first, and guests take turns, so that a flood delays and loses only its own."""
+"""The packet-ins that wait for their service. BFD comes first, and guests are served in rotation, so a flood delays and loses only its own
+packets."""
 
 from __future__ import annotations
 
@@ -26,7 +27,7 @@ WARNING_INTERVAL_S = 60.0
 
 
 class Backlog:
-    """Its length is the number of packets that can be served now."""
+    """A set of queues. Its length is the number of packets that can be served now."""
 
     def __init__(self, db: Engine) -> None:
         self._db = db
@@ -34,7 +35,7 @@ class Backlog:
         self._ordinary: FairQueue[PacketIn] = FairQueue(MAX_PACKETS)
         self._early: FairQueue[PacketIn] = FairQueue(MAX_PACKETS)
         self._dropped: Counter[tuple[int, int]] = Counter()
-        """Since the last warning, by the tunnel keys of datapath and input port."""
+        """The drops since the last warning, by the tunnel keys of datapath and input port."""
         self._warn_at = 0.0
 
     def __len__(self) -> int:

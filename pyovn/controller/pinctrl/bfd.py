@@ -106,7 +106,7 @@ class Sessions:
     to_write: dict[str, None] = field(default_factory=dict)
     """Rows whose state must be updated."""
 
-    def hear(self, request: Request, now: float) -> bool:
+    def receive(self, request: Request, now: float) -> bool:
         """Receive a packet for a session; False if it belongs to none or may have crossed a router."""
         ip = parse_ip(request.frame)
         if ip is None or ip.protocol != UDP or request.frame[ip.at + (8 if ip.version == 4 else 7)] != HOPS:
@@ -154,7 +154,7 @@ class Sessions:
         self.to_write[watch.row] = None
 
     def due(self) -> float:
-        """When a session needs attention next."""
+        """The next deadline of any session."""
         return min((min(running.session.due(), running.settles_at) for running in self.running.values()), default=NEVER)
 
     def operations(self) -> Iterator[Operation]:

@@ -24,7 +24,8 @@ WAIT_S = 10.0
 """Maximum seconds that a packet waits."""
 MAX_HOPS = 1000
 MIN_DEPTH, MAX_DEPTH = 4, 32
-"""So many packets wait for a next hop while very many are unresolved, and while few are. The newest are kept (RFC 1122 2.3.2.2)."""
+"""The number of packets that are queued for one next hop while many are unresolved, and while few are. The newest are kept (RFC 1122
+2.3.2.2)."""
 
 
 class Hop(NamedTuple):

@@ -49,20 +49,20 @@ def parse_offer(payload: bytes) -> Offer | None:
     """Parse the offer in a flow's userdata; None if it is truncated."""
     if len(payload) < 4:
         return None
-    found: dict[int, bytes] = {}
+    options: dict[int, bytes] = {}
     at = 4
     while at < len(payload):
         if at + 2 > len(payload) or at + 2 + payload[at + 1] > len(payload):
             return None
         # Long options are split (RFC 3396).
-        found[payload[at]] = found.get(payload[at], b"") + payload[at + 2 : at + 2 + payload[at + 1]]
+        options[payload[at]] = options.get(payload[at], b"") + payload[at + 2 : at + 2 + payload[at + 1]]
         at += 2 + payload[at + 1]
-    return Offer(payload[:4], tuple(found.items()))
+    return Offer(payload[:4], tuple(options.items()))
 
 
 def boot_file(offered: Mapping[int, bytes], code: int, *, is_ipxe: bool) -> bytes | None:
-    """The boot file (ovn-nb(5), bootfile_name_alt): firmware gets the alternative one, which loads iPXE; iPXE gets the other. If there is
-    only one, everybody gets it."""
+    """The boot file (ovn-nb(5), bootfile_name_alt). Firmware gets the alternative one, which loads iPXE, and iPXE gets the other. If there
+    is only one, all clients get it."""
     first, second = (code, BOOTFILE_ALT) if is_ipxe else (BOOTFILE_ALT, code)
     return offered.get(first, offered.get(second))
 
@@ -100,12 +100,12 @@ def reply(frame: bytes, offer: Offer) -> bytes | None:
     kind = _kind(frame, message, offer) if message else None
     if message is None or kind is None:
         if message is not None:
-            _log_farewell(frame, message, offer)
+            _log_release(frame, message, offer)
         return None
     return _build(frame, message, kind, offer)
 
 
-def _log_farewell(frame: bytes, message: Message, offer: Offer) -> None:
+def _log_release(frame: bytes, message: Message, offer: Offer) -> None:
     """Log messages that get no reply, such as DHCPRELEASE (RFC 2131 4.3.3, 4.3.4)."""
     client = format_mac(int.from_bytes(frame[6:12], "big"))
     current = frame[message.at + 12 : message.at + 16]
@@ -133,12 +133,12 @@ def _build(frame: bytes, message: Message, kind: int, offer: Offer) -> bytes:
     # A NAK has no options, and a client with an address of its own gets no lease (RFC 2131 4.3.5).
     kept_back = {code for code, _ in offer.options} if kind == NAK else OF_A_LEASE if message.kind == INFORM else set()
     given = tuple((code, value) for code, value in offer.options if code not in kept_back)
-    said = dict(given)
+    by_code = dict(given)
     address = bytes(4) if kind == NAK or message.kind == INFORM else offer.address
     fixed = bytearray(frame[at : at + FIXED])
     fixed[0] = BOOT_REPLY
     fixed[16:20] = address
-    fixed[20:24] = said.get(NEXT_SERVER, bytes(4))[:4].ljust(4, b"\0")
+    fixed[20:24] = by_code.get(NEXT_SERVER, bytes(4))[:4].ljust(4, b"\0")
     body = bytes(fixed) + COOKIE + _encode(kind, message, given) + TAIL
     udp = frame[ip.data : ip.data + 4] + (8 + len(body)).to_bytes(2, "big") + b"\0\0"
     head = bytearray(frame[ip.at : ip.data])

@@ -39,14 +39,14 @@ class Message(NamedTuple):
 
 def parse_options(data: bytes) -> Options | None:
     """Options as (code, value) in order; None if they are truncated (RFC 8415 21.1)."""
-    found, at = [], 0
+    options, at = [], 0
     while at < len(data):
         end = at + 4 + int.from_bytes(data[at + 2 : at + 4], "big")
         if at + 4 > len(data) or end > len(data):
             return None
-        found.append((int.from_bytes(data[at : at + 2], "big"), data[at + 4 : end]))
+        options.append((int.from_bytes(data[at : at + 2], "big"), data[at + 4 : end]))
         at = end
-    return tuple(found)
+    return tuple(options)
 
 
 def format_option(code: int, value: bytes) -> bytes:

@@ -21,7 +21,7 @@ from pyovn.controller.pinctrl.buffers import Buffers, hold, hop_of, next_expiry,
 from pyovn.controller.pinctrl.events import Events
 from pyovn.controller.pinctrl.garp import GarpSender
 from pyovn.controller.pinctrl.icmp import icmp_error, mtu_of, with_inner_source, with_mtu
-from pyovn.controller.pinctrl.learning import Thing, learning_operations, moved, neighbor4, neighbor6, remember, station
+from pyovn.controller.pinctrl.learning import LearnedEntry, fdb_entry, learning_operations, neighbor4, neighbor6, remember, vport_claim
 from pyovn.controller.pinctrl.mac_cache import Refresher
 from pyovn.controller.pinctrl.mcast_snooping import Snooper
 from pyovn.controller.pinctrl.neighbors import advertisement, arp_request, solicitation
@@ -57,7 +57,7 @@ log = logging.getLogger("pinctrl")
 PACKET_INS = counter("pinctrl_total_pin_pkts", "flow_extract")
 
 PACKETS_A_TURN = 32
-"""So many packet-ins are served before further ones are read, and get their turn among those that wait."""
+"""The number of packet-ins that are served before further ones are read and queued."""
 
 
 @dataclass(slots=True)
@@ -96,18 +96,18 @@ class Dispatcher:
         self._delegations = Delegations(db)
         self._claims = PostponedClaims(db)
         self._hearers: dict[Opcode, Callable[[Request, float], bool]] = {
-            Opcode.BFD_MSG: self._sessions.hear,
-            Opcode.IGMP: self._snooper.hear,
-            Opcode.HANDLE_SVC_CHECK: self._prober.hear,
-            Opcode.DHCP6_SERVER: self._delegations.hear,
-            Opcode.EVENT: lambda request, now: self._events.hear(request),
-            Opcode.ACTIVATION_STRATEGY: lambda request, now: self._activations.hear(request),
+            Opcode.BFD_MSG: self._sessions.receive,
+            Opcode.IGMP: self._snooper.receive,
+            Opcode.HANDLE_SVC_CHECK: self._prober.receive,
+            Opcode.DHCP6_SERVER: self._delegations.receive,
+            Opcode.EVENT: lambda request, now: self._events.receive(request),
+            Opcode.ACTIVATION_STRATEGY: lambda request, now: self._activations.receive(request),
             Opcode.LOG: lambda request, now: acl_log.write(request),
         }
         self._buffers: Buffers = {}
-        self._learned: dict[Thing, None] = {}
-        self._written: dict[Thing, None] = {}
-        """What the latest operations are about."""
+        self._learned: dict[LearnedEntry, None] = {}
+        self._written: dict[LearnedEntry, None] = {}
+        """The learned entries in the latest operations."""
         self._out: list[Message] = []
         self._backlog = Backlog(db)
 
@@ -159,22 +159,22 @@ class Dispatcher:
 
     def count(self, flows: Iterable[FlowStats]) -> None:
         """Take flow statistics from the switch, which show which neighbors are in use."""
-        with _talk_left_out(self._refresher):
-            self._refresher.hear(flows)
+        with _service_left_out(self._refresher):
+            self._refresher.receive(flows)
 
     def tick(self, now: float) -> None:
         """Send buffered packets whose next hop is resolved, and packets that services send by themselves."""
-        for talker in self._talkers():
-            with _talk_left_out(talker):
-                self._out.extend(talker.tick(now))
+        for service in self._periodic_services():
+            with _service_left_out(service):
+                self._out.extend(service.tick(now))
         if self._buffers:
             self._out.extend(release(self._db, self._buffers, now))
 
     def due(self) -> float:
         """When a buffered packet expires, or a service has a packet to send."""
-        return min(next_expiry(self._buffers), *(talker.due() for talker in self._talkers()))
+        return min(next_expiry(self._buffers), *(service.due() for service in self._periodic_services()))
 
-    def _talkers(self) -> tuple[PeriodicService, ...]:
+    def _periodic_services(self) -> tuple[PeriodicService, ...]:
         speakers = (self._announcer, self._asker, self._sessions, self._prober, self._advertiser, self._snooper)
         return (*speakers, self._refresher, self._delegations, self._claims)
 
@@ -187,18 +187,18 @@ class Dispatcher:
         """The operations for everything learned since the last call."""
         self._written, self._learned = self._learned, {}
         found = list(learning_operations(self._db, self._written | dict.fromkeys(self._announcer.learned()), wall_ms, self._claims.add))
-        for talker in (self._sessions, self._prober, self._snooper, self._events, self._activations, self._delegations):
-            with _talk_left_out(talker):
-                found += talker.operations()
-        with _talk_left_out(self._refresher):
+        for service in (self._sessions, self._prober, self._snooper, self._events, self._activations, self._delegations):
+            with _service_left_out(service):
+                found += service.operations()
+        with _service_left_out(self._refresher):
             found += self._refresher.operations(wall_ms)
         return found
 
     def repeat(self) -> None:
         """Let the next operations include those of the last call, which may not have been written."""
         self._learned = self._written | self._learned
-        for talker in (self._announcer, self._sessions, self._snooper, self._events):
-            talker.repeat()
+        for service in (self._announcer, self._sessions, self._snooper, self._events):
+            service.repeat()
 
     def _send(self, request: Request, frame: bytes | None) -> bool:
         message = send_as(request, frame) if frame is not None else None
@@ -248,8 +248,8 @@ def _answer_left_out(request: Request) -> LeftOut:
     return LeftOut(lambda: f"{request.opcode.name} for a packet of the logical flow {request.packet.cookie & 0xFFFFFFFF:08x}")
 
 
-def _talk_left_out(talker: object) -> LeftOut:
-    return LeftOut(lambda: f"what the {type(talker).__name__} had to say")
+def _service_left_out(service: object) -> LeftOut:
+    return LeftOut(lambda: f"the packets and rows of {type(service).__name__}")
 
 
 def _dhcp4(frame: bytes, payload: bytes) -> bytes | None:
@@ -281,10 +281,10 @@ PAUSED: dict[Opcode, Callable[[bytes, bytes], bytes | None]] = {
 WITHOUT_ROWS = frozenset({*MADE, *PAUSED, Opcode.LOG, Opcode.PUT_ICMP4_INNER_IP4_SRC}) - {Opcode.PUT_ND_RA_OPTS}
 """Services that get all they need from the flow."""
 
-LEARNED: dict[Opcode, Callable[[Request], Thing | None]] = {
+LEARNED: dict[Opcode, Callable[[Request], LearnedEntry | None]] = {
     Opcode.PUT_ARP: neighbor4,
     Opcode.PUT_ND: neighbor6,
-    Opcode.PUT_FDB: station,
-    Opcode.BIND_VPORT: moved,
+    Opcode.PUT_FDB: fdb_entry,
+    Opcode.BIND_VPORT: vport_claim,
 }
-"""Services that only learn."""
+"""Services that only update the southbound database."""

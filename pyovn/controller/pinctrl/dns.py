@@ -88,17 +88,17 @@ def answer(db: Engine, datapath: int, frame: bytes) -> bytes | None:
     records = RECORDS(db, (datapath, question.name))
     BY_TYPE.get(question.type, OTHER_TYPES).count += 1
     (KNOWN if records else UNKNOWN).count += 1
-    found = [_record(question, kind, data) for record in records for kind, data in _data(record.value, question.type)]
+    answers = [_record(question, kind, data) for record in records for kind, data in _data(record.value, question.type)]
     # An empty answer for the other address family saves clients from waiting for a time-out.
-    refused = not found and question.type in (A, AAAA) and any(record.is_owned for record in records)
-    if not found and not refused:
+    refused = not answers and question.type in (A, AAAA) and any(record.is_owned for record in records)
+    if not answers and not refused:
         return None
     ANSWERED.count += 1
     REFUSALS.count += refused
     flags = bytes((question.header[2] | RESPONSE, REFUSED if refused else 0))
-    counts = b"\0\x01" + len(found).to_bytes(2, "big") + bytes(4)
+    counts = b"\0\x01" + len(answers).to_bytes(2, "big") + bytes(4)
     header = question.header[:2] + flags + counts
-    return with_udp_payload(frame, question.ip, header + question.text + b"".join(found))
+    return with_udp_payload(frame, question.ip, header + question.text + b"".join(answers))
 
 
 def _data(value: str, wanted: int) -> Iterator[tuple[int, bytes]]:

@@ -55,7 +55,7 @@ class Events:
     """The events of the latest operations."""
     written: int = 0
 
-    def hear(self, request: Request) -> bool:
+    def receive(self, request: Request) -> bool:
         """Record an event; False if it is invalid."""
         event = read(request.payload)
         if event is None or len(self.waiting) >= LIMIT:

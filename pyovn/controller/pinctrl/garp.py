@@ -1,10 +1,9 @@
-"""Gratuitous ARP (RFC 5227 3) and RARP: announces the addresses on this host to the physical network, so that switches learn their
-location.
+"""Gratuitous ARP (RFC 5227 3) and RARP. Announces this host's addresses on the physical network, so that switches learn their location.
 
-Sent at once, then after 1, 2, 4 and 8 seconds; with `garp-max-timeout-sec`, repeated for ever with at most that interval.
+They are sent at once, then after 1, 2, 4 and 8 seconds. With `garp-max-timeout-sec`, they are repeated forever with at most that interval.
 
-While gateways cannot hear each other, a backup also announces the router's addresses, and the physical switches follow it. So the
-announcements start again when a *rival* goes: another chassis that may have announced the same address.
+While BFD is down between gateways, a backup also announces the router's addresses, and the physical switches follow it. So the
+announcements restart when a *rival* disappears: another chassis that may have announced the same address.
 
 An announcement is a broadcast, which costs the switch a copy for each local port. If all these ports announce themselves at once, as after
 a reboot, the work would be quadratic. So announcements beyond a rate go only to the physical network.
@@ -86,7 +85,7 @@ ANNOUNCED = each((some(sb.PortBinding, lambda row: row.type == VIF or bool(row.n
 
 
 def _rivals(db: Engine, of: Garp) -> Iterator[tuple[Garp, str, bool]]:
-    """The chassis that has claimed the port from this one (True), and backups that this one cannot hear (False)."""
+    """The chassis that has claimed the port from this one (True), and the backups to which BFD is down (False)."""
     row, ours = db.get(sb.PortBinding, of.resident), chassis_ref(db)
     if row is not None and row.chassis is not None and row.chassis != ours:
         yield of, row.chassis, True
@@ -99,7 +98,7 @@ RIVALS = each((ANNOUNCED, _rivals))
 
 
 def _learned(db: Engine, of: Garp) -> Iterator[Neighbor]:
-    """What the switch's routers learn from an announcement. The packet itself is not sent to them."""
+    """The MAC bindings that the switch's routers get from an announcement. The packet itself is not sent to them."""
     for switch in db.find(sb.DatapathBinding, "tunnel_key", of.datapath) if of.ip is not None else ():
         for port, router, learns_requests in routers_of(db, switch):
             if port != of.port:
@@ -107,7 +106,7 @@ def _learned(db: Engine, of: Garp) -> Iterator[Neighbor]:
 
 
 LEARNED = each((ANNOUNCED, _learned))
-"""What routers on this host learn from the announcements."""
+"""The MAC bindings that routers on this host get from the announcements."""
 
 Addresses = tuple[int, tuple[int, ...]]
 
@@ -156,7 +155,7 @@ class GarpSender:
     def __init__(self, db: Engine) -> None:
         self._db = db
         self._timers = Timers(db, ANNOUNCED)
-        self._told: tuple[Neighbor, ...] = ()
+        self._last_learned: tuple[Neighbor, ...] = ()
         self._again: tuple[Neighbor, ...] = ()
         self._floods, self._counted_at = FLOOD_BURST, 0.0
         """A token bucket."""
@@ -165,12 +164,12 @@ class GarpSender:
         """The announcements that are due."""
         for of, _, _ in self._db.take(RIVALS).lost:
             self._timers.start_again(of, now)
-        for of, times in self._timers.ripe(now):
+        for of, times in self._timers.pop_expired(now):
             yield announcement(of, floods=self._may_flood(now))
             limit, for_ever = longest_wait(self._db)
             wait_s = FIRST_S * 2 ** min(times - 1, DOUBLINGS)
             if for_ever or wait_s < limit:
-                self._timers.put_off(of, now + min(wait_s, limit))
+                self._timers.schedule(of, now + min(wait_s, limit))
 
     def _may_flood(self, now: float) -> bool:
         tokens, self._counted_at = min(self._floods + (now - self._counted_at) * FLOODS_A_SECOND, FLOOD_BURST), now
@@ -178,15 +177,15 @@ class GarpSender:
         return tokens >= 1
 
     def learned(self) -> tuple[Neighbor, ...]:
-        """What routers learn from new announcements."""
+        """The MAC bindings for new announcements."""
         # An address may have moved elsewhere since a write failed.
         again = [each for each in self._again if each in self._db.items(LEARNED)]
-        self._told, self._again = (*again, *self._db.take(LEARNED).gained), ()
-        return self._told
+        self._last_learned, self._again = (*again, *self._db.take(LEARNED).gained), ()
+        return self._last_learned
 
     def repeat(self) -> None:
-        """Let `learned` return again what it returned last, as far as that still holds."""
-        self._again = self._told
+        """Make `learned` return its last result again, as far as that is still valid."""
+        self._again = self._last_learned
 
     def due(self) -> float:
         """When the next one is due."""

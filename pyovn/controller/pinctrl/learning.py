@@ -35,7 +35,7 @@ class Neighbor(NamedTuple):
     """Whether to learn an address that the port does not know yet."""
 
 
-class Station(NamedTuple):
+class FdbEntry(NamedTuple):
     """A MAC address on a switch port."""
 
     datapath: int
@@ -43,7 +43,7 @@ class Station(NamedTuple):
     mac: str
 
 
-class Moved(NamedTuple):
+class VportClaim(NamedTuple):
     """A virtual port, and the port of the VM that has claimed it."""
 
     datapath: int
@@ -51,7 +51,7 @@ class Moved(NamedTuple):
     parent: int
 
 
-Thing = Neighbor | Station | Moved
+LearnedEntry = Neighbor | FdbEntry | VportClaim
 """A learned entry."""
 DROPPED = {
     Neighbor: counter("pinctrl_drop_put_mac_binding"),
@@ -62,8 +62,8 @@ DROPPED = {
 BACKOFF_MS, MAX_BACKOFF_MS = 1000, 10_000
 """A virtual port can be claimed again only after a delay, which grows with each claim."""
 
-Postpone = Callable[[Moved, float], None]
-"""Takes a claim that came too early, and the seconds until it is allowed."""
+Postpone = Callable[[VportClaim, float], None]
+"""A function that takes a claim that came too early, and the seconds until it is allowed."""
 
 
 def neighbor4(request: Request) -> Neighbor | None:
@@ -84,21 +84,21 @@ def _neighbor(request: Request, address: str) -> Neighbor | None:
     return Neighbor(request.read(METADATA), request.read(INPORT), address, request.frame[6:12].hex(":"))
 
 
-def station(request: Request) -> Station | None:
+def fdb_entry(request: Request) -> FdbEntry | None:
     """The arguments of `put_fdb`."""
     if len(request.frame) < 12:
         return None
-    return Station(request.read(METADATA), request.read(INPORT), request.frame[6:12].hex(":"))
+    return FdbEntry(request.read(METADATA), request.read(INPORT), request.frame[6:12].hex(":"))
 
 
-def moved(request: Request) -> Moved | None:
+def vport_claim(request: Request) -> VportClaim | None:
     """The arguments of `bind_vport`: the virtual port's key, and the input port."""
     if len(request.payload) < 4:
         return None
-    return Moved(request.read(METADATA), int.from_bytes(request.payload[:4], "big"), request.read(INPORT))
+    return VportClaim(request.read(METADATA), int.from_bytes(request.payload[:4], "big"), request.read(INPORT))
 
 
-def remember(waiting: dict[Thing, None], thing: Thing | None) -> None:
+def remember(waiting: dict[LearnedEntry, None], thing: LearnedEntry | None) -> None:
     """Add an entry to be written; if there are too many, the oldest is dropped."""
     if thing is None:
         return
@@ -120,12 +120,12 @@ def port_by_key(db: Engine, datapath: int, key: int) -> sb.PortBinding | None:
     return None
 
 
-def learning_operations(db: Engine, waiting: Iterable[Thing], wall_ms: int, postpone: Postpone) -> Iterator[Operation]:
+def learning_operations(db: Engine, waiting: Iterable[LearnedEntry], wall_ms: int, postpone: Postpone) -> Iterator[Operation]:
     """The operations for learned entries; none for rows that exist already."""
     for thing in waiting:
         if isinstance(thing, Neighbor):
             yield from _neighbor_row(db, thing, wall_ms)
-        elif isinstance(thing, Station):
+        elif isinstance(thing, FdbEntry):
             yield from _station_row(db, thing, wall_ms)
         else:
             yield from _virtual_row(db, thing, wall_ms, postpone)
@@ -152,7 +152,7 @@ def _neighbor_row(db: Engine, learned: Neighbor, wall_ms: int) -> Iterator[Opera
         yield Update(sb.MACBinding, by_uuid(row.uuid), columns)
 
 
-def _station_row(db: Engine, learned: Station, wall_ms: int) -> Iterator[Operation]:
+def _station_row(db: Engine, learned: FdbEntry, wall_ms: int) -> Iterator[Operation]:
     for ref in db.find(sb.FDB, "mac", learned.mac):
         row = db.get(sb.FDB, ref)
         if row and row.dp_key == learned.datapath:
@@ -163,7 +163,7 @@ def _station_row(db: Engine, learned: Station, wall_ms: int) -> Iterator[Operati
     yield Insert(sb.FDB, columns)
 
 
-def _moved_station(db: Engine, learned: Station, row: sb.FDB, wall_ms: int) -> Iterator[Operation]:
+def _moved_station(db: Engine, learned: FdbEntry, row: sb.FDB, wall_ms: int) -> Iterator[Operation]:
     """A VM's packets reach other hosts by the physical network. That does not move its address, even if its own host writes meanwhile."""
     old, new = (port.type if (port := port_by_key(db, learned.datapath, key)) else None for key in (row.port_key, learned.port))
     unchanged = [Condition("port_key", "==", row.port_key)] if new == "localnet" else []
@@ -171,7 +171,7 @@ def _moved_station(db: Engine, learned: Station, row: sb.FDB, wall_ms: int) -> I
         yield Update(sb.FDB, [*by_uuid(row.uuid), *unchanged], {"port_key": learned.port, "timestamp": wall_ms})
 
 
-def _virtual_row(db: Engine, learned: Moved, wall_ms: int, postpone: Postpone) -> Iterator[Operation]:
+def _virtual_row(db: Engine, learned: VportClaim, wall_ms: int, postpone: Postpone) -> Iterator[Operation]:
     row, parent = port_by_key(db, learned.datapath, learned.port), port_by_key(db, learned.datapath, learned.parent)
     ours = chassis_ref(db)
     if row is None or parent is None or row.type != "virtual" or (row.chassis == ours and row.virtual_parent == parent.logical_port):
@@ -187,7 +187,7 @@ def _virtual_row(db: Engine, learned: Moved, wall_ms: int, postpone: Postpone) -
         options = {PortOptions.vport_backoff: str(longer)}
         # The clock of the host that made the last claim may be ahead.
         postpone(learned, min(last + longer - wall_ms + 1, MAX_BACKOFF_MS) / 1000)
-    # The other keys are the compiler's.
+    # The other keys belong to ovn-northd.
     yield set_keys(sb.PortBinding, row.uuid, "options", row.options, options)
 
 

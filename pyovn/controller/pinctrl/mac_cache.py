@@ -34,7 +34,7 @@ SHARE = 3 / 16
 """The interval of statistics requests, and the age up to which a time stamp is recent enough, as fractions of the allowed age. Together
 they are less than half of it."""
 UNICASTS = 2
-"""After so many unicast requests without a reply, a neighbor's MAC address may have changed, and the following ones are broadcasts."""
+"""After this many unanswered unicast requests, the neighbor's MAC address may have changed, so further requests are broadcast."""
 HEARD, SENT_TO, STATIONS = OFTable.MAC_CACHE_USE, OFTable.MAC_BINDING, OFTable.LOOKUP_FDB
 """The tables that count packets from neighbors, packets to neighbors, and packets from MAC addresses on switches."""
 
@@ -108,11 +108,11 @@ class Refresher:
         """When statistics are requested next."""
         return self._at
 
-    def hear(self, flows: Iterable[FlowStats]) -> None:
+    def receive(self, flows: Iterable[FlowStats]) -> None:
         """Receive flow statistics."""
         for flow in flows:
             for ageing in AGEING(self._db, (flow.table, flow.cookie)):
-                # A new flow has counted nothing yet, as after a restart: its neighbor is asked.
+                # A new flow, as after a restart, has counted nothing yet, so its neighbor is probed.
                 if (flow.packets or flow.table == SENT_TO) and flow.idle_s is not None and flow.idle_s < ageing.age_s:
                     self._used[flow.table, ageing] = None
 

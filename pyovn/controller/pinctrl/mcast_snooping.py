@@ -115,18 +115,18 @@ class Snooper:
     changed: bool = True
     _forwarded: list[PacketOut] = field(default_factory=list)
 
-    def hear(self, request: Request, now: float) -> bool:
+    def receive(self, request: Request, now: float) -> bool:
         """Receive an IGMP or MLD packet; False if it is irrelevant or its switch has no snooping."""
-        table, said = self.tables.get(request.read(METADATA)), read(request.frame)
-        if table is None or said is None:
+        table, members = self.tables.get(request.read(METADATA)), read(request.frame)
+        if table is None or members is None:
             return False
         port = request.read(INPORT)
-        if isinstance(said, Query):
+        if isinstance(members, Query):
             self.changed |= port not in table.routers.ports
             table.routers.ports[port] = now + ROUTER_IDLE_S
             self._forward(request, FLOOD_L2)
             return True
-        for member in said:
+        for member in members:
             self._note(table, port, member, now)
         self._forward(request, ROUTERS)
         return True

@@ -33,11 +33,11 @@ class Query(NamedTuple):
     """A query from a multicast router."""
 
 
-Said = tuple[Member, ...] | Query | None
+Parsed = tuple[Member, ...] | Query | None
 """Reports, a query, or nothing."""
 
 
-def read(frame: bytes) -> Said:
+def read(frame: bytes) -> Parsed:
     """Parse a packet; None if it is invalid or not about groups."""
     ip = parse_ip(frame)
     if ip is None:
@@ -48,7 +48,7 @@ def read(frame: bytes) -> Said:
         return None
 
 
-def _igmp(data: bytes) -> Said:
+def _igmp(data: bytes) -> Parsed:
     message = igmp.parse(data)
     if message.type == igmp.QUERY:
         return Query()
@@ -60,7 +60,7 @@ def _igmp(data: bytes) -> Said:
     return None
 
 
-def _mld(frame: bytes, ip: Ip) -> Said:
+def _mld(frame: bytes, ip: Ip) -> Parsed:
     at = ip.data
     if ip.protocol == HOP_BY_HOP:
         if ip.end - at < 8 or frame[at] != ICMPV6:

@@ -60,11 +60,11 @@ class NextHopResolver:
 
     def tick(self, now: float) -> Iterator[PacketOut]:
         """The requests that are due."""
-        for question, times in self._timers.ripe(now):
+        for question, times in self._timers.pop_expired(now):
             yield leave(ask(question.mac, question.source, question.target), question.datapath, question.port)
             longest_s = whole_number(setting(self._db, HostIds.arp_nd_max_timeout_sec) or "", MAX_S)
             if longest_s or times < TIMES:
-                self._timers.put_off(question, now + min(FIRST_S * 2 ** min(times - 1, DOUBLINGS), longest_s or MAX_S))
+                self._timers.schedule(question, now + min(FIRST_S * 2 ** min(times - 1, DOUBLINGS), longest_s or MAX_S))
 
     def due(self) -> float:
         """When the next one is due."""

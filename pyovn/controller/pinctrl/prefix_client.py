@@ -70,7 +70,7 @@ class PrefixClient:
     mac: int
     number: int
     prefix: Prefix | None = None
-    """The prefix that it asks for."""
+    """The prefix to request."""
     state: State = State.ASKING
     due: float = 0.0
     """When it sends next."""
@@ -85,7 +85,7 @@ class PrefixClient:
     has_lost: bool = False
     """Whether a lease has ended. If not, a prefix from before the client's start may still be valid."""
 
-    def speak(self, now: float) -> bytes | None:
+    def next_message(self, now: float) -> bytes | None:
         """The message that is due; None if there is none."""
         self._go_on(now)
         if self.state is State.HAVING:
@@ -94,11 +94,11 @@ class PrefixClient:
         self.tries += 1
         self.due = min(now + min(FIRST_S * 2 ** min(self.tries - 1, 9), MAX_S), self._expiry())
         self.transaction = crc32(f"{self.mac} {self.number} {now} {self.tries}".encode()).to_bytes(4, "big")[1:]
-        said = format_option(CLIENT_ID, LINK_LAYER_DUID + self.mac.to_bytes(6, "big"))
-        said += format_option(SERVER_ID, self.server) if self.server else b""
-        said += format_option(PREFIXES, self.number.to_bytes(4, "big") + bytes(8) + self._wanted())
-        said += format_option(ELAPSED, min(int(100 * (now - self.began)), 0xFFFF).to_bytes(2, "big"))
-        return bytes((self.state.value or 0,)) + self.transaction + said
+        options = format_option(CLIENT_ID, LINK_LAYER_DUID + self.mac.to_bytes(6, "big"))
+        options += format_option(SERVER_ID, self.server) if self.server else b""
+        options += format_option(PREFIXES, self.number.to_bytes(4, "big") + bytes(8) + self._wanted())
+        options += format_option(ELAPSED, min(int(100 * (now - self.began)), 0xFFFF).to_bytes(2, "big"))
+        return bytes((self.state.value or 0,)) + self.transaction + options
 
     def _wanted(self) -> bytes:
         """The prefix that the client has, had, or was offered."""
@@ -126,7 +126,7 @@ class PrefixClient:
     def _turn(self, state: State, due: float, server: bytes) -> None:
         self.state, self.due, self.server, self.tries = state, min(due, self._expiry()), server, 0
 
-    def hear(self, message: Message, now: float) -> bool:
+    def receive(self, message: Message, now: float) -> bool:
         """Receive a message; returns whether it answers the latest request."""
         if message.transaction != self.transaction or SERVER_ID not in message.options:
             return False
@@ -151,9 +151,9 @@ def read_grant(option: bytes, number: int) -> Grant | None:
     inner = parse_options(option[12:])
     if len(option) < 12 or inner is None or int.from_bytes(option[:4], "big") != number:
         return None
-    said = dict(reversed(inner))
-    value = said.get(PREFIX, b"")
-    if len(value) < 25 or value[8] > 128 or said.get(STATUS, b"\0\0")[:2] != b"\0\0":
+    suboptions = dict(reversed(inner))
+    value = suboptions.get(PREFIX, b"")
+    if len(value) < 25 or value[8] > 128 or suboptions.get(STATUS, b"\0\0")[:2] != b"\0\0":
         return None
     preferred, valid = (int.from_bytes(value[at : at + 4], "big") for at in (0, 4))
     renew, rebind = (int.from_bytes(option[at : at + 4], "big") for at in (4, 8))

@@ -86,12 +86,12 @@ class Delegations:
 
     def tick(self, now: float) -> Iterator[PacketOut]:
         """The messages that are due."""
-        for wish, times in self._timers.ripe(now):
+        for wish, times in self._timers.pop_expired(now):
             if times == 1:
                 self._clients[wish] = client_of(self._db, wish)
             client = self._clients[wish]
-            message = client.speak(now)
-            self._timers.put_off(wish, client.due)
+            message = client.next_message(now)
+            self._timers.schedule(wish, client.due)
             if message:
                 yield enter(frame_of(wish.uplink, message), wish.uplink.datapath, wish.uplink.port)
 
@@ -99,13 +99,13 @@ class Delegations:
         """When the next one is due."""
         return self._timers.due()
 
-    def hear(self, request: Request, now: float) -> bool:
+    def receive(self, request: Request, now: float) -> bool:
         """Receive a server's message."""
         message = parse_message(request.frame)
         for wish in self._db.items(WISHES) if message else ():
             client = self._clients.get(wish)
-            if client and message and client.hear(message, now):
-                self._timers.put_off(wish, client.due)
+            if client and message and client.receive(message, now):
+                self._timers.schedule(wish, client.due)
                 return True
         return False
 

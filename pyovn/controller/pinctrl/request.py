@@ -27,8 +27,6 @@ _OPCODES = {int(opcode): opcode for opcode in Opcode}
 
 
 class Request(NamedTuple):
-    """A request."""
-
     opcode: Opcode
     frame: bytes
     payload: bytes
@@ -105,7 +103,7 @@ def read_answer(payload: bytes) -> tuple[Answer, bytes] | None:
 
 
 def answered(packet: PacketIn, answer: Answer, yes: bool, frame: bytes, flags: int = 0) -> PacketIn:
-    """The paused packet's continuation with the result bit and `flags` set, and `frame` as its bytes."""
+    """The continuation of a paused packet, with the result bit and `flags` set, and `frame` as its data."""
     value, _ = packet.metadata.get(answer.field)
     value = value & ~(1 << answer.bit) | yes << answer.bit
     metadata = packet.metadata.with_fields({answer.field: value})

@@ -183,18 +183,18 @@ class Prober:
         """When the next check or time-out is due."""
         return min((min(probe.next_at, probe.until) for probe in self.probes.values()), default=NEVER)
 
-    def hear(self, request: Request, now: float) -> bool:
+    def receive(self, request: Request, now: float) -> bool:
         """Receive a packet; False if it does not belong to a check."""
         ip = parse_ip(request.frame)
         probe = self._asked(request, ip) if ip is not None else None
         if ip is None or probe is None:
             return False
         if ip.protocol == TCP:
-            return self._hear_tcp(probe, request.frame[ip.data : ip.end], now)
+            return self._receive_tcp(probe, request.frame[ip.data : ip.end], now)
         probe.judge(probe.target.protocol != UDP, now)
         return True
 
-    def _hear_tcp(self, probe: Probe, data: bytes, now: float) -> bool:
+    def _receive_tcp(self, probe: Probe, data: bytes, now: float) -> bool:
         """An opened connection is reset."""
         try:
             segment = tcp.parse(data)

@@ -1,5 +1,4 @@
-"""A timer for each element of a collection, starting at once for new ones. The next one is found in the same time for ten or ten
-thousand."""
+"""One timer for each element of a collection. A new element's timer expires at once. Finding the next expiry takes constant time."""
 
 from __future__ import annotations
 
@@ -19,10 +18,10 @@ class Timers(Generic[Key]):
         self._db, self._collection = db, collection
         self._queue: TimerQueue[Key] = TimerQueue()
         self._times: dict[Key, int] = {}
-        """How often each one was due."""
+        """The number of times that each timer has expired."""
 
-    def ripe(self, now: float) -> Iterator[tuple[Key, int]]:
-        """The elements that are due, each with how often it has been; its timer stops until `put_off`."""
+    def pop_expired(self, now: float) -> Iterator[tuple[Key, int]]:
+        """The elements whose timers have expired, each with its number of expiries. A timer then stops until `schedule`."""
         gained, lost = self._db.take(self._collection)
         for gone in lost:
             self._times.pop(gone, None)
@@ -34,7 +33,7 @@ class Timers(Generic[Key]):
             self._times[key] += 1
             yield key, self._times[key]
 
-    def put_off(self, key: Key, until: float) -> None:
+    def schedule(self, key: Key, until: float) -> None:
         """Set an element's timer."""
         self._queue.forget(key)
         self._queue.plan(key, until)
@@ -43,7 +42,7 @@ class Timers(Generic[Key]):
         """Treat an element as new, unless it is gone or has only just started."""
         if self._times.get(key, 0) > 1:
             self._times[key] = 0
-            self.put_off(key, now)
+            self.schedule(key, now)
 
     def due(self) -> float:
         """When the next one is due."""

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from pyovn.controller.addresses import ip_number
 from pyovn.controller.binding.ports import is_here
 from pyovn.controller.network import network_option
-from pyovn.controller.pinctrl.learning import LIMIT, Moved, port_by_key
+from pyovn.controller.pinctrl.learning import LIMIT, VportClaim, port_by_key
 from pyovn.controller.pinctrl.neighbors import ask
 from pyovn.controller.pinctrl.request import leave
 from pyovn.core.machine import NEVER
@@ -30,11 +30,11 @@ class PostponedClaims:
     def __init__(self, db: Engine) -> None:
         self._db = db
         self._now = 0.0
-        self._waiting: dict[Moved, tuple[float, int]] = {}
+        self._waiting: dict[VportClaim, tuple[float, int]] = {}
         """When the VM is asked next, and how many requests are left."""
 
-    def add(self, claim: Moved, wait_s: float) -> None:
-        """Ask the VM so many seconds after the latest tick."""
+    def add(self, claim: VportClaim, wait_s: float) -> None:
+        """Probe the VM this many seconds after the latest tick."""
         if claim in self._waiting or len(self._waiting) < LIMIT:
             self._waiting[claim] = self._now + wait_s, TRIES
 
@@ -53,7 +53,7 @@ class PostponedClaims:
         return min((at for at, _ in self._waiting.values()), default=NEVER)
 
 
-def _request(db: Engine, claim: Moved) -> PacketOut | None:
+def _request(db: Engine, claim: VportClaim) -> PacketOut | None:
     """A request for the virtual address, to the VM alone; None if the VM has the port by now, or has left this host."""
     port, parent = port_by_key(db, claim.datapath, claim.port), port_by_key(db, claim.datapath, claim.parent)
     if port is None or parent is None or not is_here(db, parent.uuid):

@@ -102,8 +102,8 @@ class Vswitchd(LabDaemon[Switch]):
         switch = self.switch
         switch.tick(now)
         self._carry(switch.take())
-        said, switch.said = switch.said, False
-        return said
+        has_output, switch.has_output = switch.has_output, False
+        return has_output
 
     def due(self) -> float:
         """See `Task`."""

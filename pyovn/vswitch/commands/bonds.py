@@ -95,7 +95,7 @@ def disable(switch: Switch, words: list[str], now: float) -> str:
 
 def _override(switch: Switch, words: list[str], enabled: bool) -> str:
     """The operator's setting applies until the member's link changes."""
-    _member(_bond(switch, words[0]), words[1]).told = enabled
+    _member(_bond(switch, words[0]), words[1]).override = enabled
     switch.ofproto.bonds.at = 0.0
     return "enabled" if enabled else "disabled"
 

@@ -18,7 +18,7 @@ def show_fdb(switch: Switch, words: list[str], now: float) -> str:
     lines = [" port  VLAN  MAC                Age"]
     for (vlan, address), learned in bridge_of(switch, words[0]).macs.learned.items():
         port = "LOCAL" if learned.port == ports.LOCAL else str(learned.port)
-        age = "static" if learned.is_static else f"{int(now - learned.heard):3d}"
+        age = "static" if learned.is_static else f"{int(now - learned.seen_at):3d}"
         lines.append(f"{port:>5}  {vlan:4d}  {format_mac(address)}  {age}")
     return "\n".join(lines) + "\n"
 
@@ -26,8 +26,8 @@ def show_fdb(switch: Switch, words: list[str], now: float) -> str:
 def fdb_as_json(switch: Switch, words: list[str], now: float) -> object:
     """`fdb/show BRIDGE` with `--format json`."""
     return [
-        {"port": port, "vlan": vlan, "mac": format_mac(address), **({"static": True} if is_static else {"age": int(now - heard)})}
-        for (vlan, address), (port, heard, is_static) in bridge_of(switch, words[0]).macs.learned.items()
+        {"port": port, "vlan": vlan, "mac": format_mac(address), **({"static": True} if is_static else {"age": int(now - seen_at)})}
+        for (vlan, address), (port, seen_at, is_static) in bridge_of(switch, words[0]).macs.learned.items()
     ]
 
 
@@ -55,7 +55,7 @@ def add_address(switch: Switch, words: list[str], now: float) -> str:
     if port is None:
         raise CommandRefused("no such port")
     old = bridge.macs.learned.get(key)
-    mac_learning.tell(bridge.macs, key, port.number, now)
+    mac_learning.add_static(bridge.macs, key, port.number, now)
     invalidate(switch.ofproto.changes, macs_of(bridge), MAC_LEARNED)
     if old is None or (old.is_static and old.port == port.number):
         return ""

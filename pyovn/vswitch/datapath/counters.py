@@ -58,8 +58,8 @@ def credit_flows(ofproto: Ofproto, megaflows: Iterable[Megaflow]) -> None:
             table.misses += packets
         for first in megaflow.rules:
             rule = first
-            while rule.heir is not None and rule.removed:
-                rule = rule.heir
+            while rule.replacement is not None and rule.removed:
+                rule = rule.replacement
             rule.packets += packets
             rule.bytes += length
             if rule.used < used:

@@ -1,4 +1,4 @@
-"""A megaflow: which packets it is for, what is done with them, and what in the switch it depends on and counts for."""
+"""A megaflow: its match, its actions, its dependencies, and the counters that its packets update."""
 
 from __future__ import annotations
 
@@ -50,7 +50,8 @@ class ShortenTimeouts(NamedTuple):
 
 
 Learning: TypeAlias = LearnRule | LearnAddress | ShortenTimeouts
-"""What packets change in the switch. The datapath knows nothing of it: it is repeated whenever a megaflow has counted packets."""
+"""A side effect of a megaflow's packets. The datapath does not apply it, so the daemon repeats it whenever the megaflow has counted
+packets."""
 
 
 RECORDED_SLOTS = frozenset((
@@ -64,7 +65,7 @@ UNKNOWN = -1
 
 @dataclass(slots=True, eq=False)
 class Megaflow:
-    """For the packets at `point` that equal `key` under `mask`."""
+    """The actions for the packets at `point` that equal `key` under `mask`."""
 
     point: RecircPoint
     key: Flow
@@ -81,9 +82,9 @@ class Megaflow:
     rules: tuple[Rule, ...] = ()
     """The flows it hit, whose counters it updates; a flow that was hit twice is listed twice."""
     tallies: Sequence[Tally | Mirror] = ()
-    """The counters of the groups, buckets and mirrors on the way."""
+    """The counters of the groups, buckets and mirrors that its packets pass."""
     patches: Sequence[tuple[BridgePort, BridgePort]] = ()
-    """The pairs of patch ports on the way."""
+    """The pairs of patch ports that its packets cross."""
     partitions: tuple[Partition, ...] = ()
     """The parts of tables in which it was looked up."""
     missed: tuple[Classifier, ...] = ()
@@ -91,22 +92,22 @@ class Megaflow:
     writes: tuple[int, ...] = ()
     """The values that translation has put into slots: a slot, its value, the next slot, and so on."""
     version: int = 0
-    """It agrees with the flows of this `Changes.version`."""
+    """The `Changes.version` for which it is known to be correct."""
     drops: Counter | None = None
     """The counter of its packets, if it drops them."""
     origin: BridgePort | None = None
     """The port against whose share of the flow limit it counts."""
     packets: int = 0
     bytes: int = 0
-    """Hits that these counters do not have yet."""
+    """Hits that have not been added to other counters yet."""
     settled_packets: int = 0
     settled_bytes: int = 0
-    """Hits that they have."""
+    """Hits that have been added to them."""
     first_bytes: int = 0
     """The length of the first packet."""
     used: float = 0.0
     handle: Any = None
-    """The datapath's own notes."""
+    """Private data of the datapath provider."""
 
 
 def hit(unsettled: list[Megaflow], megaflow: Megaflow, packets: int, length: int, now: float) -> None:

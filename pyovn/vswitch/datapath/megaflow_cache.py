@@ -55,7 +55,7 @@ def keep(cache: Cache[Result], flow: Flow, terms: Terms, megaflow: Result) -> Te
 
 
 def drop(cache: Cache[Result], flow: Flow, terms: Terms) -> None:
-    """Remove what `keep` has stored."""
+    """Remove the result that `keep` has stored."""
     group = cache.groups[terms]
     del group.megaflows[group.extract(flow)]
     cache.count -= 1

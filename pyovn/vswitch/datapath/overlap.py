@@ -24,7 +24,7 @@ term, such as the learned addresses of one port, are divided again by their next
 _PIPELINE = frozenset(filter(is_pipeline, range(slot.SLOTS)))
 _ANY: _Term = (slot.IN_PORT, 0, 0)
 _PORT_BITS = 15
-"""A register term with so many bits is taken for the number of a logical port."""
+"""A register term with at least this many bits is assumed to hold a logical port number."""
 
 
 def may_affect(flows: FlowChanges, megaflow: Megaflow) -> bool:
@@ -87,13 +87,13 @@ def _candidates(matches: Iterable[tuple[_Term, Match]], used: frozenset[_Term] =
     by_term: dict[_Term, list[Match]] = {}
     for term, match in matches:
         by_term.setdefault(term, []).append(match)
-    found: Candidates = {}
+    candidates: Candidates = {}
     for term, some in by_term.items():
         at, value, mask = term
         known = used | {term}
         further = ((_most_selective(other for other in match.terms if other not in known), match) for match in some)
-        found.setdefault((at, mask), {})[value] = some if len(some) == 1 or term == _ANY else _candidates(further, known)
-    return found
+        candidates.setdefault((at, mask), {})[value] = some if len(some) == 1 or term == _ANY else _candidates(further, known)
+    return candidates
 
 
 def _on_route(flows: FlowChanges, megaflow: Megaflow) -> Iterator[tuple[_Term, Match]]:

@@ -1,4 +1,4 @@
-"""Where packets enter the tables: first by a port, and again after connection tracking or a hash (recirculation)."""
+"""Recirculation points: the pipeline states in which packets enter the tables, from a port or after conntrack or a hash."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ class RecircPoint:
 
     state: FrozenState
     recirc_id: int
-    """What the datapath knows it by; 0 for the first pass."""
+    """Its id in the datapath. 0 for the first pass."""
     origin: BridgePort | None = None
-    """The port that received the first packet which came here."""
+    """The input port of the first packet that reached this point."""
     is_packet_out: bool = False
     """Whether the packets come from a controller. The datapath gets only their actions, not their megaflows."""
     cache: Cache[Any] = field(default_factory=Cache)

@@ -1,14 +1,14 @@
-"""Keeps megaflows in step with the tables.
+"""Keeps megaflows consistent with the tables.
 
-After a change, a *sweep* visits the megaflows that may depend on it, a slice in each turn. It passes over those that changed flows cannot
-affect (`overlap.py`), and translates the others again. A megaflow stays if its mask still has all bits that the translation reads, so its
-packets never miss. Changes that come during a sweep are collected for the next one.
+After a change, a *sweep* visits the megaflows that may depend on it, one slice in each event loop iteration. It skips those that the
+changed flows cannot affect (`overlap.py`), and translates the others again. A megaflow stays if its mask still covers all bits that the
+translation reads, so its packets never miss. Changes that arrive during a sweep are collected for the next one.
 
-Until a sweep ends, a datapath in the kernel forwards some packets by outdated megaflows, as with Open vSwitch. So a barrier is answered
-only afterwards (`sessions/dispatch.py`). The daemon itself never uses an outdated megaflow: `find` checks it first.
+Until a sweep ends, a kernel datapath forwards some packets by outdated megaflows, as with Open vSwitch. So a barrier is answered only
+afterwards (`sessions/dispatch.py`). The daemon itself never uses an outdated megaflow, because `find` checks it first.
 
-*Obsolete* megaflows, such as those of a deleted port, are deleted in slices before a sweep goes on. No port is added until they are gone
-(`config/bridges.py`), because it could get the datapath's number of a deleted one.
+*Obsolete* megaflows, such as those of a deleted port, are deleted in slices before a sweep continues. No port is added until they are gone
+(`config/bridges.py`), because it could get the datapath port number of a deleted one.
 """
 
 from __future__ import annotations
@@ -32,15 +32,16 @@ from pyovn.vswitch.model.ofproto import Ofproto, forget_id
 from pyovn.vswitch.xlate.translate import translate
 
 SLICE = 3000
-"""The work of one turn, in units of about one table look-up."""
+"""The work budget of one event loop iteration, in units of about one table look-up."""
 CHECK_COST, DELETE_COST, TRANSLATION_COST = 3, 15, 40
-"""In these units; a translation also costs its look-ups."""
+"""Costs in the units of `SLICE`. A translation also costs its look-ups."""
 MAX_SWEEP_S = 2.0
 """After this time, a sweep deletes affected megaflows instead of translating them, so that a change takes effect in time."""
 MAX_RULES = 250
-"""An affected megaflow that has hit more flows is deleted, too: it floods to many ports, and its translation would hold up each change."""
+"""An affected megaflow that has hit more flows than this is deleted too. It floods to many ports, and translating it would delay every
+change."""
 PORT_SHARE = 4
-"""A port may have this many megaflows for each free place in the table, so one port can fill at most 80 % of it."""
+"""A port may have this many megaflows for each free slot in the table, so one port can fill at most 80 % of it."""
 
 CHECKED, REMOVED = counter("megaflow_revalidated"), counter("megaflow_invalidated")
 MODIFIED = counter("megaflow_modified", "dpif_flow_put")
@@ -48,7 +49,7 @@ INSTALLED, DELETED = counter("dpif_flow_put"), counter("dpif_flow_del")
 
 
 def install(ofproto: Ofproto, megaflow: Megaflow, now: float) -> bool:
-    """Keep a new megaflow, if there is room for it and its port."""
+    """Add a new megaflow to the cache, unless the table or its port's share is full."""
     rounds = ofproto.rounds
     room = rounds.limit - len(ofproto.changes.every)
     if rounds.by_port.get(megaflow.point.origin, 0) >= PORT_SHARE * room:
@@ -130,13 +131,13 @@ def find(ofproto: Ofproto, point: RecircPoint, flow: Flow) -> Megaflow | None:
 
 
 def revalidate(ofproto: Ofproto) -> None:
-    """Follow all changes without a pause."""
+    """Apply all pending changes to the megaflows, without pausing."""
     while ofproto.changes.revalidated != ofproto.changes.version:
         advance(ofproto, ofproto.rounds.sweep_began)
 
 
 def advance(ofproto: Ofproto, now: float) -> None:
-    """Do one slice of a sweep, if there are changes to follow."""
+    """Do one slice of a sweep, if there are pending changes."""
     changes, rounds = ofproto.changes, ofproto.rounds
     if changes.revalidated == changes.version or remove_obsolete(ofproto):
         return
@@ -177,7 +178,7 @@ def _update(ofproto: Ofproto, suspects: Iterator[Megaflow], *, translates: bool)
         work += DELETE_COST if new is None else TRANSLATION_COST + len(new.partitions)
         is_unchanged = new is not None and old not in changes.invalidated and _has_same_effect(old, new)
         _forget(ofproto, old)
-        # Only a miss can take the room for a learned flow, which all megaflows would otherwise count on.
+        # Only a miss may use up the limit of a `learn` action. Otherwise all megaflows would assume the same free slot.
         if new is None or not _reads_no_more(new, old) or needs_room(new):
             deleted.append(old)
         elif is_unchanged:
@@ -207,7 +208,8 @@ def _tell_datapath(ofproto: Ofproto, modified: list[tuple[Megaflow, Megaflow]], 
 
 
 def _is_worth_keeping(megaflow: Megaflow) -> bool:
-    """One that has only dropped its first packet is not: a new port's first multicast would become a flood that nobody waits for."""
+    """False for a megaflow that has only dropped its first packet. Translating it again could turn a new port's first multicast into a
+    needless flood."""
     is_stray = not megaflow.actions and megaflow.settled_packets + megaflow.packets <= 1
     return not (is_stray or megaflow.point.is_packet_out or len(megaflow.rules) > MAX_RULES)
 
@@ -233,6 +235,6 @@ def credit(ofproto: Ofproto, usages: Iterable[Usage]) -> None:
 
 
 def is_current(ofproto: Ofproto, megaflow: Megaflow) -> bool:
-    """Whether a megaflow is kept and agrees with the tables. Outdated megaflows must teach nothing."""
+    """Whether a megaflow is installed and agrees with the tables. Outdated megaflows must not cause learning."""
     changes = ofproto.changes
     return megaflow in changes.every and not _is_affected(changes, megaflow)

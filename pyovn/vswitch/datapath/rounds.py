@@ -19,7 +19,7 @@ from pyovn.vswitch.model.ofproto import Ofproto, forget_id
 from pyovn.vswitch.tables.transaction import Steps, finish
 
 ROUND_S, MEGAFLOWS_PER_S = 1.0, 5000
-"""The time between rounds, and how it grows where there are many megaflows."""
+"""The minimum time between rounds, and the rate that lengthens it when there are many megaflows."""
 PER_TURN = 1000
 """The number of megaflows that one turn counts. It checks ten times as many for idleness."""
 FLOWS_PER_TURN = 200
@@ -27,9 +27,10 @@ FLOWS_PER_TURN = 200
 FEW_MEGAFLOWS = 256
 """Up to this number, megaflows are counted on demand, without a round."""
 MAX_ROUND_S, MIN_LIMIT = 5.0, 10_000
-"""If a round takes longer, the limit of megaflows falls, but not below this. It rises again after shorter rounds."""
+"""If a round takes longer than `MAX_ROUND_S`, the megaflow limit is lowered, but not below `MIN_LIMIT`. It rises again after shorter
+rounds."""
 SPARE_IDS = 10_000
-"""The number of recent ids that stay although no megaflow has them: their packets may be in flight, or paused."""
+"""The number of recent ids that are kept although no megaflow uses them. Their packets may be in flight, or paused."""
 
 EXPIRED = counter("megaflow_expired")
 LIMIT_GREW, LIMIT_SCALED = counter("upcall_flow_limit_grew"), counter("upcall_flow_limit_scaled")
@@ -74,7 +75,7 @@ def refresh(ofproto: Ofproto, now: float) -> None:
 
 
 def refresh_if_cheap(ofproto: Ofproto, now: float) -> None:
-    """With many megaflows, counters stay as the last round has left them."""
+    """Like `refresh`, but only if there are few megaflows. Otherwise the counters keep their values from the last round."""
     if has_few_megaflows(ofproto):
         refresh(ofproto, now)
 
@@ -104,7 +105,7 @@ def _round(ofproto: Ofproto, now: float) -> Steps:
             credit_flows(ofproto, uncredited[start : start + FLOWS_PER_TURN])
             yield
         rounds.counted, rounds.counted_at = rounds.number, now
-    # In a table that is nearly full, the ports that have at least an equal share make room sooner.
+    # In a nearly full table, the idle megaflows of ports that have at least an equal share expire sooner.
     is_full = 4 * len(every) >= 3 * rounds.limit
     crowding = {port for port, count in rounds.by_port.items() if is_full and count * len(rounds.by_port) >= len(every)}
     oldest, oldest_crowding = now - rounds.max_idle_s, now - min(rounds.max_idle_s, ROUND_S)

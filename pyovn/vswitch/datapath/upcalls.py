@@ -51,23 +51,23 @@ PARSED, EXECUTED = counter("flow_extract"), counter("dpif_execute")
 FLOW_LIMIT, SLOW_ACTIONS = counter("upcall_flow_limit_hit"), counter("upcall_slow_actions", "dpif_execute_with_help")
 
 MAX_LINK_FRAMES = 8
-"""Of more LACPDUs or BPDUs that one port receives in a turn, the latest are taken."""
+"""The maximum number of LACPDUs or BPDUs that one port processes in an iteration. The latest are kept."""
 
 
 def handle_upcall(ofproto: Ofproto, packet: DpPacket, now: float) -> None:
-    """A miss gets a megaflow and its actions; the packet of a `Userspace` action goes where that says."""
+    """Translate and forward a miss, or deliver the packet of a `Userspace` action."""
     PARSED.count += 1
     ingress = ingress_of(ofproto, packet)
     number = packet.userdata or packet.recirc_id
-    found = ofproto.by_id.get(number) if number else None if ingress is None else ingress.point
-    if found is None:
+    target = ofproto.by_id.get(number) if number else None if ingress is None else ingress.point
+    if target is None:
         (NO_ID if number else NO_PORT).count += 1
     elif packet.tunnel is not None and not write_tunnel(packet.flow, packet.tunnel, ingress):
         UNKNOWN_OPTION.count += 1
-    elif isinstance(found, RecircPoint):
-        _handle_miss(ofproto, found, packet, now)
+    elif isinstance(target, RecircPoint):
+        _handle_miss(ofproto, target, packet, now)
     else:
-        to_userspace(ofproto, found, packet.flow, [packet.frame], now)
+        to_userspace(ofproto, target, packet.flow, [packet.frame], now)
 
 
 def ingress_of(ofproto: Ofproto, packet: DpPacket) -> IngressPort | None:
@@ -81,7 +81,7 @@ def ingress_of(ofproto: Ofproto, packet: DpPacket) -> IngressPort | None:
 
 
 def write_tunnel(flow: Flow, tunnel: TunnelKey, ingress: IngressPort | None) -> bool:
-    """False if the packet must be dropped."""
+    """Write a tunnel's options to a packet's fields. Returns False if the packet must be dropped."""
     got = encap.Decapsulated(tunnel.key, b"", tunnel.options, tunnel.oam)
     encap.write_fields(flow, got, family=tunnel.family, remote=tunnel.remote, local=tunnel.local)
     flow[slot.TUN_TOS], flow[slot.TUN_TTL] = tunnel.tos, tunnel.ttl
@@ -119,7 +119,7 @@ def _follow(ofproto: Ofproto, megaflow: Megaflow, packet: DpPacket, now: float) 
 
 
 def execute_slowly(ofproto: Ofproto, packet: DpPacket, actions: Sequence[DpAction], now: float) -> None:
-    """Carry out actions that the datapath does not take as a whole."""
+    """Execute actions that the datapath does not support as a whole."""
     SLOW_ACTIONS.count += 1
     parsed = Packet(packet.frame, vlan_limit=ofproto.vlan_limit)
     parsed.flow[: slot.ETH_SRC], parsed.flow[slot.REG0 :] = packet.flow[: slot.ETH_SRC], packet.flow[slot.REG0 :]
@@ -133,7 +133,7 @@ def _rest(ofproto: Ofproto, came: DpPacket, packet: Packet, actions: Sequence[Dp
 def execute_with_help(
     ofproto: Ofproto, packet: Packet, actions: Sequence[DpAction], now: float, execute: Callable[[Packet, Sequence[DpAction]], bool]
 ) -> None:
-    """Change the packet here, and let `execute` do what only a datapath can: this is for actions that it lacks, such as rewriting ARP."""
+    """Execute actions that the datapath lacks, such as rewriting ARP, in the daemon. The others are passed to `execute`."""
     for at, action in enumerate(actions):
         match action:
             case SetFields():
@@ -153,7 +153,7 @@ def execute_with_help(
             case Meter() | CtClear():
                 pass
             case Ct() if execute(packet, actions[at:]):
-                # The actions behind it need the packet as NAT leaves it.
+                # The following actions need the packet as NAT leaves it.
                 return
             case _:
                 execute(packet, (action,))
@@ -185,7 +185,7 @@ def to_userspace(ofproto: Ofproto, action: Userspace, flow: Flow, frames: Sequen
         metadata = metadata_of(action, flow)
         ofproto.packet_ins += [Punt(action, frame, metadata) for frame in frames]
     elif isinstance(action.cookie, Observed):
-        ofproto.observers.hear(action.cookie, frames[0], now)
+        ofproto.observers.receive_frame(action.cookie, frames[0], now)
     elif (exporter := ofproto.exporters.get((action.cookie.bridge, action.cookie.collector_set_id))) is not None:
         for frame in frames:
             ofproto.effects += exporter.count(action.cookie, action.probability, frame, now)
@@ -195,11 +195,11 @@ def _to_protocol(ofproto: Ofproto, action: SlowPath, frame: bytes, now: float) -
     if action.protocol != "bfd":
         ofproto.link_frames.setdefault((action.port, action.protocol), deque(maxlen=MAX_LINK_FRAMES)).append(frame)
     elif action.port.monitor is not None:
-        liveness.hear(ofproto.liveness, action.port.monitor, frame, 0, now)
+        liveness.receive_frame(ofproto.liveness, action.port.monitor, frame, 0, now)
 
 
 def is_drawn(ofproto: Ofproto, probability: float) -> bool:
-    """Whether the next packet is a sample, by Knuth's linear congruential generator."""
+    """Decide at random whether to sample the next packet, with Knuth's linear congruential generator."""
     ofproto.chance = (ofproto.chance * 6364136223846793005 + 1442695040888963407) % (1 << 64)
     return ofproto.chance < probability * (1 << 64)
 

@@ -35,7 +35,7 @@ class LinkConfig(NamedTuple):
 
 @dataclass(slots=True, eq=False)
 class Aggregator:
-    """A machine whose ports are the links' names. It receives frames, and its effects are PDUs with their links."""
+    """A `Machine` whose ports are link names. It receives frames, and its effects are PDUs with their links."""
 
     config: LacpConfig
     ports: dict[str, AggregationPort] = field(default_factory=dict)
@@ -76,7 +76,7 @@ class Aggregator:
         return not all(port.defaulted for port in self.ports.values())
 
     def may_enable(self, name: str) -> bool:
-        """Whether a link may carry traffic. A partner that has stopped hearing this end is still in sync, but does not collect."""
+        """Whether a link may carry traffic. A partner that no longer receives from this end is still in sync, but does not collect."""
         port = self.ports[name]
         if self.is_negotiated:
             return bool(port.actor.state & DISTRIBUTING and port.partner.state & COLLECTING)
@@ -84,10 +84,10 @@ class Aggregator:
 
     def _select(self) -> None:
         """Select the links that can be aggregated with the best one."""
-        heard = [port for port in self.ports.values() if not port.defaulted and not _is_looped_back(port)]
-        best = min(heard, key=_rank, default=None)
+        with_partner = [port for port in self.ports.values() if not port.defaulted and not _is_looped_back(port)]
+        best = min(with_partner, key=_rank, default=None)
         for port in self.ports.values():
-            port.selected = best is not None and port in heard and _lag_id(port) == _lag_id(best)
+            port.selected = best is not None and port in with_partner and _lag_id(port) == _lag_id(best)
 
 
 def _is_looped_back(port: AggregationPort) -> bool:
@@ -102,6 +102,6 @@ def _rank(port: AggregationPort) -> tuple[bool, tuple[int, ...]]:
 
 
 def _lag_id(port: AggregationPort) -> tuple[int | None, ...]:
-    """What the links of one Link Aggregation Group have in common (6.3.6)."""
+    """The key that the links of one Link Aggregation Group share (6.3.6)."""
     individual = None if port.admin.state & port.partner.state & AGGREGATION else id(port)
     return port.admin.key, port.partner.system_priority, port.partner.system, port.partner.key, individual

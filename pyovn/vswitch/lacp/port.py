@@ -14,10 +14,10 @@ from pyovn.packet.malformed import Malformed
 FAST_PERIODIC_TIME, SLOW_PERIODIC_TIME = 1.0, 30.0
 SHORT_TIMEOUT_TIME, LONG_TIMEOUT_TIME = 3.0, 90.0
 MAX_LACPDUS = 3
-"""So many are sent in any `FAST_PERIODIC_TIME`."""
+"""The maximum number of LACPDUs in one `FAST_PERIODIC_TIME`."""
 
 PARTNER_ADMIN = PortInfo()
-"""The partner of a port that has heard none."""
+"""The default partner, until a LACPDU is received."""
 
 
 class Receive(Enum):
@@ -56,8 +56,8 @@ class AggregationPort:
     """When the partner's information expires."""
     ntt: bool = False
     """Need to transmit."""
-    told: PortInfo | None = None
-    """The actor in the last LACPDU."""
+    last_sent: PortInfo | None = None
+    """The actor information in the last LACPDU that was sent."""
     sent_at: deque[float] = field(default_factory=lambda: deque([-NEVER] * MAX_LACPDUS, MAX_LACPDUS))
     responses: list[Marker] = field(default_factory=list)
     statistics: Statistics = field(default_factory=Statistics)
@@ -74,7 +74,7 @@ class AggregationPort:
 
     @property
     def is_current(self) -> bool:
-        """Whether the partner has been heard in time."""
+        """Whether the partner's last LACPDU has not timed out."""
         return self.receive_state is Receive.CURRENT
 
     def configure(self, admin: PortInfo, *, port_enabled: bool, now: float) -> None:
@@ -86,12 +86,12 @@ class AggregationPort:
             self.current_while = now + self._timeout_time
         if port_enabled == (self.receive_state is not Receive.PORT_DISABLED):
             return
-        self.statistics.carrier_changes += self.told is not None
+        self.statistics.carrier_changes += self.last_sent is not None
         if port_enabled:
             self._expire(now)
             self.ntt = True
         else:
-            # The next cable may lead anywhere.
+            # The cable may be plugged into another partner next.
             self._record_default(Receive.PORT_DISABLED)
 
     def receive(self, frame: bytes, now: float) -> None:
@@ -126,10 +126,10 @@ class AggregationPort:
         pdus: list[Lacpdu | Marker] = [*self.responses]
         self.responses.clear()
         if now >= self._transmit_at:
-            self.told, self.ntt = self.actor, False
+            self.last_sent, self.ntt = self.actor, False
             self.sent_at.append(now)
             self.statistics.tx_pdus += 1
-            pdus.append(Lacpdu(self.told, self.partner))
+            pdus.append(Lacpdu(self.last_sent, self.partner))
         return pdus
 
     def due(self) -> float:
@@ -138,12 +138,12 @@ class AggregationPort:
 
     @property
     def _transmit_at(self) -> float:
-        """The Periodic Transmission machine, and the Transmit machine's limit. A partner that has not been heard is called as often as
-        the actor wants to hear it."""
+        """The next transmission time, from the Periodic Transmission machine and the Transmit machine's rate limit. An unknown partner is
+        polled at the actor's own rate."""
         if self.receive_state is Receive.PORT_DISABLED or not (self.admin.state | self.partner.state) & ACTIVITY:
             return NEVER
         is_fast = (self.partner.state | (self.admin.state if self.defaulted else 0)) & TIMEOUT
-        pause = 0.0 if self.ntt or self.actor != self.told else FAST_PERIODIC_TIME if is_fast else SLOW_PERIODIC_TIME
+        pause = 0.0 if self.ntt or self.actor != self.last_sent else FAST_PERIODIC_TIME if is_fast else SLOW_PERIODIC_TIME
         return max(self.sent_at[-1] + pause, self.sent_at[0] + FAST_PERIODIC_TIME, 0.0)
 
     @property
@@ -158,7 +158,7 @@ class AggregationPort:
         self.partner, self.defaulted, self.receive_state, self.current_while = PARTNER_ADMIN, True, state, NEVER
 
     def _record_pdu(self, pdu: Lacpdu) -> None:
-        """The partner is in sync if it says so of this very port, or of an individual link, and one of the ends is active."""
+        """Record a LACPDU. The partner is in sync if it says so for this port or for an individual link, and one end is active."""
         self.partner, self.defaulted = pdu.actor, False
         is_matched = _is_same_port(pdu.partner, self.admin) or not pdu.actor.state & AGGREGATION
         if not (is_matched and (pdu.actor.state | self.admin.state & pdu.partner.state) & ACTIVITY):

@@ -80,8 +80,6 @@ def _ip(column: Mapping[str, str], key: str, default: int) -> int:
 
 @dataclass(slots=True, eq=False)
 class Monitor:
-    """A session on one port, with its reported state."""
-
     config: Config
     session: Session
     on_change: Callable[[], object]
@@ -93,15 +91,15 @@ class Monitor:
     flaps: int = 0
     override: bool | None = None
     """An operator's setting of `forwarding`, which overrides the session."""
-    heard: int = 0
+    control_packets: int = 0
     """The number of received control packets."""
     data_until: float = -1.0
-    """Until when received data counts as a sign of life."""
+    """The time until which received data counts as proof that the peer is alive."""
     control_until: float = -1.0
     now: float = 0.0
     """When the session was last active."""
     at: float = NEVER
-    """When it needs attention next."""
+    """The session's next deadline."""
     looked_at: float = 0.0
     seen: int = 0
     """The port's received packets at the last check, without those of the session."""

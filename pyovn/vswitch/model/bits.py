@@ -21,7 +21,7 @@ Terms: TypeAlias = tuple[tuple[int, int], ...]
 """(slot, mask) pairs."""
 
 PIPELINE_END = slot.TUN_ID
-"""Slots below this, except `pkt_mark` and `dp_hash`, and the registers are the pipeline's: the datapath knows nothing of them."""
+"""Slots below this are pipeline state, as are the registers. The datapath does not see them. `pkt_mark` and `dp_hash` are exceptions."""
 
 REGISTERS_END = slot.REG0 + slot.REGISTERS
 

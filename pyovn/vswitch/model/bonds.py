@@ -63,7 +63,7 @@ class Member:
     enabled: bool = False
     link: bool = False
     """The link's state at the last check."""
-    told: bool | None = None
+    override: bool | None = None
     """The state set by an operator until the link changes."""
     turns_at: float = NEVER
     """When a changed link state takes effect."""
@@ -82,8 +82,8 @@ class Bond:
     """The member for broadcasts, and in active-backup mode for everything."""
     moved: dict[int, str] = field(default_factory=dict)
     """The members that an operator assigned to hash values."""
-    ways: tuple[object, ...] = (None,)
-    """The assignment of traffic at the last check."""
+    assignment: tuple[object, ...] = (None,)
+    """The assignment of traffic to members at the last check."""
     has_partner: bool = False
     """Whether LACP, if the bond has it, has found a partner."""
 
@@ -110,7 +110,7 @@ class Bonds:
 
     every: dict[str, Bond] = field(default_factory=dict)
     at: float = NEVER
-    """When a bond needs attention next."""
+    """The next deadline of any bond."""
 
 
 Changed: TypeAlias = Callable[[Bond], None]
@@ -153,9 +153,9 @@ def tick(bonds: Bonds, changed: Changed, send: Callable[[BridgePort, bytes, bool
         turned = [member.port for member in bond.members.values() if _follow(bond, member, now)]
         turned += _skip_updelay(bond, now)
         bond.active = _best(bond, turned)
-        ways = (bond.active, bond.spreads, bond.config.basis, bond.is_negotiated, *enabled_ports(bond), *bond.moved.items())
-        if ways != bond.ways:
-            before, bond.ways = bond.ways[0], ways
+        assignment = (bond.active, bond.spreads, bond.config.basis, bond.is_negotiated, *enabled_ports(bond), *bond.moved.items())
+        if assignment != bond.assignment:
+            before, bond.assignment = bond.assignment[0], assignment
             if bond.active is not before:
                 log.info("bond %s: active member is now %s", bond.config.name, bond.active.name if bond.active else "none")
             changed(bond)
@@ -167,14 +167,14 @@ def tick(bonds: Bonds, changed: Changed, send: Callable[[BridgePort, bytes, bool
 def _follow(bond: Bond, member: Member, now: float) -> bool:
     """Enable or disable a member whose link state has lasted long enough; returns whether it changed."""
     if member.port.is_live is not member.link:
-        member.link, member.told = member.port.is_live, None
-    wanted = member.link if member.told is None else member.told
+        member.link, member.override = member.port.is_live, None
+    wanted = member.link if member.override is None else member.override
     if wanted is member.enabled:
         member.turns_at = NEVER
         return False
     if member.turns_at == NEVER:
         delay = bond.config.updelay_s if wanted else bond.config.downdelay_s
-        member.turns_at = now if member.told is not None else now + delay
+        member.turns_at = now if member.override is not None else now + delay
     if now < member.turns_at:
         return False
     member.enabled, member.turns_at = wanted, NEVER
@@ -221,7 +221,7 @@ def address_hash(address: int, vlan: int, basis: int) -> int:
 
 
 def _introduce(bond: Bond, send: Callable[[BridgePort, bytes, bool], None]) -> None:
-    """Send a packet (RARP) from every address on this side by its new member."""
+    """Send a RARP packet for every local address through its new member, so that the partner learns the new path."""
     for port, frame in list(_introductions(bond)):
         send(port, frame, False)
 

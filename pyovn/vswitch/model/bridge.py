@@ -1,4 +1,4 @@
-"""A bridge with its flow tables, groups and mirrors, and the names of what megaflows depend on in it."""
+"""A bridge with its flow tables, groups and mirrors, and the dependency keys for its parts."""
 
 from __future__ import annotations
 
@@ -81,14 +81,14 @@ class Bridge:
     tables: dict[int, OpenFlowTable] = field(default_factory=dict)
     """Only the tables that are in use."""
     by_cookie: dict[int, dict[Rule, None]] = field(default_factory=dict)
-    """Like the next two, it also has the flows that are not visible. Dictionaries stand for sets, because they keep their order."""
+    """This and the next two indexes include invisible flows. Dictionaries are used as ordered sets."""
     timed: dict[Rule, None] = field(default_factory=dict)
     """The flows with a timeout."""
     users: dict[Use, dict[Rule, None]] = field(default_factory=dict)
     unused: dict[LearnedFlows, None] = field(default_factory=dict)
-    """Those that have lost a user in the current request."""
+    """The sets of learned flows that have lost a `learn` action in the current request."""
     journal: deque[FlowChange] = field(default_factory=deque)
-    """What controllers have not been told yet."""
+    """The flow changes that have not been reported to controllers yet."""
     is_monitored: bool = False
     """Whether a controller wants to know of all changes of flows."""
     with_thresholds: set[int] = field(default_factory=set)

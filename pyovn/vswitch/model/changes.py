@@ -1,9 +1,9 @@
-"""Records what megaflows depend on, and the changes that the revalidator still has to follow.
+"""Records the dependencies of megaflows, and the changes that the revalidator has not processed yet.
 
-There are two kinds of dependency. Ports, groups, meters and learned addresses have names, and a change of one *invalidates* all its
-followers. Flows are too many for that. A megaflow follows the partitions of tables in which it was looked up, its *route*, and a change
-of flows keeps their matches, so that the revalidator can pass over the megaflows that cannot match them (`datapath/overlap.py`).
-Many megaflows share a route.
+There are two kinds of dependency. Ports, groups, meters and learned addresses have keys, and a change of one *invalidates* all megaflows
+that follow its key. Flows are too many for that. Instead, a megaflow follows the table partitions in which it was looked up, its *route*. A
+change of flows records their matches, so that the revalidator can skip the megaflows that cannot match them (`datapath/overlap.py`). Many
+megaflows share a route.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ STP_CHANGED, RSTP_CHANGED = counter("rev_stp"), counter("rev_rstp")
 Follower = TypeVar("Follower")
 
 Dependency: TypeAlias = Hashable
-"""The name of something that can change: a group, a port."""
+"""The key of an object that can change, such as a group or a port."""
 Place: TypeAlias = tuple[Classifier, int | None]
 """A table with a value of `metadata`. For a flow, None stands for all values."""
 
@@ -65,7 +65,7 @@ class FlowChanges:
 
 @dataclass(slots=True, eq=False)
 class Changes(Generic[Follower]):
-    """All megaflows with their dependencies. Dictionaries stand for sets, because they keep their order."""
+    """All megaflows with their dependencies. Dictionaries are used as ordered sets."""
 
     every: dict[Follower, None] = field(default_factory=dict)
     followers: dict[Dependency, dict[Follower, None]] = field(default_factory=dict)
@@ -81,13 +81,13 @@ class Changes(Generic[Follower]):
     version: int = 0
     """Grows with each change that concerns a megaflow."""
     revalidated: int = 0
-    """All megaflows have followed the changes up to this version."""
+    """All megaflows are correct for the changes up to this version."""
     causes: set[Counter] = field(default_factory=set)
     """Why the next sweep is needed."""
 
 
 def invalidate(changes: Changes[Follower], what: Dependency, cause: Counter = RECONFIGURED, *, removes: bool = False) -> None:
-    """Record a change of `what`; `removes`: its followers cannot be kept."""
+    """Record a change of one dependency. With `removes`, its megaflows are deleted instead of translated again."""
     # Followers stay listed, so that a later change can still make them obsolete.
     if followers := changes.followers.get(what):
         (changes.obsolete if removes else changes.invalidated).update(followers)
@@ -104,7 +104,7 @@ def invalidate_all(changes: Changes[Follower], *, removes: bool = False) -> None
 
 
 def flows_changed(changes: Changes[Follower], new: FlowChanges) -> None:
-    """Record flows that packets see, or no longer see, from now on."""
+    """Record flows that have just become visible or invisible."""
     pending = changes.flows[-1]
     for table, by_metadata in new.matches.items():
         routes = changes.routes_by_table.get(table, {})

@@ -31,7 +31,7 @@ Found: TypeAlias = tuple[Rule | None, int]
 Search: TypeAlias = Callable[["Partition", Flow], Found]
 
 BUSY_SEARCHES = 20
-"""After so many look-ups in a partition, generating code for it is worth the time."""
+"""Code is generated for a partition after this many look-ups."""
 MAX_SUBTABLES, MAX_FUNCTIONS = 64, 256
 """The limits of generated code, for one partition and for one table."""
 
@@ -117,7 +117,7 @@ def remove(classifier: Classifier, rule: Rule) -> None:
 
 
 def clear(classifier: Classifier) -> None:
-    """Let go of the flows of a deleted bridge. A table and its partitions refer to each other, so Python may never free them."""
+    """Release the flows of a deleted bridge. A table and its partitions refer to each other, so Python may never free them."""
     for collection in (classifier.subtables, classifier.order, classifier.partitions, classifier.common.counts):
         collection.clear()
     _sort(classifier)
@@ -159,8 +159,10 @@ def every_rule(classifier: Classifier) -> Iterator[Rule]:
 
 
 def within(classifier: Classifier, match: Match) -> Iterator[Rule | None]:
-    """The flows, visible or not, that match only packets which `match` matches, too (loose matching); None for each other one that had
-    to be looked at. The classifier may change meanwhile."""
+    """The flows, visible or not, that are at least as specific as `match` (loose matching).
+
+    Yields None for every other flow that it examines, so that the caller can pause. The classifier may change during a pause.
+    """
     for shape, subtable in list(classifier.subtables.items()):
         masks = dict(zip(*shape))
         if all(masks.get(at, 0) & mask == mask for at, _, mask in match.terms):
@@ -169,7 +171,7 @@ def within(classifier: Classifier, match: Match) -> Iterator[Rule | None]:
 
 
 def taken(items: list[T]) -> Iterator[T]:
-    """Empties the list on the way, because freeing a long one at its end takes long."""
+    """Iterate over a list while emptying it, because freeing a long list at once takes long."""
     items.reverse()
     while items:
         yield items.pop()

@@ -56,15 +56,15 @@ class FrozenState(NamedTuple):
     hashed: bool = False
     """Whether `dp_hash` is for the next select group."""
     is_new: bool = False
-    """Whether the packet has begun a connection in an earlier pass; noted only while somebody observes."""
+    """Whether the packet has opened a connection in an earlier pass. Only recorded for `pyovn observe`."""
     was_committed: bool = False
-    """Whether it comes from `ct(commit)`; the same."""
+    """Whether it comes from `ct(commit)`. Only recorded for `pyovn observe`."""
     from_host: bool = False
     """Whether the packet may have connection tracking fields from the host's own stack."""
 
 
 def thaw(flow: Flow, state: FrozenState) -> None:
-    """Make a packet's fields in the datapath those that the pipeline has in this state."""
+    """Restore the pipeline's state in the fields of a packet from the datapath."""
     kept = flow[slot.PKT_MARK], flow[slot.DP_HASH]
     flow[:PIPELINE_END] = state.head
     flow[slot.PKT_MARK], flow[slot.DP_HASH] = kept
@@ -101,16 +101,16 @@ def fresh_state(bridge: Bridge, in_port: int, todo: tuple[Todo, ...], *, tunnell
 
 
 NO_FLOW = -1
-"""The depth of a look-up that no flow asked for."""
+"""The depth of a look-up that no flow has requested."""
 
 
 def from_table(table: int) -> tuple[Todo, ...]:
-    """What a packet has before it that begins in this table."""
+    """The remaining actions of a packet that starts in this table."""
     return (Todo((GotoTable(table),), table, depth=NO_FLOW),)
 
 
 def by_packet_out(actions: Actions) -> tuple[Todo, ...]:
-    """What a packet has before it that a controller sends with these actions."""
+    """The remaining actions of a packet-out."""
     return (Todo(actions, cookie=NO_COOKIE, reason=PacketInReason.PACKET_OUT),)
 
 

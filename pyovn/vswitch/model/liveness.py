@@ -27,13 +27,13 @@ from pyovn.vswitch.model.port import BridgePort
 INTERNETWORK_CONTROL, HOPS = 0xC0, 255
 FIRST_SOURCE_PORT, SOURCE_PORTS = 49152, 16384
 CONTROL_AT_LEAST = 100
-"""If data counts as a sign of life, the number of receive intervals that may pass without a control packet."""
+"""If data keeps a session up, the number of receive intervals that may pass without a control packet."""
 MIN_SILENCE_S = 2.0
 """The shortest time without data that slows a session down, or ends its data's effect on forwarding."""
 
 LOOK_INTERVAL_S = 0.1
 MAX_SESSIONS = 100
-"""So many are run in one turn."""
+"""The maximum number of sessions that run in one event loop iteration."""
 
 
 @dataclass(slots=True, eq=False)
@@ -45,13 +45,13 @@ class Liveness:
     looking: set[Monitor] = field(default_factory=set)
     """The sessions that read their ports' counters."""
     queue: list[tuple[float, str, int, Monitor]] = field(default_factory=list)
-    """A heap of when sessions need attention; only the entry with a session's `Monitor.at` counts."""
+    """A heap of the sessions' deadlines. Only the entry that equals a session's `Monitor.at` is valid."""
     news: dict[str, None] = field(default_factory=dict)
     """The interfaces whose rows must be updated."""
 
     @property
     def at(self) -> float:
-        """When a session needs attention next."""
+        """The next deadline of any session."""
         return self.queue[0][0] if self.queue else NEVER
 
     def looks_for_data(self, now: float) -> bool:
@@ -106,7 +106,7 @@ def _terms(monitor: Monitor) -> Terms:
     return Terms(config.min_tx_us, min_rx, config.multiplier, CONCATENATED if config.path_down else NO_DIAGNOSTIC)
 
 
-def hear(liveness: Liveness, monitor: Monitor, frame: bytes, tunnel_key: int, now: float) -> bool:
+def receive_frame(liveness: Liveness, monitor: Monitor, frame: bytes, tunnel_key: int, now: float) -> bool:
     """Receive a frame on a port with a session; returns whether it belongs to the session."""
     config = monitor.config
     if frame[12:14] != b"\x08\0" or frame[23:24] != b"\x11":
@@ -124,7 +124,7 @@ def hear(liveness: Liveness, monitor: Monitor, frame: bytes, tunnel_key: int, no
         packet = bfd.parse(udp.parse(ipv4.parse(ethernet.parse(frame).payload).payload).payload)
     except Malformed:
         return True
-    monitor.heard += 1
+    monitor.control_packets += 1
     monitor.now = now
     monitor.control_until = now + CONTROL_AT_LEAST * config.min_rx_us / 1e6
     monitor.session.receive(packet, now)
@@ -156,7 +156,7 @@ def _next_look(monitor: Monitor) -> float:
 def _look_for_data(port: BridgePort, monitor: Monitor, now: float) -> None:
     if now < _next_look(monitor):
         return
-    config, session, data = monitor.config, monitor.session, port.rx_packets - monitor.heard
+    config, session, data = monitor.config, monitor.session, port.rx_packets - monitor.control_packets
     came, monitor.seen = data > monitor.seen, data
     monitor.looked_at = now
     if came:

@@ -28,7 +28,7 @@ class Learned(NamedTuple):
     """The port of an address, and when it was last seen."""
 
     port: int
-    heard: float
+    seen_at: float
     is_static: bool = False
     """Whether it is a static entry, which is not changed by learning."""
 
@@ -64,7 +64,7 @@ def find(table: MacTable, vlan: int, address: int) -> int | None:
 
 
 def learn(table: MacTable, vlan: int, address: int, port: int, *, now: float) -> tuple[Key, ...]:
-    """Learn an address on `port`; returns what this affects."""
+    """Learn an address on `port`. Returns the keys whose entries have changed or were evicted."""
     key = (vlan, address)
     old = table.learned.get(key)
     if old is not None:
@@ -84,7 +84,7 @@ def learn(table: MacTable, vlan: int, address: int, port: int, *, now: float) ->
     return (key, *evicted)
 
 
-def tell(table: MacTable, key: Key, port: int, now: float) -> None:
+def add_static(table: MacTable, key: Key, port: int, now: float) -> None:
     """Add a static entry."""
     forget(table, key)
     table.learned[key] = Learned(port, now, is_static=True)
@@ -135,7 +135,7 @@ def expire(table: MacTable, now: float) -> list[Key]:
     for key, learned in table.learned.items():
         if learned.is_static:
             continue
-        if now - learned.heard < table.idle_s:
+        if now - learned.seen_at < table.idle_s:
             break
         silent.append(key)
     for key in silent:
@@ -150,7 +150,7 @@ def expire(table: MacTable, now: float) -> list[Key]:
 
 def next_expiry(table: MacTable) -> float:
     """When the next address becomes idle."""
-    silent = next((learned.heard + table.idle_s for learned in table.learned.values() if not learned.is_static), NEVER)
+    silent = next((learned.seen_at + table.idle_s for learned in table.learned.values() if not learned.is_static), NEVER)
     return min(silent, min(table.held.values(), default=NEVER))
 
 

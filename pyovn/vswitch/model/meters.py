@@ -70,7 +70,7 @@ def admits(meter: MeterState, length: int, now: float) -> bool:
         return True
     exceeded.packets += 1
     exceeded.bytes += length
-    # Only drop bands are supported; a band that marks packets lets them pass.
+    # Only drop bands are supported. A band that marks packets lets them pass.
     is_dropped = exceeded.band.kind == 1
     DROPPED.count += is_dropped
     return not is_dropped

@@ -41,7 +41,7 @@ class Rounds:
     """The state of the revalidator: its rounds (`datapath/rounds.py`), its sweep after changes, and the limit of megaflows."""
 
     at: float = NEVER
-    """When the next round begins, or the present one goes on."""
+    """When the next round begins, or the current one continues."""
     steps: Iterator[None] | None = None
     """The rest of the present round."""
     number: int = 0
@@ -65,7 +65,7 @@ class Rounds:
     flow_limit: int = 200_000
     """As configured."""
     bearable: int = 1 << 32
-    """The number of megaflows that rounds can keep up with."""
+    """The highest number of megaflows that the rounds can keep up with."""
     most: int = 0
     average: int = 0
     """The largest number of megaflows after any round, and its moving average."""
@@ -100,14 +100,14 @@ class Ofproto:
     unsettled: list[Megaflow] = field(default_factory=list)
     """Megaflows with hits that no other counter has yet."""
     uncredited: dict[Megaflow, tuple[int, int]] = field(default_factory=dict)
-    """Those with hits that their flows have not counted yet, each with the packets and bytes that these have."""
+    """Megaflows with hits that their flows have not counted yet, each with the packets and bytes that are already counted."""
     recirc_points: dict[FrozenState, RecircPoint] = field(default_factory=dict)
     packet_out_points: dict[FrozenState, RecircPoint] = field(default_factory=dict)
     userspace_actions: dict[Userspace, Userspace] = field(default_factory=dict)
     by_id: dict[int, RecircPoint | Userspace] = field(default_factory=dict)
-    """What the recirculation ids and the userdata of upcalls stand for, oldest first."""
+    """The meaning of each recirculation id and userdata value, oldest first."""
     last_ids: list[int] = field(default_factory=lambda: [0, 0])
-    """Of recirculation ids, and of userdata."""
+    """The last recirculation id and the last userdata value that were assigned."""
     ingress_ports: dict[str, IngressPort] = field(default_factory=dict)
     """All ports by name."""
     by_device: dict[str, tuple[Bridge, BridgePort]] = field(default_factory=dict)
@@ -124,7 +124,7 @@ class Ofproto:
     """By bridge and collector set."""
     observers: Observers = field(default_factory=Observers)
     chance: int = 0
-    """The state of the generator by which the daemon itself draws samples."""
+    """The state of the random number generator for samples that the daemon takes itself."""
     epoch_s: float = 0.0
     """The time of day at the switch's time 0."""
     hits: int = 0
@@ -139,7 +139,7 @@ class Ofproto:
     has_wildcards: bool = True
     """Whether megaflows match only on the bits that were read."""
     warn_at: float = 0.0
-    """When the log may name the next packet that exceeds the pipeline's limits."""
+    """The earliest time for the next warning about a packet that exceeds the pipeline's limits."""
     rules_at: float = NEVER
     """When the next flow may expire."""
     underlay: Underlay | None = None
@@ -164,7 +164,7 @@ def recirc_point(ofproto: Ofproto, state: FrozenState) -> RecircPoint:
 
 
 def with_userdata(ofproto: Ofproto, action: Userspace) -> Userspace:
-    """The action with the number by which its upcalls name it."""
+    """The action with the number that identifies it in upcalls."""
     numbered = ofproto.userspace_actions.get(action)
     if numbered is None:
         numbered = ofproto.userspace_actions[action] = action._replace(userdata=_new_id(ofproto, is_userdata=True))
@@ -263,4 +263,4 @@ def sent_by(port: BridgePort) -> Dependency:
 PATCHES = ("", "patches")
 """The dependency on the peers of patch ports."""
 TUNNELS = ("", "tunnels")
-"""The dependency on which tunnels there are."""
+"""The dependency on the set of tunnel ports."""

@@ -125,7 +125,7 @@ class VlanConfig(NamedTuple):
 
 
 class LinkModes(NamedTuple):
-    """What a device says of its link: features as the bits of OpenFlow 1.1, speeds in kbit/s; 0 if unknown."""
+    """A device's link modes: features as the bits of OpenFlow 1.1, and speeds in kbit/s. 0 if unknown."""
 
     current: int = 0
     advertised: int = 0
@@ -169,7 +169,7 @@ class BridgePort:
     """The DSCP value for IP packets by queue."""
     queues: tuple[int, ...] = (0,)
     announced: PortDesc | None = None
-    """What controllers were last told about it."""
+    """The description that was last sent to controllers."""
     sequence: int = 0
     """The latest sequence number, if the tunnel uses them."""
     monitor: Monitor | None = None
@@ -181,7 +181,7 @@ class BridgePort:
 
     @property
     def is_deaf(self) -> bool:
-        """Whether a controller has told it not to receive."""
+        """Whether a controller has set its `no-receive` flag."""
         return bool(self.config & _DEAF)
 
     @property

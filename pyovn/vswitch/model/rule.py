@@ -43,7 +43,7 @@ class LearnedFlows(NamedTuple):
 
 
 Use: TypeAlias = Group | Meter | LearnedFlows
-"""What a flow's actions refer to."""
+"""An object that a flow's actions refer to."""
 
 
 @dataclass(slots=True, eq=False)
@@ -76,8 +76,8 @@ class Rule:
     packets: int = 0
     bytes: int = 0
     visibility: Visibility = IN_EFFECT
-    heir: Rule | None = None
-    """The flow that took over its counters. It also gets the packets that the kernel reports later."""
+    replacement: Rule | None = None
+    """The flow that has replaced this one. It takes over the counters, including the packets that the kernel reports later."""
     conjunctions: tuple[Conjunction, ...] = ()
     """The conjunctive matches of which the flow is a part; such a flow does not match by itself."""
     uses: tuple[Use, ...] = ()
@@ -86,7 +86,7 @@ class Rule:
 
     @property
     def removed(self) -> bool:
-        """Whether it has left its table, for the megaflows that hit it."""
+        """Whether it has been removed from its table."""
         return self.visibility is GONE
 
     @property
@@ -102,16 +102,16 @@ def conjunctions_of(actions: Actions) -> tuple[Conjunction, ...]:
 
 
 def uses_of(actions: Actions) -> tuple[Use, ...]:
-    """What actions refer to."""
+    """The groups, meters and learned flows that actions refer to."""
     if _USING.isdisjoint(map(type, actions)):
         return ()
-    found: dict[Use, None] = {}
+    uses: dict[Use, None] = {}
     for action in nested(actions):
         if isinstance(action, Group | Meter):
-            found[action] = None
+            uses[action] = None
         elif isinstance(action, Learn) and action.flags & DELETE_LEARNED:
-            found[LearnedFlows(action.table, action.cookie)] = None
-    return tuple(found)
+            uses[LearnedFlows(action.table, action.cookie)] = None
+    return tuple(uses)
 
 
 _USING = frozenset((Group, Meter, Learn, WriteActions, Clone))
@@ -131,7 +131,7 @@ def _port_of(action: Action) -> int:
 
 
 class FlowChange(NamedTuple):
-    """What happened to a flow, for controllers that want to know."""
+    """A change of a flow, for flow monitors and flow-removed messages."""
 
     event: FlowEvent
     rule: Rule

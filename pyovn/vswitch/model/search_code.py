@@ -33,10 +33,10 @@ def search_function(subtables: Sequence[Subtable], with_conjunctions: Callable[.
         names |= {f"stage{number}_{place}": keys for place, keys in enumerate(subtable.stage_keys)}
         for at, prefixes in subtable.prefixes.items():
             names[f"values{number}_{at}"], names[f"prefix{number}_{at}"] = prefixes.counts, prefixes.distinguishing_bits
-    # The text consists of this module's words and of numbers.
+    # The source contains only this module's own text and numbers.
     exec(_code(tuple((subtable.stages, subtable.max_priority) for subtable in subtables)), names)
     search = names.pop("search")
-    # Python adapts code to the globals that it meets, so each function needs a copy of its own.
+    # Python specializes code for its globals, so each function needs its own copy.
     search.__code__ = search.__code__.replace()
     return search
 

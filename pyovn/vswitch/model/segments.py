@@ -19,7 +19,7 @@ from pyovn.vswitch.model.changes import FlowChanges, unlist
 from pyovn.vswitch.model.classifier import Classifier, Partition
 
 MAX_SEGMENTS = 20_000
-"""The cache begins anew when it has so many."""
+"""The cache is cleared when it reaches this size."""
 
 
 @dataclass(slots=True, eq=False)

@@ -67,7 +67,7 @@ class Stage(NamedTuple):
 
     terms: Terms
     tracked: Terms
-    """Those whose prefixes are tracked, in the order of the checks."""
+    """The terms whose prefixes are tracked, in the order of the checks."""
     bits: int
     """The bits of this stage and all earlier ones, as an integer."""
     end: int

@@ -137,20 +137,20 @@ def send(underlay: Underlay, datagram: Udp, now: float) -> tuple[str, bytes] | N
     return route.device, ethernet.build(Ethernet(mac, own, TYPE_IPV6, ipv6.build(packet6)))
 
 
-def hear(underlay: Underlay, device: str, frame: bytes, now: float) -> Datagram | bytes | None:
+def receive_frame(underlay: Underlay, device: str, frame: bytes, now: float) -> Datagram | bytes | None:
     """Process a frame that a device received: returns a tunnel's datagram, a reply, or nothing."""
     if not has_address(underlay, device):
         return None
     try:
-        heard = ethernet.parse(frame)
-        if heard.type == TYPE_ARP:
-            return _hear_arp(underlay, device, arp.parse(heard.payload), now)
-        if heard.type == TYPE_IPV4:
-            packet = ipv4.parse(heard.payload)
+        received = ethernet.parse(frame)
+        if received.type == TYPE_ARP:
+            return _hear_arp(underlay, device, arp.parse(received.payload), now)
+        if received.type == TYPE_IPV4:
+            packet = ipv4.parse(received.payload)
             ends = (packet.src, packet.dst, 4)
             return _hear_tunnel(underlay, packet.proto, packet.payload, ends, (packet.tos, packet.ttl))
-        if heard.type == TYPE_IPV6:
-            return _hear_ipv6(underlay, device, ipv6.parse(heard.payload), now)
+        if received.type == TYPE_IPV6:
+            return _hear_ipv6(underlay, device, ipv6.parse(received.payload), now)
     except Malformed:
         pass
     return None
@@ -187,8 +187,8 @@ def _hear_ipv6(underlay: Underlay, device: str, packet: ipv6.Ipv6, now: float) -
     message = icmp6.parse(packet.payload)
     if message.type not in (icmp6.NEIGHBOR_ADVERT, icmp6.NEIGHBOR_SOLICIT):
         return None
-    said = icmp6.parse_neighbor(message.payload)
-    target, links = IPv6Address(said.target), {kind: int.from_bytes(link[:6], "big") for kind, link in said.options}
+    solicitation = icmp6.parse_neighbor(message.payload)
+    target, links = IPv6Address(solicitation.target), {kind: int.from_bytes(link[:6], "big") for kind, link in solicitation.options}
     if message.type == icmp6.NEIGHBOR_ADVERT:
         if links.get(icmp6.TARGET_LINK):
             learn_neighbor(underlay, device, target, links[icmp6.TARGET_LINK], now)
@@ -197,9 +197,9 @@ def _hear_ipv6(underlay: Underlay, device: str, packet: ipv6.Ipv6, now: float) -
     if not asker or not is_own(underlay, target, device):
         return None
     own = underlay.macs.get(device, 0)
-    told = icmp6.build_neighbor(icmp6.Neighbor(said.target, ((icmp6.TARGET_LINK, own.to_bytes(6, "big")),)))
-    answer = icmp6.Icmp6(icmp6.NEIGHBOR_ADVERT, 0, icmp6.SOLICITED | icmp6.OVERRIDE, told)
-    return _icmp6_frame((own, asker), said.target, packet.src, answer)
+    advertisement = icmp6.build_neighbor(icmp6.Neighbor(solicitation.target, ((icmp6.TARGET_LINK, own.to_bytes(6, "big")),)))
+    answer = icmp6.Icmp6(icmp6.NEIGHBOR_ADVERT, 0, icmp6.SOLICITED | icmp6.OVERRIDE, advertisement)
+    return _icmp6_frame((own, asker), solicitation.target, packet.src, answer)
 
 
 def _question(own: int, local: Address, hop: Address) -> bytes:

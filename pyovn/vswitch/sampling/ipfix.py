@@ -17,7 +17,7 @@ VERSION, TEMPLATE_SET, FIRST_TEMPLATE = 10, 2, 256
 ACTIVE_TIMEOUT, FORCED_END, LACK_OF_RESOURCES = 2, 4, 5
 """Values of flowEndReason."""
 MAX_DOMAINS = 1 << 16
-"""Flows may take the domain from any field. With more than these, sequence numbers begin anew."""
+"""Flows may take the observation domain from any field. Beyond this number of domains, sequence numbers restart."""
 
 Element: TypeAlias = tuple[int, int]
 """An information element's number and length."""
@@ -37,7 +37,7 @@ class Settings(NamedTuple):
 
 
 class Key(NamedTuple):
-    """What the packets of a record have in common."""
+    """The fields that identify a flow record."""
 
     domain: int
     elements: tuple[Element, ...]
@@ -78,7 +78,7 @@ class Exporter:
         self._domains: dict[int, Domain] = {}
 
     def count(self, sample: FlowSample, probability: float, frame: bytes, now: float) -> list[Export]:
-        """Count a sampled frame; returns what has to be sent now."""
+        """Count a sampled frame. Returns the datagrams to send now."""
         flow = empty_flow()
         layers = dissect(frame, flow)
         found = [*_fields(sample, flow)]

@@ -1,8 +1,8 @@
-"""Those who watch drops and new connections, and the packets that wait for them.
+"""The clients of `pyovn observe`, and the sampled packets that wait for them.
 
-Meters in the datapath bound the cost. Each port has one for drops and one for new connections, so a flood hides only its like.
-Behind a tunnel, each logical port has its own. Many senders may share a port, such as an uplink or a router's, so drops first pass a meter
-for their source address. The port's meter then allows more, but leaves half of the host's rate to the other ports.
+Meters in the datapath bound the cost. Each port has one for drops and one for new connections, so a flood hides only events of its own kind
+and port. Behind a tunnel, each logical port has its own meters. Many senders may share a port, such as an uplink or a router's, so drops
+first pass a meter for their source address. The port's meter then allows more, but leaves half of the host's rate to the other ports.
 """
 
 from __future__ import annotations
@@ -17,33 +17,33 @@ from pyovn.vswitch.model.changes import Changes, invalidate
 from pyovn.vswitch.model.meters import MeterState
 
 PORT_RATE, SHARED_RATE, HOST_RATE = 50, 100, 200
-"""The samples a second of one sender, of all source addresses on a port, and of the host."""
+"""The limits in samples per second: for one sender, for all source addresses on a port, and for the host."""
 BURST_EVERY_S = 0.5
-"""The samples of a port's flood come together, because waking the daemon costs several times as much as a sample. The host's meter fills
-steadily, so that quiet ports find tokens between the bursts."""
+"""A port's meter is refilled in bursts, because waking the daemon costs several times as much as a sample. The host's meter fills steadily,
+so that quiet ports find tokens between the bursts."""
 MAX_OBSERVERS, MAX_WAITING = 16, 2000
 MAX_METERS = 1000
 """Further senders share their port's meter."""
 LEASE_S = 10.0
-"""An observer that has not read for so long is gone."""
+"""An observer that has not read for this long is removed."""
 OBSERVED = ("", "observed")
-"""The dependency of megaflows that were made while somebody watched."""
+"""The dependency of megaflows that were translated while an observer was active."""
 
 
 @dataclass(slots=True)
 class Observer:
-    """A reader."""
+    """One client of `observe/read`."""
 
     expires: float
     left_out_before: int
-    """`Observers.left_out` when it was last told."""
+    """`Observers.left_out` at its last read."""
     waiting: list[tuple[float, Observed, bytes]] = field(default_factory=list)
     overflow: int = 0
 
 
 @dataclass(slots=True)
 class Observers:
-    """All readers."""
+    """All observers of the switch, and their meters."""
 
     by_name: dict[str, Observer] = field(default_factory=dict)
     has_zone_limits: bool = False
@@ -64,11 +64,11 @@ class Observers:
 
     @property
     def left_out(self) -> int:
-        """The packets that the meters have held back."""
+        """The number of samples that the meters have suppressed."""
         return sum(meter.buckets[0].packets for meter in self._meters.values())
 
-    def hear(self, observed: Observed, frame: bytes, now: float) -> None:
-        """Keep a sampled frame for each reader."""
+    def receive_frame(self, observed: Observed, frame: bytes, now: float) -> None:
+        """Queue a sampled frame for each observer."""
         for observer in self.by_name.values():
             if len(observer.waiting) < MAX_WAITING:
                 observer.waiting.append((now, observed, frame))
@@ -76,7 +76,7 @@ class Observers:
                 observer.overflow += 1
 
     def forget(self, name: str, changes: Changes[Any]) -> None:
-        """A reader is gone. With the last one, the samples leave the megaflows."""
+        """Remove an observer. With the last one, sampling is removed from the megaflows."""
         self.by_name.pop(name, None)
         if not self.by_name:
             self._meters.clear()

@@ -25,7 +25,7 @@ from pyovn.vswitch.tables.transaction import Steps, Transaction, finish
 
 
 class Committed(Message, frozen=True):
-    """Stands first among a session's requests after a commit, whose reply waits for the megaflows as a barrier does."""
+    """A marker at the head of a session's queue. It makes the reply to a commit wait for the revalidator, like a barrier."""
 
     bundle_id: int
 
@@ -47,7 +47,7 @@ def _apply(call: Call, transaction: Transaction, message: Any) -> Iterable[None]
     if isinstance(message, FlowMod):
         version = call.session.channel.version
         if version < OF12:
-            # The match says which field `mod_tp_src` and its like stand for.
+            # The match determines which protocol's field an action such as `mod_tp_src` writes.
             message = replace(message, actions=check_actions(message.match, message.actions, version, message.table))
         for option in options_of(message.match, message.actions):
             check_option(call.bridge.tlv, *option)
@@ -66,7 +66,7 @@ def _apply(call: Call, transaction: Transaction, message: Any) -> Iterable[None]
 
 
 def _complete(call: Call, message: Any) -> None:
-    """The part of a request that others notice."""
+    """The part of a request that has visible effects, after all parts that may fail."""
     if isinstance(message, FlowMod):
         call.session.flow_mods.count(message.command, call.now)
     elif isinstance(message, of.PacketOut):
@@ -88,7 +88,7 @@ def _configure_port(call: Call, port: BridgePort, message: of.PortMod) -> None:
 
 
 def _control(call: Call, message: of.BundleControl) -> Steps:
-    """A bundle about which a request is refused is discarded."""
+    """Open, close, commit or discard a bundle. If the request is refused, the bundle is discarded."""
     call.refuse_secondary()
     number, kind = message.bundle_id, message.kind
     if kind % 2:
@@ -144,7 +144,7 @@ def _commit(call: Call, bundle: OpenBundle) -> Steps:
     while bundle.messages:
         _, message = bundle.messages.popleft()
         if bundle.has_packets:
-            # A packet meets the tables as the messages before it have left them. Others must not, so there is no pause.
+            # A packet must see the tables as the earlier messages left them. Other packets must not, so do not pause here.
             finish(_transact(call, message))
         else:
             yield
@@ -166,7 +166,7 @@ def expire_bundles(session: Session, unused_since: float) -> bool:
     """Discard idle bundles; returns whether there were any."""
     idle = [number for number, bundle in session.bundles.items() if bundle.used <= unused_since]
     for number in idle:
-        session.tell(of.Error.of(Fault.OFPBFC_TIMEOUT), session.bundles.pop(number).xid)
+        session.notify(of.Error.of(Fault.OFPBFC_TIMEOUT), session.bundles.pop(number).xid)
     return bool(idle)
 
 

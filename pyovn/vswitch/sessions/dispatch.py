@@ -1,4 +1,4 @@
-"""The switch's end of OpenFlow sessions: takes requests in turns, and passes each to its handler."""
+"""The switch's end of OpenFlow sessions. It serves them in rotation, and passes each request to its handler."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ log = logging.getLogger("connmgr")
 RECEIVED = counter("ofproto_recv_openflow")
 
 MAX_STEPS = 400
-"""So many messages or flows of a session are processed in one turn; packets from ports are processed in between."""
+"""The maximum number of a session's messages or flows in one event loop iteration. Packets are handled in between."""
 MAX_PACKETS = 4
 """The number of a controller's packets that are sent in one turn."""
 COSTS: dict[type[object], int] = {of.PacketOut: MAX_STEPS // MAX_PACKETS, of.Resume: 20, statistics.RestOfDump: 200}
@@ -79,7 +79,7 @@ def _attend(agent: Agent, session: Session, now: float) -> bool:
 
 
 def _may_overtake(agent: Agent, session: Session, kind: type[object]) -> bool:
-    """Packets do not wait for long requests, unless these could change their way."""
+    """Whether a message may pass a long request. Packets may, unless the request could change their path."""
     if kind is of.Resume:
         return bool(agent.request or session.is_blocked)
     return kind is of.PacketOut and session.is_blocked is not None and all(type(each) in READ_COUNTERS for _, each in session.waiting)
@@ -120,7 +120,7 @@ def _has_outdated_megaflows(ofproto: Ofproto, session: Session) -> bool:
 
 
 def _advance(steps: Steps) -> int:
-    """Take a turn's steps; returns their number, which is less than `MAX_STEPS` at the end."""
+    """Run one iteration's steps. Returns their number, which is less than `MAX_STEPS` if the request is complete."""
     return len(list(islice(steps, MAX_STEPS)))
 
 

@@ -1,4 +1,4 @@
-"""The lines of the log that say who has changed how many flows."""
+"""Logs how many flows each session has changed."""
 
 from __future__ import annotations
 

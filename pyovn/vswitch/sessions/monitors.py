@@ -75,7 +75,7 @@ def _sees(monitor: of.FlowMonitor, change: FlowChange) -> bool:
 
 
 def report(session: Session, changes: Sequence[FlowChange], own_xid: int | None) -> None:
-    """Report what the session's monitors see of some changes; `own_xid`: its request that caused them."""
+    """Report the changes that match the session's monitors. `own_xid` is its own request, if that caused them."""
     updates, abbreviation = [], []
     for change in changes if session.monitors else ():
         flags = reduce(or_, (monitor.flags for monitor in session.monitors.values() if _sees(monitor, change)), 0)
@@ -86,7 +86,7 @@ def report(session: Session, changes: Sequence[FlowChange], own_xid: int | None)
         elif flags:
             updates.append(_update(change, flags))
     if updates or abbreviation:
-        session.tell(of.FlowMonitorReply((*updates, *abbreviation)))
+        session.notify(of.FlowMonitorReply((*updates, *abbreviation)))
 
 
 def _hold(held: dict[Hashable, of.FlowUpdate], update: of.FlowUpdate) -> list[of.FlowUpdate]:
@@ -104,14 +104,14 @@ def pace(session: Session) -> bool:
     if session.is_slow() == (session.held is not None):
         return False
     if session.held:
-        session.tell(of.FlowMonitorReply(tuple(session.held.values())))
+        session.notify(of.FlowMonitorReply(tuple(session.held.values())))
     pauses = session.held is None
     (PAUSED if pauses else RESUMED).count += 1
     session.held = {} if pauses else None
     if session.channel.version >= OF14:
-        session.tell(of.FlowMonitorReply((of.FlowUpdate(of.FlowEvent.PAUSED if pauses else of.FlowEvent.RESUMED),)))
+        session.notify(of.FlowMonitorReply((of.FlowUpdate(of.FlowEvent.PAUSED if pauses else of.FlowEvent.RESUMED),)))
     else:
-        session.tell(of.FlowMonitorPaused() if pauses else of.FlowMonitorResumed())
+        session.notify(of.FlowMonitorPaused() if pauses else of.FlowMonitorResumed())
     return True
 
 

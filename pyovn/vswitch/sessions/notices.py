@@ -26,9 +26,9 @@ from pyovn.vswitch.tables.transaction import Steps, Transaction
 from pyovn.vswitch.xlate.packet_ins import Punt, packet_in
 
 MAX_WAITING = 16
-"""While so many messages of a controller wait, its packet-ins wait too. Each answer has to pass all these messages."""
+"""While this many messages of a controller are queued, its packet-ins are held back. Its replies would wait behind these messages."""
 MAX_RELEASED, MAX_FLUSHED = 8, 200
-"""So many waiting packet-ins are sent in one turn, and before the reply to a barrier."""
+"""The maximum number of held packet-ins that are sent in one iteration, and before the reply to a barrier."""
 
 OVERFLOW, UNSENT, PORT_UPDATES = counter("packet_in_overflow"), counter("connmgr_async_unsent"), counter("ofproto_update_port")
 
@@ -50,7 +50,7 @@ def _reason_for(session: Session, reason: int) -> int | None:
 
 
 def follow_listeners(agent: Agent) -> None:
-    """Let bridges know what their sessions want to be told."""
+    """Record in each bridge which asynchronous messages its sessions want."""
     for bridge in agent.ofproto.bridges.values():
         sessions = agent.sessions_of(bridge)
         bridge.is_monitored = any(session.monitors for session in sessions)
@@ -60,21 +60,23 @@ def follow_listeners(agent: Agent) -> None:
             invalidate_all(agent.ofproto.changes)
 
 
-def tell_packet_ins(agent: Agent, port: str | None = None) -> None:
-    """Send the packet-ins that a port's packet has caused to the sessions that they are for. Those for a controller that is behind wait
-    in a fair queue, whose overflow counts as dropped by the port that has the most."""
+def send_packet_ins(agent: Agent, port: str | None = None) -> None:
+    """Send the pending packet-ins of a port to their sessions.
+
+    Those for a controller that is behind wait in a fair queue. If it overflows, the drop is charged to the port with the most entries.
+    """
     punts, agent.ofproto.packet_ins = agent.ofproto.packet_ins, []
     for punt in punts:
         assert isinstance(punt, Punt)
         is_wanted = False
-        for session in agent.sessions_of(punt.tell.bridge):
-            reason = _reason_for(session, punt.tell.reason)
-            if reason is None or session.controller_id != punt.tell.controller_id:
+        for session in agent.sessions_of(punt.action.bridge):
+            reason = _reason_for(session, punt.action.reason)
+            if reason is None or session.controller_id != punt.action.controller_id:
                 continue
             is_wanted = True
             if not session.packet_ins and _has_room(agent, session):
-                session.tell(packet_in(punt, reason))
-            elif dropped := session.packet_ins.append(port, (punt.tell.state.head, destination_of(punt.frame)), (port, punt, reason)):
+                session.notify(packet_in(punt, reason))
+            elif dropped := session.packet_ins.append(port, (punt.action.state.head, destination_of(punt.frame)), (port, punt, reason)):
                 OVERFLOW.count += 1
                 count_lost(agent.ofproto, _sender_of(agent, *dropped[:2]), 1)
         UNSENT.count += not is_wanted
@@ -82,7 +84,7 @@ def tell_packet_ins(agent: Agent, port: str | None = None) -> None:
 
 def _sender_of(agent: Agent, port: str | None, punt: Punt) -> str | None:
     """Tunnels share a port of the datapath, so for them the pipeline's input port counts."""
-    in_pipeline = punt.tell.bridge.ports.get(punt.tell.state.head[slot.IN_PORT])
+    in_pipeline = punt.action.bridge.ports.get(punt.action.state.head[slot.IN_PORT])
     return port if port in agent.ofproto.ingress_ports or in_pipeline is None else in_pipeline.name
 
 
@@ -105,7 +107,7 @@ def flush_packet_ins(session: Session) -> None:
 def _release(session: Session, count: int) -> None:
     for _ in range(min(len(session.packet_ins), count)):
         _, punt, reason = session.packet_ins.popleft()
-        session.tell(packet_in(punt, reason))
+        session.notify(packet_in(punt, reason))
 
 
 def _has_room(agent: Agent, session: Session) -> bool:
@@ -123,7 +125,7 @@ def port_changed(agent: Agent, bridge: Bridge, port: BridgePort, reason: of.Port
     min_version = OF11 if reason is of.PortReason.MODIFY and old and _without_liveness(old) == _without_liveness(new) else OF10
     for session in agent.sessions_of(bridge):
         if session.channel.version >= min_version and _hears(session, session.async_config.port_status, reason):
-            session.tell(of.PortStatus(reason, port.announced))
+            session.notify(of.PortStatus(reason, port.announced))
     if reason is of.PortReason.ADD:
         port_changed(agent, bridge, port, of.PortReason.MODIFY)
 
@@ -136,7 +138,7 @@ def forward_request(call: Call, message: of.GroupMod | of.MeterMod) -> None:
     """Show other controllers a change of a group or meter."""
     for session in call.agent.sessions_of(call.bridge):
         if session is not call.session and _hears(session, session.async_config.request_forward, isinstance(message, of.MeterMod)):
-            session.tell(of.RequestForward(message), call.xid)
+            session.notify(of.RequestForward(message), call.xid)
 
 
 def flows_changed(agent: Agent, bridge: Bridge, cause: Call | None = None) -> Steps:
@@ -145,7 +147,7 @@ def flows_changed(agent: Agent, bridge: Bridge, cause: Call | None = None) -> St
         transaction = Transaction(agent.ofproto, bridge, agent.now)
         yield from transaction.run(delete_learned(transaction))
     for number in bridge.with_thresholds:
-        _tell_vacancy(agent, bridge, number)
+        _send_vacancy_event(agent, bridge, number)
     while changes := [bridge.journal.popleft() for _ in range(min(len(bridge.journal), monitors.UPDATES_AT_ONCE))]:
         _tell_changes(agent, bridge, changes, cause)
         yield from repeat(None, 2 * len(changes))
@@ -167,10 +169,10 @@ def _tell_removed(session: Session, rule: Rule, reason: of.RemovedReason, now: f
         reason = of.RemovedReason.DELETE
     if _hears(session, session.async_config.flow_removed, reason):
         times = *lasted(now - rule.created), rule.idle_timeout, rule.hard_timeout
-        session.tell(of.FlowRemoved(rule.match, rule.priority, reason, rule.table, rule.cookie, *times, rule.packets, rule.bytes))
+        session.notify(of.FlowRemoved(rule.match, rule.priority, reason, rule.table, rule.cookie, *times, rule.packets, rule.bytes))
 
 
-def _tell_vacancy(agent: Agent, bridge: Bridge, number: int) -> None:
+def _send_vacancy_event(agent: Agent, bridge: Bridge, number: int) -> None:
     """The two events alternate (OpenFlow 1.4, 7.3.3)."""
     table = bridge.tables[number]
     assert table.thresholds is not None
@@ -179,4 +181,4 @@ def _tell_vacancy(agent: Agent, bridge: Bridge, number: int) -> None:
         table.next_event = of.TableReason.VACANCY_UP if is_down else of.TableReason.VACANCY_DOWN
         for session in agent.sessions_of(bridge):
             if _hears(session, session.async_config.table_status, event):
-                session.tell(of.TableStatus(event, describe_table(number, table)))
+                session.notify(of.TableStatus(event, describe_table(number, table)))

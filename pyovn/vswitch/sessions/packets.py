@@ -10,7 +10,7 @@ from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.packet.packet import Packet
 from pyovn.vswitch.datapath.upcalls import packet_out
 from pyovn.vswitch.model.frozen_state import by_packet_out, fresh_state
-from pyovn.vswitch.sessions.notices import tell_packet_ins
+from pyovn.vswitch.sessions.notices import send_packet_ins
 from pyovn.vswitch.sessions.session import Call, Handlers
 from pyovn.vswitch.tables.flow_mods import checked_uses
 from pyovn.vswitch.tables.transaction import Steps, Transaction
@@ -19,7 +19,7 @@ from pyovn.vswitch.xlate.packet_ins import resumed, state_with
 PACKET_OUTS = counter("ofproto_packet_out")
 
 STEPS_OF_A_SLICE = 150
-"""A slice of a conntrack flush takes about as long as so many flow changes."""
+"""A slice of a conntrack flush takes about as long as this many flow changes."""
 
 
 def check_packet(transaction: Transaction, message: of.PacketOut) -> None:
@@ -35,7 +35,7 @@ def send_packet(call: Call, message: of.PacketOut) -> None:
     state = fresh_state(call.bridge, message.in_port, by_packet_out(message.actions))
     packet = Packet(message.data, vlan_limit=call.ofproto.vlan_limit)
     packet_out(call.ofproto, state_with(state, message.metadata, packet), packet, call.now)
-    tell_packet_ins(call.agent)
+    send_packet_ins(call.agent)
 
 
 def _packet_out(call: Call, message: of.PacketOut) -> None:
@@ -47,7 +47,7 @@ def _packet_out(call: Call, message: of.PacketOut) -> None:
 def _resume(call: Call, message: of.Resume) -> None:
     found = resumed(call.ofproto, message.packet)
     if found is None:
-        raise OpenFlowError(Fault.NXR_STALE, "the pause is no longer known")
+        raise OpenFlowError(Fault.NXR_STALE, "the paused packet is no longer known")
     packet_out(call.ofproto, *found, call.now)
 
 

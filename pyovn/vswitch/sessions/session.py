@@ -60,11 +60,11 @@ class Session:
     resumed: deque[tuple[int, Message]] = field(default_factory=deque)
     """Packets that have come during a long request. Like packets from ports, they do not wait for it."""
     packet_ins: FairQueue[tuple[str | None, Punt, int]] = field(default_factory=lambda: FairQueue(MAX_PACKET_INS))
-    """Those that wait while the peer is behind, each with its port and reason."""
+    """Packet-ins that are held while the peer is behind, each with its port and reason."""
     is_slow: Callable[[], bool] = bool
     """Whether the peer reads slower than the switch sends."""
     is_congested: Callable[[], bool] = bool
-    """Whether it has not yet read the last few messages."""
+    """Whether the peer has not yet read the last few messages."""
     changed: int = 0
     """`Changes.version` after its last request that concerned megaflows."""
     round: int = 0
@@ -83,7 +83,7 @@ class Session:
         """Log how many flows it has changed since the last time."""
         self.flow_mods.write(f"{self.bridge}<->{self.target or self.peer}", now)
 
-    def tell(self, message: Message, xid: int = 0) -> None:
+    def notify(self, message: Message, xid: int = 0) -> None:
         """Send an asynchronous message, if the session's version can express it."""
         with suppress(OpenFlowError):
             self.channel.send(message, xid)
@@ -140,12 +140,11 @@ class Call(NamedTuple):
 
     @property
     def ofproto(self) -> Ofproto:
-        """The bridge's datapath."""
         return self.agent.ofproto
 
     @property
     def is_awaited(self) -> bool:
-        """Whether the connection that it came by still exists."""
+        """Whether the connection on which the request arrived still exists."""
         return self.epoch == self.session.channel.epoch and self.session.channel.connected
 
     def reply(self, message: Message) -> None:
@@ -154,10 +153,10 @@ class Call(NamedTuple):
             self.session.channel.send(message, self.xid)
 
     def refuse_secondary(self) -> None:
-        """A controller in the role of a slave changes nothing (OpenFlow 1.3.5, 6.3.6)."""
+        """Raise an error if the controller has the secondary role, which may not change anything (OpenFlow 1.3.5, 6.3.6)."""
         if self.session.role is of.Role.SLAVE:
-            raise OpenFlowError(Fault.OFPBRC_IS_SECONDARY, "a secondary controller changes nothing")
+            raise OpenFlowError(Fault.OFPBRC_IS_SECONDARY, "a secondary controller may not change the switch")
 
 
 Handlers: TypeAlias = dict[type[object], Callable[[Call, Any], Message | Steps | None]]
-"""For each class of requests, a function that carries one out and returns the reply, if there is one, or the steps that do both."""
+"""The handler for each request class. It returns the reply, None, or a generator that does the work and replies."""

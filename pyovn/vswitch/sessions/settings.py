@@ -72,7 +72,7 @@ def _role(call: Call, message: of.RoleRequest) -> Message:
     for other in call.agent.sessions_of(call.bridge) if message.role is of.Role.MASTER else ():
         if other is not call.session and other.role is of.Role.MASTER:
             other.role = of.Role.SLAVE
-            other.tell(of.RoleStatus(of.Role.SLAVE, 0, generation))
+            other.notify(of.RoleStatus(of.Role.SLAVE, 0, generation))
     if message.role is not of.Role.NOCHANGE:
         call.session.role = message.role
     return of.RoleReply(call.session.role, generation)
@@ -90,7 +90,7 @@ def _set_async(call: Call, message: of.SetAsync) -> None:
 
 
 def _noted(call: Call, message: object) -> None:
-    """No effect here: these messages belong to the connection."""
+    """Ignore a message that the connection has already handled."""
 
 
 HANDLERS: Handlers = {

@@ -87,7 +87,7 @@ def _port_stats(call: Call, message: of.PortStatsRequest) -> Message:
 
 
 def _counters(call: Call, port: BridgePort) -> of.PortStats:
-    """A port without a device of the kernel has no counters for losses, until the switch itself drops one of its packets."""
+    """A port's counters. A port without a kernel device reports no losses until the switch itself drops one of its packets."""
     none = 0 if port.kind.is_device and call.ofproto.underlay is None else NOT_COUNTED
     return of.PortStats(
         port.number, port.rx_packets, port.tx_packets, port.rx_bytes, port.tx_bytes, port.rx_dropped or none, port.tx_dropped or none,
@@ -127,14 +127,14 @@ def _ipfix_bridge(call: Call, message: object) -> None:
 
 
 def _ipfix_flow(call: Call, message: object) -> Message:
-    found = []
+    entries = []
     for (bridge, number), each in sorted(call.ofproto.exporters.items()):
         packets = sum(each.sampled.values()), each.sampled[ETH_IPV4], each.sampled[ETH_IPV6]
         counters = each.flows, len(each.records), *packets, 0, 0, 0, each.messages, NOT_COUNTED
-        found += [of.IpfixStats(counters, number)] if bridge == call.bridge.name else []
-    if not found:
+        entries += [of.IpfixStats(counters, number)] if bridge == call.bridge.name else []
+    if not entries:
         raise OpenFlowError(Fault.NXST_NOT_CONFIGURED, "the bridge has no collector set")
-    return of.IpfixFlowReply(tuple(found))
+    return of.IpfixFlowReply(tuple(entries))
 
 
 def _group_numbers(bridge: Bridge, asked: int) -> list[int]:
@@ -142,24 +142,24 @@ def _group_numbers(bridge: Bridge, asked: int) -> list[int]:
 
 
 def _group_desc(call: Call, message: of.GroupDescRequest) -> Message:
-    told = []
+    entries = []
     for number in _group_numbers(call.bridge, message.group_id):
         config = call.bridge.groups[number].config
-        told.append(
+        entries.append(
             of.GroupDesc(number, config.type, config.buckets, config.selection_method, config.selection_param, config.selection_fields)
         )
-    return of.GroupDescReply(tuple(told))
+    return of.GroupDescReply(tuple(entries))
 
 
 def _group_stats(call: Call, message: of.GroupStatsRequest) -> Message:
-    told = []
+    entries = []
     for number in _group_numbers(call.bridge, message.group_id):
         group = call.bridge.groups[number]
         references = len(call.bridge.users.get(Group(number), ()))
         seconds, nanoseconds = lasted(call.now - group.created)
         counts = tuple((tally.packets, tally.bytes) for tally in (group.buckets[bucket.bucket_id] for bucket in group.config.buckets))
-        told.append(of.GroupStats(number, references, group.tally.packets, group.tally.bytes, seconds, nanoseconds, counts))
-    return of.GroupStatsReply(tuple(told))
+        entries.append(of.GroupStats(number, references, group.tally.packets, group.tally.bytes, seconds, nanoseconds, counts))
+    return of.GroupStatsReply(tuple(entries))
 
 
 def _group_features(call: Call, message: of.GroupFeaturesRequest) -> Message:
@@ -176,15 +176,15 @@ def _meter_config(call: Call, message: of.MeterConfigRequest) -> Message:
 
 
 def _meter_stats(call: Call, message: of.MeterStatsRequest) -> Message:
-    told = []
+    entries = []
     for number in _meter_numbers(call.bridge, message.meter_id):
         METERS_READ.count += 1
         meter = call.bridge.meters[number]
         users = len(call.bridge.users.get(Meter(number), ()))
         seconds, nanoseconds = lasted(call.now - meter.created)
         bands = tuple((bucket.packets, bucket.bytes) for bucket in meter.buckets)
-        told.append(of.MeterStats(number, users, meter.packets, meter.bytes, seconds, nanoseconds, bands))
-    return of.MeterStatsReply(tuple(told))
+        entries.append(of.MeterStats(number, users, meter.packets, meter.bytes, seconds, nanoseconds, bands))
+    return of.MeterStatsReply(tuple(entries))
 
 
 def _meter_features(call: Call, message: of.MeterFeaturesRequest) -> Message:

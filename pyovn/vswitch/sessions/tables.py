@@ -31,7 +31,7 @@ def _size(table: OpenFlowTable) -> int:
 
 
 def describe_table(number: int, table: OpenFlowTable) -> of.TableDesc:
-    """What controllers have configured."""
+    """The part of a table's configuration that controllers can set."""
     config = EVICTION * table.may_evict | VACANCY_EVENTS * bool(table.thresholds)
     return of.TableDesc(number, config, EVICTION_FLAGS, (*table.thresholds, table.vacancy) if table.thresholds else None)
 
@@ -55,11 +55,11 @@ def _configure(call: Call, message: of.TableMod) -> None:
 
 
 def _statistics(call: Call, message: object) -> Message:
-    told = []
+    entries = []
     for number, table in _every(call.bridge):
         counts = table.count, table.lookups, table.lookups - table.misses
-        told.append(of.TableStats(number, *counts, table.name, _size(table), table.miss or 0))
-    return of.TableStatsReply(tuple(told))
+        entries.append(of.TableStats(number, *counts, table.name, _size(table), table.miss or 0))
+    return of.TableStatsReply(tuple(entries))
 
 
 def _features(call: Call, message: of.TableFeaturesRequest) -> Message | None:

@@ -62,7 +62,7 @@ class Rstp(RstpBridge):
             self._run()
 
     def tick(self, now: float) -> None:
-        """See `Machine`: the Port Timers machine. Seconds in which the process stood still do not count, since it heard nothing then."""
+        """The Port Timers machine. Time in which the process was stalled does not count, because it could not receive BPDUs."""
         if now < self._tick_at:
             return
         self._tick_at = self._tick_at + 1 if now < self._tick_at + 1 else now + 1

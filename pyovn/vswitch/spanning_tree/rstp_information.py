@@ -19,7 +19,7 @@ def port_receive(port: RstpPort, message: Bpdu) -> None:
 
 
 def port_protocol_migration(bridge: RstpBridge, port: RstpPort) -> bool:
-    """A port speaks STP to a neighbor that does."""
+    """The Port Protocol Migration machine: a port falls back to STP if its neighbor uses it."""
     is_reset = port.mcheck or not port.settings.port_enabled
     if port.migration is Migration.SENSING:
         if is_reset or (bridge.settings.rstp_version and not port.send_rstp and port.rcvd_rstp):
@@ -39,7 +39,7 @@ def port_protocol_migration(bridge: RstpBridge, port: RstpPort) -> bool:
 
 
 def bridge_detection(bridge: RstpBridge, port: RstpPort) -> bool:
-    """A port whose proposals nobody answers is at the edge of the network."""
+    """The Bridge Detection machine: a port whose proposals get no answer is an edge port."""
     before = port.oper_edge
     if not port.settings.port_enabled:
         port.oper_edge = port.settings.admin_edge
@@ -85,7 +85,7 @@ def _receive(bridge: RstpBridge, port: RstpPort, message: Bpdu) -> None:
     elif role == bpdu.DESIGNATED and (message.priority <= port.port_priority or _is_same_sender(message.priority, port.port_priority)):
         _superior_or_repeated_designated(bridge, port, message)
     elif role == bpdu.DESIGNATED:
-        # INFERIOR_DESIGNATED: a neighbor that learns in spite of this port's BPDUs does not hear them.
+        # INFERIOR_DESIGNATED: a neighbor that is learning despite this port's BPDUs does not receive them.
         if message.flags & bpdu.LEARNING:
             port.disputed, port.agreed = True, False
     elif role and message.priority >= port.port_priority:

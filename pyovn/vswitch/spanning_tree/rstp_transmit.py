@@ -1,4 +1,4 @@
-"""What RSTP tells others: the Topology Change and Port Transmit machines (IEEE 802.1D-2004, 17.31 and 17.26)."""
+"""RSTP's Topology Change and Port Transmit machines (IEEE 802.1D-2004, 17.31 and 17.26)."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ _ROLE_FLAGS = {Role.ROOT: bpdu.ROOT, Role.DESIGNATED: bpdu.DESIGNATED}
 
 
 def topology_change(bridge: RstpBridge, port: RstpPort) -> bool:
-    """When a port begins to forward, addresses may be behind other ports than those that have learned them, in all bridges."""
+    """The Topology Change machine. When a port starts forwarding, the learned addresses of all bridges may be wrong."""
     is_in_tree = port.role in (Role.ROOT, Role.DESIGNATED)
     if port.topology_change is TopologyChange.ACTIVE:
         if is_in_tree and not port.oper_edge:

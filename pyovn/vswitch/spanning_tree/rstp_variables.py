@@ -64,7 +64,7 @@ class RstpPort:
     tc_while: float = 0
     tx_count: int = 0
     agree_while: float = 0
-    """An addition: runs after the port has sent an agreement."""
+    """Not in the standard: a timer that runs after the port has sent an agreement."""
 
     migration: Migration = Migration.CHECKING_RSTP
     mcheck: bool = False
@@ -133,7 +133,8 @@ class RstpBridge:
     root_times: Times = field(default_factory=Times)
     root_port: str | None = None
     reselect: bool = True
-    """That of any port. Roles are selected before another machine runs, so the standard's `selected` is always true for those."""
+    """Set if any port needs a new role. Roles are selected before other machines run, so the standard's `selected` is always true
+    for them."""
     effects: list[Send | Flush] = field(default_factory=list)
     setbacks: int = 0
     """How often the path to the root has become worse, without a pause of `SETBACK_TIME`."""
@@ -141,8 +142,9 @@ class RstpBridge:
 
     @property
     def is_counting(self) -> bool:
-        """Whether the news of a root that is gone may be going round a cycle, at a cost that rises each time (counting to infinity).
+        """Whether a root that is gone may be announced around a cycle with a rising cost (counting to infinity).
 
-        Agreements then cross the changes that outdate them, and by the standard's rules alone all ports of the cycle can come to forward.
-        So this is an addition: such a bridge stops its designated ports, except those at the edge, until the path has settled."""
+        Agreements then cross the changes that outdate them, and by the standard's rules alone all ports of the cycle can end up forwarding.
+        As an addition to the standard, such a bridge blocks its designated ports, except edge ports, until the path has settled.
+        """
         return self.setbacks > MAX_SETBACKS

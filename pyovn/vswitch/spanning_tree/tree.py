@@ -1,4 +1,4 @@
-"""What STP and RSTP have in common: settings, the states and roles of ports, and the interface of their machines."""
+"""The parts that STP and RSTP share: settings, port states and roles, and the interface of their machines."""
 
 from __future__ import annotations
 
@@ -76,11 +76,10 @@ class TreePort(Protocol):
 
     settings: PortSettings
     port_priority: PriorityVector
-    """The best offer on its link."""
+    """The best priority vector on its link."""
 
     @property
-    def state(self) -> State:
-        """What it does with frames."""
+    def state(self) -> State: ...
 
 
 class SpanningTree(Protocol):
@@ -93,18 +92,16 @@ class SpanningTree(Protocol):
     root_port: str | None
 
     @property
-    def ports(self) -> Mapping[str, TreePort]:
-        """Its ports."""
+    def ports(self) -> Mapping[str, TreePort]: ...
 
     @property
     def ageing_time(self) -> float:
         """The longest time for which an idle address may be kept."""
 
-    def role(self, port: str) -> Role:
-        """The role of a port."""
+    def role(self, port: str) -> Role: ...
 
     def configure(self, settings: BridgeSettings, ports: Mapping[str, PortSettings], now: float) -> None:
-        """Take new settings; ports come and go by this."""
+        """Apply new settings, and add or remove ports."""
 
     def change_topology(self, now: float) -> None:
         """Act as if a port had begun to forward."""

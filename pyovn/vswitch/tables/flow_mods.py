@@ -59,7 +59,7 @@ def check_table(command: FlowMod) -> None:
 
 
 def checked_uses(transaction: Transaction, actions: Actions) -> tuple[Use, ...]:
-    """What actions refer to; their groups and meters must exist."""
+    """The groups, meters and learned flows that actions refer to. Raises `OpenFlowError` if a group or meter does not exist."""
     uses = uses_of(actions)
     for use in uses:
         if isinstance(use, Group) and transaction.group(use.group_id) is None:
@@ -133,7 +133,7 @@ def _modify_all(transaction: Transaction, command: FlowMod) -> Steps:
 def _modify(transaction: Transaction, old: Rule, command: FlowMod, uses: tuple[Use, ...]) -> None:
     new = replace(
         old, actions=command.actions, conjunctions=conjunctions_of(command.actions), uses=uses, modified=transaction.now,
-        cookie=old.cookie if command.new_cookie is None else command.new_cookie, packets=0, bytes=0, heir=None,
+        cookie=old.cookie if command.new_cookie is None else command.new_cookie, packets=0, bytes=0, replacement=None,
     )  # fmt: skip
     if transaction.bridge.is_monitored and (new.actions, new.cookie) != (old.actions, old.cookie):
         transaction.journal.append(FlowChange(FlowEvent.MODIFIED, new, old_actions=old.actions))
@@ -158,8 +158,8 @@ def _meant(transaction: Transaction, command: FlowMod) -> Iterator[Rule | None]:
 def select(
     bridge: Bridge, match: Match, table: int, *, priority: int | None = None, cookie: tuple[int, int] = (0, 0)
 ) -> Iterator[Rule | None]:
-    """The flows of one table or all, visible or not: with a priority, those with exactly this match; else all that are at least as
-    specific. None stands for another flow that had to be looked at, so that the caller can pause."""
+    """The flows of one table or of all, visible or not. With a priority, only those with exactly this match, and otherwise all that are at
+    least as specific. Yields None for each other flow that it examines, so that the caller can pause."""
     if priority is None and _ETHERNET in match.terms:
         # A flow that matches on a header implies this packet type.
         for rule in select(bridge, Match(tuple(term for term in match.terms if term != _ETHERNET)), table, cookie=cookie):

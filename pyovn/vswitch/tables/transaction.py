@@ -1,7 +1,7 @@
-"""Changes of a bridge's flows, groups and meters that packets see all at once, or never.
+"""Changes to a bridge's flows, groups and meters that packets see all at once, or never.
 
-A transaction may take many turns of the switch. New flows are in their tables from the start but invisible, and removed ones stay visible.
-Each kind shares one `Visibility`, which the commit turns over. Flows that nobody sees are cleared away afterwards.
+A transaction may take many event loop iterations. New flows are in their tables from the start but invisible, and removed ones stay
+visible. Each kind shares one `Visibility`, which the commit flips. The invisible flows are then removed.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ class Transaction:
         self.ofproto, self.bridge, self.now = ofproto, bridge, now
         self.journal: list[FlowChange] = []
         self.groups: dict[int, GroupEntry | None] = {}
-        """The changed ones; None for those that are deleted."""
+        """The changed groups. None for a deleted one."""
         self.meters: dict[int, MeterState | None] = {}
         self._coming, self._going = Visibility(is_visible=False, stays=True), Visibility(is_visible=True, stays=False)
         self._added: list[Rule] = []
@@ -48,7 +48,7 @@ class Transaction:
         self._cookies: set[int] = set()
         self._unused: dict[LearnedFlows, None] = {}
 
-    # The bridge as it will be
+    # The bridge as it will be after the commit
 
     def has(self, rule: Rule) -> bool:
         """Whether a flow is in its table."""
@@ -80,9 +80,9 @@ class Transaction:
         self._added.append(rule)
         self._touch(rule, 1)
 
-    def remove(self, rule: Rule, heir: Rule | None = None) -> None:
-        """Remove a flow; `heir` gets its counters."""
-        rule.heir = heir
+    def remove(self, rule: Rule, replacement: Rule | None = None) -> None:
+        """Remove a flow; `replacement` gets its counters."""
+        rule.replacement = replacement
         if rule.visibility is self._coming:
             _discard(self.bridge, rule)
         else:
@@ -98,7 +98,7 @@ class Transaction:
         self._touched.add((self.bridge.tables[rule.table], classifier.metadata_of(rule.match)), rule.match)
         self._cookies.add(rule.cookie)
 
-    # The end
+    # Commit
 
     def run(self, changes: Iterable[None] = (), *, is_trial: bool = False) -> Steps:
         """Make changes and commit them. Nothing is changed if they raise an exception, or in a trial."""
@@ -114,7 +114,7 @@ class Transaction:
         while self._removed:
             rule = self._removed.pop()
             _discard(self.bridge, rule)
-            _bequeath(rule)
+            _pass_on_counters(rule)
             yield
 
     def _abort(self) -> Steps:
@@ -167,10 +167,14 @@ def _discard(bridge: Bridge, rule: Rule) -> None:
     bridge.timed.pop(rule, None)
 
 
-def _bequeath(rule: Rule) -> None:
-    """A flow has counted packets until the commit."""
-    heir = rule
-    while heir.removed and heir.heir is not None:
-        heir = heir.heir
-    if heir is not rule:
-        heir.packets, heir.bytes, heir.used = heir.packets + rule.packets, heir.bytes + rule.bytes, max(heir.used, rule.used)
+def _pass_on_counters(rule: Rule) -> None:
+    """Move a replaced flow's counters to its replacement."""
+    replacement = rule
+    while replacement.removed and replacement.replacement is not None:
+        replacement = replacement.replacement
+    if replacement is not rule:
+        replacement.packets, replacement.bytes, replacement.used = (
+            replacement.packets + rule.packets,
+            replacement.bytes + rule.bytes,
+            max(replacement.used, rule.used),
+        )

@@ -61,7 +61,7 @@ class Words:
     ofproto: Ofproto
     names: bool = False
     tunnels: tuple[BridgePort, ...] = ()
-    """Those whose outer packets are being printed."""
+    """The tunnels whose outer packets are being printed."""
 
     def port(self, port: BridgePort) -> str:
         """One port."""
@@ -248,7 +248,7 @@ def _by_length(op: CheckPktLen, words: Words, flow: Flow) -> list[str]:
     return [f"check_pkt_len(size={op.length},gt(recirc({op.longer.recirc_id:#x})),le(recirc({op.other.recirc_id:#x})))"]
 
 
-def _tell(op: Controller, words: Words, flow: Flow) -> list[str]:
+def _controller_text(op: Controller, words: Words, flow: Flow) -> list[str]:
     """The recirculation id stands for the pipeline's fields that the controller gets; `ofproto/trace` shows them for it."""
     point = op.resume or recirc_point(words.ofproto, op.state._replace(action_set=()))
     inside = (
@@ -276,7 +276,7 @@ _WRITE: dict[type[object], Callable[[Any, Words, Flow], list[str]]] = {
     CheckPktLen: _by_length,
     Recirc: _recirc,
     Meter: lambda op, words, flow: [f"meter({words.meter(op.meter)})"],
-    Controller: _tell,
+    Controller: _controller_text,
     Sample: _sample,
     SlowPath: lambda op, words, flow: [f"userspace(pid=0,slow_path({op.protocol}))"],
 }

@@ -1,4 +1,4 @@
-"""Explains what happens to a packet, in the format of `ofproto/trace`: each look-up with the flow it hits, and each action.
+"""Explains a packet's path in the format of `ofproto/trace`: each look-up with the flow that it hits, and each action.
 
 It has no side effects. Connections are assumed to be new, unless the caller says otherwise.
 """
@@ -38,7 +38,7 @@ SLOW_PATH = "This flow is handled by the userspace slow path because it:"
 
 
 class Round(NamedTuple):
-    """One pass through the pipeline, up to recirculation: the flow at its start and end, and what was read and done."""
+    """One pass through the pipeline, up to recirculation: the fields at its start and end, and its translation."""
 
     title: str
     state: FrozenState
@@ -48,8 +48,8 @@ class Round(NamedTuple):
 
 
 def explain(ofproto: Ofproto, state: FrozenState, flow: Flow, ct_next: Sequence[int] = (), *, names: bool = False) -> str:
-    """What would happen to a packet that enters in this state; `ct_next`: the ct_state for each pass through connection tracking. `names`:
-    ports are printed by name."""
+    """The trace of a packet that enters in this state. `ct_next` has the `ct_state` for each pass through conntrack. With `names`, ports
+    are printed by name."""
     return "".join(f"{line}\n" for each in passes(ofproto, state, flow, ct_next) for line in _lines(each, Words(ofproto, names)))
 
 
@@ -72,7 +72,7 @@ def passes(ofproto: Ofproto, state: FrozenState, flow: Flow, ct_next: Sequence[i
 
 
 def _translate(ofproto: Ofproto, state: FrozenState, flow: Flow) -> tuple[Megaflow, Xlate]:
-    """One pass, with what a tunnel port does before it: it copies the outer header's congestion mark, or drops the packet."""
+    """Translate one pass, after the tunnel port has copied the outer header's congestion mark or dropped the packet."""
     marked = flow.copy()
     if state.todo is FROM_THE_START and not take_congestion(marked, flow[slot.TUN_TOS]):
         megaflow, xlate = translate(ofproto, RecircPoint(state._replace(todo=()), 0), flow, explain=True)
@@ -109,9 +109,9 @@ def _tracked(op: Ct, then: RecircPoint, flow: Flow, given: int | None) -> tuple[
     flow = _at(then, flow)
     flow[slot.CT_STATE], flow[slot.CT_ZONE] = ct.TRACKED | (ct.NEW if given is None else given), op.zone
     flow[slot.CT_MARK], flow[slot.CT_LABEL] = op.mark[0] if op.mark else 0, op.label[0] if op.label else 0
-    told = f"ct_state={masked_flags(flow[slot.CT_STATE], 0xFF, CT_STATES, 0xFF)}"
+    state_text = f"ct_state={masked_flags(flow[slot.CT_STATE], 0xFF, CT_STATES, 0xFF)}"
     title = f"recirc({then.recirc_id:#x}) - resume conntrack with "
-    title += "default ct_state=trk|new (use --ct-next to customize)" if given is None else told
+    title += "default ct_state=trk|new (use --ct-next to customize)" if given is None else state_text
     if op.nat is not None and op.nat.first:
         before, side = _ends(flow), op.nat.kind == "dst"
         flow[(slot.NW_SRC if flow[slot.ETH_TYPE] == ETH_IPV4 else slot.IPV6_SRC) + side] = op.nat.first

@@ -126,7 +126,7 @@ class FlowKey(NamedTuple):
     """Geneve options as (class, type, data)."""
 
     def flow(self, vlan_limit: int = 2) -> Flow:
-        """The fields of a packet with these values, if so many VLAN tags are parsed."""
+        """The fields of a packet with these values, if `vlan_limit` VLAN tags are parsed."""
         values = {slot.ETH_TYPE: ETH_NONE, **self.values}
         if vlan_limit == 1 and values.get(slot.VLAN_TCI1):
             values = {at: value for at, value in values.items() if at <= slot.VLAN_TCI} | {slot.ETH_TYPE: ETH_VLAN}

@@ -32,7 +32,7 @@ def megaflow_text(megaflow: Megaflow, words: Words, now: float, *, whole: bool =
 
 
 def actions_text(megaflow: Megaflow, words: Words) -> str:
-    """What is done with its packets."""
+    """A megaflow's actions as text."""
     if megaflow.is_slow:
         return "userspace(pid=0,slow_path(action))"
     return datapath_actions(megaflow.actions, megaflow.key, words)

@@ -42,13 +42,13 @@ def trace_lines(bridge: str, events: Sequence[TraceEvent], words: Words) -> Iter
 
 def _followed(events: Sequence[TraceEvent]) -> list[bool]:
     """For each event, whether another one belongs to the same action list."""
-    found, depths = [], list[int]()
+    is_followed, depths = [], list[int]()
     for event in reversed(events):
         while depths and depths[-1] > event.depth:
             depths.pop()
-        found.append(depths[-1:] == [event.depth])
+        is_followed.append(depths[-1:] == [event.depth])
         depths.append(event.depth)
-    return found[::-1]
+    return is_followed[::-1]
 
 
 def _heading(bridge: str, margin: str) -> tuple[str, str, str]:

@@ -1,4 +1,4 @@
-"""What the log says about packets that had no megaflow."""
+"""Log messages about misses."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ WARNING_INTERVAL_S = 60.0
 
 @dataclass(slots=True)
 class _Addition:
-    """A megaflow that is printed only if a destination of the log takes it."""
+    """A megaflow that is formatted only if the log level requires it."""
 
     ofproto: Ofproto
     megaflow: Megaflow

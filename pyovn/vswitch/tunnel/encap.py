@@ -59,19 +59,19 @@ def encode_geneve(key: int, options: Iterable[tuple[int, int, bytes]], frame: by
 def decode_geneve(payload: bytes) -> Decapsulated:
     """Parse a Geneve datagram's payload; TunnelError if it is truncated, of another version, or not Ethernet."""
     if len(payload) < 8:
-        raise TunnelError(f"Geneve: {len(payload)} bytes are no header")
+        raise TunnelError(f"Geneve: {len(payload)} bytes are too short for a header")
     if payload[0] >> 6:
         raise TunnelError(f"Geneve: version {payload[0] >> 6} is unknown")
     end = 8 + (payload[0] & 0x3F) * 4
     if int.from_bytes(payload[2:4], "big") != _TRANSPARENT_ETHERNET:
         raise TunnelError(f"Geneve: protocol 0x{payload[2:4].hex()} is not Ethernet")
     if len(payload) < end:
-        raise TunnelError("Geneve: options are cut short")
+        raise TunnelError("Geneve: the options are truncated")
     options, at = [], 8
     while at < end:
         size = (payload[at + 3] & 0x1F) * 4
         if at + 4 + size > end:
-            raise TunnelError("Geneve: an option is longer than all of them")
+            raise TunnelError("Geneve: an option exceeds the total length of the options")
         options.append((int.from_bytes(payload[at : at + 2], "big"), payload[at + 2], payload[at + 4 : at + 4 + size]))
         at += 4 + size
     return Decapsulated(int.from_bytes(payload[4:7], "big"), payload[end:], tuple(options), bool(payload[1] & _OAM))
@@ -97,7 +97,7 @@ def decode(kind: Kind, payload: bytes) -> Decapsulated:
         except Malformed as fault:
             raise TunnelError(str(fault)) from None
         if bool(carried.version) is not (kind in (Kind.ERSPAN, Kind.IP6ERSPAN)):
-            raise TunnelError("GRE: frames of another kind of tunnel")
+            raise TunnelError("GRE: the packet is for another type of tunnel")
         return Decapsulated(carried.key, carried.frame)
     return decode_geneve(payload) if kind is Kind.GENEVE else decode_vxlan(payload)
 

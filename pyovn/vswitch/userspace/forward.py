@@ -87,7 +87,7 @@ def receive_frame(dp: DatapathState, interface: str, frame: bytes, now: float, o
         return
     port.rx_packets += 1
     port.rx_bytes += len(frame)
-    if port.monitor is not None and liveness.hear(dp.ofproto.liveness, port.monitor, frame, 0, now):
+    if port.monitor is not None and liveness.receive_frame(dp.ofproto.liveness, port.monitor, frame, 0, now):
         return
     _by_megaflows(dp, ingress, packet, key, now)
 
@@ -155,7 +155,7 @@ def _receive_inner(dp: DatapathState, datagram: Datagram, arrival: Arrival, fram
             return
         if dp.cache.forward_by_pattern(dp.conntrack, port, ingress.entries, (key, frame, offload), now):
             return
-    if port.monitor is not None and liveness.hear(dp.ofproto.liveness, port.monitor, frame, got.key, now):
+    if port.monitor is not None and liveness.receive_frame(dp.ofproto.liveness, port.monitor, frame, got.key, now):
         port.rx_packets += 1
         return
     packet = Packet(frame, 0, dp.ofproto.vlan_limit, offload)

@@ -1,4 +1,4 @@
-"""What each OpenFlow action does to a packet in the pipeline: one function per action."""
+"""The effect of each OpenFlow action on a packet in the pipeline, with one function for each action."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ from pyovn.vswitch.xlate.prerequisites import PORTS, has_header
 @performs(act.Output)
 def _output(xlate: Xlate, action: act.Output, frame: ActionFrame) -> None:
     if action.port == ports.CONTROLLER:
-        _tell(xlate, frame, act.Controller(max_len=action.max_len), _reason(frame))
+        _send_to_controller(xlate, frame, act.Controller(max_len=action.max_len), _reason(frame))
     elif action.port == ports.TABLE:
         go_to(xlate, 0, frame)
     else:
@@ -58,7 +58,7 @@ def _output(xlate: Xlate, action: act.Output, frame: ActionFrame) -> None:
 
 
 def _reason(frame: ActionFrame) -> int:
-    """Why an output to the controller happens. Flows that a bucket resubmits to are no part of its group."""
+    """The reason for a packet-in. Flows that a bucket resubmits to do not count as part of its group."""
     if frame.rule is None or frame.reason not in (PacketInReason.ACTION, PacketInReason.GROUP):
         return frame.reason
     return PacketInReason.ACTION if frame.rule.priority or frame.rule.match.terms else EXPLICIT_MISS
@@ -81,10 +81,10 @@ def _output_field(xlate: Xlate, action: act.OutputField, frame: ActionFrame) -> 
 
 @performs(act.Controller)
 def _controller(xlate: Xlate, action: act.Controller, frame: ActionFrame) -> None:
-    _tell(xlate, frame, action, action.reason)
+    _send_to_controller(xlate, frame, action, action.reason)
 
 
-def _tell(xlate: Xlate, frame: ActionFrame, action: act.Controller, reason: int) -> None:
+def _send_to_controller(xlate: Xlate, frame: ActionFrame, action: act.Controller, reason: int) -> None:
     """Send the packet to controllers. A pause ends the walk, and the remaining actions run when the packet is resumed."""
     commit(xlate)
     resume = freeze(xlate, xlate.frames) if action.pause else None
@@ -126,7 +126,7 @@ def _set_field(xlate: Xlate, action: act.SetField, frame: ActionFrame) -> None:
         if action.field.need in (Need.IP, Need.IPV4, Need.IPV6):
             # The protocol decides which checksum changes with the field.
             peek(xlate, slot.NW_PROTO)
-        # A changed packet is news to mirrors.
+        # A changed packet is mirrored again.
         xlate.mirrored.clear()
     put(xlate, action.field, action.value, action.mask)
 
@@ -134,10 +134,10 @@ def _set_field(xlate: Xlate, action: act.SetField, frame: ActionFrame) -> None:
 @performs(act.Move)
 def _move(xlate: Xlate, action: act.Move, frame: ActionFrame) -> None:
     if has_header(xlate, action.source.field.need) and has_header(xlate, action.target.field.need):
-        _write_and_tell(xlate, action.target, read(xlate, action.source))
+        _write_and_remark(xlate, action.target, read(xlate, action.source))
 
 
-def _write_and_tell(xlate: Xlate, target: Subfield, value: int) -> None:
+def _write_and_remark(xlate: Xlate, target: Subfield, value: int) -> None:
     write(xlate, target, value)
     if xlate.events is not None:
         remark(xlate, f"{target} is now {format_value(target.field, value) if target.bits == target.field.bits else hexadecimal(value)}")
@@ -159,7 +159,7 @@ def _push(xlate: Xlate, action: act.Push, frame: ActionFrame) -> None:
 def _pop(xlate: Xlate, action: act.Pop, frame: ActionFrame) -> None:
     if xlate.stack:
         value, _ = xlate.stack.pop()
-        _write_and_tell(xlate, action.target, value & ((1 << action.target.bits) - 1))
+        _write_and_remark(xlate, action.target, value & ((1 << action.target.bits) - 1))
     else:
         caution(xlate, "stack underflow")
         xlate.warning = f"stack underflow on bridge {xlate.bridge.name}"
@@ -182,7 +182,7 @@ def _decrement(xlate: Xlate, at: int, controllers: tuple[int, ...], frame: Actio
         return
     caution(xlate, "TTL exceeded")
     for controller in controllers:
-        _tell(xlate, frame, act.Controller(controller_id=controller), PacketInReason.INVALID_TTL)
+        _send_to_controller(xlate, frame, act.Controller(controller_id=controller), PacketInReason.INVALID_TTL)
     frame.at = len(frame.actions)
 
 

@@ -44,15 +44,15 @@ MAX_DEPTH = 64
 MAX_RESUBMITS = 4096
 """Maximum depth and number of look-ups for one packet; it is dropped if it exceeds them. These limits are against loops."""
 WIDE, RESUBMITS_PER_COPY, MAX_COPIES = 32, 32, 8192
-"""A flow with more than `WIDE` actions, or a group with so many buckets, copies packets to many ports. The first time that a packet
-comes to it, each action or bucket allows more look-ups, up to a total of `MAX_COPIES` actions and buckets."""
+"""A flow with more than `WIDE` actions, or a group with that many buckets, copies packets to many ports. On a packet's first visit, each
+action or bucket raises the look-up limit, for at most `MAX_COPIES` actions and buckets in total."""
 
 MAX_PUSHES = 65536 // 5
 """The number of registers that fit on Open vSwitch's stack."""
 
 
 class Excess(Enum):
-    """The limits of the pipeline, as traces name them at their end and where they are exceeded."""
+    """The limits of the pipeline, each with its two texts in traces."""
 
     DEPTH = "Recursion too deep", f"over max translation depth {MAX_DEPTH}"
     RESUBMITS = "Too many resubmits", f"over {MAX_RESUBMITS} resubmit actions"
@@ -340,7 +340,7 @@ def recirculate(xlate: Xlate) -> None:
 
 @contextmanager
 def on_a_copy(xlate: Xlate) -> Iterator[None]:
-    """What happens within has no effect on the packet itself."""
+    """Run the enclosed actions on a copy, without effect on the packet itself."""
     commit(xlate)
     fields = xlate.flow.copy(), xlate.known.copy(), xlate.stack.copy(), xlate.tunnel.copy()
     kept = xlate.tracked, xlate.tunnelled, xlate.bridge, xlate.is_unparsed
@@ -360,7 +360,7 @@ def on_a_copy(xlate: Xlate) -> Iterator[None]:
 
 
 def _is_reversible(xlate: Xlate, action: DpAction) -> bool:
-    """Removing a VLAN tag is not, because its Ethernet type is no field."""
+    """Whether an action can be undone. Removing a VLAN tag cannot, because its Ethernet type is not a field."""
     if not isinstance(action, SetFields) or xlate.may_be_translated:
         return False
     return not xlate.flow[slot.VLAN_TCI] or all(at != slot.VLAN_TCI for at, _, _ in action.slots)
@@ -380,7 +380,7 @@ def _add_and_undo(xlate: Xlate, actions: list[DpAction]) -> None:
 
 
 def allow_copies(xlate: Xlate, copier: object, copies: int) -> None:
-    """Add to the budget of look-ups for a flow or group that makes so many copies of the packet."""
+    """Raise the look-up limit for a flow or group that makes this many copies of the packet."""
     if copies > WIDE and copier not in xlate.copiers:
         xlate.copiers[copier] = min(copies, MAX_COPIES - sum(xlate.copiers.values()))
         xlate.budget += RESUBMITS_PER_COPY * xlate.copiers[copier]
@@ -393,7 +393,7 @@ def remark(xlate: Xlate, text: str, sign: str = "->") -> None:
 
 
 def caution(xlate: Xlate, text: str) -> None:
-    """Add a comment on an action that does not do what it says."""
+    """Add a warning to the trace, for an action that does not have its usual effect."""
     remark(xlate, text, ">>")
 
 

@@ -11,7 +11,7 @@ from functools import lru_cache
 from itertools import accumulate
 
 MAX_BLOCKS, MAX_EXTRA_BITS = 16, 6
-"""Shares are made finer by up to so many bits, as long as they need no more blocks than this, or than the coarsest ones."""
+"""Shares get up to `MAX_EXTRA_BITS` more precision, as long as they need at most `MAX_BLOCKS` blocks, or no more than without it."""
 
 
 def choose(weights: tuple[int, ...], dp_hash: int) -> tuple[int, int]:

@@ -1,4 +1,5 @@
-"""What becomes of a received packet before the flow tables: protocols of its port take their own, and a spanning tree may discard it."""
+"""The handling of a received packet before the flow tables. BFD, LACP and STP take their frames, and a spanning tree may discard
+the rest."""
 
 from __future__ import annotations
 
@@ -26,7 +27,7 @@ def to_protocol(xlate: Xlate, port: BridgePort) -> bool:
 
 
 def _protocol(xlate: Xlate, port: BridgePort) -> str:
-    """All megaflows match on the Ethernet type, so LACP and the trees make those of other frames no narrower."""
+    """The protocol of the port that a packet belongs to, if any. All megaflows match on the Ethernet type, so testing it narrows none."""
     eth_type = xlate.flow[slot.ETH_TYPE]
     if port.lacp_enabled is not None and eth_type == lacp.TYPE and _is_sent_to(xlate, lacp.ADDRESS):
         return "lacp"

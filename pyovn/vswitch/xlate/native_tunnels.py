@@ -42,8 +42,8 @@ def is_native(ofproto: Ofproto) -> bool:
     return ofproto.underlay is not None and ofproto.underlay.carries_tunnels
 
 
-def describe_way(ofproto: Ofproto, op: TunnelOutput) -> Iterator[str]:
-    """How the outer packet leaves, for traces."""
+def describe_path(ofproto: Ofproto, op: TunnelOutput) -> Iterator[str]:
+    """Describe how the outer packet leaves, for traces."""
     underlay, remote = ofproto.underlay, underlays.address_of(op.remote, op.family)
     yield f"output to {'native' if is_native(ofproto) else 'kernel'} tunnel"
     if underlay is None or not underlay.carries_tunnels:

@@ -35,7 +35,7 @@ def forward(xlate: Xlate) -> tuple[list[BridgePort], int]:
         remark(xlate, "disallowed VLAN VID for this input port, dropping")
         return [], 0
     depend(xlate, macs_of(bridge))
-    if in_port is not None and not _hear(xlate, in_port, vlan):
+    if in_port is not None and not _learn_source(xlate, in_port, vlan):
         return [], 0
     chosen = (choose_member(xlate, port, vlan) for port in _targets(xlate, in_port, vlan))
     return [port for port in chosen if port is not None], vlan
@@ -45,7 +45,7 @@ def learn_source(xlate: Xlate, in_port: BridgePort) -> None:
     """Only learn from a packet."""
     depend(xlate, ports_of(xlate.bridge))
     if (vlan := in_port.vlan.vlan_of(outer_tag(xlate))) is not None:
-        _hear(xlate, in_port, vlan)
+        _learn_source(xlate, in_port, vlan)
 
 
 def outer_tag(xlate: Xlate) -> int:
@@ -54,7 +54,7 @@ def outer_tag(xlate: Xlate) -> int:
     return xlate.flow[slot.VLAN_TCI] & 0x1FFF
 
 
-def _hear(xlate: Xlate, in_port: BridgePort, vlan: int) -> bool:
+def _learn_source(xlate: Xlate, in_port: BridgePort, vlan: int) -> bool:
     """Learn the source address; False for a duplicate that a bond received."""
     source = peek(xlate, slot.ETH_SRC)
     if in_port in xlate.bridge.bonds and not _admits(xlate, in_port, vlan, source):

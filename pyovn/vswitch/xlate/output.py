@@ -34,7 +34,7 @@ from pyovn.vswitch.xlate.context import (
     store,
 )
 from pyovn.vswitch.xlate.ingress import is_discarded, to_protocol
-from pyovn.vswitch.xlate.native_tunnels import describe_way, popped
+from pyovn.vswitch.xlate.native_tunnels import describe_path, popped
 from pyovn.vswitch.xlate.pipeline import run_apart
 from pyovn.vswitch.xlate.selection import DP_HASH
 
@@ -217,7 +217,7 @@ def _through_tunnel(xlate: Xlate, port: BridgePort, config: TunnelConfig, max_le
     commit(xlate)
     op = TunnelOutput(port, remote, local, family, key, options, oam, max_len, peek(xlate, slot.SKB_PRIORITY))
     xlate.actions.append(op)
-    for text in describe_way(xlate.ofproto, op) if xlate.events is not None else ():
+    for text in describe_path(xlate.ofproto, op) if xlate.events is not None else ():
         remark(xlate, text)
 
 

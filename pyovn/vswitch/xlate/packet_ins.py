@@ -18,7 +18,7 @@ from pyovn.vswitch.model.ofproto import Ofproto
 _CONTINUATION = bytes.fromhex("8100 0010 00000000")
 """The header of a property of 64 bits, with a type that Open vSwitch's tools skip. A recirculation id follows."""
 
-_TOLD = (
+_METADATA_SLOTS = (
     slot.IN_PORT, slot.METADATA, slot.PKT_MARK, *range(slot.TUN_ID, slot.TUN_FLAGS + 1), slot.TUN_GBP_ID, slot.TUN_GBP_FLAGS,
     *range(slot.CT_STATE, slot.CT_TP_DST + 1), *range(slot.REG0, REGISTERS_END),
 )  # fmt: skip
@@ -27,27 +27,27 @@ _TOLD = (
 class Punt(NamedTuple):
     """A packet for the controllers of a bridge."""
 
-    tell: Controller
+    action: Controller
     frame: bytes
     metadata: Match
 
 
 def metadata_of(action: Controller, packet_flow: Flow) -> Match:
-    """What a packet-in says about a packet that has these fields in the datapath."""
+    """The metadata of a packet-in for a packet that has these fields in the datapath."""
     flow = packet_flow.copy()
     thaw(flow, action.state)
     # Without the Ethernet type, conntrack's fields have no meaning.
-    told = (*_TOLD, *[slot.ETH_TYPE] * bool(flow[slot.CT_STATE]), *(slot.TUN_METADATA0 + index for index in action.bridge.tlv))
-    return Match(tuple(sorted((at, flow[at], WIDTHS[at]) for at in told if flow[at])))
+    slots = (*_METADATA_SLOTS, *[slot.ETH_TYPE] * bool(flow[slot.CT_STATE]), *(slot.TUN_METADATA0 + index for index in action.bridge.tlv))
+    return Match(tuple(sorted((at, flow[at], WIDTHS[at]) for at in slots if flow[at])))
 
 
 def packet_in(punt: Punt, reason: int) -> PacketIn:
     """The message for a packet-in."""
-    tell = punt.tell
-    continuation = b"" if tell.resume is None else _CONTINUATION + tell.resume.recirc_id.to_bytes(8, "big")
+    action = punt.action
+    continuation = b"" if action.resume is None else _CONTINUATION + action.resume.recirc_id.to_bytes(8, "big")
     return PacketIn(
-        punt.frame[: tell.max_len] if tell.max_len < len(punt.frame) else punt.frame, reason, tell.table, tell.cookie,
-        punt.metadata, len(punt.frame), userdata=tell.note or None, continuation=continuation,
+        punt.frame[: action.max_len] if action.max_len < len(punt.frame) else punt.frame, reason, action.table, action.cookie,
+        punt.metadata, len(punt.frame), userdata=action.note or None, continuation=continuation,
     )  # fmt: skip
 
 

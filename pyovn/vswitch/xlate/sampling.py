@@ -1,4 +1,4 @@
-"""The action `sample`, and the samples that megaflows take while somebody observes."""
+"""The action `sample`, and the samples that megaflows take for `pyovn observe`."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ from pyovn.vswitch.sampling.observers import OBSERVED
 from pyovn.vswitch.xlate.context import Xlate, consult, depend, peek, read, userspace
 
 TRAIL = 24
-"""So many of the last flows are enough to say what decided."""
+"""The number of last flows that a sample names. That is enough to find the deciding one."""
 COLLECTORS = ("", "collectors")
-"""The dependency on which collector sets there are."""
+"""The dependency on the set of collector sets."""
 _SOURCE_BITS = {ETH_IPV4: (slot.NW_SRC, 0x071F), ETH_IPV6: (slot.IPV6_SRC, 0xFF)}
 """The bits that tell senders apart. They are few, because a flood with forged addresses makes a megaflow for each value."""
 _EGRESS = 2
@@ -67,7 +67,7 @@ def _source(xlate: Xlate) -> int | None:
 
 
 def _ending(actions: list[dp.DpAction]) -> Fate:
-    """For packets that leave by no port in this pass."""
+    """The outcome of packets that leave by no port in this pass."""
     if any(isinstance(action, dp.SlowPath) for action in actions) or any(True for _ in dp.continuations(actions)):
         return Fate.GOES_ON
     return Fate.TO_CONTROLLER if any(isinstance(action, dp.Controller) for action in actions) else Fate.DROPPED

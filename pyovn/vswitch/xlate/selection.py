@@ -59,7 +59,7 @@ def run_group(xlate: Xlate, group_id: int, frame: ActionFrame) -> None:
         return
     choice = _datapath_choice(xlate, group.config)
     if choice is not None or _needs_hash(xlate, group.config):
-        # Only the group is left to the next pass; the actions behind it go on here.
+        # Only the group is deferred to the next pass. The actions after it continue here.
         todo = Todo((Group(group_id),), frame.table, frame.cookie, frame.depth, frame.reason)
         then = freeze(xlate, (todo,), action_set=(), hashed=True)
         xlate.actions.append(Recirc(then, None if choice else group.config.selection_param + frame.depth & 0xFFFFFFFF, choice))

@@ -42,7 +42,7 @@ class Loads(NamedTuple):
     slots: tuple[tuple[int, int, int], ...]
     """(slot, bits to keep, value of the others)."""
     writes: tuple[int, ...]
-    """The same for `Megaflow.writes`."""
+    """The same loads in the format of `Megaflow.writes`."""
 
 
 Shortcut: TypeAlias = tuple[Loads | None, int] | list[Step]

@@ -1,4 +1,4 @@
-"""VLAN tags and MPLS labels in the pipeline: what pushing and popping them does to the fields of a packet."""
+"""The effects of pushing and popping VLAN tags and MPLS labels on a packet's fields."""
 
 from __future__ import annotations
 

@@ -56,7 +56,7 @@ def clear(xlate: Xlate) -> None:
 
 def _marks(xlate: Xlate, action: act.Ct) -> tuple[tuple[int, int] | None, tuple[int, int] | None]:
     """The mark and label set by `exec`, as (value, mask)."""
-    found: dict[int, tuple[int, int]] = {}
+    marks: dict[int, tuple[int, int]] = {}
     for part in action.actions:
         if isinstance(part, act.SetField):
             at, value, mask = part.field.slot, part.value, part.mask
@@ -68,9 +68,9 @@ def _marks(xlate: Xlate, action: act.Ct) -> tuple[tuple[int, int] | None, tuple[
             at, value, mask = target.field.slot, read(xlate, source) << target.offset, target.mask
         else:
             continue
-        old_value, old_mask = found.get(at, (0, 0))
-        found[at] = (old_value & ~mask | value & mask, old_mask | mask)
-    return found.get(slot.CT_MARK), found.get(slot.CT_LABEL)
+        old_value, old_mask = marks.get(at, (0, 0))
+        marks[at] = (old_value & ~mask | value & mask, old_mask | mask)
+    return marks.get(slot.CT_MARK), marks.get(slot.CT_LABEL)
 
 
 def translation_of(action: act.Nat) -> Nat:

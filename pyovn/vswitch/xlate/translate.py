@@ -30,7 +30,7 @@ DROPS = {
 
 
 def translate(ofproto: Ofproto, point: RecircPoint, flow: Flow, *, explain: bool = False) -> tuple[Megaflow, Xlate]:
-    """The megaflow for a packet at a point, and how it came about. Nothing is learned or counted."""
+    """The megaflow for a packet at a point, and the translation's final state. Nothing is learned or counted."""
     TRANSLATIONS.count += 1
     xlate = begin(ofproto, point.state, flow, explain=explain)
     xlate.origin = point.origin

@@ -191,7 +191,7 @@ class Dummies:
         if device is None or len(frame) > device.mtu + HEADER + TAG * (frame[12:14] == b"\x81\x00"):
             return
         now = self._process.loop.now()
-        heard = underlays.hear(self.underlay, name, frame, now)
+        heard = underlays.receive_frame(self.underlay, name, frame, now)
         if isinstance(heard, Datagram):
             self._switch.receive(None, heard, now)
             return

@@ -92,10 +92,10 @@ class FrameStream:
 class Wire:
     """The streams of one device: an outgoing one (`stream`), or all incoming ones (`pstream`)."""
 
-    def __init__(self, process: Process, stream: str, pstream: str, hear: Callable[[bytes], None]) -> None:
+    def __init__(self, process: Process, stream: str, pstream: str, receive_frame: Callable[[bytes], None]) -> None:
         self.is_active = bool(stream) and not pstream
         self._process = process
-        self._hear = hear
+        self._hear = receive_frame
         self._links: dict[FrameStream, Link] = {}
         self._listener: StreamListener | None = None
         if stream and pstream:

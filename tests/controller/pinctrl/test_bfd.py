@@ -76,7 +76,7 @@ def test_a_session_comes_up_and_the_southbound_is_told_each_step() -> None:
     (first,) = sent(list(sessions.tick(0.0)))
     assert first == Bfd(DOWN, 3, 77, 0, 1_000_000, 400_000)
     for now, state in ((0.1, DOWN), (0.2, INIT), (0.3, UP)):
-        assert sessions.hear(heard(Bfd(state, 3, 9, 77, 300_000, 300_000)), now)
+        assert sessions.receive(heard(Bfd(state, 3, 9, 77, 300_000, 300_000)), now)
         list(sessions.tick(now))
         for operation in sessions.operations():
             assert isinstance(operation, Update)
@@ -111,7 +111,7 @@ FOREIGN = [
 def test_what_belongs_to_no_session_is_not_taken(request_: Request) -> None:
     sessions = Sessions(gateway())
     list(sessions.tick(0.0))
-    assert not sessions.hear(request_, 0.1)
+    assert not sessions.receive(request_, 0.1)
 
 
 def test_a_session_that_is_no_longer_wanted_is_silent() -> None:
@@ -139,7 +139,7 @@ def test_status_stays_up_over_a_restart_if_the_peer_is_alive() -> None:
     sessions = Sessions(gateway(status="up"))
     statuses = written(sessions, 0.0)
     for now, state in ((0.1, DOWN), (1.0, INIT), (2.0, UP), (3.0, UP)):
-        assert sessions.hear(heard(Bfd(state, 3, 9, 77, 1_000_000, 300_000)), now)
+        assert sessions.receive(heard(Bfd(state, 3, 9, 77, 1_000_000, 300_000)), now)
         statuses += written(sessions, now)
     assert statuses == []
 

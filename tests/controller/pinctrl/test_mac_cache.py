@@ -69,7 +69,7 @@ LATER = 1000 + int(1000 * SHARE * AGE_S)
 )
 def test_what_is_in_use_gets_a_new_stamp(flow, wall_ms, row):
     refresher = Refresher(network())
-    refresher.hear([flow])
+    refresher.receive([flow])
     table = sb.FDB if row == STATION else sb.MACBinding
     assert list(refresher.operations(wall_ms)) == ([Update(table, by_uuid(row), {"timestamp": wall_ms})] if row else [])
     assert not list(refresher.operations(wall_ms))
@@ -81,7 +81,7 @@ def test_a_neighbor_that_only_receives_is_asked_by_unicast_and_then_by_broadcast
     refresher = Refresher(db)
 
     def request():
-        refresher.hear([seen(SENT_TO, NEIGHBOR, packets=packets)])
+        refresher.receive([seen(SENT_TO, NEIGHBOR, packets=packets)])
         assert not list(refresher.operations(4 * LATER))
         (question,) = refresher.tick(0.0)
         assert isinstance(question, PacketOut)
@@ -98,7 +98,7 @@ def test_an_ipv6_neighbor_is_asked_at_its_own_addresses():
     db = network()
     feed(db, sb.MACBinding, NEIGHBOR, logical_port="r-s", ip="fd00::9", mac="02:00:00:00:00:09", datapath=ROUTER, timestamp=1000)
     refresher = Refresher(db)
-    refresher.hear([seen(SENT_TO, NEIGHBOR)])
+    refresher.receive([seen(SENT_TO, NEIGHBOR)])
     assert not list(refresher.operations(LATER))
     (question,) = refresher.tick(0.0)
     neighbor = 0xFD << 120 | 9

@@ -32,13 +32,13 @@ class Talk:
     def next(self):
         """The kind of the next message, and its options."""
         self.now = max(self.now, self.client.due)
-        message = self.client.speak(self.now)
+        message = self.client.next_message(self.now)
         return (message[0], dict(parse_options(message[4:]))) if message else None
 
     def answer(self, kind, option, transaction=None):
         """What a server says."""
         options = {1: b"", 2: SERVER, 25: option}
-        return self.client.hear(Message(None, kind, transaction or self.client.transaction, options), self.now)
+        return self.client.receive(Message(None, kind, transaction or self.client.transaction, options), self.now)
 
 
 def having():

@@ -141,7 +141,7 @@ ANSWERS = [
 @pytest.mark.parametrize(("db", "answer", "told"), ANSWERS)
 def test_what_an_answer_tells(db: Engine, answer: Any, told: str | None) -> None:
     prober = Prober(db)
-    prober.hear(answer(question(prober, 0.0)), 0.5)
+    prober.receive(answer(question(prober, 0.0)), 0.5)
     assert statuses(prober) == ([told] if told else [])
 
 
@@ -168,7 +168,7 @@ def test_a_network_function_is_asked_by_its_other_port() -> None:
 
 def test_an_open_connection_is_reset() -> None:
     prober = Prober(network())
-    prober.hear(segment(question(prober, 0.0), tcp.SYN | tcp.ACK), 0.1)
+    prober.receive(segment(question(prober, 0.0), tcp.SYN | tcp.ACK), 0.1)
     reset = question(prober, 0.1)
     assert tcp.parse(reset[34:]).flags == tcp.RST
 
@@ -179,7 +179,7 @@ def test_so_many_answers_and_so_many_failures_are_wanted() -> None:
     for now, answered in enumerate([True, True, False, False, False]):
         frame = next(message.data for message in prober.tick(2.0 * now) if tcp.parse(message.data[34:]).flags == tcp.SYN)
         if answered:
-            prober.hear(segment(frame, tcp.SYN | tcp.ACK), 2.0 * now + 0.1)
+            prober.receive(segment(frame, tcp.SYN | tcp.ACK), 2.0 * now + 0.1)
         list(prober.tick(2.0 * now + 1.0))
         seen.append(statuses(prober))
     assert seen == [[], ["online"], ["online"], ["online"], ["offline"]]
