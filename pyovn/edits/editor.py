@@ -30,7 +30,7 @@ class Fed(NamedTuple):
 
 
 def key_of(edit: Edit) -> Key:
-    """An edit is known by its value; its own operation comes after those of the rows that it refers to."""
+    """The key of an edit. The edit's own operation is the last one, after the inserts of the rows that it refers to."""
     *_, own = operations([edit if isinstance(edit, New) else Remove(edit.table, edit.row)])
     return Key(subject([own]), edit)
 
@@ -51,8 +51,8 @@ class Editor:
         units = Units[Edit](operations, key_of, lambda edit: edit in self._wanted)
         self._writers = {module: Writer(module.rpartition(".")[2].upper(), store, units, log) for module, store in stores.items()}
         self._wanted: dict[Edit, None] = {}
-        self._news = True
-        """Something has happened since the edits were read."""
+        self._has_changes = True
+        """A database has changed since the edits were read."""
         self._now = 0.0
 
     # The `Machine` interface
@@ -72,7 +72,7 @@ class Editor:
         """Reads changes and writes missing edits; harmless without any."""
         self._now = now
         for _ in range(MAX_ROUNDS):
-            self._hear()
+            self._read_changes()
             before = self.transactions
             if self._may_write:
                 self._write(now)
@@ -98,11 +98,11 @@ class Editor:
     def _may_write(self) -> bool:
         return self.is_active and not self.paused
 
-    def _hear(self) -> None:
+    def _read_changes(self) -> None:
         """Reads changes of all databases."""
         for module, store in self.stores.items():
             changes = store.take_changes() if store.synced else []
-            self._news = self._news or bool(changes)
+            self._has_changes = self._has_changes or bool(changes)
             self.db.feed(change for change in changes if change.table in self._tables[module])
 
     # Writing
@@ -118,9 +118,9 @@ class Editor:
         """Writes missing edits, once all databases have answered: an edit of one may follow from that of another."""
         if any(writer.is_waiting for writer in self._writers.values()):
             return
-        if self._news:
+        if self._has_changes:
             self.remember()
-            self._news, self._wanted = False, dict.fromkeys(self.missing())
+            self._has_changes, self._wanted = False, dict.fromkeys(self.missing())
         for module, writer in self._writers.items():
             if writer.ready(now):
                 writer.send((edit for edit in self._wanted if edit.table.__module__ == module), now)

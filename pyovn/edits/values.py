@@ -17,7 +17,7 @@ from pyovn.ovsdb.row import Table, table_schema
 
 @dataclass(frozen=True, slots=True)
 class New:
-    """Insert a row, unless somebody else has inserted one with the same value in an `alone` column.
+    """Insert a row, unless another client has inserted one with the same value in an `alone` column.
 
     If it is `shared`, equal `New` values in one transaction become one row.
     """

@@ -19,7 +19,7 @@ UNREACHABLE = (NOT_SENT, "disconnected")
 """Errors that are not caused by the transaction."""
 
 U = TypeVar("U")
-"""A unit: what is written whole or not at all."""
+"""A unit: operations that are written together or not at all."""
 
 Unit = Sequence[Operation]
 """Operations that only make sense together."""
@@ -33,7 +33,7 @@ class Key(NamedTuple):
 
 
 class Units(NamedTuple, Generic[U]):
-    """What a writer has to know of its units."""
+    """The functions that a writer needs for its type of unit."""
 
     operations: Callable[[Sequence[U]], Iterable[Operation]]
     """The operations of a transaction with these units."""

@@ -1,6 +1,7 @@
-"""Interconnection (ovn-ic): joins availability zones, each an OVN of its own, by two databases that all share.
+"""`ovn-ic`: joins availability zones, each an OVN of its own, through two shared databases.
 
-Every zone advertises what it has, and makes local rows of what the others advertise: gateways become remote chassis (`gateways.py`), ports
-of transit switches remote ports (`switch_ports.py`), and routes static routes (`advertised.py`, `learned.py`). Tunnel keys must be the same
-everywhere (`keys.py`). Each of these is a query that yields edits (`pyovn.edits`). Begin with their list, `contents.py`.
+Every zone advertises its gateways, ports and routes, and creates local rows for those of the other zones: gateways become remote chassis
+(`gateways.py`), ports of transit switches become remote ports (`switch_ports.py`), and routes become static routes (`advertised.py`,
+`learned.py`). Tunnel keys must be the same everywhere (`keys.py`). Each of these is a query that yields edits (`pyovn.edits`). Begin with
+their list, `contents.py`.
 """

@@ -67,19 +67,19 @@ def is_next_hop(prefix: Prefix) -> bool:
     return prefix.version == 4 or prefix.number >> 64 != 0xFE80 << 48
 
 
-class Home(NamedTuple):
+class PortAddresses(NamedTuple):
     """The addresses of a port; empty where it has none of a kind."""
 
     ipv4: str
     ipv6: str
 
 
-def parse_home(text: str) -> Home | None:
+def parse_port_addresses(text: str) -> PortAddresses | None:
     """`MAC [IP[/LENGTH]…]`; None unless it begins with a MAC address. A port without an IPv6 address has its link-local one."""
     if (parsed := parse_address_list(text)) is None:
         return None
     first = {ip.version: Prefix(ip.version, ip.number, ip.length).address for ip in reversed(parsed.ips)}
-    return Home(first.get(4, ""), first.get(6, "") or format_ipv6(link_local(parsed.mac)))
+    return PortAddresses(first.get(4, ""), first.get(6, "") or format_ipv6(link_local(parsed.mac)))
 
 
 def parse_vip(text: str) -> Prefix | None:

@@ -20,8 +20,8 @@ RANK = ("connected", "static", "loadbalancer")
 """The preference among reasons to advertise one route."""
 
 
-class Spot(NamedTuple):
-    """What identifies a route of a zone."""
+class RouteKey(NamedTuple):
+    """The identity of a zone's route."""
 
     transit: str
     table: str
@@ -35,11 +35,11 @@ class Offer(NamedTuple):
     rank: int
     source: str
     """The northbound row, by uuid."""
-    spot: Spot
+    key: RouteKey
     router: str
     tag: str
     noun: str
-    """What the row is, for the log."""
+    """The kind of the row, for the log."""
 
     @property
     def origin(self) -> str:
@@ -55,13 +55,13 @@ def offers(db: Engine, router: str, prefix: Prefix, table: str | None, what: tup
     for attachment in OF_ROUTER(db, router):
         settings, next_hop = port_settings(db, attachment.lrp), next_hop_of(attachment, prefix)
         if next_hop and table in (None, settings.table) and route_filter(db, router, attachment.lrp, "adv").passes(prefix):
-            spot = Spot(attachment.transit, table or "", prefix, next_hop)
-            yield Offer(RANK.index(origin), source, spot, router, settings.tag, noun)
+            key = RouteKey(attachment.transit, table or "", prefix, next_hop)
+            yield Offer(RANK.index(origin), source, key, router, settings.tag, noun)
 
 
 def next_hop_of(attachment: Attachment, prefix: Prefix) -> str:
     """The router's address on the transit switch, of the prefix's family; empty if it has none."""
-    return attachment.home.ipv4 if prefix.version == 4 else attachment.home.ipv6
+    return attachment.addresses.ipv4 if prefix.version == 4 else attachment.addresses.ipv6
 
 
 def _static(db: Engine, ref: str) -> Iterator[Offer]:
@@ -128,25 +128,25 @@ OFFERS = each(
 """Every reason to advertise a route."""
 
 
-def _by_spot(db: Engine, offer: Offer) -> Iterator[tuple[Spot, Offer]]:
-    yield offer.spot, offer
+def _by_key(db: Engine, offer: Offer) -> Iterator[tuple[RouteKey, Offer]]:
+    yield offer.key, offer
 
 
-AT_SPOT = index((OFFERS, _by_spot))
+BY_KEY = index((OFFERS, _by_key))
 """Route → its reasons, the preferred one first."""
 
 
-def spot_of(row: ic_sb.Route) -> Spot | None:
+def key_of(row: ic_sb.Route) -> RouteKey | None:
     """The route that a row stands for; None if it cannot be parsed."""
     prefix, next_hop = parse_prefix(row.ip_prefix), parse_prefix(row.nexthop)
-    return Spot(row.transit_switch, row.route_table, prefix, next_hop.address) if prefix is not None and next_hop is not None else None
+    return RouteKey(row.transit_switch, row.route_table, prefix, next_hop.address) if prefix is not None and next_hop is not None else None
 
 
-def _there(db: Engine, ref: str) -> Iterator[tuple[Spot, str]]:
+def _there(db: Engine, ref: str) -> Iterator[tuple[RouteKey, str]]:
     row, zone = db.get(ic_sb.Route, ref), my_zone(db)
-    spot = spot_of(row) if row is not None and row.availability_zone == zone else None
-    if spot is not None:
-        yield spot, ref
+    key = key_of(row) if row is not None and row.availability_zone == zone else None
+    if key is not None:
+        yield key, ref
 
 
 THERE = index((ic_sb.Route, _there))
@@ -155,10 +155,10 @@ THERE = index((ic_sb.Route, _there))
 
 def route(db: Engine, offer: Offer) -> Iterator[Edit]:
     """An advertised route has a row."""
-    zone, spot = my_zone(db), offer.spot
-    if zone is None or AT_SPOT(db, spot)[:1] != (offer,):
+    zone, key = my_zone(db), offer.key
+    if zone is None or BY_KEY(db, key)[:1] != (offer,):
         return
-    found = THERE(db, spot)
+    found = THERE(db, key)
     row = db.get(ic_sb.Route, found[0]) if found else None
     ids: dict[str, str] = {
         AdvertisedIds.nb_id: offer.source,
@@ -167,8 +167,8 @@ def route(db: Engine, offer: Offer) -> Iterator[Edit]:
     }
     if row is None:
         yield new(
-            ic_sb.Route, transit_switch=spot.transit, availability_zone=zone, route_table=spot.table, ip_prefix=str(spot.prefix),
-            nexthop=spot.next_hop, origin=offer.origin, external_ids=ids,
+            ic_sb.Route, transit_switch=key.transit, availability_zone=zone, route_table=key.table, ip_prefix=str(key.prefix),
+            nexthop=key.next_hop, origin=offer.origin, external_ids=ids,
         )  # fmt: skip
         return
     yield from differing(row, origin=offer.origin)
@@ -181,14 +181,14 @@ def leftover(db: Engine, ref: str) -> Iterator[Edit]:
     row, zone = db.get(ic_sb.Route, ref), my_zone(db)
     if row is None or zone is None or row.availability_zone != zone:
         return
-    spot = spot_of(row)
-    if spot is None or not AT_SPOT(db, spot) or THERE(db, spot)[:1] != (ref,):
+    key = key_of(row)
+    if key is None or not BY_KEY(db, key) or THERE(db, key)[:1] != (ref,):
         yield Remove(ic_sb.Route, ref)
 
 
 def suppressed(db: Engine, offer: Offer) -> Iterator[str]:
     """The log's text about a second reason to advertise a route."""
-    if AT_SPOT(db, offer.spot)[:1] != (offer,):
+    if BY_KEY(db, offer.key)[:1] != (offer,):
         yield f"Duplicate {offer.origin} route advertisement was suppressed! NB {offer.noun} uuid: {offer.source}"
 
 

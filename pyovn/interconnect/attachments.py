@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.interconnect.addresses import Home, Prefix, parse_home, parse_prefix, parse_prefixes
+from pyovn.interconnect.addresses import PortAddresses, Prefix, parse_port_addresses, parse_prefix, parse_prefixes
 from pyovn.interconnect.switch_ports import OTHER_KIND, lsp_named
 from pyovn.interconnect.transit import SWITCHES
 from pyovn.interconnect.zone import my_zone
@@ -23,7 +23,7 @@ class Attachment(NamedTuple):
     """The Logical_Router, by uuid."""
     lrp: str
     """The Logical_Router_Port, by uuid."""
-    home: Home
+    addresses: PortAddresses
     """Its addresses on the transit switch."""
 
 
@@ -34,11 +34,11 @@ def _attachment(db: Engine, ref: str) -> Iterator[Attachment]:
     lsp = lsp_named(db, row.logical_port)
     port, router = db.get(nb.LogicalSwitchPort, lsp) if lsp else None, TransitPortIds.router_id(row.external_ids)
     found = db.find(nb.LogicalRouterPort, "name", SwitchPortOptions.router_port(port.options)) if port else ()
-    home = parse_home(row.address)
-    if port is None or port.type == "switch" or not found or home is None or not has_router(db, router):
+    addresses = parse_port_addresses(row.address)
+    if port is None or port.type == "switch" or not found or addresses is None or not has_router(db, router):
         return
     if SWITCHES.named(db, row.transit_switch):
-        yield Attachment(row.transit_switch, router, found[0], home)
+        yield Attachment(row.transit_switch, router, found[0], addresses)
 
 
 @projection

@@ -42,12 +42,12 @@ def gateway_encaps(db: Engine, ref: str) -> Encaps:
     return frozenset((encap.type, encap.ip, tuple(encap.options.items())) for encap in found if encap)
 
 
-def as_told(encaps: Encaps, gateway: str) -> tuple[New, ...]:
+def advertised_encaps(encaps: Encaps, gateway: str) -> tuple[New, ...]:
     """Encapsulations for other zones."""
     return tuple(New(ic_sb.Encap, _columns(encap, gateway_name=gateway)) for encap in sorted(encaps))
 
 
-def as_entered(encaps: Encaps, chassis: str) -> tuple[New, ...]:
+def remote_encaps(encaps: Encaps, chassis: str) -> tuple[New, ...]:
     """Another zone's encapsulations for this zone's chassis."""
     return tuple(New(sb.Encap, _columns(encap, chassis_name=chassis)) for encap in sorted(encaps))
 
@@ -57,22 +57,22 @@ def _columns(encap: tuple[str, str, tuple[tuple[str, str], ...]], **owner: str) 
     return (*owner.items(), ("type", kind), ("ip", ip), ("options", options))
 
 
-def told(db: Engine, ref: str) -> Iterator[Edit]:
+def advertised_gateway(db: Engine, ref: str) -> Iterator[Edit]:
     """Advertises this zone's gateways."""
     row, zone = db.get(sb.Chassis, ref), my_zone(db)
     if row is None or zone is None or not ChassisConfig.is_interconn(row.other_config):
         return
     gateway, encaps = gateway_named(db, row.name), chassis_encaps(db, ref)
     if gateway is None and encaps:
-        endpoints = as_told(encaps, row.name)
+        endpoints = advertised_encaps(encaps, row.name)
         yield new(ic_sb.Gateway, name=row.name, availability_zone=zone, hostname=row.hostname, encaps=endpoints)
     elif gateway is not None and gateway.availability_zone == zone and encaps:
         yield from differing(gateway, hostname=row.hostname)
         if gateway_encaps(db, gateway.uuid) != encaps:
-            yield from differing(gateway, encaps=as_told(encaps, row.name))
+            yield from differing(gateway, encaps=advertised_encaps(encaps, row.name))
 
 
-def entered(db: Engine, ref: str) -> Iterator[Edit]:
+def remote_chassis(db: Engine, ref: str) -> Iterator[Edit]:
     """Makes a remote chassis for another zone's gateway; removes this zone's Gateway rows whose chassis is no longer a gateway."""
     gateway, zone = db.get(ic_sb.Gateway, ref), my_zone(db)
     if gateway is None or zone is None:
@@ -82,14 +82,14 @@ def entered(db: Engine, ref: str) -> Iterator[Edit]:
         if chassis is None or not ChassisConfig.is_interconn(chassis.other_config):
             yield Remove(ic_sb.Gateway, ref)
     elif chassis is None and encaps:
-        endpoints = as_entered(encaps, gateway.name)
+        endpoints = remote_encaps(encaps, gateway.name)
         yield new(
             sb.Chassis, name=gateway.name, hostname=gateway.hostname, other_config={ChassisConfig.is_remote: "true"}, encaps=endpoints
         )
     elif chassis is not None and encaps and is_remote(chassis):
         yield from differing(chassis, hostname=gateway.hostname)
         if chassis_encaps(db, chassis.uuid) != encaps:
-            yield from differing(chassis, encaps=as_entered(encaps, gateway.name))
+            yield from differing(chassis, encaps=remote_encaps(encaps, gateway.name))
 
 
 def is_remote(chassis: sb.Chassis) -> bool:
@@ -97,7 +97,7 @@ def is_remote(chassis: sb.Chassis) -> bool:
     return ChassisConfig.is_remote(chassis.other_config) and not ChassisConfig.is_interconn(chassis.other_config)
 
 
-def struck_out(db: Engine, ref: str) -> Iterator[Edit]:
+def stale_chassis(db: Engine, ref: str) -> Iterator[Edit]:
     """Removes remote chassis whose gateway is gone."""
     row, zone = db.get(sb.Chassis, ref), my_zone(db)
     if row is not None and zone is not None and is_remote(row):

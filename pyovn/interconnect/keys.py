@@ -12,7 +12,7 @@ from pyovn.schemas.ic_nb_settings import InterconnectOptions
 DATAPATHS = range(0xFF0002, 0xFFFFFF + 1)
 """Keys reserved for transit switches and routers; OVN has always skipped the first."""
 VXLAN_DATAPATHS = range(0x401, 0xFFF + 1)
-"""The same with VXLAN, whose header has less room."""
+"""The keys with VXLAN, whose header has fewer bits."""
 PORTS = range(1, 0x7FFF + 1)
 
 

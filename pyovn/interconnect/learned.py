@@ -27,7 +27,7 @@ def source_of(row: nb.LogicalRouterStaticRoute) -> str:
     return text if UUID.fullmatch(text) else ""
 
 
-class Lesson(NamedTuple):
+class RouteToLearn(NamedTuple):
     """A route that a router is to learn."""
 
     router: str
@@ -91,7 +91,7 @@ def has_own(db: Engine, router: str, route: ic_sb.Route, prefix: Prefix) -> bool
     return whole and any(prefix.holds(vip) for vip in vips_of(db, router))
 
 
-def _lessons(db: Engine, ref: str) -> Iterator[Lesson]:
+def _routes_to_learn(db: Engine, ref: str) -> Iterator[RouteToLearn]:
     route, zone, wants = db.get(ic_sb.Route, ref), my_zone(db), zone_settings(db).learns
     if route is None or zone is None or not wants.any or (route.origin == "loadbalancer" and not wants.vips):
         return
@@ -102,7 +102,7 @@ def _lessons(db: Engine, ref: str) -> Iterator[Lesson]:
         return
     for attachment in ON_SWITCH(db, route.transit_switch):
         if is_of_another(route, attachment.router, zone) and is_learned(db, attachment, route, (prefix, next_hop)):
-            yield Lesson(attachment.router, ref, route.ip_prefix, route.nexthop, route.route_table, route.origin)
+            yield RouteToLearn(attachment.router, ref, route.ip_prefix, route.nexthop, route.route_table, route.origin)
 
 
 def is_of_another(route: ic_sb.Route, router: str, zone: str) -> bool:
@@ -126,45 +126,45 @@ def is_learned(db: Engine, attachment: Attachment, route: ic_sb.Route, parsed: t
     return not has_own(db, router, route, prefix)
 
 
-LESSONS = each((ic_sb.Route, _lessons))
+ROUTES_TO_LEARN = each((ic_sb.Route, _routes_to_learn))
 """Every route to learn."""
 
 
-def _by_source(db: Engine, lesson: Lesson) -> Iterator[tuple[tuple[str, str], Lesson]]:
-    yield (lesson.router, lesson.source), lesson
+def _by_source(db: Engine, to_learn: RouteToLearn) -> Iterator[tuple[tuple[str, str], RouteToLearn]]:
+    yield (to_learn.router, to_learn.source), to_learn
 
 
-OF_SOURCE = index((LESSONS, _by_source))
-"""What routers learn from each Route."""
+OF_SOURCE = index((ROUTES_TO_LEARN, _by_source))
+"""The routes that routers learn from each Route row."""
 
 
-def _notes(db: Engine, ref: str) -> Iterator[tuple[Lesson, str]]:
+def _notes(db: Engine, ref: str) -> Iterator[tuple[RouteToLearn, str]]:
     row = db.get(nb.LogicalRouterStaticRoute, ref)
     source = source_of(row) if row else ""
     if row is not None and source:
         for router in db.referrers(nb.LogicalRouter, "static_routes", ref):
-            yield Lesson(router, source, row.ip_prefix, row.nexthop, row.route_table, RouteOptions.origin(row.options)), ref
+            yield RouteToLearn(router, source, row.ip_prefix, row.nexthop, row.route_table, RouteOptions.origin(row.options)), ref
 
 
 NOTES = index((nb.LogicalRouterStaticRoute, _notes))
 """Static routes, by router and Route."""
 
 
-def learn(db: Engine, lesson: Lesson) -> Iterator[Edit]:
+def learn(db: Engine, to_learn: RouteToLearn) -> Iterator[Edit]:
     """Adds a static route for a route to learn."""
-    if not NOTES(db, lesson):
+    if not NOTES(db, to_learn):
         made = new(
-            nb.LogicalRouterStaticRoute, ip_prefix=lesson.prefix, nexthop=lesson.next_hop, route_table=lesson.table,
-            external_ids={MARK: lesson.source}, options={RouteOptions.origin: lesson.origin},
+            nb.LogicalRouterStaticRoute, ip_prefix=to_learn.prefix, nexthop=to_learn.next_hop, route_table=to_learn.table,
+            external_ids={MARK: to_learn.source}, options={RouteOptions.origin: to_learn.origin},
         )  # fmt: skip
-        yield Join(nb.LogicalRouter, lesson.router, "static_routes", made)
+        yield Join(nb.LogicalRouter, to_learn.router, "static_routes", made)
 
 
 def forget(db: Engine, ref: str) -> Iterator[Edit]:
     """Removes a learned static route whose source is gone."""
     if my_zone(db) is None:
         return
-    for lesson, _ in _notes(db, ref):
-        wanted = lesson in OF_SOURCE(db, (lesson.router, lesson.source))
-        if not wanted or NOTES(db, lesson)[:1] != (ref,):
-            yield Part(nb.LogicalRouter, lesson.router, "static_routes", ref)
+    for to_learn, _ in _notes(db, ref):
+        wanted = to_learn in OF_SOURCE(db, (to_learn.router, to_learn.source))
+        if not wanted or NOTES(db, to_learn)[:1] != (ref,):
+            yield Part(nb.LogicalRouter, to_learn.router, "static_routes", ref)

@@ -18,7 +18,7 @@ TARGET = MonitorOptions.az_name
 
 
 class Probe(NamedTuple):
-    """What is probed, and from which address."""
+    """The target of a probe and its source address."""
 
     logical_port: str
     ip: str

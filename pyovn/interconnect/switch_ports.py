@@ -44,8 +44,8 @@ def lsp_named(db: Engine, name: str) -> str | None:
     return found[0] if found else None
 
 
-class Told(NamedTuple):
-    """What this zone advertises of a port."""
+class Advertisement(NamedTuple):
+    """The columns that this zone advertises for a port."""
 
     address: str
     gateway: str
@@ -61,8 +61,8 @@ def chassis_name(db: Engine, ref: str) -> str:
 
 
 @query
-def told(db: Engine, name: str, kind: str) -> Told | None:
-    """What to advertise of a port of this zone; None until it has a southbound binding."""
+def advertisement(db: Engine, name: str, kind: str) -> Advertisement | None:
+    """The advertisement for a port of this zone; None until the port has a southbound binding."""
     binding = sb_binding(db, name)
     if binding is None:
         return None
@@ -74,24 +74,24 @@ def told(db: Engine, name: str, kind: str) -> Told | None:
     # Ports to a switch advertise unknown addresses.
     address = "unknown" if kind == "switch" else next(iter(peer.mac), "") if peer else ""
     datapath = db.get(sb.DatapathBinding, peer.datapath) if peer else None
-    return Told(address, chassis_name(db, holder) if holder else "", (datapath.nb_uuid or "") if datapath else "")
+    return Advertisement(address, chassis_name(db, holder) if holder else "", (datapath.nb_uuid or "") if datapath else "")
 
 
 @query
-def is_told(db: Engine, name: str, transit: str) -> bool:
+def is_advertised(db: Engine, name: str, transit: str) -> bool:
     """Whether a port belongs to this zone and can be advertised."""
     port = lsp_named(db, name)
     row = db.get(nb.LogicalSwitchPort, port) if port else None
     if row is None or port is None or row.type not in LOCAL_TYPES:
         return False
-    return transit_of(db, port)[0] == transit and told(db, name, row.type) is not None
+    return transit_of(db, port)[0] == transit and advertisement(db, name, row.type) is not None
 
 
 def _wants_key(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
     row = db.get(nb.LogicalSwitchPort, ref)
     if row is not None and row.type in LOCAL_TYPES and my_zone(db) is not None:
         transit, _ = transit_of(db, ref)
-        if transit and is_told(db, row.name, transit) and shared_binding(db, row.name) is None:
+        if transit and is_advertised(db, row.name, transit) and shared_binding(db, row.name) is None:
             yield transit, row.name
 
 
@@ -109,26 +109,26 @@ def port(db: Engine, ref: str) -> Iterator[Edit]:
         return
     if row.type == "remote":
         yield from remote_port(db, row, (transit, switch), zone)
-    elif is_told(db, row.name, transit):
+    elif is_advertised(db, row.name, transit):
         yield from local_port(db, row, transit, zone)
 
 
 def local_port(db: Engine, row: nb.LogicalSwitchPort, transit: str, zone: str) -> Iterator[Edit]:
     """A port of this zone: its shared binding, and the key that all zones use."""
-    shared, what, origin = shared_binding(db, row.name), told(db, row.name, row.type), SWITCHES.named(db, transit)
-    assert what is not None
-    router = {TransitPortIds.router_id: what.router} if what.router else {}
+    shared, advertised, origin = shared_binding(db, row.name), advertisement(db, row.name, row.type), SWITCHES.named(db, transit)
+    assert advertised is not None
+    router = {TransitPortIds.router_id: advertised.router} if advertised.router else {}
     if shared is None:
         key = port_key(db, WANTING, transit, row.name)
         if key is not None:
             yield new(
                 ic_sb.PortBinding, logical_port=row.name, transit_switch=transit, availability_zone=zone, tunnel_key=key, type=KIND,
-                nb_ic_uuid=origin, address=what.address, gateway=what.gateway, external_ids=router,
+                nb_ic_uuid=origin, address=advertised.address, gateway=advertised.gateway, external_ids=router,
             )  # fmt: skip
     elif shared.availability_zone == zone and shared.transit_switch == transit:
-        yield from differing(shared, address=what.address, gateway=what.gateway)
-        if what.router:
-            yield from differing_key(shared, "external_ids", TransitPortIds.router_id, what.router)
+        yield from differing(shared, address=advertised.address, gateway=advertised.gateway)
+        if advertised.router:
+            yield from differing_key(shared, "external_ids", TransitPortIds.router_id, advertised.router)
         if shared.nb_ic_uuid is not None:
             yield from differing(shared, nb_ic_uuid=origin)
         yield from differing_key(row, "options", SwitchPortOptions.requested_tnl_key, str(shared.tunnel_key))
@@ -157,7 +157,7 @@ def binding(db: Engine, ref: str) -> Iterator[Edit]:
     if shared is None or zone is None or shared.type == OTHER_KIND:
         return
     if shared.availability_zone == zone:
-        if not is_told(db, shared.logical_port, shared.transit_switch):
+        if not is_advertised(db, shared.logical_port, shared.transit_switch):
             yield Remove(ic_sb.PortBinding, ref)
         return
     switch = SWITCHES.logical(db, shared.transit_switch) if SWITCHES.named(db, shared.transit_switch) else None

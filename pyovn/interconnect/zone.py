@@ -10,7 +10,7 @@ from pyovn.query import Engine, projection, query
 from pyovn.schemas import ic_nb, ic_sb, nb
 from pyovn.schemas.ic_nb_settings import InterconnectOptions
 
-SPOKEN_FOR = ((ic_sb.Gateway, "availability_zone"), (ic_sb.PortBinding, "availability_zone"), (ic_sb.Route, "availability_zone"))
+ADVERTISING_TABLES = ((ic_sb.Gateway, "availability_zone"), (ic_sb.PortBinding, "availability_zone"), (ic_sb.Route, "availability_zone"))
 """Tables in which zones advertise, with the column that names the zone."""
 
 
@@ -53,16 +53,16 @@ def registration(db: Engine, _ref: str) -> Iterator[Edit]:
     name, registered = zone_name(db), db.get(Registered, REGISTERED)
     row = db.get(ic_sb.AvailabilityZone, registered.zone) if registered else None
     if row is not None and not name:
-        yield from farewell(db, row.uuid)
+        yield from withdrawal(db, row.uuid)
     elif row is not None and row.name != name and not db.find(ic_sb.AvailabilityZone, "name", name):
         yield from differing(row, name=name)
     elif row is None and name and my_zone(db) is None:
         yield new(ic_sb.AvailabilityZone, name=name)
 
 
-def farewell(db: Engine, zone: str) -> Iterator[Edit]:
+def withdrawal(db: Engine, zone: str) -> Iterator[Edit]:
     """A zone that no longer takes part removes everything that it has advertised."""
-    for table, column in SPOKEN_FOR:
+    for table, column in ADVERTISING_TABLES:
         yield from (Remove(table, ref) for ref in db.find(table, column, zone))
     yield Remove(ic_sb.AvailabilityZone, zone)
 

@@ -11,7 +11,7 @@ from typing import TypeAlias
 from pyovn.ipsec.tunnels import UDP_PORTS, Credentials, Pem, Tunnel
 
 PREFIX = "ovs-ipsec-"
-"""Of our files and connections."""
+"""The prefix of our file and connection names."""
 IKE_PROPOSAL, ESP_PROPOSAL = "aes256gcm16-prfsha256-modp2048", "aes256gcm16-modp2048"
 
 Section: TypeAlias = "dict[str, str | Section]"
@@ -21,10 +21,10 @@ _MARK = re.compile(r"(0x[0-9a-f]{1,8}|\d{1,9})(/(0x[0-9a-f]{1,8}|\d{1,9}))?", re
 
 @dataclass(slots=True)
 class Configuration:
-    """What strongSwan is to have."""
+    """The files and connections that strongSwan should have."""
 
     files: dict[str, str] = field(default_factory=dict)
-    """By their paths in swanctl's folder."""
+    """File contents by path, relative to swanctl's directory."""
     connections: dict[str, str] = field(default_factory=dict)
     """The name of each tunnel's connection, by its interface."""
 
@@ -93,11 +93,11 @@ def _dropped(children: Mapping[str, Section]) -> Section:
 
 
 def _authentication(credentials: Credentials, remote_ip: str, files: dict[str, str]) -> Section:
-    def copy(folder: str, pem: Pem | None) -> str:
-        """strongSwan is often confined to its own folders."""
+    def copy(directory: str, pem: Pem | None) -> str:
+        """Copy a key or certificate into swanctl's directory, because AppArmor often confines strongSwan to it."""
         assert pem is not None
         name = f"{PREFIX}{_digest(pem.text)}.pem"
-        files[f"{folder}/{name}"] = pem.text
+        files[f"{directory}/{name}"] = pem.text
         return name
 
     if credentials.certificate is None:

@@ -43,7 +43,7 @@ class View:
     def look(self) -> int:
         """Follow the databases; returns the picture's number."""
         connected = [store.connected for store in self.stores]
-        if self._finder.hear() or connected != self._connected:
+        if self._finder.read_changes() or connected != self._connected:
             found = picture(self.northbound, self.southbound, self._finder.find())
             if found != self.picture or connected != self._connected:
                 self.number, self.picture, self._connected = self.number + 1, found, connected

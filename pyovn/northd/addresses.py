@@ -35,7 +35,6 @@ class Network(NamedTuple):
 
     @property
     def is_ipv6(self) -> bool:
-        """True for IPv6."""
         return ":" in self.address
 
     @property
@@ -78,7 +77,7 @@ def parse_mac(text: str) -> str | None:
 def parse_network(text: str) -> Network | None:
     """`IP` or `IP/LEN` as a network; None for anything else."""
     if _IPV4.fullmatch(text):
-        # Most are addresses of VMs, and there are very many.
+        # A shortcut for the commonest case, the address of a VM.
         return Network(text, 32, text, "255.255.255.255", text)
     address, _, length = text.partition("/")
     if length in _LENGTHS and _IPV4.fullmatch(address):

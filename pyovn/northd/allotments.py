@@ -1,6 +1,6 @@
-"""Assigns numbers and addresses to the rows that ask for them, and feeds them to the engine as rows (`allotted.py`).
+"""Assigns numbers and addresses to the rows that request them, and feeds them to the engine as rows (`allotted.py`).
 
-What is held here is a cache: an owner keeps what the databases say that it has.
+This state is only a cache: an owner keeps the value that the databases have for it.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from pyovn.northd.southbound.bfd import FIRST_PORT, LAST_PORT, SESSION_PORTS, se
 from pyovn.northd.southbound.datapaths import DATAPATH_KEYS, KeyRequest
 from pyovn.northd.southbound.global_rows import max_port_key, max_tunnel_id
 from pyovn.northd.southbound.multicast import BELOW_GROUPS, GROUP_KEYS, MAX_GROUPS
-from pyovn.northd.southbound.port_kinds import changes_hands, port_kind
+from pyovn.northd.southbound.port_kinds import needs_release, port_kind
 from pyovn.northd.southbound.ports import MAX_QUEUE, MAX_TAG, PORT_KEYS, QUEUES, TAGS
 from pyovn.northd.southbound.reconcile import Reconciler
 from pyovn.query import Each, Engine
@@ -49,50 +49,43 @@ class Kind(NamedTuple):
 class Stored:
     """The number that the southbound database has for the owner of a request, or None."""
 
-    def __init__(self, db: Engine, ledger: Reconciler, flows: Iterable[sb.LogicalFlow]) -> None:
+    def __init__(self, db: Engine, reconciler: Reconciler, flows: Iterable[sb.LogicalFlow]) -> None:
         self._db = db
-        self._ledger = ledger
+        self._reconciler = reconciler
         self._flows = flows
         self._in_flows: dict[object, Mapping[str, int]] = {}
 
     def datapath_key(self, request: KeyRequest) -> int | None:
-        """From Datapath_Binding."""
-        row = self._ledger.there(sb.DatapathBinding, request.owner)
+        row = self._reconciler.there(sb.DatapathBinding, request.owner)
         return row.tunnel_key if row else None
 
     def port_key(self, request: KeyRequest) -> int | None:
         """From Port_Binding, unless that is of another port with the same name."""
-        row = self._ledger.there(sb.PortBinding, request.owner)
-        if row is None or self._ledger.key_of(row.datapath) != request.scope:
+        row = self._reconciler.there(sb.PortBinding, request.owner)
+        if row is None or self._reconciler.key_of(row.datapath) != request.scope:
             return None
-        return None if changes_hands(port_kind(row.type, row.parent_port), request.kind) else row.tunnel_key
+        return None if needs_release(port_kind(row.type, row.parent_port), request.kind) else row.tunnel_key
 
     def queue(self, request: KeyRequest) -> int | None:
-        """From the options of Port_Binding."""
-        row = self._ledger.there(sb.PortBinding, request.owner)
+        row = self._reconciler.there(sb.PortBinding, request.owner)
         return whole_number(row.options.get(SwitchPortOptions.qdisc_queue_id, "")) if row else None
 
     def group_key(self, request: KeyRequest) -> int | None:
-        """From Multicast_Group."""
-        row = self._ledger.there(sb.MulticastGroup, tuple(request.owner.split(" ", 1)))
+        row = self._reconciler.there(sb.MulticastGroup, tuple(request.owner.split(" ", 1)))
         return row.tunnel_key - BELOW_GROUPS if row else None
 
     def acl_id(self, request: KeyRequest) -> int | None:
-        """From ACL_ID."""
-        row = self._ledger.there(sb.ACLID, request.owner)
+        row = self._reconciler.there(sb.ACLID, request.owner)
         return row.id if row else None
 
     def session_port(self, request: KeyRequest) -> int | None:
-        """From BFD."""
-        row = self._ledger.there(sb.BFD, tuple(session_of(request.owner)))
+        row = self._reconciler.there(sb.BFD, tuple(session_of(request.owner)))
         return row.src_port - FIRST_PORT + 1 if row else None
 
     def route_table(self, request: KeyRequest) -> int | None:
-        """From logical flows."""
         return self._read(route_tables.numbers_in_use).get(request.owner)
 
     def routing_number(self, request: KeyRequest) -> int | None:
-        """From logical flows."""
         return self._read(routing_numbers.numbers_in_use).get(request.owner)
 
     def _read(self, numbers_in_use: Callable[[Engine, Iterable[sb.LogicalFlow]], Mapping[str, int]]) -> Mapping[str, int]:
@@ -101,7 +94,7 @@ class Stored:
         return self._in_flows[numbers_in_use]
 
     def forget_flows(self) -> None:
-        """After the first round, flows have no numbers that are not known."""
+        """Drop the flows that were read at the start: after the first round, all their numbers are assigned here."""
         self._flows = ()
         self._in_flows.clear()
 
@@ -125,11 +118,11 @@ def _kinds(stored: Stored) -> tuple[Kind, ...]:
 
 
 class Allotments:
-    """All that is assigned, from a start on: `flows` are the logical flows at that time. The engine must have been rewound."""
+    """All assigned numbers and addresses. `flows` are the logical flows that exist at the start. The engine must have been rewound."""
 
-    def __init__(self, db: Engine, ledger: Reconciler, flows: Iterable[sb.LogicalFlow]) -> None:
+    def __init__(self, db: Engine, reconciler: Reconciler, flows: Iterable[sb.LogicalFlow]) -> None:
         self._db = db
-        self._stored = Stored(db, ledger, flows)
+        self._stored = Stored(db, reconciler, flows)
         self._kinds = _kinds(self._stored)
         self._port_keys = next(kind.keys for kind in self._kinds if kind.row is allotted.PortKey)
         self._gone_datapaths: set[str] = set()
@@ -142,7 +135,7 @@ class Allotments:
         return [*(problem for kind in self._kinds for problem in kind.keys.problems.values()), *self._addresses.problems.values()]
 
     def allot(self) -> None:
-        """Follow the requests that have changed."""
+        """Assign values for the requests that have changed."""
         for kind in self._kinds:
             self._allot_keys(kind)
         while self._gone_datapaths:

@@ -1,4 +1,4 @@
-"""What the compiler assigns: tunnel keys, dynamic addresses, numbers in registers. Queries read them as rows."""
+"""Values that `ovn-northd` assigns: tunnel keys, dynamic addresses, numbers in registers. Queries read them as rows."""
 
 from __future__ import annotations
 
@@ -93,7 +93,7 @@ class DynamicAddresses:
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """What the compiler tells clients about itself; there is one such row."""
+    """The status that `ovn-northd` publishes in NB_Global; there is one such row."""
 
     uuid: str = ""
     mistakes: int = 0

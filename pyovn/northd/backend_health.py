@@ -28,7 +28,6 @@ class Probe(NamedTuple):
     backend: Endpoint
     logical_port: str
     source: str
-    """See `Mapping`."""
     az: str
 
 
@@ -37,13 +36,13 @@ def health_check(db: Engine, balancer: str, vip: str) -> nb.LoadBalancerHealthCh
     """The load balancer's health check whose `vip` column is `vip`."""
     row = db.get(nb.LoadBalancer, balancer)
     # OVN has no probe for SCTP.
-    found = (db.get(nb.LoadBalancerHealthCheck, ref) for ref in (row.health_check if row and row.protocol != "sctp" else ()))
-    return next((check for check in found if check is not None and check.vip == vip), None)
+    checks = (db.get(nb.LoadBalancerHealthCheck, ref) for ref in (row.health_check if row and row.protocol != "sctp" else ()))
+    return next((check for check in checks if check is not None and check.vip == vip), None)
 
 
-def check_of(db: Engine, found: Balancer, vip: Vip) -> nb.LoadBalancerHealthCheck | None:
+def check_of(db: Engine, balancer_: Balancer, vip: Vip) -> nb.LoadBalancerHealthCheck | None:
     """The health check of a VIP."""
-    return health_check(db, found.uuid, vip.key)
+    return health_check(db, balancer_.uuid, vip.key)
 
 
 def mapping_of(db: Engine, found: Balancer, vip: Vip, backend: Endpoint) -> Mapping | None:
@@ -125,7 +124,7 @@ def probed_backend(found: Balancer, probe: Probe) -> Probed:
 
 @query
 def status(db: Engine, probed: Probed) -> str | None:
-    """What the last probe found; None: nothing yet."""
+    """The result of the last probe; None if there is none yet."""
     for ref in db.find(sb.ServiceMonitor, "logical_port", probed.logical_port):
         row = db.get(sb.ServiceMonitor, ref)
         if row is not None and (row.ip, row.port, row.protocol) == probed[1:]:

@@ -8,7 +8,7 @@ from pyovn.query import Engine, query
 from pyovn.schemas import nb, sb
 
 PORT = 3784
-"""The UDP port that sessions' packets go to."""
+"""The UDP destination port of BFD."""
 
 SILENT = ("admin_down", "down")
 """States in which the next hop is not used."""

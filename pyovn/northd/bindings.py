@@ -18,7 +18,7 @@ def owner_of(row: sb.DatapathBinding) -> str:
 
 @projection
 def owner(db: Engine, datapath: str) -> str:
-    """The same by the datapath's uuid."""
+    """The uuid of a datapath's switch or router, by the datapath's uuid; empty if there is none."""
     row = db.get(sb.DatapathBinding, datapath)
     return owner_of(row) if row else ""
 

@@ -64,7 +64,7 @@ def _announced(db: Engine, ref: str) -> Iterator[tuple[tuple[str, bool], bool]]:
 
 
 _ANNOUNCED = index((Chassis, _announced))
-"""By a feature, and whether a chassis has it."""
+"""Chassis by (feature, whether the chassis has it)."""
 
 
 @query
@@ -75,7 +75,7 @@ def everywhere(db: Engine, feature: str) -> bool:
 
 @query
 def announced_by_all(db: Engine, feature: str) -> bool:
-    """Whether there are chassis, and all have a feature that is not to be taken for granted."""
+    """Whether at least one chassis exists, and all have the feature."""
     return bool(_ANNOUNCED(db, (feature, True))) and not _ANNOUNCED(db, (feature, False))
 
 

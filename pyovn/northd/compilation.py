@@ -1,4 +1,4 @@
-"""All that the compiler remembers while it is active. It is made from the rows of the databases, so it can be dropped at any time."""
+"""The state of an active `ovn-northd`. It is built from the rows of the databases, so it can be dropped at any time."""
 
 from __future__ import annotations
 
@@ -25,17 +25,18 @@ class Compilation:
         db.rewind()
         self._db = db
         self.southbound = southbound
-        self.ledger = Reconciler(row for table in KEY_OF for row in southbound.rows(table).values())
-        self.flows = FlowTable(self.ledger)
+        self.reconciler = Reconciler(row for table in KEY_OF for row in southbound.rows(table).values())
+        self.flows = FlowTable(self.reconciler)
         for table in (sb.LogicalDPGroup, sb.LogicalFlow):
             rows = southbound.rows(table)
             self.flows.saw(Change(table, uuid, None, rows[uuid]) for uuid in sorted(rows))
-        self.allotments = Allotments(db, self.ledger, southbound.rows(sb.LogicalFlow).values())
+        self.allotments = Allotments(db, self.reconciler, southbound.rows(sb.LogicalFlow).values())
         self.deadlines = Deadlines()
 
     def saw(self, changes: list[Change]) -> bool:
-        """Takes changes of the southbound database; false if somebody else has compiled or restored it, and all this is outdated."""
-        if not self.ledger.saw(changes):
+        """Apply changes of the southbound database. Returns False if another client has compiled or restored it, which makes this object
+        useless."""
+        if not self.reconciler.saw(changes):
             return False
         self.flows.saw(changes)
         return True
@@ -45,7 +46,7 @@ class Compilation:
         db = self._db
         with stopwatches.ROWS:
             self.allotments.allot()
-            self.ledger.want(db.take(ROWS))
+            self.reconciler.want(db.take(ROWS))
         with stopwatches.FLOWS:
             self.flows.move(db.take(MEMBERS))
             for collection in COLLECTIONS:
@@ -53,14 +54,14 @@ class Compilation:
         self.deadlines.want(db.take(DEADLINES))
 
     def operations(self, wall_ms: int) -> list[Operation]:
-        """What the southbound database is missing. A difference is reported until it is seen to be gone."""
-        db, ledger = self._db, self.ledger
-        operations = [*ledger.operations()]
+        """The operations that the southbound database still needs. Each is returned again until its result has arrived."""
+        db, reconciler = self._db, self.reconciler
+        operations = [*reconciler.operations()]
         with stopwatches.FLOW_OPERATIONS:
             operations += self.flows.operations(self.southbound.rows(sb.LogicalFlow))
         return [
             *operations,
-            *leftovers(db, ledger.spare),
+            *leftovers(db, reconciler.spare),
             *self.deadlines.expired(db, wall_ms),
-            *(() if ledger.is_replacing else progress(db)),
+            *(() if reconciler.is_replacing else progress(db)),
         ]

@@ -115,7 +115,7 @@ SWITCH: tuple[Callable[[Engine, Switch], Iterator[Flow]], ...] = (
     dns.answers,
     network_functions.redirected,
     snooping.reports,
-    snooping.unasked,
+    snooping.unknown_groups,
     unknown.unknown_destinations,
     vtep.forwarding,
 )
@@ -126,7 +126,7 @@ SWITCH_PORT: tuple[Callable[[Engine, SwitchPort], Iterator[Flow]], ...] = (
     port_security.too_big_turned_around,
     shaping.queued,
     mirrors.copies,
-    snooping.reports_from_afar,
+    snooping.remote_reports,
     defaults.router_and_localnet_bypass,
     acl_stages.untracked_port,
     unknown.learning,
@@ -160,7 +160,7 @@ ROUTING: tuple[Callable[[Engine, Routing], Iterator[Flow]], ...] = (
 ROUTER: tuple[Callable[[Engine, Router], Iterator[Flow]], ...] = (
     nat_flows.tracking,
     nat_flows.translated_before,
-    ct_commit.everything,
+    ct_commit.ct_commit_all_flows,
     router_balancing.connections,
     force_snat.forced,
     mcast_relay.forwarding,
@@ -259,14 +259,14 @@ def _by_traits(traits_of: Callable[[Engine, str], Hashable]) -> Callable[[Engine
 
 
 def switch_port_flows(db: Engine, ref: str) -> Iterator[Placed]:
-    """All that a switch port's generators yield."""
+    """The flows of all generators for a switch port."""
     port = topology.switch_port(db, ref)
     if port is not None:
         yield from all_placed(port.switch, [flow for generator in SWITCH_PORT for flow in generator(db, port)])
 
 
 def router_port_flows(db: Engine, ref: str) -> Iterator[Placed]:
-    """All that a router port's generators yield."""
+    """The flows of all generators for a router port."""
     port = topology.router_port(db, ref)
     if port is not None and _enabled(db, port.router):
         yield from all_placed(port.router, [flow for generator in ROUTER_PORT for flow in generator(db, port)])
@@ -276,7 +276,7 @@ def neighbor_flows(db: Engine, ref: str) -> Iterator[Placed]:
     """Flows on neighboring routers for a switch port's VMs."""
     port = topology.switch_port(db, ref)
     if port is not None:
-        yield from (Placed(router, flow) for router, flow in resolve.machine_resolution(db, port) if _enabled(db, router))
+        yield from (Placed(router, flow) for router, flow in resolve.vm_resolution(db, port) if _enabled(db, router))
 
 
 def peer_flows(db: Engine, ref: str) -> Iterator[Placed]:
@@ -352,8 +352,8 @@ def group_flows(db: Engine, ref: str) -> Iterator[Placed]:
 
 def multicast_flows(db: Engine, group: SnoopedGroup) -> Iterator[Placed]:
     """Flows for a learned multicast group."""
-    asked_for = snooping.asked_for if topology.switch(db, group.datapath) else mcast_relay.asked_for
-    for flow in asked_for(db, group):
+    group_flows = snooping.group_flows if topology.switch(db, group.datapath) else mcast_relay.group_flows
+    for flow in group_flows(db, group):
         yield Placed(group.datapath, flow)
 
 
@@ -434,7 +434,7 @@ _SCOPES = [(index((table, _by_traits(traits_of))), generators) for table, traits
 COMMON_FLOWS = bag(*((scopes, _sampled(_of_traits(generator))) for scopes, generators in _SCOPES for generator in generators))
 """The flows that follow from traits."""
 
-COLLECTIONS = (FLOWS, COMMON_FLOWS, resolve.ACQUAINTANCES, path_mtu.REFUSALS)
+COLLECTIONS = (FLOWS, COMMON_FLOWS, resolve.ROUTER_PAIRS, path_mtu.REFUSALS)
 """All collections of flows."""
 
 MEMBERS = each(

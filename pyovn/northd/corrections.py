@@ -29,7 +29,7 @@ SHARED_COLUMNS = STATUS_COLUMNS | {
 LARGE = 32
 """A set with fewer elements is sent whole."""
 FEW = 4
-"""A set is also sent whole if more than one in so many elements changes."""
+"""A set is also sent whole if more than 1/FEW of its elements change."""
 
 
 def corrections(table: type[Table], uuid: str, before: Mapping[str, Any], wanted: Mapping[str, Any]) -> Iterator[Operation]:
@@ -49,7 +49,7 @@ def corrections(table: type[Table], uuid: str, before: Mapping[str, Any], wanted
 
 
 def _keys(name: str, before: dict[str, str], wanted: dict[str, str]) -> list[Mutation]:
-    """Pairs to delete and insert. Neither touches a key to which somebody has given another value meanwhile."""
+    """Map entries to delete and insert. Neither mutation touches a key that another client has changed meanwhile."""
     named = (("delete", before.items() - wanted.items()), ("insert", wanted.items() - before.items()))
     return [Mutation(name, mutator, dict(sorted(pairs))) for mutator, pairs in named if pairs]
 

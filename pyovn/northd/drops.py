@@ -32,11 +32,11 @@ def domain_of(db: Engine) -> int:
     return whole_number(global_option(db, GlobalOptions.debug_drop_domain_id))
 
 
-def said(db: Engine) -> str:
+def drop_actions(db: Engine) -> str:
     """The suffix for an action list that ends in a drop: the sample action, if any, and `SAY_DROP`."""
     return sampling(db) + SAY_DROP
 
 
 def sampled(db: Engine, flow: Flow) -> Flow:
     """A flow, with a sample action if all it does is drop."""
-    return flow._replace(actions=said(db)) if flow.actions == DROP and sampling(db) else flow
+    return flow._replace(actions=drop_actions(db)) if flow.actions == DROP and sampling(db) else flow

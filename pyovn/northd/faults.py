@@ -1,4 +1,4 @@
-"""Which row is at fault in a refused transaction, and what can be sent without it."""
+"""Finds the row that caused a transaction to be refused, and the operations that can be sent without it."""
 
 from __future__ import annotations
 
@@ -19,24 +19,25 @@ from pyovn.schemas import sb
 Write = Insert | Update | Mutate | Delete
 
 RETRY_S = 1.0
-"""The least pause before something is tried again."""
+"""The minimum delay before a refused row is retried."""
 
 MAX_REPEATED = 20_000
-"""A server names one fault at a time. When finding those of one table has cost so many operations, all its rows are left out,"""
+"""A server reports one error at a time. Once the search for a table's bad rows has resent this many operations, all its rows are
+left out."""
 MIN_FAULTS = 8
-"""but not before so many were found."""
+"""The number of bad rows that must be found before a whole table is left out."""
 
 MAX_QUOTED = 200
-"""Of a longer name or message, a line has the beginning and the end."""
+"""Longer names and messages are shortened in the middle."""
 
 NAMES = ("name", "logical_port", "match")
-"""Columns by which people know a row."""
+"""The columns that identify a row in messages."""
 
 _UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
 
 class Subject(NamedTuple):
-    """What an operation is about."""
+    """The row and the columns that an operation writes."""
 
     table: type[Table]
     uuid: str
@@ -49,7 +50,7 @@ Operations = dict[Subject, Write]
 
 
 def singly(operations: Iterable[Operation]) -> Iterator[Write]:
-    """The operations as a server gets them, one for each row."""
+    """Split bulk operations into one operation for each row, as the server receives them."""
     for operation in operations:
         if isinstance(operation, InsertRows):
             yield from operation.inserts()
@@ -89,7 +90,7 @@ class Fault:
     """No row was found to be at fault, so nothing is sent."""
     since: float = 0.0
     has_news: bool = False
-    """Something has changed in the database that may matter."""
+    """The database has changed in a way that may remove the error."""
     is_outdated: bool = False
     """Other operations are needed at present."""
 
@@ -103,7 +104,8 @@ class Fault:
         return all(offered.get(subject) == operation for subject, operation in self.operations.items())
 
     def saw(self, changes: Iterable[Change]) -> None:
-        """Notes changes of permissions, of these rows and those in the error, of rows that referred to them, and room in a full table."""
+        """Set `has_news` if a change may remove the error: a change of permissions, of the rows involved or their referrers, or a deletion
+        from a full table."""
         message = str(self.error)
         uuids = {subject.uuid for subject in self.operations}.union(_UUID.findall(message))
         self.has_news = self.has_news or any(
@@ -153,7 +155,8 @@ def blame(sent: Sequence[Operation], pending: Pending, offered: Operations, know
 
 
 def _named(subjects: Sequence[Subject], message: str) -> list[Subject]:
-    """The operations on the row that an error at the commit names, a new row rather than an old one; else a new row of a table it names."""
+    """The operations on the row that a commit error names, preferring inserts. If it names no row, an insert into the table that it
+    names."""
     named = [subject for uuid in _UUID.findall(message) for subject in subjects if subject.uuid == uuid]
     if not named:
         return [subject for subject in subjects if subject.kind is Insert and f'"{subject.table.__table__}"' in message][-1:]

@@ -1,4 +1,4 @@
-"""What generators yield: logical flows, and problems of northbound rows."""
+"""The results of generators: logical flows, and problems of northbound rows."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ class Problem(NamedTuple):
     row: str
     """The row's name, or its uuid if it has none."""
     fact: str
-    """What is wrong, and what follows from it."""
+    """The mistake and its effect."""
     remedy: str = ""
     """The command that would change it; words in capitals are for the reader to fill in."""
 

@@ -43,7 +43,7 @@ class FlowRows:
     def behind(self, flow: sb.LogicalFlow, datapath: str | None = None) -> list[Table]:
         """The rows that cause a flow, on one southbound datapath or on any; none if the compiler would not make it."""
         here = None if datapath is None else owner(self._compiler.db, datapath)
-        found = set[str]()
+        uuids = set[str]()
         for collection, placed in self._wanted.get(identity_of_row(flow), ()):
             if (
                 here is None
@@ -51,9 +51,9 @@ class FlowRows:
                 or (isinstance(placed.where, FlowScope) and Member(placed.where, here) in self._members)
             ):
                 rows = (uuid for _, uuid in self._provenance.rows(collection, placed))
-                # Others with the same traits are not behind the flow on this datapath.
-                found |= {here} if here and collection is COMMON_FLOWS else {placed.flow.hint, *rows}
-        return [self._rows[uuid] for uuid in found if uuid in self._rows]
+                # Other datapaths with the same traits do not cause the flow on this one.
+                uuids |= {here} if here and collection is COMMON_FLOWS else {placed.flow.hint, *rows}
+        return [self._rows[uuid] for uuid in uuids if uuid in self._rows]
 
     def removals(self, row: Table) -> Iterator[str]:
         """The commands that detach a rule from the rows that apply it."""

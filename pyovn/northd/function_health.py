@@ -52,7 +52,7 @@ def probed_function(db: Engine, row: NetworkFunction) -> Probed | None:
 
 
 @query
-def works(db: Engine, ref: str) -> bool:
+def is_healthy(db: Engine, ref: str) -> bool:
     """Whether a network function works, or has no health check."""
     row = db.get(NetworkFunction, ref)
     if row is None or row.health_check is None:
@@ -65,7 +65,7 @@ def works(db: Engine, ref: str) -> bool:
 def active(db: Engine, group: str) -> str | None:
     """The uuid of the member that gets packets; None if none works."""
     row = db.get(NetworkFunctionGroup, group)
-    working = [member for member in (row.network_function if row else ()) if works(db, member)]
+    working = [member for member in (row.network_function if row else ()) if is_healthy(db, member)]
     if row is not None and row.network_function_active in working:
         return row.network_function_active
     return working[0] if working else None

@@ -1,4 +1,4 @@
-"""Options of NB_Global, read one by one, so that a change of one concerns only its readers."""
+"""Options of NB_Global, read one by one, so that a changed option recomputes only its own readers."""
 
 from __future__ import annotations
 

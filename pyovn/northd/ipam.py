@@ -28,7 +28,7 @@ MAC_SPACE = 1 << 24
 
 
 class Pool(NamedTuple):
-    """What a switch can assign."""
+    """The addresses that a switch can assign."""
 
     subnet: str
     excluded: str
@@ -36,7 +36,7 @@ class Pool(NamedTuple):
 
 
 class Request(NamedTuple):
-    """What a port asks for."""
+    """A port's request for dynamic addresses."""
 
     port: str
     """Its uuid."""
@@ -55,7 +55,7 @@ class Request(NamedTuple):
 
 @query
 def pool(db: Engine, ref: str) -> Pool | None:
-    """What a switch can assign; None if nothing."""
+    """The addresses that a switch can assign; None if it assigns none."""
     switch = topology.switch(db, ref)
     config = switch.other_config if switch else {}
     found = Pool(good_subnet(SwitchConfig.subnet(config)), SwitchConfig.exclude_ips(config), good_prefix(SwitchConfig.ipv6_prefix(config)))
@@ -144,12 +144,12 @@ STATIC_MACS = each((LogicalSwitchPort, _static_mac), (LogicalRouterPort, _router
 
 @dataclass(slots=True)
 class Lease:
-    """What a port has so far; an address that it has not is empty."""
+    """The addresses assigned to a port so far; a missing one is empty."""
 
     request: Request
     ipv4: str = ""
     mac: str = ""
-    """A generated one."""
+    """The generated MAC address."""
 
     @property
     def wish(self) -> str:

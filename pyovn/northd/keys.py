@@ -166,7 +166,7 @@ class Keys:
         self.problems[request.scope, request.owner] = Problem(request.table, request.owner, fact, remedy)
 
     def _reset(self, request: KeyRequest) -> None:
-        """Forget what became of a request."""
+        """Clear the outcome of a request."""
         self.problems.pop((request.scope, request.owner), None)
         self._refused.pop(request.owner, None)
         self._short.pop(request.owner, None)

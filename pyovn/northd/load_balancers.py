@@ -1,4 +1,4 @@
-"""Load balancers: what a row asks for, parsed once, and on which switches and routers it is."""
+"""Load balancers: their rows, parsed once, and the switches and routers that they apply to."""
 
 from __future__ import annotations
 
@@ -233,7 +233,7 @@ ON_SWITCHES = each((nb.LoadBalancer, _on_switches))
 """Every load balancer with each `FlowScope` of switches that have it, directly or through a group."""
 
 ON_ROUTERS = each((nb.LoadBalancer, _on_routers))
-"""The same for routers."""
+"""Every load balancer with each `FlowScope` of routers that have it, directly or through a group."""
 
 
 @query

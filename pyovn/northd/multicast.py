@@ -18,7 +18,7 @@ from pyovn.northd.topology import (
     SIDES,
     RouterPort,
     SwitchPort,
-    other_half,
+    redirect_port_of,
     router,
     router_port,
     sides_towards_routers,
@@ -31,13 +31,13 @@ from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import RouterOptions, SwitchConfig, SwitchPortOptions
 
 FLOOD, UNKNOWN, MROUTERS, STATIC, FLOOD_L2 = "_MC_flood", "_MC_unknown", "_MC_mrouter_flood", "_MC_static", "_MC_flood_l2"
-HEARD_MROUTERS = "mrouters"
+REPORTED_MROUTERS = "mrouters"
 """The address in IGMP_Group under which chassis report multicast routers."""
 
 UNROUTABLE_SCOPES = (0, 1, 2, 3, 15)
 """IPv6 groups with these scopes are not routed (RFC 4291 2.7)."""
 
-EVERYBODY = ("ff02::1", "ff02::2", "ff05::2")
+ALL_NODES_AND_ROUTERS = ("ff02::1", "ff02::2", "ff05::2")
 """All nodes and all routers: groups without reports (RFC 4291 2.7.1)."""
 
 
@@ -67,7 +67,7 @@ class Snooping(NamedTuple):
     floods: bool
     """Some port has `mcast_flood`."""
     table_size: int
-    """At most so many groups of each family get flows."""
+    """The maximum number of groups of each family that get flows."""
 
 
 @query
@@ -108,7 +108,7 @@ def _of_switch_port(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str
     if port is None or not receives(port):
         return
     # Mirror ports are members of the flood group, too.
-    own = (other_half(db, ref) if port.peer else None) or port.name
+    own = (redirect_port_of(db, ref) if port.peer else None) or port.name
     for name in (own, *(target.exit for target in targets(db, port))):
         yield (port.switch, FLOOD), name
         if not port.is_router:
@@ -129,7 +129,7 @@ def _of_router_port(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str
         yield (port.router, STATIC), port.redirect or port.name
 
 
-def heard_on(db: Engine, row: sb.IGMPGroup) -> str | None:
+def reporting_switch(db: Engine, row: sb.IGMPGroup) -> str | None:
     """The switch of an IGMP_Group row, by uuid; None if the row is stale."""
     binding = db.get(sb.DatapathBinding, row.datapath) if row.datapath and row.chassis else None
     found = str(binding.nb_uuid) if binding and binding.nb_uuid else None
@@ -148,10 +148,10 @@ def _asked(db: Engine, row: sb.IGMPGroup) -> Iterator[str]:
 
 def _heard(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str]]:
     row = db.get(sb.IGMPGroup, ref)
-    holder = heard_on(db, row) if row else None
+    holder = reporting_switch(db, row) if row else None
     if row is None or holder is None:
         return
-    if row.address == HEARD_MROUTERS:
+    if row.address == REPORTED_MROUTERS:
         yield from (((holder, MROUTERS), name) for name in _asked(db, row))
         return
     ports = tuple(_asked(db, row))
@@ -186,11 +186,11 @@ def _router_port_member(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str],
     return _having_keys(db, _of_router_port(db, ref))
 
 
-def _heard_member(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str]]:
+def _reported_member(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str]]:
     return _having_keys(db, _heard(db, ref))
 
 
-MEMBERS = index((nb.LogicalSwitchPort, _switch_port_member), (nb.LogicalRouterPort, _router_port_member), (sb.IGMPGroup, _heard_member))
+MEMBERS = index((nb.LogicalSwitchPort, _switch_port_member), (nb.LogicalRouterPort, _router_port_member), (sb.IGMPGroup, _reported_member))
 """The names of the ports in a group, by (switch or router, group)."""
 
 
@@ -215,7 +215,7 @@ _NAMES = index((GROUPS, _by_datapath))
 def is_looked_up(address: str) -> bool:
     """Whether a group gets a flow: link-local ones are always flooded (RFC 4541 2.1.2)."""
     if ":" in address:
-        return str(IPv6Address(address)) not in EVERYBODY
+        return str(IPv6Address(address)) not in ALL_NODES_AND_ROUTERS
     return not address.startswith("224.0.0.")
 
 

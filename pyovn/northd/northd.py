@@ -1,7 +1,7 @@
-"""The compiler as a machine: northbound rows in, southbound rows out, on any two stores.
+"""`ovn-northd` as a state machine without I/O, on any two stores.
 
-It writes only while it is active and in step with both databases. Whenever it becomes active, it starts afresh from their rows: in the
-place of another compiler, it finds the rows that it wants and writes nothing.
+It writes only while it is active and synchronized with both databases. Whenever it becomes active, it recomputes everything from their
+rows. So an instance that takes over from another finds the rows that it wants, and writes nothing.
 """
 
 from __future__ import annotations
@@ -35,16 +35,16 @@ READ_BY_QUERIES = {
     sb.Chassis, sb.ChassisPrivate, sb.Encap, sb.SBGlobal, sb.PortBinding, sb.MACBinding, sb.FDB, sb.DatapathBinding, sb.ServiceMonitor,
     sb.BFD, sb.IGMPGroup, sb.LearnedRoute,
 }  # fmt: skip
-"""Southbound tables that queries read; all others are only compared with what is wanted."""
+"""Southbound tables that queries read; all others are only compared with the wanted rows."""
 
 MAX_ROUNDS = 8
 """How often a tick starts over because its own writes changed something; two or three times are usual."""
 
 UNITS_A_TURN = 50
-"""So many units are computed ahead in one turn: few, because a long transaction is sent a little in each turn, too."""
+"""The number of units computed ahead in one loop iteration. It is small, because each iteration also sends a part of a long transaction."""
 
 MAX_BACKLOG = 10_000
-"""After so many changed rows, a compiler on standby empties its engine's queues."""
+"""A standby instance empties its engine's queues after this many changed rows."""
 
 
 class Term:
@@ -75,7 +75,7 @@ class Northd:
         self.transactions = 0
         """The number of transactions sent."""
         self.rounds = 0
-        """How often there was something to compile."""
+        """The number of rounds that had changes to compile."""
         self.had_bulk = False
         """Whether many rows have come, which leaves much free memory; the program that returns it to the system resets this."""
         self.db = Engine()
@@ -83,8 +83,8 @@ class Northd:
         self._compilation: Compilation | None = None
         """None until the next round starts afresh."""
         self._report = Report()
-        self._news = True
-        """Something has happened since the last comparison."""
+        self._has_changes = True
+        """A database or setting has changed since the last comparison."""
         self._backlog = 0
         self._unfinished_at = NEVER
         """The time of the last tick, if it has left work to itself or to the stores."""
@@ -109,19 +109,19 @@ class Northd:
         return []
 
     def tick(self, now: float) -> None:
-        """Take what changed and write what differs; harmless when nothing does."""
+        """Read changes and write the differences; does nothing if there are none."""
         self._unfinished_at = NEVER
         if self.paused or not self.is_active:
             self._term = self._compilation = None
         elif self._term is None:
-            self._term, self._news, self._unfinished_at = Term(self.nb, self.sb), True, now
-        heard, term = self._hear(), self._term
+            self._term, self._has_changes, self._unfinished_at = Term(self.nb, self.sb), True, now
+        changed_rows, term = self._read_changes(), self._term
         if term is None:
-            self._stand_by(heard)
-        if term is None or term.is_busy or not (self._news or now >= self.due()):
+            self._stand_by(changed_rows)
+        if term is None or term.is_busy or not (self._has_changes or now >= self.due()):
             return
         before = self._compilation
-        with collector_at_rest(heard >= BULK):
+        with collector_at_rest(changed_rows >= BULK):
             self._follow(term, now)
         self.rounds += 1
         if self.on_round is not None:
@@ -134,7 +134,7 @@ class Northd:
 
     @property
     def has_compiled(self) -> bool:
-        """Whether it is active, and a change would cost only what it touches."""
+        """Whether this instance is active and has compiled, so that further changes are incremental."""
         return self._compilation is not None
 
     @property
@@ -143,7 +143,7 @@ class Northd:
         return self._term is not None and self._term.is_busy
 
     def work_ahead(self) -> bool:
-        """Use the time that a server takes: compute a share of the problems, and of what has changed since. True if nothing is left."""
+        """While waiting for a server, compute a slice of the problems and of later changes. Returns True if no work is left."""
         return self._compilation is None or self.db.catch_up((PROBLEMS,), UNITS_A_TURN)
 
     @property
@@ -158,8 +158,8 @@ class Northd:
 
     def count_problems(self, number: int) -> bool:
         """Set the problem count that the next tick writes to the northbound database; returns whether it has changed."""
-        has_changed = self._tell(replace(self._report, mistakes=number))
-        self._news |= has_changed
+        has_changed = self._set_report(replace(self._report, mistakes=number))
+        self._has_changes |= has_changed
         return has_changed
 
     def compare_everything(self) -> None:
@@ -167,9 +167,12 @@ class Northd:
         self._term = self._compilation = None
 
     def move_to(self, nb_store: Store, sb_store: Store) -> None:
-        """Go on with other stores, whose changes so far are not read: one with any northbound rows, and a copy of the southbound ones.
-        What was sent and is not in that copy is sent again. The wall clock stands at 0 from now on, so no row ages."""
-        self._hear()
+        """Switch to other stores without reading their pending changes: one with any northbound rows, and a copy of the southbound
+        database.
+
+        Operations that were sent and are missing from that copy are sent again. The wall clock stays at 0 from now on, so no row ages.
+        """
+        self._read_changes()
         self.db.feed(differences(self.nb, nb_store, tables_of(nb).values()))
         self.nb, self.sb, self.epoch_s, self._term = nb_store, sb_store, 0.0, None
         for store in (nb_store, sb_store):
@@ -185,12 +188,12 @@ class Northd:
             self._compilation.compile()
         return self._compilation
 
-    def _hear(self) -> int:
+    def _read_changes(self) -> int:
         """Read the changes of both databases; returns the number of changed rows."""
         northbound, southbound = self.nb.take_changes(), self.sb.take_changes()
         if not northbound and not southbound:
             return 0
-        self._news = True
+        self._has_changes = True
         self.db.feed(northbound)
         self.db.feed(change for change in southbound if change.table in READ_BY_QUERIES)
         if self._term is not None:
@@ -198,13 +201,13 @@ class Northd:
             self._term.sb.saw(southbound)
         if self._compilation is not None and not self._compilation.saw(southbound):
             self._compilation = None
-        heard = len(northbound) + len(southbound)
-        self.had_bulk |= heard >= BULK
-        return heard
+        changed_rows = len(northbound) + len(southbound)
+        self.had_bulk |= changed_rows >= BULK
+        return changed_rows
 
-    def _stand_by(self, heard: int) -> None:
+    def _stand_by(self, changed_rows: int) -> None:
         """An engine that has compiled before queues work for every change, and differences for a reader that has left."""
-        self._backlog += heard
+        self._backlog += changed_rows
         if self._backlog >= MAX_BACKLOG:
             self._backlog = 0
             self.db.settle()
@@ -216,31 +219,31 @@ class Northd:
         for _ in range(MAX_ROUNDS):
             if term.sb.conclude(now) | term.nb.conclude(now):
                 self._compilation = None
-            self._news = self._write(term, self.compile(), now)
-            if not self._news:
+            self._has_changes = self._write(term, self.compile(), now)
+            if not self._has_changes:
                 return
-            self._hear()
+            self._read_changes()
             if term.is_busy:
                 return
         self._unfinished_at = now
 
     def _write(self, term: Term, compilation: Compilation, now: float) -> bool:
-        """Send what differs; true if anything did."""
+        """Send the differences; returns whether there were any."""
         wall_ms = int(1000 * (self.epoch_s + now))
-        # Without NB_Global, nothing would be wanted of SB_Global, which also holds the server's remotes.
+        # Without NB_Global, SB_Global would be deleted, although it also holds the server's remotes.
         missing = compilation.operations(wall_ms) if self.nb.rows(nb.NBGlobal) else []
         sent = term.sb.write(missing, now, partial(fail_closed, self.sb))
-        # A refusal of this very report cannot be part of it.
+        # If the report itself is refused, it cannot mention that.
         lines = tuple(line for line in self.left_out if not re.search("external_ids.* in NB_Global", line))
         if lines != self._report.left_out:
-            self._tell(replace(self._report, left_out=lines))
+            self._set_report(replace(self._report, left_out=lines))
         with stopwatches.WRITE_BACKS:
             outdated = write_backs(self.db, self.nb.schema)
         sent_back = term.nb.write(outdated, now, partial(stamped, self.db, wall_ms))
         self.transactions += sent + sent_back
         return sent or sent_back
 
-    def _tell(self, report: Report) -> bool:
+    def _set_report(self, report: Report) -> bool:
         before, self._report = self._report, report
         if report != before:
             self.db.feed([Fed(Report, report.uuid, before, report)])

@@ -13,29 +13,29 @@ class FlowScope(NamedTuple):
     """Switches or routers with the same traits, which may share a load balancer, group or ACL; the members are listed elsewhere."""
 
     via: str
-    """The uuid of what they share: a load balancer, a group of them, a port group. Otherwise the kind of their traits."""
+    """The uuid of the load balancer, load balancer group or port group that the members share. Otherwise the kind of their traits."""
     traits: Hashable
     """The properties of the members that the flows depend on, as a tuple."""
 
 
 class Member(NamedTuple):
-    """A switch or router in a place."""
+    """A switch or router as a member of a `FlowScope`."""
 
     place: FlowScope
     datapath: str
 
 
-Somewhere = str | FlowScope
-"""A switch or router by its uuid, or a place."""
+FlowTarget = str | FlowScope
+"""The uuid of a switch or router, or a `FlowScope`."""
 
 
 class Placed(NamedTuple):
     """A flow and the switches or routers that it applies to."""
 
-    where: Somewhere
+    where: FlowTarget
     flow: Flow
 
 
-def all_placed(where: Somewhere, flows: Iterable[Flow]) -> Iterator[Placed]:
-    """Flows in one place, in half the time of making each `Placed`."""
+def all_placed(where: FlowTarget, flows: Iterable[Flow]) -> Iterator[Placed]:
+    """Flows for one datapath or scope; twice as fast as calling `Placed` for each."""
     return map(tuple.__new__, repeat(Placed), zip(repeat(where), flows))

@@ -1,7 +1,7 @@
-"""Facts about switches, routers and their ports, and how they are connected: what generators start from.
+"""Facts about switches, routers, their ports and their connections: the input of the generators.
 
-A fact is the part of a row that flows depend on, parsed. Other columns (a switch's list of ports, `up`, counters) are left out, so that
-their changes go no further.
+A fact is the parsed part of a row that flows depend on. Other columns (a switch's list of ports, `up`, counters) are left out, so that
+their changes recompute nothing.
 """
 
 from __future__ import annotations
@@ -118,7 +118,7 @@ class RouterPort(NamedTuple):
     @property
     def is_bridged(self) -> bool:
         """Packets reach the gateway chassis through the physical network (`redirect-type=bridged`)."""
-        return self.redirect is not None and prefers_wire(self.options)
+        return self.redirect is not None and is_bridged_redirect(self.options)
 
     @property
     def json(self) -> str:
@@ -126,7 +126,7 @@ class RouterPort(NamedTuple):
         return quoted(self.name)
 
 
-def prefers_wire(options: Mapping[str, str]) -> bool:
+def is_bridged_redirect(options: Mapping[str, str]) -> bool:
     """Whether `redirect-type` is `bridged`."""
     return options.get(RouterPortOptions.redirect_type, "").lower() == "bridged"
 
@@ -163,7 +163,7 @@ def switch_port(db: Engine, ref: str) -> SwitchPort | None:
     if row is None or holder is None or is_router_port(db, row.name):
         return None
     peer = _router_end(db, SwitchPortOptions.router_port(row.options)) if row.type == "router" else None
-    addresses = tuple(found for text in row.addresses if (found := _lives(db, row, peer, text)) is not None)
+    addresses = tuple(found for text in row.addresses if (found := _resolved_addresses(db, row, peer, text)) is not None)
     is_secured = any(parse_address_list(text.removeprefix(VRRP)) for text in row.port_security)
     return SwitchPort(
         uuid=row.uuid, name=row.name, switch=holder, type=row.type, options=row.options, enabled=row.enabled is not False,
@@ -173,7 +173,7 @@ def switch_port(db: Engine, ref: str) -> SwitchPort | None:
     )  # fmt: skip
 
 
-def residents(db: Engine, port: SwitchPort) -> tuple[Addresses, ...]:
+def own_addresses_of(db: Engine, port: SwitchPort) -> tuple[Addresses, ...]:
     """The addresses of a port itself, without those of its router peer."""
     if not port.is_router:
         return port.addresses
@@ -181,8 +181,8 @@ def residents(db: Engine, port: SwitchPort) -> tuple[Addresses, ...]:
     return tuple(found for text in (row.addresses if row else ()) if text != "router" and (found := parse_addresses(text)) is not None)
 
 
-def _lives(db: Engine, row: LogicalSwitchPort, peer: str | None, text: str) -> Addresses | None:
-    """What an element of `addresses` stands for: addresses, assigned ones, or those of the peer."""
+def _resolved_addresses(db: Engine, row: LogicalSwitchPort, peer: str | None, text: str) -> Addresses | None:
+    """The addresses that an element of `addresses` stands for: its own, the assigned ones, or those of the peer."""
     if text == "unknown":
         return None
     if text == "router":
@@ -357,7 +357,7 @@ def only_gateway_port(db: Engine, router: str) -> str | None:
 
 
 @query
-def other_half(db: Engine, side: str) -> str | None:
+def redirect_port_of(db: Engine, side: str) -> str | None:
     """The chassis-redirect port of a switch port towards its router's only gateway port, where the switch has no localnet port.
 
     It is bound to the gateway's chassis, so that packets for the gateway port get there through the tunnel.
@@ -374,7 +374,7 @@ def is_shaped(options: dict[str, str]) -> bool:
     return any(name in options for name in (SwitchPortOptions.qos_max_rate, SwitchPortOptions.qos_min_rate, SwitchPortOptions.qos_burst))
 
 
-def is_guarded(db: Engine, port: SwitchPort) -> bool:
+def has_router_port_acls(db: Engine, port: SwitchPort) -> bool:
     """Whether ACLs apply to a port towards a gateway, too (`enable_router_port_acl`)."""
     peer = router_port(db, port.peer) if port.peer and SwitchPortOptions.enable_router_port_acl(port.options) else None
     return peer is not None and peer.redirect is not None

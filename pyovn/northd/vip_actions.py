@@ -1,4 +1,4 @@
-"""What happens to a new connection to a VIP, on switches and routers alike: it gets a backend, is refused, or dropped."""
+"""The handling of a new connection to a VIP, on switches and routers alike: it gets a backend, is rejected, or is dropped."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pyovn.schemas.nb_settings import LoadBalancerOptions
 
 
 class Verdict(NamedTuple):
-    """What happens to a new connection."""
+    """The actions for a new connection."""
 
     actions: str
     """`actions` ends before the closing parenthesis if there is a backend, so that a router can add SNAT options."""
@@ -31,7 +31,7 @@ class Verdict(NamedTuple):
 
 
 def verdict(db: Engine, balancer: Balancer, vip: Vip, *, on_switch: bool) -> Verdict:
-    """What happens to a new connection to a VIP."""
+    """The actions for a new connection to a VIP."""
     backends = available(db, balancer, vip)
     if not backends:
         if not balancer.has(LoadBalancerOptions.reject):

@@ -1,6 +1,6 @@
-"""What the compiler writes back into the northbound database, as updates that are still missing there.
+"""The columns that `ovn-northd` writes back into the northbound database.
 
-Each query compares what a row holds with what it should hold.
+Each query compares a row's value with the wanted one, and yields an update if they differ.
 """
 
 from __future__ import annotations
@@ -164,12 +164,12 @@ def troubles(db: Engine, ref: str) -> Iterator[WriteBack]:
     row, report = db.get(nb.NBGlobal, ref), db.get(Report, ALL) or Report()
     if row is not None:
         count = report.mistakes + len(report.left_out)
-        told = {
+        reported = {
             REPORTED: "\n".join(_TROUBLES(db, ALL)),
             COUNT: str(count or ""),
             LEFT_OUT: "\n".join(report.left_out[:MAX_REPORTED]),
         }
-        ids = {key: value for key, value in (row.external_ids | told).items() if value or key not in told}
+        ids = {key: value for key, value in (row.external_ids | reported).items() if value or key not in reported}
         yield from _differing(row, external_ids=ids)
 
 
@@ -200,16 +200,16 @@ WRITE_BACKS = each(
 
 
 def write_backs(db: Engine, schema: DatabaseSchema | None) -> list[Operation]:
-    """What the northbound database is missing. Columns that its server does not have, as one of an older release, are skipped."""
+    """The updates that the northbound database still needs. Columns that an older server lacks are skipped."""
     if not db.every(nb.NBGlobal):
         return [Insert(nb.NBGlobal, {})]
-    found: list[Operation] = []
+    operations: list[Operation] = []
     for table, uuid, column, value in db.items(WRITE_BACKS):
         if schema is None or column in schema.tables[table.__table__].columns:
             before = getattr(db.get(table, uuid), column)
             wanted = dict(value) if isinstance(before, dict) else value  # type: ignore[call-overload]
-            found += corrections(table, uuid, {column: before}, {column: wanted})
-    return found
+            operations += corrections(table, uuid, {column: before}, {column: wanted})
+    return operations
 
 
 def stamped(db: Engine, wall_ms: int, kept: list[Operation], left_out: Sequence[Write]) -> list[Operation]:

@@ -1,7 +1,14 @@
-"""Sends the compiler's transactions to one database, and never repeats a refused one unchanged.
+"""Sends `ovn-northd`'s transactions to one database, one at a time, and isolates the rows that it refuses.
 
-After a refusal the compiler starts afresh. If the result is the same transaction, or is refused too, the row at fault is left out and the
-rest is sent. A database that takes no writes at all, as when its disk is full, has refused nothing: it is tried again after a while.
+A transaction ends in one of three ways:
+
+- It is accepted. Its rows arrive as updates, and so drop out of the next difference.
+- It fails for a reason that no row causes, such as a full disk. It is retried with exponential backoff.
+- It is refused. `ovn-northd` first recomputes everything, in case its state was stale. If that yields the same transaction, or one that is
+  refused too, `faults.blame` finds the bad row, and the rest is sent without it.
+
+A refused transaction is never repeated unchanged without a reason: rows that are left out are retried when a relevant row changes, or with
+the next change after `OLD_FAULT_S`. Until a transaction is accepted, faults are only added, so the search for them always ends.
 """
 
 from __future__ import annotations
@@ -23,7 +30,7 @@ MAX_RETRY_S = 8.0
 """The pause before a database is tried again doubles with each failure, up to this."""
 
 OLD_FAULT_S = 60.0
-"""After so long, a row that is left out goes along with the next change, since its obstacle may be one that the compiler cannot see."""
+"""After this time, a row that is left out is retried with the next change, since the cause may be invisible to this client."""
 
 UNAVAILABLE = frozenset(
     ("I/O error", "resources exhausted", "not allowed", "not owner", "not connected", "disconnected", "canceled", "cluster error")
@@ -41,13 +48,13 @@ class Attempt:
     """A transaction that was sent."""
 
     offered: list[Operation]
-    """What the database was missing."""
+    """All operations that the database needed."""
     kept: list[Operation]
-    """The same without what was left out."""
+    """`offered` without the operations that were left out."""
     sent: list[Operation]
     pending: Pending
-    heard: list[Change] = field(default_factory=list)
-    """What has changed since."""
+    changes_since: list[Change] = field(default_factory=list)
+    """The changes of the database since it was sent."""
 
     def is_like(self, kept: list[Operation], sent: list[Operation]) -> bool:
         """Whether another transaction differs at most in time stamps, or in progress that is not claimed."""
@@ -60,7 +67,7 @@ class Writer:
     def __init__(self, store: Store, name: str) -> None:
         self._store = store
         self._name = name
-        self._under_way: Attempt | None = None
+        self._in_flight: Attempt | None = None
         self._idle: Attempt | None = None
         """The last transaction, if it was accepted and nothing has changed."""
         self._refused: Attempt | None = None
@@ -73,7 +80,7 @@ class Writer:
         self._retried: list[Fault] = []
         """Faults whose rows are being tried again."""
         self._offered: Operations = {}
-        """What was offered last time, while there are faults."""
+        """The operations offered last time; kept only while there are faults."""
         self._failure: OvsdbError | None = None
         """Why the database takes no writes."""
         self._pause_s = 0.0
@@ -82,7 +89,7 @@ class Writer:
     @property
     def is_busy(self) -> bool:
         """Whether a transaction is waiting for its reply."""
-        return self._under_way is not None and not self._under_way.pending.done
+        return self._in_flight is not None and not self._in_flight.pending.done
 
     @property
     def left_out(self) -> list[str]:
@@ -95,16 +102,16 @@ class Writer:
         return [*self._faults, self._total] if self._total else self._faults
 
     def due(self) -> float:
-        """When something is tried again."""
+        """The time of the next retry."""
         if self._not_before < NEVER:
             return self._not_before
         return min((fault.retry_at for fault in self._standing()), default=NEVER)
 
     def saw(self, changes: list[Change]) -> None:
         """Takes changes of the database."""
-        for attempt in (self._under_way, self._refused):
+        for attempt in (self._in_flight, self._refused):
             if attempt is not None:
-                attempt.heard += changes
+                attempt.changes_since += changes
         for fault in self._standing():
             fault.saw(changes)
         if changes:
@@ -112,7 +119,7 @@ class Writer:
 
     def conclude(self, now: float) -> bool:
         """Take the reply, if a transaction was sent; true if the compiler must start afresh."""
-        attempt, self._under_way = self._under_way, None
+        attempt, self._in_flight = self._in_flight, None
         if attempt is None:
             return False
         error, self._refused = attempt.pending.error, None
@@ -121,8 +128,8 @@ class Writer:
             return False
         if error is None:
             self._refusals, self._retried = 0, []
-            self._idle = None if attempt.heard else attempt
-            self._resume(has_changed=bool(attempt.heard))
+            self._idle = None if attempt.changes_since else attempt
+            self._resume(has_changed=bool(attempt.changes_since))
             return False
         self._refusals += 1
         self._resume(has_changed=True)
@@ -134,7 +141,7 @@ class Writer:
         return True
 
     def write(self, offered: list[Operation], now: float, complete: Complete) -> bool:
-        """Send what can be sent of the operations that the database is missing; true if there was anything."""
+        """Send the offered operations, except those that are left out; returns whether anything was sent."""
         if now < self._not_before < NEVER:
             return False
         self._not_before = NEVER
@@ -157,8 +164,8 @@ class Writer:
         elif idle is not None and idle.kept == kept:
             self._pause(NO_EFFECT, now)
         else:
-            self._under_way = Attempt(offered, kept, sent, self._store.transact(sent))
-        return self._under_way is not None
+            self._in_flight = Attempt(offered, kept, sent, self._store.transact(sent))
+        return self._in_flight is not None
 
     def _is_barred(self, sent: list[Operation], now: float) -> bool:
         """Whether the last transaction was refused as a whole, and it is too early for this one."""
@@ -176,7 +183,7 @@ class Writer:
         return split(by_subject(offered), {subject for fault in self._faults for subject in fault.operations}, self._store)
 
     def _review(self, offered: Operations, now: float) -> None:
-        """Forget the faults of rows that need no change any more. All rows are tried again together, as one may stand in another's way."""
+        """Drop the faults of rows that no longer need a change. All other rows are retried together, because one may block another."""
         is_news, self._offered = offered != self._offered, offered
         for fault in self._faults:
             fault.is_outdated = not fault.applies_to(offered) or (is_news and now >= fault.since + OLD_FAULT_S)
@@ -193,7 +200,7 @@ class Writer:
         self._offered = by_subject(attempt.offered)
         fault = blame(attempt.sent, attempt.pending, self._offered, self._faults, self._store)
         fault.since = now
-        fault.saw(attempt.heard)
+        fault.saw(attempt.changes_since)
         if fault.is_total:
             self._total = fault
         else:

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Container
 from typing import Any
 
-FAILED, CLEAN, STAINED, DIRTY, DEAD = range(-1, 4)
-"""The states of a cell. FAILED: up to date, and the value is the query's exception. CLEAN: up to date. STAINED: an input may have
-changed. DIRTY: an input has changed. DEAD: no longer used."""
+FAILED, CLEAN, SUSPECT, DIRTY, DEAD = range(-1, 4)
+"""The states of a cell. FAILED: up to date, and the value is the query's exception. CLEAN: up to date. SUSPECT: an input may have changed.
+DIRTY: an input has changed. DEAD: no longer used."""
 
 FEW = 48
-"""Up to so many readers are kept in a tuple, which takes a fifth of the smallest dict; most cells have one."""
+"""Up to this many readers are kept in a tuple, which takes a fifth of the memory of the smallest dict; most cells have one."""
 
 
 class Cell:
@@ -47,8 +47,8 @@ class Cell:
             self.readers = tuple(other for other in readers if other is not reader)
 
 
-def stain(changed: Cell, spared: Container[Any] = ()) -> list[Cell]:
-    """Mark the readers of `changed` as dirty and its indirect readers as stained, and queue the affected units in their collections.
+def invalidate(changed: Cell, spared: Container[Any] = ()) -> list[Cell]:
+    """Mark the readers of `changed` as dirty and its indirect readers as suspect, and queue the affected units in their collections.
 
     Direct readers whose function is in `spared` are marked dirty and returned; the change does not propagate past them.
     """
@@ -68,5 +68,8 @@ def stain(changed: Cell, spared: Container[Any] = ()) -> list[Cell]:
             continue
         if cell.owner is not None:
             cell.owner.wait(cell)
-        stack += [(reader, STAINED) for reader in cell.readers]
+        stack += [(reader, SUSPECT) for reader in cell.readers]
     return kept
+
+
+stain = invalidate  # The name in earlier releases.

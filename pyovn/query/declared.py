@@ -15,7 +15,7 @@ Source = Any
 
 
 DEFERRED = 1 << 32
-"""What is added to the order of a deferred collection."""
+"""The offset that is added to the order of a deferred collection."""
 
 
 class Buckets(Protocol):
@@ -60,10 +60,10 @@ class Index(Generic[K, V]):
 
 @dataclass(frozen=True, eq=False)
 class Cross(Generic[I]):
-    """What a pure function yields for every two values under the same key of two indexes.
+    """The results of a pure function for every two values under the same key of two indexes.
 
-    No cell is kept for a pair: a new value is combined with those on the other side, and a removed one takes its results along. It is a
-    bag: what several pairs yield is reported several times.
+    No cell is kept for a pair: a new value is combined with those on the other side, and the results of a removed value are withdrawn. It
+    is a bag: an answer that several pairs yield is reported several times.
     """
 
     left: Index[Any, Any]
@@ -81,7 +81,7 @@ Declared = Each[Any] | Index[Any, Any] | Cross[Any]
 
 
 class Difference(NamedTuple, Generic[I]):
-    """What a collection gained and lost since last asked."""
+    """The answers that a collection has gained and lost since the last `take`."""
 
     gained: tuple[I, ...]
     lost: tuple[I, ...]

@@ -34,7 +34,7 @@ from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, over
 
 from pyovn.core.failure import place_of, tell_left_out
 from pyovn.query._column_index import Buckets, changed_keys, join, keys_of, leave
-from pyovn.query.cell import CLEAN, DEAD, DIRTY, FAILED, STAINED, Cell, stain
+from pyovn.query.cell import CLEAN, DEAD, DIRTY, FAILED, SUSPECT, Cell, invalidate
 from pyovn.query.declared import DEFERRED, Cross, Declared, Difference, Each, Index, Some
 from pyovn.query.live import Live
 
@@ -48,7 +48,7 @@ R = TypeVar("R")
 IDLE = float("inf")
 
 PAIRS_A_UNIT = 16
-"""About so many pairs of a cross product take as long as a unit."""
+"""This many pairs of a cross product take about as long as one unit."""
 MIN_ASKED = 100
 
 
@@ -136,7 +136,7 @@ class Engine:
         self.reading: dict[Cell, None] | None = None
         """The cells that the running query has read so far."""
         self._live_of: dict[Declared, Live] = {}
-        self._restless: list[tuple[int, Live]] = []
+        self._pending_collections: list[tuple[int, Live]] = []
         """The collections with pending work, as a heap in order of declaration."""
         self._followers: dict[Any, list[tuple[Live, int]]] = {}
         """By source, the collections that have a unit for each of its items, with the position of the part."""
@@ -154,7 +154,7 @@ class Engine:
         self.on_loss: Callable[[Callable[..., Any]], None] | None = None
         """Called for every unit that is removed, with its item: for statistics."""
         self.reads = 0
-        """How many things queries have read, counted anew with each run: for tests."""
+        """The number of reads by queries, counting each run: for tests."""
         self.looks = 0
         """How many units were checked for changes."""
 
@@ -204,7 +204,7 @@ class Engine:
         cell = self.cells.get(key)
         if cell is not None:
             cell.value = None
-            self._projected += stain(cell, _PROJECTIONS)
+            self._projected += invalidate(cell, _PROJECTIONS)
 
     def _project(self) -> None:
         """Recomputes projections of changed rows, and invalidates their readers if the result differs."""
@@ -213,7 +213,7 @@ class Engine:
             if cell.state == DIRTY:
                 before, cell.value = cell.value, self._run(cell)
                 if cell.value != before:
-                    stain(cell)
+                    invalidate(cell)
 
     def sources(self) -> set[type[Any]]:
         """The tables that queries have read, or that collections have a unit for each row of: for tests and statistics."""
@@ -229,7 +229,7 @@ class Engine:
             self.on_loss(unit.key[0])
         self._forget_reads(unit)
         for answer in unit.value or ():
-            self._withdraw(live, answer)
+            self._decref(live, answer)
 
     # Reading, by queries
 
@@ -273,7 +273,7 @@ class Engine:
     def bucket(self, declared: Index[K, V], key: K) -> tuple[V, ...]:
         """The values of an index under `key`, sorted."""
         live = self._live_of.get(declared) or self._live(declared)
-        restless = self._restless
+        restless = self._pending_collections
         if restless and restless[0][0] <= declared.order:
             self._settle(declared.order)
         where = declared, key
@@ -329,7 +329,7 @@ class Engine:
 
     def _refresh(self, cell: Cell) -> None:
         """Brings a cell up to date: checks what it read, in order, and recomputes only if something differs."""
-        if cell.state == STAINED:
+        if cell.state == SUSPECT:
             for read in cell.reads:
                 if read.state > CLEAN:
                     self._refresh(read)
@@ -412,7 +412,7 @@ class Engine:
     def take(self, declared: Index[K, V]) -> Difference[tuple[K, V]]: ...
 
     def take(self, declared: Declared) -> Difference[Any]:
-        """What the collection gained and lost since last asked; the first time: everything, as gained."""
+        """The answers that the collection has gained and lost since the last call. The first call reports all as gained."""
         self.settle_with(declared)
         return self._live_of[declared].take()
 
@@ -446,30 +446,30 @@ class Engine:
         self._settle_all(declared.order)
 
     def settle(self) -> None:
-        """Brings every collection up to date and forgets what nobody reads."""
+        """Brings every collection up to date, and drops the cells without readers."""
         self._settle_all(IDLE)
 
     def _settle_all(self, upto: float) -> None:
-        if self._restless or self._projected or self._unread:
+        if self._pending_collections or self._projected or self._unread:
             self._project()
             self._settle(upto)
             self.collect()
 
     def advance(self, collections: Iterable[Declared], units: int) -> bool:
-        """Works on deferred collections, these among them, for about so many units; returns whether all are up to date."""
+        """Computes about `units` units of the deferred collections, including these; returns whether all are up to date."""
         self._settle_all(DEFERRED - 1)
         return self._work(collections, units, IDLE)
 
     def catch_up(self, collections: Iterable[Declared], units: int) -> bool:
-        """Like `advance`, for the collections that are not deferred: it does in shares what the next query would do at once."""
+        """Like `advance`, for the collections that are not deferred: does in slices the work that the next query would do at once."""
         self._project()
         return self._work(collections, units, DEFERRED - 1)
 
     def _work(self, collections: Iterable[Declared], units: int, upto: float) -> bool:
         for declared in collections:
             self._live(declared)
-        while self._restless and self._restless[0][0] <= upto and units > 0:
-            _, live = heappop(self._restless)
+        while self._pending_collections and self._pending_collections[0][0] <= upto and units > 0:
+            _, live = heappop(self._pending_collections)
             live.stirred, before = False, self.looks
             units -= live.multiply(units * PAIRS_A_UNIT) // PAIRS_A_UNIT
             pending = live.pending[:units]
@@ -477,9 +477,9 @@ class Engine:
             self._drain(live, pending)
             units -= self.looks - before
             if live.pending or live.news:
-                live.stir()
+                live.schedule()
         self.collect()
-        return not self._restless or self._restless[0][0] > upto
+        return not self._pending_collections or self._pending_collections[0][0] > upto
 
     def take_so_far(self, declared: Each[I] | Cross[I]) -> Difference[I]:
         """Like `take`, but only what `advance` has computed."""
@@ -488,7 +488,7 @@ class Engine:
     def _live(self, declared: Declared) -> Live:
         live = self._live_of.get(declared)
         if live is None:
-            live = self._live_of[declared] = Live(declared, self._restless, self._followers.setdefault(declared, []))
+            live = self._live_of[declared] = Live(declared, self._pending_collections, self._followers.setdefault(declared, []))
             if isinstance(declared, Cross):
                 self._follow_sides(live, declared)
             for part, (source, _) in enumerate(declared.parts):
@@ -517,11 +517,11 @@ class Engine:
             live.crossings.append((product, side))
             for key, bucket in (live.buckets or {}).items():
                 for value in bucket:
-                    product.hear(side, key, value, True)
+                    product.record_change(side, key, value, True)
 
     def _settle(self, upto: float) -> None:
-        while self._restless and self._restless[0][0] <= upto:
-            _, live = heappop(self._restless)
+        while self._pending_collections and self._pending_collections[0][0] <= upto:
+            _, live = heappop(self._pending_collections)
             live.stirred = False
             live.multiply()
             pending, live.pending = live.pending, []
@@ -553,7 +553,7 @@ class Engine:
             live.gained += value
         else:
             for answer in value:
-                self._vouch(live, answer)
+                self._incref(live, answer)
 
     def _refresh_unit(self, live: Live, unit: Cell) -> None:
         was = unit.value or ()
@@ -567,29 +567,29 @@ class Engine:
         held = set(was)
         for answer in now:
             if answer not in held:
-                self._vouch(live, answer)
+                self._incref(live, answer)
         kept = set(now)
         for answer in was:
             if answer not in kept:
-                self._withdraw(live, answer)
+                self._decref(live, answer)
 
-    def _vouch(self, live: Live, answer: Any) -> None:
+    def _incref(self, live: Live, answer: Any) -> None:
         """Count one more unit that yields this answer."""
-        if live.vouch(answer) and live.followers:
-            self._tell(live, answer, True)
+        if live.incref(answer) and live.followers:
+            self._notify_followers(live, answer, True)
 
-    def _withdraw(self, live: Live, answer: Any) -> None:
+    def _decref(self, live: Live, answer: Any) -> None:
         """Count one unit less that yields this answer."""
-        if live.withdraw(answer) and live.followers:
-            self._tell(live, answer, False)
+        if live.decref(answer) and live.followers:
+            self._notify_followers(live, answer, False)
 
-    def _tell(self, live: Live, answer: Any, came: bool) -> None:
+    def _notify_followers(self, live: Live, answer: Any, was_added: bool) -> None:
         """Pass an added or removed answer, or key of an index, to the collections that have this collection as a source."""
         item = answer
         if live.buckets is not None:
             item = answer[0]
-            if len(live.buckets.get(item, ())) > came:
+            if len(live.buckets.get(item, ())) > was_added:
                 # The key has other values, so it was neither added nor removed.
                 return
         for follower, part in live.followers:
-            self._pass_on(follower, part, item, came)
+            self._pass_on(follower, part, item, was_added)

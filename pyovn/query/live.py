@@ -30,7 +30,7 @@ def _net(gained: Sequence[Any], lost: Sequence[Any]) -> Difference[Any]:
 
 
 def pair_answers(function: Callable[[Any, Any], Iterable[Any]], one: Any, other: Any) -> Sequence[Any]:
-    """What is yielded for a pair; nothing, with a line in the log, if that fails."""
+    """The answers for a pair. If the function raises, that is logged and there are none."""
     try:
         return tuple(function(one, other))
     except Exception as error:
@@ -78,17 +78,19 @@ class Live:
         self.stirred = False
         """Whether this collection is in that heap."""
 
-    def stir(self) -> None:
-        """Tell the engine that this collection has pending work."""
+    def schedule(self) -> None:
+        """Add this collection to the engine's heap of pending work."""
         if not self.stirred:
             self.stirred = True
             heappush(self.restless, (self.declared.order, self))
+
+    stir = schedule  # The name in earlier releases.
 
     def wait(self, unit: Cell) -> None:
         """Queue a unit to run."""
         self.pending.append(unit)
         if not self.stirred:
-            self.stir()
+            self.schedule()
 
     def gain_source(self, part: int, item: Any) -> None:
         """A new item in the source of a part."""
@@ -101,7 +103,7 @@ class Live:
         unit.state = DEAD
         return unit
 
-    def vouch(self, item: Any) -> bool:
+    def incref(self, item: Any) -> bool:
         """Count one more unit that yields `item`; true if the item is new, always false for a bag."""
         if self.counts is None:
             self.gained.append(item)
@@ -114,7 +116,9 @@ class Live:
         self._note(item, True)
         return True
 
-    def withdraw(self, item: Any) -> bool:
+    vouch = incref  # The name in earlier releases.
+
+    def decref(self, item: Any) -> bool:
         """Count one unit less that yields `item`; true if that was the last one, always false for a bag."""
         if self.counts is None:
             self.lost.append(item)
@@ -126,6 +130,8 @@ class Live:
         del self.counts[item]
         self._note(item, False)
         return True
+
+    withdraw = decref  # The name in earlier releases.
 
     def _note(self, item: Any, gained: bool) -> None:
         if self.taken is not None and self.taken.pop(item, gained) is gained:
@@ -142,14 +148,16 @@ class Live:
                 del self.buckets[key]
         if self.is_read:
             self.changed.append(key)
-            self.stir()
+            self.schedule()
         for product, side in self.crossings:
-            product.hear(side, key, value, gained)
+            product.record_change(side, key, value, gained)
 
-    def hear(self, side: int, key: Any, value: Any, came: bool) -> None:
+    def record_change(self, side: int, key: Any, value: Any, came: bool) -> None:
         """Record that a value was added to, or removed from, a side of this cross product."""
         self.news.append((side, key, value, came))
-        self.stir()
+        self.schedule()
+
+    hear = record_change  # The name in earlier releases.
 
     def multiply(self, limit: float = float("inf")) -> int:
         """Update a cross product: add the answers for new values, and withdraw those for removed values. Stops after the value with which
@@ -190,7 +198,7 @@ class Live:
             self.gained, self.lost = list(self.items()), []
 
     def take(self) -> Difference[Any]:
-        """What was gained and lost since last asked; the first time: everything, as gained."""
+        """The answers gained and lost since the last call. The first call reports all as gained."""
         if self.counts is None:
             gained, self.gained = self.gained, []
             lost, self.lost = self.lost, []

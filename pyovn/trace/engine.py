@@ -22,8 +22,7 @@ from pyovn.logical.tables import Pipeline
 from pyovn.packet import slot
 from pyovn.packet.flow import Flow
 from pyovn.trace.names import Names
-from pyovn.trace.network import Datapath, LogicalPort, Network
-from pyovn.trace.network import Flow as LogicalFlow
+from pyovn.trace.network import Datapath, LogicalFlow, LogicalPort, Network
 from pyovn.trace.tree import Kind, Node
 
 INPORT, OUTPORT, FLAGS = slot.REG0 + 14, slot.REG0 + 15, slot.REG0 + 10
@@ -97,7 +96,7 @@ class Step:
         """The same position with a copy of the packet."""
         return Step(self.trace, self.datapath, self.pipeline, self.table, list(self.flow), node, self.stack, self.depth)
 
-    def say(self, kind: Kind, text: str, brief: str = "") -> Node:
+    def add_node(self, kind: Kind, text: str, brief: str = "") -> Node:
         """Add to the trace, with friendly names."""
         names = self.trace.names
         return self.node.add(kind, names.friendly(text), names.friendly(brief))
@@ -147,9 +146,9 @@ def simulates(*kinds: type) -> Callable[[S], S]:
 def run(step: Step, actions: Sequence[Action]) -> None:
     """Run each action and show it."""
     if not actions:
-        step.say(Kind.ACTION, "drop;")
+        step.add_node(Kind.ACTION, "drop;")
     for action in actions:
-        step.say(Kind.ACTION, action.format())
+        step.add_node(Kind.ACTION, action.format())
         simulation = SIMULATIONS.get(type(action))
         if simulation is not None:
             simulation(step, action)
@@ -207,7 +206,7 @@ def walk(step: Step, table: int) -> None:
     """Look the packet up in a table and run the flow's actions. Tables that only continue with `next;` are not shown."""
     while True:
         if step.depth > MAX_DEPTH:
-            step.say(Kind.REMARK, "*** trace is too deep: the tables call each other without end")
+            step.add_node(Kind.REMARK, "*** trace is too deep: the tables call each other without end")
             return
         flows = step.trace.network.flows(step.datapath, step.pipeline, table)
         flow = _matching(step, flows)
@@ -216,29 +215,29 @@ def walk(step: Step, table: int) -> None:
         table += 1
     stage = flows[0].stage if flows else ""
     title = _title(flow) if flow else f"{table:2d}. {f'{stage}: ' if stage else ''}no match (implicit drop)"
-    node = step.say(Kind.TABLE, title)
+    node = step.add_node(Kind.TABLE, title)
     if flow is None:
         return
     inner = Step(step.trace, step.datapath, step.pipeline, table, step.flow, node, step.stack, step.depth + 1)
     for line in step.trace.rows(flow.uuid, step.datapath.uuid) if step.trace.rows else ():
         node.add(Kind.ACTION, f"/* {line} */")
-    _say_rules(inner, flow)
+    _add_openflow_flows(inner, flow)
     run(inner, _parse(step, flow).actions)
 
 
-def _say_rules(step: Step, flow: LogicalFlow) -> None:
+def _add_openflow_flows(step: Step, flow: LogicalFlow) -> None:
     """Show the OpenFlow flows of a logical flow."""
     if step.trace.rules is None:
         return
     try:
-        found = step.trace.rules(flow.uuid)
+        flows = step.trace.rules(flow.uuid)
     except LookupError as problem:
-        step.say(Kind.REMARK, f"*** error obtaining flow stats ({problem})")
+        step.add_node(Kind.REMARK, f"*** error obtaining flow stats ({problem})")
         return
-    for rule in found:
+    for rule in flows:
         step.node.add(Kind.ACTION, rule)
-    if not found:
-        step.say(Kind.REMARK, "*** no OpenFlow flows")
+    if not flows:
+        step.add_node(Kind.REMARK, "*** no OpenFlow flows")
 
 
 def enter(step: Step, node: Node, datapath: Datapath, pipeline: Pipeline, flow: Flow) -> None:

@@ -30,13 +30,13 @@ def assign(step: Step, target: FieldRef, value: int, shown: str) -> None:
     """Set a field, and show it if it is part of the packet."""
     write_bits(step.flow, subfield_of(target), value)
     if not is_metadata(target):
-        step.say(Kind.CHANGE, f"{format_ref(target)} = {shown}")
+        step.add_node(Kind.CHANGE, f"{format_ref(target)} = {shown}")
 
 
 def assign_result(step: Step, target: FieldRef, value: int) -> None:
     """Set a field to the result of a look-up, and always show it."""
     write_bits(step.flow, subfield_of(target), value)
-    step.say(Kind.CHANGE, f"{format_ref(target)} = {value}")
+    step.add_node(Kind.CHANGE, f"{format_ref(target)} = {value}")
 
 
 @simulates(fields.Load)
@@ -79,7 +79,7 @@ def push(step: Step, action: fields.Push) -> None:
 def pop(step: Step, action: fields.Pop) -> None:
     """`pop(FIELD);`"""
     if not step.stack:
-        step.say(Kind.REMARK, "/* empty stack */")
+        step.add_node(Kind.REMARK, "/* empty stack */")
         return
     source = subfield_of(action.target)
     value = step.stack.pop()
@@ -91,10 +91,10 @@ def dec_ttl(step: Step, action: fields.DecTtl) -> None:
     """`ip.ttl--;`"""
     if step.flow[slot.NW_TTL]:
         step.flow[slot.NW_TTL] -= 1
-    step.say(Kind.CHANGE, "ip.ttl--")
+    step.add_node(Kind.CHANGE, "ip.ttl--")
 
 
 @simulates(fields.OvnFieldLoad)
 def load_note(step: Step, action: fields.OvnFieldLoad) -> None:
     """`icmp4.frag_mtu = N;`"""
-    step.say(Kind.CHANGE, action.format().removesuffix(";"))
+    step.add_node(Kind.CHANGE, action.format().removesuffix(";"))

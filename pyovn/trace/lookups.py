@@ -34,9 +34,9 @@ def _neighbor(step: Step, port: FieldRef, address: FieldRef) -> str | None:
 def get_mac(step: Step, action: neighbors.GetMac) -> None:
     """`get_arp(PORT, IP);`"""
     mac = _neighbor(step, action.port, action.address)
-    step.say(Kind.ACTION, f"/* MAC binding to {mac}. */" if mac else "/* No MAC binding. */")
+    step.add_node(Kind.ACTION, f"/* MAC binding to {mac}. */" if mac else "/* No MAC binding. */")
     step.flow[slot.ETH_DST] = parse_mac(mac) or 0 if mac else 0
-    step.say(Kind.CHANGE, f"eth.dst = {mac or '00:00:00:00:00:00'}")
+    step.add_node(Kind.CHANGE, f"eth.dst = {mac or '00:00:00:00:00:00'}")
 
 
 @simulates(neighbors.LookupMac)
@@ -44,7 +44,7 @@ def lookup_mac(step: Step, action: neighbors.LookupMac) -> None:
     """`R = lookup_arp(PORT, IP, MAC);`"""
     mac = _neighbor(step, action.port, action.address)
     known = mac is not None and parse_mac(mac) == read_bits(step.flow, subfield_of(action.mac))
-    step.say(Kind.ACTION, f"/* MAC binding to {mac} found. */" if known else "/* lookup failed - No MAC binding. */")
+    step.add_node(Kind.ACTION, f"/* MAC binding to {mac} found. */" if known else "/* lookup failed - No MAC binding. */")
     write_bits(step.flow, subfield_of(action.target), known)
 
 
@@ -52,7 +52,7 @@ def lookup_mac(step: Step, action: neighbors.LookupMac) -> None:
 def lookup_mac_ip(step: Step, action: neighbors.LookupMacIp) -> None:
     """`R = lookup_arp_ip(PORT, IP);`"""
     known = _neighbor(step, action.port, action.address) is not None
-    step.say(Kind.ACTION, "/* MAC binding found. */" if known else "/* lookup failed - No MAC binding. */")
+    step.add_node(Kind.ACTION, "/* MAC binding found. */" if known else "/* lookup failed - No MAC binding. */")
     write_bits(step.flow, subfield_of(action.target), known)
 
 
@@ -60,12 +60,12 @@ def lookup_mac_ip(step: Step, action: neighbors.LookupMacIp) -> None:
 def get_fdb(step: Step, action: neighbors.GetFdb) -> None:
     """`PORT = get_fdb(MAC);`"""
     if action.keyword == "get_remote_fdb":
-        step.say(Kind.ACTION, "/* The remote FDB table is different per each chassis. */")
+        step.add_node(Kind.ACTION, "/* The remote FDB table is different per each chassis. */")
         return
     mac = format_mac(read_bits(step.flow, subfield_of(action.mac)))
     key = step.trace.network.fdb(step.datapath, mac)
     if key:
-        step.say(Kind.ACTION, f"/* MAC lookup for {mac} found in FDB. */")
+        step.add_node(Kind.ACTION, f"/* MAC lookup for {mac} found in FDB. */")
     write_bits(step.flow, subfield_of(action.target), key or 0)
 
 
@@ -76,7 +76,7 @@ def lookup_fdb(step: Step, action: neighbors.LookupFdb) -> None:
     key = step.trace.network.fdb(step.datapath, mac)
     known = key is not None and key == read_bits(step.flow, subfield_of(action.port))
     found = f"/* MAC lookup for {mac} found in FDB. */" if known else "/* lookup mac failed in mac learning table. */"
-    step.say(Kind.ACTION, found)
+    step.add_node(Kind.ACTION, found)
     write_bits(step.flow, subfield_of(action.target), known)
 
 
@@ -111,7 +111,7 @@ def check_pkt_larger(step: Step, action: checks.CheckPktLarger) -> None:
 
 def _served(step: Step, target: FieldRef, call: str) -> None:
     write_bits(step.flow, subfield_of(target), 1)
-    step.say(Kind.CHANGE, call)
+    step.add_node(Kind.CHANGE, call)
 
 
 def _call(text: str) -> str:
@@ -122,7 +122,7 @@ def _call(text: str) -> str:
 @simulates(dhcp.PutDhcpOptions, dhcp.PutDhcpv6Options)
 def put_dhcp_options(step: Step, action: dhcp.PutDhcpOptions | dhcp.PutDhcpv6Options) -> None:
     """`R = put_dhcp_opts(…);`; the packet is assumed to be a request that gets an answer."""
-    step.say(Kind.REMARK, "/* We assume that this packet is DHCPDISCOVER or DHCPREQUEST. */")
+    step.add_node(Kind.REMARK, "/* We assume that this packet is DHCPDISCOVER or DHCPREQUEST. */")
     _served(step, action.target, _call(action.format()))
 
 
@@ -135,21 +135,21 @@ def put_ra_options(step: Step, action: PutRaOptions) -> None:
 @simulates(checks.DnsLookup)
 def dns_lookup(step: Step, action: checks.DnsLookup) -> None:
     """`R = dns_lookup();`; a microflow has no query, so nothing is found."""
-    step.say(Kind.REMARK, "*** dns_lookup action not implemented")
+    step.add_node(Kind.REMARK, "*** dns_lookup action not implemented")
 
 
 @simulates(dhcp.DhcpRelayCheck)
 def check_relayed(step: Step, action: dhcp.DhcpRelayCheck) -> None:
     """`R = dhcp_relay_req_chk(…);`; the packet is assumed to be a valid message."""
     write_bits(step.flow, subfield_of(action.target), 1)
-    step.say(Kind.CHANGE, f"{format_ref(action.target)} = 1")
+    step.add_node(Kind.CHANGE, f"{format_ref(action.target)} = 1")
 
 
 @simulates(services.Log)
 def log(step: Step, action: services.Log) -> None:
     """`log(…);`"""
     direction = "IN" if step.pipeline is Pipeline.INGRESS else "OUT"
-    step.say(
+    step.add_node(
         Kind.TRANSFORMATION,
         f"LOG: ACL name={action.name or '<unnamed>'}, direction={direction}, verdict={action.verdict}, "
         f'severity={action.severity}, packet="{format_flow(step.flow)}"',

@@ -49,7 +49,7 @@ class LogicalPort(Value, frozen=True, eq=False):
     """`MAC [IP…]` or `unknown`; for a router's port with prefix lengths."""
 
 
-class Flow(Value, frozen=True, eq=False):
+class LogicalFlow(Value, frozen=True, eq=False):
     """A logical flow; match and actions are parsed when a packet gets there."""
 
     uuid: str
@@ -97,7 +97,7 @@ class Network:
         self._ports: dict[str, LogicalPort | None] = {}
         self._of_datapath: dict[str, dict[int, LogicalPort]] = {}
         self._groups: dict[str, dict[int, tuple[str, tuple[str, ...]]]] = {}
-        self._flows: dict[str, dict[tuple[Pipeline, int], list[Flow]]] = {}
+        self._flows: dict[str, dict[tuple[Pipeline, int], list[LogicalFlow]]] = {}
         self._sets: dict[tuple[str, str], tuple[str, ...] | None] = {}
         self._macs: dict[str, dict[tuple[str, str], str]] = {}
 
@@ -152,22 +152,22 @@ class Network:
             return port.key
         return next((key for key, (group, _) in self.multicast_groups(datapath).items() if group == name), None)
 
-    def flows(self, datapath: Datapath, pipeline: Pipeline, table: int) -> list[Flow]:
+    def flows(self, datapath: Datapath, pipeline: Pipeline, table: int) -> list[LogicalFlow]:
         """The flows of one table by descending priority."""
         if datapath.uuid not in self._flows:
             self._flows[datapath.uuid] = self._read_flows(datapath)
         return self._flows[datapath.uuid].get((pipeline, table), [])
 
-    def _read_flows(self, datapath: Datapath) -> dict[tuple[Pipeline, int], list[Flow]]:
+    def _read_flows(self, datapath: Datapath) -> dict[tuple[Pipeline, int], list[LogicalFlow]]:
         reference = ["uuid", datapath.uuid]
         rows = self._select("Logical_Flow", [["logical_datapath", "==", reference]], _FLOW_COLUMNS)
         for group in self._select("Logical_DP_Group", [["datapaths", "includes", reference]], ("_uuid",)):
             rows += self._select("Logical_Flow", [["logical_dp_group", "==", ["uuid", group["_uuid"]]]], _FLOW_COLUMNS)
-        tables: dict[tuple[Pipeline, int], list[Flow]] = {}
+        tables: dict[tuple[Pipeline, int], list[LogicalFlow]] = {}
         for row in rows:
             ids = row["external_ids"]
-            said = ids.get("stage-name", ""), ids.get("source", ""), ids.get("stage-hint", "")
-            flow = Flow(row["_uuid"], row["table_id"], row["priority"], row["match"], row["actions"], *said)
+            origin = ids.get("stage-name", ""), ids.get("source", ""), ids.get("stage-hint", "")
+            flow = LogicalFlow(row["_uuid"], row["table_id"], row["priority"], row["match"], row["actions"], *origin)
             tables.setdefault((Pipeline[row["pipeline"].upper()], row["table_id"]), []).append(flow)
         for flows in tables.values():
             # Which of two matching flows with the same priority applies is undefined; like OVN, choose the one with the lower uuid.

@@ -29,7 +29,7 @@ def to_table(step: Step, action: flow.Next) -> None:
     if action.pipeline is step.pipeline:
         walk(step, action.table)
         return
-    node = step.say(Kind.PIPELINE, pipeline_title(step, step.datapath, action.pipeline))
+    node = step.add_node(Kind.PIPELINE, pipeline_title(step, step.datapath, action.pipeline))
     inner = Step(step.trace, step.datapath, action.pipeline, action.table, step.flow, node, step.stack, step.depth + 1)
     walk(inner, action.table)
 
@@ -41,7 +41,7 @@ def _to_egress(step: Step, key: int, *, indented: bool = False) -> None:
     _clear_registers(packet)
     inner = step.branch(step.node)
     inner.flow = packet
-    node = step.say(Kind.PIPELINE, pipeline_title(inner, step.datapath, Pipeline.EGRESS))
+    node = step.add_node(Kind.PIPELINE, pipeline_title(inner, step.datapath, Pipeline.EGRESS))
     if key == packet[INPORT] and not packet[FLAGS] & LOOPBACK:
         node.add(Kind.OUTPUT, OMITTED)
     else:
@@ -52,7 +52,7 @@ def _to_egress(step: Step, key: int, *, indented: bool = False) -> None:
 def _to_group(step: Step, name: str, members: tuple[str, ...]) -> None:
     """Run the egress pipeline for each port of a multicast group."""
     title = f'multicast(dp="{step.trace.names.datapath(step.datapath)}", mcgroup="{name}")'
-    inner = step.branch(step.say(Kind.PIPELINE, title))
+    inner = step.branch(step.add_node(Kind.PIPELINE, title))
     ports = step.trace.network.ports(step.datapath)
     for port in sorted((port for port in ports.values() if port.uuid in members), key=lambda port: port.name):
         _to_egress(inner, port.key, indented=True)
@@ -61,18 +61,18 @@ def _to_group(step: Step, name: str, members: tuple[str, ...]) -> None:
 def _from_ingress(step: Step) -> None:
     key = step.flow[OUTPORT]
     if not key:
-        step.say(Kind.REMARK, NOWHERE)
+        step.add_node(Kind.REMARK, NOWHERE)
         return
     group = step.trace.network.multicast_groups(step.datapath).get(key)
     port = step.port(OUTPORT)
     if group is not None:
         _to_group(step, *group)
     elif port is None:
-        step.say(Kind.REMARK, f"*** unknown port or multicast group {key}")
+        step.add_node(Kind.REMARK, f"*** unknown port or multicast group {key}")
     elif port.kind == "chassisredirect":
         _to_redirected(step, port)
     elif key == step.flow[INPORT] and not step.flow[FLAGS] & LOOPBACK:
-        step.say(Kind.OUTPUT, OMITTED)
+        step.add_node(Kind.OUTPUT, OMITTED)
     else:
         _to_egress(step, key)
 
@@ -81,9 +81,9 @@ def _to_redirected(step: Step, port: LogicalPort) -> None:
     """Run the egress pipeline of a distributed gateway port, as on its gateway chassis."""
     real = step.trace.network.port(port.options.get("distributed-port", ""))
     if real is None or real.datapath != port.datapath:
-        step.say(Kind.REMARK, f'*** output to type "{port.kind}" port "{port.name}" with no or invalid distributed port')
+        step.add_node(Kind.REMARK, f'*** output to type "{port.kind}" port "{port.name}" with no or invalid distributed port')
         return
-    step.say(Kind.OUTPUT, f'/* Replacing type "{port.kind}" outport "{port.name}" with distributed port "{real.name}". */')
+    step.add_node(Kind.OUTPUT, f'/* Replacing type "{port.kind}" outport "{port.name}" with distributed port "{real.name}". */')
     _to_egress(step, real.key)
 
 
@@ -91,11 +91,11 @@ def _from_egress(step: Step) -> None:
     """Leave by the port, or enter the datapath behind it."""
     port = step.port(OUTPORT)
     if port is None:
-        step.say(Kind.REMARK, f"*** unknown port or multicast group {step.flow[OUTPORT]}" if step.flow[OUTPORT] else NOWHERE)
+        step.add_node(Kind.REMARK, f"*** unknown port or multicast group {step.flow[OUTPORT]}" if step.flow[OUTPORT] else NOWHERE)
         return
     peer = step.trace.network.port(port.options.get("peer", "")) if port.kind in PAIRED else None
     brief = "" if peer else f'output("{port.name}")'
-    step.say(Kind.OUTPUT, f'/* output to "{port.name}", type "{port.kind}" */', brief)
+    step.add_node(Kind.OUTPUT, f'/* output to "{port.name}", type "{port.kind}" */', brief)
     if peer is None:
         step.trace.departures.append((port, list(step.flow)))
     else:
@@ -109,7 +109,7 @@ def to_ingress(step: Step, node: Node, port: LogicalPort, arriving: Flow) -> Non
     packet[INPORT] = port.key
     datapath = step.trace.network.datapaths[port.datapath]
     inner = Step(step.trace, datapath, Pipeline.INGRESS, 0, packet, node, [], step.depth + 1)
-    enter(inner, inner.say(Kind.PIPELINE, pipeline_title(inner, datapath, Pipeline.INGRESS)), datapath, Pipeline.INGRESS, packet)
+    enter(inner, inner.add_node(Kind.PIPELINE, pipeline_title(inner, datapath, Pipeline.INGRESS)), datapath, Pipeline.INGRESS, packet)
 
 
 @simulates(flow.Output)
@@ -124,7 +124,7 @@ def output(step: Step, action: flow.Output) -> None:
 @simulates(flow.Clone)
 def clone(step: Step, action: flow.Clone) -> None:
     """`clone { … };`"""
-    run(step.branch(step.say(Kind.TRANSFORMATION, "clone")), action.actions)
+    run(step.branch(step.add_node(Kind.TRANSFORMATION, "clone")), action.actions)
 
 
 @simulates(balance.FwdGroup)
@@ -132,6 +132,6 @@ def forward_to_group(step: Step, action: balance.FwdGroup) -> None:
     """`fwd_group(…);`: output to one of its ports."""
     keys = [key for key in map(step.port_key, action.ports) if key is not None]
     if not keys:
-        step.say(Kind.REMARK, "/* omitting output because no taget port found. */")
+        step.add_node(Kind.REMARK, "/* omitting output because no taget port found. */")
         return
     _to_egress(step, keys[step.trace.assumptions.choose(len(keys))])

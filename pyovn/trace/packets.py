@@ -95,7 +95,7 @@ def _refusal(packet: Flow) -> str:
 def replace(step: Step, action: Nested) -> None:
     """Run a block of actions on a new packet."""
     keyword = _refusal(step.flow) if action.keyword == "reject" else action.keyword
-    inner = step.branch(step.say(Kind.TRANSFORMATION, keyword))
+    inner = step.branch(step.add_node(Kind.TRANSFORMATION, keyword))
     if keyword in ASKING:
         step.trace.held.append(list(step.flow))
     if action.keyword == "reject":

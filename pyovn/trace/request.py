@@ -24,7 +24,7 @@ SIMULATED = (fields, lookups, output, packets, tracking)
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """What to send from where, what to assume, how to print the trace."""
+    """The packet to trace, its datapath, the assumptions and the output formats."""
 
     microflow: str
     datapath: str = ""
@@ -33,9 +33,7 @@ class Request:
     assumptions: Assumptions = field(default_factory=Assumptions)
     friendly_names: bool = True
     rules: Callable[[str], list[str]] | None = None
-    """See `Trace`."""
     rows: Callable[[str, str], Iterable[str]] | None = None
-    """See `Trace`."""
 
 
 def _inport(expression: Expression) -> str:
@@ -98,12 +96,13 @@ def answer(network: Network, request: Request, warn: Callable[[str], None]) -> s
 def _start(trace: Trace, datapath: Datapath, packet: Flow, root: Node) -> None:
     """Start the packet at its input port."""
     step = Step(trace, datapath, Pipeline.INGRESS, 0, packet, root)
-    enter(step, step.say(Kind.PIPELINE, pipeline_title(step, datapath, Pipeline.INGRESS)), datapath, Pipeline.INGRESS, packet)
+    enter(step, step.add_node(Kind.PIPELINE, pipeline_title(step, datapath, Pipeline.INGRESS)), datapath, Pipeline.INGRESS, packet)
 
 
 @dataclass(frozen=True, slots=True)
 class Fate:
-    """What happens to a packet: the ports by which it leaves the network, with the packets, and packets buffered by ovn-controller."""
+    """The outcome of a trace: the ports by which packets leave the network, with those packets, and the packets that `ovn-controller`
+    buffers."""
 
     departures: list[tuple[str, Flow]]
     held: list[Flow]

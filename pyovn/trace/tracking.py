@@ -34,7 +34,7 @@ def _track(packet: Flow, state: int, before: Flow) -> None:
 
 def _continue(step: Step, title: str) -> Step:
     """Continue in the next table on a copy of the packet, below a title."""
-    return step.branch(step.say(Kind.TRANSFORMATION, title))
+    return step.branch(step.add_node(Kind.TRANSFORMATION, title))
 
 
 def _is_gateway(step: Step) -> bool:
@@ -111,13 +111,13 @@ def backend(step: Step, action: balance.CtLb, ipv6: bool) -> Endpoint | None:
         wanted = None
     if not action.backends:
         return wanted
-    found = [each for each in map(_endpoint, action.backends) if each.ipv6 == ipv6]
-    chosen = next((each for each in found if wanted is not None and each.address == wanted.address), None)
+    backends = [each for each in map(_endpoint, action.backends) if each.ipv6 == ipv6]
+    chosen = next((each for each in backends if wanted is not None and each.address == wanted.address), None)
     trace.lb_used = trace.lb_used or chosen is not None
-    if not found:
-        step.say(Kind.REMARK, "*** no load balancing destination (use --lb-dst)")
+    if not backends:
+        step.add_node(Kind.REMARK, "*** no load balancing destination (use --lb-dst)")
         return None
-    return chosen or found[trace.assumptions.choose(len(found))]
+    return chosen or backends[trace.assumptions.choose(len(backends))]
 
 
 def _endpoint(chosen: balance.Backend) -> Endpoint:

@@ -83,7 +83,7 @@ def _summary(nodes: list[Node], depth: int) -> Iterator[str]:
 
 
 def _minimal(nodes: list[Node], depth: int) -> Iterator[str]:
-    """Only what is visible outside the network."""
+    """Only the steps that are visible outside the network."""
     for node in nodes:
         margin = INDENT * depth
         if node.kind in (Kind.TABLE, Kind.PIPELINE):

@@ -53,7 +53,7 @@ class Gateway(Editor):
 
     @property
     def complaints(self) -> list[str]:
-        """What has no effect, for the log."""
+        """The messages about rows without effect, for the log."""
         mismatch = self._mismatch()
         return [mismatch] if mismatch else sorted(self.db.items(CONFLICTS))
 
@@ -69,7 +69,7 @@ class Gateway(Editor):
 
     def leave(self) -> None:
         """Remove everything that this machine has written."""
-        self.is_leaving = self._news = True
+        self.is_leaving = self._has_changes = True
 
     def remember(self) -> None:
         """Remember the names of physical switches with a chassis, so that the chassis can be removed when its switch is deleted."""

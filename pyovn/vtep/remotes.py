@@ -16,7 +16,7 @@ from pyovn.vtep.chassis import encaps
 UNKNOWN = "unknown-dst"
 """The MAC address that stands for all others."""
 
-Place = tuple[str, str]
+MacKey = tuple[str, str]
 """A logical network and a MAC address."""
 
 
@@ -42,8 +42,8 @@ def _network(db: Engine, row: sb.PortBinding) -> str | None:
     return peer.datapath if peer else None
 
 
-def hosted(db: Engine, ref: str) -> Iterator[tuple[Place, tuple[str, str]]]:
-    """The addresses of a port that is bound to a host: for each place, the port's name and the host's address."""
+def hosted(db: Engine, ref: str) -> Iterator[tuple[MacKey, tuple[str, str]]]:
+    """The addresses of a port that is bound to a host: for each network and MAC address, the port's name and the host's address."""
     row = db.get(sb.PortBinding, ref)
     if row is None or row.chassis is None or is_vtep(row):
         return
@@ -55,7 +55,7 @@ def hosted(db: Engine, ref: str) -> Iterator[tuple[Place, tuple[str, str]]]:
 
 
 HOSTED = index((sb.PortBinding, hosted))
-"""Ports and hosts' addresses by place."""
+"""Ports and their hosts' addresses, by network and MAC address."""
 
 
 def attachment(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
@@ -90,9 +90,9 @@ def _existing(db: Engine, table: type[vtep.UcastMacsRemote | vtep.McastMacsRemot
     return [row.uuid for row in rows if row and row.logical_switch == switch]
 
 
-def unicast(db: Engine, place: Place) -> Iterator[Edit]:
+def unicast(db: Engine, key: MacKey) -> Iterator[Edit]:
     """Adds the rows for a MAC address."""
-    (network, mac), hosts = place, HOSTED(db, place)
+    (network, mac), hosts = key, HOSTED(db, key)
     for switch in ATTACHED(db, network) if hosts and mac != UNKNOWN else ():
         if not _existing(db, vtep.UcastMacsRemote, mac, switch):
             yield new(vtep.UcastMacsRemote, MAC=mac, logical_switch=switch, locator=locator(db, hosts[0][1]))
@@ -147,9 +147,9 @@ def stale_flooded(db: Engine, ref: str) -> Iterator[Edit]:
         yield from differing(row, locator_set=_locator_set(db, addresses))
 
 
-def duplicate(db: Engine, place: Place) -> Iterator[str]:
+def duplicate(db: Engine, key: MacKey) -> Iterator[str]:
     """Ports of one logical switch with the same MAC address."""
-    (network, mac), (first, *others) = place, HOSTED(db, place) or (("", ""),)
+    (network, mac), (first, *others) = key, HOSTED(db, key) or (("", ""),)
     for port, _ in others if mac != UNKNOWN and ATTACHED(db, network) else ():
         yield (
             f"MAC address ({mac}) has already been known to be on logical port ({first[0]}) in the same logical datapath, "

@@ -138,10 +138,10 @@ def test_a_host_that_only_asks_for_other_rows_has_said_something(far: Far) -> No
     for datapath in far.sb.rows(sb.DatapathBinding).values():
         columns = {"logical_port": f"to-{3 - datapath.tunnel_key}", "options": {"peer": f"to-{datapath.tunnel_key}"}}
         far.sb.transact([Insert(sb.PortBinding, {**columns, "type": "patch", "datapath": datapath.uuid, "tunnel_key": 2})])
-    before = far.agent.activity_count - far.agent.written - far.agent.switch.said
+    before = far.agent.activity_count - far.agent.written - far.agent.switch.sent
     far.wire.run(0.1)
     far.agent.tick(far.wire.now)
-    assert far.agent.activity_count - far.agent.written - far.agent.switch.said > before
+    assert far.agent.activity_count - far.agent.written - far.agent.switch.sent > before
     far.run()
     assert far.copied == {1, 2}
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.interconnect.addresses import Home, Prefix, is_next_hop, parse_home, parse_prefix, parse_prefixes, parse_vip
+from pyovn.interconnect.addresses import Home, Prefix, is_next_hop, parse_port_addresses, parse_prefix, parse_prefixes, parse_vip
 
 
 @pytest.mark.parametrize(
@@ -68,7 +68,7 @@ def test_of_a_list_what_is_a_prefix_counts() -> None:
     ],
 )
 def test_who_is_at_a_port(text: str, home: Home | None) -> None:
-    assert parse_home(text) == home
+    assert parse_port_addresses(text) == home
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.query.cell import CLEAN, DIRTY, FEW, STAINED, Cell, stain
+from pyovn.query.cell import CLEAN, DIRTY, FEW, SUSPECT, Cell, invalidate
 
 
 class Waiting:
@@ -21,9 +21,9 @@ def test_dirt_next_door_stains_beyond() -> None:
     row, near, far = Cell(("row",)), Cell((len,)), Cell((len,), owner=waiting)
     row.add_reader(near)
     near.add_reader(far)
-    stain(row)
-    stain(row)
-    assert (row.state, near.state, far.state) == (CLEAN, DIRTY, STAINED)
+    invalidate(row)
+    invalidate(row)
+    assert (row.state, near.state, far.state) == (CLEAN, DIRTY, SUSPECT)
     assert waiting.pending == [far]
 
 
@@ -32,8 +32,8 @@ def test_a_stained_cell_can_become_dirty() -> None:
     row.add_reader(near)
     near.add_reader(far)
     other.add_reader(far)
-    stain(row)
-    stain(other)
+    invalidate(row)
+    invalidate(other)
     assert far.state == DIRTY
 
 

@@ -1,5 +1,6 @@
-"""Mistakes in northbound rows. Each names the row, what is wrong, and what to do about it.
+"""Reports mistakes in northbound rows. Each problem names the row, the mistake and a remedy.
 
-Generators of flows skip such rows; here they are reported, once. Where OVN logs the same mistake, the beginning of its text is used,
-because operators search for it.
+The generators of flows skip bad rows silently, so every skipped case needs a check here. Each check is a query for one row, so it runs
+again only when its inputs change. `contents.py` lists the checks: `ovn-northd` logs and counts `PROBLEMS`, while `SHOWN` is computed only
+by tools. Where OVN logs the same mistake, the message begins with OVN's words, because operators search for them.
 """

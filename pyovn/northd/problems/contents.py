@@ -32,4 +32,5 @@ PROBLEMS = each(*(_with_rows(*part) for part in _MISTAKES))
 """The mistakes in each row; shortages of keys and addresses are reported where these are assigned."""
 
 SHOWN = each(*(_with_rows(*part) for part in _UNLOGGED), *(_with_rows(*part, is_idle=True) for part in idle.PARTS))
-"""What depends on the hosts, shadowed ACLs, policies' ports, and what does nothing yet. Only programs that show it compute it."""
+"""Problems that are not logged: those that depend on hosts, shadowed ACLs, policies' ports, and rows without effect yet. Only tools compute
+them."""

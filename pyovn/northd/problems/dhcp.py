@@ -69,7 +69,7 @@ def client(db: Engine, ref: str) -> Iterator[Problem]:
         if missing:
             remedy = nbctl("set", "DHCP_Options", found.uuid, *(f"options:{name}={name.upper()}" for name in missing))
             yield Problem("DHCP_Options", found.cidr, f"lacks {', '.join(missing)}; its ports get no DHCP reply", remedy)
-        own = [network for lives in port.addresses for network in (lives.ipv6 if subnet.is_ipv6 else lives.ipv4)]
+        own = [network for addresses in port.addresses for network in (addresses.ipv6 if subnet.is_ipv6 else addresses.ipv4)]
         # A port may get its addresses later, from a person or from the switch's subnet.
         is_settled = bool(row.addresses) and not any("dynamic" in text for text in row.addresses)
         if is_settled and not any(is_within(network, subnet) for network in own):
@@ -81,4 +81,4 @@ PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (DHCPOptions, options),
     (some(LogicalSwitchPort, lambda row: bool(row.dhcpv4_options or row.dhcpv6_options)), client),
 )
-"""Which rows are checked, and how."""
+"""The checks of this module, each with its source of rows."""

@@ -27,7 +27,7 @@ def router(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def port(db: Engine, ref: str) -> Iterator[Problem]:
-    """The same for a router port."""
+    """Unknown words in a router port's `dynamic-routing-redistribute`."""
     row = db.get(LogicalRouterPort, ref)
     return _kinds("Logical_Router_Port", row.name, row.options) if row else iter(())
 
@@ -54,4 +54,4 @@ PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (some(LogicalRouterPort, lambda row: REDISTRIBUTE in row.options), port),
     (SWITCHES, switch),
 )
-"""Which rows are checked, and how."""
+"""The checks of this module, each with its source of rows."""

@@ -12,35 +12,35 @@ from pyovn.query import Engine
 from pyovn.schemas import sb
 
 SB_TABLES = (sb.Chassis, sb.ChassisPrivate, sb.Encap, sb.PortBinding)
-"""The southbound tables that say what hosts there are."""
+"""The southbound tables that describe the hosts."""
 
 
 def ordered(problems: Iterable[Problem]) -> list[Problem]:
-    """Mistakes by row, then what does nothing yet."""
+    """Mistakes sorted by row, followed by the rows that have no effect yet."""
     return sorted(problems, key=lambda problem: (problem.is_idle, problem))
 
 
 def shown(changes: Iterable[Change]) -> list[Problem]:
-    """In databases with these rows, what depends on the hosts, and what does nothing yet."""
+    """The problems of `SHOWN` in databases with these rows."""
     db = Engine()
     db.feed(changes)
     return ordered(db.items(SHOWN))
 
 
 class Finder:
-    """The problems in some databases, brought up to date with what changed."""
+    """Finds the problems in some databases, incrementally."""
 
     def __init__(self, *stores: Store) -> None:
         self._stores = stores
         self._db = Engine()
 
-    def hear(self) -> bool:
-        """Take what changed in the databases; whether anything did."""
+    def read_changes(self) -> bool:
+        """Read the databases' changes; returns whether there were any."""
         changes = [change for store in self._stores for change in store.take_changes()]
         self._db.feed(changes)
         return bool(changes)
 
     def find(self) -> list[Problem]:
-        """All current problems; what does nothing yet comes last."""
-        self.hear()
+        """All current problems; rows that have no effect yet come last."""
+        self.read_changes()
         return ordered((*self._db.items(PROBLEMS), *self._db.items(SHOWN)))

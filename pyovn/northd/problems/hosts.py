@@ -1,6 +1,7 @@
-"""Northbound rows that name hosts or physical networks that do not exist, and what hosts report that they cannot do.
+"""Northbound rows that name hosts or physical networks that do not exist, and the problems that hosts report.
 
-Hosts may join later than rows are written, and leave for a while. So `ovn-nbctl problems` and the map show these, and no log does.
+Hosts may join after the rows are written, and may leave for a while. So `ovn-nbctl problems` and the map show these problems, but they are
+not logged.
 """
 
 from __future__ import annotations
@@ -19,9 +20,9 @@ from pyovn.schemas.nb_settings import RouterOptions, SwitchPortOptions
 from pyovn.schemas.sb_settings import ChassisConfig, ChassisReports
 
 REPORTED = ChassisReports.ovn_problems
-"""The key in `external_ids` under which hosts report what they cannot do, a line for each problem."""
+"""The key in `external_ids` under which a host reports its problems, one on each line."""
 REMEDIES = ChassisReports.ovn_remedies
-"""The same for the commands that change it; those of ovs-vsctl are meant for that host."""
+"""The key for the commands that fix these problems; `ovs-vsctl` commands are meant for that host."""
 
 PORT, ROUTER_PORT = "Logical_Switch_Port", "Logical_Router_Port"
 
@@ -44,7 +45,7 @@ def _mapped(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 _NETWORKS = index((sb.Chassis, _mapped))
-"""The same of physical networks that chassis have bridges for."""
+"""The physical networks that chassis have bridge mappings for, by name, and all of them under the empty name."""
 
 
 def _near(name: str, known: tuple[str, ...]) -> str:
@@ -53,7 +54,7 @@ def _near(name: str, known: tuple[str, ...]) -> str:
 
 
 def _chassis(db: Engine, name: str, *, by_host: bool = False) -> tuple[str, str] | None:
-    """If there are hosts, and none of this name: what to say of it, and the name that is probably meant."""
+    """If hosts exist but none has this name: the message, and the name that is probably meant."""
     known, found = _CHASSIS(db, ""), _CHASSIS(db, name)
     if not known or not name or (found and (by_host or name in found)):
         return None
@@ -129,7 +130,7 @@ def is_bound(db: Engine, port: str) -> bool:
 
 
 def reported(db: Engine, ref: str) -> Iterator[Problem]:
-    """What a host says that it cannot do."""
+    """The problems that a host reports."""
     row = db.get(sb.ChassisPrivate, ref)
     if row is not None:
         remedies = iter(row.external_ids.get(REMEDIES, "").splitlines())
@@ -178,4 +179,4 @@ PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (sb.Chassis, endpoints),
     (sb.ChassisPrivate, reported),
 )
-"""Which rows are looked at, and how."""
+"""The checks of this module, each with its source of rows."""

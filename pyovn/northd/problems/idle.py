@@ -1,7 +1,7 @@
-"""What is configured and does nothing yet, because something else is missing: a machine, a connection, a user.
+"""Rows that have no effect yet, because a VM, a connection or a referring row is missing.
 
-That is normal while a network is being built, so `ovn-nbctl problems` and the map show it, and no log does. Rows with `external_ids` are
-left out: they belong to a cloud management system, which knows what it has not finished.
+That is normal while a network is being built, so `ovn-nbctl problems` and the map show them, but they are not logged. Rows with
+`external_ids` are skipped: they belong to a cloud management system, which tracks its own unfinished work.
 """
 
 from __future__ import annotations
@@ -96,12 +96,12 @@ def attached(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def routed(db: Engine, ref: str) -> Iterator[Problem]:
-    """A machine whose address is in no network of its switch's routers."""
+    """A VM whose address is in no network of its switch's routers."""
     port = topology.switch_port(db, ref)
     sides = [topology.switch_port(db, side) for side in topology.sides_towards_routers(db, port.switch)] if port else []
     routers = [found for side in sides if side and side.peer and (found := topology.router_port(db, side.peer))]
     networks = [network for router in routers for network in router.ipv4]
-    for address in (each for lives in port.addresses for each in lives.ipv4) if port else ():
+    for address in (each for addresses in port.addresses for each in addresses.ipv4) if port else ():
         if port and networks and not any(is_within(address, network) for network in networks):
             there = ", ".join(network.cidr for network in networks)
             fact = (
@@ -117,4 +117,4 @@ PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (some(LogicalSwitchPort, _is_machine), unassigned),
     (some(LogicalSwitchPort, lambda row: row.type == "localnet" and _of_people(row)), outlet),
 )  # fmt: skip
-"""Which rows are looked at, and how."""
+"""The checks of this module, each with its source of rows."""

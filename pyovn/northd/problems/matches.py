@@ -29,7 +29,7 @@ NAMED = re.compile(r'"(?:[^"\\]|\\.)*"|([$@])([\w.]+)')
 """Names of sets and groups; quoted strings are skipped."""
 
 FAMILY = re.compile(r"_ip[46]$")
-"""What the compiler adds to a port group's name for the addresses of its ports."""
+"""The suffix of the address sets that are generated for a port group."""
 
 
 class _Anything(Mapping[str, tuple[str, ...]]):
@@ -45,7 +45,6 @@ class _Anything(Mapping[str, tuple[str, ...]]):
         return 0
 
     def get(self, name: str, default: Any = None) -> tuple[str, ...]:
-        """Nothing, whatever the name."""
         return ()
 
 
@@ -53,7 +52,7 @@ SCOPE = Scope(_Anything(), _Anything())
 
 
 class _Read(NamedTuple):
-    """What can be said of a match alone."""
+    """The result of parsing a match without the database."""
 
     fault: str
     """Why it does not parse; empty if it does."""
@@ -63,9 +62,9 @@ class _Read(NamedTuple):
 
 @lru_cache(maxsize=1 << 12)
 def read(match: str) -> _Read:
-    """Read a match."""
+    """Parse a match, and collect the ports that it names."""
     try:
-        found, waiting = [], [parse(match, SCOPE)]
+        ports, waiting = [], [parse(match, SCOPE)]
     except LogicalError as error:
         return _Read(str(error))
     while waiting:
@@ -73,8 +72,8 @@ def read(match: str) -> _Read:
         if isinstance(part, JOINTS):
             waiting += reversed(part.parts)
         elif isinstance(part, Compare) and isinstance(part.value, str) and part.symbol.name in ("inport", "outport"):
-            found.append((part.symbol.name, part.value))
-    return _Read("", tuple(dict.fromkeys(found)))
+            ports.append((part.symbol.name, part.value))
+    return _Read("", tuple(dict.fromkeys(ports)))
 
 
 def _problems(db: Engine, table: type[Table], ref: str, match: str, name: str = "") -> Iterator[Problem]:
@@ -113,7 +112,7 @@ def _exists(db: Engine, kind: str, name: str) -> bool:
 
 
 def _is_port(db: Engine, name: str) -> bool:
-    """Whether a port has this name; `cr-NAME` is where the gateway of NAME is, and `^NAME` differs from chassis to chassis."""
+    """Whether a port has this name. `cr-NAME` is the chassis-redirect port of NAME, and `^NAME` is a template variable."""
     names = {name, name.removeprefix("cr-")}
     return "^" in name or any(db.find(table, "name", each) for table in (LogicalSwitchPort, LogicalRouterPort) for each in names)
 
@@ -162,5 +161,5 @@ def mirror_rule(db: Engine, ref: str) -> Iterator[Problem]:
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (ACL, acl), (QoS, qos), (NAT, translation), (LogicalRouterPolicy, policy), (MirrorRule, mirror_rule),
 )  # fmt: skip
-"""Which rows are checked, and how."""
+"""The checks of this module, each with its source of rows."""
 SHOWN_PARTS = ((LogicalRouterPolicy, policy_ports),)

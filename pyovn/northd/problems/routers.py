@@ -16,7 +16,7 @@ from pyovn.northd.router.policies import chain_number, hops, router_of_policy
 from pyovn.northd.router.route import Destination
 from pyovn.northd.router.routes import ROUTES_TO, is_group, routes_to
 from pyovn.northd.router.routing_daemon import daemon, protocols
-from pyovn.northd.router.static_routes import stated
+from pyovn.northd.router.static_routes import configured_route
 from pyovn.northd.vips import parse_endpoint
 from pyovn.query import Engine
 from pyovn.schemas.nb import (
@@ -73,7 +73,7 @@ def route(db: Engine, ref: str) -> Iterator[Problem]:
     elif row.nexthop not in ("", "discard") and (next_hop is None or not next_hop.is_host):
         fact = f"bad 'nexthop' {row.nexthop} in static route; it must be an address, discard, or empty"
         yield Problem(ROUTE, row.ip_prefix, fact, nbctl("set", ROUTE, ref, "nexthop=IP"))
-    elif stated(db, ref) is None:
+    elif configured_route(db, ref) is None:
         facts = topology.router(db, holders[0])
         where = f"No path for static route {row.ip_prefix} on router {facts.name if facts else ''}; next hop {row.nexthop}"
         yield Problem(
@@ -232,4 +232,4 @@ PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (StaticMACBinding, static_mac), (DHCPRelay, relay), (LogicalSwitch, relaying_switch), (Copp, control_plane),
     (LogicalRouter, router), (LogicalRouterPort, port), (LogicalRouterPort, interface), (NAT, translation),
 )  # fmt: skip
-"""Which rows are checked, and how."""
+"""The checks of this module, each with its source of rows."""

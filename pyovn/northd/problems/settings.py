@@ -28,7 +28,7 @@ _ELSEWHERE = {
 
 @lru_cache(maxsize=1 << 12)
 def _fault(column: str, key: str, value: str) -> str:
-    """What is wrong with a pair in a map column (`Table.column`); empty if nothing is."""
+    """The mistake in an entry of a map column (`Table.column`); empty if there is none."""
     return "" if key == _ELSEWHERE.get(column) else fault(_DECLARED[column], key, value)
 
 
@@ -66,4 +66,4 @@ def _parts() -> Iterator[tuple[Some, Callable[[Engine, str], Iterator[Problem]]]
 
 
 PARTS = tuple(_parts())
-"""The tables that have settings, with who looks at their rows."""
+"""The tables that have settings, each with the check for its rows."""

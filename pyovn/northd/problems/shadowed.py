@@ -1,7 +1,7 @@
-"""ACLs that never decide, because others that come before them take all their packets, on each switch where they apply.
+"""ACLs that never decide a packet, because earlier ACLs match all their packets on every switch where they apply.
 
-That depends on the members of sets and groups, so `ovn-nbctl problems` and the map show it, and no log does. As in `idle.py`, the rows of a
-cloud management system are left out: it overrides one policy by another on purpose.
+That depends on the members of address sets and port groups, so `ovn-nbctl problems` and the map show it, but it is not logged. As in
+`idle.py`, the rows of a cloud management system are skipped: it overrides one policy by another on purpose.
 """
 
 from __future__ import annotations
@@ -75,16 +75,16 @@ def _precedes(rival: ACL, row: ACL) -> bool:
 
 def _shadows(db: Engine, row: ACL, switch: str) -> list[ACL] | None:
     """The ACLs that take all packets of one on a switch; None if some are left."""
-    left, found = _packets(db, row.match, switch), []
+    left, shadowing = _packets(db, row.match, switch), []
     earlier = [each for each in _acls_on(db, switch) if _precedes(each, row)] if left else []
     rivals = [(each, _packets(db, each.match, switch if "@" in each.match else "")) for each in earlier]
     if has_gap(left, (box for _, boxes in rivals for box in boxes)):
         return None
     for rival, boxes in rivals:
         rest = uncovered(left, boxes)
-        found += [] if rest is left else [rival]
+        shadowing += [] if rest is left else [rival]
         left = rest
-    return None if left else found
+    return None if left else shadowing
 
 
 def _verdict(row: ACL) -> str:
@@ -122,4 +122,4 @@ def _problem(row: ACL, rivals: list[ACL]) -> Problem:
 
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = ((some(ACL, lambda row: not row.external_ids), acl),)
-"""Which rows are looked at, and how."""
+"""The checks of this module, each with its source of rows."""

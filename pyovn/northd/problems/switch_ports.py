@@ -93,11 +93,11 @@ def _forbidden_address(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
     # A VRRP router sends from the virtual routers' MAC addresses, not from its own.
     if port is None or not port.is_vif or not entries or any(entry.is_virtual for entry in entries):
         return
-    for lives in port.addresses:
-        mac = int(lives.mac.replace(":", ""), 16)
-        for network in (*lives.ipv4, *lives.ipv6):
+    for addresses in port.addresses:
+        mac = int(addresses.mac.replace(":", ""), 16)
+        for network in (*addresses.ipv4, *addresses.ipv6):
             if not any(allows_source(entry, mac, 6 if network.is_ipv6 else 4, number_of(network.address)) for entry in entries):
-                own = f"{lives.mac} {network.address}"
+                own = f"{addresses.mac} {network.address}"
                 fact = f"port_security does not allow {own}, which is the port's own address; packets from that address are dropped"
                 yield Problem(PORT, port.name, fact, nbctl("lsp-set-port-security", port.name, own))
 
@@ -113,8 +113,8 @@ def forwarding_group(db: Engine, ref: str) -> Iterator[Problem]:
 
 def _addresses(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str]]:
     port = topology.switch_port(db, ref)
-    for lives in port.addresses if port else ():
-        for network in (*lives.ipv4, *lives.ipv6):
+    for addresses in port.addresses if port else ():
+        for network in (*addresses.ipv4, *addresses.ipv6):
             yield (port.switch if port else "", network.address), port.name if port else ""
 
 
@@ -162,4 +162,4 @@ def loop(db: Engine, ref: str) -> Iterator[Problem]:
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (LogicalSwitchPort, switch_port), (_JOINING, loop), (ForwardingGroup, forwarding_group),
 )  # fmt: skip
-"""Which rows are checked, and how."""
+"""The checks of this module, each with its source of rows."""

@@ -61,13 +61,13 @@ def port_mappings(db: Engine, ref: str) -> Iterator[Problem]:
     row, found = db.get(LoadBalancer, ref), balancer(db, ref)
     if row is None or found is None or not row.ip_port_mappings:
         return
-    said = ", ".join(f'{address}="{mapping}"' for address, mapping in row.ip_port_mappings.items())
+    all_mappings = ", ".join(f'{address}="{mapping}"' for address, mapping in row.ip_port_mappings.items())
     for vip, backend in ((each_vip, backend) for each_vip in found.vips for backend in each_vip.backends):
         try:
             mapping_of(db, found, vip, backend)
         except ValueError as error:
             remedy = nbctl("set", "Load_Balancer", ref, f"ip_port_mappings:{quoted(backend.address)}=PORT:IP")
-            yield Problem("Load_Balancer", row.name, f"{error}; the backend is skipped; ip_port_mappings are {said}", remedy)
+            yield Problem("Load_Balancer", row.name, f"{error}; the backend is skipped; ip_port_mappings are {all_mappings}", remedy)
 
 
 def qos(db: Engine, ref: str) -> Iterator[Problem]:
@@ -135,4 +135,4 @@ PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (LogicalSwitch, switch), (LoadBalancer, load_balancer), (LoadBalancer, port_mappings), (QoS, qos), (ACL, acl),
     (NetworkFunctionGroup, group), (NetworkFunction, function),
 )  # fmt: skip
-"""Which rows are checked, and how."""
+"""The checks of this module, each with its source of rows."""

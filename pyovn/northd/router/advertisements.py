@@ -40,36 +40,36 @@ def _prefixes(port: RouterPort) -> tuple[Network, ...]:
 
 def answers(db: Engine, port: RouterPort) -> Iterator[Flow]:
     """Router solicitations are answered with the port's prefixes."""
-    said, prefixes = settings(db, port.uuid), _prefixes(port)
-    if not said or not prefixes or port.peer is None:
+    ra_configs, prefixes = settings(db, port.uuid), _prefixes(port)
+    if not ra_configs or not prefixes or port.peer is None:
         return
     solicits = f"inport == {port.json} && ip6.dst == ff02::2"
     meter = controller_meter(db, port.router, "nd-ra-opts")
-    advert = f"{RA_RESULT} = put_nd_ra_opts({', '.join(_parts(port, said, prefixes))}); {NEXT}"
+    advert = f"{RA_RESULT} = put_nd_ra_opts({', '.join(_parts(port, ra_configs, prefixes))}); {NEXT}"
     yield Flow(Stage.LR_IN_ND_RA_OPTIONS, 50, f"{solicits} && nd_rs", advert, hint=port.uuid, meter=meter)
     back = f"eth.dst = eth.src; eth.src = {port.mac}; ip6.dst = ip6.src; ip6.src = {link_local(port.mac)}; {SEND_BACK}"
     yield Flow(Stage.LR_IN_ND_RA_RESPONSE, 50, f"{solicits} && nd_ra && {RA_RESULT}", back, hint=port.uuid)
 
 
-def _parts(port: RouterPort, said: dict[str, str], prefixes: tuple[Network, ...]) -> Iterator[str]:
-    yield f'addr_mode = "{said[RouterAdvertisements.address_mode]}"'
+def _parts(port: RouterPort, ra_configs: dict[str, str], prefixes: tuple[Network, ...]) -> Iterator[str]:
+    yield f'addr_mode = "{ra_configs[RouterAdvertisements.address_mode]}"'
     yield f"slla = {port.mac}"
-    mtu = integer(said, RouterAdvertisements.mtu, 0)
+    mtu = integer(ra_configs, RouterAdvertisements.mtu, 0)
     if mtu >= MIN_MTU:
         yield f"mtu = {mtu}"
-    preference = RouterAdvertisements.router_preference(said)
+    preference = RouterAdvertisements.router_preference(ra_configs)
     if preference != "MEDIUM":
         yield f'router_preference = "{preference}"'
-    if RouterAdvertisements.rdnss in said:
-        yield f"rdnss = {said[RouterAdvertisements.rdnss]}"
+    if RouterAdvertisements.rdnss in ra_configs:
+        yield f"rdnss = {ra_configs[RouterAdvertisements.rdnss]}"
     for name in (RouterAdvertisements.dnssl, RouterAdvertisements.route_info):
-        if name in said:
-            yield f'{name} = "{said[name]}"'
+        if name in ra_configs:
+            yield f'{name} = "{ra_configs[name]}"'
     yield from (f"prefix = {network.cidr}" for network in prefixes)
 
 
 def binding_options(db: Engine, row: nb.LogicalRouterPort, port: RouterPort) -> dict[str, str]:
-    """What a port's chassis needs to know: whether to ask for prefixes, and what to advertise periodically."""
+    """The options for a port's chassis: whether to request prefixes, and the contents of periodic advertisements."""
     options: dict[str, str] = {}
     delegated = leased_prefixes(db, port)
     if delegated:
@@ -83,30 +83,30 @@ def binding_options(db: Engine, row: nb.LogicalRouterPort, port: RouterPort) -> 
     for option, wish in wishes:
         if port.enabled and wish(port.options):
             options[option] = "true"
-    said = settings(db, port.uuid)
-    return options | (_periodic(said, row, port) if RouterAdvertisements.send_periodic(said) else {})
+    ra_configs = settings(db, port.uuid)
+    return options | (_periodic(ra_configs, row, port) if RouterAdvertisements.send_periodic(ra_configs) else {})
 
 
-def _periodic(said: dict[str, str], row: nb.LogicalRouterPort, port: RouterPort) -> dict[str, str]:
-    longest = clamped(integer(said, RouterAdvertisements.max_interval, DEFAULT_INTERVAL_S), *MAX_INTERVAL_S)
+def _periodic(ra_configs: dict[str, str], row: nb.LogicalRouterPort, port: RouterPort) -> dict[str, str]:
+    longest = clamped(integer(ra_configs, RouterAdvertisements.max_interval, DEFAULT_INTERVAL_S), *MAX_INTERVAL_S)
     usual = longest // 3 if longest >= 9 else longest * 3 // 4
-    shortest = max(min(integer(said, RouterAdvertisements.min_interval, usual), longest * 3 // 4), MIN_INTERVAL_S)
-    mtu, preference = integer(said, RouterAdvertisements.mtu, 0), said.get(RouterAdvertisements.router_preference)
+    shortest = max(min(integer(ra_configs, RouterAdvertisements.min_interval, usual), longest * 3 // 4), MIN_INTERVAL_S)
+    mtu, preference = integer(ra_configs, RouterAdvertisements.mtu, 0), ra_configs.get(RouterAdvertisements.router_preference)
     own = next(network.address for network in port.ipv6 if network.address.startswith("fe80:"))
-    told = {
-        RouterAdvertisements.send_periodic: "true", RouterAdvertisements.address_mode: RouterAdvertisements.address_mode(said),
+    values = {
+        RouterAdvertisements.send_periodic: "true", RouterAdvertisements.address_mode: RouterAdvertisements.address_mode(ra_configs),
         RouterAdvertisements.max_interval: str(longest), RouterAdvertisements.min_interval: str(shortest),
         "src_addr": own, "src_eth": port.mac, "prf": preference if preference in ("HIGH", "LOW") else "MEDIUM",
         "prefixes": " ".join([*(network.cidr for network in _prefixes(port)), *row.ipv6_prefix]),
     }  # fmt: skip
     if mtu >= MIN_MTU:
-        told["mtu"] = str(mtu)
-    told |= {
-        name: said[name]
+        values["mtu"] = str(mtu)
+    values |= {
+        name: ra_configs[name]
         for name in (RouterAdvertisements.rdnss, RouterAdvertisements.dnssl, RouterAdvertisements.route_info)
-        if name in said
+        if name in ra_configs
     }
-    return {f"ipv6_ra_{name}": str(value) for name, value in told.items()}
+    return {f"ipv6_ra_{name}": str(value) for name, value in values.items()}
 
 
 @query

@@ -12,7 +12,7 @@ from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import EGRESS_LOOPBACK, IS_REDIRECTED, NEXT_HOP_IPV4, NEXT_HOP_IPV6
 from pyovn.northd.router.gateway import resident
 from pyovn.northd.router.nat import Nat
-from pyovn.northd.topology import RouterPort, prefers_wire, router_port
+from pyovn.northd.topology import RouterPort, is_bridged_redirect, router_port
 from pyovn.query import Engine, index, some
 from pyovn.schemas.nb import LogicalRouterPort
 
@@ -51,7 +51,7 @@ def _by_router(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
         yield port.router, ref
 
 
-_BRIDGED = index((some(LogicalRouterPort, lambda row: prefers_wire(row.options)), _by_router))
+_BRIDGED = index((some(LogicalRouterPort, lambda row: is_bridged_redirect(row.options)), _by_router))
 """Router ports with `redirect-type=bridged`."""
 
 

@@ -38,7 +38,7 @@ def commits_all(db: Engine, ref: str) -> bool:
     return has_vips(db, ref) or forced or has_stateful(db, ref)
 
 
-def everything(db: Engine, router: Router) -> Iterator[Flow]:
+def ct_commit_all_flows(db: Engine, router: Router) -> Iterator[Flow]:
     """Every connection through a gateway router, or through a gateway port, is committed in both the SNAT and the DNAT zone."""
     if not commits_all(db, router.uuid) or not names_zones(db):
         return

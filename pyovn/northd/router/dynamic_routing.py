@@ -65,11 +65,11 @@ def binding_options(db: Engine, port: RouterPort, *, is_redirect: bool) -> dict[
         options[RouterOptions.dynamic_routing] = "true"
         if RouterPortOptions.dynamic_routing_maintain_vrf(port.options):
             options[RouterPortOptions.dynamic_routing_maintain_vrf] = "true"
-        for name, said in (
+        for name, source in (
             (RouterOptions.dynamic_routing_vrf_name, holder.options), (RouterPortOptions.dynamic_routing_port_name, port.options),
         ):  # fmt: skip
-            if name in said:
-                options[name] = said[name]
+            if name in source:
+                options[name] = source[name]
     for wish in (RouterPortOptions.dynamic_routing_redistribute_local_only, RouterPortOptions.dynamic_routing_no_learning):
         if flag(port.options, wish, wish(holder.options)):
             options[wish] = "true"

@@ -99,7 +99,7 @@ def _members(number: int, routes: tuple[Route, ...]) -> Iterator[Flow]:
 
 
 def _replies(db: Engine, routes: tuple[Route, ...], match: str) -> Iterator[Flow]:
-    """On a gateway router: replies leave by the port where the connection came in."""
+    """On a gateway router, replies leave by the port where the connection came in."""
     by_port = {one.port.name: one for one in reversed(routes) if one.port and one.symmetric}
     for name, one in sorted(by_port.items()):
         allotted = db.get(PortKey, name)

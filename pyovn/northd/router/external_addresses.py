@@ -16,7 +16,7 @@ from pyovn.northd.router.path_mtu import measuring, unmeasured
 from pyovn.northd.router.peer_ports import SIDES, PeerPort, facing, peer_port_of
 from pyovn.northd.router.vip_addresses import is_answered
 from pyovn.northd.switch.arp_forwarding import LOOKUP, request_flows
-from pyovn.northd.topology import other_half, switch_port
+from pyovn.northd.topology import redirect_port_of, switch_port
 from pyovn.query import Engine, each
 from pyovn.schemas.nb import NAT
 
@@ -39,9 +39,9 @@ def answers(db: Engine, nat: Nat) -> Iterator[Flow]:
     """Requests for the address get the port's MAC address; on a gateway port's network one chassis answers."""
     meter = controller_meter(db, nat.router, "nd-na") if nat.external.is_ipv6 else None
     yield Flow(INPUT, 90, _asks(nat), _answer(nat, PORT_MAC), hint=nat.uuid, meter=meter)
-    for port in nat.speakers:
+    for port in nat.responding_ports:
         # If all routing happens on the gateway chassis, no other chassis sees the request.
-        if port.peer and other_half(db, port.peer):
+        if port.peer and redirect_port_of(db, port.peer):
             continue
         here = f"inport == {port.json} && {_asks(nat)}"
         yield Flow(INPUT, 91, here, DROP, hint=nat.uuid)
@@ -97,10 +97,10 @@ def _beside(db: Engine, ref: str) -> Iterator[Beside]:
         sides = [peer_port_of(db, rule.gateway_port)] if rule.gateway_port else SIDES(db, rule.router)
         yield from (Beside(rule.router, rule.external.address, "", "", side) for side in sides if side)
     # ARP and ND do not pass a disabled port, but packets to the rule's `external_mac` do.
-    for port in rule.speakers if rule.own_mac else ():
-        way = switch_port(db, port.peer) if port.peer else None
-        if way is not None:
-            yield Beside(rule.router, "", rule.own_mac or "", rule.logical_port or "", facing(db, way, port.uuid))
+    for port in rule.responding_ports if rule.own_mac else ():
+        egress_towards = switch_port(db, port.peer) if port.peer else None
+        if egress_towards is not None:
+            yield Beside(rule.router, "", rule.own_mac or "", rule.logical_port or "", facing(db, egress_towards, port.uuid))
 
 
 BESIDE = each((NAT, _beside))

@@ -20,7 +20,7 @@ from pyovn.schemas.nb_settings import GlobalOptions, LoadBalancerOptions
 
 DNAT = Stage.LR_IN_DNAT
 FLAG = {"skip_snat": "flags.skip_snat_for_lb = 1; ", "force_snat": "flags.force_snat_for_lb = 1; ", "": ""}
-"""How a client's source is treated, and the flag for later stages."""
+"""The action that sets the SNAT flag for later stages, by SNAT mode."""
 
 
 def connections(db: Engine, router: Router) -> Iterator[Flow]:
@@ -33,8 +33,8 @@ def connections(db: Engine, router: Router) -> Iterator[Flow]:
         ("ct.est && !ct.rel && !ct.new && !ct.rpl && ct_mark.natted", NEXT),
     ):
         yield Flow(DNAT, 50, state, actions)
-        for manner in ("skip_snat", "force_snat"):
-            yield Flow(DNAT, 70, f"{state} && ct_mark.{manner} == 1", FLAG[manner] + actions)
+        for snat_mode in ("skip_snat", "force_snat"):
+            yield Flow(DNAT, 70, f"{state} && ct_mark.{snat_mode} == 1", FLAG[snat_mode] + actions)
 
 
 def balancer_flows(db: Engine, placed: Placed) -> Iterator[Flow]:
@@ -53,25 +53,25 @@ def balancer_flows(db: Engine, placed: Placed) -> Iterator[Flow]:
         if vip.is_variable:
             # The VIP may be an address of the router itself.
             yield Flow(Stage.LR_IN_IP_INPUT, 100, f"{vip.ip}.dst == {vip.seen.address}", NEXT, hint=found.uuid)
-        yield from _told(found, vip, traits)
+        yield from _event_flows(found, vip, traits)
         yield from _balanced(db, found, vip, traits)
         if found.affinity_s:
-            yield from _kept(found, vip, _manner(found, traits))
+            yield from _affinity_flows(found, vip, _snat_mode(found, traits))
     if found.has(LoadBalancerOptions.skip_snat):
         yield Flow(Stage.LR_OUT_SNAT, 120, "flags.skip_snat_for_lb == 1 && ip", NEXT)
 
 
-def _manner(found: Balancer, traits: OnRouters) -> str:
-    """Whether and how a client's source is translated."""
+def _snat_mode(found: Balancer, traits: OnRouters) -> str:
+    """The SNAT mode for a client's source: `skip_snat`, `force_snat` or empty."""
     if found.has(LoadBalancerOptions.skip_snat):
         return "skip_snat"
     return "force_snat" if traits.forced else ""
 
 
-def _told(found: Balancer, vip: Vip, traits: OnRouters) -> Iterator[Flow]:
-    told = event(found, vip)
-    if told is not None:
-        yield Flow(DNAT, 130, *told, hint=found.uuid, meter=traits.meters.event or None)
+def _event_flows(found: Balancer, vip: Vip, traits: OnRouters) -> Iterator[Flow]:
+    reported = event(found, vip)
+    if reported is not None:
+        yield Flow(DNAT, 130, *reported, hint=found.uuid, meter=traits.meters.event or None)
 
 
 def not_replies(db: Engine, rule: Nat) -> Iterator[Flow]:
@@ -92,8 +92,8 @@ def _new(found: Balancer, vip: Vip) -> str:
 
 
 def _balanced(db: Engine, found: Balancer, vip: Vip, traits: OnRouters) -> Iterator[Flow]:
-    decided, manner = verdict(db, found, vip, on_switch=False), _manner(found, traits)
-    actions = (FLAG[manner] if decided.has_backend or decided.rejects else "") + decided.closed(manner)
+    decided, snat_mode = verdict(db, found, vip, on_switch=False), _snat_mode(found, traits)
+    actions = (FLAG[snat_mode] if decided.has_backend or decided.rejects else "") + decided.closed(snat_mode)
     meter = traits.meters.reject or None if decided.rejects else None
     priority = 120 if vip.seen.port else 110
     if not traits.gateways:
@@ -109,10 +109,10 @@ def _balanced(db: Engine, found: Balancer, vip: Vip, traits: OnRouters) -> Itera
         yield Flow(DNAT, priority, _new(found, vip) + where, actions, hint=found.uuid, meter=meter)
         if vip.backends:
             restored = "ct_dnat_in_czone;" if global_options.is_on(db, GlobalOptions.use_common_zone) else "ct_dnat;"
-            yield from _answers_at(found, vip, (port, redirect), FLAG[manner] + NEXT if manner else restored)
+            yield from _reply_flows(found, vip, (port, redirect), FLAG[snat_mode] + NEXT if snat_mode else restored)
 
 
-def _answers_at(found: Balancer, vip: Vip, gateway: tuple[str, str], actions: str) -> Iterator[Flow]:
+def _reply_flows(found: Balancer, vip: Vip, gateway: tuple[str, str], actions: str) -> Iterator[Flow]:
     """Backends' replies go to the gateway port's chassis, where their source becomes the VIP again."""
     match, (port, redirect) = from_backends(found, vip), gateway
     distributed = found.has(LoadBalancerOptions.distributed)
@@ -123,7 +123,7 @@ def _answers_at(found: Balancer, vip: Vip, gateway: tuple[str, str], actions: st
     yield Flow(Stage.LR_OUT_UNDNAT, 120, f"{match} && {passes}", actions, hint=found.uuid)
 
 
-def _kept(found: Balancer, vip: Vip, manner: str) -> Iterator[Flow]:
+def _affinity_flows(found: Balancer, vip: Vip, snat_mode: str) -> Iterator[Flow]:
     """Affinity: a client's next connection gets the same backend for some time."""
     yield Flow(Stage.LR_IN_LB_AFF_CHECK, 100, _new(found, vip), f"{HAS_BACKEND} = chk_lb_aff(); {NEXT}", hint=found.uuid)
     if found.has(LoadBalancerOptions.template):
@@ -134,4 +134,4 @@ def _kept(found: Balancer, vip: Vip, manner: str) -> Iterator[Flow]:
         yield Flow(Stage.LR_IN_LB_AFF_LEARN, 100, match, actions, hint=found.uuid)
         chosen = f"{HAS_BACKEND} == 1 && ct.new && {vip.ip}.dst == {vip.seen.address} && {is_backend(vip, backend)}"
         decided = Verdict(f"ct_lb_mark(backends={backend}", True, False)
-        yield Flow(DNAT, 150, chosen, FLAG[manner] + decided.closed(manner), hint=found.uuid)
+        yield Flow(DNAT, 150, chosen, FLAG[snat_mode] + decided.closed(snat_mode), hint=found.uuid)

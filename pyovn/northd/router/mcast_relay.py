@@ -50,7 +50,7 @@ def port_forwarding(db: Engine, port: RouterPort) -> Iterator[Flow]:
             yield Flow(ROUTING, 10550, f"eth.src == {port.mac} && {talk}", DROP)
 
 
-def asked_for(db: Engine, group: SnoopedGroup) -> Iterator[Flow]:
+def group_flows(db: Engine, group: SnoopedGroup) -> Iterator[Flow]:
     """Packets to a group go to its members."""
     if db.get(GroupKey, group.owner) is None or not relays(db, group.datapath):
         return

@@ -14,7 +14,7 @@ from pyovn.northd.topology import (
     gateway_chassis,
     has_gateway_port,
     only_gateway_port,
-    other_half,
+    redirect_port_of,
     router_port,
 )
 from pyovn.query import Engine, index, projection, query
@@ -35,7 +35,7 @@ class Nat:
     internal: Network
     port: RouterPort | None
     """Its distributed gateway port; None on a gateway router."""
-    speakers: tuple[RouterPort, ...]
+    responding_ports: tuple[RouterPort, ...]
     """The gateway ports that answer ARP and ND for the external address: the rule's port, or all whose networks contain it."""
     gateway_port: str | None
     """The uuid of the router port that the rule names."""
@@ -124,14 +124,14 @@ def nat(db: Engine, ref: str) -> Nat | None:
     if row is None or not holders or external is None or internal is None or external.is_ipv6 is not internal.is_ipv6:
         return None
     central = gateway_chassis(db, holders[0]) is not None
-    speakers = () if central else _gateway_ports(db, holders[0], row, external.address)
-    port = speakers[0] if speakers else None
+    responding_ports = () if central else _gateway_ports(db, holders[0], row, external.address)
+    port = responding_ports[0] if responding_ports else None
     mac = parse_mac(row.external_mac or "")
     if contradiction(db, ref):
         return None
     return Nat(
-        uuid=ref, router=holders[0], kind=row.type, external=external, internal=internal, port=port, speakers=speakers,
-        is_placed=central or port is not None, is_central=bool(port and port.peer and other_half(db, port.peer)),
+        uuid=ref, router=holders[0], kind=row.type, external=external, internal=internal, port=port, responding_ports=responding_ports,
+        is_placed=central or port is not None, is_central=bool(port and port.peer and redirect_port_of(db, port.peer)),
         gateway_port=row.gateway_port, logical_port=row.logical_port, external_mac=mac,
         stateless=row.type == "dnat_and_snat" and NATOptions.stateless(row.options),
         icmp_helper=NATOptions.stateless_icmp_helper(row.options),
@@ -173,10 +173,10 @@ def is_source(db: Engine, router: str, address: str) -> bool:
 
 def belongs(db: Engine, rule: Nat, port: RouterPort) -> bool:
     """With several gateway ports, those whose networks contain the external address answer for it; otherwise any port does."""
-    return any_port_speaks(db, port.router) or any(speaker.uuid == port.uuid for speaker in rule.speakers)
+    return any_port_responds(db, port.router) or any(speaker.uuid == port.uuid for speaker in rule.responding_ports)
 
 
-def any_port_speaks(db: Engine, router: str) -> bool:
+def any_port_responds(db: Engine, router: str) -> bool:
     """Whether the router has at most one gateway port, so that its NAT rules need not be told apart by port."""
     return not has_gateway_port(db, router) or only_gateway_port(db, router) is not None
 

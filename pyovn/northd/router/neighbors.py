@@ -26,20 +26,20 @@ WANTED = f"{LEARN_WANTED} = 1; "
 def lookup(db: Engine, traits: Routing) -> Iterator[Flow]:
     """Looks up whether the sender is known already."""
     always = traits.learns_from_requests
-    wanted, told = "" if always else WANTED, traits.told_to_others
+    wanted, to_remote_zones = "" if always else WANTED, traits.flood_to_remote_zones
     # Nothing is learned from other packets.
     yield Flow(LOOKUP, 0, ALWAYS, f"{NEIGHBOR_KNOWN} = 1; {NEXT}")
     # The sender of an ARP reply is learned.
-    yield Flow(LOOKUP, 100, "arp.op == 2", f"{KNOWS_ARP}{wanted}{told}{NEXT}")
-    yield Flow(LOOKUP, 100, "nd_na", f"{KNOWS_NA}{wanted}{told}{NEXT}")
+    yield Flow(LOOKUP, 100, "arp.op == 2", f"{KNOWS_ARP}{wanted}{to_remote_zones}{NEXT}")
+    yield Flow(LOOKUP, 100, "nd_na", f"{KNOWS_NA}{wanted}{to_remote_zones}{NEXT}")
     # The reply to a unicast solicitation may lack the target's link-layer address (RFC 4861 7.2.4).
-    yield Flow(LOOKUP, 105, "nd_na && nd.tll == 0", f"{KNOWS_NA_SENDER}{wanted}{told}{NEXT}")
+    yield Flow(LOOKUP, 105, "nd_na && nd.tll == 0", f"{KNOWS_NA_SENDER}{wanted}{to_remote_zones}{NEXT}")
     asks = "" if always else f"{LEARN_WANTED} = lookup_nd_ip(inport, ip6.src); "
     yield Flow(LOOKUP, 100, "nd_ns", f"{KNOWS_NS}{asks}{NEXT}")
     if not always:
         # An unsolicited advertisement only updates a known neighbor.
         unsolicited = "ip6.src == fe80::/10 && ip6.dst == ff00::/8"
-        update = f"{LEARN_WANTED} = lookup_nd_ip(inport, nd.target); {told}{NEXT}"
+        update = f"{LEARN_WANTED} = lookup_nd_ip(inport, nd.target); {to_remote_zones}{NEXT}"
         yield Flow(LOOKUP, 110, f"nd_na && {unsolicited}", f"{KNOWS_NA}{update}")
         yield Flow(LOOKUP, 115, f"nd_na && nd.tll == 0 && {unsolicited}", f"{KNOWS_NA_SENDER}{update}")
 
@@ -58,7 +58,7 @@ def port_lookup(db: Engine, port: RouterPort) -> Iterator[Flow]:
 
 
 def learn(db: Engine, traits: Routing) -> Iterator[Flow]:
-    """Learns what is not known yet."""
+    """Learns neighbors that are not known yet."""
     known = f"{NEIGHBOR_KNOWN} == 1"
     if not traits.learns_from_requests:
         known += f" || {LEARN_WANTED} == 0"

@@ -64,15 +64,15 @@ def refusals(db: Engine, port: RouterPort) -> Iterator[Flow]:
     mtu = mtu_of(port)
     if not mtu:
         return
-    for teller in _tellers(db, port):
-        match = f"inport == {port.json} && ip{teller.version} && {TOO_LARGE}"
-        yield Flow(Stage.LR_IN_IP_INPUT, 150, match, _refusal(teller, mtu), hint=port.uuid, meter=teller.meter)
+    for source in _tellers(db, port):
+        match = f"inport == {port.json} && ip{source.version} && {TOO_LARGE}"
+        yield Flow(Stage.LR_IN_IP_INPUT, 150, match, _refusal(source, mtu), hint=port.uuid, meter=source.meter)
     if everywhere(db, COMMIT_NAT_V2):
         match = "icmp && flags.icmp_snat == 1"
         yield Flow(Stage.LR_OUT_POST_SNAT, 100, match, "ct_commit_nat(snat);", hint=port.uuid)
 
 
-class Narrow(NamedTuple):
+class LimitedPort(NamedTuple):
     """A router port with `gateway_mtu`."""
 
     router: str
@@ -84,7 +84,7 @@ class Narrow(NamedTuple):
     """Matches packets of translated connections, by `ct_state` now or when the length was checked."""
 
 
-class Teller(NamedTuple):
+class ErrorSource(NamedTuple):
     """A router port that can send ICMP errors of one IP version."""
 
     port: str
@@ -96,45 +96,45 @@ class Teller(NamedTuple):
     meter: str | None
 
 
-def _tellers(db: Engine, port: RouterPort) -> Iterator[Teller]:
+def _tellers(db: Engine, port: RouterPort) -> Iterator[ErrorSource]:
     for version, networks in ((4, port.ipv4), (6, port.ipv6)):
         if networks:
-            yield Teller(port.uuid, port.json, port.mac, version, networks[0].address, _meter(db, port.router, version))
+            yield ErrorSource(port.uuid, port.json, port.mac, version, networks[0].address, _meter(db, port.router, version))
 
 
-def _narrow(db: Engine, ref: str) -> Iterator[tuple[str, Narrow]]:
+def _narrow(db: Engine, ref: str) -> Iterator[tuple[str, LimitedPort]]:
     port = router_port(db, ref)
     if port is not None and mtu_of(port):
         translated = "reg4[5] && reg4[3] && reg4[7]" if everywhere(db, STATE_SAVED) else "ct.trk && ct.rpl && ct.dnat"
-        yield port.router, Narrow(port.router, ref, port.json, mtu_of(port), translated)
+        yield port.router, LimitedPort(port.router, ref, port.json, mtu_of(port), translated)
 
 
-_NARROW = index((LogicalRouterPort, _narrow))
+_LIMITED = index((LogicalRouterPort, _narrow))
 
 
 @query
 def _has_narrow(db: Engine, router: str) -> bool:
-    return bool(_NARROW(db, router))
+    return bool(_LIMITED(db, router))
 
 
-def _telling(db: Engine, ref: str) -> Iterator[tuple[str, Teller]]:
+def _error_sources(db: Engine, ref: str) -> Iterator[tuple[str, ErrorSource]]:
     port = router_port(db, ref)
     if port is not None and _has_narrow(db, port.router):
-        yield from ((port.router, teller) for teller in _tellers(db, port))
+        yield from ((port.router, source) for source in _tellers(db, port))
 
 
-def _refused(narrow: Narrow, teller: Teller) -> Iterator[Placed]:
+def _refused(limited: LimitedPort, source: ErrorSource) -> Iterator[Placed]:
     """Packets too long for their egress port are answered by the port where they came in."""
-    if narrow.port == teller.port:
+    if limited.port == source.port:
         return
-    match = f"inport == {teller.json} && outport == {narrow.json} && ip{teller.version} && {TOO_LARGE}"
+    match = f"inport == {source.json} && outport == {limited.json} && ip{source.version} && {TOO_LARGE}"
     # For replies in a DNAT connection, the ICMP error is translated, too.
-    for priority, matched, prefix in ((150, match, ""), (160, f"{match} && {narrow.translated}", "flags.icmp_snat = 1; ")):
-        refusal = _refusal(teller, narrow.mtu, prefix)
-        yield Placed(narrow.router, Flow(Stage.LR_IN_LARGER_PKTS, priority, matched, refusal, hint=teller.port, meter=teller.meter))
+    for priority, matched, prefix in ((150, match, ""), (160, f"{match} && {limited.translated}", "flags.icmp_snat = 1; ")):
+        refusal = _refusal(source, limited.mtu, prefix)
+        yield Placed(limited.router, Flow(Stage.LR_IN_LARGER_PKTS, priority, matched, refusal, hint=source.port, meter=source.meter))
 
 
-REFUSALS = cross(_NARROW, index((LogicalRouterPort, _telling)), _refused)
+REFUSALS = cross(_LIMITED, index((LogicalRouterPort, _error_sources)), _refused)
 """Errors for packets too long for their egress port."""
 
 
@@ -142,12 +142,12 @@ def _meter(db: Engine, router: str, version: int) -> str | None:
     return controller_meter(db, router, f"icmp{version}-error")
 
 
-def _refusal(teller: Teller, mtu: int, prefix: str = "") -> str:
+def _refusal(source: ErrorSource, mtu: int, prefix: str = "") -> str:
     """Actions that turn the packet into the ICMP error and route it."""
-    ip = f"ip{teller.version}"
-    told = f"{ip}.dst = {ip}.src; {ip}.src = {teller.address}; ip.ttl = 255; "
+    ip = f"ip{source.version}"
+    headers = f"{ip}.dst = {ip}.src; {ip}.src = {source.address}; ip.ttl = 255; "
     again = f"next(pipeline=ingress, table={Stage.LR_IN_ADMISSION.number}); }};"
-    return f"icmp{teller.version}_error {{{prefix}{MARKED}eth.dst = {teller.mac}; {told}{_error(teller.version, mtu)}{again}"
+    return f"icmp{source.version}_error {{{prefix}{MARKED}eth.dst = {source.mac}; {headers}{_error(source.version, mtu)}{again}"
 
 
 def _error(version: int, mtu: int) -> str:
@@ -165,7 +165,7 @@ def refusal_by_translation(db: Engine, nat: Nat) -> Iterator[Flow]:
     ip, address = nat.ip, nat.external.address
     match = f"inport == {nat.port.json} && {TOO_LARGE} && {ip} && {ip}.dst == {address}"
     meter = _meter(db, nat.router, 6 if nat.external.is_ipv6 else 4)
-    told = f"eth.dst = eth.src; eth.src = {nat.mac}; {ip}.dst = {ip}.src; {ip}.src = {address}; ip.ttl = 254; "
+    headers = f"eth.dst = eth.src; eth.src = {nat.mac}; {ip}.dst = {ip}.src; {ip}.src = {address}; ip.ttl = 254; "
     error = _error(6 if nat.external.is_ipv6 else 4, mtu)
     back = f"outport = {nat.port.json}; flags.loopback = 1; output; }};"
-    yield Flow(Stage.LR_IN_IP_INPUT, 160, match, f"icmp{ip[2]}_error {{{MARKED}{told}{error}{back}", hint=nat.uuid, meter=meter)
+    yield Flow(Stage.LR_IN_IP_INPUT, 160, match, f"icmp{ip[2]}_error {{{MARKED}{headers}{error}{back}", hint=nat.uuid, meter=meter)

@@ -1,4 +1,4 @@
-"""The switch ports that connect to a router. Each is called a *side* of the router."""
+"""The switch ports that connect to a router, called its peer ports or sides."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.northd.flow import quoted
-from pyovn.northd.topology import SwitchPort, has_other_than_routers, other_half, router_port, switch_port
+from pyovn.northd.topology import SwitchPort, has_other_than_routers, redirect_port_of, router_port, switch_port
 from pyovn.query import Engine, index
 from pyovn.schemas.nb import LogicalRouterPort
 
@@ -40,7 +40,7 @@ def peer_port_of(db: Engine, ref: str) -> PeerPort | None:
 
 def facing(db: Engine, side: SwitchPort, port: str) -> PeerPort:
     """A switch port as a `PeerPort`."""
-    return PeerPort(side.uuid, side.name, side.switch, port, other_half(db, side.uuid), has_other_than_routers(db, side.switch))
+    return PeerPort(side.uuid, side.name, side.switch, port, redirect_port_of(db, side.uuid), has_other_than_routers(db, side.switch))
 
 
 def _by_router(db: Engine, ref: str) -> Iterator[tuple[str, PeerPort]]:

@@ -13,7 +13,7 @@ from pyovn.northd.flow import DROP, NEXT, Flow
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import ECMP_GROUP, ECMP_MEMBER, IS_IPV4_NEXT_HOP, POLICY_CHAIN
 from pyovn.northd.router.connected import to_next_hop
-from pyovn.northd.router.route import way
+from pyovn.northd.router.route import egress_towards
 from pyovn.northd.southbound.datapaths import KeyRequest
 from pyovn.northd.topology import RouterPort
 from pyovn.query import Engine, each, index, query
@@ -59,7 +59,7 @@ def hops(db: Engine, row: LogicalRouterPolicy, router: str) -> tuple[Hop, ...]:
     found = []
     for text in row.nexthops:
         address = parse_network(text)
-        towards = way(db, router, output.name if output else None, address.address, address.is_ipv6) if address else None
+        towards = egress_towards(db, router, output.name if output else None, address.address, address.is_ipv6) if address else None
         if address and towards:
             found.append(Hop(address.address, *towards))
     return tuple(found)

@@ -51,7 +51,7 @@ NEIGHBORS = some(LogicalSwitchPort, lambda row: row.type not in SILENT_TYPES)
 """Switch ports whose VMs are neighbors of routers."""
 
 
-def machine_resolution(db: Engine, port: SwitchPort) -> Iterator[tuple[str, Flow]]:
+def vm_resolution(db: Engine, port: SwitchPort) -> Iterator[tuple[str, Flow]]:
     """Routers on a switch know its VMs' MAC addresses; yields the router with each flow."""
     if not port.enabled:
         return
@@ -70,10 +70,10 @@ def machine_resolution(db: Engine, port: SwitchPort) -> Iterator[tuple[str, Flow
 def _neighbors(port: SwitchPort, towards: RouterPort) -> Iterator[tuple[str, Network]]:
     """Addresses of a switch port within the router port's networks, with the MAC address."""
     networks = towards.ipv4 + towards.ipv6
-    for lives in port.addresses:
-        for network in lives.ipv4 + lives.ipv6:
+    for addresses in port.addresses:
+        for network in addresses.ipv4 + addresses.ipv6:
             if any(in_network(network.address, own) for own in networks):
-                yield lives.mac, network
+                yield addresses.mac, network
 
 
 class Learner(NamedTuple):
@@ -111,14 +111,14 @@ def _known(db: Engine, ref: str) -> Iterator[tuple[str, Known]]:
         yield side.switch, Known(port.uuid, tuple(_asked(port, " ")), f"eth.dst = {port.mac}; {NEXT}")
 
 
-def _acquainted(learner: Learner, known: Known) -> Iterator[Placed]:
+def _pair_flows(learner: Learner, known: Known) -> Iterator[Placed]:
     """Routers on one switch know each other's MAC addresses."""
     if learner.port != known.port:
         for asked in known.asked:
             yield Placed(learner.router, Flow(RESOLVE, 100, f"outport == {learner.json} && {asked}", known.actions, learner.hint))
 
 
-ACQUAINTANCES = cross(index((SIDES, _learner)), index((SIDES, _known)), _acquainted)
+ROUTER_PAIRS = cross(index((SIDES, _learner)), index((SIDES, _known)), _pair_flows)
 """Pairs of routers on one switch."""
 
 

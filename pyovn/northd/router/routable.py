@@ -14,7 +14,7 @@ from pyovn.northd.load_balancers import balancer, holders
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import IS_IPV4_NEXT_HOP, NEXT_HOP_IPV4, SOURCE_IPV4, SOURCE_IPV6
 from pyovn.northd.router.connected import CONNECTED, forwarding, priority
-from pyovn.northd.router.nat import OWN, any_port_speaks, nat
+from pyovn.northd.router.nat import OWN, any_port_responds, nat
 from pyovn.northd.router.resolve import ATTACHED, learns_neighbors
 from pyovn.northd.topology import RouterPort, gateway_chassis, router_port, switch_port
 from pyovn.query import Engine, index
@@ -55,7 +55,7 @@ class Reached(NamedTuple):
 def _reached(db: Engine, port: RouterPort) -> Iterator[Reached]:
     """Addresses that are reached by a port: distributed NAT rules one by one, others and VIPs together."""
     central = []
-    for rule in (nat(db, ref) for ref in _TRANSLATIONS(db, port.router if any_port_speaks(db, port.router) else port.uuid)):
+    for rule in (nat(db, ref) for ref in _TRANSLATIONS(db, port.router if any_port_responds(db, port.router) else port.uuid)):
         if rule is None:
             continue
         if rule.mac:

@@ -50,7 +50,7 @@ class Route:
         return ":" in (self.next_hop or self.destination.network)
 
 
-def way(db: Engine, router: str, output_port: str | None, next_hop: str | None, ipv6: bool) -> tuple[RouterPort, Network] | None:
+def egress_towards(db: Engine, router: str, output_port: str | None, next_hop: str | None, ipv6: bool) -> tuple[RouterPort, Network] | None:
     """The port, and its address, through which a next hop is reached."""
     if output_port:
         ref = router_port_named(db, output_port)

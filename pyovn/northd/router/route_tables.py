@@ -53,7 +53,7 @@ _STAGES = {stage.stage_name for stage in (Stage.LR_IN_IP_ROUTING_PRE, Stage.LR_I
 
 def numbers_in_use(db: Engine, flows: Iterable[LogicalFlow]) -> Mapping[str, int]:
     """Numbers in flows of another compiler, from ports and routes that use tables."""
-    found: dict[str, int] = {}
+    numbers: dict[str, int] = {}
     routes = [(ref, row.route_table) for ref in db.every(LogicalRouterStaticRoute) if (row := db.get(LogicalRouterStaticRoute, ref))]
     tables = {ref[:8]: name for ref, name in routes}
     routing = [flow for flow in flows if FlowIds.stage_name(flow.external_ids) in _STAGES]
@@ -63,21 +63,21 @@ def numbers_in_use(db: Engine, flows: Iterable[LogicalFlow]) -> Mapping[str, int
         if entry and chosen:
             ref = router_port_named(db, entry[1])
             port = db.get(LogicalRouterPort, ref) if ref else None
-            found[RouterPortOptions.route_table(port.options) if port else ""] = int(chosen[1])
+            numbers[RouterPortOptions.route_table(port.options) if port else ""] = int(chosen[1])
         elif asked and (selected := _SELECTED.search(flow.actions)):
             names = of_groups.get((flow.logical_datapath, selected[1]), set())
-            found |= dict.fromkeys(names, int(asked[1])) if len(names) == 1 else {}
+            numbers |= dict.fromkeys(names, int(asked[1])) if len(names) == 1 else {}
         elif asked:
-            found[tables.get(FlowIds.stage_hint(flow.external_ids), "")] = int(asked[1])
-    return found
+            numbers[tables.get(FlowIds.stage_hint(flow.external_ids), "")] = int(asked[1])
+    return numbers
 
 
 def _tables_of_groups(flows: Iterable[LogicalFlow], tables: Mapping[str, str]) -> dict[tuple[str | None, str], set[str]]:
     """The route tables of ECMP groups, whose own flows have no hint: by datapath and number, and under None for all datapaths."""
-    found: dict[tuple[str | None, str], set[str]] = {}
+    by_group: dict[tuple[str | None, str], set[str]] = {}
     for flow in flows:
         member, name = _MEMBER.match(flow.match), tables.get(FlowIds.stage_hint(flow.external_ids))
         for datapath in (flow.logical_datapath, None):
             if member and name:
-                found.setdefault((datapath, member[1]), set()).add(name)
-    return found
+                by_group.setdefault((datapath, member[1]), set()).add(name)
+    return by_group

@@ -17,7 +17,7 @@ from pyovn.schemas.nb import LogicalRouterStaticRoute
 from pyovn.schemas.sb import LearnedRoute
 
 
-def _stated(db: Engine, ref: str) -> Iterator[tuple[Destination, str]]:
+def _configured(db: Engine, ref: str) -> Iterator[tuple[Destination, str]]:
     found = route(db, ref)
     if found is not None:
         yield found.destination, ref
@@ -29,7 +29,7 @@ def _learned(db: Engine, ref: str) -> Iterator[tuple[Destination, str]]:
         yield found.destination, ref
 
 
-ROUTES_TO = index((LogicalRouterStaticRoute, _stated), (LearnedRoute, _learned))
+ROUTES_TO = index((LogicalRouterStaticRoute, _configured), (LearnedRoute, _learned))
 """Routes by destination, and by source."""
 
 

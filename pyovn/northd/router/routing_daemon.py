@@ -21,8 +21,8 @@ LOOKUP = Stage.LS_IN_L2_LKUP
 
 def protocols(port: RouterPort) -> tuple[str, ...]:
     """Protocols that are redirected."""
-    said = RouterPortOptions.routing_protocols(port.options).split(",")
-    return tuple(name for name in PROTOCOLS if name in said)
+    listed = RouterPortOptions.routing_protocols(port.options).split(",")
+    return tuple(name for name in PROTOCOLS if name in listed)
 
 
 def daemon(db: Engine, port: RouterPort) -> SwitchPort | None:
@@ -47,8 +47,8 @@ def redirection(db: Engine, port: RouterPort) -> Iterator[tuple[str, Flow]]:
             actions = both if name == "BFD" and bfd.is_run(db, port.name) else to_daemon
             for end in ("dst", "src"):
                 yield side.switch, Flow(LOOKUP, 100, f"{_for(network)} && {PROTOCOLS[name].format(side=end)}", actions)
-        heard = f"{_for(network)} && nd_na" if network.is_ipv6 else f"arp.op == 2 && arp.tpa == {network.address}"
-        yield side.switch, Flow(LOOKUP, 100, heard, both)
+        reply = f"{_for(network)} && nd_na" if network.is_ipv6 else f"arp.op == 2 && arp.tpa == {network.address}"
+        yield side.switch, Flow(LOOKUP, 100, reply, both)
     for answer in ("arp.op == 2", "nd_na", "nd_ra"):
         match = f"inport == {quoted(machine.name)} && {answer}"
         yield side.switch, Flow(Stage.LS_IN_CHECK_PORT_SEC, 80, match, f"{PORT_SEC_DROP} = 1; {NEXT}")

@@ -23,7 +23,7 @@ def _itself(db: Engine, request: KeyRequest) -> Iterator[KeyRequest]:
 
 
 ROUTING_NUMBERS = each((ecmp.GROUPS, _itself), (policies.GROUPS, _itself), (policies.CHAINS, _itself))
-"""What needs a number."""
+"""The requests for these numbers."""
 
 _OF_GROUP = re.compile(rf"{re.escape(ECMP_GROUP)} == (\d+) && ")
 _MEMBER = re.compile(rf".* {re.escape(ECMP_MEMBER)} == (\d+)$")
@@ -36,21 +36,21 @@ def numbers_in_use(db: Engine, flows: Iterable[LogicalFlow]) -> Mapping[str, int
     routes = {ref[:8]: ecmp.owner(destination) for destination, ref in db.items(ROUTES_TO)}
     hinted = {ref[:8]: ref for ref in db.every(LogicalRouterPolicy)}
     chains = {hint: chain for hint, ref in hinted.items() if (chain := _chain(db, ref))}
-    said = {
+    patterns = {
         Stage.LR_IN_IP_ROUTING_ECMP.stage_name: (_OF_GROUP, routes),
         Stage.LR_IN_POLICY_ECMP.stage_name: (_OF_GROUP, hinted),
         Stage.LR_IN_POLICY.stage_name: (_IN_CHAIN, chains),
     }
-    found: dict[str, int] = {}
+    numbers: dict[str, int] = {}
     for flow in flows:
         stage, hint = FlowIds.stage_name(flow.external_ids), FlowIds.stage_hint(flow.external_ids)
-        pattern, owners = said.get(stage, (_OF_GROUP, {}))
+        pattern, owners = patterns.get(stage, (_OF_GROUP, {}))
         number, owner = pattern.match(flow.match), owners.get(hint)
         if number and owner:
-            found[owner] = int(number[1])
+            numbers[owner] = int(number[1])
             member = _MEMBER.match(flow.match) if owners is routes else None
-            found |= {places[hint]: int(member[1])} if member else {}
-    return found
+            numbers |= {places[hint]: int(member[1])} if member else {}
+    return numbers
 
 
 def _chain(db: Engine, ref: str) -> str | None:

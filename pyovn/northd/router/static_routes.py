@@ -13,7 +13,7 @@ from pyovn.northd.flow import NEXT, Flow
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import IS_IPV4_NEXT_HOP, NEXT_HOP_IPV6, ROUTE_TABLE
 from pyovn.northd.router.connected import CONNECTED, STATIC
-from pyovn.northd.router.route import Destination, Route, way
+from pyovn.northd.router.route import Destination, Route, egress_towards
 from pyovn.northd.router.route_tables import table_number
 from pyovn.northd.topology import RouterPort
 from pyovn.query import Engine, each, index, query
@@ -24,13 +24,13 @@ from pyovn.schemas.nb_settings import RouteOptions, RouterPortOptions
 @query
 def route(db: Engine, ref: str) -> Route | None:
     """A static route that can be used; None if no port reaches the next hop, or BFD says that it is down."""
-    found = stated(db, ref)
+    found = configured_route(db, ref)
     return found if found and (found.session is None or bfd.answers(db, found.session)) else None
 
 
 @query
-def stated(db: Engine, ref: str) -> Route | None:
-    """A static route, whatever BFD says; None if no port reaches the next hop."""
+def configured_route(db: Engine, ref: str) -> Route | None:
+    """A static route regardless of its BFD status; None if no port reaches the next hop."""
     row = db.get(LogicalRouterStaticRoute, ref)
     holders = db.referrers(LogicalRouter, "static_routes", ref)
     prefix = parse_network(row.ip_prefix) if row else None
@@ -45,7 +45,7 @@ def stated(db: Engine, ref: str) -> Route | None:
     if row.nexthop and (next_hop is None or not next_hop.is_host):
         return None
     address = next_hop.address if next_hop else None
-    towards = way(db, holders[0], row.output_port, address, prefix.is_ipv6)
+    towards = egress_towards(db, holders[0], row.output_port, address, prefix.is_ipv6)
     if towards is None:
         return None
     session = bfd.session(db, row.bfd) if row.bfd else None

@@ -1,4 +1,4 @@
-"""All that the flows which most routers have depend on. Routers with equal traits share these flows, so they are made once."""
+"""The router properties that the common flows depend on. Routers with equal traits share these flows, so they are generated once."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from pyovn.northd import topology
 from pyovn.northd.copp import meters
-from pyovn.northd.router.transit import told_to_others
+from pyovn.northd.router.transit import flood_to_remote_zones
 from pyovn.query import Engine
 from pyovn.schemas.nb_settings import RouterOptions
 
@@ -16,7 +16,7 @@ class Routing(NamedTuple):
 
     learns_from_requests: bool
     """It learns from all ARP requests, not only from those for its addresses (`always_learn_from_arp_request`)."""
-    told_to_others: str
+    flood_to_remote_zones: str
     meters: tuple[tuple[str, str], ...]
 
     def meter(self, protocol: str) -> str | None:
@@ -25,8 +25,10 @@ class Routing(NamedTuple):
 
 
 def routing(db: Engine, ref: str) -> Routing | None:
-    """These traits of a router, if it is compiled."""
+    """The `Routing` traits of a router; None if it is not compiled."""
     router = topology.router(db, ref)
     if router is None or not router.enabled:
         return None
-    return Routing(RouterOptions.always_learn_from_arp_request(router.options), told_to_others(db, ref), tuple(meters(db, ref).items()))
+    return Routing(
+        RouterOptions.always_learn_from_arp_request(router.options), flood_to_remote_zones(db, ref), tuple(meters(db, ref).items())
+    )

@@ -28,6 +28,6 @@ REMOTE_PORTS = index((LogicalRouterPort, _by_router))
 """The ports of a router that are in other availability zones, by uuid."""
 
 
-def told_to_others(db: Engine, router: str) -> str:
+def flood_to_remote_zones(db: Engine, router: str) -> str:
     """The action that sends a neighbor's ARP and ND to other availability zones; nothing if there are none."""
     return "flood_remote; " if REMOTE_PORTS(db, router) else ""

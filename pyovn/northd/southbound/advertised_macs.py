@@ -26,16 +26,16 @@ ANNOUNCED = each((SWITCHES, _announced))
 def advertised_mac_binding(db: Engine, ref: str) -> Iterator[Wanted]:
     """A port's rows."""
     port = switch_port(db, ref)
-    lives = _lives(db, port) if port and db.get(PortKey, port.name) else None
-    for network in lives.ipv4 + lives.ipv6 if lives else ():
-        if port is not None and lives is not None and not network.address.startswith("fe80:"):
+    addresses = _addresses_of(db, port) if port and db.get(PortKey, port.name) else None
+    for network in addresses.ipv4 + addresses.ipv6 if addresses else ():
+        if port is not None and addresses is not None and not network.address.startswith("fe80:"):
             yield wanted(
-                sb.AdvertisedMACBinding, (port.name, network.address, lives.mac), datapath=datapath(port.switch),
-                logical_port=Key(sb.PortBinding, port.name), ip=network.address, mac=lives.mac,
+                sb.AdvertisedMACBinding, (port.name, network.address, addresses.mac), datapath=datapath(port.switch),
+                logical_port=Key(sb.PortBinding, port.name), ip=network.address, mac=addresses.mac,
             )  # fmt: skip
 
 
-def _lives(db: Engine, port: SwitchPort) -> Addresses | None:
+def _addresses_of(db: Engine, port: SwitchPort) -> Addresses | None:
     """The MAC and IP addresses of a port: those of its router, or the first ones of a VM."""
     peer = router_port(db, port.peer) if port.peer else None
     if peer is not None:

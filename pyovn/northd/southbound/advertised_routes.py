@@ -101,12 +101,12 @@ HOSTS = each((PORTS, _hosts))
 
 def _of_host(db: Engine, host: Host) -> Iterator[Claim]:
     side = switch_port(db, host.side)
-    for tracked, networks in _lives(db, side) if side else ():
+    for tracked, networks in _addresses_at(db, side) if side else ():
         for address in _outside(networks):
             yield Claim(Announcement(host.router, host.port, address), tracked)
 
 
-def _lives(db: Engine, side: SwitchPort) -> Iterator[tuple[str, tuple[Network, ...]]]:
+def _addresses_at(db: Engine, side: SwitchPort) -> Iterator[tuple[str, tuple[Network, ...]]]:
     """The addresses at a switch port: its router's, its VM's, or a virtual one that the VM has claimed."""
     peer = router_port(db, side.peer) if side.peer else None
     if peer is not None:
@@ -114,7 +114,7 @@ def _lives(db: Engine, side: SwitchPort) -> Iterator[tuple[str, tuple[Network, .
         return
     where = side.name if side.type != "virtual" else virtual_parent(db, side.name)
     if where and switch_port_named(db, where):
-        yield from ((where, lives.ipv4 + lives.ipv6) for lives in side.addresses)
+        yield from ((where, addresses.ipv4 + addresses.ipv6) for addresses in side.addresses)
 
 
 def _routes(db: Engine, ref: str) -> Iterator[str]:
@@ -153,10 +153,10 @@ def _of_translation(db: Engine, ref: str) -> Iterator[Claim]:
     rule, row = nat(db, ref), db.get(nb.NAT, ref)
     for announcer in ANNOUNCERS(db, (rule.router, NAT)) if rule else ():
         if rule is not None and row is not None:
-            yield Claim(Announcement(announcer.router, announcer.port, row.external_ip), _place(db, rule))
+            yield Claim(Announcement(announcer.router, announcer.port, row.external_ip), _tracked_port(db, rule))
 
 
-def _place(db: Engine, rule: Nat) -> str:
+def _tracked_port(db: Engine, rule: Nat) -> str:
     """The tracked port of a NAT rule: the VM's port if it is distributed, else the gateway port; empty on a gateway router."""
     if rule.mac and rule.logical_port:
         return rule.logical_port if switch_port_named(db, rule.logical_port) else ""
@@ -184,11 +184,11 @@ def _of_balancer(db: Engine, pair: tuple[str, str]) -> Iterator[Claim]:
     found = balancer(db, ref)
     addresses = dict.fromkeys(vip.seen.address for vip in found.vips) if found else {}
     for announcer in ANNOUNCERS(db, (router, LB)):
-        for tracked in (announcer.via,) if announcer.via else _places(db, router):
+        for tracked in (announcer.via,) if announcer.via else _tracked_ports(db, router):
             yield from (Claim(Announcement(announcer.router, announcer.port, address), tracked) for address in addresses)
 
 
-def _places(db: Engine, router: str) -> tuple[str, ...]:
+def _tracked_ports(db: Engine, router: str) -> tuple[str, ...]:
     """The tracked ports of a router's VIPs: its gateway ports, or one empty name for a gateway router."""
     if gateway_chassis(db, router):
         return ("",)

@@ -22,7 +22,7 @@ from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import GlobalOptions, RouterOptions, SwitchConfig
 
 PAUSE_S = 5.0
-"""After a full batch (`mac_binding_removal_limit`), the rest waits so long."""
+"""The delay after a full batch (`mac_binding_removal_limit`) before the next one."""
 
 LIMITS: dict[type[Table], str] = {sb.MACBinding: GlobalOptions.mac_binding_removal_limit, sb.FDB: GlobalOptions.fdb_removal_limit}
 """The options that limit a batch, by table."""

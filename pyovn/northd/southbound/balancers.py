@@ -33,7 +33,7 @@ OF_ROUTERS = "lr_datapath_group"
 """The column for a load balancer's routers."""
 
 
-class Ways(NamedTuple):
+class Attachment(NamedTuple):
     """How a load balancer is attached to its switches, or to its routers: directly, through groups, or both."""
 
     column: str
@@ -44,7 +44,7 @@ class Ways(NamedTuple):
     """Its groups, by uuid."""
 
 
-class Spread(NamedTuple):
+class Datapaths(NamedTuple):
     """The datapaths of load balancers."""
 
     column: str
@@ -52,49 +52,49 @@ class Spread(NamedTuple):
     """The uuids of switches or routers, sorted."""
 
 
-def _ways(db: Engine, ref: str) -> Iterator[Ways]:
+def _attachments(db: Engine, ref: str) -> Iterator[Attachment]:
     """The attachments of a load balancer. Most load balancers are in the same groups, so their datapaths are computed once."""
     # Chassis of older releases read switches from another column.
     for_switches = "ls_datapath_group" if everywhere(db, GROUP_OF_SWITCHES) else "datapath_group"
     is_alone = any(db.referrers(table, "load_balancer", ref) for table in (nb.LogicalSwitch, nb.LogicalRouter))
     for column in (for_switches, OF_ROUTERS):
-        yield Ways(column, ref if is_alone else "", groups_of(db, ref))
+        yield Attachment(column, ref if is_alone else "", groups_of(db, ref))
 
 
-WAYS = each((nb.LoadBalancer, _ways))
+ATTACHMENTS = each((nb.LoadBalancer, _attachments))
 """The distinct attachments of all load balancers."""
 
 
 @query
-def _spread(db: Engine, ways: Ways) -> Spread:
+def _datapaths(db: Engine, attachment: Attachment) -> Datapaths:
     """The datapaths of an attachment."""
-    those = (ways.alone, *ways.groups)
-    members = holders_by(db, those, nb.LogicalRouter) if ways.column == OF_ROUTERS else switches_by(db, those)
-    return Spread(ways.column, tuple(member for member in members if is_numbered(db, member)))
+    holders_ = (attachment.alone, *attachment.groups)
+    members = holders_by(db, holders_, nb.LogicalRouter) if attachment.column == OF_ROUTERS else switches_by(db, holders_)
+    return Datapaths(attachment.column, tuple(member for member in members if is_numbered(db, member)))
 
 
-def _by_spread(db: Engine, ways: Ways) -> Iterator[tuple[Spread, Ways]]:
-    if not ways.alone:
-        yield _spread(db, ways), ways
+def _by_spread(db: Engine, attachment: Attachment) -> Iterator[tuple[Datapaths, Attachment]]:
+    if not attachment.alone:
+        yield _datapaths(db, attachment), attachment
 
 
-_BY_SPREAD = index((WAYS, _by_spread))
+_BY_SPREAD = index((ATTACHMENTS, _by_spread))
 
 
-def _spokesman(db: Engine, ways: Ways) -> Iterator[tuple[Ways, Ways | Spread]]:
-    spread = _spread(db, ways)
+def _group_key(db: Engine, attachment: Attachment) -> Iterator[tuple[Attachment, Attachment | Datapaths]]:
+    spread = _datapaths(db, attachment)
     if spread.members:
-        yield ways, next(iter(_BY_SPREAD(db, spread)), spread)
+        yield attachment, next(iter(_BY_SPREAD(db, spread)), spread)
 
 
-_GROUP = index((WAYS, _spokesman))
+_GROUP = index((ATTACHMENTS, _group_key))
 """The key of the datapaths' group: it names groups of load balancers, not datapaths, so that a change of members changes one row."""
 
 
 def load_balancer(db: Engine, ref: str) -> Iterator[Wanted]:
     """The row of a load balancer; chassis read it for hairpin traffic."""
     row = db.get(nb.LoadBalancer, ref)
-    spread = {ways.column: group for ways in _ways(db, ref) for group in _GROUP(db, ways)} if row else {}
+    spread = {attachment.column: group for attachment in _attachments(db, ref) for group in _GROUP(db, attachment)} if row else {}
     if row is None or not spread:
         return
     groups: dict[str, Key | None] = {"datapath_group": None, "ls_datapath_group": None, "lr_datapath_group": None}
@@ -105,10 +105,10 @@ def load_balancer(db: Engine, ref: str) -> Iterator[Wanted]:
     )  # fmt: skip
 
 
-def group(db: Engine, ways: Ways) -> Iterator[Wanted]:
+def group(db: Engine, attachment: Attachment) -> Iterator[Wanted]:
     """The datapath group of an attachment."""
-    for key in _GROUP(db, ways):
-        yield wanted(sb.LogicalDPGroup, tuple(key), datapaths=tuple(map(datapath, _spread(db, ways).members)))
+    for key in _GROUP(db, attachment):
+        yield wanted(sb.LogicalDPGroup, tuple(key), datapaths=tuple(map(datapath, _datapaths(db, attachment).members)))
 
 
 def vip_sets(db: Engine, ref: str) -> Iterator[Wanted]:

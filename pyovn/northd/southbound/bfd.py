@@ -9,7 +9,7 @@ from pyovn.northd import bfd
 from pyovn.northd.allotted import PortKey, SessionPort
 from pyovn.northd.bfd import Session
 from pyovn.northd.router.policies import hops, router_of_policy, watchers
-from pyovn.northd.router.static_routes import stated
+from pyovn.northd.router.static_routes import configured_route
 from pyovn.northd.southbound.datapaths import KeyRequest
 from pyovn.northd.southbound.port_options import chassis_of
 from pyovn.northd.southbound.wanted import Wanted, wanted
@@ -24,7 +24,7 @@ DEFAULT_DETECT_MULT = 5
 
 
 def _of_routes(db: Engine, ref: str) -> Iterator[tuple[Session, str]]:
-    found = stated(db, ref)
+    found = configured_route(db, ref)
     if found is not None and found.session is not None:
         yield found.session, ref
 
@@ -83,8 +83,8 @@ def session_row(db: Engine, ref: str) -> Iterator[Wanted]:
     if row is None or session is None or allotted is None:
         return
     # The chassis reports the state, unless the session is off, or was off until now.
-    said = northbound_state(db, session)
-    state = {"status": said} if said == "admin_down" or bfd.state(db, session) == "admin_down" else {}
+    nb_state = northbound_state(db, session)
+    state = {"status": nb_state} if nb_state == "admin_down" or bfd.state(db, session) == "admin_down" else {}
     first = {"disc": discriminator(session), "src_port": FIRST_PORT - 1 + allotted.key}
     # With RBAC, only the chassis that is named may report.
     chassis = _chassis_name(db, session)
@@ -96,7 +96,7 @@ def session_row(db: Engine, ref: str) -> Iterator[Wanted]:
 
 
 def discriminator(session: Session) -> int:
-    """The session's discriminator: the same whoever makes the row, and never 0 (RFC 5880 6.8.1)."""
+    """The session's discriminator: the same for every `ovn-northd` instance, and never 0 (RFC 5880 6.8.1)."""
     return 1 + int.from_bytes(hashlib.blake2b(owner(session).encode(), digest_size=4).digest()) % ((1 << 31) - 1)
 
 

@@ -1,5 +1,8 @@
-"""While the southbound database refuses a row that ACLs, port security or routing policies depend on, the datapaths and ports that it
-concerns drop all packets. The flows for that are added to the transaction that lands the rest, and go with the one that lands the row."""
+"""Blocks traffic while the southbound database refuses a row that ACLs, port security or routing policies depend on.
+
+The affected datapaths and ports drop all packets. The drop flows are added to the transaction that writes the other rows, and are removed
+by the transaction that finally writes the refused row.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,7 @@ HARMLESS = {stage.stage_name for stage in Stage if not re.search("ACL|STATEFUL|P
 """The stages in which a missing or stale flow lets no packet past a rule."""
 
 FIRST_STAGES = {False: (Stage.LS_IN_CHECK_PORT_SEC, Stage.LS_OUT_LOOKUP_FDB), True: (Stage.LR_IN_ADMISSION, Stage.LR_OUT_CHK_DNAT_LOCAL)}
-"""Of a switch and of a router."""
+"""The first ingress and egress stage, by whether the datapath is a router."""
 
 MAX_PRIORITY = 65535
 REASON = "A row was refused; see ovn-nbctl problems"
@@ -30,7 +33,7 @@ Values = Mapping[str, Any]
 
 
 class Versions:
-    """Rows as they are and as they are wanted."""
+    """The existing and the wanted versions of rows."""
 
     def __init__(self, store: Store, operations: Sequence[Operation]) -> None:
         self._store = store
@@ -64,7 +67,7 @@ class Versions:
 
 
 def fail_closed(store: Store, kept: list[Operation], left_out: Sequence[Write]) -> list[Operation]:
-    """The transaction for the operations that are kept, with the flows that drop packets, and without the claim that all has landed."""
+    """The transaction for the kept operations, with the drop flows and without the update of `nb_cfg`."""
     if not left_out:
         return kept
     versions, operations = Versions(store, [*kept, *left_out]), by_subject(kept)
@@ -85,7 +88,7 @@ def _exposed(versions: Versions, operation: Write) -> Iterator[tuple[str, str]]:
     if subject.table is not sb.PortBinding:
         yield from ((datapath, "") for row in rows for datapath in _datapaths(versions, subject, row))
     elif subject.kind is Delete or "port_security" in subject.columns:
-        # A binding that stays is in no port group any more.
+        # A binding that could not be deleted is no longer in any port group.
         yield rows[0]["datapath"], rows[0]["logical_port"]
 
 

@@ -15,7 +15,7 @@ from typing import Any
 from pyovn.northd.corrections import corrections
 from pyovn.northd.flow import Flow
 from pyovn.northd.pipeline import Stage
-from pyovn.northd.places import FlowScope, Member, Placed, Somewhere
+from pyovn.northd.places import FlowScope, FlowTarget, Member, Placed
 from pyovn.northd.southbound.reconcile import Reconciler, made_uuid, uuid_of_text
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.operation import Delete, Insert, InsertRows, Operation, Update, by_uuid
@@ -58,20 +58,20 @@ class Entry:
 
     def __init__(self, identity: Identity) -> None:
         self.identity = identity
-        self.where: Somewhere | None = None
-        """The only place where it is wanted, if a single unit wants it there; None if there are none or several."""
+        self.where: FlowTarget | None = None
+        """The only datapath or scope that wants the flow, if a single unit yields it; otherwise None."""
         self.hint = ""
         """The hint of that unit."""
-        self.hints: dict[Somewhere, tuple[str, ...]] | None = None
-        """If there are several: the hints by place, seldom more than one."""
+        self.hints: dict[FlowTarget, tuple[str, ...]] | None = None
+        """If several units yield the flow: their hints by datapath or scope."""
         self.signature = 0
-        """An order-independent hash of the places, to compare large sets."""
+        """An order-independent hash of the datapaths and scopes, to compare large sets."""
         self.source = ""
         """A line that makes the flow. It is only written into new rows: no row changes because a line has moved."""
         self.row: LogicalFlow | None = None
 
-    def add(self, where: Somewhere, hint: str) -> None:
-        """One more unit wants the flow there."""
+    def add(self, where: FlowTarget, hint: str) -> None:
+        """Count one more unit that yields the flow for `where`."""
         if self.hints is None:
             if self.where is None:
                 self.where, self.hint, self.signature = where, hint, _bits(where)
@@ -83,8 +83,8 @@ class Entry:
             others = ()
         self.hints[where] = (*others, hint)
 
-    def remove(self, where: Somewhere, hint: str) -> None:
-        """One unit less wants it there."""
+    def remove(self, where: FlowTarget, hint: str) -> None:
+        """Count one unit less that yields the flow for `where`."""
         if self.hints is None:
             assert self.where == where, "nobody wanted it there"
             self.where, self.signature = None, 0
@@ -99,8 +99,8 @@ class Entry:
         if not self.hints:
             self.hints = None
 
-    def places(self) -> Collection[Somewhere]:
-        """Where the flow is wanted."""
+    def places(self) -> Collection[FlowTarget]:
+        """The datapaths and scopes that want the flow."""
         if self.hints is not None:
             return self.hints
         return () if self.where is None else (self.where,)
@@ -125,8 +125,8 @@ class Entry:
 class FlowTable:
     """Which flows are wanted where, which rows exist, and where the two may differ."""
 
-    def __init__(self, ledger: Reconciler) -> None:
-        self._ledger = ledger
+    def __init__(self, reconciler: Reconciler) -> None:
+        self._reconciler = reconciler
         self._entries: dict[Identity, Entry] = {}
         self._spare: dict[str, LogicalFlow] = {}
         """Further rows of a flow, by uuid."""
@@ -136,25 +136,25 @@ class FlowTable:
         self._users: dict[str, dict[str, LogicalFlow]] = {}
         """The flows of each datapath group, by its uuid."""
         self._unsettled: dict[Entry, None] = {}
-        self._inhabitants: dict[FlowScope, dict[str, None]] = {}
-        """The members of each place."""
-        self._said_of: dict[FlowScope, dict[Entry, None]] = {}
-        """The flows that are wanted in each place."""
+        self._scope_members: dict[FlowScope, dict[str, None]] = {}
+        """The members of each scope."""
+        self._flows_of_scope: dict[FlowScope, dict[Entry, None]] = {}
+        """The flows that each scope wants."""
         self._sent: dict[str, Entry] = {}
         """Flows whose new row was sent, by its uuid: when it arrives, nothing has to be compared."""
         self._expected: dict[str, tuple[str, ...] | None] = {}
         """Datapath groups whose flows must be compared, unless the group arrives with these members."""
 
     def move(self, difference: Difference[Member]) -> None:
-        """Takes new members of places: their flows are compared."""
-        for place, datapath_uuid in difference.lost:
-            del self._inhabitants[place][datapath_uuid]
-        for place, datapath_uuid in difference.gained:
-            self._inhabitants.setdefault(place, {})[datapath_uuid] = None
-        for place in {place: None for some in difference for place, _ in some}:
-            self._unsettled.update(self._said_of.get(place, {}))
-            if not self._inhabitants[place]:
-                del self._inhabitants[place]
+        """Apply changes of the scopes' members; the flows of these scopes are compared again."""
+        for scope, datapath_uuid in difference.lost:
+            del self._scope_members[scope][datapath_uuid]
+        for scope, datapath_uuid in difference.gained:
+            self._scope_members.setdefault(scope, {})[datapath_uuid] = None
+        for scope in {scope: None for some in difference for scope, _ in some}:
+            self._unsettled.update(self._flows_of_scope.get(scope, {}))
+            if not self._scope_members[scope]:
+                del self._scope_members[scope]
 
     def want(self, difference: Difference[Placed]) -> None:
         """Takes new and withdrawn flows."""
@@ -162,19 +162,19 @@ class FlowTable:
             entry = self._unsettled_entry(identity_of(flow))
             entry.remove(where, flow.hint)
             if type(where) is FlowScope and where not in entry.places():
-                self._no_longer_said(where, entry)
+                self._remove_from_scope(where, entry)
         for where, flow in difference.gained:
             entry = self._unsettled_entry(identity_of(flow))
             entry.add(where, flow.hint)
             entry.source = flow.source
             if type(where) is FlowScope:
-                self._said_of.setdefault(where, {})[entry] = None
+                self._flows_of_scope.setdefault(where, {})[entry] = None
 
-    def _no_longer_said(self, place: FlowScope, entry: Entry) -> None:
-        said = self._said_of[place]
-        del said[entry]
-        if not said:
-            del self._said_of[place]
+    def _remove_from_scope(self, scope: FlowScope, entry: Entry) -> None:
+        flows = self._flows_of_scope[scope]
+        del flows[entry]
+        if not flows:
+            del self._flows_of_scope[scope]
 
     def _unsettled_entry(self, identity: Identity) -> Entry:
         entry = self._entries.get(identity)
@@ -186,7 +186,7 @@ class FlowTable:
     def saw(self, changes: Iterable[Change]) -> None:
         """Takes changes of flows and datapath groups from the database."""
         for change in changes:
-            if change.table is LogicalDPGroup and not self._ledger.has(change.uuid):
+            if change.table is LogicalDPGroup and not self._reconciler.has(change.uuid):
                 self._saw_group(change.uuid, change.new)
             elif change.table is LogicalFlow:
                 self._saw_flow(change.uuid, change.old, change.new)
@@ -250,88 +250,88 @@ class FlowTable:
             return
         for uuid in self._spare:
             yield Delete(LogicalFlow, by_uuid(uuid))
-        homes = DatapathSets(self._ledger, self._group_of, self._members_of, self._inhabitants)
+        sets = DatapathSets(self._reconciler, self._group_of, self._members_of, self._scope_members)
         new: list[Misplaced] = []
         misplaced: list[Misplaced] = []
         for entry in unsettled:
-            home, row = homes.of(entry), entry.row
-            if not home.datapaths:
+            target, row = sets.of(entry), entry.row
+            if not target.datapaths:
                 if row is not None:
                     self._unsettled[entry] = None
                     yield Delete(LogicalFlow, by_uuid(row.uuid))
                 elif not entry.signature:
                     self._entries.pop(entry.identity, None)
             elif row is None:
-                new.append((entry, home))
-            elif not self._fits(row, home, entry):
-                misplaced.append((entry, home))
-        grown = self._grown_groups(homes, misplaced)
-        for group, home in grown:
-            self._expected[group] = home.datapaths
-            yield from corrections(LogicalDPGroup, group, {"datapaths": self._members_of[group]}, {"datapaths": home.datapaths})
-        for entry, home in misplaced:
+                new.append((entry, target))
+            elif not self._fits(row, target, entry):
+                misplaced.append((entry, target))
+        grown = self._grown_groups(sets, misplaced)
+        for group, target in grown:
+            self._expected[group] = target.datapaths
+            yield from corrections(LogicalDPGroup, group, {"datapaths": self._members_of[group]}, {"datapaths": target.datapaths})
+        for entry, target in misplaced:
             row = entry.row
-            if row is not None and ((row.logical_dp_group, home) not in grown or not entry.is_hinted(row)):
+            if row is not None and ((row.logical_dp_group, target) not in grown or not entry.is_hinted(row)):
                 self._unsettled[entry] = None
-                yield from self._move(row, entry, homes, home)
+                yield from self._move(row, entry, sets, target)
         if new:
-            yield from self._make(new, homes, taken)
+            yield from self._make(new, sets, taken)
 
-    def _fits(self, row: LogicalFlow, home: DatapathSet, entry: Entry) -> bool:
+    def _fits(self, row: LogicalFlow, target: DatapathSet, entry: Entry) -> bool:
         group = row.logical_dp_group
         if group is None:
-            at_home = home.datapaths == (row.logical_datapath,)
+            is_in_place = target.datapaths == (row.logical_datapath,)
         else:
-            at_home = row.logical_datapath is None and (group == home.group or self._members_of.get(group) == home.datapaths)
-        return at_home and entry.is_hinted(row)
+            is_in_place = row.logical_datapath is None and (group == target.group or self._members_of.get(group) == target.datapaths)
+        return is_in_place and entry.is_hinted(row)
 
-    def _grown_groups(self, homes: DatapathSets, misplaced: list[Misplaced]) -> dict[tuple[str, DatapathSet], None]:
+    def _grown_groups(self, sets: DatapathSets, misplaced: list[Misplaced]) -> dict[tuple[str, DatapathSet], None]:
         """If most flows of a datapath group move to the same datapaths, update the group's row instead of each flow. The remaining flows
         leave the group."""
-        moves = Counter((entry.row.logical_dp_group, home) for entry, home in misplaced if entry.row is not None)
+        moves = Counter((entry.row.logical_dp_group, target) for entry, target in misplaced if entry.row is not None)
         grown: dict[tuple[str, DatapathSet], None] = {}
         # Several groups may compete for one set of datapaths; the same one wins in every round.
-        for (group, home), flows in sorted(moves.items(), key=lambda move: (-move[1], move[0][0] or "")):
-            may_grow = group in self._members_of and home.alone is None and home.group is None
+        for (group, target), flows in sorted(moves.items(), key=lambda move: (-move[1], move[0][0] or "")):
+            may_grow = group in self._members_of and target.alone is None and target.group is None
             if group and may_grow and 2 * flows > len(self._users[group]):
-                homes.outgrow(group, home)
-                grown[group, home] = None
+                sets.outgrow(group, target)
+                grown[group, target] = None
                 if flows < len(self._users[group]):
-                    misplaced += self._left_behind(homes, group, {entry for entry, _ in misplaced})
+                    misplaced += self._left_behind(sets, group, {entry for entry, _ in misplaced})
         return grown
 
-    def _left_behind(self, homes: DatapathSets, group: str, moving: Container[Entry]) -> Iterator[Misplaced]:
+    def _left_behind(self, sets: DatapathSets, group: str, moving: Container[Entry]) -> Iterator[Misplaced]:
         """Flows that still want the group's former members."""
         for row in self._users[group].values():
             entry = self._entries.get(identity_of_row(row))
             if entry is not None and entry not in moving:
-                yield entry, homes.of(entry)
+                yield entry, sets.of(entry)
 
-    def _make(self, new: list[Misplaced], homes: DatapathSets, taken: Container[str]) -> Iterator[Operation]:
+    def _make(self, new: list[Misplaced], sets: DatapathSets, taken: Container[str]) -> Iterator[Operation]:
         """Rows for flows that have none."""
         made = []
-        for entry, home in new:
-            if homes.must_make_group(home):
-                yield self._new_group(home)
+        for entry, target in new:
+            if sets.must_make_group(target):
+                yield self._new_group(target)
             uuid = _uuid_of(entry.identity)
             while uuid in taken:
-                # Somebody has changed the row that was made for this flow.
+                # Another client has changed the row that was created for this flow.
                 uuid = uuid_of_text(uuid)
             self._sent[uuid] = entry
-            made.append((uuid, homes.columns(home, entry)))
+            made.append((uuid, sets.columns(target, entry)))
         yield InsertRows(LogicalFlow, made)
 
-    def _new_group(self, home: DatapathSet) -> Insert:
-        self._expected[home.group or ""] = home.datapaths
-        return Insert(LogicalDPGroup, {"datapaths": home.datapaths}, uuid=home.group)
+    def _new_group(self, target: DatapathSet) -> Insert:
+        self._expected[target.group or ""] = target.datapaths
+        return Insert(LogicalDPGroup, {"datapaths": target.datapaths}, uuid=target.group)
 
-    def _move(self, row: LogicalFlow, entry: Entry, homes: DatapathSets, home: DatapathSet) -> Iterator[Operation]:
+    def _move(self, row: LogicalFlow, entry: Entry, sets: DatapathSets, target: DatapathSet) -> Iterator[Operation]:
         """Moves a flow's row to these datapaths."""
-        if homes.must_make_group(home):
-            yield self._new_group(home)
-        columns: dict[str, Any] = {"logical_datapath": home.alone, "logical_dp_group": home.group}
+        if sets.must_make_group(target):
+            yield self._new_group(target)
+        columns: dict[str, Any] = {"logical_datapath": target.alone, "logical_dp_group": target.group}
         if not entry.is_hinted(row):
-            columns["external_ids"] = homes.external_ids(entry.identity[0].stage_name, entry.new_hint(), entry.source)
+            columns["external_ids"] = sets.external_ids(entry.identity[0].stage_name, entry.new_hint(), entry.source)
         differing = {name: value for name, value in columns.items() if getattr(row, name) != value}
         if differing:
             yield Update(LogicalFlow, by_uuid(row.uuid), differing)
@@ -358,13 +358,13 @@ class DatapathSets:
     """Sets of datapaths while operations are made, each computed once, and the groups that will exist."""
 
     def __init__(
-        self, ledger: Reconciler, groups: Mapping[tuple[str, ...], str], members_of: Mapping[str, tuple[str, ...]],
+        self, reconciler: Reconciler, groups: Mapping[tuple[str, ...], str], members_of: Mapping[str, tuple[str, ...]],
         inhabitants: Mapping[FlowScope, Iterable[str]],
     ) -> None:  # fmt: skip
-        self._ledger = ledger
+        self._reconciler = reconciler
         self._groups = groups
         self._members_of = members_of
-        self._inhabitants = inhabitants
+        self._scope_members = inhabitants
         self._by_signature: dict[int, DatapathSet] = {}
         self._homes: dict[tuple[str, ...], DatapathSet] = {}
         self._made: set[str] = set()
@@ -374,16 +374,16 @@ class DatapathSets:
 
     def of(self, entry: Entry) -> DatapathSet:
         """The datapaths of a flow."""
-        found = self._by_signature.get(entry.signature)
-        if found is None:
+        datapaths = self._by_signature.get(entry.signature)
+        if datapaths is None:
             everywhere = self._everywhere(entry.places())
-            found = self._by_signature[entry.signature] = self._at(tuple(sorted(map(self._ledger.datapath, everywhere))))
-        return found
+            datapaths = self._by_signature[entry.signature] = self._at(tuple(sorted(map(self._reconciler.datapath, everywhere))))
+        return datapaths
 
-    def _everywhere(self, wanted: Collection[Somewhere]) -> set[str]:
+    def _everywhere(self, wanted: Collection[FlowTarget]) -> set[str]:
         """The datapaths of some switches and routers."""
         alone = {where for where in wanted if type(where) is str}
-        return alone.union(*(self._inhabitants.get(where, ()) for where in wanted if type(where) is FlowScope))
+        return alone.union(*(self._scope_members.get(where, ()) for where in wanted if type(where) is FlowScope))
 
     def _at(self, datapaths: tuple[str, ...]) -> DatapathSet:
         found = self._homes.get(datapaths)
@@ -391,40 +391,40 @@ class DatapathSets:
             found = self._homes[datapaths] = DatapathSet(datapaths, self._groups.get(datapaths) if len(datapaths) > 1 else None)
         return found
 
-    def outgrow(self, group: str, home: DatapathSet) -> None:
+    def outgrow(self, group: str, target: DatapathSet) -> None:
         """Reuse a datapath group for a new set of datapaths."""
         before = self._at(self._members_of[group])
         if before.group == group:
             before.group = None
-        home.group = group
+        target.group = group
 
-    def must_make_group(self, home: DatapathSet) -> bool:
+    def must_make_group(self, target: DatapathSet) -> bool:
         """Whether the datapaths need a new datapath group; if so, assigns its uuid."""
-        if home.alone is not None or home.group is not None:
+        if target.alone is not None or target.group is not None:
             return False
-        group = made_uuid("Logical_DP_Group", home.datapaths)
+        group = made_uuid("Logical_DP_Group", target.datapaths)
         while group in self._members_of or group in self._made:
             # The uuid derived from these datapaths is taken by a group whose members have changed.
             group = made_uuid("Logical_DP_Group", group)
-        home.group = group
+        target.group = group
         self._made.add(group)
         return True
 
-    def columns(self, home: DatapathSet, entry: Entry) -> tuple[Any, ...]:
+    def columns(self, target: DatapathSet, entry: Entry) -> tuple[Any, ...]:
         """The columns of a new row."""
         stage, priority, match, actions, meter, port, desc, tracked = entry.identity
         pipeline, number, name = _STAGE_COLUMNS[stage]
         tags = self.tags(port, tracked) if port or tracked else NO_TAGS
         ids = self.external_ids(name, entry.new_hint(), entry.source)
-        return home.alone, home.group, pipeline, number, priority, match, actions, tags, meter, ids, desc
+        return target.alone, target.group, pipeline, number, priority, match, actions, tags, meter, ids, desc
 
     def external_ids(self, stage: str, hint: str, source: str) -> dict[str, str]:
         """`external_ids` of a new row; one object for all equal ones."""
-        found = self._external_ids.get((stage, hint, source))
-        if found is None:
-            found = {"source": source, "stage-hint": hint, "stage-name": stage} if hint else {"source": source, "stage-name": stage}
-            self._external_ids[stage, hint, source] = found
-        return found
+        ids = self._external_ids.get((stage, hint, source))
+        if ids is None:
+            ids = {"source": source, "stage-hint": hint, "stage-name": stage} if hint else {"source": source, "stage-name": stage}
+            self._external_ids[stage, hint, source] = ids
+        return ids
 
     def tags(self, port: str | None, tracked: bool) -> dict[str, str]:
         """`tags` of a new row; one object for all equal ones."""
@@ -441,5 +441,5 @@ def _uuid_of(identity: Identity) -> str:
 
 
 @lru_cache(maxsize=65536)
-def _bits(where: Somewhere) -> int:
+def _bits(where: FlowTarget) -> int:
     return int.from_bytes(hashlib.blake2b(str(where).encode(), digest_size=16).digest())

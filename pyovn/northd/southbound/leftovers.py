@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from pyovn.northd.allotted import DatapathKey, PortKey
 from pyovn.northd.bindings import owner, port_key
-from pyovn.northd.multicast import heard_on
+from pyovn.northd.multicast import reporting_switch
 from pyovn.northd.router.learned_routes import learner
 from pyovn.ovsdb.operation import Delete, by_uuid
 from pyovn.ovsdb.row import Table
@@ -68,7 +68,7 @@ def _keeps_keys(db: Engine, datapath: str, row: sb.FDB) -> bool:
 def igmp_group(db: Engine, ref: str) -> Iterator[Leftover]:
     """Multicast reports from a chassis or switch that is gone."""
     row = db.get(sb.IGMPGroup, ref)
-    if row is not None and heard_on(db, row) is None:
+    if row is not None and reporting_switch(db, row) is None:
         yield Leftover(sb.IGMPGroup, ref)
 
 

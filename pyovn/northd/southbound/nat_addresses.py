@@ -26,14 +26,14 @@ def announced(db: Engine, side: SwitchPort) -> tuple[str, ...]:
     wish = SwitchPortOptions.nat_addresses(side.options)
     speaker = port if port.redirect or not is_central else router_port(db, GATEWAY_PORTS(db, port.router)[0])
     where = on_gateway(speaker).removeprefix(" &&") if speaker else ""
-    found = []
+    entries = []
     if wish == "router":
-        found += _translated(db, side, port)
+        entries += _translated(db, side, port)
     elif parse_addresses(wish):
-        found.append(wish + where)
+        entries.append(wish + where)
     if _announces_itself(db, side, port):
-        found.append(" ".join((port.mac, *(network.address for network in port.ipv4))) + where)
-    return tuple(sorted(found))
+        entries.append(" ".join((port.mac, *(network.address for network in port.ipv4))) + where)
+    return tuple(sorted(entries))
 
 
 def _announces_itself(db: Engine, side: SwitchPort, port: RouterPort) -> bool:

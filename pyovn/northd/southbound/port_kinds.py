@@ -4,12 +4,12 @@ from __future__ import annotations
 
 
 def port_kind(type_: str, parent: str | None) -> str:
-    """`machine`, `container` or `virtual`; empty for ports of other types."""
+    """`machine` (a VM), `container` or `virtual`; empty for ports of other types."""
     if type_ == "virtual":
         return "virtual"
     return "" if type_ else "container" if parent else "machine"
 
 
-def changes_hands(before: str, after: str) -> bool:
+def needs_release(before: str, after: str) -> bool:
     """Whether a port with a new kind must be released by its chassis."""
     return before != after and ("virtual" in (before, after) or "" not in (before, after))

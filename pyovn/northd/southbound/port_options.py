@@ -58,7 +58,7 @@ def noted(db: Engine, name: str, note: str) -> str | None:
     return None
 
 
-class Whereabouts(NamedTuple):
+class BindingState(NamedTuple):
     """Where a port is bound."""
 
     chassis: str | None
@@ -66,20 +66,20 @@ class Whereabouts(NamedTuple):
     up: bool
 
 
-UNBOUND = Whereabouts(None, False)
+UNBOUND = BindingState(None, False)
 
 
-def _bound(db: Engine, ref: str) -> Iterator[tuple[str, Whereabouts]]:
+def _bound(db: Engine, ref: str) -> Iterator[tuple[str, BindingState]]:
     row = db.get(sb.PortBinding, ref)
     if row is not None:
-        yield row.logical_port, Whereabouts(row.chassis, row.up is True)
+        yield row.logical_port, BindingState(row.chassis, row.up is True)
 
 
 _BOUND = index((some(sb.PortBinding, lambda row: row.chassis is not None), _bound))
 """By the port's name. A new binding has no chassis, so nothing is computed again when it arrives."""
 
 
-def binding_state(db: Engine, name: str) -> Whereabouts:
+def binding_state(db: Engine, name: str) -> BindingState:
     """Where a port is bound, as its row says."""
     found = _BOUND(db, name)
     return found[0] if found else UNBOUND
@@ -101,23 +101,23 @@ def is_away(db: Engine, name: str) -> bool:
 
 def options(db: Engine, port: SwitchPort) -> dict[str, str]:
     """The options of a port that leads to no router."""
-    found = dict(port.options)
-    found |= _queue(db, port)
+    result = dict(port.options)
+    result |= _queue(db, port)
     switch = topology.switch(db, port.switch)
     if switch is not None and switch.carries_vlans:
-        found[SwitchConfig.vlan_passthru] = "true"
+        result[SwitchConfig.vlan_passthru] = "true"
     place = place_of(db, port)
     notes: list[str] = [PortOptions.vport_last_claim, PortOptions.vport_backoff] if port.type == "virtual" else []
     for note in [*notes, PortOptions.additional_chassis_activated] if place.more else notes:
         text = noted(db, port.name, note)
         if text is not None:
-            found[note] = text
+            result[note] = text
     if _is_put(db, port, place):
-        found[BOUND_FROM_HERE] = "true"
+        result[BOUND_FROM_HERE] = "true"
     other = topology.joined(db, port.uuid) if port.type == "switch" else None
     if other is not None:
-        found["peer"] = other
-    return found
+        result["peer"] = other
+    return result
 
 
 def _queue(db: Engine, port: SwitchPort) -> dict[str, str]:
@@ -136,7 +136,7 @@ def _is_put(db: Engine, port: SwitchPort, place: RequestedChassis) -> bool:
     return bool(place.here and is_remote(db, place.here) and (port.type == "remote" or place.more))
 
 
-def whereabouts(db: Engine, port: SwitchPort) -> dict[str, Any]:
+def chassis_columns(db: Engine, port: SwitchPort) -> dict[str, Any]:
     """The requested chassis, and the actual one where the compiler sets it."""
     if port.is_router:
         return {"chassis": None} if is_away(db, port.name) else {}

@@ -33,7 +33,7 @@ def _switch_port_key(db: Engine, ref: str) -> Iterator[KeyRequest]:
         requested = whole_number(port.options.get(SwitchPortOptions.requested_tnl_key, ""))
         kind = port_kind(port.type, port.parent)
         yield KeyRequest(port.switch, port.name, requested, kind=kind)
-        half = topology.other_half(db, ref) if port.peer else None
+        half = topology.redirect_port_of(db, ref) if port.peer else None
         if half is not None:
             yield KeyRequest(port.switch, half, 0, fleeting=True)
 
@@ -108,13 +108,13 @@ def switch_port_binding(db: Engine, ref: str) -> Iterator[Wanted]:
         sb.PortBinding, port.name, {"up": False}, logical_port=port.name, type=type_, options=_options(db, port, gateway),
         datapath=datapath(port.switch), tunnel_key=key, parent_port=port.parent, tag=tag_of(db, row),
         mac=row.addresses, port_security=row.port_security, nat_addresses=announced(db, port), external_ids=_named(row),
-        ha_chassis_group=_ha_group(db, port), mirror_rules=mirrors_of_port(db, port), **port_options.whereabouts(db, port),
+        ha_chassis_group=_ha_group(db, port), mirror_rules=mirrors_of_port(db, port), **port_options.chassis_columns(db, port),
     )  # fmt: skip
 
 
 def switch_redirect_binding(db: Engine, ref: str) -> Iterator[Wanted]:
     """The binding of a switch port's chassis-redirect port."""
-    port, row, half = topology.switch_port(db, ref), db.get(nb.LogicalSwitchPort, ref), topology.other_half(db, ref)
+    port, row, half = topology.switch_port(db, ref), db.get(nb.LogicalSwitchPort, ref), topology.redirect_port_of(db, ref)
     key = port_key(db, port.switch, half) if port and half else None
     peer = db.get(nb.LogicalRouterPort, port.peer) if port and port.peer else None
     if port is None or row is None or key is None or peer is None:
@@ -146,7 +146,7 @@ def _options(db: Engine, port: SwitchPort, gateway: str | None) -> dict[str, str
     options: dict[str, str] = (
         {PortOptions.peer: port.options[SwitchPortOptions.router_port]} if SwitchPortOptions.router_port in port.options else {}
     )
-    if topology.is_guarded(db, port):
+    if topology.has_router_port_acls(db, port):
         options[SwitchPortOptions.enable_router_port_acl] = "true"
     if gateway:
         options[PortOptions.l3gateway_chassis] = gateway
@@ -177,7 +177,7 @@ def router_port_binding(db: Engine, ref: str) -> Iterator[Wanted]:
         sb.PortBinding, port.name, {"up": False}, logical_port=port.name, options=options,
         type="l3gateway" if gateway else "remote" if away else "patch",
         datapath=datapath(port.router), tunnel_key=key, parent_port=None, tag=None,
-        mac=(_lives_at(port),), port_security=(), nat_addresses=(), external_ids=row.external_ids,
+        mac=(_address_text(port),), port_security=(), nat_addresses=(), external_ids=row.external_ids,
         requested_chassis=away, **({"chassis": away} if away else {}),
     )  # fmt: skip
 
@@ -197,13 +197,13 @@ def redirect_binding(db: Engine, ref: str) -> Iterator[Wanted]:
     options |= dynamic_routing.binding_options(db, port, is_redirect=True)
     yield wanted(
         sb.PortBinding, port.redirect, {"up": False}, logical_port=port.redirect, type="chassisredirect", options=options,
-        datapath=datapath(port.router), tunnel_key=key, parent_port=None, tag=None, mac=(_lives_at(port),),
+        datapath=datapath(port.router), tunnel_key=key, parent_port=None, tag=None, mac=(_address_text(port),),
         port_security=(), nat_addresses=(), external_ids=row.external_ids,
         ha_chassis_group=Key(sb.HAChassisGroup, group_name(db, row)),
     )  # fmt: skip
 
 
-def _lives_at(port: RouterPort) -> str:
+def _address_text(port: RouterPort) -> str:
     """The port's MAC address, and its addresses and networks in their usual notation."""
     return " ".join((port.mac, *(f"{network.address}/{network.prefix}" for network in (*port.ipv4, *port.given_ipv6))))
 

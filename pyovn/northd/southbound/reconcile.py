@@ -13,7 +13,7 @@ from typing import Any, cast
 from pyovn.northd.bindings import owner_of
 from pyovn.northd.corrections import corrections
 from pyovn.northd.southbound.constants import ROLE
-from pyovn.northd.southbound.port_kinds import changes_hands, port_kind
+from pyovn.northd.southbound.port_kinds import needs_release, port_kind
 from pyovn.northd.southbound.wanted import Key, Wanted
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.operation import Delete, Insert, Operation, by_uuid
@@ -25,38 +25,41 @@ from pyovn.schemas.sb_settings import HAChassisIds
 KeyOf = Callable[["Reconciler", Any], Hashable]
 
 KEY_OF: dict[type[Table], KeyOf] = {
-    sb.DatapathBinding: lambda ledger, row: owner_of(row),
-    sb.PortBinding: lambda ledger, row: row.logical_port,
-    sb.MulticastGroup: lambda ledger, row: (ledger.key_of(row.datapath), row.name),
-    sb.IPMulticast: lambda ledger, row: ledger.key_of(row.datapath),
-    sb.AddressSet: lambda ledger, row: row.name,
-    sb.PortGroup: lambda ledger, row: row.name,
-    sb.DHCPOptions: lambda ledger, row: row.name,
-    sb.DHCPv6Options: lambda ledger, row: row.name,
-    sb.HAChassisGroup: lambda ledger, row: row.name,
-    sb.HAChassis: lambda ledger, row: (ledger.holder_of(row.uuid), HAChassisIds.chassis_name(row.external_ids), row.priority),
-    sb.RBACRole: lambda ledger, row: row.name,
-    sb.RBACPermission: lambda ledger, row: row.table,
-    sb.Meter: lambda ledger, row: row.name,
-    sb.MeterBand: lambda ledger, row: (ledger.holder_of(row.uuid), row.rate, row.burst_size, row.action),
-    sb.LoadBalancer: lambda ledger, row: row.uuid,
-    sb.ACLID: lambda ledger, row: row.uuid,
-    sb.Mirror: lambda ledger, row: row.uuid,
-    sb.DNS: lambda ledger, row: row.uuid,
-    sb.ChassisTemplateVar: lambda ledger, row: row.uuid,
-    sb.BFD: lambda ledger, row: (row.logical_port, row.dst_ip),
-    sb.StaticMACBinding: lambda ledger, row: row.uuid,
-    sb.ECMPNexthop: lambda ledger, row: (ledger.key_of(row.port), row.nexthop),
-    sb.AdvertisedRoute: lambda ledger, row: (
-        ledger.key_of(row.datapath),
-        ledger.key_of(row.logical_port),
+    sb.DatapathBinding: lambda reconciler, row: owner_of(row),
+    sb.PortBinding: lambda reconciler, row: row.logical_port,
+    sb.MulticastGroup: lambda reconciler, row: (reconciler.key_of(row.datapath), row.name),
+    sb.IPMulticast: lambda reconciler, row: reconciler.key_of(row.datapath),
+    sb.AddressSet: lambda reconciler, row: row.name,
+    sb.PortGroup: lambda reconciler, row: row.name,
+    sb.DHCPOptions: lambda reconciler, row: row.name,
+    sb.DHCPv6Options: lambda reconciler, row: row.name,
+    sb.HAChassisGroup: lambda reconciler, row: row.name,
+    sb.HAChassis: lambda reconciler, row: (reconciler.holder_of(row.uuid), HAChassisIds.chassis_name(row.external_ids), row.priority),
+    sb.RBACRole: lambda reconciler, row: row.name,
+    sb.RBACPermission: lambda reconciler, row: row.table,
+    sb.Meter: lambda reconciler, row: row.name,
+    sb.MeterBand: lambda reconciler, row: (reconciler.holder_of(row.uuid), row.rate, row.burst_size, row.action),
+    sb.LoadBalancer: lambda reconciler, row: row.uuid,
+    sb.ACLID: lambda reconciler, row: row.uuid,
+    sb.Mirror: lambda reconciler, row: row.uuid,
+    sb.DNS: lambda reconciler, row: row.uuid,
+    sb.ChassisTemplateVar: lambda reconciler, row: row.uuid,
+    sb.BFD: lambda reconciler, row: (row.logical_port, row.dst_ip),
+    sb.StaticMACBinding: lambda reconciler, row: row.uuid,
+    sb.ECMPNexthop: lambda reconciler, row: (reconciler.key_of(row.port), row.nexthop),
+    sb.AdvertisedRoute: lambda reconciler, row: (
+        reconciler.key_of(row.datapath),
+        reconciler.key_of(row.logical_port),
         row.ip_prefix,
-        ledger.key_of(row.tracked_port) if row.tracked_port else "",
+        reconciler.key_of(row.tracked_port) if row.tracked_port else "",
     ),
-    sb.AdvertisedMACBinding: lambda ledger, row: (ledger.key_of(row.logical_port), row.ip, row.mac),
-    sb.ServiceMonitor: lambda ledger, row: (row.logical_port, row.ip, row.port, row.protocol),
-    sb.LogicalDPGroup: lambda ledger, row: (ledger.holder_of(row.uuid), tuple(sorted(map(str, map(ledger.key_of, row.datapaths))))),
-    sb.SBGlobal: lambda ledger, row: "",
+    sb.AdvertisedMACBinding: lambda reconciler, row: (reconciler.key_of(row.logical_port), row.ip, row.mac),
+    sb.ServiceMonitor: lambda reconciler, row: (row.logical_port, row.ip, row.port, row.protocol),
+    sb.LogicalDPGroup: lambda reconciler, row: (
+        reconciler.holder_of(row.uuid),
+        tuple(sorted(map(str, map(reconciler.key_of, row.datapaths)))),
+    ),
+    sb.SBGlobal: lambda reconciler, row: "",
 }
 """Tables that belong to the compiler, with their natural keys, in an order in which keys can be computed."""
 
@@ -82,7 +85,7 @@ class Reconciler:
         self._wanted: dict[Key, Wanted] = {}
         self._rivals: dict[Key, frozenset[Wanted]] = {}
         """Contradicting northbound rows: all rows that are wanted under one key."""
-        self._there: dict[Key, Table] = {}
+        self._existing: dict[Key, Table] = {}
         self._keys: dict[str, Key] = {}
         """The key of each row, by uuid."""
         self.spare: dict[str, Table] = {}
@@ -105,11 +108,12 @@ class Reconciler:
         self._holders.clear()
 
     def _read(self, row: Table) -> None:
-        """Takes a row that was found. Of two with one key, the one in use is kept, else the one with the uuid that this compiler makes."""
+        """Record an existing row. Of two rows with one key, the one in use is kept, or else the one with the uuid that `made_uuid`
+        returns."""
         if isinstance(row, sb.LogicalDPGroup) and not self.holder_of(row.uuid):
             return
         key = Key(type(row), KEY_OF[type(row)](self, row))
-        other = self._there.get(key)
+        other = self._existing.get(key)
         if other is not None:
             made = made_uuid(key.table.__table__, key.key)
             row, other = sorted((other, row), key=lambda each: (each.uuid not in self._holders, each.uuid != made))
@@ -129,12 +133,12 @@ class Reconciler:
         return self._holders.get(uuid, "")
 
     def has(self, uuid: str) -> bool:
-        """Whether a row with this uuid exists and is looked after here."""
+        """Whether a row with this uuid exists and is managed here."""
         return uuid in self._keys or uuid in self.spare
 
     def uuid_of(self, key: Key) -> str:
         """The uuid of a key's row, existing or new."""
-        row = self._there.get(key)
+        row = self._existing.get(key)
         if row is not None:
             return row.uuid
         if key.table in SAME_UUID:
@@ -154,7 +158,7 @@ class Reconciler:
 
     def there(self, table: type[Table], key: Hashable) -> Any:
         """The existing row of a key, or None."""
-        return self._there.get(Key(table, key))
+        return self._existing.get(Key(table, key))
 
     def want(self, difference: Difference[Wanted]) -> None:
         """Takes new and withdrawn rows."""
@@ -172,7 +176,7 @@ class Reconciler:
                 self._choose(key, self._rivals.get(key, frozenset((self._wanted[key],))) | {row})
             else:
                 self._wanted[key] = row
-            if row.table is sb.LogicalDPGroup and key not in self._there:
+            if row.table is sb.LogicalDPGroup and key not in self._existing:
                 self._adopt(key, row)
         if self._missed and any(key in self._wanted for key in self._missed):
             self._missed.clear()
@@ -183,7 +187,7 @@ class Reconciler:
         column, *_ = cast("tuple[str, ...]", group.key)
         datapaths = cast("dict[str, tuple[Key, ...]]", group.columns)["datapaths"]
         alike = Key(sb.LogicalDPGroup, (column, tuple(member.key for member in datapaths)))
-        row = self._there.pop(alike, None)
+        row = self._existing.pop(alike, None)
         if row is not None:
             self._learn(key, row)
 
@@ -195,7 +199,8 @@ class Reconciler:
             del self._rivals[key]
 
     def saw(self, changes: Iterable[Change]) -> bool:
-        """Takes changes from the database. False if another client has inserted rows or changed tunnel keys: then the ledger is useless."""
+        """Apply changes from the database. Returns False if another client has inserted rows or changed tunnel keys, which makes this
+        object useless."""
         self._made.clear()
         thinned = set()
         for table, uuid, old, new in [change for change in changes if change.table in ORDER]:
@@ -225,7 +230,7 @@ class Reconciler:
         key = self._keys.get(row.uuid)
         if key is None:
             return True
-        self._there[key] = row
+        self._existing[key] = row
         self._unsettled[key] = None
         number = getattr(row, "tunnel_key", 0)
         if number == getattr(old, "tunnel_key", 0):
@@ -233,7 +238,7 @@ class Reconciler:
         return key in self._wanted and self._wanted[key].columns["tunnel_key"] == number
 
     def _learn(self, key: Key, row: Table) -> None:
-        self._there[key] = row
+        self._existing[key] = row
         self._keys[row.uuid] = key
         if key.table is sb.DatapathBinding:
             self._datapaths[key.key] = row.uuid
@@ -242,7 +247,7 @@ class Reconciler:
         self.spare.pop(uuid, None)
         key = self._keys.pop(uuid, None)
         if key is not None:
-            del self._there[key]
+            del self._existing[key]
             self._unsettled[key] = None
             if key.table is sb.DatapathBinding:
                 del self._datapaths[key.key]
@@ -259,27 +264,29 @@ class Reconciler:
         if leaving:
             # This round deletes the old bindings, so that chassis release them; the next round inserts the new rows.
             self._unsettled |= unsettled | leaving
-            found += (Delete(key.table, by_uuid(self._there[key].uuid)) for key in leaving if key in self._there)
+            found += (Delete(key.table, by_uuid(self._existing[key].uuid)) for key in leaving if key in self._existing)
         for key in unsettled:
             if key not in leaving:
                 self._compare(key, found)
         found += [self._insert(key, self._wanted[key]) for key in tuple(self._made) if key.table in CHILDREN and key in self._wanted]
         return found
 
-    def _compare(self, key: Key, found: list[Operation]) -> None:
+    def _compare(self, key: Key, operations: list[Operation]) -> None:
         """Add the operations for one row. Children come and go with the references to them."""
-        want, have, before = self._wanted.get(key), self._there.get(key), len(found)
+        want, have, before = self._wanted.get(key), self._existing.get(key), len(operations)
         if have is None:
             if want is not None and key.table not in CHILDREN:
-                found.append(self._insert(key, want))
+                operations.append(self._insert(key, want))
             return
         if want is not None:
             columns = self._plain(key.table, want.names, want.values)
             differing = {name: value for name, value in columns.items() if getattr(have, name) != value}
-            found += corrections(key.table, have.uuid, {name: getattr(have, name) for name in differing}, differing) if differing else ()
+            operations += (
+                corrections(key.table, have.uuid, {name: getattr(have, name) for name in differing}, differing) if differing else ()
+            )
         elif key.table not in CHILDREN and not is_others(have):
-            found.append(Delete(key.table, by_uuid(have.uuid)))
-        if len(found) > before:
+            operations.append(Delete(key.table, by_uuid(have.uuid)))
+        if len(operations) > before:
             self._unsettled[key] = None
 
     def _insert(self, key: Key, want: Wanted) -> Insert:
@@ -300,21 +307,21 @@ class Reconciler:
         if not bindings:
             return {}
         uuids = {row.uuid for row in bindings.values()}
-        at_ports = (key for key in {**self._wanted, **self._there} if key.table in AT_PORTS)
+        at_ports = (key for key in {**self._wanted, **self._existing} if key.table in AT_PORTS)
         return dict.fromkeys((*bindings, *(key for key in at_ports if not uuids.isdisjoint(self._references(key)))))
 
     def _replaced(self, key: Key) -> Table | None:
-        want, have = self._wanted.get(key), self._there.get(key)
+        want, have = self._wanted.get(key), self._existing.get(key)
         if want is None or not isinstance(have, sb.PortBinding):
             return None
         columns = want.columns
-        telling = [name for name in TELLING if name in columns]
-        told = self._plain(key.table, telling, [columns[name] for name in telling])
-        return have if is_another(have, told) else None
+        identifying = [name for name in IDENTIFYING if name in columns]
+        columns_now = self._plain(key.table, identifying, [columns[name] for name in identifying])
+        return have if is_another(have, columns_now) else None
 
     def _references(self, key: Key) -> Iterator[str]:
         """The bindings that a row refers to, or will refer to, by uuid."""
-        want, have = self._wanted.get(key), self._there.get(key)
+        want, have = self._wanted.get(key), self._existing.get(key)
         yield from (self.uuid_of(value) for value in (want.values if want else ()) if isinstance(value, Key))
         yield from (value for value in (values_of(have).values() if have else ()) if isinstance(value, str))
 
@@ -334,11 +341,11 @@ class Reconciler:
 
     def _uuids(self, keys: tuple[Key, ...]) -> list[str]:
         """The uuids of those rows that will exist."""
-        there, wanted = self._there, self._wanted
-        found = [row.uuid if (row := there.get(key)) else self.uuid_of(key) for key in keys if key in wanted]
-        if len(found) < len(keys):
+        existing, wanted = self._existing, self._wanted
+        uuids = [row.uuid if (row := existing.get(key)) else self.uuid_of(key) for key in keys if key in wanted]
+        if len(uuids) < len(keys):
             self._missed.update(key for key in keys if key not in self._wanted)
-        return found
+        return uuids
 
 
 ATOMS = {str, int, float, bool, type(None)}
@@ -353,7 +360,7 @@ def _maps_of(table: type[Table]) -> frozenset[str]:
     return frozenset(name for name, column in table_schema(table).columns.items() if column.type.is_map)
 
 
-TELLING = ("datapath", "type", "parent_port")
+IDENTIFYING = ("datapath", "type", "parent_port")
 """The columns that distinguish the bindings of two ports with the same name."""
 
 
@@ -367,7 +374,7 @@ def is_another(row: sb.PortBinding, columns: Mapping[str, Any]) -> bool:
     if row.datapath != columns.get("datapath", row.datapath):
         return True
     before, after = port_kind(row.type, row.parent_port), port_kind(columns["type"], columns.get("parent_port"))
-    return changes_hands(before, after)
+    return needs_release(before, after)
 
 
 def _members(row: Table) -> dict[str, str]:

@@ -45,7 +45,7 @@ ROWS = each(
     (nb.LogicalSwitch, multicast.ip_multicast),
     (nb.AddressSet, groups.address_set),
     (nb.LoadBalancer, balancers.load_balancer),
-    (balancers.WAYS, balancers.group),
+    (balancers.ATTACHMENTS, balancers.group),
     (nb.LoadBalancer, monitors.service_monitors),
     (monitors.CHECKED_PORTS, monitors.port_monitors),
     (nb.NetworkFunction, monitors.function_monitor),

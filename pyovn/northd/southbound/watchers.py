@@ -1,7 +1,7 @@
-"""Which chassis watch the members of a gateway group by BFD: those with a port in a switch that the gateway's router reaches.
+"""Which chassis monitor the members of a gateway group by BFD: those with a port on a switch that the gateway's router reaches.
 
-Switches and routers that reach each other are an island. All islands are computed together, and each node reads only its own, so a new
-connection concerns only what it joins.
+Switches and routers that reach each other form a connected component, called an island here. All islands are computed together, and each
+node reads only its own, so a new link recomputes only the islands that it joins.
 """
 
 from __future__ import annotations

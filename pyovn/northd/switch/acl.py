@@ -42,7 +42,7 @@ ABOVE_DEFAULTS = 1000
 """The offset added to an ACL's priority, which puts its flows above the default flows."""
 
 VERDICTS = {"drop": f"{ACL_DROP} = 1; ", "reject": f"{ACL_REJECT} = 1; ", "pass": ""}
-"""What an action stores in registers; actions that are not here allow."""
+"""The register assignments of each ACL action; the actions that are not listed allow."""
 
 REDIRECTING = ("allow", "allow-related")
 """Actions that may redirect to network functions."""

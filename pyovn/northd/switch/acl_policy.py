@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from pyovn.northd.load_balancers import has_vips
 from pyovn.northd.pipeline import Stage
-from pyovn.northd.places import FlowScope, Member, Somewhere
+from pyovn.northd.places import FlowScope, FlowTarget, Member
 from pyovn.northd.port_groups import GROUPS_ON_SWITCHES
 from pyovn.northd.topology import switches_with
 from pyovn.query import Engine, each, index, query
@@ -22,10 +22,10 @@ EVAL = (Stage.LS_IN_ACL_EVAL, Stage.LS_IN_ACL_AFTER_LB_EVAL, Stage.LS_OUT_ACL_EV
 
 
 class Applied(NamedTuple):
-    """An ACL, by uuid, on a switch, or in a place of switches whose traits are a `Policy`."""
+    """An ACL, by uuid, on a switch or on a `FlowScope` whose traits are a `Policy`."""
 
     acl: str
-    where: Somewhere
+    where: FlowTarget
 
 
 def place_of(row: ACL) -> int:
@@ -38,7 +38,7 @@ def place_of(row: ACL) -> int:
 STATEFUL, TIER = "stateful", "tier"
 
 Trait = tuple[str, int, int]
-"""What an ACL needs of its switch, in which stage and tier; a network function group by its uuid."""
+"""A feature that an ACL needs of its switch, with its stage and tier; a network function group is named by its uuid."""
 
 
 def _traits(row: ACL) -> Iterator[Trait]:
@@ -80,7 +80,7 @@ def redirections(db: Engine, switch: str) -> Iterator[tuple[str, bool]]:
 
 
 class Policy(NamedTuple):
-    """What a switch's ACLs and load balancers need of its pipeline."""
+    """The features that a switch's ACLs and load balancers need in its pipeline."""
 
     has_acls: bool
     stateful_acls: bool
@@ -97,7 +97,6 @@ class Policy(NamedTuple):
 
 @query
 def policy(db: Engine, switch: str) -> Policy:
-    """What the ACLs and load balancers of a switch need."""
     traits = TRAITS(db, switch)
     tiers = [0, 0, 0]
     for kind, place, tier in traits:
@@ -131,7 +130,7 @@ APPLIED = each((ACL, _applied))
 """Every ACL wherever it applies."""
 
 
-def policy_at(db: Engine, where: Somewhere) -> Policy:
+def policy_at(db: Engine, where: FlowTarget) -> Policy:
     """The `Policy` of a switch or of a `FlowScope`."""
     if not isinstance(where, FlowScope):
         return policy(db, where)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.northd.drops import said
+from pyovn.northd.drops import drop_actions
 from pyovn.northd.flow import ALWAYS, NEXT, Flow
 from pyovn.northd.global_options import is_on
 from pyovn.northd.pipeline import Stage
@@ -25,7 +25,7 @@ from pyovn.northd.registers import (
 )
 from pyovn.northd.switch.acl_policy import EVAL, policy
 from pyovn.northd.switch.traits import Filtering
-from pyovn.northd.topology import SwitchPort, is_guarded
+from pyovn.northd.topology import SwitchPort, has_router_port_acls
 from pyovn.query import Engine
 from pyovn.schemas.nb_settings import GlobalOptions
 
@@ -52,7 +52,7 @@ HINTS = (
     (2, "ct.est && ct_mark.blocked == 1", (MAY_DROP,)),
     (1, "ct.est && ct_mark.blocked == 0", (MAY_BLOCK,)),
 )
-"""Priority, `ct_state`, and what ACLs may do."""
+"""Priority, `ct_state` match, and the hint bits that it sets."""
 
 
 def tracked(db: Engine, traits: Filtering) -> Iterator[Flow]:
@@ -72,7 +72,7 @@ def tracked(db: Engine, traits: Filtering) -> Iterator[Flow]:
 
 def untracked_port(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     """Ports to routers, other switches and physical networks bypass conntrack for ACLs."""
-    if port.type not in ("localnet", "switch") and (not port.peer or is_guarded(db, port)):
+    if port.type not in ("localnet", "switch") and (not port.peer or has_router_port_acls(db, port)):
         return
     if policy(db, port.switch).stateful_acls:
         yield Flow(PRE[0], 110, f"ip && inport == {port.json}", NEXT, hint=port.uuid, port=port.name)
@@ -135,14 +135,14 @@ def established(db: Engine, traits: Filtering) -> Iterator[Flow]:
 def verdicts(db: Engine, traits: Filtering) -> Iterator[Flow]:
     """Executes the verdict in registers; without one, the next tier is evaluated."""
     asked = traits.policy
-    default = said(db) if is_on(db, GlobalOptions.default_acl_drop) else NEXT
+    default = drop_actions(db) if is_on(db, GlobalOptions.default_acl_drop) else NEXT
     for stage, eval_stage, last_tier in zip(ACTION, EVAL, asked.tiers):
         if not asked.has_acls:
             yield Flow(stage, 0, ALWAYS, NEXT)
             continue
         forget = FORGET + (f"{ACL_TIER} = 0; " if last_tier else "")
         yield Flow(stage, 1000, f"{ACL_ALLOW} == 1", forget + NEXT)
-        yield Flow(stage, 1000, f"{ACL_DROP} == 1", forget + said(db))
+        yield Flow(stage, 1000, f"{ACL_DROP} == 1", forget + drop_actions(db))
         rejection = f"{forget}{TURN_AROUND}{_way_back(stage)}; }};"
         yield Flow(stage, 1000, f"{ACL_REJECT} == 1", rejection, meter=traits.reject_meter)
         yield Flow(stage, 0, ALWAYS, forget + default)

@@ -52,13 +52,13 @@ def replies(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     where = ""
     if ports_of_type(db, port.switch, "localnet"):
         where = f" && ((flags.localnet == 1 && is_chassis_resident({port.json})) || flags.localnet == 0)"
-    for lives in port.addresses:
-        for network in lives.ipv4:
+    for addresses in port.addresses:
+        for network in addresses.ipv4:
             asked = arp_request(network.address)
-            yield from _answer(port, asked, where, arp_reply(lives.mac, network.address))
-        for network in lives.ipv6:
+            yield from _answer(port, asked, where, arp_reply(addresses.mac, network.address))
+        for network in addresses.ipv6:
             asked = solicitation(network)
-            yield from _answer(port, asked, where, nd_reply(nd_action, lives.mac, network.address), meter)
+            yield from _answer(port, asked, where, nd_reply(nd_action, addresses.mac, network.address), meter)
 
 
 def addressed_to_owner(db: Engine, port: SwitchPort) -> Iterator[Flow]:
@@ -66,10 +66,10 @@ def addressed_to_owner(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     if not has_proxy(db, port.switch) or not _is_answered_for(db, port):
         return
     meter = controller_meter(db, port.switch, "nd-na")
-    for lives in port.addresses:
-        for network in lives.ipv4:
-            yield Flow(ARP_RSP, 50, f"arp.tpa == {network.address} && arp.op == 1 && eth.dst == {lives.mac}", NEXT, hint=port.uuid)
-        for network in lives.ipv6:
+    for addresses in port.addresses:
+        for network in addresses.ipv4:
+            yield Flow(ARP_RSP, 50, f"arp.tpa == {network.address} && arp.op == 1 && eth.dst == {addresses.mac}", NEXT, hint=port.uuid)
+        for network in addresses.ipv6:
             match = f"nd_ns && ip6.dst == {network.address} && nd.target == {network.address}"
             yield Flow(ARP_RSP, 50, match, NEXT, hint=port.uuid, meter=meter)
 

@@ -20,7 +20,7 @@ from pyovn.northd.registers import (
 )  # fmt: skip
 from pyovn.northd.switch.acl_policy import policy
 from pyovn.northd.switch.traits import Switching
-from pyovn.northd.topology import SwitchPort, other_half
+from pyovn.northd.topology import SwitchPort, redirect_port_of
 from pyovn.query import Engine
 
 PASS_BY_DEFAULT = (
@@ -71,7 +71,7 @@ OBSERVATION = "ct_mark.obs_stage = reg8[19..20]; ct_mark.obs_collector_id = reg8
 
 
 def commits() -> Iterator[Flow]:
-    """A connection is committed with what later packets need: the ACL that allowed it, its samples, its network function."""
+    """Commits a connection with the state that later packets need: the ACL that allowed it, its samples, its network function."""
     for stage in (Stage.LS_IN_STATEFUL, Stage.LS_OUT_STATEFUL):
         for labelled, observation in ((0, ""), (1, OBSERVATION)):
             allowed = f"ct_mark.blocked = 0; ct_mark.allow_established = {ACL_PERSIST}; {observation}ct_label.acl_id = reg2[16..31]; "
@@ -94,7 +94,7 @@ def service_monitor(db: Engine, traits: Switching) -> Iterator[Flow]:
 def router_and_localnet_bypass(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     """Packets from routers skip port security and ARP proxies; those of routers and physical networks bypass conntrack."""
     if port.is_router and port.enabled:
-        for name in (port.name, other_half(db, port.uuid)):
+        for name in (port.name, redirect_port_of(db, port.uuid)):
             if name is not None:
                 marked = f"{SKIP_ARP_REPLY} = 1; next;"
                 yield Flow(Stage.LS_IN_CHECK_PORT_SEC, 70, f"inport == {quoted(name)}", marked, hint=port.uuid, port=name)

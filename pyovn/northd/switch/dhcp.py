@@ -23,7 +23,7 @@ V6_SERVERS = "ip6.mcast && ip6.dst == ff02::1:2 && udp.src == 546 && udp.dst == 
 
 
 class Lease(NamedTuple):
-    """What a client gets, and the row behind it; `meter` limits requests."""
+    """The address that a client is offered, and the DHCP_Options row behind it; `meter` limits requests."""
 
     options: str
     mac: str
@@ -42,11 +42,11 @@ def dhcpv4(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     if not {"server_id", "server_mac", "lease_time"} <= options.keys():
         return
     meter = controller_meter(db, port.switch, "dhcpv4-opts")
-    for lives in port.addresses:
-        offered = next((network for network in lives.ipv4 if is_within(network, subnet)), None)
+    for addresses in port.addresses:
+        offered = next((network for network in addresses.ipv4 if is_within(network, subnet)), None)
         if offered is not None:
             for inport in _inports(db, port):
-                yield from _dhcpv4_flows(port, inport, Lease(row.uuid, lives.mac, offered.address, subnet.mask, meter), options)
+                yield from _dhcpv4_flows(port, inport, Lease(row.uuid, addresses.mac, offered.address, subnet.mask, meter), options)
 
 
 def _dhcpv4_flows(port: SwitchPort, inport: str, lease: Lease, options: dict[str, str]) -> Iterator[Flow]:
@@ -79,11 +79,11 @@ def dhcpv6(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     if row is None or subnet is None or not subnet.is_ipv6 or server is None or not _is_served(db, port):
         return
     meter = controller_meter(db, port.switch, "dhcpv6-opts")
-    for lives in port.addresses:
-        offered = next((network for network in lives.ipv6 if is_within(network, subnet)), None)
+    for addresses in port.addresses:
+        offered = next((network for network in addresses.ipv6 if is_within(network, subnet)), None)
         if offered is not None:
             for inport in _inports(db, port):
-                yield from _dhcpv6_flows(port, inport, Lease(row.uuid, lives.mac, offered.address, "", meter), row.options, server.mac)
+                yield from _dhcpv6_flows(port, inport, Lease(row.uuid, addresses.mac, offered.address, "", meter), row.options, server.mac)
 
 
 def _dhcpv6_flows(port: SwitchPort, inport: str, lease: Lease, options: dict[str, str], mac: str) -> Iterator[Flow]:

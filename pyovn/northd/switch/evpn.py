@@ -49,8 +49,8 @@ def datapath_ids(config: dict[str, str]) -> dict[str, str]:
     if VNI not in config:
         return {}
     ids = {name: config[name] for name in INTERFACES if name in config and fits(name, config[name])}
-    said = (VNI, SwitchConfig.dynamic_routing_redistribute, SwitchConfig.dynamic_routing_arp_prefer_local)
-    return ids | {name: config[name] for name in said if name in config}
+    copied = (VNI, SwitchConfig.dynamic_routing_redistribute, SwitchConfig.dynamic_routing_arp_prefer_local)
+    return ids | {name: config[name] for name in copied if name in config}
 
 
 def fits(option: str, value: str) -> bool:

@@ -12,7 +12,7 @@ from pyovn.northd.router.peer_ports import facing
 from pyovn.northd.switch.arp_forwarding import FLOOD_L2, FLOOD_UNKNOWN, LOOKUP, request_flows
 from pyovn.northd.switch.arp_proxy import router_macs
 from pyovn.northd.switch.traits import Switching
-from pyovn.northd.topology import SwitchPort, other_half, router_port, unknown_ports
+from pyovn.northd.topology import SwitchPort, redirect_port_of, router_port, unknown_ports
 from pyovn.query import Engine
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
@@ -39,9 +39,9 @@ def unicast(db: Engine, port: SwitchPort) -> Iterator[Flow]:
         return
     peer = router_port(db, port.peer) if port.peer else None
     if peer is None:
-        yield from (Flow(LOOKUP, 50, f"eth.dst == {lives.mac}", _reached(db, port), hint=port.uuid) for lives in port.addresses)
+        yield from (Flow(LOOKUP, 50, f"eth.dst == {addresses.mac}", _reached(db, port), hint=port.uuid) for addresses in port.addresses)
         return
-    macs, half = router_macs(db, peer), other_half(db, port.uuid)
+    macs, half = router_macs(db, peer), redirect_port_of(db, port.uuid)
     if half is not None:
         afar = _reached(db, port, quoted(half))
         yield Flow(LOOKUP, 50, f"eth.dst == {peer.mac} && !{resident(half)}", afar, hint=port.uuid)

@@ -69,24 +69,24 @@ def balancer_flows(db: Engine, placed: Placed) -> Iterator[Flow]:
         return
     assert isinstance(traits, OnSwitches)
     for vip in found.vips:
-        yield from _told(found, vip, traits.meters)
+        yield from _event_flows(found, vip, traits.meters)
         yield from _tracked(found, vip)
         if traits.stateless:
             yield from _tracked_though_stateless(found, vip)
         yield from _balanced(db, found, vip, traits.meters)
         if found.affinity_s:
-            yield from _kept(found, vip)
+            yield from _affinity_flows(found, vip)
     if traits.stateless:
         # Stateless ACLs would keep replies from conntrack, which must undo the translation.
         yield Flow(Stage.LS_OUT_PRE_LB, 115, f"{ACL_STATELESS} == 1", f"{NAT_WANTED} = 1; {NEXT}")
         yield Flow(Stage.LS_OUT_STATEFUL, 110, f"{ACL_STATELESS} == 1 && ct.new", NEXT)
 
 
-def _told(found: Balancer, vip: Vip, meters: Meters) -> Iterator[Flow]:
-    told = event(found, vip)
-    if told is not None:
+def _event_flows(found: Balancer, vip: Vip, meters: Meters) -> Iterator[Flow]:
+    reported = event(found, vip)
+    if reported is not None:
         meter = meters.event or None
-        yield Flow(Stage.LS_IN_PRE_LB, 130, *told, hint=found.uuid, meter=meter)
+        yield Flow(Stage.LS_IN_PRE_LB, 130, *reported, hint=found.uuid, meter=meter)
 
 
 def _tracked(found: Balancer, vip: Vip) -> Iterator[Flow]:
@@ -111,7 +111,7 @@ def _balanced(db: Engine, found: Balancer, vip: Vip, meters: Meters) -> Iterator
     yield Flow(LB, 120 if vip.seen.port else 110, f"ct.new && {tracked(found, vip)}", decided.closed(), hint=found.uuid, meter=meter)
 
 
-def _kept(found: Balancer, vip: Vip) -> Iterator[Flow]:
+def _affinity_flows(found: Balancer, vip: Vip) -> Iterator[Flow]:
     """Affinity: a client's next connection gets the same backend for some time."""
     check = f"ct.new && {vip.ip} && {tracked(found, vip)}"
     yield Flow(Stage.LS_IN_LB_AFF_CHECK, 100, check, f"{HAS_BACKEND} = chk_lb_aff(); {NEXT}", hint=found.uuid)

@@ -55,7 +55,7 @@ def targets(db: Engine, port: SwitchPort) -> Iterator[Target]:
 
 
 def copies(db: Engine, port: SwitchPort) -> Iterator[Flow]:
-    """Copies what a port sends or receives."""
+    """Copies the packets that a port sends or receives."""
     for target in targets(db, port):
         row = db.get(Mirror, target.mirror)
         for side in SIDES:

@@ -47,8 +47,8 @@ def too_big_turned_around(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     if port.is_router:
         yield from _turned_to_router(db, port)
     else:
-        for lives in port.addresses:
-            here = f"eth.src == {lives.mac} && outport == {port.json} && !is_chassis_resident({port.json})"
+        for addresses in port.addresses:
+            here = f"eth.src == {addresses.mac} && outport == {port.json} && !is_chassis_resident({port.json})"
             yield Flow(CHECK, 110, f"{UNDERLAY_TOO_BIG} && {here} && flags.tunnel_rx == 1", "outport <-> inport; next;")
 
 

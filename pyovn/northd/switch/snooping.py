@@ -34,7 +34,7 @@ def reports(db: Engine, switch: Switch) -> Iterator[Flow]:
     yield Flow(LOOKUP, 85, "ip6.mcast_flood", f'outport = "{FLOOD}"; {OUTPUT}')
 
 
-def reports_from_afar(db: Engine, port: SwitchPort) -> Iterator[Flow]:
+def remote_reports(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     """On a transit switch, reports from other availability zones are handled where they arrive."""
     holder = switch(db, port.switch)
     spans = holder is not None and SwitchConfig.interconn_ts in holder.other_config
@@ -46,7 +46,7 @@ def reports_from_afar(db: Engine, port: SwitchPort) -> Iterator[Flow]:
         yield Flow(Stage.LS_OUT_PRE_LB, 120, match, f"clone {{ igmp; }}; {NEXT}", meter=meter)
 
 
-def unasked(db: Engine, switch: Switch) -> Iterator[Flow]:
+def unknown_groups(db: Engine, switch: Switch) -> Iterator[Flow]:
     """Packets to unknown groups go to routers that relay, to ports with `mcast_flood`, and by default to all VMs."""
     asked = snooping(db, switch.uuid)
     relayed, static = _copy(MROUTERS) if asked.relays else "", _copy(STATIC) if asked.floods else ""
@@ -58,7 +58,7 @@ def unasked(db: Engine, switch: Switch) -> Iterator[Flow]:
     yield Flow(LOOKUP, 80, "ip4.mcast || ip6.mcast", relayed + last or DROP)
 
 
-def asked_for(db: Engine, group: SnoopedGroup) -> Iterator[Flow]:
+def group_flows(db: Engine, group: SnoopedGroup) -> Iterator[Flow]:
     """Packets to a group go to its members."""
     ipv6 = ":" in group.name
     if db.get(GroupKey, group.owner) is None or not is_looked_up(group.name) or group.name in too_many(db, group.datapath, ipv6):

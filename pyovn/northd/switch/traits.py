@@ -1,4 +1,4 @@
-"""All that the flows which most switches have depend on. Switches with equal traits share these flows, so they are made once."""
+"""The switch properties that the common flows depend on. Switches with equal traits share these flows, so they are generated once."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class Switching(NamedTuple):
 
 
 def switching(db: Engine, ref: str) -> Switching | None:
-    """These traits of a switch, if it is compiled."""
+    """The `Switching` traits of a switch; None if it is not compiled."""
     switch = topology.switch(db, ref)
     if switch is None:
         return None
@@ -40,7 +40,7 @@ class Filtering(NamedTuple):
 
 
 def filtering(db: Engine, ref: str) -> Filtering | None:
-    """These traits of a switch, if it is compiled."""
+    """The `Filtering` traits of a switch; None if it is not compiled."""
     if topology.switch(db, ref) is None:
         return None
     return Filtering(policy(db, ref), is_stateless(db, ref), controller_meter(db, ref, "reject"))

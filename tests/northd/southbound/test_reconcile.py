@@ -15,7 +15,7 @@ def there(*rows: Table) -> list[Change]:
     return [Change(type(row), row.uuid, None, row) for row in rows]
 
 
-def ledger(want: list[Wanted], have: list[Table]) -> Reconciler:
+def reconciler(want: list[Wanted], have: list[Table]) -> Reconciler:
     made = Reconciler(have)
     made.want(Difference(tuple(want), ()))
     return made
@@ -27,7 +27,7 @@ SET = wanted(sb.AddressSet, "s", name="s", addresses=("10.0.0.1",))
 def test_a_missing_row_is_made_with_what_is_said_once() -> None:
     switch = Key(sb.DatapathBinding, "sw")
     port = wanted(sb.PortBinding, "p", {"up": False}, logical_port="p", datapath=switch, options={"b": "2", "a": "1"})
-    (insert,) = ledger([port], []).operations()
+    (insert,) = reconciler([port], []).operations()
     assert isinstance(insert, Insert)
     assert insert.uuid == made_uuid("Port_Binding", "p")
     assert insert.row == {
@@ -36,17 +36,17 @@ def test_a_missing_row_is_made_with_what_is_said_once() -> None:
 
 
 def test_a_row_that_fits_is_kept_whoever_made_it() -> None:
-    assert not list(ledger([SET], [sb.AddressSet("other", name="s", addresses=("10.0.0.1",))]).operations())
+    assert not list(reconciler([SET], [sb.AddressSet("other", name="s", addresses=("10.0.0.1",))]).operations())
 
 
 def test_only_what_differs_is_updated() -> None:
-    (update,) = ledger([SET], [sb.AddressSet("other", name="s", addresses=())]).operations()
+    (update,) = reconciler([SET], [sb.AddressSet("other", name="s", addresses=())]).operations()
     assert isinstance(update, Update) and update.row == {"addresses": ("10.0.0.1",)}
 
 
 def test_what_was_sent_is_looked_at_when_it_comes() -> None:
     for came, missing in ((("10.0.0.1",), []), ((), [{"addresses": ("10.0.0.1",)}])):
-        made = ledger([SET], [])
+        made = reconciler([SET], [])
         (insert,) = made.operations()
         made.saw(there(sb.AddressSet(made_uuid("Address_Set", "s"), name="s", addresses=came)))
         assert isinstance(insert, Insert) and [update.row for update in made.operations() if isinstance(update, Update)] == missing
@@ -55,23 +55,23 @@ def test_what_was_sent_is_looked_at_when_it_comes() -> None:
 def test_what_nobody_wants_and_what_is_there_twice_is_deleted() -> None:
     old = sb.AddressSet("old", name="old")
     twins = [sb.AddressSet(uuid, name="s", addresses=("10.0.0.1",)) for uuid in ("one", "two")]
-    gone = [operation.where[0].value for operation in ledger([SET], [old, *twins]).operations() if isinstance(operation, Delete)]
+    gone = [operation.where[0].value for operation in reconciler([SET], [old, *twins]).operations() if isinstance(operation, Delete)]
     assert sorted(gone) == ["old", "two"]
 
 
 def test_roles_of_operators_stay() -> None:
     own = sb.RBACRole("own", name="own")
     twin = [sb.RBACPermission(uuid, table="Load_Balancer") for uuid in ("one", "two")]
-    assert not list(ledger([], [own, *twin]).operations())
+    assert not list(reconciler([], [own, *twin]).operations())
     second = [sb.RBACRole(uuid, name="ours") for uuid in ("one", "two")]
-    (gone,) = ledger([wanted(sb.RBACRole, "ours", name="ours")], [own, *second]).operations()
+    (gone,) = reconciler([wanted(sb.RBACRole, "ours", name="ours")], [own, *second]).operations()
     assert isinstance(gone, Delete) and gone.where[0].value == "two"
 
 
 def test_of_rows_that_contradict_each_other_the_same_is_taken_in_any_order() -> None:
     other = wanted(sb.AddressSet, "s", name="s", addresses=("10.0.0.2",))
     for first, second in ((SET, other), (other, SET)):
-        held = ledger([first, second], [])
+        held = reconciler([first, second], [])
         (insert,) = held.operations()
         assert isinstance(insert, Insert) and insert.row["addresses"] == ("10.0.0.1",)
         held.want(Difference((), (SET,)))
@@ -81,25 +81,25 @@ def test_of_rows_that_contradict_each_other_the_same_is_taken_in_any_order() -> 
 
 def test_references_follow_the_row_that_is_there() -> None:
     group = wanted(sb.MulticastGroup, ("sw", "g"), datapath=Key(sb.DatapathBinding, "sw"), name="g", tunnel_key=32768, ports=())
-    held = ledger([group], [sb.DatapathBinding("theirs", nb_uuid="sw")])
+    held = reconciler([group], [sb.DatapathBinding("theirs", nb_uuid="sw")])
     insert = next(operation for operation in held.operations() if isinstance(operation, Insert))
     assert insert.row["datapath"] == "theirs"
 
 
 def test_a_difference_is_reported_until_it_is_gone() -> None:
-    held = ledger([SET], [sb.AddressSet("old", name="old")])
+    held = reconciler([SET], [sb.AddressSet("old", name="old")])
     assert sorted(type(operation).__name__ for operation in held.operations()) == ["Delete", "Insert"]
     assert sorted(type(operation).__name__ for operation in held.operations()) == ["Delete", "Insert"]
 
 
 def test_a_row_that_another_client_inserts_outdates_the_ledger() -> None:
-    assert not ledger([SET], []).saw(there(sb.AddressSet("theirs", name="s")))
+    assert not reconciler([SET], []).saw(there(sb.AddressSet("theirs", name="s")))
 
 
 def test_a_set_refers_only_to_rows_that_are_wanted() -> None:
     members = (Key(sb.PortBinding, "p"),)
     group = wanted(sb.MulticastGroup, ("sw", "g"), name="g", ports=members)
-    held = ledger([group], [sb.MulticastGroup("group", datapath="sw", name="g")])
+    held = reconciler([group], [sb.MulticastGroup("group", datapath="sw", name="g")])
     assert held.operations() == []
     held.want(Difference((wanted(sb.PortBinding, "p", logical_port="p"),), ()))
     assert Update(sb.MulticastGroup, by_uuid("group"), {"ports": (made_uuid("Port_Binding", "p"),)}) in held.operations()
@@ -108,5 +108,5 @@ def test_a_set_refers_only_to_rows_that_are_wanted() -> None:
 def test_of_two_permissions_for_a_table_that_of_the_chassis_role_is_taken() -> None:
     rows = [sb.RBACPermission(uuid, table="FDB") for uuid in ("an operator's", "ours")]
     role = sb.RBACRole("role", name="ovn-controller", permissions={"FDB": "ours"})
-    (update,) = ledger([wanted(sb.RBACPermission, "FDB", insert_delete=True)], [*rows, role]).operations()
+    (update,) = reconciler([wanted(sb.RBACPermission, "FDB", insert_delete=True)], [*rows, role]).operations()
     assert update.where == by_uuid("ours")
